@@ -54,8 +54,10 @@ fn run_with_little_memory() {
 /// ring that is built from them.
 fn tokens_beyond_the_memory_are_rejected() {
     for weight in [1_600_000, 200_000] {
-        let (mut ring, weight) = (ring(160, 2), Weight::new(weight).expect("not zero"));
-        let (before, heavy) = (ring.clone(), Node::new("heavy").weighing(weight));
+        let mut ring = ring(160, 2);
+        let weight = Weight::new(weight).expect("not zero");
+        let before = ring.clone();
+        let heavy = Node::new("heavy").weighing(weight);
         let stored = serde_json::to_string(&ring).expect("JSON");
         let stored = stored.replacen("\"weight\":1", &format!("\"weight\":{weight}"), 1);
         let errors = [
@@ -68,6 +70,7 @@ fn tokens_beyond_the_memory_are_rejected() {
         assert_eq!(ring, before);
     }
     assert_eq!(ring(300_000, 1).token_count(), 300_000, "a large ring that fits");
+
     println!("rings beyond the memory are rejected");
 }
 
@@ -87,12 +90,16 @@ fn ring(tokens: u32, count: u32) -> Ring {
 fn lookups_do_not_allocate() {
     let hashing = Hashing::default();
     let size = MaglevSize::new(65_537).expect("a prime");
-    let (mut jump, mut back) = (Jump::new(hashing), JumpBack::new(hashing));
+    let mut jump = Jump::new(hashing);
+    let mut back = JumpBack::new(hashing);
+
     for (_, node) in nodes(100).iter() {
         jump.push(node.clone()).expect("new");
         back.push(node.clone()).expect("new");
     }
+
     let spec = SlotSpec { copies: 3, ..SlotSpec::default() };
+
     // Next to a very heavy node, the rehashes of a key hardly ever find the others.
     let mut heavy = nodes(100);
     let weight = Weight::new(1_000_000).expect("not zero");
@@ -115,6 +122,7 @@ fn lookups_do_not_allocate() {
         ("weighted Maglev", Box::new(Maglev::new(hashing, size).with_nodes(heavy).expect("few"))),
     ];
     let keys: Vec<_> = (0..depth::scaled(1_000)).map(|number| format!("user:{number}")).collect();
+
     for (name, table) in &tables {
         let owners = reserved(|| {
             for key in &keys {
@@ -123,6 +131,7 @@ fn lookups_do_not_allocate() {
             }
         });
         assert_eq!(owners, 0, "{name}");
+
         let copies = reserved(|| {
             for key in &keys {
                 black_box(table.preferences(key.as_bytes()).take(8).last());
@@ -130,6 +139,7 @@ fn lookups_do_not_allocate() {
         });
         assert_eq!(copies, 0, "{name}");
     }
+
     let ring = ring(160, 100);
     let probed = reserved(|| _ = black_box(ring.locate_probed(KeyHash::mixed(7), 21)));
     assert_eq!(probed, 0);
@@ -155,7 +165,11 @@ fn rings_are_as_large_as_they_say() {
 /// A copy per node would allocate a hundred times the size of the ring.
 fn adding_nodes_does_not_copy_the_ring() {
     let mut ring = ring(160, 0);
-    let all = bytes(|| (0..200).for_each(|number| _ = ring.add_node(format!("node-{number}"))));
+    let all = bytes(|| {
+        for number in 0..200 {
+            ring.add_node(format!("node-{number}")).expect("a new name");
+        }
+    });
     assert!(all < 20 * ring.table_bytes(), "{all} bytes");
     assert!(ring.table_bytes() <= 13 * ring.token_count(), "{} bytes", ring.table_bytes());
     let one = bytes(|| ring.remove_node("node-7").map(|node| ring.add_node(node)));

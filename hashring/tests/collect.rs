@@ -1,9 +1,5 @@
 //! Rings from iterators, and nodes from the types that programs have.
-#![allow(
-    clippy::unwrap_used,
-    clippy::unnecessary_wraps,
-    reason = "a test fails loudly; the mutants need a `Result`"
-)]
+#![allow(clippy::unwrap_used, reason = "a test fails loudly")]
 
 use std::{
     borrow::{Borrow as _, Cow},
@@ -38,7 +34,8 @@ fn extending_keeps_the_nodes_that_a_ring_has() {
     }
 }
 
-pub(crate) fn names_that_do_not_fit_are_returned() -> Result<String, String> {
+#[test]
+pub(crate) fn names_that_do_not_fit_are_returned() {
     let mut ring = Ring::new(Hashing::default(), NonZeroU32::new(1 << 27).unwrap());
     ring.add_at(Node::new("given"), vec![1]).unwrap();
     let before = ring.clone();
@@ -49,22 +46,18 @@ pub(crate) fn names_that_do_not_fit_are_returned() -> Result<String, String> {
     assert_eq!(rejected.iter().map(|error| error.node.name()).collect::<Vec<_>>(), ["a", "b"]);
     assert!(rejected.iter().all(|error| matches!(error.reason, AddReason::TooManyTokens { .. })));
     assert_eq!(ring.take_rejected(), []);
-    Ok("two names".into())
-}
-
-#[test]
-fn a_full_ring_loses_no_name() {
-    names_that_do_not_fit_are_returned().unwrap();
 }
 
 #[test]
 #[allow(clippy::needless_borrows_for_generic_args, reason = "references are what is tested")]
 fn strings_and_addresses_are_nodes() {
     let address: SocketAddr = "[::1]:80".parse().unwrap();
-    let (string, shared) = (address.to_string(), Arc::<str>::from("[::1]:80"));
+    let string = address.to_string();
+    let shared = Arc::<str>::from("[::1]:80");
     let nodes: [Node; 5] =
         [(&string).into(), (&shared).into(), (&address).into(), shared.into(), address.into()];
     assert!(nodes.iter().all(|node| *node == Node::new("[::1]:80")));
+
     let mut ring = Ring::default();
     ring.add_node(&string).unwrap();
     assert_eq!(ring.node_for("key"), Some("[::1]:80"));

@@ -61,6 +61,7 @@ fn floats_change_few_slots_and_none_of_equal_nodes() {
     };
     let (exact, rounded) = tables(&[1, 1, 1, 1, 1, 1, 1]);
     assert_eq!(exact, rounded);
+
     let (exact, rounded) = tables(&[5, 7, 9]);
     let differ = exact.iter().zip(&rounded).filter(|(one, other)| one != other).count();
     assert_eq!(differ, 2);

@@ -1,9 +1,5 @@
 //! `NodeMap`, compared with a separate table and a `BTreeMap` of values.
-#![allow(
-    clippy::unwrap_used,
-    clippy::unnecessary_wraps,
-    reason = "a test fails loudly; the mutants need a `Result`"
-)]
+#![allow(clippy::unwrap_used, reason = "a test fails loudly")]
 
 use std::{collections::BTreeMap, error::Error, fmt::Debug};
 
@@ -16,7 +12,10 @@ use quorate_machine::Rng;
 /// Applies random changes, some of which the table rejects. Returns the number of rejected inserts.
 fn compare<P: Elastic + Clone + PartialEq + Debug>(mut table: P) -> usize {
     let mut map = NodeMap::with_table(table.clone()).unwrap();
-    let (mut values, mut rng, mut rejected) = (BTreeMap::new(), Rng::new(47), 0);
+    let mut values = BTreeMap::new();
+    let mut rng = Rng::new(47);
+    let mut rejected = 0;
+
     for step in 0..300_u32 {
         let name = format!("n{}", rng.below(9));
         let weight = Weight::new([1, 1, 1, 2, u32::MAX][usize::try_from(rng.below(5)).unwrap()]).unwrap();
@@ -28,7 +27,8 @@ fn compare<P: Elastic + Clone + PartialEq + Debug>(mut table: P) -> usize {
             1 => assert_eq!(map.set_weight(&name, weight), table.set_weight(&name, weight)),
             _ => {
                 let node = Node::new(name.as_str()).weighing(weight);
-                let inserted = map.insert(node.clone(), step).map_err(|it| (it.error, it.value));
+                let inserted =
+                    map.insert(node.clone(), step).map_err(|rejected| (rejected.error, rejected.value));
                 assert_eq!(inserted, table.add(node).map(drop).map_err(|error| (error, step)));
                 match inserted {
                     Ok(()) => assert_eq!(values.insert(name.clone(), step), None),
@@ -56,6 +56,7 @@ fn compare<P: Elastic + Clone + PartialEq + Debug>(mut table: P) -> usize {
         let expected: Vec<_> = names.map(|name| values[name]).collect();
         assert_eq!(map.preference_list(key).copied().collect::<Vec<_>>(), expected);
         assert_eq!(map.get(key), expected.first());
+
         let hash = table.hash(&key);
         assert_eq!(map.get_by_hash(hash), expected.first());
         assert!(map.preference_list_by_hash(hash).eq(&expected));
@@ -65,7 +66,8 @@ fn compare<P: Elastic + Clone + PartialEq + Debug>(mut table: P) -> usize {
     rejected
 }
 
-pub(crate) fn the_map_agrees_with_its_table() -> Result<String, String> {
+#[test]
+pub(crate) fn the_map_agrees_with_its_table() {
     let rejected = [
         compare(Ring::new(Hashing::default(), 4.try_into().unwrap())),
         compare(Hrw::default()),
@@ -73,26 +75,15 @@ pub(crate) fn the_map_agrees_with_its_table() -> Result<String, String> {
         compare(Maglev::new(Hashing::default(), MaglevSize::new(5).unwrap())),
     ];
     assert!(rejected.iter().all(|count| *count > 10), "{rejected:?}");
-    Ok(format!("{rejected:?} inserts were rejected"))
 }
 
-pub(crate) fn every_node_of_a_given_table_has_a_value() -> Result<String, String> {
+#[test]
+pub(crate) fn every_node_of_a_given_table_has_a_value() {
     let mut ring: Ring = ["a", "b", "c"].into_iter().collect();
     ring.remove_node("a").unwrap(); // leaves an index vacant
     assert_eq!(NodeMap::<u8>::with_table(ring.clone()).unwrap_err().table, ring);
     let map = NodeMap::from_fn(ring, |node| node.name().to_uppercase());
     assert_eq!(format!("{map:?}"), r#"{"b": "B", "c": "C"}"#);
-    Ok("a ring with a vacant index".into())
-}
-
-#[test]
-fn random_changes_keep_values_and_table_together() {
-    the_map_agrees_with_its_table().unwrap();
-}
-
-#[test]
-fn no_node_is_without_a_value() {
-    every_node_of_a_given_table_has_a_value().unwrap();
 }
 
 #[test]

@@ -50,6 +50,7 @@ fn costs_fall_as_numbers_rise() {
     for pair in numbers.windows(2) {
         assert!(cost(pair[0]) >= cost(pair[1]), "{pair:?}");
     }
+
     // Within one octave, the cost falls strictly with each input bit that is read, near every step.
     for step in 0..256_u64 {
         for around in 0..200 {
@@ -65,6 +66,7 @@ fn what_is_surely_worse_is_worse() {
     for number in numbers() {
         assert!(least_cost(number) <= cost(number), "{number:x}");
     }
+
     let numbers: Vec<_> = (0..300).map(random).collect();
     let mut skipped = 0;
     for (&a, &b) in numbers.iter().flat_map(|a| numbers.iter().map(move |b| (a, b))) {

@@ -24,7 +24,6 @@ mod spreading;
 #[path = "../../tests/keyed"]
 mod keyed {
     pub(crate) mod anchor;
-    pub(crate) mod compared;
     pub(crate) mod jump;
     pub(crate) mod kinds;
     pub(crate) mod laws;
@@ -61,12 +60,12 @@ mod ring {
     pub(crate) mod tokens;
 }
 
-use quorate_hashring::mutants::{self, Check};
+use quorate_hashring::mutants;
 
 use self::{partitions::*, ring::*};
 
 /// The tests that `mutants.toml` names.
-const TESTS: &[(&str, Check)] = quorate_hashring::named_tests!();
+const TESTS: &[(&str, fn())] = quorate_hashring::named_tests!();
 
 #[test]
 fn every_mutant_is_caught() {

@@ -62,7 +62,8 @@ fn plans_round_trip() {
     round_trips(plan.moved());
     through_json(&Adjacent::Write(plan.clone()));
     round_trips(plan);
-    let (old, mut new) = (slots(8), slots(8));
+    let old = slots(8);
+    let mut new = slots(8);
     new.add(Node::new("new")).unwrap();
     round_trips(Plan::between(&old, &new.rebalanced(), 1).unwrap());
 }
@@ -87,7 +88,8 @@ fn malformed_wide_numbers_are_rejected() {
         assert!(serde_json::from_str::<Fraction>(text).is_err(), "{text}");
     }
     let plan = serde_json::to_value(plan_of_rings()).unwrap();
-    let (mut both, mut neither) = (plan.clone(), plan);
+    let mut both = plan.clone();
+    let mut neither = plan;
     both["all"] = 1.into();
     neither.as_object_mut().unwrap().remove("sums");
     for plan in [both, neither] {
@@ -99,9 +101,15 @@ fn tables() -> Vec<Box<dyn Debug>> {
     let mut ring = Ring::new(SECRET, Ring::TOKENS).with_nodes(nodes(2)).unwrap();
     ring.add_at(Node::new("given"), (0..2_000).collect()).unwrap();
     let mut anchor = Anchor::new(SECRET).with_nodes(nodes(200)).unwrap();
-    (0..198).for_each(|number| drop(anchor.remove_node(&format!("n{number}"))));
+    for number in 0..198 {
+        anchor.remove_node(&format!("n{number}")).unwrap();
+    }
+
     let mut pinned = slots(2_000);
-    (0..2_000).for_each(|slot| _ = pinned.pin(pinned.epoch(), slot).unwrap());
+    for slot in 0..2_000 {
+        pinned.pin(pinned.epoch(), slot).unwrap();
+    }
+
     vec![
         Box::new(Hashing::Sip24 { key: KEY }),
         Box::new(Bounded::new(ring.clone(), LoadFactor::percent(125).unwrap())),

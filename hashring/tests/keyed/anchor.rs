@@ -6,8 +6,6 @@ use quorate_hashring::{
 use quorate_machine::Rng;
 use quorate_sim::depth;
 
-use super::compared::equal;
-
 /// The definition in section 3 of the paper: each removed bucket stores the list of all buckets that
 /// remained.
 #[derive(Default)]
@@ -69,8 +67,8 @@ impl Defined {
 }
 
 /// After random histories, some of them mostly removals, every lookup agrees with the definition.
-pub(crate) fn anchor_is_what_the_paper_defines() -> Result<String, String> {
-    let (mut lookups, mut deepest) = (0, 0);
+#[test]
+pub(crate) fn anchor_is_what_the_paper_defines() {
     for seed in 0..depth::scaled(60) {
         let mut rng = Rng::new(seed);
         let capacity = (seed % 2 == 1).then_some(130);
@@ -83,7 +81,7 @@ pub(crate) fn anchor_is_what_the_paper_defines() -> Result<String, String> {
         for step in 0..260_u64 {
             let grows = defined.left.is_empty() || rng.below(100) < if step % 130 < 60 { 80 } else { 30 };
             if grows && defined.left.len() < 130 {
-                let index = anchor.add(Node::new(format!("{step}"))).map_err(|error| error.to_string())?;
+                let index = anchor.add(Node::new(format!("{step}"))).unwrap();
                 of_bucket[defined.add() as usize] = Some(index);
             } else if !defined.left.is_empty() {
                 // Remove any bucket, or one of the first few, so that the chains of the first positions grow
@@ -92,80 +90,70 @@ pub(crate) fn anchor_is_what_the_paper_defines() -> Result<String, String> {
                 let position = rng.below(among.min(defined.left.len() as u64));
                 let bucket = defined.left[usize::try_from(position).expect("small")];
                 defined.remove(bucket);
-                let index = of_bucket[bucket as usize].take().ok_or("a node is there")?;
-                let name =
-                    anchor.nodes().get(index).map(|node| node.name().to_owned()).ok_or("it has a name")?;
-                anchor.remove(&name).map_err(|error| error.to_string())?;
+                let index = of_bucket[bucket as usize].take().unwrap();
+                let name = anchor.nodes().get(index).map(|node| node.name().to_owned()).unwrap();
+                anchor.remove(&name).unwrap();
             }
             for _ in 0..20 {
                 let hash = KeyHash::new(rng.draw());
                 let expected = defined.locate(hash).and_then(|bucket| of_bucket[bucket as usize]);
-                equal(|| format!("{seed}/{step}: {hash:?}"), anchor.locate(hash), expected)?;
-                deepest = deepest.max(anchor.steps(hash));
-                lookups += 1;
+                assert_eq!(anchor.locate(hash), expected, "{seed}/{step}: {hash:?}");
             }
         }
     }
-    Ok(format!("{lookups} lookups agree, the longest in {deepest} steps"))
 }
 
-fn grown(mut anchor: Anchor, nodes: u32) -> Result<Anchor, String> {
+fn grown(mut anchor: Anchor, nodes: u32) -> Anchor {
     for number in 0..nodes {
-        anchor.add(Node::new(number.to_string())).map_err(|error| error.to_string())?;
+        anchor.add(Node::new(number.to_string())).unwrap();
     }
-    Ok(anchor)
+    anchor
 }
 
-/// The number of steps that 10,000 lookups take. Fails as soon as the average exceeds `max`.
-fn steps(anchor: &Anchor, max: usize) -> Result<String, String> {
+/// Removes nodes in this order, and checks that 10,000 lookups take at most `max` steps on average.
+#[track_caller]
+fn assert_fast_without(mut anchor: Anchor, removals: impl Iterator<Item = u32>, max: usize) {
     const LOOKUPS: usize = 10_000;
-    let (mut sum, mut most) = (0, 0);
-    for (key, lookups) in (0..).zip(1..=LOOKUPS) {
-        let steps = anchor.steps(KeyHash::mixed(key));
-        (sum, most) = (sum + steps, most.max(steps));
-        if sum / LOOKUPS > max {
-            return Err(format!("{sum} steps for {lookups} lookups, {most} at most"));
-        }
+    for number in removals {
+        anchor.remove(&number.to_string()).unwrap();
     }
-    Ok(format!("{} steps on average, {most} at most", sum / LOOKUPS))
+
+    let mut steps = 0;
+    for key in (0..).take(LOOKUPS) {
+        steps += anchor.steps(KeyHash::mixed(key));
+        assert!(steps / LOOKUPS <= max, "{steps} steps up to key {key}");
+    }
 }
 
 /// Removes bucket 0, and then always the last one. In the plain algorithm one position then has a chain as
 /// long as the table, and a lookup takes 100,000 steps on average. Here it takes at most twice the logarithm
 /// of the table's size, even with many long chains. If 100,000 nodes leave in random order until one is left,
 /// each position has lost a dozen buckets, and a lookup takes half the square of that.
-pub(crate) fn an_adversary_cannot_make_lookups_slow() -> Result<String, String> {
+#[test]
+pub(crate) fn an_adversary_cannot_make_lookups_slow() {
     const NODES: u32 = 100_000;
     const LOG: usize = 17;
     let nodes = depth::scaled(NODES);
-    let mut report = Vec::new();
-    let mut gone = |name: &str, anchor: Anchor, max: usize, order: &mut dyn Iterator<Item = u32>| {
-        let mut anchor = grown(anchor, nodes)?;
-        for number in order {
-            anchor.remove(&number.to_string()).map_err(|error| error.to_string())?;
-        }
-        let steps = steps(&anchor, max).map_err(|error| format!("{name}: {error}"))?;
-        report.push(format!("{name}: {steps}"));
-        Ok::<_, String>(())
-    };
-    let uncapped = || Anchor::new(Hashing::default());
-    gone("0, then from the last", uncapped(), 2 * LOG, &mut [0].into_iter().chain((2..nodes).rev()))?;
-    let full = Anchor::reserving(Hashing::default(), nodes);
-    gone("the same, full", full, 2 * LOG, &mut [0].into_iter().chain((2..nodes).rev()))?;
-    gone("100 chains", uncapped(), 2 * LOG, &mut (0..100).chain((200..nodes).rev()))?;
-    gone("from the first", uncapped(), 2 * LOG, &mut (0..nodes - 1))?;
+    let uncapped = grown(Anchor::default(), nodes);
+    let full = grown(Anchor::reserving(Hashing::default(), nodes), nodes);
+
+    assert_fast_without(uncapped.clone(), (0..1).chain((2..nodes).rev()), 2 * LOG);
+    assert_fast_without(full, (0..1).chain((2..nodes).rev()), 2 * LOG);
+    assert_fast_without(uncapped.clone(), (0..100).chain((200..nodes).rev()), 2 * LOG);
+    assert_fast_without(uncapped.clone(), 0..nodes - 1, 2 * LOG);
+
     let mut shuffled: Vec<_> = (0..nodes).collect();
     let mut rng = Rng::new(3);
     for end in (1..nodes).rev() {
         shuffled.swap(end as usize, usize::try_from(rng.below(u64::from(end) + 1)).expect("small"));
     }
-    gone("at random", uncapped(), 12 * 12 / 2, &mut shuffled.into_iter().take(nodes as usize - 1))?;
-    Ok(report.join("; "))
+    assert_fast_without(uncapped, shuffled.into_iter().take(nodes as usize - 1), 12 * 12 / 2);
 }
 
 /// Adding a node undoes the last removal. If all removed nodes come back in reverse order, the table is the
 /// same as before, including the steps of its lookups. Also tested with the last node, and with long chains.
-pub(crate) fn adding_undoes_the_last_removal() -> Result<String, String> {
+#[test]
+fn adding_undoes_the_last_removal() {
     fn seen(anchor: &Anchor) -> Vec<(Option<String>, usize)> {
         let name = |hash| {
             let index = anchor.locate(hash)?;
@@ -173,65 +161,65 @@ pub(crate) fn adding_undoes_the_last_removal() -> Result<String, String> {
         };
         (0..200).map(KeyHash::mixed).map(|hash| (name(hash), anchor.steps(hash))).collect()
     }
-    let remove = |anchor: &mut Anchor, name: &str| anchor.remove(name).map_err(|error| error.to_string());
-    let add = |anchor: &mut Anchor, node| anchor.add(node).map_err(|error| error.to_string());
+
     for anchor in [Anchor::new(Hashing::default()), Anchor::reserving(Hashing::default(), 64)] {
-        let mut anchor = grown(anchor, 50)?;
+        let mut anchor = grown(anchor, 50);
         let mut once = anchor.clone();
-        let node = remove(&mut once, "7")?;
-        add(&mut once, node)?;
-        equal(|| "the same indexes, and equal".to_owned(), &once, &anchor)?;
+        let node = once.remove("7").unwrap();
+        once.add(node).unwrap();
+        assert_eq!(once, anchor, "the same indexes, and equal");
+
         let mut rng = Rng::new(4);
         let mut undone = Vec::new();
         for step in 0..50_u64 {
             let among = if step < 25 { 2 } else { 50 - step };
             let nth = usize::try_from(rng.below(among)).expect("small");
-            let name =
-                anchor.nodes().iter().nth(nth).map(|(_, node)| node.name().to_owned()).ok_or("a node")?;
+            let name = anchor.nodes().iter().nth(nth).map(|(_, node)| node.name().to_owned()).unwrap();
             let before = seen(&anchor);
-            let node = remove(&mut anchor, &name)?;
+            let node = anchor.remove(&name).unwrap();
             undone.push((before, node));
         }
-        equal(|| "nobody".to_owned(), anchor.locate(KeyHash::new(7)), None)?;
-        equal(|| "steps of nobody".to_owned(), anchor.steps(KeyHash::new(7)), 0)?;
+        assert_eq!(anchor.locate(KeyHash::new(7)), None, "nobody");
+        assert_eq!(anchor.steps(KeyHash::new(7)), 0);
+
         while let Some((before, node)) = undone.pop() {
             let name = node.name().to_owned();
-            add(&mut anchor, node)?;
-            equal(|| format!("{name} is back"), seen(&anchor), before)?;
+            anchor.add(node).unwrap();
+            assert_eq!(seen(&anchor), before, "{name} is back");
         }
     }
-    Ok("50 nodes left one by one, and came back".to_owned())
 }
 
 /// Invalid nodes are rejected with the reason, and change nothing.
-pub(crate) fn anchor_rejects_invalid_nodes() -> Result<String, String> {
-    let mut anchor = grown(Anchor::reserving(Hashing::default(), 3), 3)?;
+#[test]
+fn anchor_rejects_invalid_nodes() {
+    let mut anchor = grown(Anchor::reserving(Hashing::default(), 3), 3);
     let before = anchor.clone();
-    let weight = Weight::new(2).map_err(|error| error.to_string())?;
+    let weight = Weight::new(2).unwrap();
     for (node, reason) in [
         (Node::new("3"), AddReason::TooManyNodes { max: 3 }),
         (Node::new("2"), AddReason::Duplicate),
         (Node::new("4").weighing(weight), AddReason::Weighted { weight }),
     ] {
         let refused = anchor.add(node.clone()).map_err(|error| (error.node, error.reason));
-        equal(|| node.name().to_owned(), refused, Err((node.clone(), reason)))?;
+        assert_eq!(refused, Err((node.clone(), reason)), "{}", node.name());
     }
-    equal(|| "an unknown node".to_owned(), anchor.remove("9").is_err(), true)?;
-    equal(|| "a weight".to_owned(), anchor.set_weight("1", weight).is_err(), true)?;
-    equal(|| "weight 1".to_owned(), anchor.set_weight("1", Weight::ONE), Ok(Weight::ONE))?;
-    equal(|| "what is rejected changes nothing".to_owned(), &anchor, &before)?;
-    anchor.remove("0").map_err(|error| error.to_string())?;
-    anchor.add(Node::new("3")).map_err(|error| error.to_string())?;
+    assert!(anchor.remove("9").is_err(), "an unknown node");
+    assert!(anchor.set_weight("1", weight).is_err(), "a weight");
+    assert_eq!(anchor.set_weight("1", Weight::ONE), Ok(Weight::ONE), "weight 1");
+    assert_eq!(anchor, before, "what is rejected changes nothing");
+
+    anchor.remove("0").unwrap();
+    anchor.add(Node::new("3")).unwrap();
     let none = Anchor::reserving(Hashing::default(), 0).add(Node::new("0")).map_err(|error| error.reason);
-    equal(|| "room for none".to_owned(), none, Err(AddReason::TooManyNodes { max: 0 }))?;
+    assert_eq!(none, Err(AddReason::TooManyNodes { max: 0 }), "room for none");
+
     let nodes = |count: u32| Nodes::of((0..count).map(|number| Node::new(number.to_string())));
     let at_once = |count| {
-        let nodes = nodes(count).map_err(|error| error.to_string())?;
-        Ok::<_, String>(
-            Anchor::reserving(Hashing::default(), 3).with_nodes(nodes).map_err(|error| error.reason),
-        )
+        Anchor::reserving(Hashing::default(), 3)
+            .with_nodes(nodes(count).unwrap())
+            .map_err(|error| error.reason)
     };
-    equal(|| "four at once".to_owned(), at_once(4)?, Err(AddReason::TooManyNodes { max: 3 }))?;
-    equal(|| "three at once".to_owned(), at_once(3)?, Ok(before))?;
-    Ok("6 refusals".to_owned())
+    assert_eq!(at_once(4), Err(AddReason::TooManyNodes { max: 3 }), "four at once");
+    assert_eq!(at_once(3), Ok(before), "three at once");
 }

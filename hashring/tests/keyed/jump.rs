@@ -5,18 +5,19 @@ use quorate_hashring::{
 };
 use quorate_machine::Rng;
 
-use super::compared::equal;
-
 type Function = fn(KeyHash, u32) -> Option<u32>;
 
 /// Both functions with their names.
 const FUNCTIONS: [(&str, Function); 2] = [("jump", jump), ("jump back", jump_back)];
 
 /// The results of the reference implementations: 9 keys with 15 numbers of buckets, for both functions.
-pub(crate) fn jump_and_jump_back_agree_with_the_reference_implementations() -> Result<String, String> {
+#[test]
+fn jump_and_jump_back_agree_with_the_reference_implementations() {
     let text = include_str!("jump.txt");
-    let (mut counts, mut function): (Vec<u32>, _) = (Vec::new(), None);
+    let mut counts: Vec<u32> = Vec::new();
+    let mut function = None;
     let mut compared = 0;
+
     for line in text.lines() {
         if let Some((_, list)) = line.split_once("for n = ") {
             counts = list.split(' ').filter_map(|count| count.parse().ok()).collect();
@@ -25,21 +26,21 @@ pub(crate) fn jump_and_jump_back_agree_with_the_reference_implementations() -> R
             function = if of("jumpback") { Some(jump_back as Function) } else { of("jump").then_some(jump) };
         } else if let Some(function) = function {
             let mut fields = line.split(' ');
-            let key = fields.next().and_then(|key| u64::from_str_radix(key, 16).ok()).ok_or("a key")?;
+            let key = fields.next().and_then(|key| u64::from_str_radix(key, 16).ok()).unwrap();
             for (&buckets, value) in counts.iter().zip(fields) {
                 let got = function(KeyHash::new(key), buckets);
-                equal(|| format!("{key:x} in {buckets}"), got, value.parse().ok())?;
+                assert_eq!(got, value.parse().ok(), "{key:x} in {buckets}");
                 compared += 1;
             }
         }
     }
-    equal(|| "values in the file".to_owned(), compared, 270)?;
-    Ok(format!("{compared} values agree"))
+    assert_eq!(compared, 270, "values in the file");
 }
 
 /// Values from the tests of other implementations, and values that differ in implementations that round only
 /// once.
-pub(crate) fn jump_agrees_with_what_others_publish() -> Result<String, String> {
+#[test]
+pub(crate) fn jump_agrees_with_what_others_publish() {
     const FIRST_TWENTY: [u32; 20] =
         [0, 55, 62, 8, 45, 59, 86, 97, 82, 59, 73, 37, 17, 56, 86, 21, 90, 37, 38, 83];
     const SINGLE: &[(u64, u32, u32)] = &[
@@ -58,6 +59,7 @@ pub(crate) fn jump_agrees_with_what_others_publish() -> Result<String, String> {
         // Here the random generator wraps around.
         (2_313_046_976_756_913_067, 10, 0),
     ];
+
     /// For 1 to 19 buckets: each result, and for how many numbers of buckets in a row it is returned.
     const RUNS: &[(u64, &[(u32, usize)])] = &[
         (0, &[(0, 19)]),
@@ -65,18 +67,19 @@ pub(crate) fn jump_agrees_with_what_others_publish() -> Result<String, String> {
         (0xdead_beef, &[(0, 1), (1, 1), (2, 1), (3, 2), (5, 11), (16, 3)]),
         (0x0ddc_0ffe_ebad_f00d, &[(0, 1), (1, 1), (2, 13), (15, 4)]),
     ];
+
     for (key, value) in (0..).zip(FIRST_TWENTY) {
-        equal(|| format!("{key} in 100"), jump(KeyHash::new(key), 100), Some(value))?;
+        assert_eq!(jump(KeyHash::new(key), 100), Some(value), "{key} in 100");
     }
     for &(key, buckets, value) in SINGLE {
-        equal(|| format!("{key} in {buckets}"), jump(KeyHash::new(key), buckets), Some(value))?;
+        assert_eq!(jump(KeyHash::new(key), buckets), Some(value), "{key} in {buckets}");
     }
+
     for &(key, runs) in RUNS {
         let values: Vec<_> = runs.iter().flat_map(|&(value, times)| vec![Some(value); times]).collect();
         let got: Vec<_> = (1..20).map(|buckets| jump(KeyHash::new(key), buckets)).collect();
-        equal(|| format!("{key} in 1 to 19"), got, values)?;
+        assert_eq!(got, values, "{key} in 1 to 19");
     }
-    Ok(format!("{} values agree", 20 + SINGLE.len() + 19 * RUNS.len()))
 }
 
 /// The loop of the paper, unchanged: it goes through the octaves from the highest down, each with its own
@@ -85,6 +88,7 @@ fn loop_of_the_paper(key: u64, buckets: u32) -> u32 {
     let mut state = key;
     let mut draw = || {
         state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+
         // The mixer is that of `KeyHash`.
         KeyHash::mixed(state).get()
     };
@@ -92,6 +96,7 @@ fn loop_of_the_paper(key: u64, buckets: u32) -> u32 {
     if buckets <= 1 {
         return 0;
     }
+
     let first = draw();
     let mut octaves = low(first ^ first >> 32) & u32::MAX >> (buckets - 1).leading_zeros();
     while octaves != 0 {
@@ -115,6 +120,7 @@ fn loop_of_the_paper(key: u64, buckets: u32) -> u32 {
                 break;
             }
         }
+
         octaves ^= octave;
     }
     0
@@ -122,7 +128,8 @@ fn loop_of_the_paper(key: u64, buckets: u32) -> u32 {
 
 /// The function without loops equals the paper's loop, for every small number of buckets and around every
 /// power of two.
-pub(crate) fn jump_back_is_the_loop_of_the_paper() -> Result<String, String> {
+#[test]
+pub(crate) fn jump_back_is_the_loop_of_the_paper() {
     let mut rng = Rng::new(1);
     let around = (2..32).flat_map(|power| [(1_u32 << power) - 1, 1 << power, (1 << power) + 1]);
     let counts: Vec<u32> = (1..300).chain(around).chain([u32::MAX]).collect();
@@ -130,74 +137,74 @@ pub(crate) fn jump_back_is_the_loop_of_the_paper() -> Result<String, String> {
         for _ in 0..500 {
             let key = rng.draw();
             let got = jump_back(KeyHash::new(key), buckets);
-            equal(|| format!("{key:x} in {buckets}"), got, Some(loop_of_the_paper(key, buckets)))?;
+            assert_eq!(got, Some(loop_of_the_paper(key, buckets)), "{key:x} in {buckets}");
         }
     }
-    Ok(format!("{} values agree", counts.len() * 500))
 }
 
 /// Consistency: an additional bucket takes keys from the others, and no other key moves. Checked for many
 /// keys, and for the lowest and highest hashes.
-pub(crate) fn one_bucket_more_takes_keys_and_moves_no_others() -> Result<String, String> {
+#[test]
+fn one_bucket_more_takes_keys_and_moves_no_others() {
     let mut rng = Rng::new(2);
     let edges = [0, 1, u64::MAX, i64::MAX.unsigned_abs(), i64::MIN.unsigned_abs()];
     let keys: Vec<_> = edges.into_iter().chain((0..1_000).map(|_| rng.draw())).map(KeyHash::new).collect();
-    let mut moved = 0;
     for (name, function) in FUNCTIONS {
         for &key in &keys {
-            equal(|| format!("{name} in none"), function(key, 0), None)?;
+            assert_eq!(function(key, 0), None, "{name} in none");
             let mut before = Some(0);
             for buckets in 1..300 {
                 let now = function(key, buckets);
-                if now != before && now != Some(buckets - 1) {
-                    return Err(format!("{name}: {key:?} goes from {before:?} to {now:?} of {buckets}"));
-                }
-                moved += u32::from(now != before);
+                assert!(
+                    now == before || now == Some(buckets - 1),
+                    "{name}: {key:?} goes from {before:?} to {now:?} of {buckets}"
+                );
                 before = now;
             }
             for buckets in [1 << 31, u32::MAX] {
                 let bucket = function(key, buckets);
-                equal(
-                    || format!("{name} in {buckets}"),
-                    bucket.is_some_and(|bucket| bucket < buckets),
-                    true,
-                )?;
+                assert!(bucket.is_some_and(|bucket| bucket < buckets), "{name} in {buckets}");
             }
         }
     }
-    Ok(format!("{} keys: {moved} moves, each to the bucket that had come", 2 * keys.len()))
 }
 
 /// The tables agree with the functions. Invalid changes are rejected with the reason.
-pub(crate) fn nodes_come_and_go_at_the_end_only() -> Result<String, String> {
-    let (mut jumps, mut backs) = (Jump::new(Hashing::default()), JumpBack::new(Hashing::default()));
+#[test]
+fn nodes_come_and_go_at_the_end_only() {
+    let mut jumps = Jump::new(Hashing::default());
+    let mut backs = JumpBack::new(Hashing::default());
     let keys: Vec<_> = (0..200).map(KeyHash::mixed).collect();
-    equal(|| "no nodes".to_owned(), (jumps.owner(b"key"), backs.owner(b"key")), (None, None))?;
-    equal(|| "no nodes".to_owned(), (jumps.pop(), backs.pop()), (None, None))?;
+    assert_eq!((jumps.owner(b"key"), backs.owner(b"key")), (None, None), "no nodes");
+    assert_eq!((jumps.pop(), backs.pop()), (None, None), "no nodes");
+
     let mut steps = Vec::new();
     for count in 1..=40_u32 {
         let node = Node::new(format!("node {}", count * 7 % 41));
         steps.push((jumps.clone(), backs.clone(), node.clone()));
         let indexes = (jumps.push(node.clone()), backs.push(node.clone()));
         let both = (indexes.0.map(NodeIx::get), indexes.1.map(NodeIx::get));
-        equal(|| node.name().to_owned(), both, (Ok(count - 1), Ok(count - 1)))?;
+        assert_eq!(both, (Ok(count - 1), Ok(count - 1)), "{}", node.name());
+
         for &key in &keys {
             let got = [jumps.locate(key), backs.locate(key)].map(|index| index.map(NodeIx::get));
-            equal(|| format!("{key:?} of {count}"), got, [jump(key, count), jump_back(key, count)])?;
+            assert_eq!(got, [jump(key, count), jump_back(key, count)], "{key:?} of {count}");
         }
+
         let before = (jumps.clone(), backs.clone());
         let again = (jumps.push(node.clone()), backs.push(node.clone()));
         let reasons = (again.0.map_err(|error| error.reason), again.1.map_err(|error| error.reason));
-        equal(|| "twice".to_owned(), reasons, (Err(AddReason::Duplicate), Err(AddReason::Duplicate)))?;
-        let weight = Weight::new(2).map_err(|error| error.to_string())?;
+        assert_eq!(reasons, (Err(AddReason::Duplicate), Err(AddReason::Duplicate)), "twice");
+
+        let weight = Weight::new(2).unwrap();
         let heavy = Node::new("heavy").weighing(weight);
         let refused = jumps.push(heavy.clone()).map_err(|error| (error.node, error.reason));
-        equal(|| "heavy".to_owned(), refused, Err((heavy, AddReason::Weighted { weight })))?;
-        equal(|| "what is rejected changes nothing".to_owned(), (jumps.clone(), backs.clone()), before)?;
+        assert_eq!(refused, Err((heavy, AddReason::Weighted { weight })), "heavy");
+        assert_eq!((jumps.clone(), backs.clone()), before, "what is rejected changes nothing");
     }
+
     while let Some((jumps_before, backs_before, node)) = steps.pop() {
-        equal(|| "the last".to_owned(), (jumps.pop(), backs.pop()), (Some(node.clone()), Some(node)))?;
-        equal(|| "as before".to_owned(), (&jumps, &backs), (&jumps_before, &backs_before))?;
+        assert_eq!((jumps.pop(), backs.pop()), (Some(node.clone()), Some(node)), "the last");
+        assert_eq!((&jumps, &backs), (&jumps_before, &backs_before), "as before");
     }
-    Ok("40 nodes came and went".to_owned())
 }

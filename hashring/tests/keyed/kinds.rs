@@ -89,17 +89,20 @@ fn slots() -> MaglevSize {
 /// One table of each kind with numbered nodes, and the two that are numbered by definition.
 pub(crate) fn tables(count: u32) -> Vec<(&'static str, Box<dyn Place>)> {
     let nodes = || (0..count).map(|number| Node::new(number.to_string()));
-    let (mut jump, mut back) = (Jump::new(Hashing::default()), JumpBack::new(Hashing::default()));
+    let mut jump = Jump::new(Hashing::default());
+    let mut back = JumpBack::new(Hashing::default());
     for node in nodes() {
         jump.push(node.clone()).expect("new");
         back.push(node).expect("new");
     }
+
     let mut tables: Vec<(_, Box<dyn Place>)> = vec![("jump", Box::new(jump)), ("jump back", Box::new(back))];
     for kind in KINDS {
         let mut table = (kind.make)();
         for node in nodes() {
             table.add(node).expect("new");
         }
+
         tables.push((kind.name, Box::new(table)));
         if kind.weighs {
             let mut table = (kind.make)();

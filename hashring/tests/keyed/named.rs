@@ -4,34 +4,34 @@ use quorate_hashring::{
     Anchor, Elastic as _, Hashing, Hrw, Maglev, MaglevSize, Node, Place as _, PlaceExt as _, Ring, Weight,
 };
 
-use super::compared::equal;
-
 macro_rules! compare {
     ($($table:expr),*) => {$(
-        let (mut named, mut traits) = ($table, $table);
-        equal(|| "empty".to_owned(), (named.node_for("a"), named.nodes_for("a", 2)), (None, vec![]))?;
+        let mut named = $table;
+        let mut traits = $table;
+        assert_eq!((named.node_for("a"), named.nodes_for("a", 2)), (None, vec![]), "empty");
         for number in 0..20 {
             let name = format!("node {number}");
-            equal(|| name.clone(), named.add_node(name.as_str()), traits.add(Node::new(name.as_str())))?;
-            equal(|| name.clone(), named.add_node(name.clone()), traits.add(Node::new(name.as_str())))?;
+            assert_eq!(named.add_node(name.as_str()), traits.add(Node::new(name.as_str())), "{name}");
+            assert_eq!(named.add_node(name.clone()), traits.add(Node::new(name.as_str())), "{name}");
             let key = number.to_string();
             let nodes = traits.preferences(key.as_bytes()).filter_map(|index| traits.nodes().get(index));
             let nodes: Vec<_> = nodes.map(Node::name).collect();
-            equal(|| key.clone(), named.node_for(&key), traits.owner(key.as_bytes()).map(Node::name))?;
+            assert_eq!(named.node_for(&key), traits.owner(key.as_bytes()).map(Node::name), "{key}");
             for count in [0, 1, 3, nodes.len(), usize::MAX] {
-                equal(|| key.clone(), named.nodes_for(key.as_bytes(), count), nodes[..count.min(nodes.len())].to_vec())?;
+                assert_eq!(named.nodes_for(key.as_bytes(), count), nodes[..count.min(nodes.len())].to_vec(), "{key}");
             }
         }
         let heavy = Node::new("heavy").weighing(Weight::new(3).expect("not zero"));
-        equal(|| "heavy".to_owned(), named.add_node(heavy.clone()), traits.add(heavy))?;
+        assert_eq!(named.add_node(heavy.clone()), traits.add(heavy), "heavy");
         for name in ["node 3", "node 3", "nobody"] {
-            equal(|| name.to_owned(), named.remove_node(name), traits.remove(name))?;
+            assert_eq!(named.remove_node(name), traits.remove(name), "{name}");
         }
-        equal(|| stringify!($table).to_owned(), named, traits)?;
+        assert_eq!(named, traits, "{}", stringify!($table));
     )*};
 }
 
-pub(crate) fn methods_without_traits_do_the_same() -> Result<String, String> {
+#[test]
+fn methods_without_traits_do_the_same() {
     let hashing = Hashing::default();
     compare!(
         Ring::new(hashing, Ring::TOKENS),
@@ -39,5 +39,4 @@ pub(crate) fn methods_without_traits_do_the_same() -> Result<String, String> {
         Anchor::new(hashing),
         Maglev::new(hashing, MaglevSize::new(1_009).expect("a prime"))
     );
-    Ok("4 tables of 20 nodes".to_owned())
 }

@@ -2,65 +2,62 @@
 
 use quorate_hashring::{Elastic, Hashing, Hrw, Node, Place as _, PlaceExt as _, Weight};
 
-use super::{
-    compared::equal,
-    kinds::{hashes, preferences},
-};
+use super::kinds::{hashes, preferences};
 
 /// Pairs of names with equal tokens in the one-at-a-time hash, which has 32 bits.
 const TWINS: [[&str; 2]; 3] =
     [["node-20604", "node-24760"], ["node-20607", "node-24763"], ["node-20615", "node-24771"]];
 
 /// A table of these colliding nodes and others in some order. The colliding nodes have equal weights.
-fn table(others: u32, differ: bool, order: impl Fn(&mut Vec<Node>)) -> Result<Hrw, String> {
+fn table(others: u32, differ: bool, order: impl Fn(&mut Vec<Node>)) -> Hrw {
     let mut nodes = Vec::new();
     for (number, [first, second]) in (1..).zip(TWINS) {
-        let weight = Weight::new(if differ { number } else { 1 }).map_err(|error| error.to_string())?;
+        let weight = Weight::new(if differ { number } else { 1 }).unwrap();
         nodes.extend([first, second].map(|name| Node::new(name).weighing(weight)));
     }
     nodes.extend((0..others).map(|number| Node::new(number.to_string())));
     order(&mut nodes);
     let mut table = Hrw::new(Hashing::OneAtATime);
     for node in nodes {
-        table.add(node).map_err(|error| error.to_string())?;
+        table.add(node).unwrap();
     }
-    Ok(table)
+    table
 }
 
 /// Of two nodes with equal hashes, the first by name gets all keys, and the other is the next preference.
 /// This holds for any order of insertion, with and without weights, and for early and late preferences.
 /// Removing one of them removes the right one, and the other then gets its keys.
-pub(crate) fn ties_are_broken_by_name() -> Result<String, String> {
+#[test]
+pub(crate) fn ties_are_broken_by_name() {
     for [first, second] in TWINS {
         let token = |name| Hashing::OneAtATime.token(name, 0);
-        equal(|| format!("{first} and {second} are twins"), token(first), token(second))?;
+        assert_eq!(token(first), token(second), "{first} and {second} are twins");
     }
+
     let hashes = hashes(12, 200);
-    let mut met = 0;
     for (others, differ) in [(2, false), (2, true), (20, false), (20, true)] {
-        let forwards = table(others, differ, |_| ())?;
-        let backwards = table(others, differ, |nodes| nodes.reverse())?;
+        let forwards = table(others, differ, |_| ());
+        let backwards = table(others, differ, |nodes| nodes.reverse());
         for &hash in &hashes {
             let listed = preferences(&forwards, hash);
-            equal(|| format!("{hash:?} of {others}"), preferences(&backwards, hash), listed.clone())?;
+            assert_eq!(preferences(&backwards, hash), listed, "{hash:?} of {others}");
             for [first, second] in TWINS {
-                let at = |name: &str| listed.iter().position(|listed| listed == name).ok_or("not listed");
-                equal(|| format!("{second} is behind {first}"), at(second)?, at(first)? + 1)?;
-                met += 1;
+                let at = |name: &str| listed.iter().position(|listed| listed == name).unwrap();
+                assert_eq!(at(second), at(first) + 1, "{second} is behind {first}");
             }
         }
+
         let mut rest = backwards.clone();
         for [first, second] in TWINS {
-            let gone = rest.remove(first).map_err(|error| error.to_string())?;
-            equal(|| "who was named".to_owned(), gone.name(), first)?;
+            let gone = rest.remove(first).unwrap();
+            assert_eq!(gone.name(), first);
             for &hash in &hashes {
                 let before =
                     preferences(&forwards, hash).into_iter().filter(|name| rest.nodes().find(name).is_some());
-                equal(|| format!("{second} for {first}"), preferences(&rest, hash), before.collect())?;
+                assert_eq!(preferences(&rest, hash), before.collect::<Vec<_>>(), "{second} for {first}");
             }
-            rest.add(gone).map_err(|error| error.to_string())?;
+            rest.add(gone).unwrap();
         }
-        equal(|| "all are back".to_owned(), rest.preferences(b"").count(), 6 + others as usize)?;
+        assert_eq!(rest.preferences(b"").count(), 6 + others as usize, "all are back");
     }
-    Ok(format!("{met} pairs of twins in their order"))
 }

@@ -10,7 +10,7 @@ use quorate_machine::Rng;
 use quorate_sim::depth;
 use std::collections::BTreeMap;
 
-use super::tables::{ensure, nodes, sound, table};
+use super::tables::{nodes, table};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -36,15 +36,17 @@ fn twelve_seconds(load: &mut LoadSplit<u64>, rate: u32, mut key: impl FnMut() ->
 
 /// With uniform, skewed and clustered loads, there is a split point, and each side has 40 to 60 percent of
 /// the load.
-pub(crate) fn a_hot_range_is_cut_where_the_load_is() -> Result<String, String> {
-    let mut worst = 0.5_f64;
+#[test]
+fn a_hot_range_is_cut_where_the_load_is() {
     let limits = LoadLimits { imbalance_max: 150, samples: 40, ..LoadLimits::default() };
     for seed in 0..depth::scaled(32).max(4) {
         let mut rng = Rng::new(seed);
+
         // The density of keys rises, falls, or has two clusters.
         let shape = seed % 4;
         let mut draw = move || {
-            let (a, b) = (rng.below(10_000), rng.below(10_000));
+            let a = rng.below(10_000);
+            let b = rng.below(10_000);
             match shape {
                 0 => a,
                 1 => a.max(b),
@@ -52,22 +54,19 @@ pub(crate) fn a_hot_range_is_cut_where_the_load_is() -> Result<String, String> {
                 _ => a % 100 + if b % 3 == 0 { 0 } else { 1 << 40 },
             }
         };
-        let mut load = sound(LoadSplit::new(limits, seed))?;
+        let mut load = LoadSplit::new(limits, seed).unwrap();
         let now = twelve_seconds(&mut load, 3_000, &mut draw);
-        let Decision::Split(at) = load.decide(now) else { return Err(format!("no cut with seed {seed}")) };
+        let Decision::Split(at) = load.decide(now) else { panic!("no cut with seed {seed}") };
         let left = (0..20_000).filter(|_| draw() < at).count();
         let left = f64::from(u32::try_from(left).unwrap_or(0)) / 20_000.0;
-        ensure!((0.4..=0.6).contains(&left), "the cut at {at} leaves {left} on its left, with seed {seed}");
-        if (left - 0.5).abs() > (worst - 0.5).abs() {
-            worst = left;
-        }
+        assert!((0.4..=0.6).contains(&left), "the cut at {at} leaves {left} on its left, with seed {seed}");
     }
-    Ok(format!("the worst cut leaves {worst} on its left"))
 }
 
 /// A key with more than half of the load is reported as hot, and the range is not split.
-pub(crate) fn a_hot_key_is_not_cut_off() -> Result<String, String> {
-    let (mut hot, mut undecided) = (0, 0);
+#[test]
+pub(crate) fn a_hot_key_is_not_cut_off() {
+    let mut undecided = 0;
     for seed in 0..depth::scaled(40) {
         let mut rng = Rng::new(seed);
         let percent = 51 + seed;
@@ -78,42 +77,43 @@ pub(crate) fn a_hot_key_is_not_cut_off() -> Result<String, String> {
                 rng.below(if seed % 2 == 0 { 10_000 } else { 5_001 })
             }
         };
-        let mut load = sound(LoadSplit::new(LoadLimits::default(), seed))?;
+        let mut load = LoadSplit::new(LoadLimits::default(), seed).unwrap();
         let now = twelve_seconds(&mut load, 3_000, draw);
-        match load.decide(now) {
-            Decision::HotKey(5_000) => hot += 1,
-            Decision::Keep => undecided += 1,
-            wrong @ (Decision::HotKey(_) | Decision::Split(_) | Decision::Merge) => {
-                return Err(format!("a key with {percent} percent is answered by {wrong:?}"));
-            }
+        let decision = load.decide(now);
+        if decision == Decision::Keep {
+            undecided += 1;
+        } else {
+            assert_eq!(decision, Decision::HotKey(5_000), "a key with {percent} percent");
         }
     }
-    ensure!(undecided <= 5, "{undecided} hot keys are not called hot");
-    Ok(format!("{hot} hot keys, {undecided} too near to half to say"))
+    assert!(undecided <= 5, "{undecided} hot keys are not called hot");
 }
 
 /// With a constant load, ranges are split or merged at first and then stay the same, even over many decision
 /// periods.
-pub(crate) fn a_constant_load_never_flaps() -> Result<String, String> {
-    let (mut cuts, mut joins) = (0, 0);
+#[test]
+pub(crate) fn a_constant_load_never_flaps() {
+    let mut cuts = 0;
+    let mut joins = 0;
     let limits = low_limits();
     for seed in 0..depth::scaled(12) {
         let mut rng = Rng::new(seed);
+
         // The requests per second for each of 64 keys.
         let rates: Vec<u64> = (0..64).map(|_| rng.below(1 + (seed % 8) * 4)).collect();
-        let mut world = sound(World::new(limits, rates, seed % 3 == 0))?;
+        let mut world = World::new(limits, rates, seed % 3 == 0);
         for minute in 0..14 {
-            let (cut, joined) = sound(world.run(60))?;
-            (cuts, joins) = (cuts + cut, joins + joined);
-            ensure!(
+            let (cut, joined) = world.run(60);
+            cuts += cut;
+            joins += joined;
+            assert!(
                 minute < 10 || (cut, joined) == (0, 0),
                 "seed {seed}: still changing after {minute} minutes"
             );
-            ensure!(cut == 0 || !world.has_joined, "seed {seed}: what was joined is cut");
+            assert!(cut == 0 || !world.has_joined, "seed {seed}: what was joined is cut");
         }
     }
-    ensure!(!depth::is_full() || cuts > 10 && joins > 10, "{cuts} cuts and {joins} joins are too few to say");
-    Ok(format!("{cuts} cuts, {joins} joins, and none is taken back"))
+    assert!(!depth::is_full() || cuts > 10 && joins > 10, "{cuts} cuts and {joins} joins are too few to say");
 }
 
 /// Ranges with their loads, and an operator who follows all decisions.
@@ -127,33 +127,34 @@ struct World {
 }
 
 impl World {
-    fn new(limits: LoadLimits, rates: Vec<u64>, is_cut_up: bool) -> Result<Self, String> {
+    fn new(limits: LoadLimits, rates: Vec<u64>, is_cut_up: bool) -> Self {
         let mut map = RangeMap::new(());
-        for at in (1..64).filter(|_| is_cut_up) {
-            let last = map.locate(&at);
-            let (id, epoch) = (last.id, last.epoch);
-            sound(map.split(id, at, epoch))?;
+        if is_cut_up {
+            for at in 1..64 {
+                let last = map.locate(&at);
+                map.split(last.id, at, last.epoch).unwrap();
+            }
         }
         let mut world = Self { limits, rates, map, loads: BTreeMap::new(), now: SECOND, has_joined: false };
         for id in world.map.iter().map(|range| range.id).collect::<Vec<_>>() {
-            world.begin(id)?;
+            world.begin(id);
         }
-        Ok(world)
+        world
     }
 
-    fn begin(&mut self, id: RangeId) -> Result<(), String> {
-        self.loads.insert(id, sound(LoadSplit::new(self.limits, id.get()))?);
-        Ok(())
+    fn begin(&mut self, id: RangeId) {
+        self.loads.insert(id, LoadSplit::new(self.limits, id.get()).unwrap());
     }
 
     /// Runs for this number of seconds. Returns how many ranges were split and merged.
-    fn run(&mut self, seconds: u32) -> Result<(u32, u32), String> {
-        let (mut cuts, mut joins) = (0, 0);
+    fn run(&mut self, seconds: u32) -> (u32, u32) {
+        let mut cuts = 0;
+        let mut joins = 0;
         for _ in 0..seconds {
             for (key, &rate) in (0..).zip(&self.rates) {
                 for _ in 0..rate {
                     let id = self.map.locate(&key).id;
-                    let load = self.loads.get_mut(&id).ok_or("a range without a load")?;
+                    let load = self.loads.get_mut(&id).unwrap();
                     load.record(Touched::Key(&key), 1, self.now);
                 }
             }
@@ -164,38 +165,41 @@ impl World {
                 ranges.iter().filter_map(|(id, _)| Some(self.loads.get_mut(id)?.decide(now))).collect();
             for (range, decision) in ranges.iter().zip(&decisions) {
                 if let Decision::Split(at) = decision {
-                    let (left, right) = sound(self.map.split(range.0, *at, range.1))?;
-                    self.begin(left)?;
-                    self.begin(right)?;
+                    let (left, right) = self.map.split(range.0, *at, range.1).unwrap();
+                    self.begin(left);
+                    self.begin(right);
                     cuts += 1;
                 }
             }
             let joined = (1..ranges.len())
                 .find(|&i| decisions[i - 1] == Decision::Merge && decisions[i] == Decision::Merge);
             if let Some(i) = joined {
-                sound(self.map.merge(ranges[i - 1], ranges[i]))?;
-                self.begin(ranges[i - 1].0)?;
+                self.map.merge(ranges[i - 1], ranges[i]).unwrap();
+                self.begin(ranges[i - 1].0);
                 self.loads.remove(&ranges[i].0);
                 self.has_joined = true;
                 joins += 1;
             }
         }
-        Ok((cuts, joins))
+        (cuts, joins)
     }
 }
 
-pub(crate) fn spans_and_clocks_that_go_backwards() -> Result<String, String> {
+#[test]
+fn spans_and_clocks_that_go_backwards() {
     // Every request covers both sides of each possible split point, so there is no split.
-    let mut load = sound(LoadSplit::new(LoadLimits::default(), 1))?;
+    let mut load = LoadSplit::new(LoadLimits::default(), 1).unwrap();
     let mut now = SECOND;
     for request in 0..60_000_u64 {
-        let (from, to) = (request % 10, 1_000 + request % 10);
+        let from = request % 10;
+        let to = 1_000 + request % 10;
         load.record(Touched::Span(&from, &to), 1, now);
         now += SECOND / 5_000;
     }
-    ensure!(load.decide(now) == Decision::Keep, "a range is cut that is always read as a whole");
+    assert_eq!(load.decide(now), Decision::Keep, "a range is cut that is always read as a whole");
+
     // If start and end are exchanged, only the start counts.
-    let mut wrong = sound(LoadSplit::new(LoadLimits::default(), 1))?;
+    let mut wrong = LoadSplit::new(LoadLimits::default(), 1).unwrap();
     let mut right = wrong.clone();
     now = SECOND;
     for request in 0..60_000_u64 {
@@ -204,16 +208,21 @@ pub(crate) fn spans_and_clocks_that_go_backwards() -> Result<String, String> {
         right.record(Touched::Span(&key, &(key + 1)), 1, now);
         now += SECOND / 5_000;
     }
-    ensure!(wrong.decide(now) == right.decide(now), "a span that ends before it begins is not its first key");
-    ensure!(matches!(right.decide(now), Decision::Split(380..=620)), "{:?}", right.decide(now));
+    assert_eq!(
+        wrong.decide(now),
+        right.decide(now),
+        "a span that ends before it begins is not its first key"
+    );
+    assert!(matches!(right.decide(now), Decision::Split(380..=620)), "{:?}", right.decide(now));
 
     // In the end the range is cold, and stays so when the clock goes back. At the end of time nothing
     // overflows.
-    ensure!(right.decide(now + SECOND * 400) == Decision::Merge, "an idle range is not cold");
-    ensure!(right.decide(SECOND) == Decision::Merge, "a clock that goes back makes it warm");
+    assert_eq!(right.decide(now + SECOND * 400), Decision::Merge, "an idle range is not cold");
+    assert_eq!(right.decide(SECOND), Decision::Merge, "a clock that goes back makes it warm");
+
     right.record(Touched::Key(&1), u64::MAX, Duration::MAX);
     right.record(Touched::Key(&1), u64::MAX, Duration::MAX);
-    ensure!(right.decide(Duration::MAX) == Decision::Merge, "the end of time is warm");
+    assert_eq!(right.decide(Duration::MAX), Decision::Merge, "the end of time is warm");
 
     for (limits, expected) in [
         (LoadLimits { split_rate: 0, merge_rate: 0, ..LoadLimits::default() }, LoadLimitsError::SplitAlways),
@@ -234,19 +243,18 @@ pub(crate) fn spans_and_clocks_that_go_backwards() -> Result<String, String> {
         ),
     ] {
         let made = LoadSplit::<u64>::new(limits, 0).map(|_| ());
-        ensure!(made == Err(expected), "{made:?}, not {expected:?}");
+        assert_eq!(made, Err(expected));
     }
-    Ok("spans, idleness, clocks and limits".into())
 }
 
 /// Compared with exact counts: each estimate is within its stated error, no error exceeds `total / m`, and no
 /// frequent key is missing.
-pub(crate) fn counts_are_within_their_errors() -> Result<String, String> {
-    let mut streams = 0;
+#[test]
+pub(crate) fn counts_are_within_their_errors() {
     for seed in 0..60 {
         let mut rng = Rng::new(seed);
         let capacity = 1 + usize::try_from(rng.below(20)).unwrap_or(0);
-        let mut keys = sound(HotKeys::new(capacity))?;
+        let mut keys = HotKeys::new(capacity).unwrap();
         let mut exact: BTreeMap<u64, u64> = BTreeMap::new();
         for _ in 0..2_000 {
             // Few keys are frequent and many are rare. Later, other keys are frequent.
@@ -256,80 +264,85 @@ pub(crate) fn counts_are_within_their_errors() -> Result<String, String> {
             keys.record(&key, cost);
             *exact.entry(key).or_default() += cost;
         }
+
         let total: u64 = exact.values().sum();
-        ensure!(keys.total() == total, "{} of {total} are counted", keys.total());
-        ensure!(
+        assert_eq!(keys.total(), total);
+        assert!(
             u128::from(keys.error()) * capacity as u128 <= u128::from(total),
             "the error is {}",
             keys.error()
         );
+
         for (key, &times) in &exact {
             let estimate = keys.estimate(key);
-            ensure!(
+            assert!(
                 estimate.at_least <= times && times <= estimate.at_most,
                 "{key} comes {times} times, not {estimate:?}, with {capacity} counters"
             );
-            ensure!(
+            assert!(
                 u128::from(estimate.at_most - estimate.at_least) * capacity as u128 <= u128::from(total),
                 "{estimate:?} of {total} with {capacity} counters"
             );
             let is_counted = keys.top().any(|(top, _)| top == key);
-            ensure!(
+            assert!(
                 is_counted || u128::from(times) * capacity as u128 <= u128::from(total),
                 "{key} is missed"
             );
         }
-        ensure!(
-            keys.top().count() == capacity.min(exact.values().filter(|&&times| times > 0).count()),
+        assert_eq!(
+            keys.top().count(),
+            capacity.min(exact.values().filter(|&&times| times > 0).count()),
             "counters"
         );
-        ensure!(keys.top().is_sorted_by(|a, b| a.1.at_most >= b.1.at_most), "the top is not in order");
-        streams += 1;
+        assert!(keys.top().is_sorted_by(|a, b| a.1.at_most >= b.1.at_most), "the top is not in order");
     }
-    ensure!(HotKeys::<u8>::new(0).is_err(), "no counters count");
-    ensure!(HotKeys::<u8>::new(usize::MAX).is_err(), "too many counters");
-    Ok(format!("{streams} streams are counted within their errors"))
+    assert!(HotKeys::<u8>::new(0).is_err(), "no counters count");
+    assert!(HotKeys::<u8>::new(usize::MAX).is_err(), "too many counters");
 }
 
-pub(crate) fn hot_keys_are_served_by_several() -> Result<String, String> {
-    let slots = table(SlotSpec { copies: 3, ..SlotSpec::default() }, nodes(&[1, 1, 1, 1, 1], &[]))?;
-    let mut keys = sound(HotKeys::new(8))?;
+#[test]
+fn hot_keys_are_served_by_several() {
+    let slots = table(SlotSpec { copies: 3, ..SlotSpec::default() }, nodes(&[1, 1, 1, 1, 1], &[]));
+    let mut keys = HotKeys::new(8).unwrap();
     for request in 0..100_u8 {
         keys.record(&if request % 2 == 0 { vec![7] } else { vec![request] }, 1);
     }
+
     let served = |key: &Vec<u8>, copies: u32| -> Vec<_> {
         (0..12).map(|turn| keys.route(&slots, key, turn, FanOut { parts: 4, copies })).collect()
     };
     let cold = vec![1];
-    ensure!(
+    assert!(
         served(&cold, 3).iter().all(|&node| node == slots.locate(slots.hash(&cold))),
         "a cold key wanders"
     );
+
     for copies in [0, 1, 2, 3, 4, 100] {
         let prefers: Vec<_> = slots.preferences(&[7]).collect();
         let mut count = BTreeMap::new();
         for node in served(&vec![7], copies) {
             *count.entry(node).or_insert(0) += 1;
         }
+
         let nodes = prefers.len().min((copies as usize).max(1));
-        ensure!(count.len() == nodes, "{copies} replicas are {count:?}");
-        ensure!(count.keys().all(|node| node.is_some_and(|node| prefers.contains(&node))), "{count:?}");
+        assert_eq!(count.len(), nodes, "{copies} replicas are {count:?}");
+        assert!(count.keys().all(|node| node.is_some_and(|node| prefers.contains(&node))), "{count:?}");
         let first = served(&vec![7], copies)[0];
-        ensure!(first == prefers.first().copied(), "the first turn is {first:?}");
+        assert_eq!(first, prefers.first().copied());
     }
-    let none = sound(Slots::new(SlotSpec::default()))?;
-    ensure!(keys.route(&none, &vec![7], 5, FanOut { parts: 4, copies: 3 }).is_none(), "nobody serves");
-    Ok("hot keys are served by the first nodes that they prefer".into())
+
+    let none = Slots::new(SlotSpec::default()).unwrap();
+    assert!(keys.route(&none, &vec![7], 5, FanOut { parts: 4, copies: 3 }).is_none(), "nobody serves");
 }
 
 /// A range is split or merged only after its load was high or low for the configured time. A short
 /// interruption restarts that time.
-pub(crate) fn nothing_is_done_in_a_hurry() -> Result<String, String> {
+#[test]
+fn nothing_is_done_in_a_hurry() {
     let limits = low_limits();
-    let mut reached = vec![];
     for (rate, other, least) in [(400, 0, limits.sustained), (10, 70, limits.calm)] {
         for interrupted in [None, Some(7)] {
-            let mut load = sound(LoadSplit::new(limits, 1))?;
+            let mut load = LoadSplit::new(limits, 1).unwrap();
             let decided = (0..100_u32).find(|&second| {
                 let requests: u32 = if interrupted == Some(second) { other } else { rate };
                 for request in 0..requests {
@@ -340,12 +353,10 @@ pub(crate) fn nothing_is_done_in_a_hurry() -> Result<String, String> {
             });
             let begins = interrupted.map_or(0, |second| second + 1);
             let after = decided.map(|second| SECOND * (second + 1 - begins));
-            ensure!(
+            assert!(
                 after.is_some_and(|after| after >= least && after <= least + SECOND * 2),
                 "{rate} per second, {interrupted:?}: something is done after {after:?}, not {least:?}"
             );
-            reached.push(after);
         }
     }
-    Ok(format!("{reached:?}"))
 }

@@ -11,31 +11,30 @@ use quorate_hashring::{
 use quorate_machine::Rng;
 use quorate_sim::depth;
 
-use super::tables::{ensure, node, nodes, sound, table};
+use super::tables::{node, nodes, table};
 
 /// A ring of some of ten nodes, with few tokens.
-pub(crate) fn ring(rng: &mut Rng) -> Result<Ring, String> {
+pub(crate) fn ring(rng: &mut Rng) -> Ring {
     let tokens = NonZeroU32::MIN.saturating_add(u32::try_from(rng.below(8)).unwrap_or(0));
     let mut table = Ring::new(Hashing::default(), tokens);
-    change_nodes(&mut table, rng)?;
-    Ok(table)
+    change_nodes(&mut table, rng);
+    table
 }
 
 /// Adds and removes some nodes, or changes their weights.
-pub(crate) fn change_nodes(table: &mut Ring, rng: &mut Rng) -> Result<(), String> {
+pub(crate) fn change_nodes(table: &mut Ring, rng: &mut Rng) {
     for _ in 0..=rng.below(5) {
         let name = format!("n{}", rng.below(10));
         let weight = 1 + u32::try_from(rng.below(3)).unwrap_or(0);
         let zone = format!("z{}", rng.below(3));
         let is_there = table.nodes().find(&name).is_some();
         match rng.below(3) {
-            0 if is_there => drop(sound(table.remove(&name))?),
-            1 if is_there => drop(sound(table.set_weight(&name, sound(Weight::new(weight))?))?),
-            _ if !is_there => drop(sound(table.add(node(name, weight).within([zone])))?),
+            0 if is_there => _ = table.remove(&name).unwrap(),
+            1 if is_there => _ = table.set_weight(&name, Weight::new(weight).unwrap()).unwrap(),
+            _ if !is_there => _ = table.add(node(name, weight).within([zone])).unwrap(),
             _ => {}
         }
     }
-    Ok(())
 }
 
 /// The names of the first preferences of a hash.
@@ -49,116 +48,113 @@ fn strings(names: &[Arc<str>]) -> Vec<String> {
 }
 
 /// The plan has a change for this hash exactly if its replicas differ, and the change states the difference.
-fn check_hash(
-    plan: &Plan<HashSpan>,
-    hash: KeyHash,
-    before: &[String],
-    after: &[String],
-) -> Result<(), String> {
+fn check_hash(plan: &Plan<HashSpan>, hash: KeyHash, before: &[String], after: &[String]) {
     let mut found = plan.changes().iter().filter(|change| change.region().contains(hash));
-    let (first, second) = (found.next(), found.next());
-    ensure!(second.is_none(), "{hash:?} is in two changes");
+    let first = found.next();
+    let second = found.next();
+    assert!(second.is_none(), "{hash:?} is in two changes");
+
     match first {
-        None => ensure!(
-            before == after,
+        None => assert_eq!(
+            before, after,
             "{hash:?} goes from {before:?} to {after:?}, and the plan does not say so"
         ),
         Some(change) => {
-            let (old, new) = (strings(change.old()), strings(change.new()));
-            ensure!(
-                old == before && new == after,
-                "{hash:?} goes from {before:?} to {after:?}, not {change:?}"
-            );
-            ensure!(old != new, "{change:?} is none");
+            let old = strings(change.old());
+            let new = strings(change.new());
+            assert_eq!(old, before, "{hash:?} goes from {before:?} to {after:?}, not {change:?}");
+            assert_eq!(new, after, "{hash:?} goes from {before:?} to {after:?}, not {change:?}");
+            assert_ne!(old, new, "{change:?} is none");
         }
     }
-    Ok(())
 }
 
 /// Checks rings with replicas in a row and in zones at every border, next to it and in between, and slots.
-pub(crate) fn plans_are_the_exact_difference() -> Result<String, String> {
+#[test]
+pub(crate) fn plans_are_the_exact_difference() {
     let mut rng = Rng::new(4);
-    let mut hashes = 0;
     for round in 0..depth::scaled(120) {
-        let old = ring(&mut rng)?;
+        let old = ring(&mut rng);
         let mut new = old.clone();
-        change_nodes(&mut new, &mut rng)?;
+        change_nodes(&mut new, &mut rng);
         let copies = usize::try_from(rng.below(4)).unwrap_or(0);
-        let plan = sound(Plan::between(&old, &new, copies))?;
-        ensure!(
-            plan.is_between(sound(Fingerprint::of(&old, copies))?, sound(Fingerprint::of(&new, copies))?),
-            "prints"
+        let plan = Plan::between(&old, &new, copies).unwrap();
+        assert!(
+            plan.is_between(Fingerprint::of(&old, copies).unwrap(), Fingerprint::of(&new, copies).unwrap())
         );
+
         let zoned = round % 2 == 0 && copies > 0;
         let rule = Rule::copies(u16::try_from(copies.max(1)).unwrap_or(1)).strict(0);
         let spreads =
-            (sound(Spread::new(old.clone(), rule.clone()))?, sound(Spread::new(new.clone(), rule))?);
-        let spread = sound(Plan::between_spreads(&spreads.0, &spreads.1))?;
+            (Spread::new(old.clone(), rule.clone()).unwrap(), Spread::new(new.clone(), rule).unwrap());
+        let spread = Plan::between_spreads(&spreads.0, &spreads.1).unwrap();
         let borders = old.tokens().chain(new.tokens()).map(|(token, _)| token);
         let around = borders.flat_map(|token| [token.wrapping_sub(1), token, token.wrapping_add(1)]);
         let others = (0..50).map(|i| KeyHash::mixed(i).get()).chain([0, u64::MAX, 1 << 63]);
         for hash in around.chain(others).map(KeyHash::new).collect::<Vec<_>>() {
-            check_hash(&plan, hash, &names(&old, hash, copies), &names(&new, hash, copies))?;
+            check_hash(&plan, hash, &names(&old, hash, copies), &names(&new, hash, copies));
             if zoned {
                 let of = |spread: &Spread<Ring>| -> Vec<String> {
                     let nodes = spread.replicas_of(hash);
                     nodes.nodes().map(|node| spread.node(node).map_or("", Node::name).to_owned()).collect()
                 };
-                check_hash(&spread, hash, &of(&spreads.0), &of(&spreads.1))?;
+                check_hash(&spread, hash, &of(&spreads.0), &of(&spreads.1));
             }
-            hashes += 1;
         }
     }
+
     for _ in 0..depth::scaled(60) {
         let weights: Vec<u32> =
             (0..=rng.below(6)).map(|_| 1 + u32::try_from(rng.below(3)).unwrap_or(0)).collect();
-        let mut old = table(SlotSpec { count: 100, copies: 2, ..SlotSpec::default() }, nodes(&weights, &[]))?;
-        sound(old.add(Node::new("z")))?;
+        let mut old = table(SlotSpec { count: 100, copies: 2, ..SlotSpec::default() }, nodes(&weights, &[]));
+        old.add(Node::new("z")).unwrap();
         let new = old.rebalanced();
-        let plan = sound(Plan::between(&old, &new, 2))?;
+        let plan = Plan::between(&old, &new, 2).unwrap();
         let mut applied = old.clone();
         for change in plan.changes() {
             let find = |name: &Arc<str>| applied.nodes().find(name);
             let replicas: Vec<_> = change.new().iter().filter_map(find).collect();
-            sound(applied.assign(applied.epoch(), *change.region(), &replicas))?;
+            applied.assign(applied.epoch(), *change.region(), &replicas).unwrap();
         }
+
         for slot in 0..100 {
-            ensure!(
-                applied.replicas(slot) == new.replicas(slot),
+            assert_eq!(
+                applied.replicas(slot),
+                new.replicas(slot),
                 "slot {slot} of the plan is not that of the table"
             );
         }
-        ensure!(sound(Plan::between(&applied, &new, 2))?.is_empty(), "something is left to do");
+        assert!(Plan::between(&applied, &new, 2).unwrap().is_empty(), "something is left to do");
     }
-    Ok(format!(
-        "{hashes} hashes of pairs of rings move as planned, and tables of slots become what they shall"
-    ))
 }
 
 /// The arcs of a plan and the unchanged ones add up to 2⁶⁴, and adjacent arcs with the same change are
 /// merged.
-pub(crate) fn arcs_of_plans_go_all_around() -> Result<String, String> {
+#[test]
+fn arcs_of_plans_go_all_around() {
     let [a, b] = ["a", "b"].map(|name| ring_of(Hashing::default(), [Node::new(name)]));
-    let (a, b) = (a?, b?);
-    let plan = sound(Plan::between(&a, &b, 1))?;
-    ensure!(plan.changes().len() == 1, "one owner for another is {:?}", plan.changes());
+    let plan = Plan::between(&a, &b, 1).unwrap();
+    assert_eq!(plan.changes().len(), 1, "one owner for another is {:?}", plan.changes());
+
     let all = plan.changes()[0].region();
-    ensure!(all.extent() == 1 << 64, "all hashes are {}", all.extent());
-    ensure!(plan.moved() == Fraction::new(1, 1) && plan.minimum() == Fraction::new(1, 1), "{}", plan.moved());
+    assert_eq!(all.extent(), 1 << 64);
+    assert_eq!(plan.moved(), Fraction::new(1, 1));
+    assert_eq!(plan.minimum(), Fraction::new(1, 1));
 
     let mut rng = Rng::new(5);
-    let mut arcs = 0;
     for _ in 0..100 {
-        let old = ring(&mut rng)?;
+        let old = ring(&mut rng);
         let mut new = old.clone();
-        change_nodes(&mut new, &mut rng)?;
-        let plan = sound(Plan::between(&old, &new, 1))?;
+        change_nodes(&mut new, &mut rng);
+        let plan = Plan::between(&old, &new, 1).unwrap();
         let extents: u128 = plan.changes().iter().map(|change| change.region().extent()).sum();
-        ensure!(extents <= 1 << 64, "{extents} hashes move");
+        assert!(extents <= 1 << 64, "{extents} hashes move");
+
         if new.nodes().is_empty() {
             continue;
         }
-        ensure!(plan.moved() == Fraction::new(extents, 1 << 64), "{} of {extents}", plan.moved());
+        assert_eq!(plan.moved(), Fraction::new(extents, 1 << 64), "{} of {extents}", plan.moved());
+
         // Compute the same by iterating over all borders.
         let mut borders: Vec<u64> = old.tokens().chain(new.tokens()).map(|(token, _)| token).collect();
         borders.sort_unstable();
@@ -169,41 +165,42 @@ pub(crate) fn arcs_of_plans_go_all_around() -> Result<String, String> {
             if borders.len() == 1 { 1 << 64 } else { u128::from(borders[i].wrapping_sub(after)) }
         };
         let walked: u128 = (0..borders.len()).filter(|&i| changes(borders[i])).map(length).sum();
-        ensure!(walked == extents, "{extents} hashes move, not {walked}");
+        assert_eq!(walked, extents);
+
         for (i, change) in plan.changes().iter().enumerate() {
             for other in plan.changes().iter().skip(i + 1) {
                 let touch =
                     change.region().to == other.region().after || other.region().to == change.region().after;
                 let alike = change.old() == other.old() && change.new() == other.new();
-                ensure!(!(touch && alike), "{change:?} and {other:?} are one");
+                assert!(!(touch && alike), "{change:?} and {other:?} are one");
             }
         }
-        arcs += plan.changes().len();
     }
-    Ok(format!("{arcs} arcs of 100 plans"))
 }
 
 /// A ring with 4 tokens per unit of weight.
-pub(crate) fn ring_of(hashing: Hashing, nodes: impl IntoIterator<Item = Node>) -> Result<Ring, String> {
+pub(crate) fn ring_of(hashing: Hashing, nodes: impl IntoIterator<Item = Node>) -> Ring {
     let mut ring = Ring::new(hashing, NonZeroU32::MIN.saturating_add(3));
     for node in nodes {
-        sound(ring.add(node))?;
+        ring.add(node).unwrap();
     }
-    Ok(ring)
+    ring
 }
 
-pub(crate) fn what_moves_is_at_least_what_has_to() -> Result<String, String> {
+#[test]
+fn what_moves_is_at_least_what_has_to() {
     let mut rng = Rng::new(6);
     for _ in 0..200 {
-        let old = ring(&mut rng)?;
+        let old = ring(&mut rng);
         let mut new = old.clone();
-        change_nodes(&mut new, &mut rng)?;
+        change_nodes(&mut new, &mut rng);
         for copies in 1..4 {
-            let plan = sound(Plan::between(&old, &new, copies))?;
-            ensure!(plan.moved() >= plan.unavoidable(), "{} of {}", plan.moved(), plan.unavoidable());
-            ensure!(plan.moved() <= Fraction::new(1, 1), "{} moves", plan.moved());
+            let plan = Plan::between(&old, &new, copies).unwrap();
+            assert!(plan.moved() >= plan.unavoidable(), "{} of {}", plan.moved(), plan.unavoidable());
+            assert!(plan.moved() <= Fraction::new(1, 1), "{} moves", plan.moved());
         }
     }
+
     for (old, new, least) in [
         (vec![1, 1, 1], vec![1, 1, 1, 1], (1, 4)),
         (vec![1, 1, 1, 1], vec![1, 1, 1], (1, 4)),
@@ -214,29 +211,32 @@ pub(crate) fn what_moves_is_at_least_what_has_to() -> Result<String, String> {
         (vec![1, 1], vec![], (0, 1)),
     ] {
         let spec = SlotSpec { count: 240, ..SlotSpec::default() };
-        let slots = (table(spec, nodes(&old, &[]))?, table(spec, nodes(&new, &[]))?);
-        let plan = sound(Plan::between(&slots.0, &slots.1, 1))?;
-        ensure!(plan.minimum() == Fraction::new(least.0, least.1), "{} is not {least:?}", plan.minimum());
+        let slots = (table(spec, nodes(&old, &[])), table(spec, nodes(&new, &[])));
+        let plan = Plan::between(&slots.0, &slots.1, 1).unwrap();
+        assert_eq!(plan.minimum(), Fraction::new(least.0, least.1), "{} is not {least:?}", plan.minimum());
+
         let [old, new] = [old, new].map(|weights| ring_of(Hashing::default(), nodes(&weights, &[])));
-        let plan = sound(Plan::between(&old?, &new?, 2))?;
-        ensure!(plan.minimum() == Fraction::new(least.0, least.1), "{} is not {least:?}", plan.minimum());
+        let plan = Plan::between(&old, &new, 2).unwrap();
+        assert_eq!(plan.minimum(), Fraction::new(least.0, least.1), "{} is not {least:?}", plan.minimum());
     }
+
     let heavy = |weights: &[u32]| {
-        sound(ModN::new(Hashing::default()).with_nodes(sound(Nodes::of(nodes(weights, &[])))?))
+        ModN::new(Hashing::default()).with_nodes(Nodes::of(nodes(weights, &[])).unwrap()).unwrap()
     };
-    let swapped = moved_keys(&heavy(&[1, 1])?, &heavy(&[1])?, []).minimum;
-    ensure!(swapped == Fraction::new(1, 2), "{swapped}");
+    let swapped = moved_keys(&heavy(&[1, 1]), &heavy(&[1]), []).minimum;
+    assert_eq!(swapped, Fraction::new(1, 2));
+
     // With a single replica, rebalancing moves exactly the minimum.
     for count in [100, 240, 1_000] {
         let spec = SlotSpec { count, ..SlotSpec::default() };
-        let mut old = table(spec, nodes(&[1, 1, 1, 1, 1], &[]))?;
-        sound(old.add(Node::new("f")))?;
-        let plan = sound(Plan::between(&old, &old.rebalanced(), 1))?;
-        ensure!(plan.moved() == plan.unavoidable(), "{} of {}", plan.moved(), plan.unavoidable());
+        let mut old = table(spec, nodes(&[1, 1, 1, 1, 1], &[]));
+        old.add(Node::new("f")).unwrap();
+        let plan = Plan::between(&old, &old.rebalanced(), 1).unwrap();
+        assert_eq!(plan.moved(), plan.unavoidable());
+
         let apart = plan.moved().as_f64() - plan.minimum().as_f64();
-        ensure!(apart.abs() * f64::from(count) < 6.0, "{} is far from {}", plan.moved(), plan.minimum());
+        assert!(apart.abs() * f64::from(count) < 6.0, "{} is far from {}", plan.moved(), plan.minimum());
     }
-    Ok("no plan moves less than it has to".into())
 }
 
 type Owners = Vec<Arc<str>>;
@@ -245,9 +245,9 @@ fn owners(names: &[&str]) -> Owners {
     names.iter().map(|name| Arc::from(*name)).collect()
 }
 
-pub(crate) fn ranges_are_compared_piece_by_piece() -> Result<String, String> {
+#[test]
+fn ranges_are_compared_piece_by_piece() {
     let mut rng = Rng::new(7);
-    let mut pieces = 0;
     for _ in 0..100 {
         let mut map: RangeMap<u8, Owners> = RangeMap::new(owners(&["a", "b"]));
         let mut old = map.clone();
@@ -257,48 +257,48 @@ pub(crate) fn ranges_are_compared_piece_by_piece() -> Result<String, String> {
             }
             let key = u8::try_from(1 + rng.below(255)).unwrap_or(1);
             let range = map.locate(&key);
-            let (id, epoch) = (range.id, range.epoch);
+            let id = range.id;
+            let epoch = range.epoch;
             if rng.below(2) == 0 {
                 let _ = map.split(id, key, epoch);
             } else {
                 let lists: [&[&str]; 4] = [&["a", "b"], &["b", "a"], &["c"], &["a", "c", "d"]];
-                sound(map.assign(id, owners(lists[usize::try_from(rng.below(4)).unwrap_or(0)]), epoch))?;
+                map.assign(id, owners(lists[usize::try_from(rng.below(4)).unwrap_or(0)]), epoch).unwrap();
             }
         }
-        let plan = sound(Plan::between_ranges(&old, &map))?;
+
+        let plan = Plan::between_ranges(&old, &map).unwrap();
         for key in 0..=255_u8 {
             let within = |span: &KeySpan<u8>| {
                 span.start.is_none_or(|start| start <= key) && span.end.is_none_or(|end| key < end)
             };
             let mut found = plan.changes().iter().filter(|change| within(change.region()));
-            let (before, after) = (old.locate(&key).value, map.locate(&key).value);
+            let before = old.locate(&key).value;
+            let after = map.locate(&key).value;
             match (found.next(), found.next()) {
-                (None, _) => ensure!(before == after, "key {key} moves and the plan does not say so"),
+                (None, _) => assert_eq!(before, after, "key {key} moves and the plan does not say so"),
                 (Some(change), None) => {
-                    ensure!(
-                        change.old() == &before[..] && change.new() == &after[..],
-                        "key {key}: {change:?}"
-                    );
+                    assert_eq!(change.old(), &before[..], "key {key}: {change:?}");
+                    assert_eq!(change.new(), &after[..], "key {key}: {change:?}");
                 }
-                (Some(_), Some(_)) => return Err(format!("key {key} is in two changes")),
+                (Some(_), Some(_)) => panic!("key {key} is in two changes"),
             }
         }
-        pieces += plan.changes().len();
-        ensure!(sound(Plan::between_ranges(&map, &map))?.is_empty(), "nothing moves to itself");
+        assert!(Plan::between_ranges(&map, &map).unwrap().is_empty(), "nothing moves to itself");
     }
-    Ok(format!("{pieces} pieces of 100 maps"))
 }
 
-pub(crate) fn fractions_are_exact() -> Result<String, String> {
-    let mut compared = 0;
+#[test]
+fn fractions_are_exact() {
     for (a, b) in (0..12_u128).flat_map(|a| (1..12_u128).map(move |b| (a, b))) {
         for (c, d) in (0..12_u128).flat_map(|c| (1..12_u128).map(move |d| (c, d))) {
-            let (one, two) = (Fraction::new(a, b), Fraction::new(c, d));
-            ensure!(one.cmp(&two) == (a * d).cmp(&(c * b)), "{a}/{b} and {c}/{d}");
-            ensure!((one == two) == (a * d == c * b), "{a}/{b} and {c}/{d}");
-            compared += 1;
+            let one = Fraction::new(a, b);
+            let two = Fraction::new(c, d);
+            assert_eq!(one.cmp(&two), (a * d).cmp(&(c * b)), "{a}/{b} and {c}/{d}");
+            assert_eq!((one == two), (a * d == c * b), "{a}/{b} and {c}/{d}");
         }
     }
+
     let most = u128::MAX;
     for (one, two, order) in [
         (Fraction::new(most, most - 1), Fraction::new(most - 1, most - 2), Ordering::Less),
@@ -308,78 +308,91 @@ pub(crate) fn fractions_are_exact() -> Result<String, String> {
         (Fraction::new(5, 0), Fraction::ZERO, Ordering::Equal),
         (Fraction::new(0, 0), Fraction::ZERO, Ordering::Equal),
     ] {
-        ensure!(one.cmp(&two) == order && two.cmp(&one) == order.reverse(), "{one} and {two}");
+        assert_eq!(one.cmp(&two), order, "{one} and {two}");
+        assert_eq!(two.cmp(&one), order.reverse(), "{one} and {two}");
     }
-    Ok(format!("{compared} pairs of fractions"))
 }
 
-pub(crate) fn tables_of_different_kinds_have_no_plan() -> Result<String, String> {
+#[test]
+fn tables_of_different_kinds_have_no_plan() {
     let spec = SlotSpec { count: 64, ..SlotSpec::default() };
-    let one = table(spec, nodes(&[1, 1], &[]))?;
+    let one = table(spec, nodes(&[1, 1], &[]));
     let incomparable = |plan: Result<Plan<u32>, PlanError>| matches!(plan, Err(PlanError::Incomparable(_)));
     for other in [
         SlotSpec { count: 65, ..spec },
         SlotSpec { hashing: Hashing::keyed([0, 1]), ..spec },
         SlotSpec { tags: true, ..spec },
     ] {
-        let other = table(other, nodes(&[1, 1], &[]))?;
-        ensure!(incomparable(Plan::between(&one, &other, 1)), "a plan to {:?}", other.spec());
+        let other = table(other, nodes(&[1, 1], &[]));
+        assert!(incomparable(Plan::between(&one, &other, 1)), "a plan to {:?}", other.spec());
     }
+
     let mut rng = Rng::new(8);
-    let old = ring(&mut rng)?;
-    let other = ring_of(Hashing::keyed([1, 2]), old.nodes().iter().map(|(_, node)| node.clone()))?;
-    ensure!(Plan::between(&old, &other, 1).is_err(), "a plan between rings that hash differently");
-    let none = ring_of(Hashing::default(), [])?;
-    ensure!(sound(Plan::between(&none, &none, 3))?.is_empty(), "nothing moves among no nodes");
+    let old = ring(&mut rng);
+    let other = ring_of(Hashing::keyed([1, 2]), old.nodes().iter().map(|(_, node)| node.clone()));
+    assert!(Plan::between(&old, &other, 1).is_err(), "a plan between rings that hash differently");
+
+    let none = ring_of(Hashing::default(), []);
+    assert!(Plan::between(&none, &none, 3).unwrap().is_empty(), "nothing moves among no nodes");
 
     // A plan belongs to its two tables only.
     let mut two = one.clone();
-    sound(two.add(Node::new("c")))?;
-    let (two, print) = (two.rebalanced(), |slots: &Slots| Fingerprint::of(slots, 1));
-    let plan = sound(Plan::between(&one, &two, 1))?;
-    ensure!(plan.is_between(sound(print(&one))?, sound(print(&two))?), "a plan is not for its tables");
-    ensure!(!plan.is_between(sound(print(&two))?, sound(print(&one))?), "a plan goes both ways");
+    two.add(Node::new("c")).unwrap();
+    let two = two.rebalanced();
+    let print = |slots: &Slots| Fingerprint::of(slots, 1);
+    let plan = Plan::between(&one, &two, 1).unwrap();
+    assert!(plan.is_between(print(&one).unwrap(), print(&two).unwrap()), "a plan is not for its tables");
+    assert!(!plan.is_between(print(&two).unwrap(), print(&one).unwrap()), "a plan goes both ways");
+
     let mut heavier = one.clone();
-    sound(heavier.set_weight("a", sound(Weight::new(2))?))?;
-    let prints =
-        [sound(print(&one))?, sound(print(&two))?, sound(print(&heavier))?, sound(Fingerprint::of(&one, 0))?];
+    heavier.set_weight("a", Weight::new(2).unwrap()).unwrap();
+    let prints = [
+        print(&one).unwrap(),
+        print(&two).unwrap(),
+        print(&heavier).unwrap(),
+        Fingerprint::of(&one, 0).unwrap(),
+    ];
+
     for (i, print) in prints.iter().enumerate() {
-        ensure!(prints.iter().position(|other| other == print) == Some(i), "two tables are {print}");
+        assert_eq!(prints.iter().position(|other| other == print), Some(i), "two tables are {print}");
     }
+
     // Node indexes have no effect.
-    let again = table(spec, [node("b", 1), node("a", 1)])?;
-    ensure!(print(&again) == print(&one), "a fingerprint depends on indexes");
-    ensure!(sound(Plan::between(&again, &one, 1))?.is_empty(), "indexes move");
-    Ok("plans are for their tables".into())
+    let again = table(spec, [node("b", 1), node("a", 1)]);
+    assert_eq!(print(&again), print(&one), "a fingerprint depends on indexes");
+    assert!(Plan::between(&again, &one, 1).unwrap().is_empty(), "indexes move");
 }
 
-pub(crate) fn keys_are_counted_where_there_are_no_regions() -> Result<String, String> {
+#[test]
+fn keys_are_counted_where_there_are_no_regions() {
     let hashes: Vec<_> = (0..4_000).map(KeyHash::mixed).collect();
     let mut rng = Rng::new(9);
     for _ in 0..40 {
-        let old = ring(&mut rng)?;
+        let old = ring(&mut rng);
         let mut new = old.clone();
-        change_nodes(&mut new, &mut rng)?;
-        let plan = sound(Plan::between(&old, &new, 1))?;
+        change_nodes(&mut new, &mut rng);
+        let plan = Plan::between(&old, &new, 1).unwrap();
         let planned = |&&hash: &&KeyHash| plan.changes().iter().any(|change| change.region().contains(hash));
         let counted = moved_keys(&old, &new, hashes.iter().copied());
-        ensure!(counted.moved == hashes.iter().filter(planned).count() as u64, "{counted:?}");
-        ensure!(counted.minimum == plan.minimum(), "{counted:?}, not {}", plan.minimum());
+        assert_eq!(counted.moved, hashes.iter().filter(planned).count() as u64, "{counted:?}");
+        assert_eq!(counted.minimum, plan.minimum(), "{counted:?}, not {}", plan.minimum());
     }
+
     // `Hrw` moves no key unnecessarily, and `ModN` moves nearly all keys.
-    let all = sound(Nodes::of(nodes(&[1, 1, 1, 1], &[])))?;
+    let all = Nodes::of(nodes(&[1, 1, 1, 1], &[])).unwrap();
     let mut more = all.clone();
-    sound(more.add(Node::new("e")))?;
-    let hrw = |nodes: &Nodes| sound(Hrw::new(Hashing::default()).with_nodes(nodes.clone()));
-    let mod_n = |nodes: &Nodes| sound(ModN::new(Hashing::default()).with_nodes(nodes.clone()));
-    let good = moved_keys(&hrw(&all)?, &hrw(&more)?, hashes.iter().copied());
-    let bad = moved_keys(&mod_n(&all)?, &mod_n(&more)?, hashes.iter().copied());
-    ensure!(good.needless == 0 && good.moved > 600, "{good:?}");
-    ensure!(bad.needless > 2_000 && bad.moved > 3_000, "{bad:?}");
-    ensure!(good.minimum == Fraction::new(1, 5), "{good:?}");
-    let none = sound(ModN::new(Hashing::default()).with_nodes(Nodes::new()))?;
-    let born = moved_keys(&none, &hrw(&all)?, hashes.iter().copied());
-    ensure!((born.moved, born.needless) == (4_000, 0), "{born:?}");
-    ensure!(moved_keys(&none, &none, []).part() == Fraction::ZERO, "nothing of nothing");
-    Ok(format!("{} keys are counted as planned", hashes.len()))
+    more.add(Node::new("e")).unwrap();
+    let hrw = |nodes: &Nodes| Hrw::new(Hashing::default()).with_nodes(nodes.clone()).unwrap();
+    let mod_n = |nodes: &Nodes| ModN::new(Hashing::default()).with_nodes(nodes.clone()).unwrap();
+    let good = moved_keys(&hrw(&all), &hrw(&more), hashes.iter().copied());
+    let bad = moved_keys(&mod_n(&all), &mod_n(&more), hashes.iter().copied());
+    assert_eq!(good.needless, 0, "{good:?}");
+    assert!(good.moved > 600, "{good:?}");
+    assert!(bad.needless > 2_000 && bad.moved > 3_000, "{bad:?}");
+    assert_eq!(good.minimum, Fraction::new(1, 5), "{good:?}");
+
+    let none = ModN::new(Hashing::default()).with_nodes(Nodes::new()).unwrap();
+    let born = moved_keys(&none, &hrw(&all), hashes.iter().copied());
+    assert_eq!((born.moved, born.needless), (4_000, 0), "{born:?}");
+    assert_eq!(moved_keys(&none, &none, []).part(), Fraction::ZERO, "nothing of nothing");
 }

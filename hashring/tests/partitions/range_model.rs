@@ -95,7 +95,9 @@ impl Model {
         };
         self.ranges.remove(&right.0);
         self.ranges.insert(left.0, (epoch, found[0].1));
-        self.keys.values_mut().filter(|of| **of == right.0).for_each(|of| *of = left.0);
+        for of in self.keys.values_mut().filter(|of| **of == right.0) {
+            *of = left.0;
+        }
         Ok(epoch)
     }
 
@@ -126,41 +128,50 @@ pub fn step(map: &mut Map, model: &mut Model, op: Op) -> Result<(), String> {
     let pick = |number: u8| RangeId::new(u64::from(number) % (model.next + 1));
     let seen = |id: RangeId, stale: bool| {
         let mut epoch = model.ranges.get(&id).map(|(epoch, _)| *epoch).unwrap_or_default();
-        epoch.version -= u64::from(stale && epoch.version > 0);
+        if stale {
+            epoch.version = epoch.version.saturating_sub(1);
+        }
         epoch
     };
-    let (before, is_refused) =
-        (map.clone(), |refused: bool, after: &Map, before: &Map| !refused || after == before);
+    let before = map.clone();
+
     match op {
         Op::Split { range, at, stale } => {
             // Mostly the range that contains the key.
             let id = if range < 200 { model.keys[&at] } else { pick(range) };
             let epoch = seen(id, stale);
-            let (ours, theirs) = (map.split(id, at, epoch), model.split(id, at, epoch));
+            let ours = map.split(id, at, epoch);
+            let theirs = model.split(id, at, epoch);
             if let Err(error) = &ours {
                 ensure!(error.at == at, "{op:?} gives {error:?} back");
             }
             let ours = ours.map_err(|error| error.reason);
             ensure!(ours == theirs, "{op:?}: {ours:?}, not {theirs:?}");
-            ensure!(is_refused(ours.is_err(), map, &before), "{op:?} is rejected and has changed something");
+            ensure!(ours.is_ok() || *map == before, "{op:?} is rejected and has changed something");
         }
         Op::Merge { left, right, next, stale } => {
             let left = if next { model.keys[&left] } else { pick(left) };
             let after = model.last(left).and_then(|last| model.keys.get(&last.checked_add(1)?)).copied();
-            let right = after.filter(|_| next).unwrap_or_else(|| pick(right));
-            let ((a, b), (c, d)) = ((left, seen(left, stale)), (right, seen(right, false)));
-            let (ours, theirs) = (map.merge((a, b), (c, d)), model.merge((a, b), (c, d)));
+            let right = match after {
+                Some(after) if next => after,
+                _ => pick(right),
+            };
+            let left = (left, seen(left, stale));
+            let right = (right, seen(right, false));
+            let ours = map.merge(left, right);
+            let theirs = model.merge(left, right);
             ensure!(ours == theirs, "{op:?}: {ours:?}, not {theirs:?}");
-            ensure!(is_refused(ours.is_err(), map, &before), "{op:?} is rejected and has changed something");
+            ensure!(ours.is_ok() || *map == before, "{op:?} is rejected and has changed something");
         }
         Op::Assign { range, value, stale } => {
-            let id = model.keys.get(&range).copied().filter(|_| range % 4 > 0).unwrap_or_else(|| pick(range));
+            let id = if range % 4 > 0 { model.keys[&range] } else { pick(range) };
             let value = if value { 'b' } else { 'a' };
             let epoch = seen(id, stale);
-            let (ours, theirs) = (map.assign(id, value, epoch), model.assign(id, value, epoch));
+            let ours = map.assign(id, value, epoch);
+            let theirs = model.assign(id, value, epoch);
             let ours = ours.map(|(epoch, _)| epoch).map_err(|error| error.reason);
             ensure!(ours == theirs, "{op:?}: {ours:?}, not {theirs:?}");
-            ensure!(is_refused(ours.is_err(), map, &before), "{op:?} is rejected and has changed something");
+            ensure!(ours.is_ok() || *map == before, "{op:?} is rejected and has changed something");
         }
     }
     agree(map, model)
@@ -177,6 +188,7 @@ fn agree(map: &Map, model: &Model) -> Result<(), String> {
         ensure!(found.end.is_none_or(|&end| key < end), "key {key} is after {found:?}");
         ensure!(map.get(id) == Some(found), "{id} is {:?}", map.get(id));
     }
+
     let all: Vec<_> = map.iter().collect();
     ensure!(all.len() == map.len() && all.len() == model.ranges.len(), "{} ranges", all.len());
     ensure!(all.windows(2).all(|two| two[0].end.is_some() && two[0].end == two[1].start), "a gap in {all:?}");

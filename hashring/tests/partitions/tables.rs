@@ -2,22 +2,6 @@
 
 use quorate_hashring::{Node, NodeIx, Nodes, Place as _, SlotSpec, Slots, Weight};
 
-/// Returns an error if a condition is false.
-macro_rules! ensure {
-    ($holds:expr, $($broken:tt)*) => {{
-        let holds: bool = $holds;
-        if !holds {
-            return Err(format!($($broken)*));
-        }
-    }};
-}
-pub(crate) use ensure;
-
-/// Converts an unexpected error to the error of a check.
-pub(crate) fn sound<T, E: core::fmt::Display>(result: Result<T, E>) -> Result<T, String> {
-    result.map_err(|error| error.to_string())
-}
-
 pub(crate) fn node(name: impl Into<String>, weight: u32) -> Node {
     Node::new(name.into()).weighing(Weight::new(weight).unwrap_or(Weight::ONE))
 }
@@ -33,18 +17,18 @@ pub(crate) fn nodes(weights: &[u32], zones: &[&str]) -> Vec<Node> {
 }
 
 /// A table of these nodes.
-pub(crate) fn table(spec: SlotSpec, nodes: impl IntoIterator<Item = Node>) -> Result<Slots, String> {
-    Ok(sound(Slots::new(spec))?.with_nodes(sound(Nodes::of(nodes))?))
+pub(crate) fn table(spec: SlotSpec, nodes: impl IntoIterator<Item = Node>) -> Slots {
+    Slots::new(spec).unwrap().with_nodes(Nodes::of(nodes).unwrap())
 }
 
 /// A table with these replicas, given as numbers of the nodes sorted by name.
-pub(crate) fn filled(spec: SlotSpec, nodes: &[Node], replicas: &[Vec<u32>]) -> Result<Slots, String> {
-    let mut slots = table(spec, nodes.iter().cloned())?;
+pub(crate) fn filled(spec: SlotSpec, nodes: &[Node], replicas: &[Vec<u32>]) -> Slots {
+    let mut slots = table(spec, nodes.iter().cloned());
     for (slot, replicas) in (0..).zip(replicas) {
         let replicas: Vec<NodeIx> = replicas.iter().copied().map(NodeIx::new).collect();
-        sound(slots.assign(slots.epoch(), slot, &replicas))?;
+        slots.assign(slots.epoch(), slot, &replicas).unwrap();
     }
-    Ok(slots)
+    slots
 }
 
 /// The replicas of each slot.

@@ -67,7 +67,8 @@ impl Elastic for Given {
 /// Up to 10 nodes in up to 3 regions with up to 3 zones each. Zones of different regions have the same names.
 pub(crate) fn topology(rng: &mut Rng) -> Given {
     let mut table = Given::new();
-    let (regions, zones) = (1 + rng.below(3), 1 + rng.below(3));
+    let regions = 1 + rng.below(3);
+    let zones = 1 + rng.below(3);
     for i in 0..=rng.below(10) {
         let path = [format!("region-{}", rng.below(regions)), format!("zone-{}", rng.below(zones))];
         table.add(Node::new(format!("node-{i}")).within(path)).expect("names differ");

@@ -46,14 +46,12 @@ impl Model {
     }
 
     /// Checks that the ring has exactly these tokens.
-    pub(crate) fn is(&self, ring: &Ring) -> Result<(), String> {
+    #[track_caller]
+    pub(crate) fn assert_matches(&self, ring: &Ring) {
         let tokens: Vec<_> = ring.tokens().map(|(token, node)| (token, name(ring, node))).collect();
         let model: Vec<_> = self.0.iter().map(|(token, name)| (*token, Some(name.as_str()))).collect();
-        if tokens == model && ring.token_count() == model.len() {
-            return Ok(());
-        }
-        let differs = tokens.iter().zip(&model).find(|(is, should)| is != should);
-        Err(format!("{} tokens, not {}; first {differs:?}", tokens.len(), model.len()))
+        assert_eq!(tokens, model);
+        assert_eq!(ring.token_count(), model.len());
     }
 
     /// The hashes most likely to reveal a bug: each token, the hashes next to it, and the lowest and highest
@@ -81,13 +79,13 @@ pub(crate) fn weighing(name: &str, weight: u32) -> Node {
 }
 
 /// A ring to which the nodes were added in random order.
-pub(crate) fn shuffled(per_weight: u32, nodes: &[(String, u32)], random: &mut Rng) -> Result<Ring, String> {
+pub(crate) fn shuffled(per_weight: u32, nodes: &[(String, u32)], random: &mut Rng) -> Ring {
     let mut ring = Ring::new(Hashing::default(), tokens(per_weight));
     for index in order(nodes.len(), random) {
         let (name, weight) = &nodes[index];
-        ring.add(weighing(name, *weight)).map_err(|error| error.to_string())?;
+        ring.add(weighing(name, *weight)).unwrap();
     }
-    Ok(ring)
+    ring
 }
 
 pub(crate) fn order(count: usize, random: &mut Rng) -> Vec<usize> {

@@ -27,18 +27,23 @@ fn pairs(count: u32) -> Vec<Pair> {
         after.add(Node::new("new")).expect("room");
         (Box::new(table), Box::new(after))
     }
-    let (hashing, given) = (hashing(9), nodes(count));
+
+    let hashing = hashing(9);
+    let given = nodes(count);
     let jump = Jump::new(hashing).with_nodes(given.clone()).expect("weight 1");
     let back = JumpBack::new(hashing).with_nodes(given.clone()).expect("weight 1");
-    let (mut jump_after, mut back_after) = (jump.clone(), back.clone());
+    let mut jump_after = jump.clone();
+    let mut back_after = back.clone();
     jump_after.push(Node::new("new")).expect("room");
     back_after.push(Node::new("new")).expect("room");
     let anchor = Anchor::new(hashing).with_nodes(given.clone()).expect("weight 1");
     let mut removed = Anchor::new(hashing).with_nodes(nodes(count + 5)).expect("weight 1");
+
     for number in [1, 3, 2, 7, 4] {
         let name = format!("10.1.0.{number}:80");
         removed.remove(&name).expect("it is there");
     }
+
     let maglev = Maglev::new(hashing, MaglevSize::SMALL).with_nodes(given.clone()).expect("few");
     let of = |name, (before, after)| -> Pair { (name, before, after) };
     vec![
@@ -55,13 +60,14 @@ fn pairs(count: u32) -> Vec<Pair> {
 /// With equal nodes, a new one takes `1 / (n + 1)` of the keys, and removing it returns them, within 5
 /// standard deviations (6 · 10⁻⁷ for each of 12 tables). No other keys move, except `n / (n + 1)` of all keys
 /// in `ModN`, and up to one percent of the slots in `Maglev`.
-pub(crate) fn as_many_keys_move_as_have_to() -> Result<String, String> {
+#[test]
+fn as_many_keys_move_as_have_to() {
     let hashes = hashes(9, 0, depth::scaled(KEYS));
-    let mut report = Vec::new();
     for count in [10_u32, 100] {
         for (name, before, after) in pairs(count) {
             let new = after.nodes().find("new");
-            let (before, after) = (owners(&before, &hashes), owners(&after, &hashes));
+            let before = owners(&before, &hashes);
+            let after = owners(&after, &hashes);
             let moved = before.iter().zip(&after).filter(|(before, after)| before != after).count();
             let to_others =
                 before.iter().zip(&after).filter(|(before, after)| before != after && **after != new).count();
@@ -73,68 +79,65 @@ pub(crate) fn as_many_keys_move_as_have_to() -> Result<String, String> {
             };
             let needed = if name == "Maglev" { moved - to_others } else { moved };
             let off = deviations(needed, hashes.len(), expected);
-            report.push(format!("{name} of {count}: {moved}, {to_others} of them to others"));
-            if off > 5.0 || to_others > others_max {
-                return Err(format!("{}, {off:.1} standard deviations off", report.join("; ")));
-            }
+            assert!(off <= 5.0, "{name} of {count}: {moved} keys moved, {off:.1} standard deviations off");
+            assert!(to_others <= others_max, "{name} of {count}: {to_others} keys moved to other nodes");
         }
     }
-    Ok(format!("keys moved to one node more: {}", report.join("; ")))
 }
 
 /// If one of 20 nodes changes its weight from 2 to 3, 3/41 − 2/40 of the keys move, all of them to that node,
 /// within 5 standard deviations.
-pub(crate) fn a_weight_that_changes_moves_as_many_keys_as_have_to() -> Result<String, String> {
+#[test]
+fn a_weight_that_changes_moves_as_many_keys_as_have_to() {
     let hashes = hashes(9, 1, depth::scaled(KEYS));
     let [two, three] = [2, 3].map(|weight| Weight::new(weight).expect("not zero"));
     let mut table = Hrw::new(hashing(9));
     for (_, node) in nodes(20).iter() {
-        table.add(node.clone().weighing(two)).map_err(|error| error.to_string())?;
+        table.add(node.clone().weighing(two)).unwrap();
     }
+
     let name = "10.1.0.13:80";
     let before = owners(&table, &hashes);
-    table.set_weight(name, three).map_err(|error| error.to_string())?;
+    table.set_weight(name, three).unwrap();
     let after = owners(&table, &hashes);
     let index = table.nodes().find(name);
     let moved = before.iter().zip(&after).filter(|(before, after)| before != after).count();
-    if before.iter().zip(&after).any(|(before, after)| before != after && *after != index) {
-        return Err("a key moved that need not".to_owned());
-    }
+    assert!(
+        !before.iter().zip(&after).any(|(before, after)| before != after && *after != index),
+        "a key moved that need not"
+    );
+
     let off = deviations(moved, hashes.len(), 3.0 / 41.0 - 2.0 / 40.0);
-    let report = format!("{moved} keys moved, {off:.1} standard deviations off");
-    if off > 5.0 { Err(report) } else { Ok(report) }
+    assert!(off <= 5.0, "{moved} keys moved, {off:.1} standard deviations off");
 }
 
 /// Of three replicas per key on `n` nodes, `3 / (n + 1)` must move to a new node. If preferences rank all
 /// nodes, exactly that many move. If they come from rehashes, up to `(3 − 1) / 2n` more do, because a key
 /// uses more than three hashes. Within 5 standard deviations (6 · 10⁻⁷, as for independent replicas).
-pub(crate) fn replicas_move_hardly_more_than_the_minimum() -> Result<String, String> {
+#[test]
+fn replicas_move_hardly_more_than_the_minimum() {
     const COPIES: u32 = 3;
     const COUNT: u32 = 20;
     let mut hashes = hashes(9, 2, depth::scaled(KEYS));
     hashes.truncate(50_000);
-    let mut report = Vec::new();
     for (name, before, after) in
         pairs(COUNT).into_iter().filter(|(name, ..)| !["remainder", "Maglev"].contains(name))
     {
-        let (mut lost, mut twice) = (0, 0);
+        let mut lost = 0;
         for &hash in &hashes {
             let copies =
                 |table: &dyn Place| -> Vec<_> { table.preferences_of(hash).take(COPIES as usize).collect() };
             let after = copies(&after);
             let gone = copies(&before).into_iter().filter(|node| !after.contains(node)).count();
             lost += gone;
-            twice += usize::from(gone > 1);
+            assert!(name != "rendezvous" || gone <= 1, "{hash:?} loses {gone} replicas");
         }
+
         let all = hashes.len() * COPIES as usize;
         let part = 1.0 / (f64::from(COUNT) + 1.0);
         let more = 1.0 + f64::from(COPIES - 1) / f64::from(2 * COUNT);
         let expected = if name == "rendezvous" { part } else { part * more };
         let off = deviations(lost, all, expected);
-        report.push(format!("{name}: {lost} of {all} replicas, {twice} keys lose two"));
-        if off > 5.0 || name == "rendezvous" && twice > 0 {
-            return Err(format!("{}, {off:.1} standard deviations off", report.join("; ")));
-        }
+        assert!(off <= 5.0, "{name}: {lost} of {all} replicas moved, {off:.1} standard deviations off");
     }
-    Ok(format!("moved to one node more of 20: {}", report.join("; ")))
 }

@@ -12,7 +12,8 @@ const SEEDS: u64 = 100;
 
 /// First, second and third preferences are balanced like random ones. The test fails if more than 10 of 300
 /// chi-squares exceed the 99th percentile: a false alarm rate of 3 · 10⁻⁴ for each of nine tables.
-pub(crate) fn every_rank_of_preferences_is_even() -> Result<String, String> {
+#[test]
+fn every_rank_of_preferences_is_even() {
     let mut rejected: Vec<(&str, u32)> = tables(0, 1, 2).into_iter().map(|(name, _)| (name, 0)).collect();
     for seed in 0..depth::scaled(SEEDS) {
         let hashes = hashes(seed, seed % FAMILIES, 3_000);
@@ -25,18 +26,20 @@ pub(crate) fn every_rank_of_preferences_is_even() -> Result<String, String> {
             }
             for rank in ranks {
                 let counts = counts(table, rank.into_iter());
-                *rejected += u32::from(is_one_of_a_hundred(chi_square(&counts, &[1.0; 10]), 9));
+                if is_one_of_a_hundred(chi_square(&counts, &[1.0; 10]), 9) {
+                    *rejected += 1;
+                }
             }
         }
     }
-    let report = format!("ranks that are uneven in one of a hundred: {rejected:?}");
-    if rejected.iter().any(|(_, rejected)| *rejected > 10) { Err(report) } else { Ok(report) }
+    assert!(rejected.iter().all(|(_, rejected)| *rejected <= 10), "uneven ranks: {rejected:?}");
 }
 
 /// If a node failed, its keys would spread evenly over all others. The test fails if more than 6 of 100
 /// chi-squares of second preferences exceed the 99th percentile: a false alarm rate of 10⁻⁴ for each of nine
 /// tables.
-pub(crate) fn a_removed_nodes_keys_spread_over_all_others() -> Result<String, String> {
+#[test]
+pub(crate) fn a_removed_nodes_keys_spread_over_all_others() {
     let mut rejected: Vec<(&str, u32)> = tables(0, 1, 2).into_iter().map(|(name, _)| (name, 0)).collect();
     for seed in 0..depth::scaled(SEEDS) {
         let hashes = hashes(seed, seed % FAMILIES, 20_000);
@@ -46,11 +49,10 @@ pub(crate) fn a_removed_nodes_keys_spread_over_all_others() -> Result<String, St
             let seconds = of_failed.filter_map(|&hash| table.preferences_of(hash).nth(1));
             let mut counts = counts(table, seconds);
             counts.remove(4);
-            *rejected += u32::from(is_one_of_a_hundred(chi_square(&counts, &[1.0; 9]), 8));
-            if *rejected > 6 {
-                return Err(format!("{name}: {rejected} of {} failures spread unevenly", seed + 1));
+            if is_one_of_a_hundred(chi_square(&counts, &[1.0; 9]), 8) {
+                *rejected += 1;
             }
+            assert!(*rejected <= 6, "{name}: {rejected} of {} failures spread unevenly", seed + 1);
         }
     }
-    Ok(format!("failures that spread unevenly in one of a hundred: {rejected:?}"))
 }
