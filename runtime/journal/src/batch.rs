@@ -1,6 +1,6 @@
 //! What the journal hands to the journal's thread.
 
-use std::error::Error;
+use std::{error::Error, mem};
 
 use quorate_machine::Ticket;
 use quorate_wire::journal::{Header, Writer};
@@ -47,6 +47,17 @@ impl Batch {
     pub(crate) fn has_capacity_for(&self, more: &Self) -> bool {
         let encoded = self.deferred.is_none() && more.deferred.is_none();
         encoded && self.bytes.len() + more.bytes.len() <= BUFFER_BYTES_KEPT
+    }
+
+    /// Appends the records of `more`, which keeps its emptied buffer.
+    pub(crate) fn take_from(&mut self, more: &mut Self) {
+        self.bytes.extend_from_slice(&more.bytes);
+        self.ticket = more.ticket.or(self.ticket);
+        self.sequence = more.sequence;
+        self.records += more.records;
+
+        more.bytes.clear();
+        *more = Self { bytes: mem::take(&mut more.bytes), ..Self::EMPTY };
     }
 }
 

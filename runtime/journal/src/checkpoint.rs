@@ -72,9 +72,10 @@ impl Checkpoint {
     ) -> Result<Written, WriteError> {
         let file = files::checkpoint_path(folder, generation);
         let written = self.write(folder, generation).map_err(WriteError::at(&file))?;
-        written
-            .publish(folder, generation, journal_first)
-            .map_err(WriteError::at(&folder.join(files::CURRENT)))?;
+
+        let marker = folder.join(files::CURRENT);
+        written.publish(folder, generation, journal_first).map_err(WriteError::at(&marker))?;
+
         files::clean(folder, generation).map_err(WriteError::at(folder))?;
         Ok(written)
     }
@@ -84,7 +85,9 @@ impl Checkpoint {
         let header: Header = files::new_header(1);
         let mut frames = Writer::new(&header, 0, self.record_bytes_max);
         let mut piece = header.encode().to_vec();
-        let (mut bytes, mut synced) = (0, 0);
+
+        let mut bytes = 0;
+        let mut synced = 0;
         loop {
             let next = (self.next_frame)(&mut frames, &mut piece).transpose().map_err(io::Error::other)?;
             if next.is_none() || piece.len() >= PIECE_BYTES {
@@ -100,6 +103,7 @@ impl Checkpoint {
                 break;
             }
         }
+
         file.sync_all()?;
         platform::sync_directory(folder)?;
         Ok(Written { bytes, frames: frames.sequence_next() - 1 })

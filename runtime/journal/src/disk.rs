@@ -1,3 +1,5 @@
+//! The file that the WAL thread appends to.
+
 use std::{
     fs::File,
     io::{self, Seek as _, SeekFrom, Write as _},
@@ -38,13 +40,16 @@ impl Disk for File {
     #[allow(clippy::cast_possible_truncation, reason = "a page is short")]
     fn preallocate(&mut self, range: Range<u64>) -> io::Result<()> {
         static PAGE: [u8; PAGE_BYTES as usize] = [PADDING; PAGE_BYTES as usize];
+
         let mut at = range.start;
         while at < range.end {
             let padding = &PAGE[(at % PAGE_BYTES) as usize..];
             self.write_all(padding)?;
             at += padding.len() as u64;
         }
-        self.seek(SeekFrom::Start(range.start)).map(drop)
+
+        self.seek(SeekFrom::Start(range.start))?;
+        Ok(())
     }
 
     fn truncate(&mut self, length: u64) -> io::Result<()> {

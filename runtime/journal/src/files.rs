@@ -38,13 +38,19 @@ impl Marker {
         let path = folder.join(CURRENT);
         let text = folder::read_text(&path).map_err(JournalFolderError::io(&path))?;
         let Some(text) = text else { return Ok(None) };
-        let number = |name| folder::field(&text, name).and_then(|value| value.parse().ok());
-        let (Some(generation), Some(checkpoint_frames), Some(journal_first)) =
-            (number("generation"), number("checkpoint_frames"), number("journal_first"))
-        else {
-            return Err(JournalFolderError::Marker { path });
-        };
-        Ok(Some(Self { generation, checkpoint_frames, journal_first }))
+        match Self::parse(&text) {
+            Some(marker) => Ok(Some(marker)),
+            None => Err(JournalFolderError::Marker { path }),
+        }
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let number = |name| folder::field(text, name)?.parse().ok();
+        Some(Self {
+            generation: number("generation")?,
+            checkpoint_frames: number("checkpoint_frames")?,
+            journal_first: number("journal_first")?,
+        })
     }
 
     pub(crate) fn publish(&self, folder: &Path) -> io::Result<()> {
@@ -95,28 +101,35 @@ pub(crate) fn replace(
     create: &Create<'_>,
 ) -> io::Result<Box<dyn Disk>> {
     let temporary = folder.join(TEMPORARY);
-    let written = create(&temporary).and_then(|mut file| {
-        file.append(bytes)?;
-        file.sync()?;
-        Ok(file)
-    });
+    let written = write_synced(&temporary, bytes, create);
     let Ok(file) = written else {
         // It may be long, and the disk may be full. If it stays, the next start overwrites it.
         let _ = fs::remove_file(&temporary);
         return written;
     };
+
     fs::rename(&temporary, path)?;
     platform::sync_directory(folder)?;
+    Ok(file)
+}
+
+fn write_synced(path: &Path, bytes: &[u8], create: &Create<'_>) -> io::Result<Box<dyn Disk>> {
+    let mut file = create(path)?;
+    file.append(bytes)?;
+    file.sync()?;
     Ok(file)
 }
 
 /// Deletes checkpoints that were not published. If that fails, or there is no marker yet, it is up to
 /// [`open`](crate::open::open) to say so.
 pub(crate) fn discard_unfinished(folder: &Path) {
-    if let Ok(Some(marker)) = Marker::read(folder) {
-        // The previous process may have been killed before the marker was durable. Until it is, a power failure
-        // brings back the old marker, which needs the old files.
-        let _ = platform::sync_directory(folder).and_then(|()| clean(folder, marker.generation));
+    let Ok(Some(marker)) = Marker::read(folder) else { return };
+
+    // The previous process may have been killed before the marker was durable. Until it is, a power failure
+    // brings back the old marker, which needs the old files.
+    let synced = platform::sync_directory(folder);
+    if synced.is_ok() {
+        let _ = clean(folder, marker.generation);
     }
 }
 
@@ -126,6 +139,7 @@ pub(crate) fn clean(folder: &Path, published: u64) -> io::Result<()> {
         let entry = entry?;
         let name = entry.file_name();
         let Some(name) = name.to_str() else { continue };
+
         let stale_journal = generation_in(name, "journal-").is_some_and(|found| found < published);
         let stale_checkpoint = generation_in(name, "checkpoint-").is_some_and(|found| found != published);
         if stale_journal || stale_checkpoint {

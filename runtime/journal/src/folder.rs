@@ -218,14 +218,17 @@ impl Folder {
             return Err(FolderError::NotAFolder { path: path.to_owned() });
         }
         reject_foreign_files(path)?;
+
         create(path)?;
         let lock = lock(path)?;
         check_format(path, &identity)?;
+
         // A checkpoint that was interrupted because it filled the disk must not keep the node from starting.
         files::discard_unfinished(path);
         if let Some(founders) = founders {
             members::check(path, founders)?;
         }
+
         let id = read_id(path)?;
         let incarnation = next_incarnation(path)?;
         Ok(Self { path: path.to_owned(), identity, id, incarnation, _lock: lock })
@@ -277,6 +280,7 @@ fn reject_foreign_files(path: &Path) -> Result<(), FolderError> {
     if !path.exists() || path.join(FORMAT).exists() {
         return Ok(());
     }
+
     for entry in fs::read_dir(path).map_err(FolderError::unwritable(path))? {
         let name = entry.map_err(FolderError::unwritable(path))?.file_name();
         let found = name.to_string_lossy().into_owned();
@@ -292,9 +296,10 @@ fn create(path: &Path) -> Result<(), FolderError> {
     if path.is_dir() {
         return Ok(());
     }
+
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let made = fs::create_dir_all(parent).and_then(|()| platform::create_private_directory(path));
-    made.map_err(FolderError::unwritable(path))?;
+    fs::create_dir_all(parent).map_err(FolderError::unwritable(path))?;
+    platform::create_private_directory(path).map_err(FolderError::unwritable(path))?;
     platform::sync_directory(parent).map_err(FolderError::unwritable(parent))
 }
 
@@ -325,6 +330,7 @@ pub(crate) fn lock_shared(path: &Path) -> Result<Option<Lock>, FolderError> {
         Err(_) if path.is_file() => return Err(FolderError::NotAFolder { path: path.to_owned() }),
         opened => opened.map_err(FolderError::unwritable(&file))?,
     };
+
     FileExt::try_lock_shared(&lock).map_err(|error| not_locked(path, error))?;
     Ok(Some(Lock(lock)))
 }
@@ -343,6 +349,7 @@ fn check_format(path: &Path, identity: &Identity) -> Result<(), FolderError> {
             format!("quorate data folder\nformat {FORMAT_VERSION}\ncluster {cluster}\nnode {}\n", node.0);
         return publish(path, FORMAT, &text).map_err(FolderError::unwritable(&path.join(FORMAT)));
     };
+
     if found != *identity {
         return Err(FolderError::Foreign { expected: identity.clone(), found });
     }
@@ -353,6 +360,7 @@ fn check_format(path: &Path, identity: &Identity) -> Result<(), FolderError> {
 pub(crate) fn read_format(path: &Path) -> Result<Option<Identity>, FolderError> {
     let file = path.join(FORMAT);
     let Some(text) = read_text(&file).map_err(FolderError::unwritable(&file))? else { return Ok(None) };
+
     let damaged = || FolderError::Damaged { path: file.clone() };
     let found: u32 = field(&text, "format").and_then(|value| value.parse().ok()).ok_or_else(damaged)?;
     if found > FORMAT_VERSION {
@@ -383,6 +391,7 @@ fn next_incarnation(path: &Path) -> Result<u64, FolderError> {
         None => 0,
         Some(text) => text.trim().parse::<u64>().map_err(|_| FolderError::Damaged { path: file.clone() })?,
     };
+
     let incarnation = latest.saturating_add(1);
     publish(path, INCARNATION, &format!("{incarnation}\n")).map_err(FolderError::unwritable(&file))?;
     Ok(incarnation)
@@ -413,6 +422,7 @@ fn publish_through(folder: &Path, temporary: &str, name: &str, text: &str) -> io
     let mut file = File::create(&temporary)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
+
     fs::rename(&temporary, folder.join(name))?;
     platform::sync_directory(folder)
 }

@@ -28,7 +28,8 @@ const BATCH_BYTES_ENCODED: usize = 1 << 20;
 ///
 /// ```
 /// use std::sync::mpsc;
-/// use quorate_journal::{Folder, Identity, Journal, Limits};
+///
+/// use quorate_journal::{Folder, Identity, Journal, Limits, Report};
 /// use quorate_machine::{Durable as _, Effect, Input, Machine as _, NodeId, Outbox, Time};
 /// use quorate_quorum::Voters;
 /// use quorate_raft::{Config, Raft};
@@ -41,12 +42,17 @@ const BATCH_BYTES_ENCODED: usize = 1 << 20;
 /// let seed = folder.incarnation(); // mix the node's id into it if there are others
 /// let config = Config::new(node, Voters::majority([node])?);
 /// let recover = |image| Raft::recover(config, image, seed, Time::ZERO);
+///
 /// let (notify, notified) = mpsc::channel();
+/// let observe = move |_: Report<'_>| {
+///     let _ = notify.send(());
+/// };
 /// let (mut raft, mut journal, _) =
-///     Journal::open::<Raft, Postcard>(folder, Limits::default(), recover, move |_| drop(notify.send(())))?;
+///     Journal::open::<Raft, Postcard>(folder, Limits::default(), recover, observe)?;
 ///
 /// // A turn: one or more inputs, here the first deadline.
-/// let (now, mut out) = (raft.deadline().unwrap_or_default(), Outbox::new());
+/// let now = raft.deadline().unwrap_or_default();
+/// let mut out = Outbox::new();
 /// raft.step(now, Input::Wake, &mut out);
 /// for effect in out.drain() {
 ///     match effect {
@@ -124,6 +130,7 @@ impl Journal {
         } else {
             self.encode_on_thread::<R, C>(record);
         }
+
         self.batch.records += 1;
         self.batch.ticket = ticket.or(self.batch.ticket);
         Ok(())
@@ -135,14 +142,12 @@ impl Journal {
         C: Codec<R>,
     {
         let encode: Encode = Box::new(move |frames, bytes| {
-            let appended = frames.append(bytes, |body| C::encode(&record, body));
-            appended.map(drop).map_err(Into::into)
+            frames.append(bytes, |body| C::encode(&record, body))?;
+            Ok(())
         });
-        let frames = &self.frames;
-        let deferred = self
-            .batch
-            .deferred
-            .get_or_insert_with(|| Deferred { frames: frames.clone(), records: Vec::new() });
+
+        let empty = || Deferred { frames: self.frames.clone(), records: Vec::new() };
+        let deferred = self.batch.deferred.get_or_insert_with(empty);
         deferred.records.push(encode);
         self.batch.sequence += 1;
     }
@@ -153,6 +158,7 @@ impl Journal {
         if self.batch.bytes.is_empty() {
             return;
         }
+
         self.sizes.file_bytes += self.batch.length() as u64;
         self.sizes.journal_bytes += self.batch.length() as u64;
         if self.batch.deferred.is_some() {
@@ -160,6 +166,7 @@ impl Journal {
             let next = Header::new(self.salt, self.batch.sequence + 1);
             self.frames = Writer::new(&next, self.frames.synced(), self.limits.record_bytes_max);
         }
+
         self.thread.append(&mut self.batch);
     }
 
@@ -177,11 +184,13 @@ impl Journal {
         if ended {
             return Err(RunError::Thread);
         }
+
         self.frames.mark_synced(sequence);
         if self.sizes.pending.is_some_and(|pending| pending <= published) {
             self.sizes.pending = None;
             self.sizes.checkpoint_bytes = checkpoint_bytes;
         }
+
         let has_advanced = ticket > self.acknowledged;
         self.acknowledged = ticket;
         Ok(has_advanced.then_some(ticket))
@@ -240,12 +249,19 @@ impl Journal {
         if pending.is_some() || !(is_due || file_is_long) {
             return;
         }
+
         debug_assert!(self.batch.bytes.is_empty(), "a checkpoint includes all records before it");
-        let checkpoint = is_due.then(|| {
+        if is_due {
             let mut records = Vec::new();
             machine.checkpoint(&mut |record| records.push(record));
-            Checkpoint::new::<_, C>(self.limits.record_bytes_max, records)
-        });
+            self.rotate(Some(Checkpoint::new::<_, C>(self.limits.record_bytes_max, records)));
+        } else {
+            self.rotate(None);
+        }
+    }
+
+    /// Begins a new segment. A checkpoint replaces all earlier ones.
+    fn rotate(&mut self, checkpoint: Option<Checkpoint>) {
         let generation = self.sizes.generation + 1;
         let first = self.frames.sequence_next();
         let header = files::new_header(first);
@@ -253,10 +269,14 @@ impl Journal {
         // synced.
         self.frames = Writer::new(&header, first - 1, self.limits.record_bytes_max);
         self.salt = header.salt();
-        self.sizes = Sizes { generation, file_bytes: 0, ..self.sizes };
-        if is_due {
+
+        self.sizes.generation = generation;
+        self.sizes.file_bytes = 0;
+        if checkpoint.is_some() {
+            let journal_bytes = self.sizes.journal_bytes;
+            self.sizes.journal_bytes = 0;
+            self.sizes.pending = Some(generation);
             self.is_requested = false;
-            self.sizes = Sizes { journal_bytes: 0, pending: Some(generation), ..self.sizes };
             self.thread.report(Report::CheckpointBegun { generation, journal_bytes });
         }
         self.thread.rotate(Rotation { generation, header, checkpoint });
@@ -275,7 +295,8 @@ impl Journal {
     pub fn finish(&mut self) -> Result<(), RunError> {
         self.close();
         self.thread.wait_until(|_| false);
-        self.is_closed().map(drop)
+        self.is_closed()?;
+        Ok(())
     }
 
     /// Whether everything is on disk after [`close`](Self::close).
@@ -284,7 +305,10 @@ impl Journal {
     /// If the journal could not be written.
     pub fn is_closed(&self) -> Result<bool, RunError> {
         let Progress { failure, ended, .. } = self.thread.progress();
-        failure.map_or(Ok(ended), |failure| Err(RunError::Journal(failure)))
+        match failure {
+            Some(failure) => Err(RunError::Journal(failure)),
+            None => Ok(ended),
+        }
     }
 }
 
@@ -347,6 +371,7 @@ mod tests {
         let temporary = tempfile::tempdir().unwrap();
         let identity = Identity { cluster: "c".into(), node: NodeId(1) };
         let folder = Arc::new(Folder::open(&temporary.path().join("data"), identity).unwrap());
+
         let mut expected = Vec::new();
         for start in 0..3_u8 {
             let (mut journal, held) = open(&folder);

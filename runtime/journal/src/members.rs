@@ -17,6 +17,7 @@ pub(crate) fn check(folder: &Path, members: &BTreeSet<NodeId>) -> Result<(), Fol
         let file = folder.join(MEMBERS);
         return folder::publish(folder, MEMBERS, &text).map_err(FolderError::unwritable(&file));
     };
+
     if found != *members {
         let expected = members.clone();
         return Err(FolderError::OtherMembers { path: folder.to_owned(), expected, found });

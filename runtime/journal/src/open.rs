@@ -77,21 +77,29 @@ fn open_with(folder: &Folder, create: &Create<'_>) -> Result<Opened, JournalFold
         Some(marker) => marker,
         None => initialize(path)?,
     };
-    let checkpoint = (marker.generation > 0).then(|| read_checkpoint(path, &marker)).transpose()?;
-    let checkpoint_bytes = checkpoint.as_ref().map_or(0, |(_, bytes)| *bytes);
-    let mut sources: Vec<Source> = checkpoint.into_iter().map(|(source, _)| source).collect();
+
+    let mut sources = Vec::new();
+    let mut checkpoint_bytes = 0;
+    if marker.generation > 0 {
+        let (checkpoint, bytes) = read_checkpoint(path, &marker)?;
+        sources.push(checkpoint);
+        checkpoint_bytes = bytes;
+    }
+
     let last = latest_generation(path, marker.generation)?;
     let journals = read_journals(path, &marker, last)?;
     let journal_bytes = journals.iter().map(JournalFile::valid_bytes).sum();
     let Some((tail, complete)) = journals.split_last() else {
         return Err(JournalFolderError::Missing { path: files::journal_path(path, marker.generation) });
     };
+
     // The copies need disk space, which leftover files may occupy.
     files::clean(path, marker.generation).map_err(JournalFolderError::io(path))?;
     for journal in complete {
         journal.rewrite(path, create)?;
     }
     let (file, header, end) = tail.resume(path, last, create)?;
+
     let torn_bytes = tail.torn_bytes();
     sources.extend(journals.into_iter().filter_map(JournalFile::into_source));
     Ok(Opened { sources, generation: last, file, header, end, torn_bytes, journal_bytes, checkpoint_bytes })
@@ -100,13 +108,21 @@ fn open_with(folder: &Folder, create: &Create<'_>) -> Result<Opened, JournalFold
 /// Checks all files as [`open`] does, and writes nothing.
 pub(crate) fn read_only(folder: &Path) -> Result<(Vec<Source>, Option<DroppedTail>), JournalFolderError> {
     let Some(marker) = Marker::read(folder)? else {
-        return check_empty(folder).map(|()| (Vec::new(), None));
+        check_empty(folder)?;
+        return Ok((Vec::new(), None));
     };
-    let checkpoint = (marker.generation > 0).then(|| read_checkpoint(folder, &marker)).transpose()?;
-    let journals = read_journals(folder, &marker, latest_generation(folder, marker.generation)?)?;
+
+    let mut sources = Vec::new();
+    if marker.generation > 0 {
+        let (checkpoint, _) = read_checkpoint(folder, &marker)?;
+        sources.push(checkpoint);
+    }
+
+    let last = latest_generation(folder, marker.generation)?;
+    let journals = read_journals(folder, &marker, last)?;
     let dropped = journals.last().and_then(JournalFile::dropped_tail);
-    let journals = journals.into_iter().filter_map(JournalFile::into_source);
-    Ok((checkpoint.map(|(source, _)| source).into_iter().chain(journals).collect(), dropped))
+    sources.extend(journals.into_iter().filter_map(JournalFile::into_source));
+    Ok((sources, dropped))
 }
 
 /// Checks a directory without `CURRENT`. That file is written before any record, so if there are records
@@ -115,6 +131,7 @@ fn check_empty(folder: &Path) -> Result<(), JournalFolderError> {
     let io = JournalFolderError::io;
     let first = files::journal_path(folder, 0);
     let lost = || JournalFolderError::Missing { path: folder.join(CURRENT) };
+
     for entry in fs::read_dir(folder).map_err(io(folder))? {
         let name = entry.map_err(io(folder))?.file_name();
         let name = name.to_string_lossy();
@@ -123,6 +140,7 @@ fn check_empty(folder: &Path) -> Result<(), JournalFolderError> {
             return Err(lost());
         }
     }
+
     if first.exists() && fs::metadata(&first).map_err(io(&first))?.len() > HEADER_BYTES as u64 {
         return Err(lost());
     }
@@ -132,14 +150,17 @@ fn check_empty(folder: &Path) -> Result<(), JournalFolderError> {
 /// Creates the first generation of a new directory.
 fn initialize(folder: &Path) -> Result<Marker, JournalFolderError> {
     check_empty(folder)?;
+
     let io = JournalFolderError::io;
     let header = files::new_header(1);
     files::create(folder, 0, &header).map_err(io(&files::journal_path(folder, 0)))?;
+
     let marker = Marker { generation: 0, checkpoint_frames: 0, journal_first: header.first() };
     marker.publish(folder).map_err(io(&folder.join(CURRENT)))?;
     Ok(marker)
 }
 
+/// Returns the published checkpoint and its length in bytes.
 fn read_checkpoint(folder: &Path, marker: &Marker) -> Result<(Source, u64), JournalFolderError> {
     let path = files::checkpoint_path(folder, marker.generation);
     let damaged = JournalFolderError::damaged(&path);
@@ -148,15 +169,18 @@ fn read_checkpoint(folder: &Path, marker: &Marker) -> Result<(Source, u64), Jour
     let Some(scan) = Scan::open(file, Some(marker.checkpoint_frames)).map_err(&damaged)? else {
         return Err(damaged(JournalError::BadHeader));
     };
+
     let end = scan.clone().end().map_err(&damaged)?;
     drop(damaged);
     if let Some(torn) = end.torn {
         return Err(JournalFolderError::Unfinished { path, offset: torn.offset });
     }
-    let (expected, found) = (marker.checkpoint_frames.saturating_add(1), end.sequence_next);
+    let expected = marker.checkpoint_frames.saturating_add(1);
+    let found = end.sequence_next;
     if expected != found {
         return Err(JournalFolderError::Gap { path, expected, found });
     }
+
     Ok((Source { path, scan, is_checkpoint: true }, bytes))
 }
 
@@ -165,7 +189,9 @@ fn latest_generation(folder: &Path, published: u64) -> Result<u64, JournalFolder
     let mut latest = published;
     for entry in fs::read_dir(folder).map_err(JournalFolderError::io(folder))? {
         let name = entry.map_err(JournalFolderError::io(folder))?.file_name();
-        latest = latest.max(files::generation_in(&name.to_string_lossy(), "journal-").unwrap_or(0));
+        if let Some(generation) = files::generation_in(&name.to_string_lossy(), "journal-") {
+            latest = latest.max(generation);
+        }
     }
     Ok(latest)
 }
@@ -176,20 +202,29 @@ fn read_journals(folder: &Path, marker: &Marker, last: u64) -> Result<Vec<Journa
     let mut file = read(&files::journal_path(folder, marker.generation))?;
     // The header of the published journal was synced before `CURRENT` was written.
     let mut synced = Some(first.saturating_sub(1));
+
     for generation in marker.generation..=last {
         let path = files::journal_path(folder, generation);
         let next_path = files::journal_path(folder, generation + 1);
-        let next = (generation < last).then(|| read(&next_path)).transpose()?;
+        let next = if generation < last { Some(read(&next_path)?) } else { None };
+
         // A journal is synced before the next one is created, so it has all frames before the next one's
         // first.
         if let Some(next) = &next {
             let header = Header::decode(next).map_err(JournalFolderError::damaged(&next_path))?;
-            synced = header.map(|header| header.first() - 1).or(synced).or(Some(0));
+            synced = match header {
+                Some(header) => Some(header.first() - 1),
+                None => Some(synced.unwrap_or(0)),
+            };
         }
+
         let journal = JournalFile::check(path, file, first, synced)?;
-        if let (Some(offset), true) = (journal.torn_offset(), next.is_some()) {
-            return Err(JournalFolderError::Unfinished { path: journal.path, offset });
+        if next.is_some() {
+            if let Some(offset) = journal.torn_offset() {
+                return Err(JournalFolderError::Unfinished { path: journal.path, offset });
+            }
         }
+
         first = journal.sequence_next();
         journals.push(journal);
         synced = None;
@@ -206,7 +241,13 @@ struct JournalFile {
     first: u64,
     bytes: Bytes,
     /// `None` if the file ends within its header, so that it has to be created again.
-    read: Option<(Scan, End)>,
+    read: Option<Scanned>,
+}
+
+/// The frames of a file, and where the valid ones end.
+struct Scanned {
+    scan: Scan,
+    end: End,
 }
 
 impl JournalFile {
@@ -222,39 +263,48 @@ impl JournalFile {
         let Some(scan) = Scan::open(file, synced).map_err(JournalFolderError::damaged(&path))? else {
             return Ok(Self { path, first, bytes, read: None });
         };
+
         let found = scan.header().first();
         if found != first {
             return Err(JournalFolderError::Gap { path, expected: first, found });
         }
+
         let end = scan.clone().end().map_err(JournalFolderError::damaged(&path))?;
-        Ok(Self { path, first, bytes, read: Some((scan, end)) })
+        Ok(Self { path, first, bytes, read: Some(Scanned { scan, end }) })
     }
 
     fn sequence_next(&self) -> u64 {
-        self.read.as_ref().map_or(self.first, |(_, end)| end.sequence_next)
+        self.read.as_ref().map_or(self.first, |read| read.end.sequence_next)
     }
 
     fn torn_offset(&self) -> Option<u64> {
-        self.read.as_ref().and_then(|(_, end)| end.torn).map(|torn| torn.offset)
+        let torn = self.read.as_ref()?.end.torn?;
+        Some(torn.offset)
     }
 
     /// The length of what follows the valid frames, without preallocated space.
     fn torn_bytes(&self) -> u64 {
-        let Some(torn) = self.read.as_ref().and_then(|(_, end)| end.torn) else { return 0 };
+        let Some(torn) = self.read.as_ref().and_then(|read| read.end.torn) else { return 0 };
         let padding = self.bytes.iter().rev().take_while(|byte| **byte == PADDING).count();
         torn.bytes.saturating_sub(padding as u64)
     }
 
     fn dropped_tail(&self) -> Option<DroppedTail> {
-        let offset = self.valid_bytes();
         let bytes = if self.read.is_some() { self.torn_bytes() } else { self.bytes.len() as u64 };
-        let salvage = |(scan, _): &(Scan, End)| Salvage::new(self.bytes.clone(), scan.header(), offset);
-        let intact_records = self.read.as_ref().map_or(0, |read| salvage(read).count() as u64);
-        (bytes > 0).then(|| DroppedTail { path: self.path.clone(), offset, bytes, intact_records })
+        if bytes == 0 {
+            return None;
+        }
+
+        let offset = self.valid_bytes();
+        let intact_records = match &self.read {
+            Some(read) => Salvage::new(self.bytes.clone(), read.scan.header(), offset).count() as u64,
+            None => 0,
+        };
+        Some(DroppedTail { path: self.path.clone(), offset, bytes, intact_records })
     }
 
     fn valid_bytes(&self) -> u64 {
-        self.read.as_ref().map_or(0, |(_, end)| end.valid_length)
+        self.read.as_ref().map_or(0, |read| read.end.valid_length)
     }
 
     /// Replaces the file by a copy without a torn tail, which can be appended to.
@@ -264,7 +314,7 @@ impl JournalFile {
         generation: u64,
         create: &Create<'_>,
     ) -> Result<(Box<dyn Disk>, Header, End), JournalFolderError> {
-        let Some((scan, end)) = &self.read else {
+        let Some(Scanned { scan, end }) = &self.read else {
             let header = files::new_header(self.first);
             let file =
                 files::create(folder, generation, &header).map_err(JournalFolderError::io(&self.path))?;
@@ -272,7 +322,9 @@ impl JournalFile {
             let end = End { sequence_next: self.first, valid_length, torn: None };
             return Ok((Box::new(file), header, end));
         };
-        Ok((self.rewrite(folder, create)?, *scan.header(), *end))
+
+        let file = self.rewrite(folder, create)?;
+        Ok((file, *scan.header(), *end))
     }
 
     /// Writes the frames that were read to a new file, and syncs it. They may be in memory only: a killed
@@ -285,7 +337,7 @@ impl JournalFile {
     }
 
     fn into_source(self) -> Option<Source> {
-        let (scan, _) = self.read?;
+        let scan = self.read?.scan;
         Some(Source { path: self.path, scan, is_checkpoint: false })
     }
 }

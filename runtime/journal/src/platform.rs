@@ -25,6 +25,7 @@ pub fn sync_directory(directory: &Path) -> io::Result<()> {
         matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported)
             || error.raw_os_error().is_some_and(|code| CANNOT_SYNC.contains(&code))
     };
+
     let directory = match open_directory(directory) {
         // A user may create a directory in `C:\`, but may not open `C:\` for writing.
         Err(error) if cfg!(windows) && error.kind() == ErrorKind::PermissionDenied => return Ok(()),

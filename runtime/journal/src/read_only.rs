@@ -60,7 +60,8 @@ impl ReadOnlyFolder {
     /// [`FolderError::Locked`] if its node is running. Others if it cannot be read, or has a later format.
     pub fn open(path: &Path) -> Result<Option<Self>, FolderError> {
         let lock = folder::lock_shared(path)?;
-        Ok(folder::read_format(path)?.map(|identity| Self { path: path.to_owned(), identity, _lock: lock }))
+        let Some(identity) = folder::read_format(path)? else { return Ok(None) };
+        Ok(Some(Self { path: path.to_owned(), identity, _lock: lock }))
     }
 
     /// The node that the directory belongs to.
@@ -80,7 +81,8 @@ impl ReadOnlyFolder {
         C: Codec<<M as Machine>::Record>,
     {
         let (sources, dropped) = open::read_only(&self.path)?;
-        Ok((recover::absorb::<M, C>(sources, &mut Recovery::default())?, dropped))
+        let image = recover::absorb::<M, C>(sources, &mut Recovery::default())?;
+        Ok((image, dropped))
     }
 }
 

@@ -35,10 +35,12 @@ impl Journal {
         let (image, recovery) = read_records::<M, C>(&mut opened, &folder)?;
         let mut machine = recover(image).map_err(OpenError::Recover)?;
         machine.expect_checkpoints();
+
         let Opened { generation, file, header, end, journal_bytes, checkpoint_bytes, .. } = opened;
         let frames = Writer::resume(&header, &end, limits.record_bytes_max);
         let file_bytes = end.valid_length;
         let sizes = Sizes { generation, file_bytes, journal_bytes, checkpoint_bytes, pending: None };
+
         let tail = Tail { file, generation, length: end.valid_length };
         let thread = JournalThread::start(folder, tail, frames.synced(), Box::new(observe))
             .map_err(OpenError::Thread)?;
@@ -58,7 +60,9 @@ where
     M: Durable,
     C: Codec<<M as Machine>::Record>,
 {
-    Ok(read_records::<M, C>(&mut open::open(folder)?, folder)?.0)
+    let mut opened = open::open(folder)?;
+    let (image, _) = read_records::<M, C>(&mut opened, folder)?;
+    Ok(image)
 }
 
 /// Combines all records into the image that the machine is recovered from.
@@ -105,8 +109,11 @@ where
                 offset,
                 error,
             })?;
+
             recovery.records += 1;
-            recovery.checkpoint_records += u64::from(is_checkpoint);
+            if is_checkpoint {
+                recovery.checkpoint_records += 1;
+            }
         }
     }
     Ok(image)

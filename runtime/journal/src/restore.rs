@@ -29,8 +29,9 @@ pub fn is_interrupted(data: &Path) -> bool {
 /// If the directory cannot be written, or another process is restoring into it.
 pub fn begin<E: From<io::Error> + From<FolderError>>(data: &Path) -> Result<bool, E> {
     create_private(data)?;
+
     // Fails if the attempt that has left the marker is still running.
-    let lock = is_interrupted(data).then(|| ReadOnlyFolder::open(data)).transpose()?;
+    let lock = if is_interrupted(data) { Some(ReadOnlyFolder::open(data)?) } else { None };
     let may_delete = lock.is_some() && is_interrupted(data);
     for entry in fs::read_dir(data)? {
         let entry = entry?;
@@ -42,6 +43,7 @@ pub fn begin<E: From<io::Error> + From<FolderError>>(data: &Path) -> Result<bool
         }
         fs::remove_file(entry.path())?;
     }
+
     File::create(data.join(MARKER))?.sync_all()?;
     sync_directory(data)?;
     Ok(true)
@@ -61,5 +63,9 @@ fn create_private(directory: &Path) -> io::Result<()> {
     let directory = std::path::absolute(directory)?;
     let missing = directory.ancestors().take_while(|ancestor| !ancestor.exists()).count();
     create_private_directory(&directory)?;
-    directory.ancestors().skip(1).take(missing).try_for_each(sync_directory)
+
+    for parent in directory.ancestors().skip(1).take(missing) {
+        sync_directory(parent)?;
+    }
+    Ok(())
 }

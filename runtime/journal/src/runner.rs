@@ -4,7 +4,6 @@ use std::{
     collections::VecDeque,
     fmt,
     marker::PhantomData,
-    mem,
     sync::mpsc::{Receiver, sync_channel},
     time::Instant,
 };
@@ -84,13 +83,16 @@ where
         // The directory's id is random, so the seeds of two nodes differ.
         let id = u64::from_le_bytes(folder.id().to_bytes());
         let seed = Rng::new(id).fork(folder.incarnation()).draw();
+
         let (inbox, requests) = inbox(limits.inputs_max);
-        let (notifier, queue_bytes_max) = (inbox.clone(), limits.queue_bytes_max);
+        let notifier = inbox.clone();
+        let queue_bytes_max = limits.queue_bytes_max;
         let observe = move |report: Report<'_>| {
             if matches!(report, Report::Progress) {
                 notifier.notify_progress();
             }
         };
+
         let recover = |image| recover(image, seed, Time::ZERO);
         let (machine, journal, recovery) = Journal::open::<M, C>(folder, limits, recover, observe)?;
         Ok(Self {
@@ -150,14 +152,17 @@ where
     /// Waits for an input, passes all that have arrived to the machine, and its records to the journal.
     fn turn(&mut self) -> Result<(), RunError> {
         self.journal.wait_for_capacity(self.queue_bytes_max);
+
         // Before waiting, since progress is not signalled while the inbox is full.
         let persisted = self.journal.progress()?;
         if let Some(ticket) = persisted {
             self.step(Input::Persisted(ticket))?;
         }
+
         let mut may_wait = persisted.is_none() && self.commands.is_empty();
         for _ in 0..INPUTS_PER_TURN_MAX {
-            let request = if mem::take(&mut may_wait) { self.wait() } else { self.requests.try_recv().ok() };
+            let request = if may_wait { self.wait() } else { self.requests.try_recv().ok() };
+            may_wait = false;
             let Some(request) = request else { break };
             if let Request::Stop = request {
                 self.end();
@@ -165,12 +170,14 @@ where
             }
             self.take(request)?;
         }
+
         while let Some((tag, command)) = self.commands.pop_front() {
             self.step(Input::Submit { tag, command })?;
         }
         if self.machine.deadline().is_some_and(|deadline| deadline <= self.now()) {
             self.step(Input::Wake)?;
         }
+
         self.journal.flush();
         self.journal.checkpoint_if_due::<M, C>(&self.machine);
         Ok(())
@@ -209,7 +216,8 @@ where
     fn end(&mut self) {
         self.has_ended = true;
         // Without its receiver, the inbox rejects everything.
-        self.requests = sync_channel(0).1;
+        let (_, disconnected) = sync_channel(0);
+        self.requests = disconnected;
     }
 
     fn now(&self) -> Time {

@@ -40,7 +40,8 @@ mod tests {
     /// wake-up.
     #[test]
     fn two_threads_take_turns() {
-        let (turn, signal) = (Mutex::new(0), Signal::default());
+        let turn = Mutex::new(0);
+        let signal = Signal::default();
         let play = |first| {
             let mut turn = turn.lock().unwrap();
             for own in (first..100).step_by(2) {
@@ -51,6 +52,7 @@ mod tests {
                 signal.notify();
             }
         };
+
         thread::scope(|scope| {
             scope.spawn(|| play(0));
             play(1);

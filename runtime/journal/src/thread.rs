@@ -68,6 +68,7 @@ impl JournalThread {
             progressed: Signal::default(),
             observe,
         });
+
         let worker = Worker::new(folder, tail, Arc::clone(&shared));
         let thread = thread::Builder::new().name("quorate-journal".into()).spawn(|| worker.run())?;
         Ok(Self { shared, thread: Some(thread) })
@@ -77,15 +78,12 @@ impl JournalThread {
     pub(crate) fn append(&self, batch: &mut Batch) {
         let mut queue = self.shared.lock();
         self.shared.bytes.fetch_add(batch.length(), Ordering::Relaxed);
+
         if let Some(Job::Append(waiting)) = queue.jobs.back_mut().filter(|job| job.has_capacity_for(batch)) {
-            waiting.bytes.extend_from_slice(&batch.bytes);
-            waiting.ticket = batch.ticket.or(waiting.ticket);
-            waiting.sequence = batch.sequence;
-            waiting.records += batch.records;
-            batch.bytes.clear();
-            *batch = Batch { bytes: mem::take(&mut batch.bytes), ..Batch::EMPTY };
+            waiting.take_from(batch);
             return;
         }
+
         let empty = Batch { bytes: mem::take(&mut queue.spare), ..Batch::EMPTY };
         let full = mem::replace(batch, empty);
         queue.jobs.push_back(Job::Append(full));
@@ -129,8 +127,8 @@ impl JournalThread {
 impl Drop for JournalThread {
     fn drop(&mut self) {
         self.close();
-        if let Some(Err(panic)) = self.thread.take().map(JoinHandle::join) {
-            drop(panic); // the panic hook has printed it
+        if let Some(thread) = self.thread.take() {
+            let _ = thread.join(); // the panic hook has printed any panic
         }
     }
 }

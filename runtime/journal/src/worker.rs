@@ -66,22 +66,26 @@ impl Worker {
     }
 
     fn append(&mut self, mut batch: Batch) -> Result<(), WriteError> {
-        let (length, begin) = (batch.length(), self.tail.length);
+        let length = batch.length();
+        let begin = self.tail.length;
         self.write(&batch.bytes)?;
         batch.bytes.clear();
         if let Some(deferred) = batch.deferred.take() {
             self.append_deferred(deferred, &mut batch.bytes)?;
         }
-        let (records, bytes) = (batch.records, self.tail.length - begin);
-        (self.shared.observe)(Report::Written { records, bytes });
+        let bytes = self.tail.length - begin;
+        (self.shared.observe)(Report::Written { records: batch.records, bytes });
+
         if batch.ticket.is_some() {
             self.preallocate()?;
             self.sync()?;
         }
+
         self.shared.bytes.fetch_sub(length, Ordering::Relaxed);
         if batch.bytes.capacity() <= BUFFER_BYTES_KEPT {
             self.shared.lock().spare = mem::take(&mut batch.bytes);
         }
+
         // Reported even if nothing was synced, because the driver may be waiting for the queue to shrink.
         self.shared.progress(|progress| {
             if let Some(ticket) = batch.ticket {
@@ -101,6 +105,7 @@ impl Worker {
                 piece.clear();
             }
         }
+
         self.write(piece)?;
         piece.clear();
         Ok(())
@@ -115,14 +120,17 @@ impl Worker {
     /// Writes padding ahead of the records once they have reached the end of the file. A sync that changes the
     /// file's length must also commit the file system's journal, which flushes the device a second time.
     fn preallocate(&mut self) -> Result<(), WriteError> {
-        let (length, unsynced) = (self.tail.length, self.tail.length - self.synced_length);
+        let length = self.tail.length;
+        let unsynced = self.tail.length - self.synced_length;
         if length <= self.preallocated_length || unsynced > SMALL_SYNC_BYTES_MAX {
             return Ok(());
         }
+
         // A short file only doubles, so that small segments and small disks waste little.
         let ahead = (unsynced * PREALLOCATED_SYNCS).max(PREALLOCATED_BYTES_MIN).min(length);
         self.preallocated_length = (length + ahead).next_multiple_of(PAGE_BYTES);
-        if self.tail.file.preallocate(length..self.preallocated_length).is_err() {
+        let padded = self.tail.file.preallocate(length..self.preallocated_length);
+        if padded.is_err() {
             // The disk may be nearly full. The records need no more space, so give back what the padding took.
             self.tail.file.truncate(length).map_err(|error| self.error(error))?;
         }
@@ -133,7 +141,10 @@ impl Worker {
     /// only in the last segment.
     fn seal(&mut self) -> Result<(), WriteError> {
         self.sync()?;
-        if mem::take(&mut self.preallocated_length) > self.tail.length {
+
+        let has_padding = self.preallocated_length > self.tail.length;
+        self.preallocated_length = 0;
+        if has_padding {
             self.tail.file.truncate(self.tail.length).map_err(|error| self.error(error))?;
         }
         Ok(())
@@ -143,6 +154,7 @@ impl Worker {
         if self.synced_length == self.tail.length {
             return Ok(());
         }
+
         let begin = Instant::now();
         self.tail.file.sync().map_err(|error| self.error(error))?;
         (self.shared.observe)(Report::Synced { took: begin.elapsed() });
@@ -154,12 +166,17 @@ impl Worker {
         // Two checkpoints at a time could publish `CURRENT` in the wrong order.
         self.join_checkpoint();
         self.seal()?;
+
         let Rotation { generation, header, checkpoint } = rotation;
         let path = files::journal_path(self.folder.path(), generation);
         let file = files::create(self.folder.path(), generation, &header).map_err(WriteError::at(&path))?;
         self.tail = Tail { file: Box::new(file), generation, length: HEADER_BYTES as u64 };
         self.synced_length = self.tail.length;
-        checkpoint.map_or(Ok(()), |checkpoint| self.start_checkpoint(generation, header.first(), checkpoint))
+
+        if let Some(checkpoint) = checkpoint {
+            self.start_checkpoint(generation, header.first(), checkpoint)?;
+        }
+        Ok(())
     }
 
     /// Writes the checkpoint on a thread of its own, so that records can be appended meanwhile.
@@ -169,7 +186,8 @@ impl Worker {
         first: u64,
         checkpoint: Checkpoint,
     ) -> Result<(), WriteError> {
-        let (folder, shared) = (Arc::clone(&self.folder), Arc::clone(&self.shared));
+        let folder = Arc::clone(&self.folder);
+        let shared = Arc::clone(&self.shared);
         let write = move || match checkpoint.complete(folder.path(), generation, first) {
             Ok(Written { bytes, .. }) => {
                 (shared.observe)(Report::CheckpointDone { generation, bytes });
@@ -180,14 +198,15 @@ impl Worker {
             }
             Err(error) => fail(&shared, error),
         };
+
         let thread = thread::Builder::new().name("quorate-checkpoint".into()).spawn(write);
         self.checkpointing = Some(thread.map_err(WriteError::at(self.folder.path()))?);
         Ok(())
     }
 
     fn join_checkpoint(&mut self) {
-        if let Some(Err(panic)) = self.checkpointing.take().map(JoinHandle::join) {
-            drop(panic); // the panic hook has printed it
+        if let Some(thread) = self.checkpointing.take() {
+            let _ = thread.join(); // the panic hook has printed any panic
         }
     }
 

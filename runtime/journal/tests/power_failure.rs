@@ -53,7 +53,8 @@ impl Node {
     fn open(data: &Path) -> Result<Self, OpenError<RecoverError>> {
         let folder = Folder::open(data, Identity { cluster: "test".into(), node: NodeId(1) }).unwrap();
         let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
-        let (mut term, (notify, progressed)) = (0, mpsc::channel());
+        let mut term = 0;
+        let (notify, progressed) = mpsc::channel();
         let recover = |image: quorate_raft::Image| {
             term = image.term.0;
             Raft::recover_member(config, image, 0, Time::ZERO)
@@ -100,9 +101,13 @@ fn interrupted(synced: &[u8], written: &[u8], rng: &mut Rng) -> Vec<u8> {
 pub(crate) fn any_unsynced_sectors_may_survive() {
     let mut frames_after_a_hole = 0;
     for seed in 0..12 {
-        let (temporary, rng) = (tempfile::tempdir().unwrap(), &mut Rng::new(seed));
-        let (data, wal) = (temporary.path(), temporary.path().join("journal-0"));
-        let (mut terms, mut acknowledged, mut torn_bytes) = (Vec::new(), 0, 0);
+        let temporary = tempfile::tempdir().unwrap();
+        let rng = &mut Rng::new(seed);
+        let data = temporary.path();
+        let wal = temporary.path().join("journal-0");
+        let mut terms = Vec::new();
+        let mut acknowledged = 0;
+        let mut torn_bytes = 0;
         for start in 0..12 {
             let mut node = Node::open(data).unwrap();
             let recovered = node.recovery.records as usize;
@@ -110,7 +115,8 @@ pub(crate) fn any_unsynced_sectors_may_survive() {
             terms.truncate(recovered);
             assert_eq!((node.term, node.recovery.torn_bytes), (terms.last().map_or(0, |t| *t), torn_bytes));
 
-            let (mut synced, mut written) = (Vec::new(), fs::read(&wal).unwrap());
+            let mut synced = Vec::new();
+            let mut written = fs::read(&wal).unwrap();
             for _ in 0..=rng.below(3) {
                 acknowledged = terms.len();
                 for later in (0..=rng.below(6)).rev() {
@@ -136,9 +142,12 @@ pub(crate) fn any_unsynced_sectors_may_survive() {
 #[test]
 pub(crate) fn zeros_in_place_of_synced_records_are_reported() {
     let temporary = tempfile::tempdir().unwrap();
-    let (data, wal) = (temporary.path(), temporary.path().join("journal-0"));
+    let data = temporary.path();
+    let wal = temporary.path().join("journal-0");
     let mut node = Node::open(data).unwrap();
-    (1..=9).for_each(|term| node.write(term, true));
+    for term in 1..=9 {
+        node.write(term, true);
+    }
     let last = node.journal.journal_bytes() as usize;
     node.write(10, true);
     let crashed = fs::read(&wal).unwrap();
@@ -175,7 +184,8 @@ pub(crate) fn small_syncs_rarely_change_the_length() {
 #[test]
 pub(crate) fn a_finished_segment_has_no_padding() {
     let temporary = tempfile::tempdir().unwrap();
-    let (data, kept) = (temporary.path().join("data"), temporary.path().join("kept"));
+    let data = temporary.path().join("data");
+    let kept = temporary.path().join("kept");
     let mut node = Node::open(&data).unwrap();
     node.write(1, true);
     let length = node.journal.journal_bytes();

@@ -47,7 +47,8 @@ fn old_segments_are_deleted_after_a_sync() {
     open(&directory);
     fs::write(directory.join("CURRENT"), "generation 2\ncheckpoint_frames 0\njournal_first 1\n").unwrap();
     fs::write(directory.join("journal-1"), "").unwrap();
-    let (mut strace, child) = (Command::new("strace"), child("open"));
+    let mut strace = Command::new("strace");
+    let child = child("open");
     strace.args(["-y", "-etrace=fsync,/^unlink"]).arg(child.get_program()).arg(&directory);
     strace.envs(child.get_envs().filter_map(|(name, value)| Some((name, value?))));
     let calls = String::from_utf8(strace.output().unwrap().stderr).unwrap();
@@ -73,8 +74,9 @@ fn no_printed_line_is_lost() {
         nodes[victim] = Node::start(victim + 1, folder.path(), &addresses);
         nodes[victim].wait_for(&last);
         assert!(nodes[victim].printed.starts_with(&printed), "node {} has lost a line", victim + 1);
-        let both = nodes[victim].printed.iter().zip(&nodes[witness].printed);
-        both.for_each(|(one, other)| assert_eq!(one, other, "the nodes disagree"));
+        for (one, other) in nodes[victim].printed.iter().zip(&nodes[witness].printed) {
+            assert_eq!(one, other, "the nodes disagree");
+        }
     }
 }
 

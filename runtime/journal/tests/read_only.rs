@@ -47,7 +47,8 @@ fn read(data: &Path) -> Result<(u64, Option<DroppedTail>), OpenError<RecoverErro
 #[test]
 pub(crate) fn a_corrupt_tail_is_reported_and_stays() {
     let temporary = tempfile::tempdir().unwrap();
-    let (data, wal) = (temporary.path(), temporary.path().join("journal-0"));
+    let data = temporary.path();
+    let wal = temporary.path().join("journal-0");
     let first = write(data, &[1]).len();
     let mut bytes = write(data, &[2, 3, 4]);
     // A start would delete or create these.

@@ -61,9 +61,11 @@ fn numbers(node: &mut Runner<Raft>, count: u64) -> Vec<u64> {
 #[test]
 fn a_copy_of_the_directory_after_any_output_has_all_that_was_answered() {
     let temporary = tempfile::tempdir().unwrap();
-    let (data, limits) = (temporary.path().join("data"), Limits::default());
+    let data = temporary.path().join("data");
+    let limits = Limits::default();
     let mut node = open(&data, &limits);
-    let (mut answered, mut outputs) = (0, 0);
+    let mut answered = 0;
+    let mut outputs = 0;
     node.submit(Tag(1), Command::Propose("1".into()));
     while answered < 20 {
         if let Some(Output::Emit(Event::Proposed { tag, .. })) = node.next_output().unwrap() {
@@ -80,9 +82,12 @@ fn a_copy_of_the_directory_after_any_output_has_all_that_was_answered() {
 #[test]
 fn checkpoints_replace_the_journal_and_lose_nothing() {
     let temporary = tempfile::tempdir().unwrap();
-    let (data, limits) = (temporary.path().join("data"), checkpoints_from(300));
+    let data = temporary.path().join("data");
+    let limits = checkpoints_from(300);
     let mut node = open(&data, &limits);
-    let (mut written, mut copies, mut files_max) = (0, 0, 0);
+    let mut written = 0;
+    let mut copies = 0;
+    let mut files_max = 0;
     // No file is begun while a checkpoint is written, so a slow disk takes more writes.
     while written < 100 || copies <= 10 || files_max <= 2 {
         assert!(
@@ -130,7 +135,8 @@ fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
 pub(crate) fn a_full_disk_ends_the_runner_and_loses_nothing_that_was_answered() {
     for file in ["journal-1", "checkpoint-1"] {
         let temporary = tempfile::tempdir().unwrap();
-        let (data, limits) = (temporary.path().join("data"), checkpoints_from(1_000));
+        let data = temporary.path().join("data");
+        let limits = checkpoints_from(1_000);
         let mut node = open(&data, &limits);
         let full = data.join(file);
         std::os::unix::fs::symlink("/dev/full", &full).unwrap();

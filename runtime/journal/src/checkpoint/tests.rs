@@ -114,7 +114,9 @@ fn truncate(path: &Path, length: u64) {
 #[test]
 fn a_crash_at_any_step_of_a_checkpoint_loses_nothing() {
     let disk = Disk::new();
-    (1..=5).for_each(|number| disk.append(number));
+    for number in 1..=5 {
+        disk.append(number);
+    }
     survives(&disk, 5, &["journal-0"], "before");
 
     let header = files::new_header(6);
@@ -165,7 +167,9 @@ fn rotations_without_a_published_checkpoint_add_up() {
 #[test]
 fn a_torn_tail_is_allowed_in_the_last_journal_only() {
     let disk = Disk::new();
-    (1..=3).for_each(|number| disk.append(number));
+    for number in 1..=3 {
+        disk.append(number);
+    }
     files::create(&disk.path, 1, &files::new_header(4)).unwrap();
     let file = files::journal_path(&disk.path, 0);
     let length = fs::metadata(&file).unwrap().len();

@@ -27,11 +27,15 @@ fn start<D: Disk + 'static>(
     let temporary = tempfile::tempdir().unwrap();
     let identity = Identity { cluster: "c".into(), node: NodeId(1) };
     let folder = Arc::new(Folder::open(&temporary.path().join("data"), identity).unwrap());
+
     let syncs = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&syncs);
     let observe = move |report: Report<'_>| {
-        counted.fetch_add(usize::from(matches!(report, Report::Synced { .. })), Ordering::Relaxed);
+        if matches!(report, Report::Synced { .. }) {
+            counted.fetch_add(1, Ordering::Relaxed);
+        }
     };
+
     let tail = Tail { file: Box::new(tail(&folder)), generation: 0, length: 0 };
     (JournalThread::start(folder, tail, 0, Box::new(observe)).unwrap(), syncs, temporary)
 }
@@ -94,9 +98,11 @@ fn batches_are_written_in_order_and_records_without_a_ticket_cost_no_sync() {
         let ticket = (sequence % 10 == 0).then_some(u64::from(sequence / 10));
         thread.append(&mut batch(&[sequence], ticket, u64::from(sequence)));
     }
+
     let progress = wait(&thread, |progress| progress.ticket == Ticket(10));
     assert!(progress.sequence == 100 && progress.failure.is_none());
     assert!((1..=10).contains(&syncs.load(Ordering::Relaxed)), "{} syncs", syncs.load(Ordering::Relaxed));
+
     let synced = syncs.load(Ordering::Relaxed);
     thread.append(&mut batch(&[101], None, 101));
     expected.push(101);
@@ -179,7 +185,8 @@ fn next(done: &mpsc::Receiver<Done>) -> Done {
 type Controls = (mpsc::Receiver<Done>, mpsc::Sender<io::Result<()>>);
 
 fn start_scripted() -> (JournalThread, Controls, tempfile::TempDir) {
-    let ((operations, done), (sync, syncs)) = (mpsc::channel(), mpsc::channel());
+    let (operations, done) = mpsc::channel();
+    let (sync, syncs) = mpsc::channel();
     let (thread, _, temporary) = start(|_| ScriptedDisk { operations, syncs });
     (thread, (done, sync), temporary)
 }
