@@ -28,15 +28,21 @@ impl Application for Outcomes {
     type Codec = Postcard;
 
     fn on_event(&mut self, _: Time, event: Event, _: &mut Commands<Command>) {
+        // This is not a command's outcome: the process has run before, and has lost its directory.
+        if matches!(event, Event::DiskLost) {
+            return;
+        }
         let _ = self.0.send(event);
     }
 }
 
-fn main() -> Result<(), Box<dyn Error>> {
-    let id = env::args().nth(1).and_then(|id| id.parse().ok()).filter(|id| (1..=3).contains(id));
-    let id = id.ok_or("which process? Run it with 1, 2 or 3")?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(run(NodeId(id)))
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> Result<(), Box<dyn Error>> {
+    let argument = env::args().nth(1).unwrap_or_default();
+    let Ok(id @ 1..=3) = argument.parse() else {
+        return Err("which process? Run it with 1, 2 or 3".into());
+    };
+    run(NodeId(id)).await
 }
 
 async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
@@ -49,6 +55,7 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
         seed: seed()?,
         limits: Limits::default(),
     };
+
     let listener = Listener::bind(addresses[usize::try_from(node.0)? - 1])?;
     let (sender, mut outcomes) = mpsc::unbounded_channel();
     let host = Host::open(config, listener, store::Config::new(node, nodes), Outcomes(sender))?;
@@ -56,34 +63,36 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
     let running = tokio::spawn(host.run());
 
     println!("Process {} is running. Type an item to add it, or press Enter to read the list.", node.0);
-    let (mut lines, mut seen) = (lines(), Seen::default());
+    let mut lines = lines();
+    let mut seen = Seen::default();
     while let Some(line) = lines.recv().await {
-        let (key, copies) = (Bytes::from_static(b"list"), Copies::One);
+        let key = Bytes::from_static(b"list");
+        let copies = Copies::One;
         let command = match line.trim() {
             "" => Command::Get { key, copies, seen: seen.clone() },
             // An item replaces no other, so each is a separate value.
             item => Command::Put { key, value: Some(item.to_owned().into()), copies, seen: Seen::default() },
         };
+
         if handle.submit(Tag(1), command).await.is_err() {
             break;
         }
-        loop {
-            match outcomes.recv().await {
-                Some(Event::Got { values, seen: now, .. }) => {
-                    values.iter().for_each(|item| println!("- {}", String::from_utf8_lossy(item)));
-                    seen = now;
+        match outcomes.recv().await {
+            Some(Event::Got { values, seen: now, .. }) => {
+                for item in &values {
+                    println!("- {}", String::from_utf8_lossy(item));
                 }
-                Some(Event::Stored { .. }) => println!("added"),
-                Some(Event::Refused { refusal, .. }) => println!("{refusal}"),
-                // This is not a command's outcome: the process has run before, and has lost its directory.
-                Some(Event::DiskLost) => continue,
-                outcome => println!("{outcome:?}"),
+                seen = now;
             }
-            break;
+            Some(Event::Stored { .. }) => println!("added"),
+            Some(Event::Refused { refusal, .. }) => println!("{refusal}"),
+            outcome => println!("{outcome:?}"),
         }
     }
+
     handle.stop();
-    Ok(running.await??)
+    running.await??;
+    Ok(())
 }
 
 /// A new seed at each start. With the same one, a process that has lost its directory would reuse the dots
@@ -92,8 +101,15 @@ fn seed() -> Result<u64, Box<dyn Error>> {
     Ok(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?.as_micros().try_into()?)
 }
 
+/// The lines of standard input. Reading blocks, so it has its own thread.
 fn lines() -> mpsc::UnboundedReceiver<String> {
     let (sender, lines) = mpsc::unbounded_channel();
-    thread::spawn(move || stdin().lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
+    thread::spawn(move || {
+        for line in stdin().lines().map_while(Result::ok) {
+            if sender.send(line).is_err() {
+                break;
+            }
+        }
+    });
     lines
 }

@@ -8,10 +8,7 @@
 //! ```
 #![allow(clippy::print_stdout, reason = "it prints how the transfers end")]
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use quorate_machine::{Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
 use quorate_quorum::Voters;
@@ -40,7 +37,9 @@ fn main() {
         let endings: Vec<_> =
             (0..20).map(|moment| transfer(computers, Duration::from_millis(moment))).collect();
         let count = |ending| endings.iter().filter(|other| **other == ending).count();
-        let (done, not, blocked) = (count(Ending::Done), count(Ending::NotDone), count(Ending::Blocked));
+        let done = count(Ending::Done);
+        let not = count(Ending::NotDone);
+        let blocked = count(Ending::Blocked);
         println!("The coordinator on {on}: {done} transfers are done, {not} are not, {blocked} are blocked.");
     }
 }
@@ -55,7 +54,9 @@ fn transfer(computers: u64, lost_after: Duration) -> Ending {
             world.nodes.remove(&id);
             continue;
         }
-        if world.step(id, input) && lost_at.is_none() {
+
+        let has_started = world.step(id, input);
+        if has_started && lost_at.is_none() {
             lost_at = Some((world.now + lost_after, id));
             let shares = vec![(BANKS[0], "-30".into()), (BANKS[1], "30".into())];
             world.submit(id, Command::Begin { shares });
@@ -72,6 +73,43 @@ enum Node {
     Bank(Box<Outside<Commit>>, OutboxOf<Outside<Commit>>),
 }
 
+impl Node {
+    fn computer(id: NodeId, members: &[NodeId]) -> Self {
+        let voters = Voters::majority(members.iter().copied()).expect("distinct ids");
+        let config = on_leader::Config {
+            raft: quorate_raft::Config::new(id, voters),
+            machine: Config::new(COORDINATOR),
+            tag_of,
+            records_max: 1_000,
+        };
+
+        let image = quorate_raft::Image::default();
+        let node = OnLeader::recover(config, image, id.0, Time::ZERO).expect("a valid configuration");
+        Self::Computer(Box::new(node), OutboxOf::<OnLeader<Commit>>::new())
+    }
+
+    fn bank(id: NodeId, members: &[NodeId]) -> Self {
+        let config = (Config::new(id), Group { id: COORDINATOR, members: members.to_vec() });
+        let image = commit::Image::default();
+        let node = Outside::recover(config, image, id.0, Time::ZERO).expect("a valid configuration");
+        Self::Bank(Box::new(node), OutboxOf::<Outside<Commit>>::new())
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        match self {
+            Self::Computer(node, _) => node.deadline(),
+            Self::Bank(node, _) => node.deadline(),
+        }
+    }
+
+    fn is_in_doubt(&self) -> bool {
+        match self {
+            Self::Computer(..) => false,
+            Self::Bank(bank, _) => bank.machine().in_doubt().next().is_some(),
+        }
+    }
+}
+
 struct World {
     now: Time,
     nodes: BTreeMap<NodeId, Node>,
@@ -84,39 +122,22 @@ struct World {
 impl World {
     fn new(computers: u64) -> Self {
         let members: Vec<_> = (1..=computers).map(NodeId).collect();
-        let computer = |id: &NodeId| {
-            let config = on_leader::Config {
-                raft: quorate_raft::Config::new(
-                    *id,
-                    Voters::majority(members.clone()).expect("distinct ids"),
-                ),
-                machine: Config::new(COORDINATOR),
-                tag_of,
-                records_max: 1_000,
-            };
-            let image = quorate_raft::Image::default();
-            let node = OnLeader::recover(config, image, id.0, Time::ZERO).expect("a good configuration");
-            Node::Computer(Box::new(node), OutboxOf::<OnLeader<Commit>>::new())
-        };
-        let bank = |id: NodeId| {
-            let config = (Config::new(id), Group { id: COORDINATOR, members: members.clone() });
-            let image = commit::Image::default();
-            let node = Outside::recover(config, image, id.0, Time::ZERO).expect("a good configuration");
-            Node::Bank(Box::new(node), OutboxOf::<Outside<Commit>>::new())
-        };
-        let nodes =
-            members.iter().map(|id| (*id, computer(id))).chain(BANKS.map(|id| (id, bank(id)))).collect();
+        let mut nodes = BTreeMap::new();
+        for &id in &members {
+            nodes.insert(id, Node::computer(id, &members));
+        }
+        for id in BANKS {
+            nodes.insert(id, Node::bank(id, &members));
+        }
+
         Self { now: Time::ZERO, nodes, inputs: BTreeMap::new(), number: 0, outcomes: BTreeMap::new() }
     }
 
     /// What happens next: an input arrives, or a node has reached its deadline.
     fn next(&mut self) -> Option<(NodeId, Shared)> {
-        let deadline = |(id, node): (&NodeId, &Node)| match node {
-            Node::Computer(node, _) => Some((node.deadline()?, *id)),
-            Node::Bank(node, _) => Some((node.deadline()?, *id)),
-        };
-        let wake = self.nodes.iter().filter_map(deadline).min();
+        let wake = self.nodes.iter().filter_map(|(id, node)| Some((node.deadline()?, *id))).min();
         let arrives = self.inputs.first_key_value().map(|((at, _), _)| *at);
+
         match wake {
             Some((at, id)) if arrives.is_none_or(|arrives| at < arrives) => {
                 self.now = self.now.max(at);
@@ -136,7 +157,8 @@ impl World {
             Some(Node::Computer(node, out)) => {
                 node.step(self.now, input, out);
                 let effects = out.drain().collect();
-                self.perform::<OnLeader<Commit>>(id, effects).contains(&on_leader::Event::Runs(true))
+                let events = self.perform::<OnLeader<Commit>>(id, effects);
+                events.contains(&on_leader::Event::Runs(true))
             }
             Some(Node::Bank(node, out)) => {
                 node.step(self.now, input, out);
@@ -190,15 +212,15 @@ impl World {
     }
 
     fn ending(&self) -> Ending {
-        let waits =
-            |node: &Node| matches!(node, Node::Bank(bank, _) if bank.machine().in_doubt().next().is_some());
-        let outcomes: BTreeSet<_> =
-            BANKS.iter().map(|bank| self.outcomes.get(bank) == Some(&Outcome::Commit)).collect();
-        match (self.nodes.values().any(waits), outcomes.len(), outcomes.contains(&true)) {
-            (true, ..) => Ending::Blocked,
-            (_, 2, _) => Ending::Split,
-            (_, _, true) => Ending::Done,
-            (..) => Ending::NotDone,
+        if self.nodes.values().any(Node::is_in_doubt) {
+            return Ending::Blocked;
+        }
+
+        let committed = BANKS.map(|bank| self.outcomes.get(&bank) == Some(&Outcome::Commit));
+        match committed {
+            [true, true] => Ending::Done,
+            [false, false] => Ending::NotDone,
+            _ => Ending::Split,
         }
     }
 }
@@ -212,6 +234,8 @@ fn tag_of(event: &Event) -> Option<Tag> {
 
 #[test]
 fn a_lost_computer_blocks_nobody_if_the_coordinator_runs_on_a_leader() {
+    use std::collections::BTreeSet;
+
     let endings = |computers| -> BTreeSet<_> {
         let step = if quorate_sim::depth::is_full() { 1 } else { 5 };
         (0..80)
@@ -219,6 +243,7 @@ fn a_lost_computer_blocks_nobody_if_the_coordinator_runs_on_a_leader() {
             .map(|quarter| transfer(computers, Duration::from_micros(250 * quarter)))
             .collect()
     };
+
     assert_eq!(endings(3), BTreeSet::from([Ending::Done, Ending::NotDone]));
     assert_eq!(endings(1), BTreeSet::from([Ending::Done, Ending::NotDone, Ending::Blocked]));
 }

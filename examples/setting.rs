@@ -31,11 +31,13 @@ impl Application for Outcomes {
     }
 }
 
-fn main() -> Result<(), Box<dyn Error>> {
-    let id = env::args().nth(1).and_then(|id| id.parse().ok()).filter(|id| (1..=3).contains(id));
-    let id = id.ok_or("which process? Run it with 1, 2 or 3")?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(run(NodeId(id)))
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> Result<(), Box<dyn Error>> {
+    let argument = env::args().nth(1).unwrap_or_default();
+    let Ok(id @ 1..=3) = argument.parse() else {
+        return Err("which process? Run it with 1, 2 or 3".into());
+    };
+    run(NodeId(id)).await
 }
 
 async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
@@ -48,6 +50,7 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
         seed: 42,
         limits: Limits::default(),
     };
+
     let listener = Listener::bind(addresses[usize::try_from(node.0)? - 1])?;
     let registers = registers::Config::new(node, Voters::majority(nodes)?);
     let (sender, mut outcomes) = mpsc::unbounded_channel();
@@ -59,7 +62,8 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
         "Process {} is running. Type a value to set it, - to delete it, or press Enter to read it.",
         node.0
     );
-    let (mut lines, mut seen) = (lines(), 0);
+    let mut lines = lines();
+    let mut seen = 0;
     while let Some(line) = lines.recv().await {
         let key = Bytes::from_static(b"setting");
         let command = match line.trim() {
@@ -67,6 +71,7 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
             "-" => Command::Swap { key, version: seen, value: None },
             value => Command::Swap { key, version: seen, value: Some(value.to_owned().into()) },
         };
+
         // One command at a time, so that the next event is its outcome.
         if handle.submit(Tag(1), command).await.is_err() {
             break;
@@ -74,8 +79,10 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
         let Some(outcome) = outcomes.recv().await else { break };
         seen = answer(outcome, seen);
     }
+
     handle.stop();
-    Ok(running.await??)
+    running.await??;
+    Ok(())
 }
 
 /// Prints an outcome, and returns the version that this process has now seen.
@@ -84,6 +91,7 @@ fn answer(outcome: Event, seen: u64) -> u64 {
         Some(value) => format!("{:?}", String::from_utf8_lossy(&value)),
         None => "nothing".to_owned(),
     };
+
     match outcome {
         Event::Value { version, value, .. } => {
             println!("The setting is {} (version {version}).", shown(value));
@@ -111,6 +119,12 @@ fn answer(outcome: Event, seen: u64) -> u64 {
 #[expect(clippy::disallowed_methods, reason = "this is a driver, not a machine")]
 fn lines() -> mpsc::UnboundedReceiver<String> {
     let (sender, lines) = mpsc::unbounded_channel();
-    thread::spawn(move || stdin().lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
+    thread::spawn(move || {
+        for line in stdin().lines().map_while(Result::ok) {
+            if sender.send(line).is_err() {
+                break;
+            }
+        }
+    });
     lines
 }

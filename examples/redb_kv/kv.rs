@@ -33,7 +33,8 @@ pub(crate) struct Kv(Arc<Database>);
 
 impl Kv {
     pub(crate) fn open(path: &Path) -> Result<Self, Error> {
-        let kv = Self(Arc::new(Database::builder().set_cache_size(16 << 20).create(path)?));
+        let database = Database::builder().set_cache_size(16 << 20).create(path)?;
+        let kv = Self(Arc::new(database));
         kv.write(Durability::Immediate, |txn| {
             txn.open_table(DATA)?;
             txn.open_table(METADATA)?;
@@ -43,7 +44,8 @@ impl Kv {
     }
 
     pub(crate) fn get(&self, key: &str) -> Result<Option<String>, Error> {
-        Ok(self.0.begin_read()?.open_table(DATA)?.get(key)?.map(|value| value.value().into()))
+        let table = self.0.begin_read()?.open_table(DATA)?;
+        Ok(table.get(key)?.map(|value| value.value().into()))
     }
 
     /// Runs `change` in one transaction.
@@ -56,6 +58,7 @@ impl Kv {
         txn.set_durability(durability);
         // Without this, redb reads the whole file after a crash.
         txn.set_quick_repair(matches!(durability, Durability::Immediate));
+
         let result = change(&txn)?;
         txn.commit()?;
         Ok(result)
@@ -71,7 +74,8 @@ impl PersistentStateMachine for Kv {
     type Error = Error;
 
     fn metadata(&self, key: u32) -> Result<Option<Vec<u8>>, Error> {
-        Ok(self.0.begin_read()?.open_table(METADATA)?.get(key)?.map(|value| value.value().into()))
+        let table = self.0.begin_read()?.open_table(METADATA)?;
+        Ok(table.get(key)?.map(|value| value.value().into()))
     }
 
     fn apply(&mut self, batch: Batch<Command>) -> Result<Replies<Reply>, Error> {
@@ -93,7 +97,10 @@ impl PersistentStateMachine for Kv {
     fn snapshot(&self) -> Result<Rows<Row, Error>, Error> {
         // The iterator keeps its read transaction open.
         let rows = self.0.begin_read()?.open_table(DATA)?.range::<&str>(..)?;
-        Ok(Box::new(rows.map(|row| Ok(row.map(|(key, value)| (key.value().into(), value.value().into()))?))))
+        Ok(Box::new(rows.map(|row| {
+            let (key, value) = row?;
+            Ok((key.value().into(), value.value().into()))
+        })))
     }
 
     fn begin_install(&mut self) -> Result<Self, Error> {
@@ -125,8 +132,12 @@ fn insert(table: &mut Table<'_, &str, &str>, rows: &[Row]) -> Result<(), Error> 
 }
 
 fn increment(table: &mut Table<'_, &str, &str>, key: &str) -> Result<Reply, Error> {
-    let old = table.get(key)?.map_or(Some(0), |value| value.value().parse::<u64>().ok());
+    let old = match table.get(key)? {
+        Some(value) => value.value().parse::<u64>().ok(),
+        None => Some(0),
+    };
     let Some(new) = old.and_then(|old| old.checked_add(1)) else { return Ok(Reply::NotACounter) };
+
     table.insert(key, new.to_string().as_str())?;
     Ok(Reply::Count(new))
 }
@@ -147,5 +158,7 @@ fn fulfills_the_contract() -> Result<(), Error> {
     let commands =
         [put("a", "text"), increment("b"), increment("a"), put("a", "7"), increment("a"), increment("c")];
     let read = |kv: &Kv| Ok([kv.get("a")?, kv.get("b")?, kv.get("c")?]);
-    Ok(quorate_service::check_contract(|name| Kv::open(&directory.path().join(name)), commands, read)?)
+
+    quorate_service::check_contract(|name| Kv::open(&directory.path().join(name)), commands, read)?;
+    Ok(())
 }

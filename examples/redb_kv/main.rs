@@ -56,13 +56,11 @@ pub(crate) fn run(
         _ => (None, arguments),
     };
     let [mode, directory, id, nodes @ ..] = arguments else { return Err(USAGE.into()) };
-    let nodes = nodes.iter().map(|node| {
-        let (id, address) = node.split_once('=').ok_or(USAGE)?;
-        Ok((id.parse()?, address))
-    });
-    let nodes = nodes.collect::<Result<Vec<_>, Error>>()?;
+    let nodes = parse_nodes(nodes)?;
     let directory = Path::new(directory);
-    let (backup, rescued) = (mode.strip_prefix("restore="), mode.strip_prefix("rescue="));
+    let backup = mode.strip_prefix("restore=");
+    let rescued = mode.strip_prefix("rescue=");
+
     let configure = match *mode {
         "join" => Config::joining,
         mode if mode == "new" || backup.is_some() || rescued.is_some() => Config::new,
@@ -70,6 +68,7 @@ pub(crate) fn run(
     };
     let mut config = configure("redb-kv", id.parse()?, directory.join("wal"), nodes)?;
     config.certificates = certificates.map(CertificateFiles::in_folder);
+
     let database = directory.join("kv.redb");
     if let Some(file) = rescued {
         return rescue(&config, &database, file);
@@ -86,9 +85,24 @@ pub(crate) fn run(
     println!("Node {id} is running. Commands: {COMMANDS}");
     let mut client = Client { node, kv, session: None, number: 0, retries: 0 };
     for line in io::stdin().lines() {
-        println!("{}", client.answer(&line?).unwrap_or_else(|error| format!("error: {error}")));
+        match client.answer(&line?) {
+            Ok(answer) => println!("{answer}"),
+            Err(error) => println!("error: {error}"),
+        }
     }
-    Ok(block_on(client.node.stop())?)
+
+    block_on(client.node.stop())?;
+    Ok(())
+}
+
+/// Parses arguments of the form `ID=ADDRESS`.
+fn parse_nodes<'a>(arguments: &[&'a str]) -> Result<Vec<(u64, &'a str)>, Error> {
+    let mut nodes = Vec::new();
+    for argument in arguments {
+        let (id, address) = argument.split_once('=').ok_or(USAGE)?;
+        nodes.push((id.parse()?, address));
+    }
+    Ok(nodes)
 }
 
 /// Writes a backup of a stopped node.
@@ -98,8 +112,10 @@ fn rescue(config: &Config, database: &Path, file: &str) -> Result<(), Error> {
     }
     let kv = Kv::open(database)?;
     let backup = BackupStream::rescue(config, &kv)?;
-    let ((term, index), dropped) = (backup.last(), backup.dropped_tail().cloned());
+    let (term, index) = backup.last();
+    let dropped = backup.dropped_tail().cloned();
     save(backup, file)?;
+
     println!("Rescued up to term {term}, index {index}.");
     if let Some(dropped) = dropped {
         println!("warning: {dropped}");
@@ -110,7 +126,8 @@ fn rescue(config: &Config, database: &Path, file: &str) -> Result<(), Error> {
 fn save(backup: BackupStream<Kv>, path: &str) -> Result<(), Error> {
     let file = File::create_new(path)?;
     backup.write_to(&file)?;
-    Ok(file.sync_all()?)
+    file.sync_all()?;
+    Ok(())
 }
 
 struct Client {
@@ -135,7 +152,11 @@ impl Client {
                 block_on(self.node.add(id.parse()?, address.parse()?))?;
                 Ok("ok".into())
             }
-            ["backup", path] => save(block_on(self.node.stream_backup())?, path).map(|()| "ok".into()),
+            ["backup", path] => {
+                let backup = block_on(self.node.stream_backup())?;
+                save(backup, path)?;
+                Ok("ok".into())
+            }
             ["retries"] => Ok(self.retries.to_string()),
             ["ready"] => {
                 block_on(self.node.ready())?;
@@ -148,18 +169,28 @@ impl Client {
 
     /// The database, once it has every write that any node has acknowledged. Reads are then linearizable.
     fn up_to_date(&self) -> Result<&Kv, Failure> {
-        retry(|| block_on(self.node.read_barrier())).map(|_| &self.kv)
+        retry(|| block_on(self.node.read_barrier()))?;
+        Ok(&self.kv)
     }
 
     /// Applies the command once, however often it is retried.
     fn write(&mut self, command: &Command) -> Result<String, Error> {
-        let open = || retry(|| block_on(self.node.open_session()));
-        let session = self.session.take().map_or_else(open, Ok)?;
+        let session = match self.session.take() {
+            Some(session) => session,
+            None => retry(|| block_on(self.node.open_session()))?,
+        };
+
         self.number += 1;
-        let attempt = || block_on(self.node.write_once(session, self.number, command.clone()));
-        let reply = retry(|| attempt().inspect_err(|_| self.retries += 1))?;
+        let reply = retry(|| {
+            let outcome = block_on(self.node.write_once(session, self.number, command.clone()));
+            if outcome.is_err() {
+                self.retries += 1;
+            }
+            outcome
+        })?;
         // After an error the session may have expired, so the next write opens a new one.
         self.session = Some(session);
+
         match reply {
             Reply::Stored => Ok("ok".into()),
             Reply::Count(count) => Ok(count.to_string()),
@@ -197,7 +228,8 @@ fn retry<T>(mut call: impl FnMut() -> Result<T, Failure>) -> Result<T, Failure> 
 /// Reads all rows on this thread, while the node continues to apply commands. Compare the results of one
 /// build only.
 fn checksum(kv: &Kv) -> Result<String, Error> {
-    let (mut hasher, mut rows) = (DefaultHasher::new(), 0_u64);
+    let mut hasher = DefaultHasher::new();
+    let mut rows = 0_u64;
     for row in kv.snapshot()? {
         row?.hash(&mut hasher);
         rows += 1;

@@ -70,7 +70,9 @@ impl PersistentStateMachine for Database {
 
     fn write_chunk(staging: &mut Connection, chunk: Vec<Row>) -> Result<()> {
         let transaction = staging.transaction()?;
-        chunk.into_iter().try_for_each(|row| snapshot::stage(&transaction, row))?;
+        for row in chunk {
+            snapshot::stage(&transaction, row)?;
+        }
         transaction.commit()
     }
 
@@ -126,13 +128,17 @@ fn fulfills_the_contract() -> Result<(), Failure> {
     let restock = |token| Command::Restock { item: "nut".into(), token };
     let claim = |term| Command::Claim { term };
     let commands = [adjust("bolt", 5), claim(2), adjust("nut", -1), claim(1), adjust("bolt", -5), restock(4)];
+
     let read = |database: &Database| {
         let sql = database.reader().connect()?;
-        let changes = stock::changes_after(&sql, 0)?.into_iter().map(|it| (it.index, it.item, it.count));
-        let claim = stock::latest_claim(&sql)?.map(|it| (it.token, it.term));
+        let changes = stock::changes_after(&sql, 0)?;
+        let changes = changes.into_iter().map(|change| (change.index, change.item, change.count));
+        let claim = stock::latest_claim(&sql)?.map(|claim| (claim.token, claim.term));
         Ok((stock::count(&sql, "bolt")?, stock::count(&sql, "nut")?, changes.collect::<Vec<_>>(), claim))
     };
-    Ok(quorate_service::check_contract(|name| Database::open(directory.path().join(name)), commands, read)?)
+
+    quorate_service::check_contract(|name| Database::open(directory.path().join(name)), commands, read)?;
+    Ok(())
 }
 
 /// The contract check cannot see whether anything reaches the disk.
@@ -140,13 +146,16 @@ fn fulfills_the_contract() -> Result<(), Failure> {
 fn sync_makes_a_durable_commit_while_a_snapshot_is_open() -> Result<(), Failure> {
     let directory = tempfile::tempdir()?;
     let mut database = Database::open(directory.path().join("stock.db"))?;
-    let (_snapshot, reader) = (database.snapshot()?, database.reader().connect()?);
+    let _snapshot = database.snapshot()?;
+    let reader = database.reader().connect()?;
     let pragma = |sql: &Connection, name| sql.pragma_query_value(None, name, |row| row.get::<_, i64>(0));
+
     for _ in 0..3 {
         let before = pragma(&reader, "data_version")?;
         database.sync()?;
         assert_ne!(pragma(&reader, "data_version")?, before);
     }
+
     for (name, value) in [("synchronous", 2), ("fullfsync", 1), ("journal_size_limit", 64 << 20)] {
         assert_eq!(pragma(&database.writer, name)?, value, "{name}");
     }

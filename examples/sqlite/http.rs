@@ -47,6 +47,7 @@ async fn write(
     if matches!(command, Command::Claim { .. }) {
         return Err(HttpError(StatusCode::FORBIDDEN, "only the leader claims the job".into()));
     }
+
     let reply = service.node.write_once(session, number, command).await?;
     reply.map(Json).map_err(|rejection| HttpError(StatusCode::CONFLICT, rejection.into()))
 }
@@ -77,7 +78,8 @@ async fn status(service: State<Service>) -> Reply {
 
 /// For load balancers.
 async fn ready(service: State<Service>) -> Reply<()> {
-    Ok(Json(service.node.ready().await.map_err(Error::NotReady)?))
+    service.node.ready().await.map_err(Error::NotReady)?;
+    Ok(Json(()))
 }
 
 async fn metrics(service: State<Service>) -> Result<String, HttpError> {
@@ -86,17 +88,23 @@ async fn metrics(service: State<Service>) -> Result<String, HttpError> {
 
 async fn add_member(service: State<Service>, Path(id): Path<u64>, Json(address): Json<String>) -> Reply<()> {
     let address = peers::loopback(&address).map_err(|why| HttpError(StatusCode::BAD_REQUEST, why.into()))?;
-    Ok(Json(service.node.add(id, address.into()).await?))
+    service.node.add(id, address.into()).await?;
+    Ok(Json(()))
 }
 
 async fn upgrade(service: State<Service>, Path(peer): Path<u64>, request: Request) -> impl IntoResponse {
     tokio::spawn(async move {
-        let connection = service.peers.accept(peer, hyper::upgrade::on(request)).await;
-        if let Err(error) = connection.and_then(|connection| Ok(service.node.accept(connection)?)) {
+        if let Err(error) = accept_peer(&service, peer, request).await {
             eprintln!("Rejected a connection that claims to be node {peer}: {error}");
         }
     });
     (StatusCode::SWITCHING_PROTOCOLS, peers::UPGRADE_HEADERS)
+}
+
+async fn accept_peer(service: &Service, peer: u64, request: Request) -> Result<(), Failure> {
+    let connection = service.peers.accept(peer, hyper::upgrade::on(request)).await?;
+    service.node.accept(connection)?;
+    Ok(())
 }
 
 struct HttpError(StatusCode, Failure);

@@ -17,7 +17,12 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Returns when the node has ended.
 pub(super) async fn run_while_leader(service: &Service) {
     let mut view = service.node.watch();
-    while let Ok(term) = view.wait_for(|view| view.role == Role::Leader).await.map(|view| view.term) {
+    loop {
+        let term = match view.wait_for(|view| view.role == Role::Leader).await {
+            Ok(view) => view.term,
+            Err(_) => return,
+        };
+
         tokio::select! {
             _ = view.wait_for(|view| view.role != Role::Leader || view.term != term) => continue,
             Err(error) = restock(service, term) => eprintln!("The job restarts: {error}"),

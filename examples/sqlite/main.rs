@@ -56,12 +56,15 @@ pub(crate) async fn run(arguments: &[&str], trailing_log_bytes: u64) -> Result<(
         peers::loopback(address)?;
         nodes.push((id.parse().map_err(|_| USAGE)?, address));
     }
+
     let directory = PathBuf::from(format!("quorate-data/sqlite-{id}"));
     let configure = if *mode == "join" { Config::joining } else { Config::new };
     let config = configure("stock", id, directory.join("raft"), nodes)?;
+
     let secret = fs::read(SECRET_FILE).map_err(|error| format!("cannot read {SECRET_FILE}: {error}"))?;
     let peers = Peers::new(id, &secret)?;
-    let (address, listener) = (config.listen, TcpListener::bind(config.listen).await?);
+    let address = config.listen;
+    let listener = TcpListener::bind(address).await?;
 
     fs::create_dir_all(&directory)?;
     let database = Database::open(directory.join("stock.db"))?;
@@ -71,7 +74,10 @@ pub(crate) async fn run(arguments: &[&str], trailing_log_bytes: u64) -> Result<(
     let service = Service { node, reader, peers };
     println!("Node {id} serves http://{address}");
 
-    let listener = listener.tap_io(|socket| drop(socket.set_nodelay(true)));
+    let listener = listener.tap_io(|socket| {
+        // A failure only costs latency.
+        let _ = socket.set_nodelay(true);
+    });
     tokio::select! {
         served = axum::serve(listener, http::router(service.clone())) => Ok(served?),
         () = job::run_while_leader(&service) => Err(service.node.ended().await.into()),

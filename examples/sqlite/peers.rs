@@ -32,8 +32,10 @@ pub(super) const UPGRADE_HEADERS: [(HeaderName, &str); 2] = [(CONNECTION, "upgra
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) fn loopback(address: &str) -> Result<SocketAddr, String> {
-    let parsed = address.parse().ok().filter(|it: &SocketAddr| it.ip().is_loopback());
-    parsed.ok_or_else(|| format!("{address} is not a loopback address like 127.0.0.1:8201; others need TLS"))
+    match address.parse::<SocketAddr>() {
+        Ok(parsed) if parsed.ip().is_loopback() => Ok(parsed),
+        _ => Err(format!("{address} is not a loopback address like 127.0.0.1:8201; others need TLS")),
+    }
 }
 
 #[derive(Clone)]
@@ -62,10 +64,12 @@ impl Peers {
         let address = address.to_string();
         let socket = TcpStream::connect(loopback(&address)?).await?;
         socket.set_nodelay(true)?;
+
         let mut request = Request::get(format!("/peers/{}", self.id)).header(HOST, address);
         for (name, value) in UPGRADE_HEADERS {
             request = request.header(name, value);
         }
+
         let (mut sender, connection) = http1::handshake(TokioIo::new(socket)).await?;
         tokio::spawn(connection.with_upgrades());
         let response = sender.send_request(request.body(Body::empty())?).await?;
@@ -88,16 +92,19 @@ impl Peers {
         let mut nonce = [0; 32];
         SystemRandom::new().fill(&mut nonce).map_err(|_| "no random numbers")?;
         stream.write_all(&nonce).await?;
-        let ours = [&self.id.to_be_bytes()[..], &nonce].concat();
-        let theirs = [&peer.to_be_bytes()[..], &read_32(&mut stream).await?].concat();
+        let their_nonce = read_32(&mut stream).await?;
+
         // A proof covers its sender's role, both ids and both nonces, so it cannot be replayed or reflected.
+        let ours = [&self.id.to_be_bytes()[..], &nonce].concat();
+        let theirs = [&peer.to_be_bytes()[..], &their_nonce].concat();
         let proof = hmac::sign(&self.key, &[&[u8::from(is_dialer)][..], &ours, &theirs].concat());
         let expected = [&[u8::from(!is_dialer)][..], &theirs, &ours].concat();
+
         if is_dialer {
             stream.write_all(proof.as_ref()).await?;
         }
-        hmac::verify(&self.key, &expected, &read_32(&mut stream).await?)
-            .map_err(|_| "wrong secret or node id")?;
+        let their_proof = read_32(&mut stream).await?;
+        hmac::verify(&self.key, &expected, &their_proof).map_err(|_| "wrong secret or node id")?;
         if !is_dialer {
             stream.write_all(proof.as_ref()).await?;
         }

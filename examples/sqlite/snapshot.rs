@@ -3,7 +3,7 @@
 use std::iter;
 
 use quorate_service::Rows;
-use rusqlite::{Connection, OptionalExtension, Result};
+use rusqlite::{Connection, Result};
 use serde::{Deserialize, Serialize};
 
 use super::stock::{self, Change, Claim};
@@ -27,44 +27,62 @@ pub(super) fn read(sql: Connection) -> Result<Rows<Row, rusqlite::Error>> {
     // A transaction sees the database as it is at its first read, not at `BEGIN`.
     sql.execute_batch("BEGIN")?;
     stock::latest_claim(&sql)?;
-    let (mut table, mut rowid) = (0, 0_i64);
-    let mut next = move || {
-        while let Some((name, read_row)) = TABLES.get(table) {
+
+    let mut cursor = Cursor { sql, table: 0, rowid: 0 };
+    Ok(Box::new(iter::from_fn(move || cursor.next_row().transpose())))
+}
+
+/// A read transaction, and the position of the last row that it has returned.
+struct Cursor {
+    sql: Connection,
+    table: usize,
+    rowid: i64,
+}
+
+impl Cursor {
+    fn next_row(&mut self) -> Result<Option<Row>> {
+        while let Some((name, read_row)) = TABLES.get(self.table) {
             let query = format!("SELECT rowid, * FROM {name} WHERE rowid > ? ORDER BY rowid LIMIT 1");
-            let found =
-                sql.prepare_cached(&query)?.query_row([rowid], |row| Ok((row.get(0)?, read_row(row)?)));
-            if let Some((id, row)) = found.optional()? {
-                rowid = id;
-                return Ok(Some(row));
+            let mut statement = self.sql.prepare_cached(&query)?;
+            let mut rows = statement.query([self.rowid])?;
+            if let Some(row) = rows.next()? {
+                self.rowid = row.get(0)?;
+                return read_row(row).map(Some);
             }
-            (table, rowid) = (table + 1, 0);
+
+            self.table += 1;
+            self.rowid = 0;
         }
         Ok(None)
-    };
-    Ok(Box::new(iter::from_fn(move || next().transpose())))
+    }
 }
 
 pub(super) fn create_staging_tables(sql: &Connection) -> Result<()> {
-    TABLES.iter().try_for_each(|(name, _)| {
-        sql.execute_batch(&format!("CREATE TEMP TABLE {name} AS SELECT * FROM main.{name} LIMIT 0"))
-    })
+    for (name, _) in TABLES {
+        sql.execute_batch(&format!("CREATE TEMP TABLE {name} AS SELECT * FROM main.{name} LIMIT 0"))?;
+    }
+    Ok(())
 }
 
 pub(super) fn stage(sql: &Connection, row: Row) -> Result<()> {
     match row {
-        Row::Stock(item, count) => sql.execute("INSERT INTO temp.stock VALUES (?, ?)", (item, count)),
-        Row::Change(it) => {
-            sql.execute("INSERT INTO temp.changes VALUES (?, ?, ?)", (it.index, it.item, it.count))
+        Row::Stock(item, count) => {
+            sql.execute("INSERT INTO temp.stock VALUES (?, ?)", (item, count))?;
         }
-        Row::Claim(it) => sql.execute("INSERT INTO temp.claims VALUES (?, ?)", (it.token, it.term)),
+        Row::Change(Change { index, item, count }) => {
+            sql.execute("INSERT INTO temp.changes VALUES (?, ?, ?)", (index, item, count))?;
+        }
+        Row::Claim(Claim { token, term }) => {
+            sql.execute("INSERT INTO temp.claims VALUES (?, ?)", (token, term))?;
+        }
     }
-    .map(drop)
+    Ok(())
 }
 
 pub(super) fn replace_by_staged(sql: &Connection) -> Result<()> {
-    TABLES.iter().try_for_each(|(name, _)| {
-        sql.execute_batch(&format!(
-            "DELETE FROM main.{name}; INSERT INTO main.{name} SELECT * FROM temp.{name}"
-        ))
-    })
+    for (name, _) in TABLES {
+        sql.execute_batch(&format!("DELETE FROM main.{name}"))?;
+        sql.execute_batch(&format!("INSERT INTO main.{name} SELECT * FROM temp.{name}"))?;
+    }
+    Ok(())
 }

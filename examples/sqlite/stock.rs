@@ -13,6 +13,8 @@ pub(super) const SCHEMA: &str = "
     CREATE TABLE IF NOT EXISTS claims (token INTEGER PRIMARY KEY, term INTEGER NOT NULL);";
 
 const RESTOCK_COUNT: i64 = 10;
+/// SQLite's integers are signed, and many clients read JSON numbers as floats.
+const COUNT_MAX: u64 = (1 << 53) - 1;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -80,10 +82,10 @@ fn adjust(sql: &Connection, index: u64, item: &str, by: i64) -> Result<Reply> {
     if !(1..=100).contains(&item.len()) {
         return Ok(Err(Rejection::InvalidName));
     }
-    // SQLite's integers are signed, and many clients read JSON numbers as floats.
-    let Some(count) = count(sql, item)?.checked_add_signed(by).filter(|count| *count < 1 << 53) else {
+    let Some(count @ ..=COUNT_MAX) = count(sql, item)?.checked_add_signed(by) else {
         return Ok(Err(Rejection::OutOfRange));
     };
+
     sql.execute("REPLACE INTO stock VALUES (?, ?)", (item, count))?;
     sql.execute("INSERT INTO changes VALUES (?, ?, ?)", (index, item, count))?;
     Ok(Ok(count))

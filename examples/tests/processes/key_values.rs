@@ -38,6 +38,7 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     for node in &nodes {
         assert_eq!(node.ask("put name Ada"), "ok");
     }
+
     // A kill could lose the rows that a stream has delivered, and the database has not synced.
     for node in nodes {
         node.finish();
@@ -60,7 +61,8 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     }
 
     // A fourth node joins under writes. In mid-stream it is killed, and then all others are.
-    let (joining, add) = (cluster.start("join", 3, SLOW), format!("add 4 {}", cluster.addresses[3]));
+    let joining = cluster.start("join", 3, SLOW);
+    let add = format!("add 4 {}", cluster.addresses[3]);
     nodes[1].send(&add);
     while metric(&joining, "quorate_stream_bytes_received_total") == 0 {
         if let Some(answer) = nodes[1].line_within(Duration::ZERO) {
@@ -71,6 +73,7 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
         expect_counts(&nodes[0], &mut count, 1);
     }
     assert_eq!(metric(&joining, "quorate_streams_installed_total"), 0);
+
     type_increments(&nodes[0]);
     drop(joining);
     nodes[0].kill();
@@ -88,6 +91,7 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     assert_eq!(nodes[3].ask("get count"), count.to_string());
     assert_ne!(metric(&nodes[3], "quorate_streams_installed_total"), 0);
     assert!((0..10).any(|_| nodes[3].ask("get count") == count.to_string() && nodes[3].ask("ready") == "ok"));
+
     let checksum = nodes[0].ask("checksum");
     assert!(checksum.starts_with("252 rows"), "{checksum}");
     for node in &nodes {
@@ -104,7 +108,8 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
 /// That cluster then loses its majority, and a third one starts from its survivor.
 fn a_new_cluster_starts_from(backup: &Path, checksum: &str, mut count: u64) {
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, restore) = (Cluster::new(directory.path()), format!("restore={}", backup.display()));
+    let cluster = Cluster::new(directory.path());
+    let restore = format!("restore={}", backup.display());
     // The first node is killed and restarted right after its restore.
     drop(cluster.start(&restore, 0, FAST));
     let nodes =
@@ -112,6 +117,7 @@ fn a_new_cluster_starts_from(backup: &Path, checksum: &str, mut count: u64) {
     for node in &nodes {
         assert_eq!(node.ask("checksum"), checksum);
     }
+
     // With two nodes, both have each acknowledged write in their WAL. redb has not synced the latest ones.
     let [survivor, second, third] = nodes;
     drop(third);
@@ -122,7 +128,8 @@ fn a_new_cluster_starts_from(backup: &Path, checksum: &str, mut count: u64) {
     let rescued = directory.path().join("rescued");
     cluster.start(&format!("rescue={}", rescued.display()), 0, FAST).finish();
     let directory = tempfile::tempdir().unwrap();
-    let (cluster, restore) = (Cluster::new(directory.path()), format!("restore={}", rescued.display()));
+    let cluster = Cluster::new(directory.path());
+    let restore = format!("restore={}", rescued.display());
     let nodes = [0, 1].map(|place| cluster.start(&restore, place, FAST));
     assert_eq!(nodes[1].ask("get count"), count.to_string());
 }
@@ -146,7 +153,8 @@ impl<'a> Cluster<'a> {
 
     /// Starts the node with the id `place + 1`.
     fn start(&self, mode: &str, place: usize, rate: u64) -> Process {
-        let (id, rate) = ((place + 1).to_string(), rate.to_string());
+        let id = (place + 1).to_string();
+        let rate = rate.to_string();
         let listed = (1..).zip(&self.addresses[..=place.max(2)]);
         let listed = listed.map(|(id, address)| format!("{id}={address}"));
 
@@ -166,7 +174,9 @@ fn metric(node: &Process, name: &str) -> u64 {
 }
 
 fn type_increments(node: &Process) {
-    (0..INCREMENTS).for_each(|_| node.send("increment count"));
+    for _ in 0..INCREMENTS {
+        node.send("increment count");
+    }
 }
 
 /// A lost increment would repeat a count, and one that is applied twice would skip one.

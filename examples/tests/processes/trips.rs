@@ -37,19 +37,27 @@ pub(crate) fn every_trip_is_booked_or_undone(kills: u32) {
     for address in addresses {
         acts_once_and_never_after_an_undo(address.parse().unwrap());
     }
+
     let start = || Process::server(child("trips").args(addresses).current_dir(&folder)).0;
-    let (mut rng, mut ends) = (Rng::new(1), BTreeMap::new());
+    let mut rng = Rng::new(1);
+    let mut ends = BTreeMap::new();
     for _ in 0..kills {
         let mut process = start();
-        (0..TRIPS_PER_KILL).for_each(|nth| process.send(format!("traveller {nth}")));
+        for nth in 0..TRIPS_PER_KILL {
+            process.send(format!("traveller {nth}"));
+        }
         // It says that each begins and how it ends.
         for _ in 0..rng.below(2 * TRIPS_PER_KILL) {
             read(&process.line(), &mut ends);
         }
         process.kill();
-        process.lines().for_each(|line| read(&line, &mut ends));
+        for line in process.lines() {
+            read(&line, &mut ends);
+        }
     }
-    start().finish().iter().for_each(|line| read(line, &mut ends));
+    for line in start().finish() {
+        read(&line, &mut ends);
+    }
 
     let [flights, hotels, payments] = addresses.map(|address| trips_at(address.parse().unwrap()));
     println!(

@@ -38,7 +38,8 @@ pub(crate) fn survives_kills_and_rejects_bad_requests(_kills: u32) {
     let leader = thread::scope(|scope| {
         let (acknowledge, acknowledged) = mpsc::channel();
         for _ in 0..WRITERS {
-            let (cluster, acknowledge) = (&cluster, acknowledge.clone());
+            let cluster = &cluster;
+            let acknowledge = acknowledge.clone();
             scope.spawn(move || add_bolts(cluster, &acknowledge));
         }
         drop(acknowledge);
@@ -48,6 +49,7 @@ pub(crate) fn survives_kills_and_rejects_bad_requests(_kills: u32) {
         nodes[leader - 1].take().unwrap().kill();
         leader
     });
+
     let new_token = sell_out_and_await_restock(&cluster, "washer");
     nodes[leader - 1] = Some(cluster.start("start", leader));
     assert_eq!(cluster.retry(leader, "GET /stock/bolt", &Value::Null), (200, json!(WRITES)));
@@ -84,6 +86,7 @@ fn rejects_a_peer_without_the_secret(cluster: &Cluster) {
     socket
         .write_all(b"GET /peers/2 HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: quorate\r\n\r\n")
         .unwrap();
+
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
         let mut byte = [0];
@@ -91,6 +94,7 @@ fn rejects_a_peer_without_the_secret(cluster: &Cluster) {
         head.extend(byte);
     }
     assert!(head.starts_with(b"HTTP/1.1 101"));
+
     // A nonce and a wrong proof.
     socket.write_all(&[0; 64]).unwrap();
     socket.shutdown(Shutdown::Write).unwrap();
@@ -126,6 +130,7 @@ fn joins_by_a_snapshot_with_a_gapless_feed(cluster: &Cluster) {
         cluster.write(1, &json!({ "adjust": { "item": "bolt", "by": 1 } }));
         reader.join().unwrap()
     });
+
     let counts = |item: &str| -> Vec<u64> {
         feed.iter().filter(|it| it["item"] == item).map(|it| it["count"].as_u64().unwrap()).collect()
     };
@@ -134,6 +139,7 @@ fn joins_by_a_snapshot_with_a_gapless_feed(cluster: &Cluster) {
     for node in 1..=3 {
         assert_eq!(feed_of(node), feed);
     }
+
     let metrics = cluster.send(4, "GET /metrics", &Value::Null).unwrap().1;
     let installed =
         metrics.as_str().unwrap().lines().find(|it| it.starts_with("quorate_streams_installed_total"));
@@ -189,6 +195,7 @@ impl Cluster {
         let headers = "host: a\r\nconnection: close\r\ncontent-type: application/json";
         let request =
             format!("{request} HTTP/1.1\r\n{headers}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+
         let mut socket = TcpStream::connect(&self.addresses[node - 1])?;
         socket.write_all(request.as_bytes())?;
         let response = io::read_to_string(socket)?;

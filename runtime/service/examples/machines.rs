@@ -17,9 +17,11 @@ impl StateMachine for Counter {
         self.0 = self.0.saturating_add(number);
         self.0
     }
+
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         to.write(&self.0);
     }
+
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
         from.read_into(&mut self.0)
     }
@@ -30,7 +32,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let [id, certificates, addresses @ ..] = &arguments[..] else {
         return Err("usage: machines ID CERTIFICATES ADDRESS [ADDRESS…]".into());
     };
-    let (id, nodes) = (id.parse()?, (1..).zip(addresses.iter().map(String::as_str)));
+    let id = id.parse()?;
+    let nodes = (1..).zip(addresses.iter().map(String::as_str));
     let mut config = Config::new("quorate", id, format!("counter-{id}"), nodes)?;
     config.certificates = Some(CertificateFiles::in_folder(certificates));
 
@@ -41,5 +44,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             Err(error) => println!("{error}"),
         }
     }
-    Ok(block_on(node.stop())?)
+
+    block_on(node.stop())?;
+    Ok(())
 }

@@ -33,9 +33,11 @@ impl StateMachine for Counter {
         self.0 = self.0.saturating_add(number);
         self.0
     }
+
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         to.write(&self.0);
     }
+
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
         from.read_into(&mut self.0)
     }
@@ -100,26 +102,34 @@ fn certificate_name(cluster: &str, id: u64) -> String {
 }
 
 async fn serve_client(socket: TcpStream, node: &Node<Counter>) -> io::Result<()> {
-    let (mut socket, mut line) = (BufReader::new(socket), String::new());
-    while (&mut socket).take(LINE_BYTES_MAX).read_line(&mut line).await? > 0 && line.ends_with('\n') {
-        let reply = match line.trim().parse() {
-            Ok(number) => {
-                node.write(number).await.map_or_else(|error| format!("error: {error}"), |sum| sum.to_string())
-            }
-            Err(error) => format!("error: {error}"),
+    let mut socket = BufReader::new(socket);
+    loop {
+        let mut line = String::new();
+        (&mut socket).take(LINE_BYTES_MAX).read_line(&mut line).await?;
+        if !line.ends_with('\n') {
+            // The client has closed the connection, or its line is too long.
+            return Ok(());
+        }
+
+        let reply = match add(node, &line).await {
+            Ok(sum) => format!("{sum}\n"),
+            Err(error) => format!("error: {error}\n"),
         };
-        socket.write_all(format!("{reply}\n").as_bytes()).await?;
-        line.clear();
+        socket.write_all(reply.as_bytes()).await?;
     }
-    Ok(())
+}
+
+async fn add(node: &Node<Counter>, line: &str) -> Result<i64, Box<dyn Error>> {
+    let number = line.trim().parse()?;
+    Ok(node.write(number).await?)
 }
 
 /// Clients are not authenticated. With a host name, even `localhost`, `config.listen` means all interfaces.
 pub(crate) fn loopback_address(config: &Config) -> Result<SocketAddr, &'static str> {
-    let is_loopback = config.listen.ip().is_loopback();
-    is_loopback
-        .then_some(config.listen)
-        .ok_or("clients are not authenticated, so use an address like 127.0.0.1:9201")
+    if !config.listen.ip().is_loopback() {
+        return Err("clients are not authenticated, so use an address like 127.0.0.1:9201");
+    }
+    Ok(config.listen)
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -128,11 +138,15 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let [id, certificates, addresses @ ..] = &arguments[..] else {
         return Err("usage: shared_port ID CERTIFICATES ADDRESS [ADDRESS…]".into());
     };
-    let (id, nodes) = (id.parse()?, (1..).zip(addresses.iter().map(String::as_str)));
+    let id = id.parse()?;
+    let nodes = (1..).zip(addresses.iter().map(String::as_str));
     let config = Config::new("quorate", id, format!("quorate-data/shared-port-{id}"), nodes)?;
+
     let files = CertificateFiles::in_folder(certificates);
     let transport = Transport::open(&files, "quorate", id, addresses.len() as u64)?;
+
     let listener = TcpListener::bind(loopback_address(&config)?).await?;
     let node = Node::start(config.with_dialer(Arc::clone(&transport).dialer()), Counter(0))?;
-    Ok(transport.serve(listener, node).await?)
+    transport.serve(listener, node).await?;
+    Ok(())
 }

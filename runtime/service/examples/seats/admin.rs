@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::{
     hall::Hall,
-    http::{Hallway, Refused},
+    http::{HttpError, NodeState},
 };
 
 pub(crate) fn routes() -> Router<Node<Sessions<Hall>>> {
@@ -27,12 +27,13 @@ pub(crate) fn routes() -> Router<Node<Sessions<Hall>>> {
 }
 
 /// For load balancers: 200 if this node is ready for clients, and otherwise 503 with the reason.
-async fn ready(State(node): Hallway) -> Result<(), Refused> {
-    Ok(node.ready().await.map_err(Error::NotReady)?)
+async fn ready(State(node): NodeState) -> Result<(), HttpError> {
+    node.ready().await.map_err(Error::NotReady)?;
+    Ok(())
 }
 
 /// 503 if this node knows no leader or is catching up. `/ready` detects more faults.
-async fn status(State(node): Hallway) -> Result<(StatusCode, Json<Value>), Refused> {
+async fn status(State(node): NodeState) -> Result<(StatusCode, Json<Value>), HttpError> {
     let status = node.status().await?;
     let is_current = status.leader.is_some() && !status.is_catching_up;
     let code = if is_current { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
@@ -52,34 +53,37 @@ async fn status(State(node): Hallway) -> Result<(StatusCode, Json<Value>), Refus
     Ok((code, Json(body)))
 }
 
-async fn metrics(State(node): Hallway) -> Result<String, Refused> {
+async fn metrics(State(node): NodeState) -> Result<String, HttpError> {
     Ok(node.metrics().await?)
 }
 
-async fn members(State(node): Hallway) -> Result<Json<Value>, Refused> {
-    let describe = |Member { id, address, role, progress, .. }| {
-        json!({
-            "id": id,
-            "address": address,
-            "role": role.as_str(),
-            "lag": progress.map(|it| it.lag),
-            "last_contact_seconds": progress.and_then(|it| it.last_contact).map(|it| it.as_secs_f64()),
-        })
-    };
-    Ok(Json(node.members().await?.into_iter().map(describe).collect()))
+async fn members(State(node): NodeState) -> Result<Json<Value>, HttpError> {
+    let members = node.members().await?;
+    Ok(Json(members.iter().map(describe).collect()))
 }
 
-async fn ok_to_stop(State(node): Hallway, Path(id): Path<u64>) -> Result<StatusCode, Refused> {
+fn describe(member: &Member) -> Value {
+    let last_contact = member.progress.and_then(|progress| progress.last_contact);
+    json!({
+        "id": member.id,
+        "address": member.address,
+        "role": member.role.as_str(),
+        "lag": member.progress.map(|progress| progress.lag),
+        "last_contact_seconds": last_contact.map(|elapsed| elapsed.as_secs_f64()),
+    })
+}
+
+async fn ok_to_stop(State(node): NodeState, Path(id): Path<u64>) -> Result<StatusCode, HttpError> {
     node.ok_to_stop(id).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-async fn transfer(State(node): Hallway, to: Option<Path<u64>>) -> Result<StatusCode, Refused> {
+async fn transfer(State(node): NodeState, to: Option<Path<u64>>) -> Result<StatusCode, HttpError> {
     node.transfer_leadership(to.map(|Path(id)| id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-async fn compact(State(node): Hallway) -> Result<StatusCode, Refused> {
+async fn compact(State(node): NodeState) -> Result<StatusCode, HttpError> {
     node.compact().await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -1,5 +1,7 @@
 //! The HTTP routes for clients.
 
+use std::num::NonZeroU64;
+
 use axum::{
     Json, Router,
     extract::{Path, Request, State},
@@ -22,7 +24,7 @@ const SESSIONS_MAX: u64 = 10_000;
 /// The header with the client's read-your-writes token.
 const SEEN: &str = "seen";
 
-pub(crate) type Hallway = State<Node<Sessions<Hall>>>;
+pub(crate) type NodeState = State<Node<Sessions<Hall>>>;
 
 pub(crate) fn router(node: Node<Sessions<Hall>>) -> Router {
     Router::new()
@@ -30,15 +32,17 @@ pub(crate) fn router(node: Node<Sessions<Hall>>) -> Router {
         .route("/seats/{seat}", get(seat).put(book).delete(free))
         .route("/sessions", post(open_session))
         .merge(admin::routes())
-        .layer(from_fn_with_state(node.clone(), tell_seen))
+        .layer(from_fn_with_state(node.clone(), add_seen_header))
         .with_state(node)
 }
 
 /// Adds the updated read-your-writes token to each response.
-async fn tell_seen(State(node): Hallway, request: Request, next: Next) -> Response {
+async fn add_seen_header(State(node): NodeState, request: Request, next: Next) -> Response {
     let before = seen(request.headers()).unwrap_or_default();
     let mut response = next.run(request).await;
-    if let Ok(token) = HeaderValue::try_from(before.merge(node.seen()).to_string()) {
+
+    let after = before.merge(node.seen());
+    if let Ok(token) = HeaderValue::try_from(after.to_string()) {
         response.headers_mut().insert(SEEN, token);
     }
     response
@@ -53,7 +57,7 @@ async fn read<R: Send + 'static>(
     node: &Node<Sessions<Hall>>,
     headers: &HeaderMap,
     look: impl FnOnce(&Hall) -> R + Send + 'static,
-) -> Result<R, Refused> {
+) -> Result<R, HttpError> {
     let look = |hall: &Sessions<Hall>| look(hall.state());
     Ok(match seen(headers) {
         Some(seen) => node.read_at_least(seen, look).await?,
@@ -61,12 +65,16 @@ async fn read<R: Send + 'static>(
     })
 }
 
-async fn seats(State(node): Hallway, headers: HeaderMap) -> Result<Response, Refused> {
+async fn seats(State(node): NodeState, headers: HeaderMap) -> Result<Response, HttpError> {
     let booked = read(&node, &headers, |hall| hall.booked.clone()).await?;
     Ok(Json(booked).into_response())
 }
 
-async fn seat(State(node): Hallway, Path(seat): Path<u32>, headers: HeaderMap) -> Result<Response, Refused> {
+async fn seat(
+    State(node): NodeState,
+    Path(seat): Path<u32>,
+    headers: HeaderMap,
+) -> Result<Response, HttpError> {
     let name = read(&node, &headers, move |hall| hall.booked.get(&seat).cloned()).await?;
     Ok(match name {
         Some(name) => Json(json!({ "name": name })).into_response(),
@@ -80,26 +88,24 @@ struct Guest {
 }
 
 async fn book(
-    node: Hallway,
+    node: NodeState,
     Path(seat): Path<u32>,
     headers: HeaderMap,
     Json(Guest { name }): Json<Guest>,
-) -> Result<Response, Refused> {
+) -> Result<Response, HttpError> {
     write(node, &headers, Command::Book { seat, name }).await
 }
 
-async fn free(node: Hallway, Path(seat): Path<u32>, headers: HeaderMap) -> Result<Response, Refused> {
+async fn free(node: NodeState, Path(seat): Path<u32>, headers: HeaderMap) -> Result<Response, HttpError> {
     write(node, &headers, Command::Free { seat }).await
 }
 
 /// Applies a command. Retries with the same `Request` header, on any node, take effect once.
-async fn write(State(node): Hallway, headers: &HeaderMap, command: Command) -> Result<Response, Refused> {
+async fn write(State(node): NodeState, headers: &HeaderMap, command: Command) -> Result<Response, HttpError> {
     let reply = match headers.get("Request") {
         None => node.write_plain(command).await?,
         Some(value) => {
-            let value = value.to_str().ok().and_then(|value| value.split_once('-'));
-            let Some((Ok(id), Ok(number @ 1..))) = value.map(|(id, number)| (id.parse(), number.parse()))
-            else {
+            let Some((id, number)) = parse_request_header(value) else {
                 return Ok(reason(
                     StatusCode::BAD_REQUEST,
                     "the header Request must be SESSION-NUMBER, with numbers starting at 1",
@@ -108,6 +114,7 @@ async fn write(State(node): Hallway, headers: &HeaderMap, command: Command) -> R
             Session { node, id, number, attempts_max: 10 }.retry(command).await?
         }
     };
+
     Ok(match reply {
         Reply::Done => StatusCode::NO_CONTENT.into_response(),
         Reply::Taken => reason(StatusCode::CONFLICT, "this seat is already booked"),
@@ -116,21 +123,28 @@ async fn write(State(node): Hallway, headers: &HeaderMap, command: Command) -> R
     })
 }
 
-async fn open_session(State(node): Hallway) -> Result<Response, Refused> {
+/// Returns the session's id and the request's number.
+fn parse_request_header(value: &HeaderValue) -> Option<(u64, u64)> {
+    let (id, number) = value.to_str().ok()?.split_once('-')?;
+    let number: NonZeroU64 = number.parse().ok()?;
+    Some((id.parse().ok()?, number.get()))
+}
+
+async fn open_session(State(node): NodeState) -> Result<Response, HttpError> {
     let session = Session::open(&node, SESSIONS_MAX).await?;
     Ok((StatusCode::CREATED, Json(json!({ "session": session.id }))).into_response())
 }
 
 /// A request that failed, or whose outcome is unknown.
-pub(crate) struct Refused(Error);
+pub(crate) struct HttpError(Error);
 
-impl From<Error> for Refused {
+impl From<Error> for HttpError {
     fn from(error: Error) -> Self {
         Self(error)
     }
 }
 
-impl IntoResponse for Refused {
+impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
         let code = match self.0 {
             Error::NoLeader
@@ -146,6 +160,7 @@ impl IntoResponse for Refused {
             Error::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
             Error::NotEncoded | _ => StatusCode::INTERNAL_SERVER_ERROR,
         };
+
         let mut response = reason(code, &self.0.to_string());
         if code == StatusCode::SERVICE_UNAVAILABLE {
             response.headers_mut().insert(RETRY_AFTER, 1.into());

@@ -1,7 +1,7 @@
 //! A seat booking service over HTTP, on three nodes. Each seat can be booked once, through any node.
 //!
 //! ```sh
-//! cargo run -p quorate-service --example seats 1    # in two more terminals: 2 and 3
+//! cargo run --example seats 1    # in two more terminals: 2 and 3
 //! curl -X PUT localhost:8101/seats/7 --json '{"name": "Ann"}'
 //! curl localhost:8102/seats
 //! ```
@@ -56,13 +56,15 @@ pub(crate) async fn run(args: &[String]) -> Result<(), Box<dyn Error>> {
         _ => (None, args),
     };
     let (id, place) = place(args)?;
-    let mut config = Config::new("seats", id, place.data, (1..).zip(place.nodes.iter().map(String::as_str)))?;
+    let nodes = (1..).zip(place.nodes.iter().map(String::as_str));
+    let mut config = Config::new("seats", id, place.data, nodes)?;
     config.certificates = certificates.map(CertificateFiles::in_folder);
 
     #[cfg(unix)]
     let mut terminated = signal::unix::signal(signal::unix::SignalKind::terminate())?;
     #[cfg(windows)]
     let mut terminated = signal::windows::ctrl_c()?;
+
     let listener = TcpListener::bind(place.http).await?;
     let node = Node::start(config, Sessions::new(Hall::default()))?;
     println!("Node {id} serves http://{}", listener.local_addr()?);
@@ -76,6 +78,7 @@ pub(crate) async fn run(args: &[String]) -> Result<(), Box<dyn Error>> {
         };
         let _ = end.send(why);
     };
+
     // Requests in progress are finished before this returns.
     axum::serve(listener, http::router(node.clone())).with_graceful_shutdown(until_end).await?;
     node.stop().await?;

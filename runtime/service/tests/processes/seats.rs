@@ -53,14 +53,18 @@ struct Service {
 
 impl Service {
     fn start() -> Self {
-        let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses::<{ 2 * NODES }>());
-        let (peers, http) = (addresses[..NODES].to_vec(), addresses[NODES..].to_vec());
+        let folder = tempfile::tempdir().unwrap();
+        let addresses = free_addresses::<{ 2 * NODES }>();
+        let peers = addresses[..NODES].to_vec();
+        let http = addresses[NODES..].to_vec();
         crate::certificates::issue(folder.path(), "seats", NODES);
         let processes =
             (0..NODES).map(|nth| start_node(nth + 1, folder.path(), &http[nth], &peers)).collect();
+
         let (changed_in, changed) = mpsc::channel();
         let client = |nth| {
-            let (client, changed) = (Client::new(&http, nth % NODES), changed_in.clone());
+            let client = Client::new(&http, nth % NODES);
+            let changed = changed_in.clone();
             thread::spawn(move || book_and_free(client, nth, &changed))
         };
         Self { processes, clients: (0..CLIENTS).map(client).collect(), changed, peers, http, folder }
@@ -72,9 +76,12 @@ impl Service {
 
     /// Waits until some more changes are acknowledged.
     fn serve(&self) {
-        self.changed.try_iter().for_each(drop);
+        while self.changed.try_recv().is_ok() {}
+
         let count = if is_full() { 150 } else { 15 };
-        (0..count).for_each(|_| self.changed.recv().expect("the clients go on"));
+        for _ in 0..count {
+            self.changed.recv().expect("the clients go on");
+        }
     }
 
     /// Checks that every node has exactly the acknowledged bookings.
@@ -120,8 +127,10 @@ pub(crate) fn bookings_survive_a_rolling_restart() {
     let mut operator = Client::new(&service.http, 0);
     let ok_to_stop =
         |operator: &mut Client, id| operator.insist("GET", &format!("/members/{id}/ok-to-stop"), "").0;
+
     for id in 1..=NODES {
-        let (address, next) = (service.http[id - 1].clone(), id % NODES + 1);
+        let address = service.http[id - 1].clone();
+        let next = id % NODES + 1;
         assert!((0..100).any(|_| ok_to_stop(&mut operator, id) == 204), "node {id} can never be stopped");
         assert_eq!(client::ask(&address, "POST", "/compact").0, 204);
         let status: Value = serde_json::from_str(&client::ask(&address, "GET", "/status").1).unwrap();
@@ -129,6 +138,7 @@ pub(crate) fn bookings_survive_a_rolling_restart() {
         if status["leads"] == true {
             assert!((0..100).any(|_| operator.insist("POST", &format!("/transfer/{next}"), "").0 == 204));
         }
+
         service.processes[id - 1].stop();
         service.serve();
         assert_eq!(ok_to_stop(&mut operator, next), 409, "node {id} is down");
