@@ -6,11 +6,18 @@ use quorate_service::{Batch, Metadata, PersistentStateMachine, Replies, Rows};
 use redb::{Database, Durability, ReadableTable as _, Table, TableDefinition, WriteTransaction};
 use serde::{Deserialize, Serialize};
 
+/// The latest version that this program can apply. Read `runtime/service/docs/upgrading.md` before you change
+/// a table, a command, a reply or a row.
+pub(crate) const VERSION: u32 = 1;
+
+/// The version of the data. Only a command may raise it: until then, a node can be rolled back.
+const ENABLED: TableDefinition<'_, (), u32> = TableDefinition::new("enabled");
 const DATA: TableDefinition<'_, &str, &str> = TableDefinition::new("data");
 const STAGING: TableDefinition<'_, &str, &str> = TableDefinition::new("staging");
 const METADATA: TableDefinition<'_, u32, &[u8]> = TableDefinition::new("metadata");
 
 pub(crate) type Error = Box<dyn std::error::Error + Send + Sync>;
+/// The empty key is reserved: a later version begins its snapshots with it, and its number as the value.
 pub(crate) type Row = (String, String);
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -25,6 +32,7 @@ pub(crate) enum Reply {
     Stored,
     Count(u64),
     NotACounter,
+    EmptyKey,
 }
 
 /// Clones share the database. The node writes through one, and any thread can read through another.
@@ -36,6 +44,11 @@ impl Kv {
         let database = Database::builder().set_cache_size(16 << 20).create(path)?;
         let kv = Self(Arc::new(database));
         kv.write(Durability::Immediate, |txn| {
+            let mut table = txn.open_table(ENABLED)?;
+            let enabled = table.get(())?.map_or(1, |version| version.value());
+            check_version(enabled)?;
+            table.insert((), enabled)?;
+
             txn.open_table(DATA)?;
             txn.open_table(METADATA)?;
             Ok(())
@@ -82,7 +95,9 @@ impl PersistentStateMachine for Kv {
         self.write(Durability::None, |txn| {
             let mut data = txn.open_table(DATA)?;
             let replies = batch.try_map(|_index, command| match command {
+                Command::Put(rows) if rows.iter().any(|(key, _)| key.is_empty()) => Ok(Reply::EmptyKey),
                 Command::Put(rows) => insert(&mut data, &rows).map(|()| Reply::Stored),
+                Command::Increment(key) if key.is_empty() => Ok(Reply::EmptyKey),
                 Command::Increment(key) => increment(&mut data, &key),
             })?;
             store_metadata(txn, replies.metadata())?;
@@ -112,6 +127,9 @@ impl PersistentStateMachine for Kv {
     }
 
     fn write_chunk(staging: &mut Self, chunk: Vec<Row>) -> Result<(), Error> {
+        if let Some((_, version)) = chunk.iter().find(|(key, _)| key.is_empty()) {
+            check_version(version.parse()?)?;
+        }
         staging.write(Durability::None, |txn| insert(&mut txn.open_table(STAGING)?, &chunk))
     }
 
@@ -122,6 +140,14 @@ impl PersistentStateMachine for Kv {
             store_metadata(txn, metadata)
         })
     }
+}
+
+fn check_version(enabled: u32) -> Result<(), Error> {
+    if enabled > VERSION {
+        let why = format!("the data needs version {enabled} of this program, but this is version {VERSION}");
+        return Err(why.into());
+    }
+    Ok(())
 }
 
 fn insert(table: &mut Table<'_, &str, &str>, rows: &[Row]) -> Result<(), Error> {
@@ -160,5 +186,45 @@ fn fulfills_the_contract() -> Result<(), Error> {
     let read = |kv: &Kv| Ok([kv.get("a")?, kv.get("b")?, kv.get("c")?]);
 
     quorate_service::check_contract(|name| Kv::open(&directory.path().join(name)), commands, read)?;
+    Ok(())
+}
+
+#[test]
+fn opens_a_database_without_a_version_and_rejects_a_later_one() -> Result<(), Error> {
+    let directory = tempfile::tempdir()?;
+    let path = directory.path().join("kv.redb");
+    Kv(Arc::new(Database::create(&path)?)).write(Durability::Immediate, |txn| {
+        txn.open_table(TableDefinition::<&str, &str>::new("data"))?.insert("name", "Ada")?;
+        txn.open_table(TableDefinition::<u32, &[u8]>::new("metadata"))?.insert(0, [7].as_slice())?;
+        Ok(())
+    })?;
+
+    let kv = Kv::open(&path)?;
+    assert_eq!(kv.get("name")?.as_deref(), Some("Ada"));
+    assert_eq!(kv.metadata(0)?, Some(vec![7]));
+    assert_eq!(kv.snapshot()?.count(), 1, "a build without a version would store any other row");
+
+    kv.write(Durability::Immediate, |txn| {
+        let stored = txn.open_table(ENABLED)?.insert((), 2)?.map(|version| version.value());
+        assert_eq!(stored, Some(1));
+        Ok(())
+    })?;
+    drop(kv);
+    let error = Kv::open(&path).err().expect("a later version is rejected");
+    assert_eq!(error.to_string(), "the data needs version 2 of this program, but this is version 1");
+    Ok(())
+}
+
+#[test]
+fn the_empty_key_marks_a_snapshot_of_a_later_version() -> Result<(), Error> {
+    let directory = tempfile::tempdir()?;
+    let mut kv = Kv::open(&directory.path().join("kv.redb"))?;
+    let rows = vec![(String::new(), "2".to_owned())];
+
+    let batch = Batch::for_test([(1, Command::Put(rows.clone())), (2, Command::Increment(String::new()))]);
+    assert!(matches!(kv.apply(batch)?.into_vec()[..], [Reply::EmptyKey, Reply::EmptyKey]));
+
+    let error = Kv::write_chunk(&mut kv.begin_install()?, rows).unwrap_err();
+    assert_eq!(error.to_string(), "the data needs version 2 of this program, but this is version 1");
     Ok(())
 }

@@ -68,6 +68,7 @@ pub(crate) fn run(
     };
     let mut config = configure("redb-kv", id.parse()?, directory.join("wal"), nodes)?;
     config.certificates = certificates.map(CertificateFiles::in_folder);
+    config.version = kv::VERSION;
 
     let database = directory.join("kv.redb");
     if let Some(file) = rescued {
@@ -195,6 +196,7 @@ impl Client {
             Reply::Stored => Ok("ok".into()),
             Reply::Count(count) => Ok(count.to_string()),
             Reply::NotACounter => Err("the value is not a number that can be incremented".into()),
+            Reply::EmptyKey => Err("a key must not be empty".into()),
         }
     }
 

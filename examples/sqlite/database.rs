@@ -11,14 +11,20 @@ use super::{
     stock::{self, Command, Reply},
 };
 
+/// The latest version that this program can apply. Read `runtime/service/docs/upgrading.md` before you change
+/// a table, a command, a reply or a row.
+pub(super) const VERSION: u32 = 1;
+
 pub(super) struct Database {
     path: PathBuf,
     writer: Connection,
 }
 
 impl Database {
-    pub(super) fn open(path: PathBuf) -> Result<Self> {
+    pub(super) fn open(path: PathBuf) -> Result<Self, Failure> {
         let writer = connect(&path)?;
+        check_version(&writer)?;
+
         writer.execute_batch(stock::SCHEMA)?;
         writer.execute_batch(
             "CREATE TABLE IF NOT EXISTS metadata (key INTEGER PRIMARY KEY, value BLOB NOT NULL)",
@@ -96,6 +102,20 @@ fn connect(path: &Path) -> Result<Connection> {
     Ok(connection)
 }
 
+/// Rejects a database of a later version. One that has no version gets the first. Only a command may raise
+/// it: until then, a node can be rolled back.
+fn check_version(sql: &Connection) -> Result<(), Failure> {
+    let enabled: u32 = sql.pragma_query_value(None, "user_version", |row| row.get(0))?;
+    if enabled > VERSION {
+        let why = format!("the data needs version {enabled} of this program, but this is version {VERSION}");
+        return Err(why.into());
+    }
+    if enabled == 0 {
+        sql.pragma_update(None, "user_version", 1)?;
+    }
+    Ok(())
+}
+
 fn commit(transaction: Transaction<'_>, metadata: &Metadata) -> Result<()> {
     for record in metadata.iter() {
         transaction.execute("REPLACE INTO metadata VALUES (?, ?)", record)?;
@@ -137,7 +157,8 @@ fn fulfills_the_contract() -> Result<(), Failure> {
         Ok((stock::count(&sql, "bolt")?, stock::count(&sql, "nut")?, changes.collect::<Vec<_>>(), claim))
     };
 
-    quorate_service::check_contract(|name| Database::open(directory.path().join(name)), commands, read)?;
+    let open = |name: &str| Ok(Database::open(directory.path().join(name)).expect("the database opens"));
+    quorate_service::check_contract(open, commands, read)?;
     Ok(())
 }
 
@@ -159,5 +180,31 @@ fn sync_makes_a_durable_commit_while_a_snapshot_is_open() -> Result<(), Failure>
     for (name, value) in [("synchronous", 2), ("fullfsync", 1), ("journal_size_limit", 64 << 20)] {
         assert_eq!(pragma(&database.writer, name)?, value, "{name}");
     }
+    Ok(())
+}
+
+#[test]
+fn opens_a_database_without_a_version_and_rejects_a_later_one() -> Result<(), Failure> {
+    let directory = tempfile::tempdir()?;
+    let path = directory.path().join("stock.db");
+    let sql = connect(&path)?;
+    let version = || sql.pragma_query_value(None, "user_version", |row| row.get::<_, u32>(0));
+    sql.execute_batch(
+        "CREATE TABLE stock (item TEXT PRIMARY KEY, count INTEGER NOT NULL);
+         CREATE TABLE metadata (key INTEGER PRIMARY KEY, value BLOB NOT NULL);
+         INSERT INTO stock VALUES ('bolt', 5);
+         INSERT INTO metadata VALUES (0, x'07')",
+    )?;
+
+    let database = Database::open(path.clone())?;
+    assert_eq!(stock::count(&database.writer, "bolt")?, 5);
+    assert_eq!(database.metadata(0)?, Some(vec![7]));
+    assert_eq!(database.snapshot()?.count(), 1, "a build without a version knows no other row");
+    assert_eq!(version()?, 1);
+
+    sql.pragma_update(None, "user_version", 2)?;
+    let error = Database::open(path).err().expect("a later version is rejected");
+    assert_eq!(error.to_string(), "the data needs version 2 of this program, but this is version 1");
+    assert_eq!(version()?, 2);
     Ok(())
 }

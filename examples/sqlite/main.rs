@@ -59,7 +59,8 @@ pub(crate) async fn run(arguments: &[&str], trailing_log_bytes: u64) -> Result<(
 
     let directory = PathBuf::from(format!("quorate-data/sqlite-{id}"));
     let configure = if *mode == "join" { Config::joining } else { Config::new };
-    let config = configure("stock", id, directory.join("raft"), nodes)?;
+    let mut config = configure("stock", id, directory.join("raft"), nodes)?;
+    config.version = database::VERSION;
 
     let secret = fs::read(SECRET_FILE).map_err(|error| format!("cannot read {SECRET_FILE}: {error}"))?;
     let peers = Peers::new(id, &secret)?;

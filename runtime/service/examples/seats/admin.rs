@@ -21,6 +21,7 @@ pub(crate) fn routes() -> Router<Node<Sessions<Hall>>> {
         .route("/metrics", get(metrics))
         .route("/members", get(members))
         .route("/members/{id}/ok-to-stop", get(ok_to_stop))
+        .route("/versions", get(versions))
         .route("/transfer", post(transfer))
         .route("/transfer/{id}", post(transfer))
         .route("/compact", post(compact))
@@ -71,6 +72,11 @@ fn describe(member: &Member) -> Value {
         "lag": member.progress.map(|progress| progress.lag),
         "last_contact_seconds": last_contact.map(|elapsed| elapsed.as_secs_f64()),
     })
+}
+
+async fn versions(State(node): NodeState) -> Result<Json<Value>, HttpError> {
+    let versions = node.member_versions().await?;
+    Ok(Json(json!(versions)))
 }
 
 async fn ok_to_stop(State(node): NodeState, Path(id): Path<u64>) -> Result<StatusCode, HttpError> {

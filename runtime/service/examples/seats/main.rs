@@ -59,6 +59,7 @@ pub(crate) async fn run(args: &[String]) -> Result<(), Box<dyn Error>> {
     let nodes = (1..).zip(place.nodes.iter().map(String::as_str));
     let mut config = Config::new("seats", id, place.data, nodes)?;
     config.certificates = certificates.map(CertificateFiles::in_folder);
+    config.version = hall::VERSION;
 
     #[cfg(unix)]
     let mut terminated = signal::unix::signal(signal::unix::SignalKind::terminate())?;

@@ -12,7 +12,7 @@ use std::{
 
 use quorate_sim::{
     depth::is_full,
-    harness::{Process, child},
+    harness::{Process, child, eventually},
     ports::free_addresses,
 };
 use serde_json::Value;
@@ -150,6 +150,11 @@ pub(crate) fn bookings_survive_a_rolling_restart() {
             service.serve();
         }
     }
+
+    eventually("the version of each member", || {
+        let (_, versions) = operator.insist("GET", "/versions", "");
+        (versions == r#"{"1":1,"2":1,"3":1}"#).then_some(())
+    });
     service.finish();
 }
 
