@@ -9,5 +9,11 @@ pub mod metrics {}
 #[doc = include_str!("../docs/operating.md")]
 pub mod operating {}
 
+#[doc = include_str!("../docs/testing.md")]
+pub mod testing {}
+
 #[doc = include_str!("../docs/transport.md")]
 pub mod transport {}
+
+#[doc = include_str!("../docs/upgrading.md")]
+pub mod upgrading {}
