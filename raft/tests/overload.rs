@@ -8,12 +8,13 @@ use quorate_raft::{
     Config, Raft, Role, Voters,
     node::{Command, Event, RaftNode},
 };
+use quorate_sim::depth;
 use quorate_sim::overload::{
-    Clients, Cluster, Ended, IDS, Limits, Scenario, Workload, assert_recovers, mean_latency_with_loss,
+    Call, Clients, Cluster, Ended, IDS, Limits, Scenario, Workload, assert_recovers, mean_latency_with_loss,
     scenarios,
 };
 
-const SECOND: Duration = Duration::from_secs(1);
+use crate::node::{A, MILLI, SECOND, cluster, node};
 
 #[derive(Default)]
 pub(crate) struct Proposals {
@@ -150,4 +151,62 @@ pub(crate) fn a_follower_forwards_its_queue_after_all_batches_were_rejected() {
 fn lost_messages_are_retransmitted_soon() {
     let mean = mean_latency_with_loss::<Proposals>(0..3, 100.0);
     assert!(mean < Duration::from_millis(16), "{mean:?}");
+}
+
+/// Prints and returns the median latency of writes of 100 bytes on the leader, at 1 Gbit/s.
+fn median_latency(round_trip: Duration, writes_per_second: f64) -> Duration {
+    let scenario = Scenario { round_trip, clients: Clients::OnLeader, ..Scenario::lan(1_000.0, 100) };
+    let mut cluster = Cluster::<Proposals>::start(scenario);
+    let round_trips = if depth::is_full() { 50 } else { 3 };
+    cluster.offer(writes_per_second, round_trips * round_trip);
+    cluster.run(SECOND);
+    assert_eq!(cluster.failures(), 0);
+
+    let writes = cluster.calls.iter().filter(|call| call.is_write);
+    let mut latencies: Vec<_> = writes.filter_map(Call::latency).collect();
+    latencies.sort();
+    let median = latencies[latencies.len() / 2];
+    println!("round trip {round_trip:?}, {writes_per_second} writes/s: median {median:.2?}");
+    median
+}
+
+/// A round trip and a sync take 81 ms, in which far more writes arrive than the window has messages.
+#[test]
+pub(crate) fn median_latency_over_distance_is_about_one_round_trip() {
+    assert!(median_latency(80 * MILLI, 20_000.0) < 85 * MILLI);
+}
+
+/// A round trip and a sync take 3 ms.
+#[test]
+fn median_latency_in_a_local_network_is_about_one_round_trip() {
+    for writes_per_second in [5_000.0, 20_000.0, 100_000.0] {
+        assert!(median_latency(2 * MILLI, writes_per_second) < Duration::from_micros(3_300));
+    }
+}
+
+/// No later write, acknowledgement or heartbeat has to prompt the leader.
+#[test]
+pub(crate) fn the_last_writes_of_a_burst_are_sent_after_their_pause() {
+    let lan = Scenario::lan(1_000.0, 100);
+    let scenario = Scenario { round_trip: 80 * MILLI, clients: Clients::OnLeader, ..lan };
+    let mut cluster = Cluster::<Proposals>::start(scenario);
+    for _ in 0..5 {
+        cluster.offer(20_000.0, 10 * MILLI);
+        cluster.run(86 * MILLI);
+        assert_eq!(cluster.failures(), 0);
+    }
+}
+
+/// Two of these writes do not fit into one append, and 50 are in flight.
+#[test]
+pub(crate) fn full_appends_are_not_paced() {
+    let mut lab = cluster(|builder| builder.max_message_bytes(1_000));
+    lab.delay(|_, _, _| 25 * MILLI);
+    for _ in 0..500 {
+        lab.submit(A, Command::Propose(vec![7; 600].into()));
+        lab.run(MILLI);
+    }
+
+    let outstanding = node(&lab, A).status().outstanding;
+    assert!(outstanding < 55, "{outstanding}");
 }
