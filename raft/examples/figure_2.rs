@@ -1,6 +1,6 @@
 //! Raft on a few pages: the rules of figure 2 in D. Ongaro and J. Ousterhout's *In Search of an
 //! Understandable Consensus Algorithm (Extended Version)*, in our words and with its names and section
-//! numbers. `cargo run -p quorate-raft --example figure_2` runs a short scenario.
+//! numbers. `cargo run --example figure_2` runs a short scenario.
 //!
 //! It trusts its peers, and writes and sends more than necessary. `src` implements the same rules without
 //! these shortcuts, and adds what the figure leaves out: snapshots (`snapshot.rs`), reads (`read_index.rs`),
@@ -8,7 +8,7 @@
 #![allow(clippy::print_stdout, missing_docs, reason = "an example that prints, with the names of the paper")]
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::{convert::Infallible, hash, mem, ops::Range, time::Duration};
+use std::{convert::Infallible, hash, ops::Range, time::Duration};
 
 use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Tag, Ticket, Time};
 
@@ -37,8 +37,22 @@ pub struct Server {
 pub struct State {
     pub current_term: u64,
     pub voted_for: Option<NodeId>,
-    /// The entries, each with the term in which a leader appended it. The first one has the index 1.
-    pub log: Vec<(u64, String)>,
+    /// The first entry has the index 1.
+    pub log: Vec<Entry>,
+}
+
+#[derive(Clone, Debug, PartialEq, Hash)]
+pub struct Entry {
+    /// The term in which a leader appended it.
+    pub term: u64,
+    pub command: String,
+}
+
+/// A position in a log, ordered by term and then by index. There is no term if the log ends before it.
+#[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
+pub struct Place {
+    term: Option<u64>,
+    index: usize,
 }
 
 /// A leader's state about the others is volatile, and is reset with each election.
@@ -49,12 +63,12 @@ enum Role {
     Leader { next_index: BTreeMap<NodeId, usize>, match_index: BTreeMap<NodeId, usize> },
 }
 
-/// The RPCs and their results, each with its sender's term. A pair is the term and the index of an entry.
+/// The RPCs and their results. A message is one of these with its sender's term.
 #[derive(Clone, Debug)]
 pub enum Rpc {
-    RequestVote { last_log: (Option<u64>, usize) },
+    RequestVote { last_log: Place },
     Vote { granted: bool },
-    AppendEntries { prev_log: (Option<u64>, usize), entries: Vec<(u64, String)>, leader_commit: usize },
+    AppendEntries { prev_log: Place, entries: Vec<Entry>, leader_commit: usize },
     Appended { success: bool, index: usize },
 }
 
@@ -77,7 +91,7 @@ impl Machine for Server {
             (Input::Receive { from, message: (term, rpc) }, _) => self.on_rpc(now, from, term, rpc, out),
             // A leader appends a client's command to its own log first (§5.3).
             (Input::Submit { tag: client, command }, Role::Leader { .. }) => {
-                self.state.log.push((self.state.current_term, command));
+                self.state.log.push(Entry { term: self.state.current_term, command });
                 out.persist(self.state.clone());
                 out.emit(Event::Taken { client, index: Some(self.state.log.len()) });
                 self.due = now; // to send it immediately
@@ -91,7 +105,8 @@ impl Machine for Server {
                 // that is a heartbeat.
                 for (to, next) in next_index.clone() {
                     let prev_log = self.place(next - 1);
-                    let (entries, leader_commit) = (self.state.log[next - 1..].to_vec(), self.commit_index);
+                    let entries = self.state.log[next - 1..].to_vec();
+                    let leader_commit = self.commit_index;
                     self.send(to, Rpc::AppendEntries { prev_log, entries, leader_commit }, out);
                 }
             }
@@ -103,19 +118,24 @@ impl Machine for Server {
                 out.persist(self.state.clone());
                 self.role = Role::Candidate { votes: BTreeSet::from([self.id]) };
                 self.due = now + self.rng.span(ELECTION_TIMEOUT);
+
                 let last_log = self.place(self.state.log.len());
                 for to in self.others.clone() {
                     self.send(to, Rpc::RequestVote { last_log }, out);
                 }
             }
         }
+
         // What is committed and not applied yet is applied, in the order of the log (§5.3).
         for index in self.last_applied + 1..=self.commit_index {
-            out.emit(Event::Applied { index, command: self.state.log[index - 1].1.clone() });
+            out.emit(Event::Applied { index, command: self.state.log[index - 1].command.clone() });
         }
         self.last_applied = self.commit_index;
+
         let ready = self.unsent.partition_point(|(ticket, ..)| *ticket <= self.on_disk);
-        self.unsent.drain(..ready).for_each(|(_, to, message)| out.send(to, message));
+        for (_, to, message) in self.unsent.drain(..ready) {
+            out.send(to, message);
+        }
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -131,12 +151,15 @@ impl Server {
     fn on_rpc(&mut self, now: Time, from: NodeId, term: u64, rpc: Rpc, out: &mut OutboxOf<Self>) {
         // A server that sees a higher term adopts it, and becomes a follower (§5.1).
         if term > self.state.current_term {
-            (self.state.current_term, self.state.voted_for) = (term, None);
+            self.state.current_term = term;
+            self.state.voted_for = None;
             out.persist(self.state.clone());
-            if let Role::Leader { .. } = mem::replace(&mut self.role, Role::Follower) {
+            if let Role::Leader { .. } = self.role {
                 self.due = now + self.rng.span(ELECTION_TIMEOUT);
             }
+            self.role = Role::Follower;
         }
+
         match (rpc, &mut self.role) {
             // A request from an old term is rejected (§5.1). The reply has the newer term, so the sender
             // steps down.
@@ -154,29 +177,35 @@ impl Server {
             }
             // The votes of a majority make a leader (§5.2).
             (Rpc::Vote { granted: true }, Role::Candidate { votes }) => {
-                if votes.insert(from) && 2 * votes.len() > self.others.len() + 1 {
+                votes.insert(from);
+                if 2 * votes.len() > self.others.len() + 1 {
                     let next_index = self.others.iter().map(|id| (*id, self.state.log.len() + 1)).collect();
                     self.role = Role::Leader { next_index, match_index: BTreeMap::new() };
                     self.due = now; // send the first heartbeat immediately
                     out.emit(Event::Leads { term });
                 }
             }
-            (Rpc::AppendEntries { prev_log: prev_log @ (_, prev), entries, leader_commit }, _) => {
+            (Rpc::AppendEntries { prev_log, entries, leader_commit }, _) => {
                 self.role = Role::Follower; // this term has a leader, so a candidate gives up
                 self.due = now + self.rng.span(ELECTION_TIMEOUT);
+
                 // The logs must be equal up to the entry before the new ones, or there would be a gap (§5.3).
+                let prev = prev_log.index;
                 if self.place(prev) != prev_log {
                     let index = prev.min(self.state.log.len() + 1);
-                    return self.send(from, Rpc::Appended { success: false, index }, out);
+                    self.send(from, Rpc::Appended { success: false, index }, out);
+                    return;
                 }
+
                 // The first conflicting entry and all after it are replaced by the leader's (§5.3).
                 let both = self.state.log[prev..].iter().zip(&entries);
-                let known = both.take_while(|(existing, new)| existing.0 == new.0).count();
+                let known = both.take_while(|(existing, new)| existing.term == new.term).count();
                 if known < entries.len() {
                     self.state.log.truncate(prev + known);
                     self.state.log.extend_from_slice(&entries[known..]);
                     out.persist(self.state.clone());
                 }
+
                 // Adopt the leader's commit index, but only as far as the logs are known to match.
                 let index = prev + entries.len();
                 self.commit_index = self.commit_index.max(leader_commit.min(index));
@@ -190,11 +219,12 @@ impl Server {
             (Rpc::Appended { success: true, index }, Role::Leader { next_index, match_index }) => {
                 next_index.insert(from, index + 1);
                 match_index.insert(from, index);
+
                 // An entry of the current term that a majority has is committed, with all before it (§5.3,
                 // §5.4).
                 for n in self.commit_index + 1..=index {
                     let stored_by = 1 + match_index.values().filter(|matched| **matched >= n).count();
-                    if 2 * stored_by > self.others.len() + 1 && self.state.log[n - 1].0 == term {
+                    if 2 * stored_by > self.others.len() + 1 && self.state.log[n - 1].term == term {
                         self.commit_index = n;
                     }
                 }
@@ -203,9 +233,12 @@ impl Server {
         }
     }
 
-    /// The term and the index of an entry. There is no term if the log ends before it.
-    fn place(&self, index: usize) -> (Option<u64>, usize) {
-        (if index == 0 { Some(0) } else { self.state.log.get(index - 1).map(|entry| entry.0) }, index)
+    fn place(&self, index: usize) -> Place {
+        let term = match index {
+            0 => Some(0),
+            _ => self.state.log.get(index - 1).map(|entry| entry.term),
+        };
+        Place { term, index }
     }
 
     /// The message waits until the latest record is on disk.
@@ -226,9 +259,19 @@ impl Durable for Server {
 
     fn recover((id, others): Self::Config, state: State, seed: u64, now: Time) -> Result<Self, Infallible> {
         let mut rng = Rng::new(seed);
-        let (role, due) = (Role::Follower, now + rng.span(ELECTION_TIMEOUT));
-        let (commit_index, last_applied, unsent, on_disk) = (0, 0, Vec::new(), Ticket::NONE);
-        Ok(Self { id, others, state, commit_index, last_applied, role, due, rng, unsent, on_disk })
+        let due = now + rng.span(ELECTION_TIMEOUT);
+        Ok(Self {
+            id,
+            others,
+            state,
+            commit_index: 0,
+            last_applied: 0,
+            role: Role::Follower,
+            due,
+            rng,
+            unsent: Vec::new(),
+            on_disk: Ticket::NONE,
+        })
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(State)) {
@@ -245,6 +288,7 @@ fn main() {
             let others = [1, 2, 3].map(NodeId).into_iter().filter(|other| *other != id).collect();
             let Ok(()) = lab.start(id, (id, others));
         }
+
         while let Some((id, event)) = lab.next_event(Duration::from_secs(1)) {
             println!("{id}: {event:?}");
             if let Event::Leads { term } = event {

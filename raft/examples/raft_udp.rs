@@ -2,8 +2,7 @@
 //! ids 1 to 3:
 //!
 //! ```text
-//! cargo run -p quorate-raft --example raft_udp -- \
-//!     1 127.0.0.1:7001 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
+//! cargo run --example raft_udp 1 127.0.0.1:7001 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
 //! ```
 //!
 //! The arguments are the node's id and address, and the addresses of the initial members 1, 2, 3. Type a
@@ -13,8 +12,12 @@
 #![allow(clippy::print_stdout, clippy::disallowed_methods, clippy::disallowed_types, reason = "I/O")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "the other events are for information")]
 
-use std::{collections::HashMap, error::Error, fs, hash::BuildHasher, io, io::Write, net::UdpSocket};
-use std::{hash::RandomState, net::SocketAddr, sync::mpsc, thread, time::Instant};
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, Write};
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::mpsc::{self, SyncSender};
+use std::{error::Error, fs, thread, time::Instant};
 
 use bytes::{Buf, Bytes};
 use postcard::{from_bytes, to_allocvec};
@@ -23,83 +26,151 @@ use quorate_raft::{Durable, Effect, Image, Message, NodeId, Record, Stepper, Tim
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
+const MESSAGE_BYTES_MAX: usize = 8_000;
+const HEADER_BYTES: usize = 12;
+
 enum Input {
-    /// The source address, and the datagram: sender, receiver, message.
-    Peer(SocketAddr, (NodeId, NodeId, Message)),
+    Peer { source: SocketAddr, from: NodeId, message: Message },
     Typed(String),
+}
+
+struct Server {
+    id: NodeId,
+    node: Stepper<RaftNode>,
+    started: Instant,
+    socket: UdpSocket,
+    /// Where each node's last message came from.
+    sources: HashMap<NodeId, SocketAddr>,
+    path: String,
+    wal: fs::File,
+    /// The replicated state.
+    sum: i64,
 }
 
 pub(crate) fn main() -> Result<()> {
     let args: Vec<String> = std::env::args().collect();
     let [_, id, address, initial] = &args[..] else { return Err("usage: raft_udp ID ADDRESS LIST".into()) };
-    let (id, socket): (NodeId, _) = (id.parse()?, UdpSocket::bind(address)?);
-    let (path, started) = (format!("raft-{}.wal", id.0), Instant::now());
-    let now = || Time::ZERO + started.elapsed();
-
-    let builder = Builder::new(id, (1..).map(NodeId).zip(initial.split(',')))?.max_message_bytes(8_000);
-    let builder = builder.configure(|config| config.log_bytes_max = 16_000); // small, to show snapshots
-    let mut node = Stepper::new(builder.start(replay(&path)?, RandomState::new().hash_one(id), now())?);
-    let mut wal = compact_wal(&path, &mut node, now())?; // also removes a torn record
+    let id = id.parse()?;
+    let socket = UdpSocket::bind(address)?;
+    let mut server = Server::start(id, socket.try_clone()?, initial)?;
 
     let (keyboard, inputs) = mpsc::sync_channel(1024);
-    let (network, receiver, mut buffer) = (keyboard.clone(), socket.try_clone()?, [0; 8_100]);
-    thread::spawn(move || {
-        io::stdin().lines().try_for_each(|line| keyboard.send(Input::Typed(line.ok()?)).ok())
-    });
-    thread::spawn(move || {
-        loop {
-            let Ok((length, source)) = receiver.recv_from(&mut buffer) else { continue };
-            let _ = from_bytes(&buffer[..length]).map(|sent| network.send(Input::Peer(source, sent)).ok());
-        }
-    });
+    let network = keyboard.clone();
+    thread::spawn(move || read_lines(&keyboard));
+    thread::spawn(move || read_datagrams(id, &socket, &network));
 
-    let (mut sum, mut sources) = (0_i64, HashMap::new());
     loop {
-        while let Some(effect) = node.poll(now()) {
-            match effect {
-                Effect::Send { to, message } => {
-                    // A node that is behind may have to reply to a leader that is not in its log yet.
-                    let listed = || String::from_utf8(node.machine().address(to)?.to_vec()).ok();
-                    let Some(address) = sources.get(&to).cloned().or_else(listed) else { continue };
-                    let _ = socket.send_to(&to_allocvec(&(id, to, message))?, address); // Raft retransmits
-                }
-                Effect::Persist { ticket, record } => {
-                    append(&mut wal, &record)?;
-                    let Some(ticket) = ticket else { continue };
-                    wal.sync_data()?;
-                    node.persisted(now(), ticket);
-                }
-                Effect::Emit(event) => match event {
-                    Event::Committed { entries, .. } => {
-                        for data in entries.data() {
-                            sum = sum.wrapping_add(from_bytes(data)?);
-                        }
-                    }
-                    Event::SnapshotNeeded { upto } => {
-                        node.submit(now(), Command::Compact { upto, state: to_allocvec(&sum)?.into() });
-                    }
-                    Event::Restore { snapshot } => sum = from_bytes(&snapshot.parts().concat())?,
-                    Event::Compacted { .. } => wal = compact_wal(&path, &mut node, now())?,
-                    Event::Proposed { .. } | Event::Readable { .. } => println!("sum {sum}"),
-                    Event::Membership(new) if !new.are_changing() => println!("voters {:?}", new.target()),
-                    Event::Rejected { error, .. } => println!("rejected: {error}"),
-                    Event::Unknown { .. } => println!("outcome unknown"),
-                    _ => {}
-                },
-            }
+        server.perform_effects()?;
+        if let Ok(input) = inputs.recv_timeout(server.node.timeout(server.now())) {
+            server.on_input(input);
         }
-        match inputs.recv_timeout(node.timeout(now())) {
-            // Messages for a node that had this address before are dropped.
-            Ok(Input::Peer(source, (from, to, message))) if to == id => {
-                sources.insert(from, source.to_string());
-                node.receive(now(), from, message);
+    }
+}
+
+impl Server {
+    fn start(id: NodeId, socket: UdpSocket, initial: &str) -> Result<Self> {
+        let members = (1..).map(NodeId).zip(initial.split(','));
+        let builder = Builder::new(id, members)?
+            .max_message_bytes(MESSAGE_BYTES_MAX)
+            .configure(|config| config.log_bytes_max = 16_000); // small, to show snapshots
+
+        let path = format!("raft-{}.wal", id.0);
+        let seed = RandomState::new().hash_one(id);
+        let mut node = Stepper::new(builder.start(replay(&path)?, seed, Time::ZERO)?);
+        let wal = compact_wal(&path, &mut node, Time::ZERO)?; // also removes a torn record
+        Ok(Self { id, node, started: Instant::now(), socket, sources: HashMap::new(), path, wal, sum: 0 })
+    }
+
+    fn now(&self) -> Time {
+        Time::ZERO + self.started.elapsed()
+    }
+
+    fn on_input(&mut self, input: Input) {
+        match input {
+            Input::Peer { source, from, message } => {
+                self.sources.insert(from, source);
+                self.node.receive(self.now(), from, message);
             }
-            Ok(Input::Typed(line)) => match parse(&line) {
-                Ok(command) => _ = node.submit(now(), command),
+            Input::Typed(line) => match parse(&line) {
+                Ok(command) => {
+                    self.node.submit(self.now(), command);
+                }
                 Err(error) => println!("rejected: {error}; type NUMBER, read, add ID ADDRESS or remove ID"),
             },
+        }
+    }
+
+    fn perform_effects(&mut self) -> Result<()> {
+        while let Some(effect) = self.node.poll(self.now()) {
+            match effect {
+                Effect::Send { to, message } => {
+                    let Some(address) = self.address(to) else { continue };
+                    let datagram = to_allocvec(&(self.id, to, message))?;
+                    let _ = self.socket.send_to(&datagram, address); // Raft retransmits
+                }
+                Effect::Persist { ticket, record } => {
+                    append(&mut self.wal, &record)?;
+                    if let Some(ticket) = ticket {
+                        self.wal.sync_data()?;
+                        self.node.persisted(self.now(), ticket);
+                    }
+                }
+                Effect::Emit(event) => self.on_event(event)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// A node that is behind may have to reply to a leader that is not in its log yet.
+    fn address(&self, id: NodeId) -> Option<String> {
+        if let Some(source) = self.sources.get(&id) {
+            return Some(source.to_string());
+        }
+        let listed = self.node.machine().address(id)?;
+        String::from_utf8(listed.to_vec()).ok()
+    }
+
+    fn on_event(&mut self, event: Event) -> Result<()> {
+        let now = self.now();
+        match event {
+            Event::Committed { entries, .. } => {
+                for data in entries.data() {
+                    self.sum = self.sum.wrapping_add(from_bytes(data)?);
+                }
+            }
+            Event::SnapshotNeeded { upto } => {
+                let state = to_allocvec(&self.sum)?.into();
+                self.node.submit(now, Command::Compact { upto, state });
+            }
+            Event::Restore { snapshot } => self.sum = from_bytes(&snapshot.parts().concat())?,
+            Event::Compacted { .. } => self.wal = compact_wal(&self.path, &mut self.node, now)?,
+            Event::Proposed { .. } | Event::Readable { .. } => println!("sum {}", self.sum),
+            Event::Membership(new) if !new.are_changing() => println!("voters {:?}", new.target()),
+            Event::Rejected { error, .. } => println!("rejected: {error}"),
+            Event::Unknown { .. } => println!("outcome unknown"),
             _ => {}
         }
+        Ok(())
+    }
+}
+
+fn read_lines(inputs: &SyncSender<Input>) {
+    for line in io::stdin().lines().map_while(io::Result::ok) {
+        let Ok(()) = inputs.send(Input::Typed(line)) else { return };
+    }
+}
+
+fn read_datagrams(id: NodeId, socket: &UdpSocket, inputs: &SyncSender<Input>) {
+    let mut buffer = [0; MESSAGE_BYTES_MAX + 100]; // with both ids
+    loop {
+        let Ok((length, source)) = socket.recv_from(&mut buffer) else { continue };
+        let Ok((from, to, message)) = from_bytes::<(NodeId, NodeId, Message)>(&buffer[..length]) else {
+            continue;
+        };
+        if to != id {
+            continue; // it is for a node that had this address before
+        }
+        let Ok(()) = inputs.send(Input::Peer { source, from, message }) else { return };
     }
 }
 
@@ -108,7 +179,10 @@ fn parse(line: &str) -> Result<Command> {
         ["add", id, at] => Change::AddVoter { id: id.parse()?, address: at.to_owned().into() },
         ["remove", id] => Change::Remove { id: id.parse()? },
         ["read"] => return Ok(Command::Read),
-        _ => return Ok(Command::Propose(to_allocvec(&line.trim().parse::<i64>()?)?.into())),
+        _ => {
+            let number: i64 = line.trim().parse()?;
+            return Ok(Command::Propose(to_allocvec(&number)?.into()));
+        }
     };
     Ok(Command::ChangeMembership(vec![change]))
 }
@@ -118,20 +192,32 @@ fn append(wal: &mut fs::File, record: &Record) -> Result<()> {
     let bytes = to_allocvec(record)?;
     let length = u32::try_from(bytes.len())?;
     let header = [length, !length, crc32fast::hash(&bytes)].map(u32::to_le_bytes);
-    Ok(wal.write_all(&[header.as_flattened(), &bytes].concat())?)
+    wal.write_all(&[header.as_flattened(), &bytes].concat())?;
+    Ok(())
 }
 
 /// A crash can leave the last record incomplete; it was never acknowledged. Anything else is corruption.
 fn replay(path: &str) -> Result<Image> {
-    let mut rest = Bytes::from(if fs::exists(path)? { fs::read(path)? } else { Vec::new() });
     let mut image = Image::default();
-    while let [Ok(length), Ok(complement), Ok(checksum)] = [(); 3].map(|()| rest.try_get_u32_le()) {
+    if !fs::exists(path)? {
+        return Ok(image);
+    }
+
+    let mut rest = Bytes::from(fs::read(path)?);
+    while rest.len() >= HEADER_BYTES {
+        let length = rest.get_u32_le();
+        let complement = rest.get_u32_le();
+        let checksum = rest.get_u32_le();
         let record = rest.split_to(rest.len().min(length as usize));
-        match (length == !complement, crc32fast::hash(&record) == checksum) {
-            (true, true) => RaftNode::absorb(&mut image, from_bytes(&record)?)?,
-            (true, false) if record.len() < length as usize => break,
-            _ => return Err(format!("{path} is corrupt: replace this node by one with a new id").into()),
+
+        let has_valid_length = length == !complement;
+        if has_valid_length && record.len() < length as usize {
+            break;
         }
+        if !has_valid_length || crc32fast::hash(&record) != checksum {
+            return Err(format!("{path} is corrupt: replace this node by one with a new id").into());
+        }
+        RaftNode::absorb(&mut image, from_bytes(&record)?)?;
     }
     Ok(image)
 }
@@ -141,9 +227,11 @@ fn compact_wal(path: &str, node: &mut Stepper<RaftNode>, now: Time) -> Result<fs
     let mut wal = fs::File::create(format!("{path}.new"))?;
     let ticket = node.checkpoint(|records| records.iter().try_for_each(|record| append(&mut wal, record)))?;
     wal.sync_all()?;
+
     fs::rename(format!("{path}.new"), path)?;
     #[cfg(unix)]
     fs::File::open(".")?.sync_all()?;
+
     node.persisted(now, ticket);
     Ok(wal)
 }

@@ -4,6 +4,7 @@ use crate::{
     event::Refusal,
     id::Index,
     shared::capacity::{Capacity, NoCapacity},
+    snapshot::Snapshot,
     state::{Raft, State},
 };
 
@@ -39,7 +40,8 @@ impl Raft {
     /// entries until it is restarted with higher limits.
     #[inline]
     pub fn refuses_snapshot(&self) -> Option<Refusal> {
-        let held = &self.snapshots.incoming().filter(|_| self.leader().is_some())?.held;
+        self.leader()?;
+        let held = &self.snapshots.incoming()?.held;
         let (bytes, max) =
             held.excess(self.config.snapshot_parts_max, self.config.snapshot_part_bytes_max)?;
         Some(Refusal::TooLarge { bytes, max })
@@ -62,7 +64,9 @@ impl Raft {
 
     /// Call it when the log has been recovered, or compacted by a new snapshot.
     pub(crate) fn measure_log(&mut self) {
-        let snapshot = self.snapshots.latest().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
-        self.capacity = Capacity::measure(&self.log, snapshot, self.delivered, self.config.log_bytes_max);
+        let last = self.snapshots.last().index;
+        let bytes = self.snapshots.latest().map_or(0, Snapshot::bytes);
+        self.capacity =
+            Capacity::measure(&self.log, (last, bytes), self.delivered, self.config.log_bytes_max);
     }
 }

@@ -3,13 +3,16 @@
 //! each entry once the previous one is committed. A new leader resumes the change from its log. If the set of
 //! voters stays the same, one entry is enough.
 
+use alloc::collections::BTreeMap;
+use core::mem;
+
 use bytes::Bytes;
 use quorate_machine::{NodeId, Tag, Time};
 
 use crate::{
     effects::Effects,
     entry::{Entry, Payload},
-    event::{Command, Event, Refusal},
+    event::{Command, Refusal},
     id::{Index, LogId},
     members::Members,
     message::Body,
@@ -67,20 +70,24 @@ impl Raft {
         if !self.membership.allows_changes {
             return Err((proposal.into_command(), Refusal::Fixed));
         }
+
         if !matches!(self.state, State::Leader(_)) || self.is_handing_over() {
             // The leader compares only the index, at which its log may have another membership.
             if members.at() > self.committed {
                 return Err((proposal.into_command(), Refusal::Changing));
             }
+
             let bytes = proposal.bytes_bound();
             let fits = self.check_members_bytes(proposal.payloads().iter().map(Bytes::len).sum());
             if let Err(refusal) = fits.and_then(|()| self.check_capacity(bytes)) {
                 return Err((proposal.into_command(), refusal));
             }
+
             self.start_command_timer(now);
             self.queue(now, tag, proposal);
             return Ok(());
         }
+
         match self.begin_change(now, members) {
             Ok(at) => {
                 self.start_command_timer(now);
@@ -101,16 +108,19 @@ impl Raft {
         if !self.membership.allows_changes {
             return Err(Refusal::Fixed);
         }
-        let is_latest = (members.at(), members.voters()) == (self.members().at(), self.members().voters());
+
+        let is_latest = members.at() == self.members().at() && members.voters() == self.members().voters();
         if !is_latest || !self.may_change() || members.voters().is_joint() {
             return Err(Refusal::Changing);
         }
         self.check_members_bytes(members.encode().len())?;
+
         let supports = |id: NodeId| self.supports(id, members.needs());
         let unsupported = |id: &NodeId| members.voters().contains(*id) && !supports(*id);
         if let Some(node) = members.target().into_iter().find(unsupported) {
             return Err(Refusal::Silent { node });
         }
+
         // A node of an older release that is being removed receives no more entries, so the others must form
         // a quorum without it.
         let voters = self.members().voters();
@@ -136,14 +146,17 @@ impl Raft {
     /// Takes the next step of a membership change or of a leadership transfer.
     pub(crate) fn advance_change(&mut self, now: Time, out: &mut impl Effects) {
         if self.is_handing_over() {
-            return self.transfer_when_ready(now, out);
+            self.transfer_when_ready(now, out);
+            return;
         }
         if !self.membership.allows_changes || !self.may_change() {
             return;
         }
         if self.is_membership_stable() {
-            return self.record_support(now);
+            self.record_support(now);
+            return;
         }
+
         let members = self.members();
         if members.voters().is_joint() {
             self.append_members(now, members.settled());
@@ -166,6 +179,7 @@ impl Raft {
         if members.supports_learners {
             return;
         }
+
         let needed = if members.at() == Index::ZERO { Support::Changes } else { Support::Learners };
         if self.all_support(members, needed) && self.check_members_bytes(members.encode().len()).is_ok() {
             self.append_members(now, members.clone());
@@ -191,14 +205,16 @@ impl Raft {
         members.supports_learners = self.all_support(&members, Support::Learners);
         let index = self.log.last_index().next();
         self.log.push_members(Entry { term: self.term(), payload: Payload::Data(members.encode()) });
+
         let before = self.membership.replicas().to_vec();
         self.membership.adopt(members.at_index(index));
         if let State::Leader(leading) = &mut self.state {
-            let mut known: alloc::collections::BTreeMap<_, _> =
-                before.into_iter().zip(core::mem::take(&mut leading.peers)).collect();
+            // Slots may have changed, so each member's progress is found by its id.
+            let mut known: BTreeMap<_, _> = before.into_iter().zip(mem::take(&mut leading.peers)).collect();
             let progress = |id| known.remove(id).unwrap_or_else(|| Progress::new(index, now));
             leading.peers = self.membership.replicas().iter().map(progress).collect();
         }
+
         self.flush_soon(now);
         LogId { term: self.term(), index }
     }
@@ -217,7 +233,11 @@ impl Raft {
     /// Asks the members which membership entries they support. An older release cannot read such entries, so
     /// it is sent none, and no change can begin while it remains a member.
     pub(crate) fn query_support(&self, out: &mut impl Effects) {
-        let Some(leading) = self.leading().filter(|_| self.membership.allows_changes) else { return };
+        if !self.membership.allows_changes {
+            return;
+        }
+        let Some(leading) = self.leading() else { return };
+
         for (peer, to) in leading.peers.iter().zip(self.membership.replicas()) {
             if peer.supports < Support::ALL && *to != self.config.id {
                 self.notify(*to, Notice::QuerySupport { supports: Support::ALL }, out);
@@ -249,7 +269,7 @@ impl Raft {
     }
 
     fn leader_supports(&self, leader: NodeId, needed: Support) -> bool {
-        let has_reported = matches!(&self.state, State::Follower(it) if it.leader_supports >= needed);
+        let has_reported = self.following().is_some_and(|following| following.leader_supports >= needed);
         has_reported || self.supports(leader, needed)
     }
 
@@ -258,7 +278,7 @@ impl Raft {
     pub(crate) fn reject_unsupported_change(&mut self, leader: NodeId, out: &mut impl Effects) {
         let Some(Queued { tag, command: proposal, .. }) = self.proposals.queued.pop() else { return };
         let refusal = Refusal::Silent { node: leader };
-        out.emit(Event::Refused { tag, command: proposal.into_command(), refusal });
+        proposal.reject(tag, refusal, out);
         self.query_leader_support(leader, out);
     }
 
@@ -277,7 +297,8 @@ impl Raft {
         out: &mut impl Effects,
     ) {
         let Some(peer) = self.peer_mut(self.membership.slot_of(from)) else {
-            return self.notify_removed(from, self.log.last(), out);
+            self.notify_removed(from, self.log.last(), out);
+            return;
         };
         peer.supports = supports;
         self.flush_soon(now);

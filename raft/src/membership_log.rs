@@ -66,15 +66,22 @@ impl MembershipLog {
             removed_at: Index::ZERO,
         };
         membership.list_replicas();
+
         // A snapshot that was rebuilt from `Snapshot::parts` has no membership. Then the entries that it
         // covers count, too.
         let mut covered = Index::ZERO;
-        if let Some((snapshot, members)) = snapshot.zip(snapshot.and_then(Snapshot::members)) {
-            covered = snapshot.last.index;
-            membership.adopt(members);
+        if let Some(snapshot) = snapshot {
+            if let Some(members) = snapshot.members() {
+                covered = snapshot.last.index;
+                membership.adopt(members);
+            }
         }
-        let later = (0..).zip(log).map(|(nth, entry)| (base.plus(nth).next(), entry));
-        for (index, entry) in later.filter(|(index, _)| *index > covered) {
+
+        for (nth, entry) in (0..).zip(log) {
+            let index = base.plus(nth).next();
+            if index <= covered {
+                continue;
+            }
             if let Some(members) = entry.payload.members(index) {
                 membership.adopt(members);
             }
@@ -126,7 +133,7 @@ impl MembershipLog {
     /// accepted. A leader checks that for all voters that stay.
     pub(crate) fn was_found_to_support(&self, node: NodeId, needed: Support) -> bool {
         let stays = |members: &Members| members.voters().contains(node) && members.target().contains(&node);
-        let mut accepted = self.earlier.iter().chain([&self.current]).filter(|it| it.at() > Index::ZERO);
+        let mut accepted = self.newest_first().filter(|members| members.at() > Index::ZERO);
         accepted.any(|members| (members.supports_learners || members.needs() >= needed) && stays(members))
     }
 
@@ -186,7 +193,8 @@ impl MembershipLog {
     /// The log was compacted up to `upto`: drops the memberships that were replaced by then.
     pub(crate) fn compact(&mut self, upto: Index) {
         if self.current.at() <= upto {
-            return self.earlier.clear();
+            self.earlier.clear();
+            return;
         }
         let needed = self.earlier.iter().rposition(|members| members.at() <= upto);
         self.earlier.drain(..needed.unwrap_or_default());

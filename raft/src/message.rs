@@ -14,9 +14,12 @@ use crate::{
 /// use quorate_raft::{Body, Message, NodeId, Term};
 ///
 /// // A message does not name its sender. The transport does, for example like this:
-/// let datagram = postcard::to_allocvec(&(NodeId(1), Message { term: Term(3), body: Body::Nudge }))?;
-/// let (from, message): (NodeId, Message) = postcard::from_bytes(&datagram)?;
-/// assert_eq!((from, message.term), (NodeId(1), Term(3)));
+/// let message = Message { term: Term(3), body: Body::Nudge };
+/// let datagram = postcard::to_allocvec(&(NodeId(1), &message))?;
+///
+/// let (from, received): (NodeId, Message) = postcard::from_bytes(&datagram)?;
+/// assert_eq!(from, NodeId(1));
+/// assert_eq!(received, message);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, PartialEq, Hash)]
@@ -166,24 +169,24 @@ impl Message {
 
     /// An upper bound of the message's encoded size, in bytes.
     pub fn bytes_bound(&self) -> usize {
-        Self::OVERHEAD_BYTES
-            + match &self.body {
-                Body::Append { entries, .. } => entries.bytes_bound(),
-                Body::Snapshot { bytes, .. } => bytes.len(),
-                Body::Forward { payloads, .. } => payloads.iter().map(forwarded_bound).sum(),
-                Body::PreVote { .. }
-                | Body::PreVoted { .. }
-                | Body::Vote { .. }
-                | Body::Voted { .. }
-                | Body::Appended { .. }
-                | Body::Rejected { .. }
-                | Body::Commit { .. }
-                | Body::Received { .. }
-                | Body::Forwarded { .. }
-                | Body::AskRead { .. }
-                | Body::AnsweredRead { .. }
-                | Body::Nudge => 0,
-            }
+        let content = match &self.body {
+            Body::Append { entries, .. } => entries.bytes_bound(),
+            Body::Snapshot { bytes, .. } => bytes.len(),
+            Body::Forward { payloads, .. } => payloads.iter().map(forwarded_bound).sum(),
+            Body::PreVote { .. }
+            | Body::PreVoted { .. }
+            | Body::Vote { .. }
+            | Body::Voted { .. }
+            | Body::Appended { .. }
+            | Body::Rejected { .. }
+            | Body::Commit { .. }
+            | Body::Received { .. }
+            | Body::Forwarded { .. }
+            | Body::AskRead { .. }
+            | Body::AnsweredRead { .. }
+            | Body::Nudge => 0,
+        };
+        Self::OVERHEAD_BYTES + content
     }
 }
 

@@ -35,10 +35,13 @@ use crate::Raft;
 /// a running cluster can switch node by node.
 ///
 /// ```
-/// use quorate_raft::{Effect, Image, NodeId, Stepper, Time, node::{Builder, Command, Event}};
+/// use quorate_raft::node::{Builder, Command, Event};
+/// use quorate_raft::{Effect, Image, NodeId, Stepper, Time};
 ///
-/// let (id, now) = (NodeId(1), Time::ZERO);
-/// let mut node = Stepper::new(Builder::new(id, [(id, "10.0.0.1:7000")])?.start(Image::default(), 7, now)?);
+/// let id = NodeId(1);
+/// let now = Time::ZERO;
+/// let builder = Builder::new(id, [(id, "10.0.0.1:7000")])?;
+/// let mut node = Stepper::new(builder.start(Image::default(), 7, now)?);
 /// node.submit(now, Command::Propose("x = 1".into()));
 ///
 /// let mut applied = Vec::new();

@@ -90,7 +90,8 @@ impl Notice {
             Self::QuerySupport { supports } => Body::AskRead { incarnation, sequence: supports.level() },
             // An older leader treats this as a response for another incarnation, and ignores it.
             Self::ReportSupport { supports, queries_back } => {
-                let (sequence, index) = (if queries_back { 1 } else { 0 }, Index(supports.level()));
+                let sequence = if queries_back { 1 } else { 0 };
+                let index = Index(supports.level());
                 Body::AnsweredRead { incarnation, sequence, index }
             }
         }

@@ -133,6 +133,7 @@ impl Raft {
         if self.outstanding() >= self.config.outstanding_max {
             return Err((Command::Read, Refusal::Busy));
         }
+
         self.start_command_timer(now);
         if self.reads.pending.is_empty() {
             self.reads.since = now;
@@ -156,8 +157,10 @@ impl Raft {
         if !self.reads.pending.is_empty() {
             if self.knows_own_removal() {
                 let tags = core::mem::take(&mut self.reads.pending);
-                return self.reject_reads(tags, Refusal::NotAMember { node: self.config.id }, out);
+                self.reject_reads(tags, Refusal::NotAMember { node: self.config.id }, out);
+                return;
             }
+
             self.reads.sequence += 1;
             let request = Request {
                 sequence: self.reads.sequence,
@@ -169,11 +172,18 @@ impl Raft {
             self.reads.requests.push_back(request);
             self.reads.has_unsent = true;
         }
-        let Some(leader) = self.leader().filter(|_| self.reads.has_unsent && self.disk.incarnation) else {
-            return;
-        };
+
+        if self.reads.has_unsent && self.disk.incarnation {
+            self.send_read_requests(now, out);
+        }
+    }
+
+    fn send_read_requests(&mut self, now: Time, out: &mut impl Effects) {
+        let Some(leader) = self.leader() else { return };
         self.reads.has_unsent = false;
-        let (own, incarnation) = (self.config.id, self.incarnation);
+
+        let own = self.config.id;
+        let incarnation = self.incarnation;
         let mut requests = core::mem::take(&mut self.reads.requests);
         for request in requests.iter_mut().filter(|request| request.retry.is_none()) {
             request.retry = Some(Retry::new(now, self.config.heartbeat));
@@ -190,9 +200,11 @@ impl Raft {
     /// Retransmits requests without a response. Called when a message from the leader arrives, which shows
     /// that it is reachable.
     pub(crate) fn retransmit_reads(&mut self, now: Time, leader: NodeId, out: &mut impl Effects) {
-        let (term, incarnation) = (self.term(), self.incarnation);
+        let term = self.term();
+        let incarnation = self.incarnation;
         for request in self.reads.requests.iter_mut().filter(|request| request.read_index.is_none()) {
-            if request.retry.as_mut().is_some_and(|retry| retry.is_due(now)) {
+            let Some(retry) = &mut request.retry else { continue };
+            if retry.is_due(now) {
                 let body = Body::AskRead { incarnation, sequence: request.sequence };
                 out.send(leader, Message { term, body });
             }
@@ -203,6 +215,7 @@ impl Raft {
         self.on_follower_command(now);
         let max = self.config.outstanding_max;
         let Some(leading) = self.leading() else { return };
+
         let held = leading.rounds.open.iter().map(|round| round.requesters.len()).sum::<usize>();
         if held + leading.rounds.pending.len() < max {
             self.add_requester(Requester { node: from, incarnation, sequence });
@@ -262,10 +275,12 @@ impl Raft {
     fn confirm_open_rounds(&mut self, out: &mut impl Effects) {
         let own = self.membership.own_slot();
         let State::Leader(leading) = &mut self.state else { return };
-        let (current, peers) = (leading.rounds.current, &leading.peers);
+        let current = leading.rounds.current;
+        let peers = &leading.peers;
         let echoed =
             |slot: usize| if slot == own { current } else { peers.get(slot).map_or(0, |peer| peer.round) };
         let confirmed = self.membership.voters().committed_by_slot(echoed);
+
         while let Some(round) = self.pop_confirmed(confirmed) {
             if let Some(leading) = self.leading_mut() {
                 *leading.rounds.confirmed_at = Some(round.begun_at);
@@ -300,8 +315,9 @@ impl Raft {
         if incarnation != self.incarnation {
             return;
         }
-        let of = |request: &&mut Request| request.sequence == sequence && request.read_index.is_none();
-        if let Some(request) = self.reads.requests.iter_mut().find(of) {
+
+        let is_meant = |request: &&mut Request| request.sequence == sequence && request.read_index.is_none();
+        if let Some(request) = self.reads.requests.iter_mut().find(is_meant) {
             request.read_index = Some(index);
             self.complete_reads(out);
         }

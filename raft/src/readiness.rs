@@ -61,7 +61,9 @@ impl Raft {
     /// Whether a member is responsive, has the entry that began the change on disk, and lags by at most two
     /// election timeouts.
     fn is_ready(&self, member: NodeId) -> bool {
-        let Some((leading, peer)) = self.leading().zip(self.progress_of(member)) else { return false };
+        let Some(leading) = self.leading() else { return false };
+        let Some(peer) = self.progress_of(member) else { return false };
+
         let needed = self.members().at().max(leading.recent_commits.earlier);
         self.hears(member) && matches!(peer.flow, Flow::Replicate) && peer.matched >= needed
     }

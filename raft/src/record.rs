@@ -75,12 +75,12 @@ impl Record {
 
     /// An upper bound of the record's encoded size, in bytes.
     pub fn bytes_bound(&self) -> usize {
-        Self::OVERHEAD_BYTES
-            + match self {
-                Self::Append { entries, .. } => entries.bytes_bound(),
-                Self::Part { bytes, .. } => bytes.len(),
-                Self::Incarnation(_) | Self::Vote { .. } | Self::Snapshot { .. } => 0,
-            }
+        let content = match self {
+            Self::Append { entries, .. } => entries.bytes_bound(),
+            Self::Part { bytes, .. } => bytes.len(),
+            Self::Incarnation(_) | Self::Vote { .. } | Self::Snapshot { .. } => 0,
+        };
+        Self::OVERHEAD_BYTES + content
     }
 }
 
@@ -194,10 +194,12 @@ impl Image {
         if term == self.term && self.vote.is_some() && vote != self.vote {
             return Err(RecordError::SecondVote { term });
         }
+
         if term > self.term {
             self.partial = None; // the next leader may split its snapshot differently
         }
-        (self.term, self.vote) = (term, vote);
+        self.term = term;
+        self.vote = vote;
         Ok(())
     }
 
@@ -208,17 +210,19 @@ impl Image {
         committed: Index,
     ) -> Result<(), RecordError> {
         let gap = RecordError::Gap { first, base: self.base.index, last: self.last() };
-        let ends = first.0.checked_add(entries.len() as u64).is_some();
-        let fits = Index::ZERO < first && ends;
-        let Some(mut before) = self.term_at(first.previous()).filter(|_| fits) else {
+        let overflows = first.0.checked_add(entries.len() as u64).is_none();
+        if first == Index::ZERO || overflows {
             return Err(gap);
-        };
+        }
+
+        let mut before = self.term_at(first.previous()).ok_or(gap)?;
         for entry in entries.iter() {
             if entry.term < before {
                 return Err(RecordError::TermFell { before, found: entry.term });
             }
             before = entry.term;
         }
+
         let kept = first.previous().distance_from(self.base.index);
         self.entries.truncate(usize::try_from(kept).unwrap_or(usize::MAX));
         self.entries.extend(entries.iter().cloned());
@@ -231,6 +235,7 @@ impl Image {
             self.partial = Some((last, alloc::vec![bytes]));
             return Ok(());
         }
+
         match &mut self.partial {
             Some((of, parts)) if *of == last && parts.len() == part as usize => parts.push(bytes),
             partial => {
@@ -248,19 +253,24 @@ impl Image {
         base: LogId,
         keep: bool,
     ) -> Result<(), RecordError> {
-        let complete = |(of, held): &(LogId, Vec<Bytes>)| *of == last && held.len() == parts as usize;
+        let is_complete = |(of, held): &mut (LogId, Vec<Bytes>)| *of == last && held.len() == parts as usize;
         let before = self.partial.as_ref().map_or(0, |(_, held)| held.len());
-        let Some((_, held)) = self.partial.take_if(|partial| complete(partial)) else {
+        let Some((_, held)) = self.partial.take_if(is_complete) else {
             return Err(RecordError::PartOutOfOrder { part: parts, before });
         };
-        let ends = base.index <= last.index && last.index < Index::END;
-        let kept = !keep || self.term_at(base.index) == Some(base.term);
-        if !ends || !kept {
+
+        let has_valid_indices = base.index <= last.index && last.index < Index::END;
+        let fits_log = !keep || self.term_at(base.index) == Some(base.term);
+        if !has_valid_indices || !fits_log {
             return Err(RecordError::Unfit { last: last.index });
         }
-        let dropped =
-            if keep { base.index.distance_from(self.base.index) } else { self.entries.len() as u64 };
-        self.entries.drain(..usize::try_from(dropped).unwrap_or(usize::MAX).min(self.entries.len()));
+
+        if keep {
+            let dropped = usize::try_from(base.index.distance_from(self.base.index)).unwrap_or(usize::MAX);
+            self.entries.drain(..dropped.min(self.entries.len()));
+        } else {
+            self.entries.clear();
+        }
         self.base = base;
         self.committed = self.committed.max(last.index);
         self.snapshot = Some(Snapshot::new(last, held));

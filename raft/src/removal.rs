@@ -68,8 +68,9 @@ impl Raft {
     #[doc(hidden)]
     #[inline]
     pub fn knows_own_removal(&self) -> bool {
-        let was_member =
-            || self.membership.newest_first().any(|it| it.addresses().contains_key(&self.config.id));
+        let was_member = || {
+            self.membership.newest_first().any(|members| members.addresses().contains_key(&self.config.id))
+        };
         self.membership.is_reported_removed(self.committed)
             || (self.is_excluded() && self.leading().is_none() && was_member())
     }

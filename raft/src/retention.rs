@@ -37,6 +37,7 @@ impl Raft {
                 Flow::Replicate if is_behind => Some(Position::in_log(peer.matched.0)),
                 Flow::Replicate | Flow::Probe { .. } => None,
             };
+
             if let Some(position) = position {
                 leading.retention.observe(now, *id, position);
             }
@@ -47,6 +48,7 @@ impl Raft {
     pub(crate) fn removable_upto(&mut self, snapshot: &Snapshot) -> Index {
         let now = self.clock.latest();
         self.observe_followers(now, |_| false);
+
         let compaction = Compaction {
             base: self.log.base().index.0,
             last: snapshot.last.index.0,
@@ -55,6 +57,7 @@ impl Raft {
             log_bytes_max: self.config.log_bytes_max.min(self.retained_bytes_max),
             election_timeout: self.config.election_timeout,
         };
+
         let retention = match &mut self.state {
             State::Leader(leading) => &mut leading.retention,
             State::Follower(_) | State::PreCandidate(_) | State::Candidate(_) => &mut Retention::default(),

@@ -84,9 +84,14 @@ impl Raft {
     }
 
     fn begin_transfer_to(&mut self, now: Time, to: Option<NodeId>) {
-        if !self.peers().any(|peer| to.is_none_or(|to| to == peer && !self.is_unreachable(to))) {
-            return; // no eligible successor
+        let has_successor = match to {
+            Some(to) => self.peers().any(|peer| peer == to) && !self.is_unreachable(to),
+            None => self.peers().next().is_some(),
+        };
+        if !has_successor {
+            return;
         }
+
         let until = now + self.config.election_timeout;
         if let Some(leading) = self.leading_mut() {
             let withheld = leading.transfer.take().map(|before| before.withheld).unwrap_or_default();
@@ -107,6 +112,7 @@ impl Raft {
         let Some(transfer) = self.leading_mut().and_then(|leading| leading.transfer.as_mut()) else {
             return false;
         };
+
         // Correct followers have only a few batches in flight. What a faulty one sends beyond the limit ends
         // as unknown there.
         if transfer.withheld.len() < max {
@@ -118,15 +124,15 @@ impl Raft {
     /// Steps down if a successor is ready. A leader that is no longer a voter also steps down when the
     /// transfer times out.
     pub(crate) fn transfer_when_ready(&mut self, now: Time, out: &mut impl Effects) {
-        let Some(until) = self.leading().and_then(|leading| Some(leading.transfer.as_ref()?.until)) else {
-            return;
-        };
+        let Some(transfer) = self.leading().and_then(|leading| leading.transfer.as_ref()) else { return };
         if let Some(successor) = self.successor(now) {
-            return self.step_down_for(now, successor, out);
-        }
-        if until > now {
+            self.step_down_for(now, successor, out);
             return;
         }
+        if transfer.until > now {
+            return;
+        }
+
         if let Some(leading) = self.leading_mut() {
             leading.transfer = None; // followers retransmit what was withheld
         }
@@ -138,31 +144,38 @@ impl Raft {
 
     /// A voter that has the whole log and is responsive.
     fn successor(&self, now: Time) -> Option<NodeId> {
-        let (leading, last) = (self.leading()?, self.log.last_index());
-        let to = leading.transfer.as_ref()?.to;
-        let voters = leading.peers.iter().zip(self.membership.voters().ids());
-        let is_ready = |(peer, id): &(&crate::progress::Progress, &NodeId)| {
+        let leading = self.leading()?;
+        let requested = leading.transfer.as_ref()?.to;
+        let last = self.log.last_index();
+
+        for (peer, &id) in leading.peers.iter().zip(self.membership.voters().ids()) {
+            let is_eligible = id != self.config.id && requested.is_none_or(|requested| requested == id);
             let is_responsive = now.since(peer.contact_at) <= self.config.heartbeat.saturating_mul(2);
-            **id != self.config.id && peer.matched == last && is_responsive
-        };
-        voters.filter(is_ready).map(|(_, id)| *id).find(|id| to.is_none_or(|to| to == *id))
+            if is_eligible && peer.matched == last && is_responsive {
+                return Some(id);
+            }
+        }
+        None
     }
 
     /// Steps down, invites the successor to start an election, and notifies the others that they may vote.
     fn step_down_for(&mut self, now: Time, successor: NodeId, out: &mut impl Effects) {
+        let Some(leading) = self.leading_mut() else { return };
+        let mut responses = mem::take(&mut leading.responses);
+        let withheld = leading.transfer.take().map(|transfer| transfer.withheld).unwrap_or_default();
+
         // This comes first, because forwarded proposals without a response end as unknown when the next term
         // begins.
-        let mut responses = self.leading_mut().map(|it| mem::take(&mut it.responses)).unwrap_or_default();
         for peer in self.membership.replicas().iter().filter(|peer| **peer != self.config.id) {
-            self.notify(*peer, responses.remove(peer).unwrap_or_default().last_notice(), out);
+            let notice = responses.remove(peer).unwrap_or_default().last_notice();
+            self.notify(*peer, notice, out);
         }
-        let transfer = self.leading_mut().and_then(|leading| leading.transfer.take());
+
         // A follower requeues each returned batch at the front, so the oldest must be sent last.
-        for (from, BatchId { incarnation, sequence }) in
-            transfer.map(|it| it.withheld).unwrap_or_default().into_iter().rev()
-        {
+        for (from, BatchId { incarnation, sequence }) in withheld.into_iter().rev() {
             self.notify(from, Notice::NotAppended { incarnation, batches: Batches::One(sequence) }, out);
         }
+
         self.send_timeout_now(now, Invitation { term: self.term(), successor }, out);
         self.become_follower(now, self.term(), out);
     }
@@ -175,6 +188,7 @@ impl Raft {
         }
         out.send(successor, Message { term, body: Notice::TimeoutNow.into_body() });
         out.send(successor, Message { term, body: Notice::legacy_timeout_now(term) });
+
         self.transfer_retry =
             TransferRetry { deadline: now + self.config.heartbeat, invitation: Some(invitation) };
     }
@@ -199,10 +213,12 @@ impl Raft {
             if self.disk.votes_are_durable() {
                 self.request_votes(out);
             }
-        } else if let Some(invitation) = self.transfer_retry.invitation.filter(|_| self.leader().is_none()) {
-            self.send_timeout_now(now, invitation, out);
-        } else {
-            self.stop_retransmitting();
+            return;
+        }
+
+        match self.transfer_retry.invitation {
+            Some(invitation) if self.leader().is_none() => self.send_timeout_now(now, invitation, out),
+            _ => self.stop_retransmitting(),
         }
     }
 
@@ -220,7 +236,8 @@ impl Raft {
     /// The leader is lost or has stepped down. This node may vote again, and commands wait for the next
     /// leader.
     pub(crate) fn forget_leader(&mut self, out: &mut impl Effects) {
-        if self.leadership.clear_leader() && matches!(self.state, State::Follower(_)) {
+        let had_leader = self.leadership.clear_leader();
+        if had_leader && matches!(self.state, State::Follower(_)) {
             self.leadership.clear_contact();
             self.reads.on_leader_change();
             self.emit_role(out);

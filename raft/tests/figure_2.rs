@@ -81,7 +81,7 @@ impl Subject for Cluster {
 /// "If two logs contain an entry with the same index and term, then the logs are identical in all entries up
 /// through the given index."
 fn match_each_other(one: &State, other: &State) -> bool {
-    let last_common = one.log.iter().zip(&other.log).rposition(|(one, other)| one.0 == other.0);
+    let last_common = one.log.iter().zip(&other.log).rposition(|(one, other)| one.term == other.term);
     last_common.is_none_or(|last| one.log[..=last] == other.log[..=last])
 }
 

@@ -12,6 +12,7 @@ use crate::{Config, Image, Index, LogId, Members, MembersError, Raft, Record, Re
 ///
 /// ```
 /// use std::time::Duration;
+///
 /// use quorate_raft::{Image, NodeId, Time, node::Builder};
 ///
 /// let members = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
@@ -47,10 +48,12 @@ impl Builder {
         initial: impl IntoIterator<Item = (NodeId, A)>,
     ) -> Result<Self, MembersError> {
         let mut addresses = BTreeMap::new();
-        let ids = initial.into_iter().map(|(member, address)| {
+        let mut ids = Vec::new();
+        for (member, address) in initial {
             addresses.insert(member, Bytes::copy_from_slice(address.as_ref()));
-            member
-        });
+            ids.push(member);
+        }
+
         let config = Config::new(id, Voters::majority(ids)?);
         match addresses.values().map(Bytes::len).find(|bytes| *bytes > Members::ADDRESS_BYTES_MAX) {
             Some(bytes) => Err(MembersError::AddressTooLong { bytes }),
@@ -84,7 +87,9 @@ impl Builder {
     pub fn max_message_bytes(mut self, bytes: usize) -> Self {
         let config = &mut self.config;
         let payload = bytes.saturating_sub(Config::BATCH_OVERHEAD_BYTES).max(1);
-        (config.batch_bytes_max, config.proposal_bytes_max) = (bytes, payload);
+        config.batch_bytes_max = bytes;
+        config.proposal_bytes_max = payload;
+
         if payload < config.snapshot_part_bytes_max {
             let total = config.snapshot_part_bytes_max.saturating_mul(config.snapshot_parts_max as usize);
             config.snapshot_part_bytes_max = payload;
@@ -132,6 +137,7 @@ impl Builder {
             raft.use_leases(now);
         }
         raft.campaign_if_sole_voter(now);
+
         Ok(RaftNode {
             raft,
             initial: self.initial,
@@ -165,6 +171,7 @@ impl Builder {
         if last.term.0.max(last.index.0) > u64::MAX / 2 {
             return Err(RecoverError::InvalidStart { last });
         }
+
         let last = LogId { term: last.term.max(Term(1)), index: last.index.max(Index(1)) };
         let mut members = Members::initial(voters.clone());
         members.set_initial_addresses(&self.initial);
@@ -172,10 +179,14 @@ impl Builder {
         chunks.push(members.at_index(last.index).encode());
 
         let parts = u32::try_from(chunks.len()).unwrap_or(u32::MAX);
-        let chunks = (0..parts).zip(chunks).map(|(part, bytes)| Record::Part { last, part, bytes });
+        let mut records = Vec::new();
+        for (part, bytes) in (0..parts).zip(chunks) {
+            records.push(Record::Part { last, part, bytes });
+        }
+        records.push(Record::Snapshot { last, parts, base: last, keep: false });
         // The term comes last, because recovery rejects the other records without it.
-        let vote = Record::Vote { term: last.term, vote: None };
-        Ok(chunks.chain([Record::Snapshot { last, parts, base: last, keep: false }, vote]).collect())
+        records.push(Record::Vote { term: last.term, vote: None });
+        Ok(records)
     }
 }
 

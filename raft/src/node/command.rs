@@ -14,14 +14,16 @@ use crate::Refusal;
 ///
 /// ```
 /// # use std::time::Duration;
-/// use quorate_raft::{Lab, NodeId, node::{Builder, Command, Event, RaftNode}};
+/// use quorate_raft::node::{Builder, Command, Event, RaftNode};
+/// use quorate_raft::{Lab, NodeId};
 /// # let members = [1, 2, 3].map(|id| (NodeId(id), ""));
 /// # let mut lab: Lab<RaftNode> = Lab::new();
 /// # for (id, _) in members { lab.start(id, Builder::new(id, members)?)?; }
 ///
 /// let write = lab.submit(NodeId(2), Command::Propose("x = 1".into()));
-/// let mut events = std::iter::from_fn(|| lab.next_event(Duration::from_secs(1)));
-/// let outcome = events.find(|(_, event)| event.tag() == Some(write));
+/// lab.run(Duration::from_secs(1));
+///
+/// let outcome = lab.take_events().into_iter().find(|(_, event)| event.tag() == Some(write));
 /// assert!(matches!(outcome, Some((NodeId(2), Event::Proposed { .. }))));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
@@ -82,7 +84,8 @@ pub enum Command {
 /// One edit of the membership, for [`Command::ChangeMembership`].
 ///
 /// ```
-/// use quorate_raft::{NodeId, node::{Change, Command}};
+/// use quorate_raft::NodeId;
+/// use quorate_raft::node::{Change, Command};
 ///
 /// // Node 4 catches up while node 2 still votes, and then replaces it.
 /// let replace = Command::ChangeMembership(vec![

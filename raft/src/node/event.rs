@@ -13,7 +13,7 @@ use crate::{Entries, Index, LogId, Members, Refusal, Role, Snapshot, Term};
 /// /// The state is all proposals, concatenated. Returns a command to submit.
 /// fn handle(state: &mut Vec<u8>, event: Event) -> Option<Command> {
 ///     match event {
-///         Event::Committed { entries, .. } => entries.data().for_each(|data| state.extend(data)),
+///         Event::Committed { entries, .. } => state.extend(entries.data().flatten()),
 ///         Event::Restore { snapshot } => *state = snapshot.parts().concat(),
 ///         Event::SnapshotNeeded { upto } => {
 ///             return Some(Command::Compact { upto, state: state.clone().into() });

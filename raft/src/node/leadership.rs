@@ -20,8 +20,8 @@ pub struct Transfer {
 impl Transfer {
     /// Whether this node follows the successor.
     pub fn is_done(&self, raft: &Raft) -> bool {
-        let (to, successor) = (self.to, raft.leader().filter(|leader| *leader != raft.config.id));
-        successor.is_some() && (to.is_none() || to == successor)
+        let Some(leader) = raft.leader() else { return false };
+        leader != raft.config.id && self.to.is_none_or(|to| to == leader)
     }
 }
 
@@ -70,6 +70,7 @@ impl Raft {
         if transfer.is_some() {
             return Err(Refusal::Busy);
         }
+
         match to {
             Some(node) if !self.members().voters().contains(node) => return Err(Refusal::NotAVoter { node }),
             Some(node) if node == self.config.id => return Ok(()),
@@ -78,6 +79,7 @@ impl Raft {
             None if self.peers().next().is_none() => return Err(Refusal::NoOtherVoter),
             None => self.hand_over(now),
         }
+
         // One timeout to find the successor, and two for its election.
         let until = now + self.config.election_timeout.saturating_mul(3);
         *transfer = Some(Transfer { tag, to, until });
@@ -106,6 +108,7 @@ impl Raft {
         if self.has_live_leader(now) {
             return Err(Refusal::LeaderMayBeAlive);
         }
+
         self.election_timer.expire(now);
         Ok(())
     }

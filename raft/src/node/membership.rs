@@ -48,27 +48,35 @@ impl RaftNode {
         if self.changes.is_empty() {
             return;
         }
+
         for effect in out.drain().collect::<Vec<_>>() {
             match effect {
                 Effect::Send { to, message } => out.send(to, message),
                 Effect::Persist { ticket, record } => out.place_record(ticket, record),
                 Effect::Emit(mut event) => {
-                    let ended = self.changes.iter().position(|(tag, _)| event.tag() == Some(*tag));
-                    let ended = ended.map(|at| self.changes.remove(at));
-                    if let (Some((_, changes)), Event::Rejected { error, .. }) = (ended, &mut event) {
-                        error.command = Command::ChangeMembership(changes);
-                    }
+                    self.complete_change(&mut event);
                     out.emit(event);
                 }
             }
         }
     }
+
+    fn complete_change(&mut self, event: &mut Event) {
+        let Some(position) = self.changes.iter().position(|(tag, _)| event.tag() == Some(*tag)) else {
+            return;
+        };
+        let (_, changes) = self.changes.remove(position);
+        if let Event::Rejected { error, .. } = event {
+            error.command = Command::ChangeMembership(changes);
+        }
+    }
 }
 
-fn edit(members: Members, changes: &[Change]) -> Result<Members, Refusal> {
+fn edit(mut members: Members, changes: &[Change]) -> Result<Members, Refusal> {
     if changes.is_empty() {
         return Err(Refusal::Empty);
     }
+
     let mut named = BTreeSet::new();
     for change in changes {
         let node = change.id();
@@ -79,19 +87,27 @@ fn edit(members: Members, changes: &[Change]) -> Result<Members, Refusal> {
             return Err(Refusal::NotAMember { node });
         }
     }
+
     // New voters first, so that one list can replace all voters, in any order.
-    let adds_voter = |change: &&Change| matches!(change, Change::AddVoter { .. });
-    let mut ordered = changes.iter().filter(adds_voter).chain(changes.iter().filter(|it| !adds_voter(it)));
-    let edited = ordered.try_fold(members, |members, change| match change.clone() {
-        Change::AddVoter { id, address } => members.add(id, address),
-        Change::AddLearner { id, address } => members.add_learner(id, address),
-        Change::Remove { id } => members.remove(id),
-    });
-    edited.map_err(|error| match error {
+    let mut ordered = changes.to_vec();
+    ordered.sort_by_key(|change| !matches!(change, Change::AddVoter { .. }));
+    for change in ordered {
+        let edited = match change {
+            Change::AddVoter { id, address } => members.add(id, address),
+            Change::AddLearner { id, address } => members.add_learner(id, address),
+            Change::Remove { id } => members.remove(id),
+        };
+        members = edited.map_err(|error| refusal_of(&error))?;
+    }
+    Ok(members)
+}
+
+fn refusal_of(error: &MembersError) -> Refusal {
+    match *error {
         MembersError::AddressTooLong { bytes } => {
             Refusal::TooLarge { bytes, max: Members::ADDRESS_BYTES_MAX }
         }
         MembersError::Voters(QuorumError::Empty) => Refusal::NoOtherVoter,
         MembersError::Voters(_) => Refusal::TooManyVoters,
-    })
+    }
 }

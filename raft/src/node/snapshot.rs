@@ -21,7 +21,10 @@ pub(super) struct Request {
 impl RaftNode {
     pub(super) fn request_snapshot(&mut self, out: &mut OutboxOf<Self>) {
         let replaces = self.raft.snapshots.last().index;
-        self.request.take_if(|request| request.replaces != replaces);
+        if self.request.is_some_and(|request| request.replaces != replaces) {
+            self.request = None;
+        }
+
         if self.request.is_none() && self.should_compact() {
             let repeat_at = self.raft.clock.latest() + self.raft.config.outcome_timeout;
             self.request = Some(Request { replaces, repeat_at });

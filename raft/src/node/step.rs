@@ -66,9 +66,14 @@ impl RaftNode {
                 self.transfer_leadership(now, tag, to, out).map_err(|why| (command, why))
             }
             Command::Campaign => {
-                self.raft.campaign(now).map(|()| out.emit(Event::Done { tag })).map_err(|why| (command, why))
+                let begun = self.raft.campaign(now);
+                if begun.is_ok() {
+                    out.emit(Event::Done { tag });
+                }
+                begun.map_err(|why| (command, why))
             }
         };
+
         match accepted {
             Ok(()) if self.transfer.is_none() && self.changes.is_empty() => self.after_step(out),
             Ok(()) => self.follow_up(out),
@@ -91,7 +96,9 @@ impl RaftNode {
         self.raft.on_wake(now, out);
         if self.timer <= now {
             self.expire_transfer(now, out);
-            self.request.take_if(|request| request.repeat_at <= now);
+            if self.request.is_some_and(|request| request.repeat_at <= now) {
+                self.request = None;
+            }
         }
         self.after_step(out);
     }
@@ -110,8 +117,11 @@ impl RaftNode {
         self.complete_changes(out);
         self.confirm_transfer(out);
         self.request_snapshot(out);
-        let timers = [self.transfer.map(|it| it.until), self.request.map(|it| it.repeat_at)];
-        self.timer = timers.into_iter().flatten().min().unwrap_or(Time::MAX);
+
+        let transfer_timer = self.transfer.map_or(Time::MAX, |transfer| transfer.until);
+        let request_timer = self.request.map_or(Time::MAX, |request| request.repeat_at);
+        self.timer = transfer_timer.min(request_timer);
+
         let is_waiting = self.transfer.is_some() || self.request.is_some() || !self.changes.is_empty();
         self.follow_up_bytes =
             if is_waiting { 0 } else { self.raft.capacity.compaction_bytes(self.raft.config.id) };
