@@ -2,7 +2,7 @@
 //! `golden_bytes` in `laws.rs` checks that the bytes never change.
 #![expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
 
-use std::sync::Arc;
+use std::{fmt::Debug, sync::Arc};
 
 use bytes::Bytes;
 use quickcheck::{Arbitrary, Gen, QuickCheck};
@@ -35,8 +35,9 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
     postcard::to_allocvec(value).expect("encoding to memory does not fail")
 }
 
-fn returns<T: Serialize + DeserializeOwned + PartialEq>(value: &T) -> bool {
-    postcard::from_bytes::<T>(&encode(value)).as_ref() == Ok(value)
+#[track_caller]
+fn assert_returns<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) {
+    assert_eq!(postcard::from_bytes::<T>(&encode(value)).as_ref(), Ok(value));
 }
 
 fn check(property: impl quickcheck::Testable) {
@@ -45,24 +46,27 @@ fn check(property: impl quickcheck::Testable) {
 
 #[test]
 fn every_message_returns_within_its_bound() {
-    fn holds(SomeMessage(message): SomeMessage) -> bool {
-        returns(&message) && encode(&message).len() <= message.bytes_bound()
+    fn holds(SomeMessage(message): SomeMessage) {
+        assert_returns(&message);
+        assert!(encode(&message).len() <= message.bytes_bound());
     }
-    check(holds as fn(SomeMessage) -> bool);
+    check(holds as fn(SomeMessage));
 }
 
 #[test]
 fn every_record_returns_within_its_bound() {
-    fn holds(SomeRecord(record): SomeRecord) -> bool {
-        returns(&record) && encode(&record).len() <= record.bytes_bound()
+    fn holds(SomeRecord(record): SomeRecord) {
+        assert_returns(&record);
+        assert!(encode(&record).len() <= record.bytes_bound());
     }
-    check(holds as fn(SomeRecord) -> bool);
+    check(holds as fn(SomeRecord));
 }
 
 /// The highest number in every field.
 #[test]
 fn the_bounds_hold_at_the_extremes() {
-    let (number, id) = (u64::MAX, LogId { term: Term(u64::MAX), index: Index(u64::MAX) });
+    let number = u64::MAX;
+    let id = LogId { term: Term(u64::MAX), index: Index(u64::MAX) };
     let entry = |length| Entry { term: id.term, payload: Payload::Data(vec![0xff; length].into()) };
     for length in [0, 1, 127, 128, 16_383, 16_384, 2_097_151, 2_097_152] {
         let bytes = Bytes::from(vec![0xff; length]);
@@ -93,25 +97,28 @@ fn the_bounds_hold_at_the_extremes() {
 
 #[test]
 fn garbage_is_an_error_or_a_value_and_never_a_panic() {
-    fn holds(garbage: Vec<u8>) -> bool {
+    fn holds(garbage: Vec<u8>) {
         // If garbage decodes, the result can be encoded and decoded again.
-        let message = postcard::from_bytes::<Message>(&garbage);
-        let record = postcard::from_bytes::<Record>(&garbage);
-        message.map_or(true, |message| returns(&message)) && record.map_or(true, |record| returns(&record))
+        if let Ok(message) = postcard::from_bytes::<Message>(&garbage) {
+            assert_returns(&message);
+        }
+        if let Ok(record) = postcard::from_bytes::<Record>(&garbage) {
+            assert_returns(&record);
+        }
     }
-    check(holds as fn(Vec<u8>) -> bool);
+    check(holds as fn(Vec<u8>));
 }
 
 /// A truncated message is an error. A message with one changed byte is an error or another message.
 #[test]
 fn corruption_is_never_taken_for_the_original() {
-    fn holds(SomeMessage(message): SomeMessage, at: usize, change: u8) -> bool {
+    fn holds(SomeMessage(message): SomeMessage, at: usize, change: u8) {
         let whole = encode(&message);
         let at = at % whole.len();
         let mut changed = whole.clone();
         changed[at] ^= change | 1;
-        postcard::from_bytes::<Message>(&whole[..at]).is_err()
-            && postcard::from_bytes::<Message>(&changed).as_ref() != Ok(&message)
+        assert!(postcard::from_bytes::<Message>(&whole[..at]).is_err());
+        assert_ne!(postcard::from_bytes::<Message>(&changed).as_ref(), Ok(&message));
     }
-    check(holds as fn(SomeMessage, usize, u8) -> bool);
+    check(holds as fn(SomeMessage, usize, u8));
 }

@@ -74,18 +74,17 @@ fn a_candidate_is_not_elected_before_its_own_vote_is_durable() {
     assert_eq!(status(&lab).role, Role::Leader);
 }
 
+/// A sync outlasts its election timeout.
 #[test]
-fn the_only_voter_is_elected_although_a_sync_outlasts_its_election_timeout() {
-    assert!(the_only_voter_leads_its_first_term());
-}
-
-pub(crate) fn the_only_voter_leads_its_first_term() -> bool {
-    let (mut lab, own) = (Lab::<Raft>::new(), IDS[0]);
+pub(crate) fn the_only_voter_leads_its_first_term() {
+    let mut lab = Lab::<Raft>::new();
+    let own = IDS[0];
     let config = Config::new(own, Voters::majority([own]).expect("one id"));
     let sync = config.election_timeout * 3;
     lab.start(own, config).expect("a valid configuration");
     lab.delay_disk(own, sync);
     lab.run(Duration::from_secs(3));
     let status = lab.node(own).expect("it runs").status();
-    (status.role, status.term) == (Role::Leader, Term(1))
+    assert_eq!(status.role, Role::Leader);
+    assert_eq!(status.term, Term(1));
 }

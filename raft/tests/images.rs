@@ -24,37 +24,32 @@ fn image(snapshot: Option<LogId>) -> Image {
     }
 }
 
-pub fn a_snapshot_counts_as_committed() -> bool {
-    [id(2, 5), id(2, 7), id(2, 10)].into_iter().all(|last| {
+#[test]
+pub(crate) fn a_snapshot_counts_as_committed() {
+    for last in [id(2, 5), id(2, 7), id(2, 10)] {
         let started = builder(A).start(image(Some(last)), 1, Time::ZERO).unwrap();
-        if started.status().committed != last.index {
-            return false;
-        }
+        assert_eq!(started.status().committed, last.index);
+
         let mut node = Stepper::new(started);
-        std::iter::from_fn(|| node.poll(Time::ZERO))
-            .any(|it| matches!(it, Effect::Emit(Event::Restore { .. })))
-    })
+        let mut effects = std::iter::from_fn(|| node.poll(Time::ZERO));
+        assert!(effects.any(|effect| matches!(effect, Effect::Emit(Event::Restore { .. }))));
+    }
 }
 
-pub fn a_snapshot_that_does_not_fit_the_log_is_rejected() -> bool {
+#[test]
+pub(crate) fn a_snapshot_that_does_not_fit_the_log_is_rejected() {
     let start = |image| builder(A).start(image, 1, Time::ZERO);
     let mut at_zero = image(Some(LogId::ZERO));
     at_zero.base = LogId::ZERO;
     let mismatched = [id(2, 4), id(2, 11), id(1, 5), id(3, 7)].map(|last| image(Some(last)));
     let empty = Image { snapshot: Some(Snapshot::new(id(2, 5), Vec::new())), ..image(None) };
-    mismatched
-        .into_iter()
-        .chain([at_zero])
-        .all(|it| matches!(start(it), Err(RecoverError::SnapshotMismatch { .. })))
-        && [image(None), empty]
-            .into_iter()
-            .all(|it| matches!(start(it), Err(RecoverError::SnapshotMissing { .. })))
-}
 
-#[test]
-fn a_snapshot_is_committed_and_must_fit_the_log() {
-    assert!(a_snapshot_counts_as_committed());
-    assert!(a_snapshot_that_does_not_fit_the_log_is_rejected());
+    for image in mismatched.into_iter().chain([at_zero]) {
+        assert!(matches!(start(image), Err(RecoverError::SnapshotMismatch { .. })));
+    }
+    for image in [image(None), empty] {
+        assert!(matches!(start(image), Err(RecoverError::SnapshotMissing { .. })));
+    }
 }
 
 #[test]

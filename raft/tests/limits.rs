@@ -31,9 +31,8 @@ fn delivered(lab: &Lab<Raft>, id: NodeId) -> Index {
 
 /// Runs until this command has its outcome, and the node has handled it.
 fn outcome(lab: &mut Lab<Raft>, tag: Tag) -> Option<Event> {
-    let is_it = |event: &Event| matches!(event, Event::Proposed { tag: of, .. } | Event::Compacted { tag: of, .. } | Event::Refused { tag: of, .. } if *of == tag);
     let mut events = core::iter::from_fn(|| lab.next_event(Duration::from_secs(5))).map(|(_, event)| event);
-    let outcome = events.find(is_it);
+    let outcome = events.find(|event| event.tag() == Some(tag));
     lab.run(Duration::from_millis(100));
     outcome
 }
@@ -99,43 +98,33 @@ fn a_log_that_is_compacted_when_the_node_says_so_never_rejects() {
     assert!((3 * 13..3 * 23).contains(&snapshots), "{snapshots} snapshots");
 }
 
-#[test]
-fn what_a_snapshot_includes_frees_capacity_if_there_is_none() {
-    assert!(a_full_log_has_capacity_after_its_snapshot());
-}
-
 /// The entries that are retained for followers would leave no capacity for the rejected proposal.
-pub(crate) fn a_full_log_has_capacity_after_its_snapshot() -> bool {
+#[test]
+pub(crate) fn a_full_log_has_capacity_after_its_snapshot() {
     let mut lab = cluster(&IDS[..1], |config| config.log_bytes_max = 1_000);
-    let first = propose(&mut lab, 300);
-    let refused = propose(&mut lab, 800);
-    let needs_snapshot = lab.node(IDS[0]).is_some_and(Raft::needs_snapshot);
+    assert!(matches!(propose(&mut lab, 300), Some(Event::Proposed { .. })));
+    assert!(matches!(propose(&mut lab, 800), Some(Event::Refused { refusal: Refusal::Busy, .. })));
+    assert!(lab.node(IDS[0]).is_some_and(Raft::needs_snapshot));
+
     compact(&mut lab, IDS[0], 1);
-    let between = propose(&mut lab, 1);
-    let again = propose(&mut lab, 800);
-    let is_proposed = |outcome| matches!(outcome, Some(Event::Proposed { .. }));
-    let was_busy = matches!(refused, Some(Event::Refused { refusal: Refusal::Busy, .. }));
-    was_busy && needs_snapshot && [first, between, again].into_iter().all(is_proposed)
+    assert!(matches!(propose(&mut lab, 1), Some(Event::Proposed { .. })));
+    assert!(matches!(propose(&mut lab, 800), Some(Event::Proposed { .. })));
 }
 
 #[test]
-fn a_follower_with_a_smaller_log_keeps_up() {
-    assert!(a_short_log_takes_long_appends());
-}
-
-pub(crate) fn a_short_log_takes_long_appends() -> bool {
+pub(crate) fn a_short_log_takes_long_appends() {
     let mut lab = cluster(&IDS, |_| {});
     let leads = |id: &NodeId| lab.node(*id).is_some_and(|node| node.role() == Role::Leader);
     let short = if leads(&IDS[2]) { IDS[1] } else { IDS[2] };
     lab.crash(short);
     lab.start(short, Config { log_bytes_max: 1_000, ..config(&IDS, short) }).expect("a valid configuration");
     let proposed = propose(&mut lab, 5_000);
-    matches!(proposed, Some(Event::Proposed { .. })) && delivered(&lab, short) == delivered(&lab, IDS[0])
+    assert!(matches!(proposed, Some(Event::Proposed { .. })));
+    assert_eq!(delivered(&lab, short), delivered(&lab, IDS[0]));
 }
 
-/// The third node starts when the others have compacted their logs. Returns whether it gets the snapshot of a
-/// hundred chunks, and whether it reports that its limits forbid it.
-fn receive(adjust: impl Fn(&mut Config)) -> (bool, bool) {
+/// The third node starts when the others have compacted their logs into a snapshot of a hundred chunks.
+fn late_node(snapshot_part_bytes_max: usize, snapshot_parts_max: u32) -> Raft {
     let mut lab = Lab::new();
     for id in [IDS[0], IDS[1]] {
         lab.start(id, Config { log_keep_entries: 0, ..config(&IDS, id) }).expect("a valid configuration");
@@ -144,26 +133,25 @@ fn receive(adjust: impl Fn(&mut Config)) -> (bool, bool) {
     for id in [IDS[0], IDS[1]] {
         compact(&mut lab, id, 100);
     }
-    let mut config = config(&IDS, IDS[2]);
-    adjust(&mut config);
+
+    let config = Config { snapshot_part_bytes_max, snapshot_parts_max, ..config(&IDS, IDS[2]) };
     lab.start(IDS[2], config).expect("a valid configuration");
     lab.run(Duration::from_secs(2));
-    let refuses = lab.node(IDS[2]).is_some_and(|node| node.refuses_snapshot().is_some());
-    (delivered(&lab, IDS[2]) > Index::ZERO, refuses)
+    lab.node(IDS[2]).expect("it runs").clone()
 }
 
 #[test]
-fn a_follower_takes_what_fits_into_its_memory() {
-    assert!(a_large_snapshot_is_rejected() && chunks_may_have_another_length());
-}
-
-pub(crate) fn a_large_snapshot_is_rejected() -> bool {
-    receive(|config| (config.snapshot_part_bytes_max, config.snapshot_parts_max) = (10, 50)) == (false, true)
+pub(crate) fn a_large_snapshot_is_rejected() {
+    let node = late_node(10, 50);
+    assert_eq!(node.status().delivered, Index::ZERO);
+    assert!(node.refuses_snapshot().is_some());
 }
 
 /// Its own chunks would be shorter, or longer and fewer.
-pub(crate) fn chunks_may_have_another_length() -> bool {
-    receive(|config| config.snapshot_part_bytes_max = 1) == (true, false)
-        && receive(|config| (config.snapshot_part_bytes_max, config.snapshot_parts_max) = (10_000, 1))
-            == (true, false)
+#[test]
+pub(crate) fn chunks_may_have_another_length() {
+    for node in [late_node(1, 65_536), late_node(10_000, 1)] {
+        assert!(node.status().delivered > Index::ZERO);
+        assert_eq!(node.refuses_snapshot(), None);
+    }
 }

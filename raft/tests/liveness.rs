@@ -32,13 +32,16 @@ fn next_leader(lab: &mut Lab<RaftNode>) -> NodeId {
     events.find(|(_, event)| matches!(event, Event::Role { role: Role::Leader, .. })).unwrap().0
 }
 
-fn is_written_promptly(lab: &mut Lab<RaftNode>, id: NodeId) -> bool {
+#[track_caller]
+fn assert_written_promptly(lab: &mut Lab<RaftNode>, id: NodeId) {
     let began = lab.now();
-    matches!(outcome(lab, id, write()), Event::Proposed { .. }) && lab.now().since(began) < 20 * MILLI
+    assert!(matches!(outcome(lab, id, write()), Event::Proposed { .. }));
+    assert!(lab.now().since(began) < 20 * MILLI);
 }
 
 /// The old leader has told its followers the indices of their proposals, but has not replicated them.
-pub fn a_new_leader_answers_although_older_proposals_have_higher_indices() -> bool {
+#[test]
+pub(crate) fn a_new_leader_answers_although_older_proposals_have_higher_indices() {
     let mut lab = cluster(|builder| builder);
     lab.lose(|from, _, message| from == A && matches!(message.body, Body::Append { .. }));
     for id in [B, C].repeat(5) {
@@ -47,11 +50,12 @@ pub fn a_new_leader_answers_although_older_proposals_have_higher_indices() -> bo
     lab.run(10 * MILLI);
     lab.crash(A);
     let leader = next_leader(&mut lab);
-    is_written_promptly(&mut lab, leader)
+    assert_written_promptly(&mut lab, leader);
 }
 
 /// The next leader's no-op replaces only the first of the proposals, but none of them can follow it.
-pub fn a_deposed_leader_returns_its_proposals_when_the_next_term_commits() -> bool {
+#[test]
+pub(crate) fn a_deposed_leader_returns_its_proposals_when_the_next_term_commits() {
     let mut lab = cluster(|builder| builder);
     lab.lose(|from, to, _| from == A || to == A);
     for _ in 0..10 {
@@ -61,12 +65,13 @@ pub fn a_deposed_leader_returns_its_proposals_when_the_next_term_commits() -> bo
     lab.lose(|_, _, _| false);
     lab.run(200 * MILLI);
     let is_returned = |(_, event): &(NodeId, Event)| matches!(event, Event::Rejected { error, .. } if error.reason == Refusal::Superseded);
-    lab.take_events().into_iter().filter(is_returned).count() == 10
+    assert_eq!(lab.take_events().into_iter().filter(is_returned).count(), 10);
 }
 
 /// Otherwise the leader's no-op lies beyond what a follower accepts, and the follower cannot compact its log
 /// before that no-op is committed.
-pub fn restarts_do_not_raise_the_limit_of_the_uncommitted_log() -> bool {
+#[test]
+pub(crate) fn restarts_do_not_raise_the_limit_of_the_uncommitted_log() {
     let mut lab = cluster(|builder| builder);
     lab.lose(|_, _, message| matches!(&message.body, Body::Append { entries, .. } if !entries.is_empty()));
     for _ in 0..3 {
@@ -85,12 +90,13 @@ pub fn restarts_do_not_raise_the_limit_of_the_uncommitted_log() -> bool {
         }
         lab.run(SECOND / 10);
     }
-    node(&lab, A).status().log_bytes < 10_500
+    assert!(node(&lab, A).status().log_bytes < 10_500);
 }
 
 /// `B` restarts with three times the log that its limit allows, and receives an entry before it has delivered
 /// any.
-pub fn a_long_replay_ends_before_the_log_grows() -> bool {
+#[test]
+pub(crate) fn a_long_replay_ends_before_the_log_grows() {
     let mut lab = cluster(|builder| builder);
     for _ in 0..30 {
         outcome(&mut lab, A, Command::Propose(vec![0; 1_000].into()));
@@ -103,16 +109,17 @@ pub fn a_long_replay_ends_before_the_log_grows() -> bool {
     let entries = [Entry { term, payload: Payload::Noop }].into_iter().collect();
     let append = Message { term, body: Body::Append { prev, entries, committed, round: 0 } };
     let mut follower = Stepper::new(follower);
-    [false, true].into_iter().all(|is_accepted| {
+    for is_accepted in [false, true] {
         follower.receive(lab.now(), A, append.clone());
         while follower.poll(lab.now()).is_some() {}
-        (follower.machine().status().last > prev) == is_accepted
-    })
+        assert_eq!(follower.machine().status().last > prev, is_accepted);
+    }
 }
 
 /// `B` accepts proposals while its log is short. They wait during a transfer, in which it receives a full
 /// log.
-pub fn waiting_proposals_are_not_added_to_a_full_log() -> bool {
+#[test]
+pub(crate) fn waiting_proposals_are_not_added_to_a_full_log() {
     let mut lab = cluster(|builder| builder.configure(|config| config.log_bytes_max = 10_000));
     lab.lose(|_, to, message| to == B && matches!(message.body, Body::Append { .. }));
     for id in [A, B] {
@@ -124,7 +131,8 @@ pub fn waiting_proposals_are_not_added_to_a_full_log() -> bool {
     }
     lab.lose(|_, _, _| false);
     lab.run(SECOND);
-    node(&lab, B).role() == Role::Leader && node(&lab, B).status().log_bytes < 10_500
+    assert_eq!(node(&lab, B).role(), Role::Leader);
+    assert!(node(&lab, B).status().log_bytes < 10_500);
 }
 
 /// A deposed leader with a long uncommitted tail is removed, and the others compact their logs into the range
@@ -146,7 +154,8 @@ fn with_removed_leader() -> Lab<RaftNode> {
 }
 
 /// The notice of the removal is lost, or the removed node does not know such notices.
-pub fn a_leader_does_not_flood_a_removed_node() -> bool {
+#[test]
+pub(crate) fn a_leader_does_not_flood_a_removed_node() {
     let mut lab = with_removed_leader();
     let sent = Rc::new(Cell::new(0));
     let count = Rc::clone(&sent);
@@ -155,30 +164,36 @@ pub fn a_leader_does_not_flood_a_removed_node() -> bool {
         false
     });
     let status = node(&lab, leader_of(&lab, B)).status();
-    let (prev, hint) = (status.last.index, node(&lab, A).status().last);
+    let prev = status.last.index;
+    let hint = node(&lab, A).status().last;
     let rejected = Body::Rejected { prev, hint, round: 0 };
     lab.send(A, status.id, Message { term: status.term, body: rejected });
     lab.run(SECOND);
-    sent.get() < 20
+    assert!(sent.get() < 20);
 }
 
-fn rejects_as_non_member(lab: &mut Lab<RaftNode>, id: NodeId) -> bool {
+#[track_caller]
+fn assert_rejects_as_non_member(lab: &mut Lab<RaftNode>, id: NodeId) {
     let began = lab.now();
-    let is_rejected = |command| rejection(lab, id, &command) == Refusal::NotAMember { node: id };
-    [write(), Command::Read].into_iter().all(is_rejected) && lab.now().since(began) < MILLI
+    for command in [write(), Command::Read] {
+        assert_eq!(rejection(lab, id, &command), Refusal::NotAMember { node: id });
+    }
+    assert!(lab.now().since(began) < MILLI);
 }
 
-pub fn a_removed_node_rejects_commands_until_it_is_added_again() -> bool {
+#[test]
+pub(crate) fn a_removed_node_rejects_commands_until_it_is_added_again() {
     let mut by_log = cluster(|builder| builder);
     by_log.submit(A, change(Change::Remove { id: A }));
-    [by_log, with_removed_leader()].into_iter().all(|mut lab| {
+    for mut lab in [by_log, with_removed_leader()] {
         lab.lose(|_, _, _| false);
         lab.run(2 * SECOND);
-        let has_rejected = rejects_as_non_member(&mut lab, A);
+        assert_rejects_as_non_member(&mut lab, A);
+
         lab.submit(B, change(add(A)));
         lab.run(SECOND);
-        has_rejected && is_written_promptly(&mut lab, A)
-    })
+        assert_written_promptly(&mut lab, A);
+    }
 }
 
 #[test]
@@ -194,7 +209,9 @@ fn a_write_on_a_joining_node_waits_until_it_is_added() {
 #[test]
 fn a_node_that_is_catching_up_does_not_claim_to_be_removed() {
     let mut lab = cluster(|builder| builder.configure(|config| config.batch_entries_max = 1));
-    (0..5).for_each(|_| assert!(is_written_promptly(&mut lab, A)));
+    for _ in 0..5 {
+        assert_written_promptly(&mut lab, A);
+    }
     let end = node(&lab, A).status().last.index;
     lab.lose(move |_, to, message| {
         let Body::Append { prev, entries, .. } = &message.body else { return false };
@@ -206,22 +223,25 @@ fn a_node_that_is_catching_up_does_not_claim_to_be_removed() {
     assert_eq!(rejection(&mut lab, D, &Command::Read), Refusal::Unconfirmed);
 }
 
-pub fn a_leader_is_added_again_as_soon_as_it_has_left() -> bool {
-    [Change::Remove { id: A }, add_learner(A)].into_iter().all(|leave| {
+#[test]
+pub(crate) fn a_leader_is_added_again_as_soon_as_it_has_left() {
+    for leave in [Change::Remove { id: A }, add_learner(A)] {
         let mut lab = cluster(|builder| builder);
         lab.submit(A, change(leave));
         let mut events = std::iter::from_fn(|| lab.next_event(SECOND));
         events.find(|it| matches!(it, (A, Event::Membership(members)) if !members.are_changing())).unwrap();
         assert!(matches!(outcome(&mut lab, A, change(add(A))), Event::Proposed { .. }));
         lab.run(SECOND);
-        node(&lab, B).members().voters().contains(A) && node(&lab, B).are_members_settled()
-    })
+        assert!(node(&lab, B).members().voters().contains(A));
+        assert!(node(&lab, B).are_members_settled());
+    }
 }
 
 /// The first leader crashes after each election that it wins, and restarts immediately with the same seed.
 /// With fair draws, it wins eight more in a row in one cluster of 6,500.
-pub fn a_node_in_a_crash_loop_does_not_keep_winning() -> bool {
-    (0..100).all(|seed| {
+#[test]
+pub(crate) fn a_node_in_a_crash_loop_does_not_keep_winning() {
+    for seed in 0..100 {
         let start = |lab: &mut Lab<RaftNode>, id: NodeId| {
             lab.start_with(id, |image, _, now| builder(id).start(image, 3 * seed + id.0, now)).unwrap();
         };
@@ -230,26 +250,33 @@ pub fn a_node_in_a_crash_loop_does_not_keep_winning() -> bool {
             start(&mut lab, id);
         }
         let first = next_leader(&mut lab);
-        (0..8).any(|_| {
+        for wins in 1.. {
             lab.run(20 * MILLI);
             start(&mut lab, first);
-            next_leader(&mut lab) != first
-        })
-    })
+            if next_leader(&mut lab) != first {
+                break;
+            }
+            assert!(wins < 8, "seed {seed}");
+        }
+    }
 }
 
-pub fn a_sole_voter_with_a_slow_disk_commits() -> bool {
+#[test]
+pub(crate) fn a_sole_voter_with_a_slow_disk_commits() {
     let mut lab = Lab::new();
     lab.start(A, Builder::new(A, [(A, "a")]).unwrap()).unwrap();
     lab.delay_disk(A, Duration::from_millis(1_200));
     lab.run(5 * SECOND);
-    (0..3).all(|_| matches!(outcome(&mut lab, A, write()), Event::Proposed { .. }))
+    for _ in 0..3 {
+        assert!(matches!(outcome(&mut lab, A, write()), Event::Proposed { .. }));
+    }
 }
 
 /// Everything that the leader sends to one node is lost when it steps down. If the leader was removed, the
 /// successor needs the vote of the third node.
-pub fn a_leadership_transfer_survives_lost_messages() -> bool {
-    [B, C].into_iter().all(|unlucky| {
+#[test]
+pub(crate) fn a_leadership_transfer_survives_lost_messages() {
+    for unlucky in [B, C] {
         let mut lab = cluster(|builder| builder);
         lab.submit(A, change(Change::Remove { id: A }));
         let mut events = std::iter::from_fn(|| lab.next_event(SECOND));
@@ -259,29 +286,33 @@ pub fn a_leadership_transfer_survives_lost_messages() -> bool {
         assert_eq!([A, B, C].map(|id| node(&lab, id).role() == Role::Leader), [false; 3]);
         lab.lose(|_, _, _| false);
         lab.run(150 * MILLI);
-        node(&lab, B).role() == Role::Leader
-    })
+        assert_eq!(node(&lab, B).role(), Role::Leader);
+    }
 }
 
-pub fn a_transfer_to_a_node_that_is_down_is_rejected() -> bool {
+#[test]
+pub(crate) fn a_transfer_to_a_node_that_is_down_is_rejected() {
     let mut lab = cluster(|builder| builder);
     lab.crash(B);
     lab.run(SECOND);
     let reason = rejection(&mut lab, A, &Command::TransferLeadership(Some(B)));
-    reason == Refusal::Unreachable { node: B } && is_written_promptly(&mut lab, A)
+    assert_eq!(reason, Refusal::Unreachable { node: B });
+    assert_written_promptly(&mut lab, A);
 }
 
-pub fn a_learner_is_added_after_the_first_leader_has_died() -> bool {
+#[test]
+pub(crate) fn a_learner_is_added_after_the_first_leader_has_died() {
     let mut lab = cluster(|builder| builder);
     lab.crash(A);
     lab.run(2 * SECOND);
     let leader = leader_of(&lab, B);
-    matches!(outcome(&mut lab, leader, change(add_learner(D))), Event::Proposed { .. })
+    assert!(matches!(outcome(&mut lab, leader, change(add_learner(D))), Event::Proposed { .. }));
 }
 
 /// The nodes do not wait for each other's reports, so the first membership entry does not say what `C`
 /// supports.
-pub fn the_log_records_support_that_is_reported_later() -> bool {
+#[test]
+pub(crate) fn the_log_records_support_that_is_reported_later() {
     let start = |lab: &mut Lab<Raft>, id| {
         lab.start_with(id, |image, seed, now| {
             let config = Config::new(id, Voters::majority([A, B, C]).unwrap());
@@ -302,11 +333,12 @@ pub fn the_log_records_support_that_is_reported_later() -> bool {
     lab.run(2 * SECOND);
     let mut next = lab.node(leader(&lab)).unwrap().clone();
     let members = next.members().clone().add_learner(D, "d").unwrap();
-    next.change(lab.now(), Tag(1), members).is_ok()
+    assert!(next.change(lab.now(), Tag(1), members).is_ok());
 }
 
 /// `C` has never run, so the log does not say what the members support.
-pub fn a_restarted_follower_forwards_its_first_change() -> bool {
+#[test]
+pub(crate) fn a_restarted_follower_forwards_its_first_change() {
     let mut lab = Lab::new();
     for id in [A, B] {
         lab.start(id, builder(id)).unwrap();
@@ -315,42 +347,13 @@ pub fn a_restarted_follower_forwards_its_first_change() -> bool {
     lab.run(SECOND);
     lab.start(B, builder(B)).unwrap();
     lab.run(SECOND);
-    matches!(outcome(&mut lab, B, change(Change::Remove { id: C })), Event::Proposed { .. })
+    assert!(matches!(outcome(&mut lab, B, change(Change::Remove { id: C })), Event::Proposed { .. }));
 }
 
 /// The change waits for the leader's first message, and so cannot wait for a response of the leader.
-pub fn a_follower_forwards_a_change_right_after_its_restart() -> bool {
+#[test]
+pub(crate) fn a_follower_forwards_a_change_right_after_its_restart() {
     let mut lab = cluster(|builder| builder);
     lab.start(B, builder(B)).unwrap();
-    matches!(outcome(&mut lab, B, change(add_learner(D))), Event::Proposed { .. })
-}
-
-macro_rules! tests {
-    ($($name:ident),* $(,)?) => {
-        mod passes {
-            $(#[test]
-            fn $name() {
-                assert!(super::$name());
-            })*
-        }
-    };
-}
-
-tests! {
-    a_new_leader_answers_although_older_proposals_have_higher_indices,
-    a_deposed_leader_returns_its_proposals_when_the_next_term_commits,
-    restarts_do_not_raise_the_limit_of_the_uncommitted_log,
-    waiting_proposals_are_not_added_to_a_full_log,
-    a_long_replay_ends_before_the_log_grows,
-    a_leader_does_not_flood_a_removed_node,
-    a_removed_node_rejects_commands_until_it_is_added_again,
-    a_leader_is_added_again_as_soon_as_it_has_left,
-    a_node_in_a_crash_loop_does_not_keep_winning,
-    a_sole_voter_with_a_slow_disk_commits,
-    a_leadership_transfer_survives_lost_messages,
-    a_transfer_to_a_node_that_is_down_is_rejected,
-    a_learner_is_added_after_the_first_leader_has_died,
-    the_log_records_support_that_is_reported_later,
-    a_restarted_follower_forwards_its_first_change,
-    a_follower_forwards_a_change_right_after_its_restart,
+    assert!(matches!(outcome(&mut lab, B, change(add_learner(D))), Event::Proposed { .. }));
 }

@@ -9,19 +9,19 @@ use quorate_raft::{
     node::{Builder, Change, Command, Event, RaftNode},
 };
 
-pub const SECOND: Duration = Duration::from_secs(1);
-pub const MILLI: Duration = Duration::from_millis(1);
-pub const A: NodeId = NodeId(1);
-pub const B: NodeId = NodeId(2);
-pub const C: NodeId = NodeId(3);
-pub const D: NodeId = NodeId(4);
+pub(crate) const SECOND: Duration = Duration::from_secs(1);
+pub(crate) const MILLI: Duration = Duration::from_millis(1);
+pub(crate) const A: NodeId = NodeId(1);
+pub(crate) const B: NodeId = NodeId(2);
+pub(crate) const C: NodeId = NodeId(3);
+pub(crate) const D: NodeId = NodeId(4);
 
-pub fn builder(id: NodeId) -> Builder {
+pub(crate) fn builder(id: NodeId) -> Builder {
     Builder::new(id, [(A, "a"), (B, "b"), (C, "c")]).unwrap()
 }
 
 /// Three members, of which `A` leads, and `D`, which waits to be added.
-pub fn cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
+pub(crate) fn cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
     let mut lab = Lab::new();
     for id in [A, B, C, D] {
         lab.start(id, edit(builder(id))).unwrap();
@@ -34,29 +34,29 @@ pub fn cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
     lab
 }
 
-pub fn node(lab: &Lab<RaftNode>, id: NodeId) -> &RaftNode {
+pub(crate) fn node(lab: &Lab<RaftNode>, id: NodeId) -> &RaftNode {
     lab.node(id).unwrap()
 }
 
-pub fn wait_for(lab: &mut Lab<RaftNode>, tag: Tag) -> Event {
+pub(crate) fn wait_for(lab: &mut Lab<RaftNode>, tag: Tag) -> Event {
     let events = std::iter::from_fn(|| lab.next_event(10 * SECOND));
     events.map(|(_, event)| event).take(1_000).find(|event| event.tag() == Some(tag)).unwrap()
 }
 
-pub fn outcome(lab: &mut Lab<RaftNode>, id: NodeId, command: Command) -> Event {
+pub(crate) fn outcome(lab: &mut Lab<RaftNode>, id: NodeId, command: Command) -> Event {
     let tag = lab.submit(id, command);
     wait_for(lab, tag)
 }
 
 /// Why the command is rejected. It must come back unchanged.
-pub fn rejection(lab: &mut Lab<RaftNode>, id: NodeId, command: &Command) -> Refusal {
+pub(crate) fn rejection(lab: &mut Lab<RaftNode>, id: NodeId, command: &Command) -> Refusal {
     let event = outcome(lab, id, command.clone());
     let Event::Rejected { error, .. } = event else { panic!("{command:?} ended in {event:?}") };
     assert_eq!(error.command, *command);
     error.reason
 }
 
-pub fn add(id: NodeId) -> Change {
+pub(crate) fn add(id: NodeId) -> Change {
     Change::AddVoter { id, address: "new".into() }
 }
 
@@ -111,14 +111,19 @@ fn an_invalid_change_is_returned_with_its_reason() {
     }
 }
 
-pub fn a_change_that_the_leader_rejects_is_returned_to_the_follower() -> bool {
+#[test]
+pub(crate) fn a_change_that_the_leader_rejects_is_returned_to_the_follower() {
     let mut lab = cluster(|builder| builder);
     lab.submit(A, Command::ChangeMembership(vec![add(D)]));
-    rejection(&mut lab, B, &Command::ChangeMembership(vec![Change::Remove { id: C }])) == Refusal::Busy
+    assert_eq!(
+        rejection(&mut lab, B, &Command::ChangeMembership(vec![Change::Remove { id: C }])),
+        Refusal::Busy
+    );
 }
 
 /// Two leaders have appended different memberships at one index. The deposed one must not build on its own.
-pub fn a_change_does_not_build_on_an_uncommitted_membership() -> bool {
+#[test]
+pub(crate) fn a_change_does_not_build_on_an_uncommitted_membership() {
     let learn = |id| Command::ChangeMembership(vec![Change::AddLearner { id, address: "new".into() }]);
     let mut lab = cluster(|builder| builder);
     assert!(matches!(outcome(&mut lab, A, learn(D)), Event::Proposed { .. }));
@@ -136,7 +141,7 @@ pub fn a_change_does_not_build_on_an_uncommitted_membership() -> bool {
         lab.submit(A, error.command);
     }
     lab.run(SECOND);
-    node(&lab, B).members().learners().iter().eq(&[4, 6, 7].map(NodeId))
+    assert!(node(&lab, B).members().learners().iter().eq(&[4, 6, 7].map(NodeId)));
 }
 
 #[test]
@@ -151,7 +156,8 @@ fn a_transfer_is_rejected_unless_a_leader_names_a_voter() {
     assert_eq!(node(&lab, B).role(), Role::Leader);
 }
 
-pub fn a_transfer_to_a_node_that_dies_is_not_done() -> bool {
+#[test]
+pub(crate) fn a_transfer_to_a_node_that_dies_is_not_done() {
     let mut lab = cluster(|builder| builder.election_timeout(SECOND / 10));
     lab.crash(B);
     let tag = lab.submit(A, Command::TransferLeadership(Some(B)));
@@ -159,7 +165,7 @@ pub fn a_transfer_to_a_node_that_dies_is_not_done() -> bool {
     lab.lose(|from, _, message| from == A && matches!(message.body, quorate_raft::Body::PreVote { .. }));
     let event = wait_for(&mut lab, tag);
     assert_eq!(node(&lab, A).status().leader, Some(C));
-    event == Event::Unknown { tag }
+    assert_eq!(event, Event::Unknown { tag });
 }
 
 #[test]
@@ -176,7 +182,8 @@ fn a_campaign_elects_a_node_of_a_new_cluster_before_any_timeout() {
 }
 
 /// The leader's lease depends on `B` alone, and `C` would vote for `B`.
-pub fn a_campaign_does_not_end_a_lease() -> bool {
+#[test]
+pub(crate) fn a_campaign_does_not_end_a_lease() {
     let mut lab = cluster(|builder| builder.lease_reads(true));
     lab.lose(|from, to, _| [from, to] == [A, C] || [from, to] == [C, A]);
     lab.run(SECOND);
@@ -186,7 +193,7 @@ pub fn a_campaign_does_not_end_a_lease() -> bool {
     lab.submit(B, Command::Propose("x".into()));
     lab.run(30 * MILLI);
     let Event::Readable { index, .. } = outcome(&mut lab, A, Command::Read) else { panic!("no lease") };
-    node(&lab, B).status().committed <= index
+    assert!(node(&lab, B).status().committed <= index);
 }
 
 /// Polls a single node for this long, and responds to each request for a snapshot with `compact`. Returns the
@@ -197,7 +204,8 @@ fn poll(
     duration: Duration,
     compact: fn(Index) -> Command,
 ) -> Vec<Event> {
-    let (end, mut events) = (*now + duration, Vec::new());
+    let end = *now + duration;
+    let mut events = Vec::new();
     while *now < end {
         while let Some(effect) = node.poll(*now) {
             assert!(events.len() < 1_000, "the loop does not end");
@@ -217,10 +225,11 @@ fn poll(
     events
 }
 
-pub fn a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepted() -> bool {
+#[test]
+pub(crate) fn a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepted() {
     let builder = Builder::new(A, [(A, "a")]).unwrap().configure(|config| config.log_bytes_max = 1_000);
-    let (mut node, mut now) =
-        (Stepper::new(builder.start(Image::default(), 1, Time::ZERO).unwrap()), Time::ZERO);
+    let mut node = Stepper::new(builder.start(Image::default(), 1, Time::ZERO).unwrap());
+    let mut now = Time::ZERO;
     node.submit(now, Command::Propose(vec![0; 600].into()));
     let requests =
         |events: Vec<Event>| events.iter().filter(|it| matches!(it, Event::SnapshotNeeded { .. })).count();
@@ -231,14 +240,16 @@ pub fn a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepted() -> 
     // The next request does not wait for the timeout of the last.
     node.submit(now, Command::Propose(vec![0; 600].into()));
     let next = requests(poll(&mut node, &mut now, SECOND / 10, empty));
-    (rejected, accepted, next) == (3, 1, 1)
+    assert_eq!(rejected, 3);
+    assert_eq!(accepted, 1);
+    assert_eq!(next, 1);
 }
 
 #[test]
 fn a_full_log_asks_for_a_snapshot_although_it_is_short() {
     let builder = Builder::new(A, [(A, "a")]).unwrap().configure(|config| config.log_bytes_max = 1_000);
-    let (mut node, mut now) =
-        (Stepper::new(builder.start(Image::default(), 1, Time::ZERO).unwrap()), Time::ZERO);
+    let mut node = Stepper::new(builder.start(Image::default(), 1, Time::ZERO).unwrap());
+    let mut now = Time::ZERO;
     let compact = |upto| Command::Compact { upto, state: Bytes::new() };
     let mut propose = || {
         poll(&mut node, &mut now, SECOND, compact);
@@ -298,13 +309,4 @@ fn an_invalid_list_of_initial_members_is_an_error() {
     assert_eq!(Builder::new(A, [(A, long)]), Err(MembersError::AddressTooLong { bytes: 256 }));
     assert_eq!(Builder::new(A, [(A, "a"), (A, "b")]), Err(QuorumError::Duplicate { node: A }.into()));
     assert_eq!(Builder::new::<&str>(A, []), Err(QuorumError::Empty.into()));
-}
-
-#[test]
-fn the_scenarios_of_the_mutants_pass() {
-    assert!(a_change_that_the_leader_rejects_is_returned_to_the_follower());
-    assert!(a_change_does_not_build_on_an_uncommitted_membership());
-    assert!(a_transfer_to_a_node_that_dies_is_not_done());
-    assert!(a_campaign_does_not_end_a_lease());
-    assert!(a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepted());
 }

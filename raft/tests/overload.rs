@@ -93,7 +93,7 @@ pub(crate) fn a_burst_of_small_writes_keeps_the_leader() {
 
 /// The acknowledgements that the leader needs wait behind the forwarded proposals.
 #[test]
-pub(crate) fn a_burst_on_the_only_follower_keeps_the_leader() {
+fn a_burst_on_the_only_follower_keeps_the_leader() {
     let mut cluster = Cluster::<Proposals>::start(Scenario::lan(20.0, 10_000));
     let other_follower = NodeId((cluster.clients[0].0 + 1) % 3);
     cluster.lab.crash(other_follower);
@@ -172,7 +172,7 @@ fn median_latency(round_trip: Duration, writes_per_second: f64) -> Duration {
 
 /// A round trip and a sync take 81 ms, in which far more writes arrive than the window has messages.
 #[test]
-pub(crate) fn median_latency_over_distance_is_about_one_round_trip() {
+fn median_latency_over_distance_is_about_one_round_trip() {
     assert!(median_latency(80 * MILLI, 20_000.0) < 85 * MILLI);
 }
 

@@ -77,10 +77,13 @@ impl Node {
 }
 
 fn the_sum_survives() {
-    let (directory, addresses) = (tempfile::tempdir().unwrap(), free_udp_addresses::<4>());
+    let directory = tempfile::tempdir().unwrap();
+    let addresses = free_udp_addresses::<4>();
     let initial = addresses[..3].join(",");
     let start = |id: usize| Node::start(directory.path(), &[&id.to_string(), &addresses[id - 1], &initial]);
-    let (mut one, two, three) = (start(1), start(2), start(3));
+    let mut one = start(1);
+    let two = start(2);
+    let three = start(3);
     one.count_to(10);
     // By now the initial members are in the log, and the next 500 entries cannot fit into it.
     drop(three);
@@ -97,7 +100,8 @@ fn the_sum_survives() {
     drop((one, two, three, four));
 
     // Of the initial members, only node 3 is left.
-    let (mut three, mut four) = (start(3), start(4));
+    let mut three = start(3);
+    let mut four = start(4);
     assert!((sum..sum + 10).contains(&three.read()));
     assert!(four.ask("add x").starts_with("rejected"));
     assert!(four.count_to(sum + 20) >= sum + 20);
@@ -105,7 +109,8 @@ fn the_sum_survives() {
 
 /// Node 3 has the address of node 2. The test plays node 1.
 fn reused_address() {
-    let (directory, [address]) = (tempfile::tempdir().unwrap(), free_udp_addresses());
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_udp_addresses();
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let mut node = Node::start(directory.path(), &["3", &address, &socket.local_addr().unwrap().to_string()]);
     assert!(node.ask("are you up?").starts_with("rejected"));
@@ -121,8 +126,10 @@ fn reused_address() {
 }
 
 fn corrupt_wals() {
-    let (directory, [address]) = (tempfile::tempdir().unwrap(), free_udp_addresses());
-    let (args, path) = (["1", &address, &address], directory.path().join("raft-1.wal"));
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_udp_addresses();
+    let args = ["1", &address, &address];
+    let path = directory.path().join("raft-1.wal");
     let mut node = Node::start(directory.path(), &args);
     assert_eq!([node.ask("40"), node.ask("2")], ["sum 40", "sum 42"]);
     drop(node);

@@ -16,11 +16,7 @@ fn config(id: NodeId) -> Config {
 }
 
 #[test]
-fn an_entry_after_its_commit_is_delivered_immediately() {
-    assert!(an_overtaken_commit_is_not_forgotten());
-}
-
-pub(crate) fn an_overtaken_commit_is_not_forgotten() -> bool {
+pub(crate) fn an_overtaken_commit_is_not_forgotten() {
     let mut lab: Lab<Raft> = Lab::new();
     for id in IDS {
         lab.start(id, config(id)).expect("a valid configuration");
@@ -39,15 +35,11 @@ pub(crate) fn an_overtaken_commit_is_not_forgotten() -> bool {
     });
     lab.submit(leader, Command::Propose("hello".into()));
     lab.run(heartbeat + 4 * on_time);
-    lab.node(slow).map(|node| node.status().delivered) > before
+    assert!(lab.node(slow).map(|node| node.status().delivered) > before);
 }
 
 #[test]
-fn chunks_that_overtake_each_other_are_not_sent_again_and_again() {
-    assert!(overtaken_chunks_are_sent_about_once());
-}
-
-pub(crate) fn overtaken_chunks_are_sent_about_once() -> bool {
+pub(crate) fn overtaken_chunks_are_sent_about_once() {
     let mut lab: Lab<Raft> = Lab::new();
     for id in [IDS[0], IDS[1]] {
         lab.start(id, config(id)).expect("a valid configuration");
@@ -61,7 +53,8 @@ pub(crate) fn overtaken_chunks_are_sent_about_once() -> bool {
     lab.run(Duration::from_secs(1));
 
     let sent = Rc::new(Cell::new(0));
-    let (count, mut rng) = (Rc::clone(&sent), Rng::new(1));
+    let count = Rc::clone(&sent);
+    let mut rng = Rng::new(1);
     lab.lose(move |_, _, message| {
         count.set(count.get() + u32::from(matches!(message.body, Body::Snapshot { .. })));
         count.get() > 10 * CHUNKS // stops a leader that retransmits too much
@@ -69,6 +62,6 @@ pub(crate) fn overtaken_chunks_are_sent_about_once() -> bool {
     lab.delay(move |_, _, _| Duration::from_micros(1_000 + rng.below(100)));
     lab.start(IDS[2], config(IDS[2])).expect("a valid configuration");
     lab.run(Duration::from_secs(1));
-    let has_it = lab.node(IDS[2]).is_some_and(|node| node.status().delivered > Index::ZERO);
-    has_it && sent.get() < 2 * CHUNKS
+    assert!(lab.node(IDS[2]).is_some_and(|node| node.status().delivered > Index::ZERO));
+    assert!(sent.get() < 2 * CHUNKS);
 }

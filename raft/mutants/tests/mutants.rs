@@ -9,6 +9,7 @@ mod hunt;
 
 #[path = "../../tests"]
 mod tests {
+    pub(crate) mod departures;
     pub(crate) mod disk;
     pub(crate) mod images;
     pub(crate) mod limits;
@@ -27,7 +28,7 @@ mod paper {
     pub(crate) mod transfer;
 }
 
-use std::{fs, panic::catch_unwind};
+use std::fs;
 
 use quorate_raft::{
     Raft,
@@ -41,11 +42,8 @@ use quorate_subjects_mutants::{
 
 use self::{paper::*, tests::*};
 
-/// Returns whether the nodes behaved correctly.
-type Scenario = fn() -> bool;
-
 /// Scenarios for mutants that need a rare coincidence, or that affect only performance.
-const SCENARIOS: &[(&str, Scenario)] = quorate_raft::named_tests!();
+const SCENARIOS: &[(&str, fn())] = quorate_raft::named_tests!();
 
 /// How many plans with aimed faults the full tier runs.
 const AIMED_SEEDS: u64 = 1_200;
@@ -64,9 +62,6 @@ const SIMULATIONS: &[hunt::Simulation] = &[
     ),
     ("endurance", endurance::plan, |mutant| Seeded::in_plans(mutant, endurance::Cluster::<Raft>::default())),
     // Property tests ignore the fault schedules.
-    ("busy links", plans::plan, |mutant| {
-        Seeded::by_story(mutant, "busy links", || catch_unwind(test_busy_links).is_err())
-    }),
     ("deterministic", plans::plan, |mutant| {
         Seeded::by_law(mutant, Cluster, "deterministic", laws::deterministic)
     }),
@@ -75,24 +70,8 @@ const SIMULATIONS: &[hunt::Simulation] = &[
     }),
 ];
 
-fn test_busy_links() {
-    overload::a_follower_forwards_a_burst_once();
-    overload::a_burst_of_small_writes_keeps_the_leader();
-    overload::a_burst_on_the_only_follower_keeps_the_leader();
-    overload::reads_do_not_wait_behind_a_backlog_of_writes();
-    overload::an_overloaded_follower_forwards_only_what_can_succeed();
-    overload::a_follower_forwards_its_queue_after_all_batches_were_rejected();
-}
-
 fn aimed_plan(seed: u64) -> Plan {
     members::Cluster.aimed_plan(seed)
-}
-
-#[test]
-fn every_scenario_passes_without_a_mutant() {
-    for (name, scenario) in SCENARIOS {
-        assert!(scenario(), "{name}");
-    }
 }
 
 #[test]

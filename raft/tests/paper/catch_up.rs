@@ -1,6 +1,4 @@
-//! Scenarios in which a follower needs the snapshot, or a node replays its log. Like `scenarios.rs`, they run
-//! with the real source and with mutants.
-#![allow(unreachable_pub, reason = "the tests of the mutants include this file too")]
+//! Raft §7: a follower needs the snapshot, or a node replays its log. These tests also run with mutants.
 
 use std::sync::Arc;
 
@@ -13,11 +11,15 @@ use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, id};
 /// n1 leads. n3 has missed entries that are compacted, and receives nothing.
 fn with_n3_behind() -> Lab {
     let mut lab = Lab::with(&[&[][..]; 3], |config| {
-        (config.log_keep_entries, config.inflight_messages_max, config.log_bytes_max) = (0, 2, 1_000);
+        config.log_keep_entries = 0;
+        config.inflight_messages_max = 2;
+        config.log_bytes_max = 1_000;
     });
     lab.elect(id(1));
     lab.isolate(id(3));
-    (0..4).for_each(|_| write_and_compact(&mut lab));
+    for _ in 0..4 {
+        write_and_compact(&mut lab);
+    }
     lab
 }
 
@@ -48,66 +50,80 @@ fn is_compacted(lab: &Lab) -> bool {
     status.first > status.snapshot.index
 }
 
-pub fn one_snapshot_is_enough_despite_compactions() -> bool {
+#[test]
+pub(crate) fn one_snapshot_is_enough_despite_compactions() {
     let mut lab = in_mid_transfer();
     let begun = lab.status(id(1)).snapshot;
-    (0..10).for_each(|_| write_and_compact(&mut lab));
+    for _ in 0..10 {
+        write_and_compact(&mut lab);
+    }
     lab.heal();
     lab.beat(id(1), 10);
     lab.assert_agreed();
     write_and_compact(&mut lab);
-    lab.status(id(3)).snapshot == begun && is_compacted(&lab)
+    assert_eq!(lab.status(id(3)).snapshot, begun);
+    assert!(is_compacted(&lab));
 }
 
 /// The bound is the snapshot of 40 bytes plus `log_bytes_max`.
-pub fn the_log_behind_a_transfer_is_bounded() -> bool {
+#[test]
+pub(crate) fn the_log_behind_a_transfer_is_bounded() {
     let mut lab = in_mid_transfer();
     let sizes = (0..40).map(|_| {
         write_and_compact(&mut lab);
         lab.status(id(1)).log_bytes
     });
-    sizes.max() == Some(1_024)
+    assert_eq!(sizes.max(), Some(1_024));
 }
 
-pub fn a_stalled_transfer_keeps_no_log() -> bool {
+#[test]
+pub(crate) fn a_stalled_transfer_keeps_no_log() {
     let mut lab = in_mid_transfer();
     write_and_compact(&mut lab);
-    let was_kept = !is_compacted(&lab);
+    assert!(!is_compacted(&lab));
+
     lab.beat(id(1), usize::try_from(100 * ELECTION.as_millis() / HEARTBEAT.as_millis()).expect("few"));
     write_and_compact(&mut lab);
-    was_kept && is_compacted(&lab)
+    assert!(is_compacted(&lab));
 }
 
-pub fn a_dead_member_holds_no_obsolete_snapshot() -> bool {
+#[test]
+pub(crate) fn a_dead_member_holds_no_obsolete_snapshot() {
     let mut lab = with_n3_behind();
     let memory: Arc<[u8]> = Arc::from(&b"obsolete"[..]);
     lab.propose(id(1), "one more");
     lab.run();
-    let (upto, parts) = (lab.status(id(1)).delivered, vec![Bytes::from_owner(memory.clone())]);
+    let upto = lab.status(id(1)).delivered;
+    let parts = vec![Bytes::from_owner(memory.clone())];
     lab.submit(id(1), Command::Compact { upto, parts });
     lab.beat(id(1), 2);
     write_and_compact(&mut lab);
-    let is_freed = Arc::strong_count(&memory) == 1;
+    assert_eq!(Arc::strong_count(&memory), 1);
+
     lab.heal();
     lab.beat(id(1), 10);
     lab.assert_agreed();
-    is_freed && lab.status(id(3)).counters.installs == 1
+    assert_eq!(lab.status(id(3)).counters.installs, 1);
 }
 
 /// n3 dies during a transfer, and the writes exceed the bound before it returns. The rest of that snapshot is
 /// of no use.
-pub fn a_snapshot_without_its_log_is_not_sent() -> bool {
+#[test]
+pub(crate) fn a_snapshot_without_its_log_is_not_sent() {
     let mut lab = in_mid_transfer();
     lab.isolate(id(3));
-    (0..20).for_each(|_| write_and_compact(&mut lab));
+    for _ in 0..20 {
+        write_and_compact(&mut lab);
+    }
     lab.heal();
     lab.beat(id(1), 10);
     lab.assert_agreed();
-    lab.status(id(3)).counters.installs == 1
+    assert_eq!(lab.status(id(3)).counters.installs, 1);
 }
 
 /// n3 has received the snapshot immediately, and its disk takes more than 100 election timeouts to write it.
-pub fn a_slow_disk_needs_one_snapshot() -> bool {
+#[test]
+pub(crate) fn a_slow_disk_needs_one_snapshot() {
     let mut lab = with_n3_behind();
     lab.hold_disk(id(3), true);
     lab.heal();
@@ -116,11 +132,12 @@ pub fn a_slow_disk_needs_one_snapshot() -> bool {
     lab.hold_disk(id(3), false);
     lab.beat(id(1), 10);
     lab.assert_agreed();
-    lab.status(id(3)).counters.installs == 1
+    assert_eq!(lab.status(id(3)).counters.installs, 1);
 }
 
 /// n3 dies while its disk writes the snapshot.
-pub fn a_follower_that_dies_while_it_writes_keeps_no_log() -> bool {
+#[test]
+pub(crate) fn a_follower_that_dies_while_it_writes_keeps_no_log() {
     let mut lab = with_n3_behind();
     lab.hold_disk(id(3), true);
     lab.heal();
@@ -128,15 +145,17 @@ pub fn a_follower_that_dies_while_it_writes_keeps_no_log() -> bool {
     lab.isolate(id(3));
     lab.beat(id(1), 700);
     write_and_compact(&mut lab);
-    is_compacted(&lab)
+    assert!(is_compacted(&lab));
 }
 
 /// The link to n3 carries one chunk per four heartbeats, and the responses to heartbeats arrive a heartbeat
 /// after those to chunks.
-pub fn a_slow_link_carries_each_chunk_once() -> bool {
+#[test]
+pub(crate) fn a_slow_link_carries_each_chunk_once() {
     let mut lab = with_n3_behind();
     lab.heal();
-    let (mut link, mut chunks) = (std::collections::VecDeque::new(), 0);
+    let mut link = std::collections::VecDeque::new();
+    let mut chunks = 0;
     for beat in 0..100 {
         lab.expire(id(1));
         if beat % 4 == 0 && link.front().and_then(chunk_of).is_some() {
@@ -149,27 +168,33 @@ pub fn a_slow_link_carries_each_chunk_once() -> bool {
             if packet.to == id(3) { link.push_back(packet) } else { lab.deliver(packet) }
         }
     }
-    lab.status(id(3)).counters.installs == 1 && chunks == 8 && !link.iter().any(|it| chunk_of(it).is_some())
+    assert_eq!(lab.status(id(3)).counters.installs, 1);
+    assert_eq!(chunks, 8);
+    assert!(!link.iter().any(|it| chunk_of(it).is_some()));
 }
 
 /// n3 has received a snapshot, but its disk hangs. It must not collect the next ones in memory.
-pub fn a_hung_disk_takes_one_snapshot() -> bool {
+#[test]
+pub(crate) fn a_hung_disk_takes_one_snapshot() {
     let mut lab = with_n3_behind();
     lab.hold_disk(id(3), true);
     lab.heal();
     for _ in 0..3 {
         lab.beat(id(1), 10);
-        (0..20).for_each(|_| write_and_compact(&mut lab));
+        for _ in 0..20 {
+            write_and_compact(&mut lab);
+        }
     }
     let installs = lab.status(id(3)).counters.installs;
     lab.hold_disk(id(3), false);
     lab.beat(id(1), 10);
     lab.assert_agreed();
-    installs == 1
+    assert_eq!(installs, 1);
 }
 
 /// The WAL has ten times as much log as is worth a snapshot.
-pub fn a_replay_takes_one_snapshot() -> bool {
+#[test]
+pub(crate) fn a_replay_takes_one_snapshot() {
     let mut lab = Lab::with(&[&[]], |config| config.batch_entries_max = 1);
     lab.elect(id(1));
     for _ in 0..100 {
@@ -187,5 +212,5 @@ pub fn a_replay_takes_one_snapshot() -> bool {
             lab.compact(id(1), &["the state"]);
         }
     }
-    snapshots == 1
+    assert_eq!(snapshots, 1);
 }

@@ -1,6 +1,4 @@
-//! Scenarios of membership changes and leadership transfers. Like `scenarios.rs`, they run with the real
-//! source and with mutants.
-#![allow(unreachable_pub, reason = "the tests of the mutants include this file too")]
+//! Membership changes (thesis §4) and leadership transfers (thesis §3.10). These tests also run with mutants.
 
 use quorate_machine::Tag;
 use quorate_quorum::Voters;
@@ -21,7 +19,8 @@ fn is_done(lab: &Lab, tag: Tag) -> bool {
 }
 
 /// Thesis §4.2.1: an unresponsive joining node gets no vote, so the others continue without it.
-pub fn an_unresponsive_member_does_not_join() -> bool {
+#[test]
+pub(crate) fn an_unresponsive_member_does_not_join() {
     let mut lab = led(2, 1);
     lab.isolate(id(2));
     let change = lab.change(id(1), |members| members.add(id(2), "nowhere"));
@@ -30,38 +29,46 @@ pub fn an_unresponsive_member_does_not_join() -> bool {
     let write = lab.propose(id(1), "on");
     lab.run();
     assert!(is_done(&lab, change));
-    is_done(&lab, write) && lab.voters(id(1)) == [1]
+    assert!(is_done(&lab, write));
+    assert_eq!(lab.voters(id(1)), [1]);
 }
 
 /// A leader that has committed nothing in its term does not know whether another change is committed. It
 /// begins none.
-pub fn a_new_leader_changes_nothing_yet() -> bool {
+#[test]
+pub(crate) fn a_new_leader_changes_nothing_yet() {
     let mut lab = led(4, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Append { .. }));
     lab.elect(id(2));
     let change = lab.change(id(2), |members| members.add(id(4), "new"));
-    matches!(lab.outcome(change), Some(Event::Refused { refusal: Refusal::Changing, .. }))
+    assert!(matches!(lab.outcome(change), Some(Event::Refused { refusal: Refusal::Changing, .. })));
 }
 
 /// Thesis §4.1: n1 has begun a change that no other node has, and another leader's entry replaces it.
-pub fn a_replaced_change_is_undone() -> bool {
+#[test]
+pub(crate) fn a_replaced_change_is_undone() {
     let mut lab = led(4, 3);
     lab.isolate(id(1));
     lab.change(id(1), |members| members.add(id(4), "new"));
     lab.run();
-    let begun = lab.raft(id(1)).members().target().len() == 4;
+    assert_eq!(lab.raft(id(1)).members().target().len(), 4);
+
     lab.elect(id(2));
     lab.heal();
     lab.beat(id(2), 2);
-    begun && lab.raft(id(1)).members().target().len() == 3
+    assert_eq!(lab.raft(id(1)).members().target().len(), 3);
 }
 
 /// n1 alone has the entry that completes its removal, and n2's no-op replaces that. Elected again, n1 is one
 /// of the voters, and not its own follower.
-pub fn a_node_whose_removal_is_replaced_is_a_voter_again() -> bool {
+#[test]
+pub(crate) fn a_node_whose_removal_is_replaced_is_a_voter_again() {
     let mut lab = led(3, 3);
     lab.change(id(1), |members| members.remove(id(1)));
-    while let Some(packet) = lab.next().filter(|_| lab.voters(id(1)) != [2, 3]) {
+    while let Some(packet) = lab.next() {
+        if lab.voters(id(1)) == [2, 3] {
+            break;
+        }
         lab.deliver(packet);
     }
     lab.wire.clear();
@@ -75,11 +82,13 @@ pub fn a_node_whose_removal_is_replaced_is_a_voter_again() -> bool {
     lab.elect(id(1));
     lab.expire(id(1));
     let is_sent_to = |node| lab.wire.iter().any(|packet| packet.to == id(node));
-    is_sent_to(2) && !is_sent_to(1)
+    assert!(is_sent_to(2));
+    assert!(!is_sent_to(1));
 }
 
 /// n2 is down. If n3 left, n1 could not decide alone. So n3 stays until n2 is back.
-pub fn a_change_waits_for_a_majority() -> bool {
+#[test]
+pub(crate) fn a_change_waits_for_a_majority() {
     let mut lab = led(3, 3);
     lab.isolate(id(2));
     lab.beat(id(1), usize::try_from(ELECTION.as_millis() / HEARTBEAT.as_millis()).unwrap_or(0) + 2);
@@ -88,49 +97,59 @@ pub fn a_change_waits_for_a_majority() -> bool {
     lab.beat(id(1), 4);
     let write = lab.propose(id(1), "on");
     lab.run();
-    let goes_on = is_done(&lab, write);
+    assert!(is_done(&lab, write));
+
     lab.heal();
     lab.beat(id(1), 4);
-    goes_on && lab.voters(id(1)) == [1, 2]
+    assert_eq!(lab.voters(id(1)), [1, 2]);
 }
 
 /// Thesis §3.10: the leader steps down, and another member leads before any election timeout has passed.
-pub fn leadership_moves_without_a_timeout() -> bool {
+#[test]
+pub(crate) fn leadership_moves_without_a_timeout() {
     let mut lab = led(5, 5);
     lab.hand_over(id(1));
     let write = lab.propose(id(1), "during");
     lab.run();
     let leaders: Vec<_> = lab.ids().into_iter().filter(|id| lab.role(*id) == Role::Leader).collect();
-    matches!(leaders[..], [next] if next != id(1)) && is_done(&lab, write)
+    assert!(matches!(leaders[..], [next] if next != id(1)));
+    assert!(is_done(&lab, write));
 }
 
 /// A successor has the whole log. n2 lacks the last entry, so n3 is invited.
-pub fn the_successor_has_the_whole_log() -> bool {
+#[test]
+pub(crate) fn the_successor_has_the_whole_log() {
     let mut lab = led(3, 3);
     lab.lose(|packet| packet.to == id(2) && matches!(packet.message.body, Body::Append { .. }));
     lab.propose(id(1), "new");
     lab.run();
     lab.hand_over(id(1));
     lab.run();
-    lab.role(id(3)) == Role::Leader
+    assert_eq!(lab.role(id(3)), Role::Leader);
 }
 
 /// Thesis §4.2.2: a leader that removes itself leads until that is committed, and then another member leads
 /// immediately.
-pub fn a_removed_leader_finishes_the_change() -> bool {
+#[test]
+pub(crate) fn a_removed_leader_finishes_the_change() {
     let mut lab = led(3, 3);
     lab.change(id(1), |members| members.remove(id(1)));
     lab.run();
-    let leads = lab.role(id(2)) == Role::Leader || lab.role(id(3)) == Role::Leader;
-    leads && lab.role(id(1)) == Role::Follower && lab.voters(id(2)) == [2, 3]
+    assert!(lab.role(id(2)) == Role::Leader || lab.role(id(3)) == Role::Leader);
+    assert_eq!(lab.role(id(1)), Role::Follower);
+    assert_eq!(lab.voters(id(2)), [2, 3]);
 }
 
 /// Thesis §4.2.2: n1 removes itself and crashes when no other node has the last entry of that change. n2
 /// cannot win n1's vote, because its log is shorter, so n1 must be elected once more.
-pub fn a_removed_node_can_finish_its_removal() -> bool {
+#[test]
+pub(crate) fn a_removed_node_can_finish_its_removal() {
     let mut lab = led(2, 2);
     lab.change(id(1), |members| members.remove(id(1)));
-    while let Some(packet) = lab.next().filter(|_| lab.voters(id(1)) != [2]) {
+    while let Some(packet) = lab.next() {
+        if lab.voters(id(1)) == [2] {
+            break;
+        }
         lab.deliver(packet);
     }
     lab.crash(id(1), usize::MAX);
@@ -140,31 +159,35 @@ pub fn a_removed_node_can_finish_its_removal() -> bool {
         lab.campaign(id(2));
         lab.campaign(id(1));
     }
-    lab.voters(id(2)) == [2] && lab.role(id(2)) == Role::Leader
+    assert_eq!(lab.voters(id(2)), [2]);
+    assert_eq!(lab.role(id(2)), Role::Leader);
 }
 
 /// A member that does not report support for changes may run an older release. It can be removed, but not
 /// stay.
-pub fn an_older_version_blocks_changes() -> bool {
+#[test]
+pub(crate) fn an_older_version_blocks_changes() {
     let mut lab = Lab::changing(4, 3);
     let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
     lab.lose(move |packet| packet.from == id(3) && answers(&packet.message.body));
     lab.elect(id(1));
     lab.beat(id(1), 2);
     let refused = lab.change(id(1), |members| members.add(id(4), "new"));
-    let is_refused = matches!(
+    assert!(matches!(
         lab.outcome(refused),
         Some(Event::Refused { refusal: Refusal::Silent { node }, .. }) if *node == id(3)
-    );
+    ));
+
     lab.change(id(1), |members| members.add(id(4), "new")?.remove(id(3)));
     lab.run();
     lab.beat(id(1), 2);
-    is_refused && lab.voters(id(1)) == [1, 2, 4]
+    assert_eq!(lab.voters(id(1)), [1, 2, 4]);
 }
 
 /// All members have supported the first change. So a new leader needs no response from them before the next
 /// one.
-pub fn an_unresponsive_member_stops_only_the_first_change() -> bool {
+#[test]
+pub(crate) fn an_unresponsive_member_stops_only_the_first_change() {
     let mut lab = Lab::changing(5, 3);
     lab.elect(id(1));
     lab.beat(id(1), 2);
@@ -182,11 +205,12 @@ pub fn an_unresponsive_member_stops_only_the_first_change() -> bool {
     lab.change(id(2), |members| members.add(id(5), "newer"));
     lab.run();
     lab.beat(id(2), 2);
-    lab.voters(id(2)) == [1, 2, 3, 4, 5]
+    assert_eq!(lab.voters(id(2)), [1, 2, 3, 4, 5]);
 }
 
 /// n3 may run an older release and is being removed. Cancelling that would make it stay, so it is rejected.
-pub fn an_older_version_does_not_stay_by_an_undone_change() -> bool {
+#[test]
+pub(crate) fn an_older_version_does_not_stay_by_an_undone_change() {
     let mut lab = Lab::changing(4, 3);
     let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
     lab.lose(move |packet| packet.to == id(4) || packet.from == id(3) && answers(&packet.message.body));
@@ -194,17 +218,17 @@ pub fn an_older_version_does_not_stay_by_an_undone_change() -> bool {
     lab.beat(id(1), 2);
     lab.change(id(1), |members| members.add(id(4), "new")?.remove(id(3)));
     lab.run();
-    let is_changing = lab.raft(id(1)).members().are_changing();
+    assert!(lab.raft(id(1)).members().are_changing());
     let undone = lab.change(id(1), |members| members.remove(id(4))?.add(id(3), ""));
-    let is_refused = matches!(
+    assert!(matches!(
         lab.outcome(undone),
         Some(Event::Refused { refusal: Refusal::Silent { node }, .. }) if *node == id(3)
-    );
-    is_changing && is_refused
+    ));
 }
 
 /// An older release is not sent an entry that it cannot read, even while it is being removed.
-pub fn an_older_version_gets_no_entry_about_members() -> bool {
+#[test]
+pub(crate) fn an_older_version_gets_no_entry_about_members() {
     let mut lab = Lab::changing(4, 3);
     let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
     lab.lose(move |packet| packet.from == id(3) && answers(&packet.message.body));
@@ -214,30 +238,33 @@ pub fn an_older_version_gets_no_entry_about_members() -> bool {
     lab.run();
     lab.beat(id(1), 2);
     lab.campaign(id(3));
-    lab.raft(id(3)).members().at() == Index::ZERO
+    assert_eq!(lab.raft(id(3)).members().at(), Index::ZERO);
 }
 
 /// n3 is not sent the last entry of the change that removes it, until it requests votes.
-pub fn a_removed_member_learns_that_it_is_none() -> bool {
+#[test]
+pub(crate) fn a_removed_member_learns_that_it_is_none() {
     let mut lab = led(4, 4);
     lab.isolate(id(3));
     lab.change(id(1), |members| members.remove(id(3)));
     lab.run();
     lab.beat(id(1), 2);
-    let is_unaware = lab.raft(id(3)).members().target().contains(&id(3)) && lab.voters(id(1)) == [1, 2, 4];
+    assert!(lab.raft(id(3)).members().target().contains(&id(3)));
+    assert_eq!(lab.voters(id(1)), [1, 2, 4]);
+
     lab.heal();
     lab.campaign(id(3));
     lab.campaign(id(3));
     let removed = lab.raft(id(3));
-    is_unaware
-        && lab.voters(id(3)) == [1, 2, 4]
-        && removed.are_members_settled()
-        && lab.role(id(1)) == Role::Leader
+    assert_eq!(lab.voters(id(3)), [1, 2, 4]);
+    assert!(removed.are_members_settled());
+    assert_eq!(lab.role(id(1)), Role::Leader);
 }
 
 /// n1 leads, and runs a version that would append a change like any other proposal. So n2 does not forward
 /// it.
-pub fn an_older_leader_is_sent_no_change() -> bool {
+#[test]
+pub(crate) fn an_older_leader_is_sent_no_change() {
     let mut lab = Lab::changing(4, 3);
     // Such a version sends no queries of what a node supports, and ignores the reports.
     lab.lose(|packet| matches!(packet.message.body, Body::AskRead { .. } | Body::AnsweredRead { .. }));
@@ -245,28 +272,31 @@ pub fn an_older_leader_is_sent_no_change() -> bool {
     lab.beat(id(1), 2);
     let refused = lab.change(id(2), |members| members.add(id(4), "new"));
     lab.run();
-    let is_refused = matches!(
+    assert!(matches!(
         lab.outcome(refused),
         Some(Event::Refused { refusal: Refusal::Silent { node }, .. }) if *node == id(1)
-    );
-    is_refused && lab.raft(id(1)).members().at() == Index::ZERO
+    ));
+    assert_eq!(lab.raft(id(1)).members().at(), Index::ZERO);
 }
 
 /// Pre-vote responses arrive after one of their senders has become the leader. They are not a leadership
 /// transfer.
-pub fn a_late_response_deposes_no_node() -> bool {
+#[test]
+pub(crate) fn a_late_response_deposes_no_node() {
     let mut lab = led(3, 3);
     let term = lab.status(id(1)).term;
     let body = Body::PreVoted { campaign: term.next(), granted: true };
     lab.deliver(Packet { from: id(1), to: id(2), message: Message { term, body } });
     lab.run();
     lab.beat(id(1), 2);
-    lab.role(id(1)) == Role::Leader && lab.status(id(1)).term == term
+    assert_eq!(lab.role(id(1)), Role::Leader);
+    assert_eq!(lab.status(id(1)).term, term);
 }
 
 /// Thesis §3.10: no follower is ready to succeed the leader for a moment, and a client of one proposes
 /// something.
-pub fn proposals_of_followers_wait_for_the_successor() -> bool {
+#[test]
+pub(crate) fn proposals_of_followers_wait_for_the_successor() {
     let mut lab = led(3, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
     lab.propose(id(1), "before");
@@ -276,11 +306,13 @@ pub fn proposals_of_followers_wait_for_the_successor() -> bool {
     lab.run();
     lab.heal();
     lab.beat(id(1), 2);
-    lab.role(id(1)) != Role::Leader && during.into_iter().all(|write| is_done(&lab, write))
+    assert_ne!(lab.role(id(1)), Role::Leader);
+    assert!(during.into_iter().all(|write| is_done(&lab, write)));
 }
 
 /// The leader gets two transfer commands, and a client of a follower proposes something in between.
-pub fn transferring_leadership_twice_loses_no_proposal() -> bool {
+#[test]
+pub(crate) fn transferring_leadership_twice_loses_no_proposal() {
     let mut lab = led(3, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
     lab.propose(id(1), "before");
@@ -294,12 +326,13 @@ pub fn transferring_leadership_twice_loses_no_proposal() -> bool {
     lab.beat(id(1), 2);
     lab.heal();
     lab.run();
-    !matches!(lab.outcome(during), Some(Event::Unknown { .. }))
+    assert!(!matches!(lab.outcome(during), Some(Event::Unknown { .. })));
 }
 
 /// n3 runs an older version and gets no entries while it is being removed. n2 is down, so n1 could commit
 /// nothing then.
-pub fn an_older_version_is_not_removed_without_a_majority() -> bool {
+#[test]
+pub(crate) fn an_older_version_is_not_removed_without_a_majority() {
     let mut lab = Lab::changing(3, 3);
     let is_old =
         |packet: &Packet| packet.from == id(3) && matches!(packet.message.body, Body::AnsweredRead { .. });
@@ -311,17 +344,18 @@ pub fn an_older_version_is_not_removed_without_a_majority() -> bool {
     let refused = lab.change(id(1), |members| members.remove(id(3)));
     let write = lab.propose(id(1), "on");
     lab.run();
-    matches!(lab.outcome(refused), Some(Event::Refused { refusal: Refusal::Silent { .. }, .. }))
-        && is_done(&lab, write)
+    assert!(matches!(lab.outcome(refused), Some(Event::Refused { refusal: Refusal::Silent { .. }, .. })));
+    assert!(is_done(&lab, write));
 }
 
 /// An operator restarts n3 with itself as the only member, while the others can't be reached.
-pub fn a_member_that_is_restarted_with_another_list_does_not_lead_alone() -> bool {
+#[test]
+pub(crate) fn a_member_that_is_restarted_with_another_list_does_not_lead_alone() {
     let mut lab = led(3, 3);
     lab.isolate(id(3));
     lab.restart_with(id(3), |config| config.voters = Voters::majority([id(3)]).expect("one"));
     lab.campaign(id(3));
-    lab.role(id(3)) != Role::Leader
+    assert_ne!(lab.role(id(3)), Role::Leader);
 }
 
 /// A cluster of three voters and two learners, n4 and n5. n1 leads.
@@ -335,36 +369,45 @@ fn with_learners() -> Lab {
 
 /// Both learners respond to n1, but no voter does. These three of five nodes are not a majority of the
 /// voters.
-pub fn learners_decide_nothing() -> bool {
+#[test]
+pub(crate) fn learners_decide_nothing() {
     let mut lab = with_learners();
     lab.lose(|packet| [packet.from, packet.to].iter().any(|node| [id(2), id(3)].contains(node)));
-    let (write, read) = (lab.propose(id(1), "x"), lab.read(id(1)));
+    let write = lab.propose(id(1), "x");
+    let read = lab.read(id(1));
     lab.run();
     lab.beat(id(1), 1);
-    let has_entry = lab.log(id(4)) == lab.log(id(1));
-    let waits = lab.outcome(write).is_none() && lab.outcome(read).is_none();
+    assert_eq!(lab.log(id(4)), lab.log(id(1)));
+    assert!(lab.outcome(write).is_none());
+    assert!(lab.outcome(read).is_none());
+
     lab.campaign(id(4));
-    has_entry && waits && lab.role(id(4)) == Role::Follower
+    assert_eq!(lab.role(id(4)), Role::Follower);
 }
 
 /// n4 gets all entries, and its clients write and read. n5 is down, and nothing waits for it, even when n4
 /// becomes a voter.
-pub fn an_unresponsive_learner_delays_nothing() -> bool {
+#[test]
+pub(crate) fn an_unresponsive_learner_delays_nothing() {
     let mut lab = with_learners();
     lab.isolate(id(5));
     let write = lab.propose(id(4), "x");
     lab.run();
     let read = lab.read(id(4));
     lab.run();
-    let is_read = matches!(lab.outcome(read), Some(Event::Readable { .. }));
+    assert!(matches!(lab.outcome(read), Some(Event::Readable { .. })));
+
     lab.change(id(1), |members| members.add(id(4), "four"));
     lab.run();
     lab.beat(id(1), 2);
-    is_done(&lab, write) && is_read && lab.applied(id(4)) == ["x"] && lab.voters(id(1)) == [1, 2, 3, 4]
+    assert!(is_done(&lab, write));
+    assert_eq!(lab.applied(id(4)), ["x"]);
+    assert_eq!(lab.voters(id(1)), [1, 2, 3, 4]);
 }
 
 /// A demoted leader, like a removed one, leads until the change is committed. Then it follows.
-pub fn a_leader_can_become_a_learner() -> bool {
+#[test]
+pub(crate) fn a_leader_can_become_a_learner() {
     let mut lab = led(3, 3);
     lab.change(id(1), |members| members.add_learner(id(1), "one"));
     lab.run();
@@ -372,22 +415,27 @@ pub fn a_leader_can_become_a_learner() -> bool {
     let write = lab.propose(next, "on");
     lab.run();
     lab.beat(next, 1);
-    is_done(&lab, write) && lab.applied(id(1)) == ["on"] && lab.voters(id(1)) == [2, 3]
+    assert!(is_done(&lab, write));
+    assert_eq!(lab.applied(id(1)), ["on"]);
+    assert_eq!(lab.voters(id(1)), [2, 3]);
 }
 
 /// n4 is not sent the entry that removes it, and cannot be elected. It still sends pre-vote requests, since
 /// it has no leader.
-pub fn a_removed_learner_learns_that_it_is_none() -> bool {
+#[test]
+pub(crate) fn a_removed_learner_learns_that_it_is_none() {
     let mut lab = with_learners();
     lab.change(id(1), |members| members.remove(id(4)));
     lab.run();
-    let is_unaware = lab.raft(id(4)).members().learners().contains(&id(4));
+    assert!(lab.raft(id(4)).members().learners().contains(&id(4)));
+
     lab.campaign(id(4));
-    is_unaware && !lab.raft(id(4)).members().addresses().contains_key(&id(4))
+    assert!(!lab.raft(id(4)).members().addresses().contains_key(&id(4)));
 }
 
 /// n3 supports changes, but treats learners as removed members. From n2's view, so does n1.
-pub fn an_older_version_blocks_learners() -> bool {
+#[test]
+pub(crate) fn an_older_version_blocks_learners() {
     let mut lab = Lab::changing(4, 3);
     lab.translate(|packet| match &mut packet.message.body {
         Body::AnsweredRead { incarnation: u64::MAX, index, .. } if packet.from == id(3) => {
@@ -408,11 +456,13 @@ pub fn an_older_version_blocks_learners() -> bool {
     });
     let voter = lab.change(id(2), |members| members.add(id(4), "new"));
     lab.run();
-    refused == [3, 1] && is_done(&lab, voter)
+    assert_eq!(refused, [3, 1]);
+    assert!(is_done(&lab, voter));
 }
 
 /// n3 is dead, so the removal of n2 waits. It keeps waiting when n2 is elected.
-pub fn a_new_leader_does_not_count_on_the_dead() -> bool {
+#[test]
+pub(crate) fn a_new_leader_does_not_count_on_the_dead() {
     let mut lab = led(3, 3);
     lab.isolate(id(3));
     lab.beat(id(1), 10);
@@ -421,27 +471,31 @@ pub fn a_new_leader_does_not_count_on_the_dead() -> bool {
     lab.hand_over(id(1));
     lab.run();
     assert_eq!(lab.role(id(2)), Role::Leader);
-    let hears = lab.raft(id(2)).hears(id(3));
+    assert!(!lab.raft(id(2)).hears(id(3)));
     let write = lab.propose(id(2), "on");
     lab.beat(id(2), 2);
-    !hears && is_done(&lab, write)
+    assert!(is_done(&lab, write));
 }
 
 /// n3 responds to heartbeats, but its disk hangs. Without n2, nothing could be committed.
-pub fn a_change_does_not_count_on_a_hung_disk() -> bool {
+#[test]
+pub(crate) fn a_change_does_not_count_on_a_hung_disk() {
     let mut lab = led(3, 3);
     lab.hold_disk(id(3), true);
     lab.change(id(1), |members| members.remove(id(2)));
     lab.beat(id(1), 4);
     let write = lab.propose(id(1), "on");
     lab.beat(id(1), 2);
-    is_done(&lab, write)
+    assert!(is_done(&lab, write));
 }
 
 /// n2 lacks only a few entries, but these may be large.
-pub fn a_joining_node_that_lacks_entries_does_not_vote() -> bool {
+#[test]
+pub(crate) fn a_joining_node_that_lacks_entries_does_not_vote() {
     let mut lab = Lab::changing_with(2, 1, |config| {
-        (config.batch_bytes_max, config.proposal_bytes_max, config.snapshot_part_bytes_max) = (300, 100, 100);
+        config.batch_bytes_max = 300;
+        config.proposal_bytes_max = 100;
+        config.snapshot_part_bytes_max = 100;
     });
     lab.elect(id(1));
     for _ in 0..20 {
@@ -454,15 +508,18 @@ pub fn a_joining_node_that_lacks_entries_does_not_vote() -> bool {
     });
     lab.change(id(1), |members| members.add(id(2), ""));
     lab.beat(id(1), 4);
-    let has_waited = lab.status(id(2)).last.index > Index(5) && lab.voters(id(1)) == [1];
+    assert!(lab.status(id(2)).last.index > Index(5));
+    assert_eq!(lab.voters(id(1)), [1]);
+
     lab.heal();
     lab.beat(id(1), 4);
-    has_waited && lab.voters(id(1)) == [1, 2]
+    assert_eq!(lab.voters(id(1)), [1, 2]);
 }
 
 /// n5 never responds. Its addition can be cancelled, although there is a learner and the new leader has had
 /// no contact with n3.
-pub fn a_stuck_addition_can_be_cancelled() -> bool {
+#[test]
+pub(crate) fn a_stuck_addition_can_be_cancelled() {
     let mut lab = led(5, 3);
     lab.change(id(1), |members| members.add_learner(id(4), ""));
     lab.beat(id(1), 4);
@@ -476,11 +533,13 @@ pub fn a_stuck_addition_can_be_cancelled() -> bool {
     assert!(lab.raft(id(2)).members().are_changing());
     let cancel = lab.change(id(2), |members| members.remove(id(5)));
     lab.beat(id(2), 2);
-    is_done(&lab, cancel) && lab.raft(id(2)).are_members_settled()
+    assert!(is_done(&lab, cancel));
+    assert!(lab.raft(id(2)).are_members_settled());
 }
 
 /// The cluster has grown from n1 alone to three nodes. `Durable::recover` restarts two of them.
-pub fn a_plain_restart_follows_the_members_in_the_log() -> bool {
+#[test]
+pub(crate) fn a_plain_restart_follows_the_members_in_the_log() {
     let mut lab = led(3, 1);
     lab.change(id(1), |members| members.add(id(2), "")?.add(id(3), ""));
     lab.beat(id(1), 4);
@@ -489,12 +548,14 @@ pub fn a_plain_restart_follows_the_members_in_the_log() -> bool {
     lab.restart_plainly(id(1));
     lab.isolate(id(1));
     lab.campaign(id(1));
-    lab.role(id(1)) != Role::Leader && lab.voters(id(2)) == [1, 2, 3]
+    assert_ne!(lab.role(id(1)), Role::Leader);
+    assert_eq!(lab.voters(id(2)), [1, 2, 3]);
 }
 
 /// n3 is restarted by `Durable::recover` before its log has any members. The leader has asked its previous
 /// process.
-pub fn a_plain_node_follows_members_that_arrive_later() -> bool {
+#[test]
+pub(crate) fn a_plain_node_follows_members_that_arrive_later() {
     let mut lab = Lab::changing(4, 3);
     lab.lose(|packet| packet.to == id(3) && matches!(packet.message.body, Body::Append { .. }));
     lab.elect(id(1));
@@ -503,11 +564,12 @@ pub fn a_plain_node_follows_members_that_arrive_later() -> bool {
     lab.heal();
     lab.change(id(1), |members| members.add(id(4), ""));
     lab.beat(id(1), 6);
-    lab.voters(id(3)) == [1, 2, 3, 4]
+    assert_eq!(lab.voters(id(3)), [1, 2, 3, 4]);
 }
 
 /// The successor has just failed. The leader remains, and appends the waiting proposals.
-pub fn a_failed_transfer_commits_waiting_proposals() -> bool {
+#[test]
+pub(crate) fn a_failed_transfer_commits_waiting_proposals() {
     let mut lab = led(3, 3);
     lab.beat(id(1), 80); // until no follower has clients
     lab.isolate(id(3));
@@ -515,11 +577,12 @@ pub fn a_failed_transfer_commits_waiting_proposals() -> bool {
     lab.hand_over_to(id(1), id(3));
     let write = lab.propose(id(1), "waits");
     lab.beat(id(1), 10);
-    is_done(&lab, write)
+    assert!(is_done(&lab, write));
 }
 
 /// Proposals of the successor, another voter and a learner are in flight when the leader steps down.
-pub fn proposals_in_flight_survive_a_transfer() -> bool {
+#[test]
+pub(crate) fn proposals_in_flight_survive_a_transfer() {
     let mut lab = led(4, 3);
     lab.change(id(1), |members| members.add_learner(id(4), ""));
     lab.beat(id(1), 4);
@@ -534,7 +597,7 @@ pub fn proposals_in_flight_survive_a_transfer() -> bool {
     lab.flush(id(1));
     lab.run();
     lab.beat(id(2), 2);
-    is_done(&lab, earlier)
-        && writes.into_iter().all(|write| is_done(&lab, write))
-        && lab.applied(id(1)).len() == 4
+    assert!(is_done(&lab, earlier));
+    assert!(writes.into_iter().all(|write| is_done(&lab, write)));
+    assert_eq!(lab.applied(id(1)).len(), 4);
 }

@@ -474,7 +474,9 @@ impl Lab {
     }
 
     pub fn all_follow_changes(&mut self) {
-        self.nodes.values_mut().filter_map(|node| node.raft.as_mut()).for_each(Raft::all_follow_changes);
+        for raft in self.nodes.values_mut().filter_map(|node| node.raft.as_mut()) {
+            raft.all_follow_changes();
+        }
     }
 
     pub fn expect_checkpoints(&mut self, id: NodeId) {
@@ -515,7 +517,8 @@ impl Lab {
     /// Checks that all nodes have the same log and have delivered all of it.
     pub fn assert_agreed(&self) {
         let ids = self.ids();
-        let (last, log) = (self.status(ids[0]).last, self.log(ids[0]));
+        let last = self.status(ids[0]).last;
+        let log = self.log(ids[0]);
         for id in ids {
             let status = self.status(id);
             assert_eq!((status.last, status.delivered), (last, last.index), "{id}");

@@ -7,7 +7,9 @@ use crate::lab::{ELECTION, Lab, Packet, id};
 /// The first of three nodes leads, and a quorum has confirmed it.
 fn leased() -> Lab {
     let mut lab = Lab::new(3);
-    lab.ids().into_iter().for_each(|id| lab.use_leases(id));
+    for id in lab.ids() {
+        lab.use_leases(id);
+    }
     lab.elect(id(1));
     lab.beat(id(1), 1);
     lab

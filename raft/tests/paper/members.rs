@@ -8,42 +8,7 @@ use quorate_raft::{
     Body, Command, Config, Durable, Event, Image, Index, Message, Raft, Refusal, Role, Snapshot, Time,
 };
 
-use crate::{
-    changes,
-    lab::{ELECTION, Lab, Packet, id},
-    transfer,
-};
-
-#[test]
-fn s4_1_changes_follow_the_log() {
-    assert!(changes::a_new_leader_changes_nothing_yet());
-    assert!(changes::a_replaced_change_is_undone());
-    assert!(changes::a_node_whose_removal_is_replaced_is_a_voter_again());
-}
-
-#[test]
-fn s4_2_1_new_members_vote_once_they_have_caught_up() {
-    assert!(changes::an_unresponsive_member_does_not_join());
-    assert!(changes::a_change_waits_for_a_majority());
-    assert!(changes::a_joining_node_that_lacks_entries_does_not_vote());
-}
-
-#[test]
-fn s4_2_1_a_change_counts_only_on_voters_that_keep_up() {
-    assert!(changes::a_new_leader_does_not_count_on_the_dead());
-    assert!(changes::a_change_does_not_count_on_a_hung_disk());
-}
-
-#[test]
-fn a_stuck_change_can_be_cancelled() {
-    assert!(changes::a_stuck_addition_can_be_cancelled());
-}
-
-#[test]
-fn s4_1_every_constructor_follows_the_log() {
-    assert!(changes::a_plain_restart_follows_the_members_in_the_log());
-    assert!(changes::a_plain_node_follows_members_that_arrive_later());
-}
+use crate::lab::{ELECTION, Lab, Packet, id};
 
 /// An application stores the image in a database of its own, and rebuilds the snapshot from its chunks.
 #[test]
@@ -64,20 +29,6 @@ fn a_rebuilt_snapshot_keeps_the_members() {
     let config = Config::new(id(1), Voters::majority([id(1)]).expect("one voter"));
     let raft = Raft::recover(config, image, 0, Time::ZERO).expect("a valid image");
     assert_eq!(raft.members(), lab.raft(id(1)).members());
-}
-
-#[test]
-fn s3_10_a_transfer_loses_no_proposal() {
-    assert!(changes::a_failed_transfer_commits_waiting_proposals());
-    assert!(changes::proposals_in_flight_survive_a_transfer());
-}
-
-#[test]
-fn s3_10_a_transfer_needs_no_timeout_if_messages_overtake_each_other() {
-    assert!(transfer::a_vote_request_may_overtake_the_leader());
-    assert!(transfer::a_slow_follower_votes_for_the_second_successor());
-    assert!(transfer::a_late_heartbeat_does_not_restore_the_leader());
-    assert!(transfer::a_successor_waits_for_its_disk());
 }
 
 /// n3 has restarted and knows no leader, and the faulty n2 reports that it has stepped down.
@@ -108,22 +59,6 @@ fn the_deadline_of_a_lone_successor_advances() {
     let before = lab.deadline(id(2));
     lab.wait(id(2), ELECTION * 2);
     assert!(lab.deadline(id(2)) > before);
-}
-
-#[test]
-fn s4_2_2_a_leader_can_remove_itself() {
-    assert!(changes::a_removed_leader_finishes_the_change());
-    assert!(changes::a_removed_node_can_finish_its_removal());
-    assert!(changes::a_removed_member_learns_that_it_is_none());
-}
-
-#[test]
-fn s3_10_a_leader_transfers_leadership() {
-    assert!(changes::leadership_moves_without_a_timeout());
-    assert!(changes::the_successor_has_the_whole_log());
-    assert!(changes::proposals_of_followers_wait_for_the_successor());
-    assert!(changes::transferring_leadership_twice_loses_no_proposal());
-    assert!(changes::a_late_response_deposes_no_node());
 }
 
 /// A faulty follower keeps sending new batches during a leadership transfer. The leader remembers only some.
@@ -193,25 +128,6 @@ fn a_single_member_goes_on_leading() {
     assert!(matches!(lab.outcome(write), Some(Event::Proposed { .. })));
 }
 
-#[test]
-fn the_log_has_the_initial_members() {
-    assert!(changes::a_member_that_is_restarted_with_another_list_does_not_lead_alone());
-}
-
-#[test]
-fn an_unresponsive_member_stops_only_the_first_change() {
-    assert!(changes::an_unresponsive_member_stops_only_the_first_change());
-}
-
-#[test]
-fn s4_2_1_learners_follow_without_a_vote() {
-    assert!(changes::learners_decide_nothing());
-    assert!(changes::an_unresponsive_learner_delays_nothing());
-    assert!(changes::a_leader_can_become_a_learner());
-    assert!(changes::a_removed_learner_learns_that_it_is_none());
-    assert!(changes::an_older_version_blocks_learners());
-}
-
 /// Two of five have never been up. No node runs an older version, so each can be removed.
 #[test]
 fn lost_members_can_be_removed_one_by_one() {
@@ -227,15 +143,6 @@ fn lost_members_can_be_removed_one_by_one() {
         assert!(matches!(lab.outcome(removal), Some(Event::Proposed { .. })), "{:?}", lab.outcome(removal));
     }
     assert_eq!(lab.voters(id(1)), [1, 2, 3]);
-}
-
-#[test]
-fn older_versions_see_no_change() {
-    assert!(changes::an_older_version_blocks_changes());
-    assert!(changes::an_older_version_does_not_stay_by_an_undone_change());
-    assert!(changes::an_older_version_gets_no_entry_about_members());
-    assert!(changes::an_older_leader_is_sent_no_change());
-    assert!(changes::an_older_version_is_not_removed_without_a_majority());
 }
 
 /// All three members are replaced in one change, while the log is compacted. The new ones get the snapshot,

@@ -1,6 +1,4 @@
-//! Scenarios in which a correct node and a certain mutant behave differently. Each runs with the real source
-//! and with the mutant, and returns whether the behaviour was correct.
-#![allow(unreachable_pub, reason = "the tests of the mutants include this file too")]
+//! Rare coincidences, in which a correct node and a certain mutant behave differently.
 
 use quorate_machine::{Input, NodeId};
 use quorate_raft::{Body, Command, Entries, Entry, Event, Index, Message, Payload, Refusal, Role, Term};
@@ -16,7 +14,8 @@ fn is_done(lab: &Lab, tag: quorate_machine::Tag) -> bool {
 }
 
 /// Thesis §6.4: n1 is a partitioned leader. It gets a read after n2 was elected and has committed more.
-pub fn a_deposed_leader_answers_no_read() -> bool {
+#[test]
+pub(crate) fn a_deposed_leader_answers_no_read() {
     let mut lab = three();
     lab.elect(id(1));
     lab.isolate(id(1));
@@ -27,12 +26,13 @@ pub fn a_deposed_leader_answers_no_read() -> bool {
     let tag = lab.read(id(1));
     lab.run();
     lab.beat(id(1), 2);
-    !is_done(&lab, tag)
+    assert!(!is_done(&lab, tag));
 }
 
 /// Thesis §6.4, step 3: a read arrives while the responses to an earlier read's round are in flight. They do
 /// not confirm the leader for the later read.
-pub fn an_earlier_round_confirms_no_later_read() -> bool {
+#[test]
+pub(crate) fn an_earlier_round_confirms_no_later_read() {
     let mut lab = three();
     lab.elect(id(1));
     let first = lab.read(id(1));
@@ -47,12 +47,13 @@ pub fn an_earlier_round_confirms_no_later_read() -> bool {
         lab.deliver(packet);
     }
     assert!(is_done(&lab, first));
-    !is_done(&lab, second)
+    assert!(!is_done(&lab, second));
 }
 
 /// A node requests a read, restarts, and requests another. The response to the first must not count for the
 /// second.
-pub fn a_response_to_an_earlier_incarnation_is_ignored() -> bool {
+#[test]
+pub(crate) fn a_response_to_an_earlier_incarnation_is_ignored() {
     let mut lab = three();
     lab.elect(id(1));
     lab.read(id(3));
@@ -75,11 +76,12 @@ pub fn a_response_to_an_earlier_incarnation_is_ignored() -> bool {
     lab.run();
     lab.heal();
     lab.deliver(old.expect("the leader answers"));
-    !is_done(&lab, tag)
+    assert!(!is_done(&lab, tag));
 }
 
 /// A restarted node numbers its forwarded batches from the start, under the same leader.
-pub fn a_restarted_node_may_forward_again() -> bool {
+#[test]
+pub(crate) fn a_restarted_node_may_forward_again() {
     let mut lab = three();
     lab.elect(id(1));
     lab.propose(id(3), "before the restart");
@@ -90,13 +92,15 @@ pub fn a_restarted_node_may_forward_again() -> bool {
     lab.beat(id(1), 1);
     let tag = lab.propose(id(3), "after the restart");
     lab.run();
-    is_done(&lab, tag) && lab.applied(id(1)) == ["before the restart", "after the restart"]
+    assert!(is_done(&lab, tag));
+    assert_eq!(lab.applied(id(1)), ["before the restart", "after the restart"]);
 }
 
 /// Long after the election, a follower gets a proposal, and another one a read. Both learn of this and later
 /// commits without waiting for a heartbeat.
-pub fn followers_with_clients_learn_of_commits_immediately() -> bool {
-    [Command::Read, propose("x")].into_iter().all(|command| {
+#[test]
+pub(crate) fn followers_with_clients_learn_of_commits_immediately() {
+    for command in [Command::Read, propose("x")] {
         let mut lab = three();
         lab.elect(id(1));
         lab.beat(id(1), 100);
@@ -104,13 +108,15 @@ pub fn followers_with_clients_learn_of_commits_immediately() -> bool {
         lab.run();
         lab.propose(id(1), "y");
         lab.run();
-        is_done(&lab, tag) && lab.applied(id(3)).last().is_some_and(|last| last == "y")
-    })
+        assert!(is_done(&lab, tag));
+        assert!(lab.applied(id(3)).last().is_some_and(|last| last == "y"));
+    }
 }
 
 /// First a follower's forwarded proposal is lost, then the response to its retransmission. Both only delay
 /// the outcome.
-pub fn a_lost_forward_is_retransmitted() -> bool {
+#[test]
+pub(crate) fn a_lost_forward_is_retransmitted() {
     let mut lab = three();
     lab.elect(id(1));
     let tag = lab.propose(id(3), "x");
@@ -120,30 +126,33 @@ pub fn a_lost_forward_is_retransmitted() -> bool {
     lab.beat(id(1), 3);
     lab.heal();
     lab.beat(id(1), 5);
-    is_done(&lab, tag) && lab.applied(id(1)) == ["x"]
+    assert!(is_done(&lab, tag));
+    assert_eq!(lab.applied(id(1)), ["x"]);
 }
 
 /// The first of many batches is lost. The leader remembers its responses to the latest batches only, so the
 /// follower must not send too many others before the first has a response.
-pub fn a_lost_forward_is_retransmitted_after_many_others() -> bool {
+#[test]
+pub(crate) fn a_lost_forward_is_retransmitted_after_many_others() {
     let mut lab = three();
     lab.elect(id(1));
     let first = lab.propose(id(3), "first");
     lab.lose(|packet| matches!(packet.message.body, Body::Forward { .. }));
     lab.run();
     lab.heal();
-    let last = (0..100).map(|_| {
-        let tag = lab.propose(id(3), "later");
+    let mut last = first;
+    for _ in 0..100 {
+        last = lab.propose(id(3), "later");
         lab.run();
-        tag
-    });
-    let last = last.last().expect("a hundred proposals");
+    }
     lab.beat(id(1), 5);
-    is_done(&lab, first) && is_done(&lab, last)
+    assert!(is_done(&lab, first));
+    assert!(is_done(&lab, last));
 }
 
 /// A follower's request for a read is lost.
-pub fn a_lost_read_request_is_retransmitted() -> bool {
+#[test]
+pub(crate) fn a_lost_read_request_is_retransmitted() {
     let mut lab = three();
     lab.elect(id(1));
     let tag = lab.read(id(3));
@@ -151,12 +160,12 @@ pub fn a_lost_read_request_is_retransmitted() -> bool {
     lab.run();
     lab.heal();
     lab.beat(id(1), 3);
-    is_done(&lab, tag)
+    assert!(is_done(&lab, tag));
 }
 
 /// Raft figure 8 up to (c): the leader of term 4 has put an entry of term 2 on a majority, but its own first
 /// entry is not on one.
-pub fn figure_8() -> Lab {
+pub(crate) fn figure_8() -> Lab {
     let mut lab = Lab::with(&[&[1], &[1], &[1], &[1], &[1]], |config| config.batch_entries_max = 1);
     // (a) S1 leads term 2, and its entry at index 2 reaches S2 alone.
     lab.lose(|packet| carries_entries(packet) && packet.to != id(2));
@@ -190,14 +199,14 @@ pub fn figure_8() -> Lab {
 }
 
 /// (c) An entry of an older term is on a majority, but not committed.
-#[allow(dead_code, reason = "only a mutant names it")]
-pub fn figure_8_c_commits_nothing() -> bool {
-    figure_8().status(id(1)).committed < Index(2)
+#[test]
+pub(crate) fn figure_8_c_commits_nothing() {
+    assert!(figure_8().status(id(1)).committed < Index(2));
 }
 
 /// (d) S1 crashes. S5 is elected by nodes whose logs are not more up to date, and its entry replaces the
 /// other.
-pub fn s5_overwrites(lab: &mut Lab) -> NodeId {
+pub(crate) fn s5_overwrites(lab: &mut Lab) -> NodeId {
     lab.crash(id(1), usize::MAX);
     lab.restart(id(5));
     lab.heal();
@@ -211,7 +220,8 @@ pub fn s5_overwrites(lab: &mut Lab) -> NodeId {
 
 /// Two acknowledgements of n2 arrive at n1 in reverse order, while n1's own disk is slow. As soon as that
 /// disk has the entries, both are committed, without another response from n2.
-pub fn a_late_response_lowers_nothing() -> bool {
+#[test]
+pub(crate) fn a_late_response_lowers_nothing() {
     let mut lab = three();
     lab.elect(id(1));
     lab.isolate(id(3));
@@ -231,11 +241,12 @@ pub fn a_late_response_lowers_nothing() -> bool {
         lab.deliver(packet);
     }
     lab.sync(id(1));
-    lab.status(id(1)).committed == Index(3)
+    assert_eq!(lab.status(id(1)).committed, Index(3));
 }
 
 /// A follower whose log matches is sent new entries immediately.
-pub fn a_proposal_does_not_wait_for_a_heartbeat() -> bool {
+#[test]
+pub(crate) fn a_proposal_does_not_wait_for_a_heartbeat() {
     let mut lab = three();
     lab.elect(id(1));
     let tags = ["a", "b", "c"].map(|data| {
@@ -243,11 +254,12 @@ pub fn a_proposal_does_not_wait_for_a_heartbeat() -> bool {
         lab.run();
         tag
     });
-    tags.iter().all(|tag| is_done(&lab, *tag))
+    assert!(tags.iter().all(|tag| is_done(&lab, *tag)));
 }
 
 /// Raft §7: a snapshot cannot include entries that were not delivered to the application.
-pub fn a_snapshot_of_undelivered_entries_is_rejected() -> bool {
+#[test]
+pub(crate) fn a_snapshot_of_undelivered_entries_is_rejected() {
     let mut lab = three();
     lab.elect(id(1));
     lab.isolate(id(1));
@@ -255,23 +267,26 @@ pub fn a_snapshot_of_undelivered_entries_is_rejected() -> bool {
     lab.run();
     let upto = lab.status(id(1)).last.index;
     let tag = lab.submit(id(1), Command::Compact { upto, parts: vec!["state".into()] });
-    matches!(lab.outcome(tag), Some(Event::Refused { refusal: Refusal::OutOfRange { .. }, .. }))
+    assert!(matches!(lab.outcome(tag), Some(Event::Refused { refusal: Refusal::OutOfRange { .. }, .. })));
 }
 
 /// A WAL without snapshots can hold far more than the log's limit. Its nodes accept writes immediately after
 /// each restart.
-pub fn a_long_recovered_log_has_capacity() -> bool {
-    let mut lab =
-        Lab::with(&[&[], &[], &[]], |config| (config.log_bytes_max, config.log_keep_entries) = (1_000, 0));
+#[test]
+pub(crate) fn a_long_recovered_log_has_capacity() {
+    let mut lab = Lab::with(&[&[], &[], &[]], |config| {
+        config.log_bytes_max = 1_000;
+        config.log_keep_entries = 0;
+    });
     for _ in 0..3 {
-        lab.ids().into_iter().for_each(|node| lab.expect_checkpoints(node));
+        for node in lab.ids() {
+            lab.expect_checkpoints(node);
+        }
         lab.elect(id(1));
         for _ in 0..20 {
             let write = lab.propose(id(1), "an entry that takes some of the room in the log");
             lab.beat(id(1), 2);
-            if !matches!(lab.outcome(write), Some(Event::Proposed { .. })) {
-                return false;
-            }
+            assert!(is_done(&lab, write));
             for node in lab.ids() {
                 if lab.raft(node).should_compact() {
                     lab.compact(node, &["the state"]);
@@ -279,13 +294,16 @@ pub fn a_long_recovered_log_has_capacity() -> bool {
             }
         }
         lab.assert_agreed();
-        lab.ids().into_iter().for_each(|node| lab.restart_with(node, |_| {}));
+        for node in lab.ids() {
+            lab.restart_with(node, |_| {});
+        }
     }
-    lab.disk(id(1)).entries.len() > 60 // all of them
+    assert!(lab.disk(id(1)).entries.len() > 60); // all of them
 }
 
 /// No entry could follow one at the highest index, so an append that puts one there comes from a faulty peer.
-pub fn the_last_index_is_never_used() -> bool {
+#[test]
+pub(crate) fn the_last_index_is_never_used() {
     let mut lab = three();
     let last = at(1, u64::MAX - 1);
     let snapshot = Body::Snapshot { last, part: 0, parts: 1, bytes: "state".into(), round: 0 };
@@ -295,12 +313,13 @@ pub fn the_last_index_is_never_used() -> bool {
         lab.feed(id(1), Input::Receive { from: id(2), message: Message { term: Term(1), body } });
         lab.run();
     }
-    lab.status(id(1)).last == last
+    assert_eq!(lab.status(id(1)).last, last);
 }
 
 /// The node with the longest log has the lowest term, and only this node asks for votes. The nodes that
 /// reject it send it their term, and it is then elected.
-pub fn a_longer_log_in_a_lower_term_is_elected() -> bool {
+#[test]
+pub(crate) fn a_longer_log_in_a_lower_term_is_elected() {
     let mut lab = Lab::with(&[&[1, 1, 1], &[1], &[1]], |_| {});
     for node in [2, 3] {
         let message = Message { term: Term(8), body: Body::Nudge };
@@ -309,12 +328,13 @@ pub fn a_longer_log_in_a_lower_term_is_elected() -> bool {
     lab.run();
     lab.campaign(id(1));
     lab.campaign(id(1));
-    lab.role(id(1)) == Role::Leader
+    assert_eq!(lab.role(id(1)), Role::Leader);
 }
 
 /// Thesis §9.6: two candidates wait for votes that were lost. One of them starts again, and the other grants
 /// its PreVote.
-pub fn a_candidate_answers_a_prevote() -> bool {
+#[test]
+pub(crate) fn a_candidate_answers_a_prevote() {
     let mut lab = Lab::with(&[&[], &[]], |_| {});
     lab.age();
     lab.expire(id(1));
@@ -324,11 +344,12 @@ pub fn a_candidate_answers_a_prevote() -> bool {
     assert_eq!((lab.role(id(1)), lab.role(id(2))), (Role::Candidate, Role::Candidate));
     lab.heal();
     lab.campaign(id(2));
-    lab.role(id(2)) == Role::Leader
+    assert_eq!(lab.role(id(2)), Role::Leader);
 }
 
 /// Thesis §9.6: a leader restarts and asks for votes before the others have missed its heartbeats.
-pub fn a_restarted_leader_is_elected_again() -> bool {
+#[test]
+pub(crate) fn a_restarted_leader_is_elected_again() {
     let mut lab = three();
     lab.elect(id(1));
     lab.beat(id(1), 1);
@@ -337,12 +358,13 @@ pub fn a_restarted_leader_is_elected_again() -> bool {
     lab.run();
     lab.expire(id(1));
     lab.run();
-    lab.role(id(1)) == Role::Leader
+    assert_eq!(lab.role(id(1)), Role::Leader);
 }
 
 /// Raft §7: n3 has crashed while it wrote its own snapshot. Another chunk arrives late, from a leader that
 /// has split its snapshot up to the same entry differently.
-pub fn own_chunks_are_never_completed_by_a_leader() -> bool {
+#[test]
+pub(crate) fn own_chunks_are_never_completed_by_a_leader() {
     let mut lab = three();
     lab.elect(id(1));
     lab.propose(id(1), "x");
@@ -352,16 +374,21 @@ pub fn own_chunks_are_never_completed_by_a_leader() -> bool {
     lab.compact(id(3), &["own", "own", "own"]);
     lab.crash(id(3), 1);
     lab.restart(id(3));
-    let (last, term) = (lab.status(id(3)).last, lab.status(id(3)).term);
+    let last = lab.status(id(3)).last;
+    let term = lab.status(id(3)).term;
     let body = Body::Snapshot { last, part: 1, parts: 2, bytes: "leader's".into(), round: 0 };
     lab.feed(id(3), Input::Receive { from: id(1), message: Message { term, body } });
-    lab.status(id(3)).counters.installs == 0
+    assert_eq!(lab.status(id(3)).counters.installs, 0);
 }
 
 /// The first entry of a list is committed, and the next leader's no-op replaces the second. A snapshot covers
 /// both, so n1 cannot tell whether any was committed.
-pub fn a_list_that_a_snapshot_covers_in_part_is_not_returned() -> bool {
-    let mut lab = Lab::with(&[&[], &[], &[]], |it| (it.batch_entries_max, it.log_keep_entries) = (1, 0));
+#[test]
+pub(crate) fn a_list_that_a_snapshot_covers_in_part_is_not_returned() {
+    let mut lab = Lab::with(&[&[], &[], &[]], |it| {
+        it.batch_entries_max = 1;
+        it.log_keep_entries = 0;
+    });
     lab.elect(id(1));
     lab.lose(|packet| matches!(packet.message.body, Body::Append { prev, .. } if prev.index > Index(1)));
     let tag = lab.submit(id(1), Command::ProposeAll(vec!["a".into(), "b".into(), "c".into()]));
@@ -373,7 +400,7 @@ pub fn a_list_that_a_snapshot_covers_in_part_is_not_returned() -> bool {
     lab.heal();
     lab.beat(id(2), 4);
     assert_eq!(lab.applied(id(2)), ["a"]);
-    lab.outcome(tag) == Some(&Event::Unknown { tag })
+    assert_eq!(lab.outcome(tag), Some(&Event::Unknown { tag }));
 }
 
 /// The leader of term 2 sends n1 a snapshot of one chunk.
@@ -391,15 +418,17 @@ fn highest_acknowledged(lab: &Lab) -> Index {
 }
 
 /// The entries after the snapshot's last one may differ from the leader's.
-pub fn a_snapshot_verifies_no_later_entries() -> bool {
+#[test]
+pub(crate) fn a_snapshot_verifies_no_later_entries() {
     let mut lab = Lab::of_logs(&[&[1, 1, 1], &[1], &[1]]);
     receive_snapshot(&mut lab, at(1, 1));
     lab.sync(id(1));
-    highest_acknowledged(&lab) == Index(1)
+    assert_eq!(highest_acknowledged(&lab), Index(1));
 }
 
 /// Entries of term 1 are still being written when a snapshot replaces them.
-pub fn replaced_entries_do_not_make_a_snapshot_durable() -> bool {
+#[test]
+pub(crate) fn replaced_entries_do_not_make_a_snapshot_durable() {
     let mut lab = Lab::of_logs(&[&[1], &[1], &[1]]);
     let entries = [Entry { term: Term(1), payload: Payload::Noop }].into_iter().cycle().take(2).collect();
     let body = Body::Append { prev: at(1, 1), entries, committed: Index::ZERO, round: 0 };
@@ -408,5 +437,6 @@ pub fn replaced_entries_do_not_make_a_snapshot_durable() -> bool {
     lab.sync_first(id(1), lab.unsynced(id(1)).len() - 1);
     let early = highest_acknowledged(&lab);
     lab.sync(id(1));
-    early < Index(3) && highest_acknowledged(&lab) == Index(3)
+    assert!(early < Index(3));
+    assert_eq!(highest_acknowledged(&lab), Index(3));
 }

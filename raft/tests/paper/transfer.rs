@@ -1,6 +1,5 @@
-//! Leadership transfers in which the leader stops at once, and messages overtake each other. Like
-//! `scenarios.rs`, they run with the real source and with mutants.
-#![allow(unreachable_pub, reason = "the mutants' program includes this file")]
+//! Thesis §3.10: leadership transfers in which the leader stops immediately, and messages overtake each other.
+//! These tests also run with mutants.
 
 use quorate_raft::{Body, Role};
 
@@ -28,27 +27,31 @@ fn deliver(lab: &mut Lab, packets: Vec<Packet>) {
     }
 }
 
-/// Whether the successor wins its current election, at the latest after its next deadline.
-fn wins(lab: &mut Lab, successor: u64) -> bool {
+/// The successor wins its current election, at the latest after its next deadline.
+#[track_caller]
+fn assert_wins(lab: &mut Lab, successor: u64) {
     lab.run();
     let term = lab.status(id(successor)).term;
     lab.expire(id(successor));
     lab.run();
-    (lab.role(id(successor)), lab.status(id(successor)).term) == (Role::Leader, term)
+    assert_eq!(lab.role(id(successor)), Role::Leader);
+    assert_eq!(lab.status(id(successor)).term, term);
 }
 
 /// n2 needs the vote of n3, which its request reaches before the leader's last messages do.
-pub fn a_vote_request_may_overtake_the_leader() -> bool {
+#[test]
+pub(crate) fn a_vote_request_may_overtake_the_leader() {
     let mut lab = led(3);
     let late = step_down(&mut lab, 1, 2);
     lab.run();
     assert_eq!((lab.role(id(2)), lab.status(id(3)).counters.sticky), (Role::Candidate, 1));
     deliver(&mut lab, late);
-    wins(&mut lab, 2)
+    assert_wins(&mut lab, 2);
 }
 
 /// Two leaders stop in a row. n4 needs the vote of n3, which has not yet noticed the first stop.
-pub fn a_slow_follower_votes_for_the_second_successor() -> bool {
+#[test]
+pub(crate) fn a_slow_follower_votes_for_the_second_successor() {
     let mut lab = led(5);
     let mut late = step_down(&mut lab, 1, 2);
     let mut run = |lab: &mut Lab| {
@@ -61,13 +64,14 @@ pub fn a_slow_follower_votes_for_the_second_successor() -> bool {
     run(&mut lab);
     deliver(&mut lab, late);
     deliver(&mut lab, last);
-    wins(&mut lab, 4)
+    assert_wins(&mut lab, 4);
 }
 
 /// A heartbeat reaches n3 after the notice that its sender has stepped down. n3 is a follower, or its
 /// election timeout has just expired.
-pub fn a_late_heartbeat_does_not_restore_the_leader() -> bool {
-    [Role::Follower, Role::PreCandidate].into_iter().all(|role| {
+#[test]
+pub(crate) fn a_late_heartbeat_does_not_restore_the_leader() {
+    for role in [Role::Follower, Role::PreCandidate] {
         let mut lab = led(3);
         lab.expire(id(1));
         let heartbeat = lab.intercept(|packet| packet.to == id(3) && is_append(packet));
@@ -80,17 +84,18 @@ pub fn a_late_heartbeat_does_not_restore_the_leader() -> bool {
         let notices = step_down(&mut lab, 1, 2);
         deliver(&mut lab, notices);
         deliver(&mut lab, heartbeat);
-        wins(&mut lab, 2)
-    })
+        assert_wins(&mut lab, 2);
+    }
 }
 
 /// The successor's disk is slow. It requests no votes in a term that a crash could make it forget.
-pub fn a_successor_waits_for_its_disk() -> bool {
+#[test]
+pub(crate) fn a_successor_waits_for_its_disk() {
     let mut lab = led(3);
     lab.hold_disk(id(2), true);
     step_down(&mut lab, 1, 2);
     lab.run();
     lab.wait(id(2), HEARTBEAT);
     assert_eq!(lab.role(id(2)), Role::Candidate);
-    lab.intercept(|packet| matches!(packet.message.body, Body::Vote { .. })).is_empty()
+    assert!(lab.intercept(|packet| matches!(packet.message.body, Body::Vote { .. })).is_empty());
 }
