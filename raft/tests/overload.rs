@@ -154,6 +154,7 @@ fn lost_messages_are_retransmitted_soon() {
 }
 
 /// Prints and returns the median latency of writes of 100 bytes on the leader, at 1 Gbit/s.
+#[allow(clippy::print_stdout, reason = "this is the output of a test")]
 fn median_latency(round_trip: Duration, writes_per_second: f64) -> Duration {
     let scenario = Scenario { round_trip, clients: Clients::OnLeader, ..Scenario::lan(1_000.0, 100) };
     let mut cluster = Cluster::<Proposals>::start(scenario);
