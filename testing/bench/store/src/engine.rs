@@ -174,6 +174,18 @@ impl Cluster {
         }
     }
 
+    /// Where clients connect: to the leader, or to all servers, of which the leader is the last.
+    pub(crate) async fn servers(&mut self, spread: bool) -> Result<Vec<SocketAddr>, Problem> {
+        let leader = self.leader().await?;
+        if !spread {
+            return Ok(vec![leader]);
+        }
+
+        let mut servers = self.addresses.clone();
+        servers.sort_by_key(|address| *address == leader);
+        Ok(servers)
+    }
+
     /// The CPU time that all servers have used.
     pub(crate) fn cpu_time(&self) -> io::Result<CpuTime> {
         self.processes.iter().map(Process::cpu_time).sum()

@@ -1,7 +1,7 @@
 //! The work of the clients, and how it is measured.
 
 use core::time::Duration;
-use std::time::Instant;
+use std::{net::SocketAddr, time::Instant};
 
 use serde::Serialize;
 use tokio::task::JoinSet;
@@ -93,13 +93,13 @@ pub(crate) async fn fill(cluster: &mut Cluster) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Connects all clients to the leader, and lets them work for the length of a turn.
-pub(crate) async fn run(cluster: &mut Cluster, load: Load) -> Result<Outcome, Problem> {
-    let leader = cluster.leader().await?;
+/// Connects the clients to the servers in rotation, and lets them work for the length of a turn.
+pub(crate) async fn run(cluster: &Cluster, servers: &[SocketAddr], load: Load) -> Result<Outcome, Problem> {
     let mut clients = Vec::new();
-    for _ in 0..load.clients {
-        clients.push(Client::connect(cluster.engine, leader).await?);
+    for server in servers.iter().cycle().take(load.clients.into()) {
+        clients.push(Client::connect(cluster.engine, *server).await?);
     }
+
     let (begun, cpu) = (Instant::now(), cluster.cpu_time()?);
     let mut running = JoinSet::new();
     for (place, client) in clients.into_iter().enumerate() {

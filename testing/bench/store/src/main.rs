@@ -40,6 +40,9 @@ struct Options {
     /// How many clients send at the same time
     #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 256], value_parser = clap::value_parser!(u16).range(1..))]
     clients: Vec<u16>,
+    /// Spread the clients over all nodes, followers first, instead of connecting them to the leader
+    #[arg(long)]
+    spread: bool,
     /// How often each engine has its turn; the table has the medians
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
     turns: u16,
@@ -95,8 +98,10 @@ async fn measure(options: Options) -> Result<(), Problem> {
         for load in loads(&options.clients, Duration::from_secs(options.seconds.into())) {
             for cluster in clusters.iter_mut().filter(|cluster| cluster.engine.can(load.work)) {
                 let engine = cluster.engine;
-                let result =
-                    load::run(cluster, load).await.map_err(|problem| format!("{engine}: {problem}"))?;
+                let servers = cluster.servers(options.spread).await?;
+                let result = load::run(cluster, &servers, load)
+                    .await
+                    .map_err(|problem| format!("{engine}: {problem}"))?;
                 report.add(engine, load, result);
             }
         }

@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use tempfile::TempDir;
 
 use crate::{
-    Engine, Problem,
+    Callers, Engine, Problem,
     process::Process,
     protocol::{Load, Request, Timing},
 };
@@ -25,6 +25,8 @@ const AFTER_ELECTION: Duration = Duration::from_secs(4);
 
 pub(crate) struct Cluster {
     pub(crate) engine: Engine,
+    pub(crate) callers_on: Callers,
+    commands: Vec<Command>,
     /// They are dropped before their directory.
     nodes: Vec<Process>,
     folder: TempDir,
@@ -54,8 +56,15 @@ pub(crate) fn start_all(
 
 impl Cluster {
     fn start(engine: Engine, parent: &Path, wrapper: &[&str]) -> Result<Self, Problem> {
-        let mut cluster =
-            Self { engine, nodes: Vec::new(), folder: new_folder(parent)?, leader: 0, writes: 0 };
+        let mut cluster = Self {
+            engine,
+            callers_on: Callers::Leader,
+            commands: Vec::new(),
+            nodes: Vec::new(),
+            folder: new_folder(parent)?,
+            leader: 0,
+            writes: 0,
+        };
         let (program, mode, ports): (_, &[&str], _) = match engine {
             Engine::Memory | Engine::Redb => (env::current_exe()?, &["node", engine.name()], free_ports(3)?),
             Engine::Hiqlite => (env::current_exe()?.with_file_name("hiqlite-node"), &[], free_ports(6)?),
@@ -68,6 +77,7 @@ impl Cluster {
             }
             command.args(mode).arg(id.to_string()).args(ports.iter().map(u16::to_string));
             cluster.nodes.push(Process::start(command.current_dir(folder))?);
+            cluster.commands.push(command);
         }
         // Once the nodes respond, their ports are bound, so the next cluster gets other ones.
         cluster.call_all::<bool>(Request::IsLeader)?;
@@ -90,10 +100,25 @@ impl Cluster {
         Ok(self.call_all(Request::IsLeader)?.into_iter().position(|is_leader: bool| is_leader))
     }
 
-    /// Runs the callers in the leader's process. Fails unless it stays the leader, and each node applies each
-    /// write once.
+    pub(crate) const fn follower(&self) -> usize {
+        (self.leader + 1) % 3
+    }
+
+    /// Kills a node, starts it again, and waits until it has applied all writes.
+    pub(crate) fn restart(&mut self, node: usize) -> Result<(), Problem> {
+        drop(self.nodes.remove(node));
+        let process = Process::start(&mut self.commands[node])?;
+        self.nodes.insert(node, process);
+        self.wait_for_followers()
+    }
+
+    /// Runs the callers. Fails unless the leader stays the same, and each node applies each write once.
     pub(crate) fn write(&mut self, load: Load) -> Result<Timing, Problem> {
-        let timing = self.nodes[self.leader].call(Request::Write(load));
+        let node = match self.callers_on {
+            Callers::Leader => self.leader,
+            Callers::Follower => self.follower(),
+        };
+        let timing = self.nodes[node].call(Request::Write(load));
         let name = self.engine.name();
         let timing = timing.map_err(|problem| format!("{name}: {problem}"))?;
         if self.find_leader()? != Some(self.leader) {

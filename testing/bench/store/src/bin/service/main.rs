@@ -13,6 +13,7 @@ mod database;
 mod map;
 mod process;
 mod protocol;
+mod restart;
 mod service;
 mod table;
 
@@ -41,6 +42,15 @@ struct Options {
     /// The number of keys [default: 10,000 for small values, 100 for large ones]
     #[arg(long, value_parser = value_parser!(u32).range(1..))]
     keys: Option<u32>,
+    /// Measure only this load; WRITES is per caller
+    #[arg(long, num_args = 3, value_names = ["BYTES", "CALLERS", "WRITES"], action = clap::ArgAction::Set, value_parser = value_parser!(u32).range(1..))]
+    load: Vec<u32>,
+    /// The node in whose process the callers run
+    #[arg(long, value_enum, default_value_t = Callers::Leader)]
+    callers_on: Callers,
+    /// Instead, measure the peak memory of a restart with this much state in memory
+    #[arg(long, value_name = "MEGABYTES", value_parser = value_parser!(u32).range(100..=100_000))]
+    restart: Option<u32>,
     /// Where the nodes keep their data, in new directories that are removed at the end
     #[arg(long, default_value = "target")]
     folder: PathBuf,
@@ -75,6 +85,12 @@ enum Engine {
     Hiqlite,
 }
 
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Callers {
+    Leader,
+    Follower,
+}
+
 impl Engine {
     const fn name(self) -> &'static str {
         match self {
@@ -88,7 +104,10 @@ impl Engine {
 fn main() -> ExitCode {
     let options = Options::parse();
     let result = match &options.mode {
-        None => table::print(&options),
+        None => match options.restart {
+            Some(megabytes) => restart::print(&options, megabytes),
+            None => table::print(&options),
+        },
         Some(Mode::Node(node)) => match node.engine {
             Engine::Memory => map::run(node),
             Engine::Redb => database::run(node),

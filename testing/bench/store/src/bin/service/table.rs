@@ -12,6 +12,7 @@ use crate::{
 };
 
 const SMALL: Load = Load { callers: 1, writes: 1_000, keys: 10_000, value_bytes: 100 };
+const LARGE: Load = Load { callers: 64, writes: 4_096, keys: 100, value_bytes: 16 << 10 };
 /// The loads of a group have the same keys and values, and share their clusters.
 const GROUPS: [&[Load]; 2] = [
     &[
@@ -19,7 +20,7 @@ const GROUPS: [&[Load]; 2] = [
         Load { callers: 64, writes: 32_000, ..SMALL },
         Load { callers: 1_024, writes: 102_400, ..SMALL },
     ],
-    &[Load { callers: 64, writes: 4_096, keys: 100, value_bytes: 16 << 10 }],
+    &[LARGE],
 ];
 
 struct Row {
@@ -45,7 +46,7 @@ pub(crate) fn print(options: &Options) -> Result<(), Problem> {
     println!("File system: {}\n", file_system(&options.folder)?);
     println!("| value, bytes | callers | engine | {} |", columns.join(" | "));
     println!("|---:|---:|---|{}", "---:|".repeat(columns.len()));
-    for loads in GROUPS {
+    for loads in groups(options)? {
         let loads = loads.iter().map(|load| Load { keys: options.keys.unwrap_or(load.keys), ..*load });
         let mut rows: Vec<Row> = loads
             .flat_map(|load| options.engines.iter().map(move |engine| Row::new(load, *engine)))
@@ -58,8 +59,30 @@ pub(crate) fn print(options: &Options) -> Result<(), Problem> {
     Ok(())
 }
 
+fn groups(options: &Options) -> Result<Vec<Vec<Load>>, Problem> {
+    let [value_bytes, callers, writes_each] = options.load[..] else {
+        return Ok(GROUPS.iter().map(|loads| loads.to_vec()).collect());
+    };
+    let writes = callers.checked_mul(writes_each).ok_or("too many writes")?;
+    let keys = if value_bytes < LARGE.value_bytes { SMALL.keys } else { LARGE.keys };
+    Ok(vec![vec![Load { callers, writes, keys, value_bytes }]])
+}
+
+fn start(
+    engines: &[Engine],
+    wrapper: &[&str],
+    load: Load,
+    options: &Options,
+) -> Result<Vec<Cluster>, Problem> {
+    let mut clusters = cluster::start_all(engines, &options.folder, wrapper, load)?;
+    for cluster in &mut clusters {
+        cluster.callers_on = options.callers_on;
+    }
+    Ok(clusters)
+}
+
 fn measure(rows: &mut [Row], options: &Options) -> Result<(), Problem> {
-    let mut clusters = cluster::start_all(&options.engines, &options.folder, &[], rows[0].load)?;
+    let mut clusters = start(&options.engines, &[], rows[0].load, options)?;
     for _ in 0..options.rounds {
         for row in &mut *rows {
             row.rounds.push(round(find(&mut clusters, row.engine)?, row.load)?);
@@ -74,7 +97,7 @@ fn measure(rows: &mut [Row], options: &Options) -> Result<(), Problem> {
     if options.instructions {
         // Under callgrind, the timer that syncs redb would fire more often per write, and hiqlite would time out.
         let engines: Vec<_> = options.engines.iter().copied().filter(|it| *it == Engine::Memory).collect();
-        let mut clusters = cluster::start_all(&engines, &options.folder, &counts::CALLGRIND, rows[0].load)?;
+        let mut clusters = start(&engines, &counts::CALLGRIND, rows[0].load, options)?;
         for row in rows.iter_mut().filter(|row| engines.contains(&row.engine)) {
             // callgrind is slow. Large values keep their number, which is enough for a log compaction.
             let divisor = if row.load.value_bytes == SMALL.value_bytes { 4 } else { 1 };
