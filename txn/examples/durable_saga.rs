@@ -2,7 +2,7 @@
 //! `done KEY` or `fail KEY`. If you kill the process at any time and start it again, it resumes.
 //!
 //! ```text
-//! $ cargo run -p quorate-txn --example durable_saga -- trips.wal
+//! $ cargo run --example durable_saga -- trips.wal
 //! commands: start NAME, cancel SAGA, done KEY, fail KEY, list
 //! start ann
 //! n1-1 started
@@ -12,7 +12,7 @@
 //! cancel n1-1
 //! n1-1 will be compensated
 //! ^C
-//! $ cargo run -p quorate-txn --example durable_saga -- trips.wal
+//! $ cargo run --example durable_saga -- trips.wal
 //! commands: start NAME, cancel SAGA, done KEY, fail KEY, list
 //! n1-1-1-undo: compensate flight for ann
 //! ```
@@ -23,9 +23,9 @@ use std::{
     env,
     error::Error,
     fs::File,
-    io::{BufRead, Read, Seek, Write, stdin},
+    io::{BufRead, Read, Seek, SeekFrom, Write, stdin},
     path::{self, Path},
-    sync::mpsc::{self, RecvTimeoutError},
+    sync::mpsc::{self, Receiver, RecvTimeoutError},
     thread,
     time::{Duration, Instant},
 };
@@ -43,25 +43,25 @@ const HELP: &str = "commands: start NAME, cancel SAGA, done KEY, fail KEY, list"
 pub(crate) fn main() -> Result<(), Box<dyn Error>> {
     let path = env::args_os().nth(1).ok_or("usage: durable_saga WAL_FILE")?;
     let (mut wal, image) = open_wal(&path::absolute(path)?)?;
+
     let plan = Plan::new("trip")
         .stage([Step::undoable("hotel")])
         .stage([Step::undoable("flight")])
         .stage([Step::pivot("payment")]);
     let config = Config { call_timeout: Duration::from_secs(600), ..Config::new(NodeId(1), vec![plan]) };
+
     let started = Instant::now();
     let now = || Time::ZERO + started.elapsed();
     let mut node = Stepper::new(Executor::recover(config, image, 0, now())?);
 
-    let (sender, lines) = mpsc::sync_channel(0);
-    thread::spawn(move || {
-        stdin().lock().split(b'\n').map_while(Result::ok).try_for_each(|it| sender.send(it))
-    });
+    let lines = read_lines();
     println!("{HELP}");
     loop {
         while let Some(effect) = node.poll(now()) {
             match effect {
                 Effect::Persist { ticket, record } => {
-                    wal.write_all((serde_json::to_string(&record)? + "\n").as_bytes())?;
+                    let line = serde_json::to_string(&record)? + "\n";
+                    wal.write_all(line.as_bytes())?;
                     if let Some(ticket) = ticket {
                         wal.sync_data()?;
                         node.persisted(now(), ticket);
@@ -71,12 +71,17 @@ pub(crate) fn main() -> Result<(), Box<dyn Error>> {
                 Effect::Send { .. } => {} // an executor has no peers
             }
         }
+
         match lines.recv_timeout(node.timeout(now())) {
             Ok(line) if line.trim_ascii() == b"list" => {
-                node.machine().list().for_each(|status| println!("{status:?}"));
+                for status in node.machine().list() {
+                    println!("{status:?}");
+                }
             }
             Ok(line) => match parse(&line) {
-                Ok(command) => _ = node.submit(now(), command),
+                Ok(command) => {
+                    node.submit(now(), command);
+                }
                 Err(error) => println!("error: {error}"),
             },
             Err(RecvTimeoutError::Timeout) => {}
@@ -85,34 +90,53 @@ pub(crate) fn main() -> Result<(), Box<dyn Error>> {
     }
 }
 
+/// The lines of standard input. Reading blocks, so it has its own thread.
+fn read_lines() -> Receiver<Vec<u8>> {
+    let (sender, lines) = mpsc::sync_channel(0);
+    thread::spawn(move || {
+        for line in stdin().lock().split(b'\n').map_while(Result::ok) {
+            if sender.send(line).is_err() {
+                break;
+            }
+        }
+    });
+    lines
+}
+
 /// Replays the WAL, which has one record per line. A last line without its newline was torn by a crash, and
 /// never confirmed.
 fn open_wal(path: &Path) -> Result<(File, Image), Box<dyn Error>> {
     let mut file = File::options().read(true).write(true).create(true).truncate(false).open(path)?;
     fs4::FileExt::try_lock(&file).map_err(|error| format!("cannot lock the WAL: {error}"))?;
-    let (mut bytes, mut image) = (Vec::new(), Image::default());
+    let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
+
     // Never truncate a file that is not a WAL. A crash can leave zeros in place of a write.
     if bytes.iter().zip(br#"{"Begun":"#).any(|(byte, expected)| byte != expected && *byte != 0) {
         return Err("line 1 of the WAL is corrupt".into());
     }
+
+    let mut image = Image::default();
     let complete = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
     for (number, line) in (1..).zip(bytes[..complete].split_inclusive(|byte| *byte == b'\n')) {
         let record =
             serde_json::from_slice(line).map_err(|_| format!("line {number} of the WAL is corrupt"))?;
         Executor::absorb(&mut image, record)?;
     }
+
     file.set_len(complete as u64)?;
-    file.seek(std::io::SeekFrom::End(0))?;
+    file.seek(SeekFrom::End(0))?;
     file.sync_all()?;
-    if let Some(directory) = path.parent().filter(|_| cfg!(unix)) {
+    #[cfg(unix)]
+    if let Some(directory) = path.parent() {
         File::open(directory)?.sync_all()?; // makes a new file durable
     }
     Ok((file, image))
 }
 
 fn parse(line: &[u8]) -> Result<Command, Box<dyn Error>> {
-    Ok(match std::str::from_utf8(line)?.trim().split_once(' ').ok_or(HELP)? {
+    let line = std::str::from_utf8(line)?.trim();
+    Ok(match line.split_once(' ').ok_or(HELP)? {
         ("start", name) => Command::Start { plan: "trip", input: name.to_owned().into() },
         ("cancel", saga) => Command::Cancel { saga: saga.parse()? },
         ("done", key) => Command::Report { key: key.parse()?, report: Report::Done("ok".into()) },

@@ -3,7 +3,7 @@
 //! services, or in none. Services, disk and time are simulated.
 //!
 //! ```text
-//! $ cargo run -p quorate-txn --example saga
+//! $ cargo run --example saga
 //! Trip n1-2 is booked for 320.
 //! Trip n1-1 is booked for 320.
 //! Trip n1-3 is not possible: step card failed.
@@ -50,28 +50,34 @@ fn main() -> Result<(), Box<dyn Error>> {
         .stage([Act::undoable("hotel", book_hotel, cancel), Act::undoable("flight", book_flight, cancel)])
         .stage([Act::undoable("card", charge_card, cancel).takes("hotel").takes("flight")]);
 
-    let (node, services) = (NodeId(1), Services::default());
+    let node = NodeId(1);
+    let services = Services::default();
     let mut lab: Lab<Executor> = Lab::new();
     lab.start(node, Config::new(node, vec![trip.plan()]))?;
     for (guest, budget) in [("ann", 400), ("bob", 400), ("cid", 300)] {
         lab.submit(node, trip.begin(&Trip { guest: guest.into(), budget })?);
     }
+
     let mut events = 0;
     while let Some((_, event)) = lab.next_event(Duration::from_secs(60)) {
         match event {
-            Event::Run(run) => drop(lab.submit(node, trip.execute_now(Arc::clone(&services), &run))),
+            Event::Run(run) => {
+                lab.submit(node, trip.execute_now(Arc::clone(&services), &run));
+            }
             Event::Ended { saga, outcome: Ok(results), .. } => {
                 println!("Trip {saga} is booked for {}.", trip.result::<u32>(&results, "card")?);
             }
             Event::Ended { saga, outcome: Err(why), .. } => println!("Trip {saga} is not possible: {why}."),
             _ => {}
         }
+
         events += 1;
         if events % 5 == 0 {
             lab.run(Duration::from_millis(1)); // the last reports reach the disk
             lab.start(node, Config::new(node, vec![trip.plan()]))?; // as after a power cut
         }
     }
+
     let mut sold: Vec<_> = lock(&services)?.by_key.values().flatten().cloned().collect();
     sold.sort();
     println!("After {} crashes there is {}.", events / 5, sold.join(", "));
@@ -90,7 +96,8 @@ async fn book_flight(services: Services, job: Job<Trip>) -> Result<u32, NotDone>
 
 /// Gets the prices of the hotel and the flight.
 async fn charge_card(services: Services, job: Job<Trip, (u32, u32)>) -> Result<u32, NotDone> {
-    let total = job.takes.0 + job.takes.1;
+    let (hotel, flight) = job.takes;
+    let total = hotel + flight;
     if total > job.input.budget {
         return Err(NotDone::Refused);
     }
@@ -108,7 +115,7 @@ fn sell(services: &Services, key: Key, what: String) -> Result<(), NotDone> {
     let mut sales = request(services)?;
     let is_sold = sales.by_key.entry(key).or_insert(Some(what)).is_some();
     if sales.requests % 5 == 0 {
-        Err("the answer is lost")?;
+        return Err("the answer is lost".into());
     }
     if is_sold { Ok(()) } else { Err(NotDone::Refused) }
 }
@@ -116,7 +123,10 @@ fn sell(services: &Services, key: Key, what: String) -> Result<(), NotDone> {
 fn request(services: &Services) -> Result<MutexGuard<'_, Sales>, NotDone> {
     let mut sales = lock(services)?;
     sales.requests += 1;
-    if sales.requests % 4 == 0 { Err("the request is lost")? } else { Ok(sales) }
+    if sales.requests % 4 == 0 {
+        return Err("the request is lost".into());
+    }
+    Ok(sales)
 }
 
 fn lock(services: &Services) -> Result<MutexGuard<'_, Sales>, &'static str> {

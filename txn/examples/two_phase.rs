@@ -1,12 +1,17 @@
 //! Two-phase commit (2PC) with presumed abort, following C. Mohan, B. Lindsay and R. Obermarck, *Transaction
 //! Management in the R\* Distributed Database Management System*.
-//! `cargo run -p quorate-txn --example two_phase` shows a commit during which a participant restarts.
+//! `cargo run --example two_phase` shows a commit during which a participant restarts.
 //!
 //! Here a node takes part in one transaction, and never forgets it. `src/commit` handles any number of them,
 //! forgets those that all participants have acknowledged, and adds cooperative termination.
 #![allow(clippy::print_stdout, missing_docs, reason = "a demo that uses the paper's names")]
 
-use std::{collections::BTreeMap, convert::Infallible, hash, time::Duration};
+use std::{
+    collections::BTreeMap,
+    convert::Infallible,
+    hash::{Hash, Hasher},
+    time::Duration,
+};
 
 use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
 
@@ -53,8 +58,11 @@ impl Machine for Node {
         match input {
             Input::Submit { tag, command: subordinates } => {
                 self.votes = subordinates.into_iter().map(|id| (id, false)).collect();
-                self.votes.keys().for_each(|to| out.send(*to, Message::Prepare));
-                (self.client, self.due) = (Some(tag), Some(now + TIMEOUT));
+                for to in self.votes.keys() {
+                    out.send(*to, Message::Prepare);
+                }
+                self.client = Some(tag);
+                self.due = Some(now + TIMEOUT);
             }
             Input::Receive { from, message } => self.on_message(from, message, out),
             Input::Persisted(ticket) if self.forced.is_some_and(|forced| forced <= ticket) => {
@@ -71,8 +79,8 @@ impl Machine for Node {
         self.due
     }
 
-    fn digest(&self, mut hasher: &mut dyn hash::Hasher) {
-        hash::Hash::hash(&(self.log, self.forced.is_some(), &self.votes, self.due.is_some()), &mut hasher);
+    fn digest(&self, mut hasher: &mut dyn Hasher) {
+        (self.log, self.forced.is_some(), &self.votes, self.due.is_some()).hash(&mut hasher);
     }
 }
 
@@ -102,18 +110,28 @@ impl Node {
 
     /// Acts on the logged state. A coordinator that has logged nothing lacks votes, and aborts.
     fn proceed(&mut self, now: Time, question: Message, out: &mut OutboxOf<Self>) {
-        let Log::Prepared(coordinator) = self.log else { return self.end(self.log == Log::Committed, out) };
-        out.send(coordinator, question);
-        self.due = Some(now + TIMEOUT);
+        match self.log {
+            Log::Prepared(coordinator) => {
+                out.send(coordinator, question);
+                self.due = Some(now + TIMEOUT);
+            }
+            Log::Committed => self.end(true, out),
+            Log::Nothing => self.end(false, out),
+        }
     }
 
     fn force(&mut self, log: Log, out: &mut OutboxOf<Self>) {
-        (self.log, self.forced, self.due) = (log, Some(out.persist(log)), None);
+        self.log = log;
+        self.forced = Some(out.persist(log));
+        self.due = None;
     }
 
     fn end(&mut self, commit: bool, out: &mut OutboxOf<Self>) {
-        self.votes.keys().for_each(|to| out.send(*to, Message::Outcome { commit }));
-        (self.votes, self.due) = (BTreeMap::new(), None);
+        for to in self.votes.keys() {
+            out.send(*to, Message::Outcome { commit });
+        }
+        self.votes.clear();
+        self.due = None;
         out.emit((commit, self.client.take()));
     }
 }
@@ -129,7 +147,7 @@ impl Durable for Node {
     }
 
     fn recover(votes_yes: bool, log: Log, _: u64, now: Time) -> Result<Self, Infallible> {
-        let due = (log != Log::Nothing).then_some(now);
+        let due = if log == Log::Nothing { None } else { Some(now) };
         Ok(Self { votes_yes, log, forced: None, votes: BTreeMap::new(), client: None, due })
     }
 
@@ -140,11 +158,15 @@ impl Durable for Node {
 
 fn main() {
     let mut lab: Lab<Node> = Lab::new();
-    let [Ok(()), Ok(()), Ok(())] = [1, 2, 3].map(|id| lab.start(NodeId(id), true));
+    for id in [1, 2, 3].map(NodeId) {
+        let Ok(()) = lab.start(id, true);
+    }
     lab.submit(NodeId(1), vec![NodeId(2), NodeId(3)]);
     lab.run(Duration::from_millis(3));
+
     println!("n3 restarts. Its log says {:?}.", lab.disk(NodeId(3)));
     let Ok(()) = lab.start(NodeId(3), true);
+
     while let Some((id, (commit, _))) = lab.next_event(Duration::from_secs(1)) {
         println!("{id} knows the outcome: {}.", if commit { "commit" } else { "abort" });
     }

@@ -22,8 +22,9 @@ fn run(votes: &[Vote]) -> (Cost, Outcome) {
         ids.clone().map(|id| (id, (recover(id), OutboxOf::<Commit>::new()))).collect();
     let mut inputs: VecDeque<(NodeId, InputOf<Commit>)> = ids.clone().map(|id| (id, Input::Wake)).collect();
     let shares: Vec<_> = ids.skip(1).map(|id| (id, Bytes::new())).collect();
-    let (mut cost, mut outcome, mut is_begun) =
-        (Cost { messages: 0, forced: vec![0; votes.len() + 1] }, None, false);
+    let mut cost = Cost { messages: 0, forced: vec![0; votes.len() + 1] };
+    let mut outcome = None;
+    let mut is_begun = false;
     loop {
         let Some((id, input)) = inputs.pop_front() else {
             if core::mem::replace(&mut is_begun, true) {
@@ -75,7 +76,8 @@ fn transactions_cost_what_the_literature_says() {
         let mut votes = vec![Yes; n];
         votes[n - 1] = No;
         let mut forced = vec![1; n + 1];
-        (forced[0], forced[n]) = (0, 0);
+        forced[0] = 0;
+        forced[n] = 0;
         assert_eq!(run(&votes), (Cost { messages: 3 * n - 1, forced }, Outcome::Abort));
         assert_eq!(
             run(&vec![ReadOnly; n]),

@@ -41,8 +41,12 @@ impl Driver {
 
     pub(crate) fn recover(config: Config, wal: Vec<Record>) -> Result<Self, RecoverError> {
         let mut image = Image::default();
-        wal.iter().try_for_each(|record| Executor::absorb(&mut image, record.clone()))?;
-        let (now, synced) = (Time::ZERO, wal.len());
+        for record in &wal {
+            Executor::absorb(&mut image, record.clone())?;
+        }
+
+        let now = Time::ZERO;
+        let synced = wal.len();
         let node = Stepper::new(Executor::recover(config.clone(), image, 0, now)?);
         let mut driver = Self { config, node, wal, synced, ticket: Ticket::NONE, now, events: Vec::new() };
         driver.poll();

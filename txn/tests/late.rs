@@ -80,7 +80,9 @@ fn a_promise_survives_a_checkpoint_although_all_others_have_forgotten_it() {
     let slow = request(&mut lab);
     ask(&mut lab, &slow);
     vote(&mut lab, slow.txn, Vote::Yes); // and its effects take longer than 70 other transactions
-    (0..70).for_each(|_| commit(&mut lab));
+    for _ in 0..70 {
+        commit(&mut lab);
+    }
     let finish = Event::Finish { txn: slow.txn, outcome: Outcome::Commit };
     assert!(restart_from_checkpoint(&mut lab).contains(&finish));
     assert!(restart_from_checkpoint(&mut lab).contains(&finish));
@@ -92,7 +94,9 @@ pub(crate) fn a_vote_for_a_forgotten_transaction_is_rejected() {
     let slow = request(&mut lab);
     ask(&mut lab, &slow);
     restart(&mut lab, ASKS);
-    (0..70).for_each(|_| commit(&mut lab));
+    for _ in 0..70 {
+        commit(&mut lab);
+    }
     assert!(matches!(vote(&mut lab, slow.txn, Vote::Yes)[..], [Event::Refused { .. }]));
     restart(&mut lab, DECIDES);
     restart_from_checkpoint(&mut lab);
@@ -162,7 +166,9 @@ fn what_a_busy_participant_rejects_stays_rejected() {
 fn a_transaction_whose_request_was_lost_is_decided_whatever_the_limit() {
     for open_max in [1, 2, 16] {
         let mut lab = lab(open_max);
-        (0..100).for_each(|_| commit(&mut lab));
+        for _ in 0..100 {
+            commit(&mut lab);
+        }
         request(&mut lab);
         lab.lose(|_, _, message| matches!(message.body, Body::Prepare { .. }));
         let is_aborted = (0..20).any(|_| is_decided(&events(&mut lab), Outcome::Abort));

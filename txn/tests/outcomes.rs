@@ -15,7 +15,9 @@ pub(crate) fn a_driver_that_works_in_order_never_loses_an_outcome() {
     let mut driver = Driver::started(config.clone(), "");
     driver.report("pay", Report::Done("receipt".into()));
     let mut image = Image::default();
-    driver.wal.iter().for_each(|record| Executor::absorb(&mut image, record.clone()).unwrap());
+    for record in &driver.wal {
+        Executor::absorb(&mut image, record.clone()).unwrap();
+    }
     let mut node = Stepper::new(Executor::recover(config, image, 0, Time::ZERO).unwrap());
     let Some(Effect::Emit(Event::Ended { outcome, .. })) = node.poll(Time::ZERO) else {
         panic!("the saga is closed before its outcome is reported")

@@ -49,9 +49,9 @@ impl World {
         if luck == 0 {
             return Answer::None; // the call is lost
         }
+
         let refuses = luck == 1 && step != "mail";
-        let before = self.booked.get(&key).copied().filter(|_| !undo);
-        let is_booked = before.unwrap_or(!undo && !refuses);
+        let is_booked = !undo && self.booked.get(&key).copied().unwrap_or(!refuses);
         self.booked.insert(key, is_booked);
         match is_booked != undo {
             _ if luck == 2 => Answer::None, // the answer is lost
@@ -147,10 +147,12 @@ fn play(
 ) -> Past {
     let config = Config { attempts_max: 3, ..Config::new(NODE, vec![plan]) };
     let world = World { rng: Rng::new(!seed), booked: BTreeMap::new(), calls: Vec::new() };
-    let (services, mut rng) = (Arc::new(Mutex::new(world)), Rng::new(seed));
+    let services = Arc::new(Mutex::new(world));
+    let mut rng = Rng::new(seed);
     let mut lab: Lab<Sagas> = Lab::new();
     lab.start(NODE, config.clone()).expect("an empty disk");
     lab.submit(NODE, start);
+
     let mut events = 0;
     while let Some((_, event)) = lab.next_event(Duration::from_secs(600)) {
         let crash = crash.filter(|(nth, _)| *nth == events).map(|(_, moment)| moment);
@@ -165,6 +167,7 @@ fn play(
             }
             lab.submit(NODE, command);
         }
+
         if let Some(moment) = crash {
             if moment > 1 {
                 lab.run(Duration::from_millis(moment - 2));
@@ -172,6 +175,7 @@ fn play(
             lab.start(NODE, config.clone()).expect("the journal can be read");
         }
     }
+
     assert_eq!(lab.node(NODE).expect("it runs").open(), 0);
     let world = services.lock().expect("no panic");
     let booked = world.booked.iter().filter(|(_, is_booked)| **is_booked).map(|(key, _)| *key).collect();
@@ -182,7 +186,8 @@ fn play(
 pub(crate) fn a_script_does_what_its_plan_does_by_hand() {
     assert_eq!(script().plan(), plan());
     let trip = Trip { guest: "anna".into() };
-    let (mut done, mut undone) = (0, 0);
+    let mut done = 0;
+    let mut undone = 0;
     for seed in 0..depth::scaled(60) {
         let by_script = |crash| {
             let script = script();

@@ -21,7 +21,9 @@ pub(crate) fn a_stuck_compensation_stops_only_its_own_branch() {
     let mut out = OutboxOf::<Sagas>::new();
     let start = Command::Start { plan: "tour", input: Bytes::new() };
     let mut inputs = VecDeque::from([Input::Submit { tag: Tag(0), command: start }]);
-    let (mut now, mut undone, mut stuck) = (Time::ZERO, Vec::new(), Vec::<Key>::new());
+    let mut now = Time::ZERO;
+    let mut undone = Vec::new();
+    let mut stuck = Vec::<Key>::new();
     let mut settled = false;
     for _ in 0..10_000 {
         let input = inputs.pop_front().unwrap_or_else(|| {
@@ -37,7 +39,9 @@ pub(crate) fn a_stuck_compensation_stops_only_its_own_branch() {
                         ("tickets", false) | ("bus", true) => Report::Failed,
                         _ => Report::Done(run.step.into()),
                     };
-                    undone.extend(Some(run.step).filter(|_| run.key.undo && report != Report::Failed));
+                    if run.key.undo && report != Report::Failed {
+                        undone.push(run.step);
+                    }
                     inputs.push_back(Input::Submit {
                         tag: Tag(1),
                         command: Command::Report { key: run.key, report },
@@ -71,7 +75,8 @@ pub(crate) fn a_settled_call_is_not_made_again_after_a_crash() {
     let mut lab: Lab<Sagas> = Lab::new();
     lab.start(NODE, config.clone()).expect("an empty disk");
     lab.submit(NODE, Command::Start { plan: "order", input: Bytes::new() });
-    let (mut settles, mut is_noted) = (None, false);
+    let mut settles = None;
+    let mut is_noted = false;
     while let Some((_, event)) = lab.next_event(Duration::from_secs(60)) {
         match event {
             Event::Run(run) => {

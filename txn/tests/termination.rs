@@ -29,7 +29,9 @@ fn heard(refuses: NodeId, restarts: bool) -> Option<Outcome> {
                 lab.submit(id, Command::Vote { txn, vote });
             }
             Event::Finish { txn, outcome: told } => {
-                outcome = outcome.or(Some(told).filter(|_| id == DOUBTS));
+                if id == DOUBTS {
+                    outcome.get_or_insert(told);
+                }
                 lab.submit(id, Command::Done { txn });
             }
             Event::Decided { .. } if restarts => {

@@ -27,7 +27,8 @@ fn step(node: &mut Sagas, out: &mut OutboxOf<Sagas>, now: Time, input: InputOf<S
 #[test]
 fn a_timeout_counts_from_the_start_of_its_own_call() {
     let trip = Plan::new("trip").stage([Step::undoable("flight")]).stage([Step::undoable("hotel")]);
-    let (call_timeout, retry_after) = (Duration::from_secs(30), Duration::from_secs(1));
+    let call_timeout = Duration::from_secs(30);
+    let retry_after = Duration::from_secs(1);
     let config = Config { call_timeout, retry_after, ..Config::new(NodeId(1), vec![trip]) };
     let mut node = Sagas::recover(config, Image::default(), 1, Time::ZERO).expect("a good configuration");
     let mut out = OutboxOf::<Sagas>::new();
@@ -38,7 +39,8 @@ fn a_timeout_counts_from_the_start_of_its_own_call() {
     let hotel = step(&mut node, &mut out, at(10), Input::Submit { tag: Tag(2), command: booked });
     assert_eq!((hotel[0].step, hotel[0].attempt), ("hotel", 1));
 
-    let (mut now, mut again) = (at(10), Vec::new());
+    let mut now = at(10);
+    let mut again = Vec::new();
     while again.is_empty() {
         now = node.deadline().expect("the hotel has not answered").max(now);
         again = step(&mut node, &mut out, now, Input::Wake);

@@ -27,7 +27,8 @@ fn two_phase_commit_ends_alike_for_all() {
         for id in &subordinates {
             start(&mut lab, *id);
         }
-        let (mut losses, mut delays) = (rng.fork(1), rng.fork(2));
+        let mut losses = rng.fork(1);
+        let mut delays = rng.fork(2);
         let loss = Chance::ppm(u32::try_from(rng.below(300_000)).unwrap());
         lab.lose(move |_, _, _| losses.chance(loss));
         lab.delay(move |_, _, _| delays.span(Duration::from_millis(1)..Duration::from_millis(60)));
@@ -55,7 +56,9 @@ fn two_phase_commit_ends_alike_for_all() {
             let expected = if commits { Log::Committed } else { Log::Nothing };
             assert_eq!(lab.disk(*id), Some(&expected), "seed {seed}: the disk of {id}");
         }
-        committed += u32::from(commits);
+        if commits {
+            committed += 1;
+        }
     }
     assert!(!depth::is_full() || (2_000..18_000).contains(&committed), "{committed} transactions committed");
 }

@@ -16,7 +16,8 @@ use quorate_txn::{
 #[test]
 fn ids_are_parsed_as_they_are_displayed() {
     for (node, number, step) in [(0, 0, 0), (1, 7, 2), (u64::MAX, u64::MAX, u32::MAX)] {
-        let (saga, txn) = (Saga { node: NodeId(node), number }, Txn { node: NodeId(node), number });
+        let saga = Saga { node: NodeId(node), number };
+        let txn = Txn { node: NodeId(node), number };
         assert_eq!((saga.to_string().parse(), txn.to_string().parse()), (Ok(saga), Ok(txn)));
         for key in [false, true].map(|undo| Key { saga, step, undo }) {
             assert_eq!(key.to_string().parse(), Ok(key));

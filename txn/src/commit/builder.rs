@@ -6,7 +6,8 @@ use super::{Commit, Config, Image, RecoverError};
 /// [`Commit::recover`](Durable::recover).
 ///
 /// ```
-/// use quorate_txn::{NodeId, Time, commit::{Builder, Config, Image}};
+/// use quorate_txn::commit::{Builder, Config, Image};
+/// use quorate_txn::{NodeId, Time};
 ///
 /// let builder = Builder::new(Config::new(NodeId(1))).cooperative_termination(false);
 /// let node = builder.start(Image::default(), Time::ZERO)?;

@@ -8,6 +8,7 @@ use thiserror::Error;
 ///
 /// ```
 /// use std::time::Duration;
+///
 /// use quorate_txn::{NodeId, commit::Config};
 ///
 /// let config = Config { vote_timeout: Duration::from_secs(30), ..Config::new(NodeId(1)) };
@@ -69,7 +70,10 @@ impl Config {
         if self.resend_after.is_zero() {
             return Err(ConfigError::Zero { field: "resend_after" });
         }
-        if self.open_max == 0 { Err(ConfigError::Zero { field: "open_max" }) } else { Ok(()) }
+        if self.open_max == 0 {
+            return Err(ConfigError::Zero { field: "open_max" });
+        }
+        Ok(())
     }
 }
 

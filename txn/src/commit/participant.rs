@@ -55,22 +55,25 @@ impl Commit {
             self.counters.late += 1;
             return;
         }
+
         // The fence: a transaction that has ended cannot begin again.
         if let Some(outcome) = self.image.ended.get(&txn).copied() {
             self.counters.late += 1;
-            return match outcome {
+            match outcome {
                 _ if self.waits_to_notify(txn.node, txn, outcome) => {}
                 Outcome::Commit => self.send(txn.node, txn, Body::Finish(outcome), out),
                 Outcome::Abort => {
                     let vote = if self.read_only_votes.contains(&txn) { Vote::ReadOnly } else { Vote::No };
                     self.send(txn.node, txn, Body::Voted(vote), out);
                 }
-            };
+            }
+            return;
         }
+
+        let is_over_limit =
+            share.len() > self.config.share_bytes_max || self.branches.len() >= self.config.open_max;
         match self.branches.get(&txn) {
-            None if share.len() > self.config.share_bytes_max
-                || self.branches.len() >= self.config.open_max =>
-            {
+            None if is_over_limit => {
                 if !others.is_empty() {
                     self.send(txn.node, txn, Body::Voted(Vote::No), out);
                 } else if self.can_remember_end() {
@@ -103,11 +106,13 @@ impl Commit {
             self.persist(Record::Prepared { txn, share, others }, AfterSync::Vote(txn), out);
             return Ok(());
         }
+
         self.branches.remove(&txn);
         if vote == Vote::No && others.is_empty() {
             self.abort_unilaterally(txn, out);
             return Ok(());
         }
+
         if vote == Vote::ReadOnly {
             self.read_only_votes.insert(txn);
         }
@@ -130,9 +135,10 @@ impl Commit {
     /// Aborts the transactions in this range that still wait for the caller's vote, since they have ended
     /// everywhere else.
     pub(super) fn abort_preparing(&mut self, over: Range<Txn>, out: &mut OutboxOf<Self>) {
-        let is_preparing =
-            |(txn, branch): (&Txn, &Branch)| matches!(branch, Branch::Preparing { .. }).then_some(*txn);
-        for txn in self.branches.range(over).filter_map(is_preparing).collect::<Vec<_>>() {
+        let preparing =
+            self.branches.range(over).filter(|(_, branch)| matches!(branch, Branch::Preparing { .. }));
+        let preparing: Vec<Txn> = preparing.map(|(txn, _)| *txn).collect();
+        for txn in preparing {
             self.abort_unilaterally(txn, out);
         }
     }
@@ -159,7 +165,10 @@ impl Commit {
     pub(super) fn on_finish(&mut self, from: NodeId, txn: Txn, outcome: Outcome, out: &mut OutboxOf<Self>) {
         let is_known = |others: &[NodeId]| txn.node == from || others.contains(&from);
         let is_legal = match self.branches.get(&txn) {
-            None => return self.on_finish_again(from, txn, outcome, out),
+            None => {
+                self.on_finish_again(from, txn, outcome, out);
+                return;
+            }
             Some(Branch::Aborting | Branch::Finishing(_)) => return,
             Some(Branch::Preparing { others, .. }) => is_known(others) && outcome == Outcome::Abort,
             Some(Branch::Voting) => txn.node == from && outcome == Outcome::Abort,
@@ -169,6 +178,7 @@ impl Commit {
             self.counters.nonsense += 1;
             return;
         }
+
         self.branches.insert(txn, Branch::Finishing(outcome));
         out.emit(Event::Finish { txn, outcome });
     }
@@ -178,6 +188,7 @@ impl Commit {
         if txn.node != from {
             return;
         }
+
         self.remember_outcome(txn, outcome);
         match outcome {
             // If the local end is not durable yet, the acknowledgement waits for that.
@@ -210,6 +221,7 @@ impl Commit {
         if outcome == Outcome::Abort {
             self.remember_outcome(txn, outcome);
         }
+
         let is_one_phase = self.image.held.get(&txn).is_some_and(|held| held.others.is_empty());
         let record = Record::Finished { txn, outcome };
         if outcome == Outcome::Commit && !is_one_phase {
@@ -230,6 +242,7 @@ impl Commit {
             *branch = Branch::Finishing(outcome);
             out.emit(Event::Finish { txn, outcome });
         }
+
         let body =
             if to == txn.node && outcome == Outcome::Commit { Body::Finished } else { Body::Finish(outcome) };
         self.send(to, txn, body, out);
@@ -245,10 +258,14 @@ impl Commit {
     pub(super) fn on_withdraw(&mut self, txn: Txn, oldest: u64, out: &mut OutboxOf<Self>) {
         let end = match self.branches.get(&txn) {
             Some(Branch::Voting | Branch::InDoubt | Branch::Aborting) => return,
-            Some(Branch::Preparing { .. }) => return self.abort_unilaterally(txn, out),
+            Some(Branch::Preparing { .. }) => {
+                self.abort_unilaterally(txn, out);
+                return;
+            }
             Some(Branch::Finishing(outcome)) => Some(*outcome),
             None => self.image.ended.get(&txn).copied(),
         };
+
         match end {
             _ if self.waits_to_notify(txn.node, txn, Outcome::Abort) => {}
             Some(outcome) => self.send(txn.node, txn, Body::Finish(outcome), out),

@@ -130,7 +130,8 @@ impl Image {
                 self.starts = number;
             }
             Record::Committed { number, participants } => {
-                if self.committed.insert(number, participants).is_some() {
+                let earlier = self.committed.insert(number, participants);
+                if earlier.is_some() {
                     return Err(RecordError::Contradiction { number });
                 }
             }
@@ -140,7 +141,11 @@ impl Image {
             Record::Prepared { txn, share, others } => {
                 // A checkpoint may also hold a transaction that is forgotten, but which the caller is still
                 // finishing.
-                if self.ended.contains_key(&txn) || self.held.insert(txn, Held { share, others }).is_some() {
+                if self.ended.contains_key(&txn) {
+                    return Err(RecordError::Late { txn });
+                }
+                let earlier = self.held.insert(txn, Held { share, others });
+                if earlier.is_some() {
                     return Err(RecordError::Late { txn });
                 }
             }

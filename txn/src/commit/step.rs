@@ -1,4 +1,3 @@
-use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
 use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
@@ -6,7 +5,7 @@ use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Ti
 use super::{
     event::{Command, Event},
     message::{Body, Message, Txn},
-    node::{AfterSync, Commit},
+    node::{AfterSync, Commit, LocalMessage},
     record::{Record, remove_range},
     timer::Timer,
 };
@@ -21,36 +20,30 @@ impl Machine for Commit {
         let now = self.clock.advance(now);
         self.start(now, out);
         self.on_local(out);
+
         match input {
             Input::Receive { from, message } => self.on_message(from, message, out),
             Input::Submit { tag, command } => self.on_command(now, tag, command, out),
             Input::Persisted(ticket) => self.on_persisted(now, ticket, out),
-            Input::Wake => {
-                // At the end of time, no task could be rescheduled later.
-                while let Some(timer) = self.agenda.pop_due(now).filter(|_| now < Time::MAX) {
-                    self.on_due(now, timer, out);
-                }
-            }
+            Input::Wake => self.on_wake(now, out),
         }
         self.on_local(out);
     }
 
     fn deadline(&self) -> Option<Time> {
-        let local_at = self.local.front().map(|_| self.clock.latest());
-        self.starts_at.or(local_at).or_else(|| self.agenda.deadline())
+        if self.starts_at.is_some() {
+            self.starts_at
+        } else if self.local.is_empty() {
+            self.agenda.deadline()
+        } else {
+            Some(self.clock.latest())
+        }
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.starts_at.is_some(), &self.image, &self.after_sync).hash(&mut hasher);
-        (
-            &self.undecided,
-            self.begun,
-            &self.unacknowledged,
-            &self.branches,
-            &self.read_only_votes,
-            &self.outcomes,
-        )
-            .hash(&mut hasher);
+        (&self.undecided, self.begun, &self.unacknowledged).hash(&mut hasher);
+        (&self.branches, &self.read_only_votes, &self.outcomes).hash(&mut hasher);
     }
 }
 
@@ -58,20 +51,23 @@ impl Commit {
     /// Reports the prepared transactions to the caller, inquires about their outcomes, and retransmits
     /// unacknowledged commits.
     fn start(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if self.starts_at.take().is_none() {
+        if self.starts_at.is_none() {
             return;
         }
+        self.starts_at = None;
+
         let promised = self.image.held.iter().map(|(txn, held)| (*txn, held.share.clone())).collect();
         out.emit(Event::Recovered { promised });
         self.persist(Record::Started(self.image.starts + 1), AfterSync::Begin, out);
+
         self.resume_branches(now, out);
-        for number in self.unacknowledged.keys().copied().collect::<Vec<_>>() {
+        for &number in self.unacknowledged.keys() {
             self.agenda.add(now, Timer::Retransmit { number, retries: 0 });
         }
     }
 
     fn on_local(&mut self, out: &mut OutboxOf<Self>) {
-        while let Some((from, txn, body)) = self.local.pop_front() {
+        while let Some(LocalMessage { from, txn, body }) = self.local.pop_front() {
             self.on_body(from, Message { oldest: self.oldest_for(self.config.id), txn, body }, out);
         }
     }
@@ -91,21 +87,25 @@ impl Commit {
     pub fn forget(&mut self, node: NodeId, below: u64, out: &mut OutboxOf<Self>) {
         let over = Txn { node, number: 0 }..Txn { node, number: below };
         let forget_at = self.forget_at.min(self.config.open_max);
-        if self.image.ended.len() >= forget_at
-            && self.image.ended.range(over.clone()).nth(forget_at / 2).is_some()
-        {
-            self.abort_preparing(over.clone(), out);
-            while let Some(txn) = self.read_only_votes.range(over.clone()).next().copied() {
-                self.read_only_votes.remove(&txn);
-            }
-            remove_range(&mut self.outcomes, over);
-            self.note(Record::Forgotten { node, below }, out);
+        let has_enough = self.image.ended.len() >= forget_at
+            && self.image.ended.range(over.clone()).nth(forget_at / 2).is_some();
+        if !has_enough {
+            return;
         }
+
+        self.abort_preparing(over.clone(), out);
+        while let Some(txn) = self.read_only_votes.range(over.clone()).next().copied() {
+            self.read_only_votes.remove(&txn);
+        }
+        remove_range(&mut self.outcomes, over);
+        self.note(Record::Forgotten { node, below }, out);
     }
 
     fn on_body(&mut self, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
         let Message { oldest, txn, body } = message;
-        let (is_own, is_coordinator) = (txn.node == self.config.id, txn.node == from);
+        let is_own = txn.node == self.config.id;
+        let is_coordinator = txn.node == from;
+
         match body {
             Body::Prepare { share, others } if is_coordinator => self.on_prepare(txn, share, others, out),
             Body::Voted(vote) if is_own => self.on_voted(from, txn, vote, out),
@@ -131,6 +131,7 @@ impl Commit {
             Command::Vote { txn, vote } => self.vote(*txn, *vote, out),
             Command::Done { txn } => self.done(*txn, out),
         };
+
         out.emit(match result {
             Ok(()) => Event::Noted { tag },
             Err(refusal) => Event::Refused { tag, command, refusal },
@@ -141,6 +142,7 @@ impl Commit {
         if !out.has_issued(ticket) {
             return;
         }
+
         while self.after_sync.front().is_some_and(|(waiting, _)| *waiting <= ticket) {
             let Some((_, action)) = self.after_sync.pop_front() else { return };
             match action {
@@ -149,6 +151,16 @@ impl Commit {
                 AfterSync::Vote(txn) => self.on_vote_durable(now, txn, out),
                 AfterSync::Notify(to, txn, outcome) => self.announce_end(to, txn, outcome, out),
             }
+        }
+    }
+
+    fn on_wake(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        while let Some(timer) = self.agenda.pop_due(now) {
+            // At the end of time, no task could be rescheduled later.
+            if now == Time::MAX {
+                return;
+            }
+            self.on_due(now, timer, out);
         }
     }
 

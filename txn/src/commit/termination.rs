@@ -1,8 +1,6 @@
 //! The termination protocol: an in-doubt participant asks the coordinator, which presumes an abort, and then
 //! the other participants (cooperative termination).
 
-use alloc::vec::Vec;
-
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use super::{
@@ -14,8 +12,8 @@ use super::{
 
 impl Commit {
     pub(super) fn schedule_inquiry(&mut self, now: Time, txn: Txn, retries: u32) {
-        self.agenda
-            .add(now + self.backoff(retries), Timer::Inquire { txn, retries: retries.saturating_add(1) });
+        let at = now + self.backoff(retries);
+        self.agenda.add(at, Timer::Inquire { txn, retries: retries.saturating_add(1) });
     }
 
     /// Inquires about an overdue outcome. If the coordinator does not respond, another participant may know
@@ -24,13 +22,16 @@ impl Commit {
         if !self.branches.get(&txn).is_some_and(Branch::is_in_doubt) {
             return;
         }
+
         self.counters.repeats += 1;
-        let others = self.image.held.get(&txn).map(|held| held.others.clone()).unwrap_or_default();
-        let others = others.into_iter().filter(|_| retries > 1 && txn.node != self.config.id);
-        for node in
-            core::iter::once(txn.node).chain(others.filter(|node| *node != txn.node)).collect::<Vec<_>>()
-        {
-            self.send(node, txn, Body::Ask, out);
+        self.send(txn.node, txn, Body::Ask, out);
+        if retries > 1 && txn.node != self.config.id {
+            let others = self.image.held.get(&txn).map(|held| held.others.clone()).unwrap_or_default();
+            for node in others {
+                if node != txn.node {
+                    self.send(node, txn, Body::Ask, out);
+                }
+            }
         }
         self.schedule_inquiry(now, txn, retries);
     }
@@ -53,10 +54,13 @@ impl Commit {
     /// commit record has aborted (presumed abort).
     fn outcome_of(&self, number: u64) -> Option<Outcome> {
         if self.image.committed.contains_key(&number) {
-            return self.unacknowledged.contains_key(&number).then_some(Outcome::Commit);
+            let is_durable = self.unacknowledged.contains_key(&number);
+            return is_durable.then_some(Outcome::Commit);
         }
+
         let is_issued = number <= self.number(self.begun);
-        (is_issued && !self.undecided.contains_key(&number)).then_some(Outcome::Abort)
+        let has_aborted = is_issued && !self.undecided.contains_key(&number);
+        has_aborted.then_some(Outcome::Abort)
     }
 
     /// The outcome as far as this participant has learned it from the coordinator. Its own vote of no does

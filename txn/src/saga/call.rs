@@ -87,14 +87,20 @@ impl Open {
 
     /// Makes a call that was queued.
     pub(super) fn run(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
-        let call = self.steps[step].call.as_mut();
-        let Some(call) = call.filter(|call| call.state == State::Queued) else { return };
+        let Some(call) = &mut self.steps[step].call else { return };
+        if call.state != State::Queued {
+            return;
+        }
+
         let until = shared.clock.latest() + shared.config.call_timeout;
-        (call.attempt, call.state) = (call.attempt.saturating_add(1), State::Running(until));
-        let (undo, attempt) = (call.undo, call.attempt);
+        call.attempt = call.attempt.saturating_add(1);
+        call.state = State::Running(until);
+        let Call { undo, attempt, .. } = *call;
+
         let name = self.name_of(step);
         shared.slots.take(name);
         self.set_timer(until, shared);
+
         out.emit(Event::Run(Run {
             key: self.key(step, undo),
             plan: self.compiled.plan.name(),
@@ -164,8 +170,10 @@ impl Open {
         self.free_slot(step, shared);
         let Some(call) = &self.steps[step].call else { return };
         if !call.undo && self.recorded_unknown == Some(step) {
-            return self.end_recorded_unknown(step, report, shared, out);
+            self.end_recorded_unknown(step, report, shared, out);
+            return;
         }
+
         let kind = self.compiled.plan.steps()[step].kind;
         let is_last_attempt = self.is_compensating || call.attempt >= shared.config.attempts_max;
         let end = match (call.undo, kind, report) {
@@ -175,8 +183,12 @@ impl Open {
             (false, Kind::Undoable, Report::Failed) if self.failure.is_some() => End::Undone,
             (false, Kind::Undoable | Kind::Pivot, Report::Failed) => End::Failed,
             (false, Kind::Undoable, Report::Unknown) if is_last_attempt => End::Unknown,
-            _ => return self.retry(step, shared, out),
+            _ => {
+                self.retry(step, shared, out);
+                return;
+            }
         };
+
         if self.failure.is_none() && end.result().is_none() {
             self.failure = Some(self.failure_of(step));
         }
@@ -189,10 +201,14 @@ impl Open {
         let doublings = (call.attempt - 1).min(6);
         let at = shared.clock.latest() + shared.config.retry_after.saturating_mul(1 << doublings);
         call.state = State::Backoff(at);
+
         let undo = call.undo;
-        let is_newly_stuck =
-            call.attempt >= shared.config.attempts_max && !mem::replace(&mut call.is_stuck, true);
+        let is_newly_stuck = !call.is_stuck && call.attempt >= shared.config.attempts_max;
+        if is_newly_stuck {
+            call.is_stuck = true;
+        }
         self.set_timer(at, shared);
+
         if is_newly_stuck {
             out.emit(Event::Stuck { key: self.key(step, undo) });
             if undo {

@@ -6,7 +6,7 @@ use quorate_machine::{OutboxOf, Tag};
 use super::{
     event::{Refusal, Report},
     executor::{Event, Executor, Failure},
-    open::{AfterSync, Open, Progress, Shared, number},
+    open::{AfterSync, Open, Progress, Shared, Unsynced, number},
     plan::Kind,
     record::{End, Record},
 };
@@ -26,12 +26,13 @@ impl Open {
             self.failure = Some(Failure::Cancelled);
             self.stop(shared, out);
         }
-        match shared.after_sync.back().filter(|_| !self.is_compensating) {
-            Some(&(ticket, ..)) => {
+
+        match shared.after_sync.back() {
+            Some(&Unsynced { ticket, .. }) if !self.is_compensating => {
                 self.outstanding += 1;
-                shared.after_sync.push_back((ticket, self.name.number, AfterSync::Cancel(tag)));
+                shared.wait_for_sync(ticket, self.name.number, AfterSync::Cancel(tag));
             }
-            None => out.emit(Event::CancelAccepted { tag, saga: self.name }),
+            _ => out.emit(Event::CancelAccepted { tag, saga: self.name }),
         }
         Ok(())
     }
@@ -59,6 +60,7 @@ impl Open {
             }
             return;
         };
+
         if self.abandon_waiting(shared, out) == 0 {
             self.record_unknown(running, shared, out);
         }
@@ -68,11 +70,8 @@ impl Open {
     /// nor lacks its result.
     fn record_unknown(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         let record = Record::Step { number: self.name.number, step: number(step), end: End::Unknown };
-        shared.after_sync.push_back((
-            out.persist(record),
-            self.name.number,
-            AfterSync::Advance { has_failed: true },
-        ));
+        let ticket = out.persist(record);
+        shared.wait_for_sync(ticket, self.name.number, AfterSync::Advance { has_failed: true });
         self.recorded_unknown = Some(step);
         self.outstanding += 1;
     }
@@ -87,10 +86,14 @@ impl Open {
         out: &mut OutboxOf<Executor>,
     ) {
         let end = match report {
-            Report::Failed => return self.end_step(step, End::Undone, shared, out),
+            Report::Failed => {
+                self.end_step(step, End::Undone, shared, out);
+                return;
+            }
             Report::Done(result) => End::Done(result.clone()),
             Report::Unknown => End::Unknown,
         };
+
         self.steps[step] = Progress { end, call: None };
         // The saga cannot end here, since this step has yet to be compensated.
         self.advance(false, shared, out);

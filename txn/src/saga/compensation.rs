@@ -16,34 +16,36 @@ use super::{
 impl Open {
     /// Calls the compensations that are due next. Returns whether all steps are compensated.
     pub(super) fn compensate_next(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
-        let compiled = &self.compiled;
-        let (mut held, mut next, mut is_over) = (BTreeSet::<&str>::new(), Vec::new(), true);
-        let (mut stage, mut highest) = (self.stage, 0);
-        loop {
-            let mut waits = false;
-            for step in compiled.plan.stage_of(stage) {
+        let plan = &self.compiled.plan;
+        // The steps that a stuck compensation holds back. By name: a step can take hundreds that have one name.
+        let mut held = BTreeSet::<&str>::new();
+        let mut next = Vec::new();
+        let mut last_unfinished = None;
+
+        for stage in (0..=self.stage).rev() {
+            let mut blocks_earlier_stages = false;
+            for step in plan.stage_of(stage) {
                 let Progress { end: End::Done(_) | End::Unknown, call } = &self.steps[step] else { continue };
-                if core::mem::take(&mut is_over) {
-                    highest = stage;
-                }
-                // By name: an indexed step can take hundreds of steps that have one name.
-                let Step { name, takes, .. } = &compiled.plan.steps()[step];
+                last_unfinished.get_or_insert(stage);
+
+                let Step { name, takes, .. } = &plan.steps()[step];
                 if held.contains(name) || call.as_ref().is_some_and(|call| call.is_stuck) {
                     held.extend(takes.iter().copied());
-                } else {
-                    waits = true;
-                    next.extend(Some(step).filter(|_| call.is_none()));
+                    continue;
+                }
+
+                blocks_earlier_stages = true;
+                if call.is_none() {
+                    next.push(step);
                 }
             }
-            if waits || stage == 0 {
+            if blocks_earlier_stages {
                 break;
             }
-            stage -= 1;
         }
-        if is_over {
-            return true;
-        }
-        self.stage = highest;
+
+        let Some(stage) = last_unfinished else { return true };
+        self.stage = stage;
         for step in next {
             self.call(step, true, shared, out);
         }

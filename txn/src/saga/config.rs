@@ -82,6 +82,7 @@ impl Config {
                 return Err(ConfigError::TwoPlans { plan: plan.name() });
             }
         }
+
         let fields = [
             ("call_timeout", self.call_timeout.is_zero()),
             ("retry_after", self.retry_after.is_zero()),

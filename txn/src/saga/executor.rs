@@ -26,7 +26,7 @@ use super::{
     config::Config,
     error::RecoverError,
     event::{Key, Refusal, Report, Saga},
-    open::{AfterSync, Open, Shared},
+    open::{AfterSync, Open, Shared, Unsynced},
     record::{Image, Record},
     slots::Slots,
 };
@@ -42,7 +42,8 @@ use super::{
 /// use quorate_txn::{Durable, Effect, NodeId, Stepper, Time};
 ///
 /// let plan = Plan::new("trip").stage([Step::undoable("hotel")]).stage([Step::pivot("pay")]);
-/// let (config, now) = (Config::new(NodeId(1), vec![plan]), Time::ZERO);
+/// let config = Config::new(NodeId(1), vec![plan]);
+/// let now = Time::ZERO;
 /// let mut node = Stepper::new(Executor::recover(config, Image::default(), 0, now)?);
 /// node.submit(now, Command::Start { plan: "trip", input: "ann".into() });
 ///
@@ -87,6 +88,7 @@ impl Durable for Executor {
 
     fn recover(config: Config, image: Image, _: u64, now: Time) -> Result<Self, RecoverError> {
         config.validate()?;
+
         let plans = config
             .plans
             .iter()
@@ -101,6 +103,7 @@ impl Durable for Executor {
         };
         let mut node =
             Self { starts_at: Some(now), begun: image.begun, plans, open: IndexMap::default(), shared };
+
         for (number, kept) in image.sagas {
             let name = Saga { node: node.shared.config.id, number };
             let is_same = |compiled: &Arc<CompiledPlan>| {
@@ -118,6 +121,7 @@ impl Durable for Executor {
         for saga in self.in_order() {
             saga.checkpoint(record);
         }
+
         if self.begun > 0 && !self.open.contains_key(&self.begun) {
             // Keep the latest number, so that the numbers of ended sagas are not reused.
             record(Record::Begun {
@@ -140,9 +144,11 @@ impl Machine for Executor {
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         self.shared.clock.advance(now);
-        if self.starts_at.take().is_some() {
+        if self.starts_at.is_some() {
+            self.starts_at = None;
             self.resume(out);
         }
+
         match input {
             Input::Receive { .. } => {}
             Input::Submit { tag, command } => self.on_command(tag, command, out),
@@ -158,7 +164,9 @@ impl Machine for Executor {
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.starts_at.is_some(), self.begun, self.open.len()).hash(&mut hasher);
-        self.in_order().for_each(|saga| saga.hash(&mut hasher));
+        for saga in self.in_order() {
+            saga.hash(&mut hasher);
+        }
         (&self.shared.after_sync, &self.shared.slots).hash(&mut hasher);
     }
 }
@@ -170,16 +178,18 @@ impl Executor {
     /// ```
     /// # use std::time::Duration;
     /// use quorate_txn::saga::executor::{Command, Executor};
-    /// use quorate_txn::{Lab, NodeId, saga::{Config, Plan, Step}};
+    /// use quorate_txn::saga::{Config, Plan, Step};
+    /// use quorate_txn::{Lab, NodeId};
     ///
-    /// let (node, mut lab) = (NodeId(1), Lab::<Executor>::new());
+    /// let node = NodeId(1);
+    /// let mut lab = Lab::<Executor>::new();
     /// lab.start(node, Config::new(node, vec![Plan::new("trip").stage([Step::undoable("hotel")])]))?;
     /// lab.submit(node, Command::Start { plan: "trip", input: "ann".into() });
     /// lab.run(Duration::from_secs(1));
     ///
-    /// let open = lab.node(node).unwrap().list();
-    /// let open = open.map(|it| format!("{} {} at stage {}", it.plan, it.saga, it.stage));
-    /// assert_eq!(open.collect::<Vec<_>>(), ["trip n1-1 at stage 0"]);
+    /// let status = lab.node(node).unwrap().list().next().unwrap();
+    /// assert_eq!(status.saga.to_string(), "n1-1");
+    /// assert_eq!(status.stage, 0);
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn list(&self) -> impl Iterator<Item = Status> {
@@ -205,8 +215,10 @@ impl Executor {
     /// The plan of a saga with this input.
     fn compile(&self, plan: &str, input: &[u8]) -> Result<Arc<CompiledPlan>, Refusal> {
         let compiled = self.plans.get(plan).ok_or(Refusal::UnknownPlan)?;
-        let generated = compiled.plan.generate(input)?;
-        Ok(generated.map_or_else(|| Arc::clone(compiled), |plan| Arc::new(CompiledPlan::new(plan))))
+        match compiled.plan.generate(input)? {
+            Some(plan) => Ok(Arc::new(CompiledPlan::new(plan))),
+            None => Ok(Arc::clone(compiled)),
+        }
     }
 
     fn on_command(&mut self, tag: Tag, command: Command, out: &mut OutboxOf<Self>) {
@@ -236,11 +248,12 @@ impl Executor {
             return Err(Refusal::Busy);
         }
         let compiled = self.compile(plan, input)?;
+
         self.begun += 1;
         let saga =
             Open::new(Saga { node: self.shared.config.id, number: self.begun }, compiled, input.clone());
         let ticket = out.persist(saga.begun());
-        self.shared.after_sync.push_back((ticket, self.begun, AfterSync::Start(tag)));
+        self.shared.wait_for_sync(ticket, self.begun, AfterSync::Start(tag));
         self.open.insert(self.begun, saga);
         Ok(())
     }
@@ -253,10 +266,14 @@ impl Executor {
         out: &mut OutboxOf<Self>,
     ) -> Result<(), Refusal> {
         let saga = self.open.get_mut(&key.saga.number).ok_or(Refusal::NotRunning)?;
-        saga.call_of(key).filter(|call| call.attempt > 0).ok_or(Refusal::NotRunning)?;
+        let was_called = saga.call_of(key).is_some_and(|call| call.attempt > 0);
+        if !was_called {
+            return Err(Refusal::NotRunning);
+        }
         if let Report::Done(result) = report {
             self.shared.check_size(result)?;
         }
+
         saga.end_attempt(key.step as usize, report, &mut self.shared, out);
         out.emit(Event::Noted { tag });
         Ok(())
@@ -264,19 +281,27 @@ impl Executor {
 
     fn settle(&mut self, tag: Tag, key: Key, out: &mut OutboxOf<Self>) -> Result<(), Refusal> {
         let saga = self.open.get_mut(&key.saga.number).ok_or(Refusal::NotStuck)?;
-        saga.call_of(key).filter(|call| call.is_stuck).ok_or(Refusal::NotStuck)?;
+        let is_stuck = saga.call_of(key).is_some_and(|call| call.is_stuck);
+        if !is_stuck {
+            return Err(Refusal::NotStuck);
+        }
+
         saga.settle(tag, key, &mut self.shared, out);
         Ok(())
     }
 
     fn cancel(&mut self, tag: Tag, name: Saga, out: &mut OutboxOf<Self>) -> Result<(), Refusal> {
-        let saga = self.open.get_mut(&name.number).filter(|saga| saga.name == name && saga.has_started());
-        saga.ok_or(Refusal::UnknownSaga)?.cancel(tag, &mut self.shared, out)
+        match self.open.get_mut(&name.number) {
+            Some(saga) if saga.name == name && saga.has_started() => saga.cancel(tag, &mut self.shared, out),
+            _ => Err(Refusal::UnknownSaga),
+        }
     }
 
     fn resume(&mut self, out: &mut OutboxOf<Self>) {
         for number in self.open.keys().copied().collect::<Vec<_>>() {
-            if self.open.get_mut(&number).is_some_and(|saga| saga.resume(&mut self.shared, out)) {
+            let Some(saga) = self.open.get_mut(&number) else { continue };
+            let has_ended = saga.resume(&mut self.shared, out);
+            if has_ended {
                 self.finish(number, out);
             }
         }
@@ -286,11 +311,13 @@ impl Executor {
         if !out.has_issued(ticket) {
             return;
         }
-        while self.shared.after_sync.front().is_some_and(|(waiting, ..)| *waiting <= ticket) {
-            let Some((_, number, action)) = self.shared.after_sync.pop_front() else { return };
+
+        while self.shared.after_sync.front().is_some_and(|unsynced| unsynced.ticket <= ticket) {
+            let Some(Unsynced { number, action, .. }) = self.shared.after_sync.pop_front() else { return };
             if let AfterSync::Settle(tag) = action {
                 out.emit(Event::Noted { tag });
             }
+
             let Some(saga) = self.open.get_mut(&number) else { continue };
             let has_ended = match action {
                 AfterSync::Start(tag) => {
@@ -316,7 +343,9 @@ impl Executor {
     fn finish(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let Some(mut saga) = self.open.swap_remove(&number) else { return };
         saga.cancel_timer(&mut self.shared);
-        let (plan, outcome) = (saga.compiled.plan.name(), saga.outcome());
+
+        let plan = saga.compiled.plan.name();
+        let outcome = saga.outcome();
         out.emit(Event::Ended { saga: saga.name, plan, input: saga.input, outcome });
         out.note(Record::Ended { number });
     }
@@ -327,6 +356,7 @@ impl Executor {
         if now == Time::MAX {
             return;
         }
+
         while let Some(number) = self.shared.agenda.pop_due(now) {
             if let Some(saga) = self.open.get_mut(&number) {
                 saga.on_timer(&mut self.shared, out);

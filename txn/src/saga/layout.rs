@@ -46,6 +46,13 @@ enum Kind {
     Variant,
 }
 
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Enum {
+    type_name: &'static str,
+    /// Includes their aliases.
+    variants: Names,
+}
+
 /// Deserializes values one after the other, and records how their types interpret each byte.
 #[derive(Default)]
 pub(super) struct Layout<'de> {
@@ -64,8 +71,8 @@ pub(super) struct Layout<'de> {
     structs: BTreeSet<(usize, Names)>,
     /// The field names whose offsets are unknown.
     unplaced: BTreeSet<&'static str>,
-    /// The type of the enum at each offset, and its variants with their aliases.
-    enums: BTreeMap<usize, (&'static str, Names)>,
+    /// The enum at each offset.
+    enums: BTreeMap<usize, Enum>,
     /// Asks the enum at this offset which variant has this name.
     lookup: Option<(usize, &'static str)>,
     /// The result of `lookup`: a hash of the variant's position.
@@ -86,7 +93,9 @@ impl<'de> Layout<'de> {
         #[allow(clippy::redundant_closure_for_method_calls, reason = "the method is tied to one lifetime")]
         self.readers.push(|layout| layout.read::<T>());
         self.wanted = type_name::<T>();
-        self.has_failed = self.has_failed || T::deserialize(&mut *self).is_err();
+        if !self.has_failed {
+            self.has_failed = T::deserialize(&mut *self).is_err();
+        }
     }
 
     /// Whether this valid encoding of a `T` may reach one of the program's own conversions.
@@ -111,7 +120,8 @@ impl<'de> Layout<'de> {
         let common = self.len().min(other.len());
         let kind = self.kinds.iter().zip(&other.kinds).position(|(ours, theirs)| ours != theirs);
         let ends_early = |one: &Self, other: &Self| !one.has_failed && one.len() < other.len();
-        let length = (ends_early(self, other) || ends_early(other, self)).then_some(common);
+        let length = if ends_early(self, other) || ends_early(other, self) { Some(common) } else { None };
+
         let names = [self.moved_name(other, common), self.swapped_field(other), self.moved_variant(other)];
         [kind, length].into_iter().chain(names).flatten().min()
     }
@@ -119,54 +129,74 @@ impl<'de> Layout<'de> {
     /// A name that only one side has was renamed, which changes no value. One that both have at different
     /// offsets was moved.
     fn moved_name(&self, other: &Self, end: usize) -> Option<usize> {
-        let only = |one: &Self, other: &Self| -> BTreeMap<&str, usize> {
-            one.names
-                .iter()
-                .rev()
-                .filter(|name| {
-                    name.1 < end && !other.names.contains(name) && !other.unplaced.contains(name.0)
-                })
-                .copied()
-                .collect()
-        };
-        let theirs = only(other, self);
-        only(self, other).iter().filter_map(|(name, at)| Some(*at.min(theirs.get(name)?))).min()
+        let ours = self.names_missing_in(other, end);
+        let theirs = other.names_missing_in(self, end);
+        let moved = ours.iter().filter_map(|(name, our_offset)| {
+            let their_offset = theirs.get(name)?;
+            Some(*our_offset.min(their_offset))
+        });
+        moved.min()
+    }
+
+    /// For each name, the first offset before `end` at which `other` is known not to have it.
+    fn names_missing_in(&self, other: &Self, end: usize) -> BTreeMap<&'static str, usize> {
+        let mut missing = BTreeMap::new();
+        for &(name, offset) in &self.names {
+            if offset < end && !other.names.contains(&(name, offset)) && !other.unplaced.contains(name) {
+                missing.entry(name).or_insert(offset);
+            }
+        }
+        missing
     }
 
     /// Aliases hide the offsets of fields, but not their order.
     fn swapped_field(&self, other: &Self) -> Option<usize> {
-        let is_swapped = |ours: Names, theirs: Names| {
-            !ours.iter().filter_map(|name| theirs.iter().position(|it| it == name)).is_sorted()
-        };
-        self.structs.difference(&other.structs).find_map(|(at, ours)| {
-            let here = other.structs.range((*at, &[][..])..(at + 1, &[][..]));
-            let mut theirs = here.filter(|it| !self.structs.contains(it));
-            theirs.any(|(_, theirs)| is_swapped(ours, theirs)).then_some(*at)
-        })
+        const NO_NAMES: Names = &[];
+
+        for &(at, ours) in self.structs.difference(&other.structs) {
+            for &(_, theirs) in other.structs.range((at, NO_NAMES)..(at + 1, NO_NAMES)) {
+                let their_positions =
+                    ours.iter().filter_map(|name| theirs.iter().position(|field| field == name));
+                if !self.structs.contains(&(at, theirs)) && !their_positions.is_sorted() {
+                    return Some(at);
+                }
+            }
+        }
+        None
     }
 
     /// Aliases shift the lists of names, so different enums are asked for the positions.
     fn moved_variant(&self, other: &Self) -> Option<usize> {
         let mut compared = BTreeSet::new();
-        self.enums.iter().find_map(|(&at, &(our_type, ours))| {
-            let (their_type, theirs) = *other.enums.get(&at)?;
-            let has_moved = |(nth, name): (usize, &&'static str)| {
-                theirs.contains(name)
-                    && match (self.position_of(at, name), other.position_of(at, name)) {
-                        (Some(one), Some(another)) => one != another,
-                        _ => theirs.get(nth) != Some(name),
-                    }
-            };
-            let pair = ((our_type, ours), (their_type, theirs));
-            let is_open = pair.0 != pair.1 && compared.insert(pair);
-            (is_open && ours.iter().enumerate().any(has_moved)).then_some(at)
-        })
+        for (&at, ours) in &self.enums {
+            let Some(theirs) = other.enums.get(&at) else { continue };
+            if ours == theirs || compared.contains(&(ours, theirs)) {
+                continue;
+            }
+            compared.insert((ours, theirs));
+
+            for (nth, name) in ours.variants.iter().enumerate() {
+                if !theirs.variants.contains(name) {
+                    continue;
+                }
+                let has_moved = match (self.position_of(at, name), other.position_of(at, name)) {
+                    (Some(one), Some(another)) => one != another,
+                    _ => theirs.variants.get(nth) != Some(name),
+                };
+                if has_moved {
+                    return Some(at);
+                }
+            }
+        }
+        None
     }
 
     /// Identifies the position of a variant of the enum at an offset, if its `Deserialize` is derived.
     fn position_of(&self, at: usize, name: &'static str) -> Option<u64> {
         let mut again = Layout { lookup: Some((at, name)), ..Layout::new(self.bytes, self.is_sample) };
-        self.readers.iter().for_each(|read| read(&mut again));
+        for read in &self.readers {
+            read(&mut again);
+        }
         again.position
     }
 
@@ -188,7 +218,7 @@ impl<'de> Layout<'de> {
 
     /// Stops reading a sample, unless only the standard library's types would receive it.
     fn withhold_sample(&self, receiver: &str) -> Result<()> {
-        let mut paths = receiver.split(|it: char| !it.is_alphanumeric() && it != '_' && it != ':');
+        let mut paths = receiver.split(|c: char| !c.is_alphanumeric() && c != '_' && c != ':');
         let is_standard = |path: &str| {
             path.split_once("::").is_none_or(|(root, _)| matches!(root, "core" | "alloc" | "std"))
         };
@@ -206,13 +236,15 @@ impl<'de> Layout<'de> {
 
     /// Reads a one-byte primitive. From 128 on, it is recorded as `high`.
     fn take_byte<T: Deserialize<'de>>(&mut self, high: Kind) -> Result<T> {
-        self.take(if self.rest.first().is_some_and(|byte| *byte >= 128) { high } else { Kind::Unsigned })
+        let is_high = self.rest.first().is_some_and(|byte| *byte >= 128);
+        self.take(if is_high { high } else { Kind::Unsigned })
     }
 
     /// Reads a primitive that is encoded like a `Vec<u8>`, and records it like one.
     fn take_bytes<T: Deserialize<'de>>(&mut self) -> Result<T> {
         let (content, _) = postcard::take_from_bytes::<&[u8]>(self.rest)?;
         let value = self.take(Kind::Length)?;
+
         self.kinds.truncate(self.len() - content.len());
         self.kinds
             .extend(content.iter().map(|byte| if *byte >= 128 { Kind::HighByte } else { Kind::Unsigned }));
@@ -333,7 +365,7 @@ impl<'de> Deserializer<'de> for &mut Layout<'de> {
         visitor: V,
     ) -> Result<V::Value> {
         self.name(name);
-        self.enums.insert(self.len(), (type_name::<V::Value>(), variants));
+        self.enums.insert(self.len(), Enum { type_name: type_name::<V::Value>(), variants });
         self.composite(|layout| visitor.visit_enum(layout))
     }
 
@@ -350,11 +382,14 @@ impl<'de> EnumAccess<'de> for &mut Layout<'de> {
         if let Some((_, name)) = self.lookup.filter(|(at, _)| *at == self.len()) {
             // serde's derive identifies a variant by a private enum with the same order.
             let variant = seed.deserialize(IntoDeserializer::<Error>::into_deserializer(name))?;
-            let mut hasher = SipHasher13::new();
-            discriminant(&variant).hash(&mut hasher);
-            self.position = type_name::<S::Value>().ends_with("::__Field").then(|| hasher.finish());
+            if type_name::<S::Value>().ends_with("::__Field") {
+                let mut hasher = SipHasher13::new();
+                discriminant(&variant).hash(&mut hasher);
+                self.position = Some(hasher.finish());
+            }
             return Err(Error::SerdeDeCustom);
         }
+
         let index: u32 = self.take(Kind::Variant)?;
         Ok((seed.deserialize(index.into_deserializer())?, self))
     }
@@ -380,6 +415,7 @@ impl<'de> VariantAccess<'de> for &mut Layout<'de> {
         let mut offsets = Vec::new();
         let value =
             visitor.visit_seq(Elements { offsets: Some(&mut offsets), ..self.elements(fields.len()) });
+
         // If there are more names than fields, some are aliases, and it is unknown which. Or a field has
         // rejected the bytes.
         if offsets.len() == fields.len() {
@@ -403,8 +439,11 @@ impl<'de> SeqAccess<'de> for Elements<'_, 'de> {
     type Error = Error;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>> {
-        let Some(left) = self.left.checked_sub(1) else { return Ok(None) };
-        self.left = left;
+        if self.left == 0 {
+            return Ok(None);
+        }
+        self.left -= 1;
+
         if let Some(offsets) = &mut self.offsets {
             offsets.push(self.layout.len());
         }

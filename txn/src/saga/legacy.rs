@@ -76,9 +76,14 @@ impl Machine for Sagas {
             Input::Persisted(ticket) => Input::Persisted(ticket),
             Input::Wake => Input::Wake,
         };
+
         let place = |effect, out: &mut OutboxOf<Self>| match effect {
             Effect::Persist { ticket, record } => out.place_record(ticket, record),
-            Effect::Emit(event) => old_event(event).into_iter().for_each(|event| out.emit(event)),
+            Effect::Emit(event) => {
+                if let Some(event) = old_event(event) {
+                    out.emit(event);
+                }
+            }
             Effect::Send { to, message } => out.send(to, message),
         };
         out.embed(&mut self.inner, |inner| self.executor.step(now, input, inner), place);

@@ -1,7 +1,7 @@
 //! The state of one open saga, and its forward execution.
 
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
-use core::{mem, ops::Range};
+use core::ops::Range;
 
 use bytes::Bytes;
 use quorate_machine::{Agenda, Aside, Clock, OutboxOf, Tag, Ticket, Time};
@@ -12,6 +12,7 @@ use super::{
     config::Config,
     event::{Refusal, Saga},
     executor::{Entry, Executor, Failure, Outcome, Results, Status},
+    plan::Plan,
     record::{End, Kept, Record},
     slots::Slots,
 };
@@ -53,11 +54,19 @@ pub(super) struct Progress {
 pub(super) struct Shared {
     pub(super) config: Config,
     pub(super) clock: Clock,
-    /// The actions that wait for a record to be durable, oldest first, with the saga's number.
-    pub(super) after_sync: VecDeque<(Ticket, u64, AfterSync)>,
+    /// Oldest first.
+    pub(super) after_sync: VecDeque<Unsynced>,
     pub(super) slots: Slots,
     /// The timers: when to check a saga for calls that are due.
     pub(super) agenda: Agenda<u64>,
+}
+
+/// An action of a saga that waits for a record to be durable.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(super) struct Unsynced {
+    pub(super) ticket: Ticket,
+    pub(super) number: u64,
+    pub(super) action: AfterSync,
 }
 
 /// What happens once a record is durable.
@@ -74,8 +83,13 @@ pub(super) enum AfterSync {
 }
 
 impl Shared {
+    pub(super) fn wait_for_sync(&mut self, ticket: Ticket, number: u64, action: AfterSync) {
+        self.after_sync.push_back(Unsynced { ticket, number, action });
+    }
+
     pub(super) fn check_size(&self, data: &Bytes) -> Result<(), Refusal> {
-        let (bytes, max) = (data.len(), self.config.data_bytes_max);
+        let bytes = data.len();
+        let max = self.config.data_bytes_max;
         if bytes > max { Err(Refusal::TooLarge { bytes, max }) } else { Ok(()) }
     }
 }
@@ -97,27 +111,24 @@ impl Open {
         }
     }
 
-    /// Rebuilds a saga from its records. It is in the last stage that has a recorded step, or in the next one
-    /// if all steps so far are done. Once compensation has begun, no further stage starts.
+    /// Rebuilds a saga from its records.
     pub(super) fn recovered(name: Saga, compiled: Arc<CompiledPlan>, kept: Kept) -> Self {
         let failed = kept.steps.iter().position(|end| *end == End::Failed);
         let is_compensating =
             kept.steps.iter().any(|end| matches!(end, End::Failed | End::Unknown | End::Undone));
         let mut steps: Vec<_> = kept.steps.into_iter().map(|end| Progress { end, call: None }).collect();
-        let is_over = |stage: &usize| {
-            let mut range = compiled.plan.stage_of(*stage);
-            let is_done = |step: usize| steps.get(step).is_some_and(|step| matches!(step.end, End::Done(_)));
-            steps.len() > range.end || !is_compensating && range.all(is_done)
-        };
-        let stage = (0..compiled.plan.stages() - 1)
-            .find(|stage| !is_over(stage))
-            .unwrap_or(compiled.plan.stages() - 1);
+
+        let stage = current_stage(&compiled.plan, &steps, is_compensating);
         let range = compiled.plan.stage_of(stage);
         steps.resize_with(range.end.max(steps.len()), Progress::default);
         let outstanding = steps[range].iter().filter(|step| step.end == End::Open).count();
+
         let saga = Self::new(name, compiled, kept.input);
-        let failure =
-            is_compensating.then(|| failed.map_or(Failure::Unrecorded, |step| saga.failure_of(step)));
+        let failure = match failed {
+            Some(step) => Some(saga.failure_of(step)),
+            None if is_compensating => Some(Failure::Unrecorded),
+            None => None,
+        };
         Self { steps, stage, outstanding, is_resumed: true, failure, is_compensating, ..saga }
     }
 
@@ -138,8 +149,12 @@ impl Open {
     /// retried or compensated. Like [`Self::advance`], it returns whether the saga has ended.
     pub(super) fn resume(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
         if self.outstanding == 0 {
-            return !self.is_compensating || self.compensate_next(shared, out);
+            if self.is_compensating {
+                return self.compensate_next(shared, out);
+            }
+            return true;
         }
+
         for step in self.compiled.plan.stage_of(self.stage) {
             match self.steps[step].end {
                 End::Open if self.is_compensating => self.end_step(step, End::Unknown, shared, out),
@@ -159,7 +174,8 @@ impl Open {
     /// Returns the steps of the stage, each of which the caller must call or end.
     pub(super) fn enter_stage(&mut self, stage: usize) -> Range<usize> {
         let steps = self.compiled.plan.stage_of(stage);
-        (self.stage, self.is_resumed) = (stage, false);
+        self.stage = stage;
+        self.is_resumed = false;
         self.outstanding += steps.len();
         self.steps.resize_with(steps.end, Progress::default);
         steps
@@ -186,7 +202,7 @@ impl Open {
     ) {
         self.steps[step] = Progress { end: end.clone(), call: None };
         let ticket = out.persist(Record::Step { number: self.name.number, step: number(step), end });
-        shared.after_sync.push_back((ticket, self.name.number, action));
+        shared.wait_for_sync(ticket, self.name.number, action);
     }
 
     /// Advances the saga after one of the things that it waits for has completed. Returns whether the saga
@@ -200,10 +216,13 @@ impl Open {
         if self.outstanding == 0 {
             return self.compensate_next(shared, out);
         }
+
         self.outstanding -= 1;
-        if has_failed && !mem::replace(&mut self.is_compensating, true) {
+        if has_failed && !self.is_compensating {
+            self.is_compensating = true;
             self.abandon_waiting(shared, out);
         }
+
         let next = self.stage + 1;
         if self.outstanding > 0 {
             false
@@ -220,7 +239,8 @@ impl Open {
     /// The results of these steps, skipping those that have none.
     pub(super) fn results(&self, steps: impl Iterator<Item = usize>) -> Results {
         let entry = |position: usize| {
-            let (step, result) = (&self.compiled.plan.steps()[position], self.steps[position].end.result()?);
+            let step = &self.compiled.plan.steps()[position];
+            let result = self.steps[position].end.result()?;
             Some(Entry { step: step.name, index: step.index, result: result.clone() })
         };
         Results { plan: self.compiled.plan.name(), entries: steps.filter_map(entry).collect() }
@@ -228,7 +248,10 @@ impl Open {
 
     /// Only for a saga that has ended.
     pub(super) fn outcome(&self) -> Outcome {
-        self.failure.map_or_else(|| Ok(self.results(self.compiled.all())), Err)
+        match self.failure {
+            Some(failure) => Err(failure),
+            None => Ok(self.results(self.compiled.all())),
+        }
     }
 
     pub(super) fn status(&self) -> Status {
@@ -242,7 +265,8 @@ impl Open {
     }
 
     pub(super) fn begun(&self) -> Record {
-        let (plan, input) = (self.compiled.plan.name().into(), self.input.clone());
+        let plan = self.compiled.plan.name().into();
+        let input = self.input.clone();
         Record::Begun { number: self.name.number, plan, fingerprint: self.compiled.fingerprint, input }
     }
 
@@ -257,6 +281,20 @@ impl Open {
             }
         }
     }
+}
+
+/// The stage of a recovered saga: the last one that has a recorded step, or the next one if all steps so far
+/// are done. Once compensation has begun, no further stage starts.
+fn current_stage(plan: &Plan, steps: &[Progress], is_compensating: bool) -> usize {
+    let is_done = |step: usize| steps.get(step).is_some_and(|step| matches!(step.end, End::Done(_)));
+    let is_over = |stage: usize| {
+        let mut range = plan.stage_of(stage);
+        let has_later_steps = steps.len() > range.end;
+        has_later_steps || (!is_compensating && range.all(is_done))
+    };
+
+    let last = plan.stages() - 1;
+    (0..last).find(|stage| !is_over(*stage)).unwrap_or(last)
 }
 
 /// The number by which keys and records name a step.

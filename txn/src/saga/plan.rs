@@ -120,6 +120,25 @@ impl Step {
         self.takes.push(step);
         self
     }
+
+    fn add_to_fingerprint(&self, hasher: &mut SipHasher13) {
+        hasher.write_u8(match self.kind {
+            Kind::Undoable => 0,
+            Kind::Pivot => 1,
+            Kind::Surely => 2,
+        });
+        for text in core::iter::once(&self.name).chain(&self.takes) {
+            hasher.write(&(text.len() as u64).to_le_bytes());
+            hasher.write(text.as_bytes());
+        }
+
+        // Index 0 adds nothing, so plans without indexes keep their fingerprints. No length or stage is
+        // `u64::MAX`.
+        if self.index > 0 {
+            hasher.write(&u64::MAX.to_le_bytes());
+            hasher.write(&self.index.to_le_bytes());
+        }
+    }
 }
 
 impl Plan {
@@ -153,14 +172,16 @@ impl Plan {
     /// ```
     /// # use std::time::Duration;
     /// use quorate_txn::saga::executor::{Command, Event, Executor};
-    /// use quorate_txn::{Lab, NodeId, saga::{Config, Plan, Report, Step}};
+    /// use quorate_txn::saga::{Config, Plan, Report, Step};
+    /// use quorate_txn::{Lab, NodeId};
     ///
     /// let vm = Plan::from_input("vm", |plan, input| {
     ///     let disks: u32 = std::str::from_utf8(input).ok()?.parse().ok()?;
     ///     let plan = plan.stage((0..disks).map(|n| Step::undoable("disk").indexed(n)));
     ///     Some(plan.stage([Step::pivot("boot").takes("disk")]))
     /// });
-    /// let (node, mut lab) = (NodeId(1), Lab::<Executor>::new());
+    /// let node = NodeId(1);
+    /// let mut lab = Lab::<Executor>::new();
     /// lab.start(node, Config::new(node, vec![vm]))?;
     /// lab.submit(node, Command::Start { plan: "vm", input: "2".into() });
     ///
@@ -187,7 +208,9 @@ impl Plan {
         let before = self.steps.len();
         // One step beyond the limit is enough to make the plan invalid, so an input that asks for billions
         // costs no more.
-        self.steps.extend(steps.into_iter().take((self.steps_max() + 1).saturating_sub(before)));
+        let capacity = (self.steps_max() + 1).saturating_sub(before);
+        self.steps.extend(steps.into_iter().take(capacity));
+
         if self.steps.len() > before || self.origin != Origin::Generated {
             self.ends.push(self.steps.len());
         }
@@ -201,7 +224,10 @@ impl Plan {
 
     /// The name of a step, by the number in a [`Key`](super::Key). A plan built from the input has none.
     pub fn step_name(&self, step: u32) -> Option<&'static str> {
-        self.steps.get(step as usize).filter(|_| self.generator().is_none()).map(|step| step.name)
+        if self.generator().is_some() {
+            return None;
+        }
+        self.steps.get(step as usize).map(|step| step.name)
     }
 
     /// Checks that the steps fit together. For the plan of a script, that includes the types of their
@@ -213,7 +239,10 @@ impl Plan {
         if self.generator().is_none() {
             self.check_steps()?;
         }
-        self.type_error.clone().map_or(Ok(()), Err)
+        match &self.type_error {
+            Some(error) => Err(error.clone()),
+            None => Ok(()),
+        }
     }
 
     fn check_steps(&self) -> Result<(), PlanError> {
@@ -221,8 +250,10 @@ impl Plan {
         if self.steps.len() > self.steps_max() {
             return Err(PlanError::TooManySteps { plan, max: self.steps_max() });
         }
+
         let last: BTreeMap<_, _> = self.steps.iter().enumerate().map(|(at, step)| (step.name, at)).collect();
-        let (mut seen, mut has_pivot) = (BTreeSet::new(), false);
+        let mut seen = BTreeSet::new();
+        let mut has_pivot = false;
         for stage in 0..self.stages() {
             let is_earlier = |name: &str| match last.get(name) {
                 Some(at) => *at < self.stage_of(stage).start,
@@ -232,6 +263,7 @@ impl Plan {
             if steps.is_empty() {
                 return Err(PlanError::EmptyStage { plan, stage });
             }
+
             for step in steps {
                 let name = step.name;
                 let is_legal = match step.kind {
@@ -249,8 +281,11 @@ impl Plan {
                     return Err(PlanError::Twice { plan, step: name });
                 }
             }
-            has_pivot |= steps.iter().any(|step| step.kind == Kind::Pivot);
+            if steps.iter().any(|step| step.kind == Kind::Pivot) {
+                has_pivot = true;
+            }
         }
+
         if self.steps.is_empty() {
             return Err(PlanError::EmptyStage { plan, stage: 0 });
         }
@@ -275,15 +310,18 @@ impl Plan {
         let empty = Self { origin: Origin::Generated, ..Self::new(self.name) };
         let made = generate(empty.clone(), input).filter(|made| made.generator().is_none());
         let made = made.ok_or(PlanError::InvalidInput { plan: self.name })?;
+
         // The function may have ignored the plan that it was given. The name and the limit still apply.
         let plan = Self { type_error: made.type_error.clone(), ..empty }.append(&made).append(self);
         plan.validate()?;
         Ok(Some(plan))
     }
 
-    fn append(self, other: &Self) -> Self {
-        (0..other.stages())
-            .fold(self, |plan, stage| plan.stage(other.steps[other.stage_of(stage)].iter().cloned()))
+    fn append(mut self, other: &Self) -> Self {
+        for stage in 0..other.stages() {
+            self = self.stage(other.steps[other.stage_of(stage)].iter().cloned());
+        }
+        self
     }
 
     pub(super) fn stages(&self) -> usize {
@@ -292,7 +330,7 @@ impl Plan {
 
     /// The steps of a stage.
     pub(super) fn stage_of(&self, stage: usize) -> Range<usize> {
-        let begin = stage.checked_sub(1).map_or(0, |before| self.ends[before]);
+        let begin = if stage == 0 { 0 } else { self.ends[stage - 1] };
         begin..self.ends[stage]
     }
 
@@ -304,25 +342,10 @@ impl Plan {
     /// it must be the same on every platform.
     pub(super) fn fingerprint(&self) -> u64 {
         let mut hasher = SipHasher13::new();
-        for (stage, step) in (0..self.stages())
-            .flat_map(|stage| self.steps[self.stage_of(stage)].iter().map(move |step| (stage, step)))
-        {
-            let kind = match step.kind {
-                Kind::Undoable => 0_u8,
-                Kind::Pivot => 1,
-                Kind::Surely => 2,
-            };
-            hasher.write(&(stage as u64).to_le_bytes());
-            hasher.write_u8(kind);
-            for text in core::iter::once(&step.name).chain(&step.takes) {
-                hasher.write(&(text.len() as u64).to_le_bytes());
-                hasher.write(text.as_bytes());
-            }
-            // Index 0 adds nothing, so plans without indexes keep their fingerprints. No length or stage is
-            // `u64::MAX`.
-            if step.index > 0 {
-                hasher.write(&u64::MAX.to_le_bytes());
-                hasher.write(&step.index.to_le_bytes());
+        for stage in 0..self.stages() {
+            for step in &self.steps[self.stage_of(stage)] {
+                hasher.write(&(stage as u64).to_le_bytes());
+                step.add_to_fingerprint(&mut hasher);
             }
         }
         hasher.finish()

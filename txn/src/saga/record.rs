@@ -133,6 +133,7 @@ impl Image {
                 if !is_legal || position >= STEPS_MAX {
                     return Err(RecordError::Contradiction { number, step });
                 }
+
                 if position >= saga.steps.len() {
                     saga.steps.resize(position + 1, End::Open);
                 }

@@ -38,20 +38,25 @@ use super::{
 /// ```
 /// # use std::time::Duration;
 /// use quorate_txn::saga::executor::{Event, Executor};
-/// use quorate_txn::{Lab, NodeId, saga::{Act, Config, Job, Script}};
+/// use quorate_txn::saga::{Act, Config, Job, Script};
+/// use quorate_txn::{Lab, NodeId};
 ///
 /// let nothing = |(), _| async { Ok(()) };
 /// let price = Act::undoable("price", |(), job: Job<u32>| async move { Ok(120 * job.input) }, nothing);
 /// let pay = Act::pivot("pay", |(), job: Job<u32, u32>| async move { Ok(format!("paid {}", job.takes)) });
 /// let stay = Script::new("stay").stage([price]).stage([pay.takes("price")]);
 ///
-/// let (node, mut lab) = (NodeId(1), Lab::<Executor>::new());
+/// let node = NodeId(1);
+/// let mut lab = Lab::<Executor>::new();
 /// lab.start(node, Config::new(node, vec![stay.plan()]))?;
 /// lab.submit(node, stay.begin(&3)?);
+///
 /// let mut receipt = String::new();
 /// while let Some((_, event)) = lab.next_event(Duration::from_secs(1)) {
 ///     match event {
-///         Event::Run(run) => _ = lab.submit(node, stay.execute_now((), &run)),
+///         Event::Run(run) => {
+///             lab.submit(node, stay.execute_now((), &run));
+///         }
 ///         Event::Ended { outcome, .. } => receipt = stay.result(&outcome?, "pay")?,
 ///         _ => {}
 ///     }
@@ -63,7 +68,8 @@ use super::{
 pub struct Script<C, I> {
     /// Contains each act once, even an indexed one.
     plan: Plan,
-    functions: Vec<(Functions<C, I>, Argument)>,
+    /// In the order of the plan's steps.
+    acts: Vec<StagedAct<C, I>>,
     /// A prefix of all inputs, so that no function is given the input of another script.
     label: Vec<u8>,
     on_error: Arc<OnError>,
@@ -178,6 +184,12 @@ type OnError = dyn Fn(Key, AnyError) + Send + Sync;
 type Function<C, I> = Box<dyn Fn(C, Job<I, Vec<u8>>) -> Result<BoxFuture, NotDone> + Send + Sync>;
 type BoxFuture = Pin<Box<dyn Future<Output = Result<Bytes, NotDone>> + Send>>;
 
+/// An act in a script, where the types of the results that it takes are known.
+struct StagedAct<C, I> {
+    functions: Functions<C, I>,
+    argument: Argument,
+}
+
 struct Functions<C, I> {
     act: Function<C, I>,
     undo: Option<Function<C, I>>,
@@ -202,15 +214,19 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     /// A script without steps.
     pub fn new(name: &'static str) -> Self {
         let label = [&(name.len() as u64).to_le_bytes(), name.as_bytes()].concat();
-        Self { plan: Plan::new(name), functions: Vec::new(), label, on_error: Arc::new(|_, _| {}) }
+        Self { plan: Plan::new(name), acts: Vec::new(), label, on_error: Arc::new(|_, _| {}) }
     }
 
     /// Adds a stage, which begins when the previous one is done. Its steps run concurrently.
     #[must_use]
     pub fn stage(mut self, acts: impl IntoIterator<Item = Act<C, I>>) -> Self {
-        let earlier: Vec<Source> =
-            self.functions.iter().map(|(functions, argument)| (argument.step, functions.returns)).collect();
-        let source = |name: &&str| earlier.iter().find(|source| source.0 == *name).copied();
+        let earlier: Vec<Source> = self
+            .acts
+            .iter()
+            .map(|act| Source { step: act.argument.step, returns: act.functions.returns })
+            .collect();
+        let source = |name: &&str| earlier.iter().find(|source| source.step == *name).copied();
+
         let mut steps = Vec::new();
         for Act { step, functions } in acts {
             // `Plan::validate` reports unknown steps first.
@@ -220,10 +236,13 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
             if self.plan.type_error.is_none() {
                 self.plan.type_error = argument.check_types(&earlier).err();
             }
-            self.plan.compensations_take |= functions.undo_takes;
-            self.functions.push((functions, argument));
+            if functions.undo_takes {
+                self.plan.compensations_take = true;
+            }
+            self.acts.push(StagedAct { functions, argument });
             steps.push(step);
         }
+
         self.plan = self.plan.stage(steps);
         self
     }
@@ -238,11 +257,13 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     /// The plan, for [`Config::plans`](super::Config::plans). It is [invalid](Plan::validate) if the types of
     /// the steps do not match.
     pub fn plan(&self) -> Plan {
-        let counts: Vec<_> = self.functions.iter().map(|(functions, _)| functions.count.clone()).collect();
+        let counts: Vec<_> = self.acts.iter().map(|act| act.functions.count.clone()).collect();
         if counts.iter().all(Option::is_none) {
             return self.plan.clone();
         }
-        let (acts, label) = (self.plan.clone(), self.label.clone());
+
+        let acts = self.plan.clone();
+        let label = self.label.clone();
         let mut plan = Plan::from_input(acts.name(), move |plan, input| {
             expand(plan, &acts, &counts, input.strip_prefix(&*label)?)
         });
@@ -280,7 +301,10 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     /// Like [`execute`](Self::execute), for tests and for functions that block. If the function awaits
     /// something that is not ready, it is dropped, and the outcome of the call is unknown.
     pub fn execute_now(&self, context: C, run: &executor::Run) -> executor::Command {
-        self.now(run.key, self.execute(context, run), |key, report| executor::Command::Report { key, report })
+        self.poll_once(run.key, self.execute(context, run), |key, report| executor::Command::Report {
+            key,
+            report,
+        })
     }
 
     /// Decodes the result of a step from the [outcome](executor::Event::Ended) of a saga. For an
@@ -294,15 +318,24 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         step: &'static str,
     ) -> Result<T, ResultError> {
         let plan = self.plan.name();
-        let has_result =
-            |position: &usize| self.functions[*position].0.count.is_some() || results.get(step).is_some();
-        let position = self.position_of(step).filter(|_| results.plan == plan).filter(has_result);
-        let position = position.ok_or(ResultError::Missing { plan, step })?;
+        let missing = ResultError::Missing { plan, step };
+        let Some(position) = self.position_of(step) else { return Err(missing) };
+        let functions = &self.acts[position].functions;
+        // An indexed act may have had no steps.
+        let has_result = functions.count.is_some() || results.get(step).is_some();
+        if results.plan != plan || !has_result {
+            return Err(missing);
+        }
         let value = self.value(results, position).ok_or(ResultError::Settled { step })?;
-        let (expects, returns) = (Type::of::<T>(), self.functions[position].0.returns);
-        let checked = Argument { plan, step, expects, sources: vec![(step, returns)] }.check_values(&value);
+
+        let expects = Type::of::<T>();
+        let returns = functions.returns;
+        let argument = Argument { plan, step, expects, sources: vec![Source { step, returns }] };
         let mismatch = ResultError::TypeMismatch { step, returns: returns.name, expects: expects.name };
-        checked.ok().and_then(|()| decode(&value).ok()).ok_or(mismatch)
+        if argument.check_values(&value).is_err() {
+            return Err(mismatch);
+        }
+        decode(&value).map_err(|_| mismatch)
     }
 
     /// Decodes the input of a saga, as [`Event::Ended`](executor::Event::Ended) and
@@ -326,11 +359,13 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     /// its steps.
     fn value(&self, results: &Results, position: usize) -> Option<Vec<u8>> {
         let all = || results.all(self.plan.steps()[position].name).map(|(_, result)| result);
-        if self.functions[position].0.count.is_none() {
+        if self.acts[position].functions.count.is_none() {
             return join(all());
         }
+
         // A `Vec` is its length and its elements.
-        Some([postcard::to_allocvec(&all().count()).ok()?, join(all())?].concat())
+        let length = postcard::to_allocvec(&all().count()).ok()?;
+        Some([length, join(all())?].concat())
     }
 
     /// The results that the act at `position` takes, as one tuple. `None` if an operator has settled one.
@@ -353,8 +388,8 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     ) -> Result<BoxFuture, NotDone> {
         let Job { key, index, input, takes, attempt } = job;
         let input = input.strip_prefix(&*self.label);
-        let act = position.and_then(|at| self.functions.get(at));
-        let (Some(input), Some((functions, argument))) = (input, act) else {
+        let act = position.and_then(|at| self.acts.get(at));
+        let (Some(input), Some(StagedAct { functions, argument })) = (input, act) else {
             return Err("the call belongs to another script".into());
         };
 
@@ -391,8 +426,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         }
     }
 
-    /// Polls once.
-    fn now<T>(&self, key: Key, answer: impl Future<Output = T>, command: fn(Key, Report) -> T) -> T {
+    fn poll_once<T>(&self, key: Key, answer: impl Future<Output = T>, command: fn(Key, Report) -> T) -> T {
         match pin!(answer).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(command) => command,
             Poll::Pending => {
@@ -440,7 +474,10 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     /// Like [`answer`](Self::answer), without waiting.
     #[deprecated(since = "0.1.2", note = "use `Script::execute_now`")]
     pub fn answer_now(&self, context: C, run: &legacy::Run) -> legacy::Command {
-        self.now(run.key, self.answer(context, run), |key, report| legacy::Command::Report { key, report })
+        self.poll_once(run.key, self.answer(context, run), |key, report| legacy::Command::Report {
+            key,
+            report,
+        })
     }
 }
 
@@ -448,6 +485,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
 fn expand(mut plan: Plan, acts: &Plan, counts: &[Option<Count>], input: &[u8]) -> Option<Plan> {
     let counts = counts.iter().map(|count| count.as_ref().map_or(Some(1), |count| count(input)));
     let counts: Vec<_> = counts.collect::<Option<_>>()?;
+
     let steps =
         |act: usize| (0..).take(counts[act]).map(move |index| acts.steps()[act].clone().indexed(index));
     for stage in 0..acts.stages() {
@@ -641,8 +679,11 @@ where
     F: Future<Output = Result<R, NotDone>> + Send + 'static,
 {
     Box::new(move |context, Job { key, index, input, takes, attempt }| {
-        let result = call(context, Job { key, index, input, takes: decode(&takes)?, attempt });
-        Ok(Box::pin(async move { Ok([&[SOME], &*encode(&result.await?)?].concat().into()) }))
+        let future = call(context, Job { key, index, input, takes: decode(&takes)?, attempt });
+        Ok(Box::pin(async move {
+            let result = encode(&future.await?)?;
+            Ok([&[SOME], &*result].concat().into())
+        }))
     })
 }
 
@@ -654,7 +695,8 @@ const NONE: u8 = 0;
 /// Results as one tuple, which postcard writes as its fields. `None` if an operator has settled one of the
 /// steps.
 fn join<'a>(results: impl Iterator<Item = &'a Bytes>) -> Option<Vec<u8>> {
-    Some(results.map(|result| result.strip_prefix(&[SOME])).collect::<Option<Vec<_>>>()?.concat())
+    let values: Option<Vec<_>> = results.map(|result| result.strip_prefix(&[SOME])).collect();
+    Some(values?.concat())
 }
 
 /// Converts a function's result to a report. Only an explicit rejection proves that the service has not
@@ -675,7 +717,9 @@ fn report(key: Key, result: Result<Bytes, NotDone>, on_error: &OnError) -> Repor
 fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, DataError> {
     let bytes = postcard::to_allocvec(value).map_err(|error| DataError(Some(error), HINT))?;
     let decoded = decode::<T>(&bytes).map_err(|error| DataError(error.0, HINT))?;
-    let is_intact = digest(&decoded) == digest(value) || Layout::converts::<T>(&bytes) && !omits_field(value);
+
+    let is_intact =
+        digest(&decoded) == digest(value) || (Layout::converts::<T>(&bytes) && !omits_field(value));
     if is_intact { Ok(bytes.into()) } else { Err(DataError(None, HINT)) }
 }
 

@@ -17,8 +17,16 @@ pub(super) struct Slots {
 #[derive(Clone, Debug, Default, Hash)]
 struct Queue {
     taken: usize,
-    /// Oldest first: the ticket in the queue, the saga's number, and the step.
-    waiting: VecDeque<(u64, u64, usize)>,
+    /// Oldest first.
+    waiting: VecDeque<Queued>,
+}
+
+#[derive(Clone, Debug, Hash)]
+struct Queued {
+    /// Its position among all calls that were ever queued.
+    arrival: u64,
+    saga: u64,
+    step: usize,
 }
 
 impl Slots {
@@ -39,15 +47,21 @@ impl Slots {
     pub(super) fn enqueue(&mut self, name: &'static str, saga: u64, step: usize) {
         self.waited += 1;
         self.waiting += 1;
-        self.queues.entry(name).or_default().waiting.push_back((self.waited, saga, step));
+        self.queues.entry(name).or_default().waiting.push_back(Queued { arrival: self.waited, saga, step });
     }
 
     /// The next saga and step to run: the oldest call among the names with the fewest running calls.
     pub(super) fn next(&mut self) -> Option<(u64, usize)> {
         // Usually none waits, and there is a queue for every step name.
-        self.waiting = self.waiting.checked_sub(1)?;
+        if self.waiting == 0 {
+            return None;
+        }
+        self.waiting -= 1;
+
         let queues = self.queues.values_mut().filter(|queue| !queue.waiting.is_empty());
-        let queue = queues.min_by_key(|queue| (queue.taken, queue.waiting.front().map(|(nth, ..)| *nth)))?;
-        queue.waiting.pop_front().map(|(_, saga, step)| (saga, step))
+        let queue =
+            queues.min_by_key(|queue| (queue.taken, queue.waiting.front().map(|call| call.arrival)))?;
+        let call = queue.waiting.pop_front()?;
+        Some((call.saga, call.step))
     }
 }

@@ -27,7 +27,11 @@ impl Type {
 }
 
 /// A step with the type of its result.
-pub(super) type Source = (&'static str, Type);
+#[derive(Clone, Copy)]
+pub(super) struct Source {
+    pub(super) step: &'static str,
+    pub(super) returns: Type,
+}
 
 /// What a step expects, and what it is given.
 pub(super) struct Argument {
@@ -43,51 +47,65 @@ impl Argument {
         if self.has_same_types() {
             return Ok(());
         }
-        let conflict =
-            |sources: &[Source]| SAMPLES.iter().find_map(|sample| self.conflict(sources, sample, false));
-        let Some(nth) = conflict(&self.sources) else { return Ok(()) };
-        let is_taken = |name| self.sources.iter().any(|source| source.0 == name);
-        let fits = |source: &&Source| conflict(&[&self.sources[..], &[**source]].concat()).is_none();
-        let candidate = earlier.iter().rev().filter(|source| !is_taken(source.0)).find(fits);
-        Err(match candidate {
-            Some((candidate, _)) => self.missing(Some(candidate)),
-            None => self.mismatch(nth),
-        })
+
+        let Some(nth) = self.conflict_in_samples(&self.sources) else { return Ok(()) };
+
+        // One more `takes` may be all that is missing.
+        for candidate in earlier.iter().rev() {
+            if self.sources.iter().any(|source| source.step == candidate.step) {
+                continue;
+            }
+            let sources = [&self.sources[..], &[*candidate]].concat();
+            if self.conflict_in_samples(&sources).is_none() {
+                return Err(self.missing(Some(candidate.step)));
+            }
+        }
+        Err(self.mismatch(nth))
+    }
+
+    fn conflict_in_samples(&self, sources: &[Source]) -> Option<usize> {
+        SAMPLES.iter().find_map(|sample| self.conflict(sources, sample, false))
     }
 
     /// Checks that the step reads these results, one after the other, as the values that were returned.
     pub(super) fn check_values(&self, results: &[u8]) -> Result<(), PlanError> {
-        self.conflict(&self.sources, results, true).map_or(Ok(()), |nth| Err(self.mismatch(nth)))
+        match self.conflict(&self.sources, results, true) {
+            Some(nth) => Err(self.mismatch(nth)),
+            None => Ok(()),
+        }
     }
 
     /// The usual case, which needs no samples. If different types share a name, the check of the values finds
     /// it.
     fn has_same_types(&self) -> bool {
-        let names = self.sources.iter().map(|source| source.1.name).collect::<Vec<_>>().join(", ");
+        let names = self.sources.iter().map(|source| source.returns.name).collect::<Vec<_>>().join(", ");
         self.expects.name == names || self.expects.name == format!("({names})")
     }
 
     /// The index of the first source that conflicts with the expected type. A type that rejects a mere sample
     /// proves nothing.
     fn conflict(&self, sources: &[Source], bytes: &[u8], is_real: bool) -> Option<usize> {
-        let (mut given, mut expected) = (Layout::new(bytes, !is_real), Layout::new(bytes, !is_real));
+        let mut given = Layout::new(bytes, !is_real);
         let mut ends = Vec::new();
-        for (_, result) in sources {
-            (result.read)(&mut given);
+        for source in sources {
+            (source.returns.read)(&mut given);
             ends.push(if given.failure().is_some() { usize::MAX } else { given.len() });
         }
+
+        let mut expected = Layout::new(bytes, !is_real);
         (self.expects.read)(&mut expected);
-        let failure = given.failure().or(expected.failure()).filter(|_| is_real);
+
+        let failure = if is_real { given.failure().or(expected.failure()) } else { None };
         let offset = given.conflict(&expected).or(failure)?;
         Some(ends.partition_point(|end| *end <= offset))
     }
 
     fn mismatch(&self, nth: usize) -> PlanError {
-        let Some((takes, result)) = self.sources.get(nth).or(self.sources.last()) else {
+        let Some(Source { step: takes, returns }) = self.sources.get(nth).or(self.sources.last()) else {
             return self.missing(None);
         };
         let Self { plan, step, expects, .. } = self;
-        PlanError::TypeMismatch { plan, step, expects: expects.name, takes, returns: result.name }
+        PlanError::TypeMismatch { plan, step, expects: expects.name, takes, returns: returns.name }
     }
 
     const fn missing(&self, candidate: Option<&'static str>) -> PlanError {

@@ -119,9 +119,10 @@ impl Durable for Site {
         if config.timeout.is_zero() {
             return Err(ConfigError::ZeroTimeout);
         }
+
         let is_recovering = state != State::Initial && state.outcome().is_none();
         let role = if is_recovering { Role::Recovering { others: BTreeSet::new() } } else { Role::Follower };
-        let due = Some(now).filter(|_| state != State::Initial);
+        let due = if state == State::Initial { None } else { Some(now) };
         Ok(Self {
             config,
             clock: Clock::starting(now),
@@ -161,18 +162,7 @@ impl Machine for Site {
                     Command::Vote(yes) => self.vote(now, yes, out),
                 }
             }
-            Input::Persisted(ticket) => {
-                let is_durable = |entry: &&Unsynced| out.has_issued(ticket) && entry.ticket <= ticket;
-                let durable = self.unsynced.iter().take_while(is_durable).count();
-                for Unsynced { state, to_send, .. } in self.unsynced.drain(..durable) {
-                    if let Some(outcome) = state.outcome() {
-                        out.emit(Event::Finish(outcome));
-                    }
-                    for (to, message) in to_send {
-                        out.send(to, message);
-                    }
-                }
-            }
+            Input::Persisted(ticket) => self.on_persisted(ticket, out),
             Input::Wake => {
                 if self.due.is_some_and(|due| due <= now) {
                     self.due = None;
@@ -202,12 +192,35 @@ impl Site {
         self.config.nodes.clone().into_iter().filter(move |other| *other != id)
     }
 
-    fn begin(&mut self, now: Time, payload: &Bytes, out: &mut OutboxOf<Self>) {
-        if (self.state, &self.role) != (State::Initial, &Role::Follower) {
+    fn broadcast(&self, message: &Message, out: &mut OutboxOf<Self>) {
+        for other in self.others() {
+            out.send(other, message.clone());
+        }
+    }
+
+    fn on_persisted(&mut self, ticket: Ticket, out: &mut OutboxOf<Self>) {
+        if !out.has_issued(ticket) {
             return;
         }
+
+        let durable = self.unsynced.iter().take_while(|entry| entry.ticket <= ticket).count();
+        for Unsynced { state, to_send, .. } in self.unsynced.drain(..durable) {
+            if let Some(outcome) = state.outcome() {
+                out.emit(Event::Finish(outcome));
+            }
+            for (to, message) in to_send {
+                out.send(to, message);
+            }
+        }
+    }
+
+    fn begin(&mut self, now: Time, payload: &Bytes, out: &mut OutboxOf<Self>) {
+        if self.state != State::Initial || self.role != Role::Follower {
+            return;
+        }
+
         self.role = Role::CollectingVotes { yes: Vec::new() };
-        self.others().for_each(|other| out.send(other, Message::Prepare(payload.clone())));
+        self.broadcast(&Message::Prepare(payload.clone()), out);
         self.ask_caller(payload.clone(), out);
         self.due = Some(now + self.config.timeout);
     }
@@ -221,13 +234,17 @@ impl Site {
         if self.state != State::Initial || !self.is_asked {
             return;
         }
+
         if matches!(self.role, Role::CollectingVotes { .. }) {
-            if !yes {
-                return self.finish_all(Outcome::Abort, out);
+            if yes {
+                self.log_state(State::Waiting, Vec::new(), out);
+                self.count_votes(now, out);
+            } else {
+                self.finish_all(Outcome::Abort, out);
             }
-            self.log_state(State::Waiting, Vec::new(), out);
-            return self.count_votes(now, out);
+            return;
         }
+
         // The coordinator is one of the others; the rest ignore the vote.
         let votes = self.others().map(|other| (other, Message::Voted(yes))).collect();
         if yes {
@@ -240,7 +257,8 @@ impl Site {
 
     /// The timeout before taking over. It grows with the node's position in the list.
     fn takeover_timeout(&self) -> Duration {
-        self.config.timeout * (4 + 4 * u32::try_from(self.rank(self.config.id)).unwrap_or(0))
+        let rank = u32::try_from(self.rank(self.config.id)).unwrap_or(0);
+        self.config.timeout * (4 + 4 * rank)
     }
 
     /// A node's position in the list.
@@ -252,7 +270,8 @@ impl Site {
     fn log_state(&mut self, state: State, to_send: Vec<(NodeId, Message)>, out: &mut OutboxOf<Self>) {
         self.state = state;
         if state.outcome().is_some() {
-            (self.role, self.due) = (Role::Follower, None);
+            self.role = Role::Follower;
+            self.due = None;
         }
         self.unsynced.push(Unsynced { ticket: out.persist(state), state, to_send });
     }
@@ -274,16 +293,7 @@ impl Site {
                 self.due = Some(now + self.takeover_timeout());
             }
             Message::Agreed if self.state == State::Prepared => out.send(from, Message::Noted),
-            Message::Noted => {
-                if let Role::PreCommitting { acks } = &mut self.role {
-                    acks.push(from);
-                    if self.others().all(
-                        |other| matches!(&self.role, Role::PreCommitting { acks } if acks.contains(&other)),
-                    ) {
-                        self.finish_all(Outcome::Commit, out);
-                    }
-                }
-            }
+            Message::Noted => self.on_ack(from, out),
             Message::Finish(outcome) if self.state.outcome().is_none() => {
                 self.finish(outcome, Vec::new(), out);
             }
@@ -298,7 +308,9 @@ impl Site {
         let is_outranked = takes_over && self.rank(from) < self.rank(self.config.id);
         match &mut self.role {
             Role::Recovering { others } => {
-                others.extend(Some(from).filter(|_| !takes_over));
+                if !takes_over {
+                    others.insert(from);
+                }
                 return; // it may have missed a decision, so its state must not count
             }
             Role::Terminating { .. } if is_outranked => self.role = Role::Follower,
@@ -309,9 +321,11 @@ impl Site {
             | Role::Terminating { .. }
             | Role::PreCommitting { .. } => {}
         }
+
         if takes_over && self.due.is_some() && self.role == Role::Follower {
             self.due = Some(now + self.takeover_timeout());
         }
+
         let response = (from, Message::Knows(self.state));
         match self.unsynced.last_mut() {
             Some(unsynced) if unsynced.to_send.contains(&response) => {}
@@ -341,12 +355,25 @@ impl Site {
         self.due = Some(now + self.config.timeout);
     }
 
+    fn on_ack(&mut self, from: NodeId, out: &mut OutboxOf<Self>) {
+        let Role::PreCommitting { acks } = &mut self.role else { return };
+        acks.push(from);
+
+        let have_all_acked =
+            self.config.nodes.iter().all(|node| *node == self.config.id || acks.contains(node));
+        if have_all_acked {
+            self.finish_all(Outcome::Commit, out);
+        }
+    }
+
     fn on_state(&mut self, from: NodeId, state: State, out: &mut OutboxOf<Self>) {
         match (&mut self.role, state.outcome()) {
             (Role::Recovering { .. } | Role::Terminating { .. }, Some(outcome)) => {
                 self.finish_all(outcome, out);
             }
-            (Role::Terminating { states }, None) => drop(states.insert(from, state)),
+            (Role::Terminating { states }, None) => {
+                states.insert(from, state);
+            }
             _ => {}
         }
     }
@@ -354,14 +381,16 @@ impl Site {
     /// Handles a timeout. The protocol assumes that any node that has not responded by now has crashed.
     fn on_timeout(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if let Some(outcome) = self.state.outcome() {
-            return out.emit(Event::Finish(outcome)); // the caller may have missed it in a crash
+            out.emit(Event::Finish(outcome)); // the caller may have missed it in a crash
+            return;
         }
+
         match &self.role {
             Role::CollectingVotes { .. } => self.finish_all(Outcome::Abort, out),
             Role::PreCommitting { .. } => self.finish_all(Outcome::Commit, out),
             Role::Follower => {
                 self.role = Role::Terminating { states: BTreeMap::new() };
-                self.others().for_each(|other| out.send(other, Message::Ask { takes_over: true }));
+                self.broadcast(&Message::Ask { takes_over: true }, out);
                 self.due = Some(now + self.config.timeout);
             }
             Role::Terminating { states } => {
@@ -378,7 +407,7 @@ impl Site {
                 self.finish_all(Outcome::Abort, out);
             }
             Role::Recovering { .. } => {
-                self.others().for_each(|other| out.send(other, Message::Ask { takes_over: false }));
+                self.broadcast(&Message::Ask { takes_over: false }, out);
                 self.due = Some(now + self.config.timeout);
             }
         }

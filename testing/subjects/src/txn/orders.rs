@@ -17,12 +17,9 @@ where
 {
     let price = |(), job: Job<i8>| async move { Ok(R::from(job.input)) };
     let charge = |(), job: Job<i8, T>| async move { Ok(job.takes.into() == i64::from(job.input)) };
-    Script::new(name).stage([Act::undoable("price", price, |(), _| async { Ok(()) })]).stage([Act::undoable(
-        "charge",
-        charge,
-        |(), _| async { Ok(()) },
-    )
-    .takes("price")])
+    let price = Act::undoable("price", price, |(), _| async { Ok(()) });
+    let charge = Act::undoable("charge", charge, |(), _| async { Ok(()) });
+    Script::new(name).stage([price]).stage([charge.takes("price")])
 }
 
 const NAMES: [&str; 3] = ["wide", "byte", "sign"];
@@ -49,8 +46,11 @@ pub(super) fn start(rng: &mut Rng) -> Command {
 
 /// Makes the call, if it belongs to an order.
 pub(super) fn answer(run: &Run) -> Option<Command> {
-    let mut scripts = matches!(run.step, "price" | "charge").then_some(NAMES)?.into_iter().map(script);
-    Some(scripts.find(|script| script.has(run))?.answer_now((), run))
+    if !matches!(run.step, "price" | "charge") {
+        return None;
+    }
+    let script = NAMES.into_iter().map(script).find(|script| script.has(run))?;
+    Some(script.answer_now((), run))
 }
 
 /// Whether the answer says that another price was charged than the order has.

@@ -84,8 +84,10 @@ impl Scripted for Transfers {
 
     fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<commit::Config> {
         let mut some = Settings::new(g);
-        let (vote_timeout, resend_after) = (some.millis(600), some.millis(100));
-        let (share_bytes_max, open_max) = (some.size(8), some.size(20));
+        let vote_timeout = some.millis(600);
+        let resend_after = some.millis(100);
+        let share_bytes_max = some.size(8);
+        let open_max = some.size(20);
         Some(commit::Config { id, vote_timeout, resend_after, share_bytes_max, open_max })
     }
 
@@ -96,7 +98,8 @@ impl Scripted for Transfers {
 
     fn golden(&self) -> Option<Golden> {
         let txn = Txn { node: NodeId(300), number: (1 << 32) + 5 };
-        let (share, others) = (Bytes::from_static(b"share"), vec![NodeId(2), NodeId(3)]);
+        let share = Bytes::from_static(b"share");
+        let others = vec![NodeId(2), NodeId(3)];
         let bodies = [
             ("prepare", Body::Prepare { share: share.clone(), others: others.clone() }),
             ("voted", Body::Voted(Vote::ReadOnly)),
@@ -198,7 +201,8 @@ impl Scripted for Trips {
 
     fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<saga::Config> {
         let mut some = Settings::new(g);
-        let (call_timeout, retry_after) = (some.millis(150), some.millis(20));
+        let call_timeout = some.millis(150);
+        let retry_after = some.millis(20);
         let attempts_max = u32::try_from(some.number(3)).unwrap_or(u32::MAX);
         let [running_max, sagas_max, data_bytes_max] = [3, 20, 10].map(|sensible| some.size(sensible));
         let plans = super::trips::plans();

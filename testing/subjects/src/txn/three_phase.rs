@@ -116,10 +116,12 @@ impl Invariant<Sites> for DurableFirst {
 
     fn after(&mut self, _: &View<'_, Sites>, step: &Step<'_, Sites>) -> Result<(), String> {
         let unsynced = self.unsynced.entry(step.node).or_default();
-        unsynced.take_if(|ticket| {
-            step.kind == StepKind::Started
-                || matches!(step.kind, StepKind::Persisted(upto) if upto >= *ticket)
-        });
+        match (step.kind, *unsynced) {
+            (StepKind::Started, _) => *unsynced = None,
+            (StepKind::Persisted(upto), Some(ticket)) if upto >= ticket => *unsynced = None,
+            _ => {}
+        }
+
         for effect in step.effects {
             match effect {
                 Effect::Persist { ticket, record } if record.outcome().is_some() => *unsynced = *ticket,

@@ -41,17 +41,22 @@ pub enum Command {
     /// ```
     /// # use std::time::Duration;
     /// use quorate_txn::saga::executor::{Command, Event, Executor, Failure};
-    /// use quorate_txn::{Lab, NodeId, saga::{Config, Plan, Report, Step}};
+    /// use quorate_txn::saga::{Config, Plan, Report, Step};
+    /// use quorate_txn::{Lab, NodeId};
     ///
     /// let plan = Plan::new("trip").stage([Step::undoable("hotel")]).stage([Step::pivot("pay")]);
-    /// let (node, mut lab) = (NodeId(1), Lab::<Executor>::new());
+    /// let node = NodeId(1);
+    /// let mut lab = Lab::<Executor>::new();
     /// lab.start(node, Config::new(node, vec![plan]))?;
     /// lab.submit(node, Command::Start { plan: "trip", input: "ann".into() });
     ///
-    /// let (mut calls, mut ended) = (Vec::new(), None);
+    /// let mut calls = Vec::new();
+    /// let mut ended = None;
     /// while let Some((_, event)) = lab.next_event(Duration::from_secs(1)) {
     ///     match event {
-    ///         Event::Started { saga, .. } => _ = lab.submit(node, Command::Cancel { saga }),
+    ///         Event::Started { saga, .. } => {
+    ///             lab.submit(node, Command::Cancel { saga });
+    ///         }
     ///         Event::Run(run) => {
     ///             calls.push((run.step, run.key.undo));
     ///             lab.submit(node, Command::Report { key: run.key, report: Report::Done("ok".into()) });

@@ -35,11 +35,16 @@ impl Results {
 
     /// The index and result of each step with this name, in ascending order of index.
     pub fn all(&self, step: &str) -> impl Iterator<Item = (u32, &Bytes)> {
-        let mut last = None;
         let named = self.entries.iter().filter(move |entry| entry.step == step);
-        named
-            .take_while(move |entry| last.replace(entry.index) < Some(entry.index))
-            .map(|entry| (entry.index, &entry.result))
+
+        // If the name is taken twice, its indexes start again.
+        let mut previous = None;
+        let once = named.take_while(move |entry| {
+            let ascends = previous.is_none_or(|previous| previous < entry.index);
+            previous = Some(entry.index);
+            ascends
+        });
+        once.map(|entry| (entry.index, &entry.result))
     }
 
     pub(crate) fn into_values(self) -> Vec<Bytes> {
