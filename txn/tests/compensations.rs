@@ -36,7 +36,7 @@ fn run(zone: i8, restart_after: Option<usize>, detached: &Detached) -> Driver {
         .stage([Act::undoable_with_takes("attach", attach, detach).takes("zone").takes("disk")])
         .stage([Act::pivot("boot", boot)]);
     let mut driver = Driver::new(Config { attempts_max: 1, ..config(script.plan()) });
-    driver.submit(script.begin(&zone).unwrap());
+    driver.submit(script.begin(&zone).expect("a number can be stored"));
 
     let mut answered = 0;
     for call in 0.. {

@@ -35,6 +35,9 @@ pub(crate) fn a_stuck_compensation_stops_only_its_own_branch() {
             match effect {
                 Effect::Persist { ticket, .. } => inputs.extend(ticket.map(Input::Persisted)),
                 Effect::Emit(Event::Run(run)) => {
+                    if run.key.undo {
+                        assert_eq!(run.takes, [run.step], "`Sagas` passes only the step's own result");
+                    }
                     let report = match (run.step, run.key.undo) {
                         ("tickets", false) | ("bus", true) => Report::Failed,
                         _ => Report::Done(run.step.into()),

@@ -183,6 +183,9 @@ impl Cloud {
         if rng.below(8) == 0 {
             return Report::Unknown; // the request is lost
         }
+        if run.key.undo && run.step == "catalog" && run.key.saga.number % 2 == 0 && run.attempt <= 4 {
+            return Report::Failed; // long enough to get stuck
+        }
         if run.key.undo {
             self.resources.insert(key, None);
             return Report::Done(Bytes::new());
