@@ -6,10 +6,11 @@ use std::{
 };
 
 /// Blocks the current thread until a future of a [`Node`](crate::Node) is ready, for callers without an async
-/// runtime.
+/// runtime. It also works inside tokio, but blocks that thread's other tasks: use `.await` there.
 pub fn block_on<F: Future>(future: F) -> F::Output {
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
-    let mut future = pin!(future);
+    // Inside a tokio task, channels stay pending once the task's budget is spent, until the task yields.
+    let mut future = pin!(tokio::task::unconstrained(future));
     loop {
         if let Poll::Ready(output) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
             return output;
