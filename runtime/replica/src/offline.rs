@@ -15,7 +15,13 @@ use crate::{
 /// # Errors
 /// If the state machine cannot write it, or panics.
 pub fn write_state<S: StateMachine>(state: &mut S, part_bytes_max: usize) -> Result<Vec<Bytes>, Unreadable> {
-    let mut writer = SnapshotWriter::new(part_bytes_max, usize::MAX);
+    write_all(state, &mut SnapshotWriter::new(part_bytes_max, usize::MAX))
+}
+
+pub(crate) fn write_all<S: StateMachine>(
+    state: &mut S,
+    writer: &mut SnapshotWriter,
+) -> Result<Vec<Bytes>, Unreadable> {
     caught(|| {
         loop {
             if let Some(parts) = writer.piece(|to| state.snapshot(to))? {
@@ -30,14 +36,21 @@ pub fn write_state<S: StateMachine>(state: &mut S, part_bytes_max: usize) -> Res
 /// # Errors
 /// If the state machine cannot read it, or panics. The state can then be incomplete.
 pub fn read_state<S: StateMachine>(state: &mut S, parts: &[Bytes]) -> Result<(), Unreadable> {
+    read_all(state, parts).map(drop)
+}
+
+/// Returns the number of bytes that the state machine has left unread.
+pub(crate) fn read_all<S: StateMachine>(state: &mut S, parts: &[Bytes]) -> Result<usize, Unreadable> {
     caught(|| {
-        let mut next = Some(Position::default());
-        while let Some(from) = next {
+        let mut from = Position::default();
+        loop {
             let mut reader = SnapshotReader::resume(parts, from, usize::MAX);
             state.restore(&mut reader)?;
-            next = reader.next_piece(parts);
+            match reader.next_piece(parts) {
+                Some(next) => from = next,
+                None => return Ok(reader.unread_bytes()),
+            }
         }
-        Ok(())
     })
 }
 

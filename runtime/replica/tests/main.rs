@@ -22,6 +22,7 @@ mod lab;
 mod ledger;
 mod limits;
 mod members;
+mod misread;
 mod on_leader;
 mod operating;
 mod overload;

@@ -9,8 +9,8 @@ use std::{
 };
 
 use quorate_service::{
-    Batch, Broken, Config, ContractError, Ended, Metadata, Node, Persistent, PersistentStateMachine, Replies,
-    Rows, block_on, check_contract,
+    Batch, Broken, Config, ContractError, Ended, Error, Metadata, Node, Persistent, PersistentStateMachine,
+    Replies, Rows, block_on, check_contract,
 };
 use quorate_sim::ports::free_addresses;
 use serde::{Deserialize, Serialize};
@@ -19,9 +19,10 @@ use crate::common::name;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Bug {
-    /// These three are correct.
+    /// These four are correct.
     None,
     SyncsEachBatch,
+    RepliesWithIndex,
     InstallFailsSnapshots,
 
     IgnoresName,
@@ -39,6 +40,11 @@ enum Bug {
     ReadsBeforeBatch,
     BadReply,
     BadRow,
+    MisreadReply,
+    MisreadRow,
+    SnapshotLacksUnsynced,
+    InstallKeepsCache,
+    InstallKeepsBuffer,
     SnapshotLacksRow,
     SnapshotLacksTotal,
     SnapshotStartsLate,
@@ -58,7 +64,17 @@ enum Bug {
 
 /// It cannot be decoded if it is `None`.
 #[derive(Serialize, Deserialize)]
-struct Number(#[serde(skip_serializing_if = "Option::is_none")] Option<u64>, ());
+struct Number(#[serde(skip_serializing_if = "Option::is_none")] Option<u64>, Sign);
+
+/// `Plus` is decoded as `Minus`.
+#[derive(Serialize, Deserialize)]
+enum Sign {
+    None,
+    #[serde(skip)]
+    _Skipped,
+    Plus,
+    Minus,
+}
 
 #[derive(Serialize, Deserialize)]
 struct Reply(Number);
@@ -84,6 +100,8 @@ struct Db {
     /// A number that differs between databases.
     local: u64,
     has_staged: bool,
+    /// The total, as of the last command.
+    cached_total: Option<u64>,
 }
 
 impl Db {
@@ -92,7 +110,14 @@ impl Db {
         if bug == Bug::RecoversStaged {
             tables.counts.append(&mut tables.staged);
         }
-        Self { bug, visible: Arc::new(Mutex::new(tables)), disk, local, has_staged: false }
+        Self {
+            bug,
+            visible: Arc::new(Mutex::new(tables)),
+            disk,
+            local,
+            has_staged: false,
+            cached_total: None,
+        }
     }
 
     fn read(&self) -> Counts {
@@ -132,9 +157,20 @@ impl PersistentStateMachine for Db {
             let old = if bug == Bug::ReadsBeforeBatch { &before } else { &tables.counts }.get(&name);
             let new = old.unwrap_or(&0) + if bug == Bug::LocalData { self.local } else { 1 };
             tables.counts.insert(name, new);
-            let total = *tables.counts.entry(String::new()).and_modify(|it| *it += 1).or_insert(1);
-            let reply = if bug == Bug::LocalReply { self.local } else { total };
-            Ok::<_, Self::Error>(Reply(Number((bug != Bug::BadReply).then_some(reply), ())))
+            let total = tables.counts.entry(String::new()).or_default();
+            if bug == Bug::InstallKeepsCache {
+                *total = self.cached_total.unwrap_or(*total);
+            }
+            *total += 1;
+            self.cached_total = Some(*total);
+
+            let reply = match bug {
+                Bug::LocalReply => self.local,
+                Bug::RepliesWithIndex => index,
+                _ => *total,
+            };
+            let sign = if bug == Bug::MisreadReply { Sign::Plus } else { Sign::None };
+            Ok::<_, Self::Error>(Reply(Number((bug != Bug::BadReply).then_some(reply), sign)))
         })?;
         assert!(bug != Bug::PanicsInCommit || tables.counts.is_empty(), "a bug in the commit");
         if bug == Bug::DropsOtherMetadata {
@@ -159,6 +195,9 @@ impl PersistentStateMachine for Db {
     fn snapshot(&self) -> Result<Rows<Self::Row, Self::Error>, Self::Error> {
         let (bug, live) = (self.bug, Arc::clone(&self.visible));
         let (mut seen, mut previous) = (live.lock().unwrap().clone(), None::<String>);
+        if bug == Bug::SnapshotLacksUnsynced {
+            seen = self.disk.lock().unwrap().clone();
+        }
         let rows = std::iter::from_fn(move || {
             let live = live.lock().unwrap();
             match bug {
@@ -170,7 +209,8 @@ impl PersistentStateMachine for Db {
             }
             let (name, count) = seen.counts.iter().find(|(name, _)| Some(*name) > previous.as_ref())?;
             previous = Some(name.clone());
-            Some(Ok((name.clone(), Number((bug != Bug::BadRow).then_some(*count), ()))))
+            let sign = if bug == Bug::MisreadRow { Sign::Plus } else { Sign::None };
+            Some(Ok((name.clone(), Number((bug != Bug::BadRow).then_some(*count), sign))))
         });
         let omitted = [(Bug::SnapshotLacksRow, "b"), (Bug::SnapshotLacksTotal, "")];
         Ok(Box::new(rows.filter(move |row| !row.as_ref().is_ok_and(|row| omitted.contains(&(bug, &row.0))))))
@@ -205,11 +245,16 @@ impl PersistentStateMachine for Db {
 
     fn finish_install(&mut self, _: Self::Staging, metadata: &Metadata) -> Result<(), Self::Error> {
         let (bug, mut tables) = (self.bug, self.visible.lock().unwrap());
+        let mut buffer = tables.counts.clone();
+        buffer.retain(|name, count| self.disk.lock().unwrap().counts.get(name) != Some(count));
         if bug != Bug::InstallMerges {
             tables.counts.clear();
         }
         let staged = std::mem::take(&mut tables.staged);
         tables.counts.extend(staged);
+        if bug == Bug::InstallKeepsBuffer {
+            tables.counts.extend(buffer);
+        }
         let stored = metadata.iter().filter(|(key, _)| bug != Bug::InstallSkipsSession || *key != 1);
         tables.metadata.extend(stored.map(|(key, value)| (key, value.to_vec())));
         tables.installs += 1;
@@ -234,7 +279,7 @@ fn check(bug: Bug, commands: &[&str]) -> Result<(), ContractError> {
 
 #[test]
 fn correct_implementations_pass() {
-    for bug in [Bug::None, Bug::SyncsEachBatch, Bug::InstallFailsSnapshots] {
+    for bug in [Bug::None, Bug::RepliesWithIndex, Bug::SyncsEachBatch, Bug::InstallFailsSnapshots] {
         assert_eq!(check(bug, COMMANDS), Ok(()), "{bug:?}");
     }
     assert_eq!(check(Bug::None, &["a", "a"]), Ok(()));
@@ -242,6 +287,7 @@ fn correct_implementations_pass() {
 
 #[test]
 fn each_bug_violates_its_rule() {
+    let mut missed = Vec::new();
     for (bug, rule) in [
         (Bug::IgnoresName, "a database with a new name must have no metadata"),
         (Bug::NeverEmpty, "must be true for a new database"),
@@ -258,6 +304,11 @@ fn each_bug_violates_its_rule() {
         (Bug::ReadsBeforeBatch, "earlier writes of their batch: expected"),
         (Bug::BadReply, "Reply cannot be read back"),
         (Bug::BadRow, "Number) cannot be read back"),
+        (Bug::MisreadReply, "Reply cannot be read back"),
+        (Bug::MisreadRow, "Number) cannot be read back"),
+        (Bug::SnapshotLacksUnsynced, "a snapshot must include unsynced"),
+        (Bug::InstallKeepsCache, "an install must reset caches"),
+        (Bug::InstallKeepsBuffer, "an install must discard unsynced"),
         (Bug::SnapshotLacksRow, "must have all data of its source"),
         (Bug::SnapshotLacksTotal, "all that later commands depend on"),
         (Bug::SnapshotStartsLate, "must not show later commands"),
@@ -274,8 +325,11 @@ fn each_bug_violates_its_rule() {
         (Bug::PanicsInCommit, "a bug in the commit"),
     ] {
         let result = check(bug, COMMANDS);
-        assert!(result.as_ref().is_err_and(|error| error.to_string().contains(rule)), "{bug:?}: {result:?}");
+        if !result.as_ref().is_err_and(|error| error.to_string().contains(rule)) {
+            missed.push((bug, result));
+        }
     }
+    assert_eq!(missed, []);
 }
 
 #[test]
@@ -299,6 +353,8 @@ fn a_panic_in_a_command_is_reported_with_its_index() {
     let ended = block_on(node.ended());
     let Ended::Broken(Broken::Panicked { at, message }) = ended else { panic!("{ended}") };
     assert_eq!(message, format!("a bug at {}", at.0));
+    assert_eq!(block_on(node.read_at_least(node.seen(), Db::read)), Err(Error::Stopped));
+    assert!(block_on(node.read_stale(Db::read)).is_ok());
 
     let in_a_batch = check(Bug::PanicsInMidBatch, COMMANDS).unwrap_err().to_string();
     assert!(in_a_batch.ends_with("4: a bug at 4"), "{in_a_batch}");
@@ -313,6 +369,29 @@ fn a_panic_outside_the_commands_is_reported_with_its_batch() {
     let ended = block_on(node.ended());
     let Ended::Broken(Broken::Database(why)) = ended else { panic!("{ended}") };
     assert!(why.to_string().contains("in the batch that ends at"), "{why}");
+}
+
+#[test]
+fn a_retry_does_not_get_another_reply() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = start_alone(directory.path(), Bug::MisreadReply);
+    let session = block_on(node.open_session()).unwrap();
+    let write = || block_on(node.write_once(session, 1, "a".into()));
+    assert!(matches!(write(), Ok(Reply(Number(_, Sign::Plus)))));
+    assert!(matches!(write(), Err(Error::Expired)));
+    block_on(node.stop()).unwrap();
+}
+
+#[test]
+fn a_row_that_cannot_be_read_back_fails_a_backup_with_advice() {
+    for bug in [Bug::MisreadRow, Bug::BadRow] {
+        let directory = tempfile::tempdir().unwrap();
+        let node = start_alone(directory.path(), bug);
+        block_on(node.write("a".into())).unwrap();
+        let error = block_on(node.stream_backup()).unwrap().write_to(Vec::new()).unwrap_err().to_string();
+        assert!(error.contains("a row") && error.contains("skip_serializing_if"), "{bug:?}: {error}");
+        block_on(node.stop()).unwrap();
+    }
 }
 
 #[tokio::test]

@@ -1,23 +1,19 @@
 //! A state that is too large for the limit of its log.
 
-use std::{fs, sync::Mutex};
-
 use quorate_service::{Error, Node, block_on};
 
 use crate::{
     common::cluster,
     kinds::{Kind, in_memory},
+    logged::logged,
 };
 
 #[test]
 fn a_node_warns_once_when_its_state_outgrows_the_log_and_each_line_names_its_node() {
     let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("log");
     // The nodes of other tests log here too, but their states are small.
-    let log = Mutex::new(fs::File::create(&path).unwrap());
-    tracing_subscriber::fmt().with_ansi(false).with_writer(log).init();
-    let warnings =
-        || fs::read_to_string(&path).unwrap().matches("raise `replica.raft.log_bytes_max`").count();
+    let warnings = || logged().matches("raise `replica.raft.log_bytes_max`").count();
+    assert_eq!(warnings(), 0);
 
     let mut config = cluster(folder.path(), 1).remove(0);
     (config.replica.raft.log_bytes_max, config.replica.snapshot_log_bytes_min) = (100_000, 10_000);
@@ -35,7 +31,7 @@ fn a_node_warns_once_when_its_state_outgrows_the_log_and_each_line_names_its_nod
     block_on(node.stop()).unwrap();
     assert_eq!(warnings(), 1);
 
-    let log = fs::read_to_string(&path).unwrap();
+    let log = logged();
     let (complete, _) = log.rsplit_once('\n').unwrap();
     assert!(complete.contains("role changed node=1"), "{log}");
     for line in complete.lines().filter(|line| line.contains(" quorate_")) {

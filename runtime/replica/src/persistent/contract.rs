@@ -12,7 +12,7 @@ use super::{
     database::{self, Staged, call},
     metadata::Catalog,
 };
-use crate::Unreadable;
+use crate::{Unreadable, misread};
 
 /// Few, so that the keys of the metadata are overwritten.
 const SESSIONS_MAX: u32 = 3;
@@ -35,10 +35,11 @@ pub struct ContractError(String);
 /// |---|---|
 /// | metadata | each key returns its latest value, and only your data counts for `is_empty` |
 /// | determinism | the data and the encoded replies are the same in another database, with other batches |
-/// | encoding | commands, replies and rows can be decoded |
-/// | snapshots | a database that installs one has the same data, and continues in the same way |
+/// | encoding | commands, replies and rows can be read back |
+/// | snapshots | a database that installs one has the same data, synced or not, and continues in the same way |
 /// | isolation | an open snapshot shows neither later commands nor a later install |
-/// | installs | they replace all data; staged rows are invisible, and an abandoned install leaves none |
+/// | installs | they replace all data, write buffers and caches |
+/// | staging | staged rows are invisible, and an abandoned install leaves none |
 /// | reopening | data and metadata survive `sync` and `finish_install`, or else are lost together |
 ///
 /// # What it cannot check
@@ -63,6 +64,9 @@ pub fn check_contract<S: PersistentStateMachine, T: PartialEq + Debug>(
     let reference = Reference::record(&subject)?;
     reference.check_one_batch(&subject)?;
     let follower = reference.check_install(&subject)?;
+    // A cache may be filled when the database is opened, or by its first commands.
+    reference.check_unsynced(Replica::create(&subject, 4)?, 0)?;
+    reference.check_unsynced(Replica::create(&subject, 5)?, reference.half.commands / 2)?;
     reference.check_isolation(follower)
 }
 
@@ -176,6 +180,27 @@ impl<'a, S: PersistentStateMachine, T: PartialEq + Debug> Reference<'a, S, T> {
             "`begin_install` must remove the rows that an earlier process has staged",
         )?;
         Ok(follower)
+    }
+
+    /// A node neither syncs before it takes or installs a snapshot, nor reopens its database afterwards.
+    ///
+    /// The follower is new, so that each command has the same log index as on the leader.
+    fn check_unsynced(&self, mut follower: Replica<'_, S, T>, commands_before: usize) -> Checked {
+        let resets = "an install must reset caches, and discard unsynced writes";
+        follower.apply(0..commands_before)?;
+        follower.read()?;
+        follower.install(&self.half.snapshot)?;
+        follower.expect(&self.half.data, resets)?;
+        self.continue_from(&self.half, &mut follower, resets)?;
+
+        let discards = "an install must discard unsynced writes";
+        let unsynced = follower.snapshot(0)?.finish()?;
+        follower.install(&self.empty.snapshot)?;
+        follower.sync()?;
+        follower.expect(&self.empty.data, discards)?;
+
+        follower.install(&unsynced)?;
+        follower.expect(&self.full.data, "a snapshot must include unsynced writes")
     }
 
     fn check_isolation(mut self, mut follower: Replica<'_, S, T>) -> Checked {
@@ -336,10 +361,13 @@ impl<S: PersistentStateMachine> OpenSnapshot<S> {
     }
 }
 
-/// Also checks that the value can be decoded.
+/// Also checks that the value can be read back.
 fn encode<V: Serialize + DeserializeOwned>(value: &V) -> Checked<Vec<u8>> {
     let bytes = postcard::to_allocvec(value).map_err(|_| not_readable(type_name::<V>()))?;
-    decode::<V>(&bytes).map(|_| bytes)
+    if misread::is_misread(value, &decode(&bytes)?) {
+        return Err(not_readable(type_name::<V>()));
+    }
+    Ok(bytes)
 }
 
 fn decode<V: DeserializeOwned>(bytes: &[u8]) -> Checked<V> {
@@ -350,10 +378,7 @@ fn decode<V: DeserializeOwned>(bytes: &[u8]) -> Checked<V> {
 }
 
 fn not_readable(name: &str) -> ContractError {
-    ContractError(format!(
-        "a value of the type {name} cannot be read back from its bytes; usual causes are serde_json::Value and \
-         serde's attributes skip_serializing_if, tag, untagged and flatten"
-    ))
+    ContractError(misread::not_readable("a value", name))
 }
 
 fn run<V, E>(name: &str, code: impl FnOnce() -> Result<V, E>) -> Checked<V>

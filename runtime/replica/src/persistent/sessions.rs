@@ -10,6 +10,8 @@ use core::mem;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
+use crate::misread::would_be_misread;
+
 /// The longest reply that a session stores, in bytes.
 const REPLY_BYTES_MAX: usize = 64 << 10;
 
@@ -43,7 +45,7 @@ pub(super) struct Session {
     id: u64,
     /// The log index of its latest change.
     used: u64,
-    /// The number of its latest command, and the reply unless that was too long.
+    /// The number of its latest command, and the reply unless that was too long or would be misread.
     latest: Option<(u64, Option<Bytes>)>,
 }
 
@@ -97,7 +99,9 @@ impl SessionTable {
             Some((latest, _)) if number <= *latest => Ok(Response::Expired),
             _ => {
                 let reply = apply(command)?;
-                let stored = postcard::to_allocvec(&reply).ok().filter(|it| it.len() <= REPLY_BYTES_MAX);
+                let can_store =
+                    |bytes: &Vec<u8>| bytes.len() <= REPLY_BYTES_MAX && !would_be_misread(&reply, bytes);
+                let stored = postcard::to_allocvec(&reply).ok().filter(can_store);
                 self.put(slot, Session { id, used: index, latest: Some((number, stored.map(Bytes::from))) });
                 Ok(Response::Reply(reply))
             }
