@@ -53,7 +53,10 @@ pub enum Error {
 /// Why a node stopped: its replica of a shard would have diverged from the other replicas. No data is lost.
 /// Restart the node with a version of the program that can apply the shard's log.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("shard {part} cannot continue: {why}")]
+#[error(
+    "shard {part} cannot continue: {why}. Restart this node with a version of the program that can read and apply \
+     its data, and keep its data directory"
+)]
 #[non_exhaustive]
 pub struct Broken {
     /// The id of the shard.

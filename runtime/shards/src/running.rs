@@ -71,6 +71,10 @@ impl<S: Part> Shards<S> {
         let (id, cluster) = (config.id, config.cluster.as_str().into());
         let start::Started { handle, host, ended } =
             start::start(config, machine::Config::new::<S>(id, []), Box::new(prepare))?;
+        // `start` has returned any error.
+        if let Ok(Some(warning)) = quorate_replica::checks::check_initial_state(&mut S::default()) {
+            tracing::warn!(node = id.0, "{warning}");
+        }
         Ok(Self { id: id.0, cluster, handle, host, backups: Arc::default(), ended, part: PhantomData })
     }
 

@@ -121,5 +121,6 @@ fn a_panic_in_a_read_fails_the_call_and_one_in_a_write_stops_the_node() {
     assert!(matches!(cluster.read(1, POISON), Err(Error::NoReply(why)) if why.contains("poison")));
     assert_eq!(cluster.write(1, POISON, 1), Err(Error::Unknown));
     assert_eq!(cluster.write(1, 1, 1), Err(Error::Stopped));
-    assert_eq!(cluster.broken, ["shard 1 cannot continue: the state machine panicked: poison"]);
+    let [why] = &cluster.broken[..] else { panic!("{:?}", cluster.broken) };
+    assert!(why.starts_with("shard 1 cannot continue: the state machine panicked: poison."), "{why}");
 }

@@ -6,6 +6,7 @@ mod bank;
 mod calls;
 mod cluster;
 mod lab;
+mod misread;
 mod nodes;
 mod operator;
 mod overload;

@@ -50,7 +50,7 @@ fn a_panic_ends_the_node_with_its_message() {
     let (folder, [address]) = (tempfile::tempdir().unwrap(), free_addresses());
     let node = start(Config::new("bank", 1, folder.path(), [(1, address.as_str())]).unwrap());
     assert_eq!(block_on(node.write(POISON, 1)), Err(Error::Unknown));
-    assert!(matches!(block_on(node.ended()), Ended::Broken(why) if why.to_string().ends_with("poison")));
+    assert!(matches!(block_on(node.ended()), Ended::Broken(why) if why.to_string().contains("poison")));
 }
 
 #[test]

@@ -99,7 +99,7 @@ impl Node {
         self.view.table.part_of(&key.to_bytes())
     }
 
-    /// The state of this node's replica of a shard. It may be stale.
+    /// The state of this node's replica of a shard. It may be stale, and show half of a change that panicked.
     pub fn state<S: Part>(&self, part: u32) -> Option<&S> {
         self.groups.get(&part)?.content.state.as_any().downcast_ref()
     }

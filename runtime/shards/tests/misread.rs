@@ -1,0 +1,83 @@
+//! Changes, queries and replies whose bytes decode as other values.
+
+use quorate_shards::{
+    Error, Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    machine::{Command, Config, NodeId},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::lab::Cluster;
+
+/// `Deposit` is decoded as `Withdraw`.
+#[derive(Serialize, Deserialize)]
+enum Payment {
+    Open,
+    #[serde(skip)]
+    _LocalOnly,
+    Deposit,
+    Withdraw,
+}
+
+#[derive(Clone, Default)]
+struct Till;
+
+impl StateMachine for Till {
+    type Command = (u64, Payment);
+    type Reply = Payment;
+
+    fn apply(&mut self, _: Self::Command) -> Payment {
+        Payment::Deposit
+    }
+
+    fn snapshot(&mut self, _: &mut SnapshotWriter) {}
+
+    fn restore(&mut self, _: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        Ok(())
+    }
+}
+
+impl Part for Till {
+    type Key = u64;
+    type Change = Payment;
+    type Query = Payment;
+    type Answer = Payment;
+
+    fn read(&self, _: &u64, _: Payment) -> Payment {
+        Payment::Deposit
+    }
+}
+
+fn start() -> Cluster {
+    let mut cluster = Cluster::unstarted(1, |_| {});
+    let mut config = Config::new::<Till>(NodeId(1), [NodeId(1)]);
+    config.settings.layout = Layout::Hash(1);
+    cluster.lab.start(NodeId(1), config).unwrap();
+    cluster.run(8_000);
+    cluster
+}
+
+#[test]
+fn a_deposit_is_not_sent_as_a_withdrawal() {
+    for command in [Command::write::<Till>(1, Payment::Deposit), Command::read::<Till>(&1, &Payment::Deposit)]
+    {
+        let result = start().call(1, command);
+        assert!(matches!(result, Err(Error::Invalid(_))), "{result:?}");
+    }
+}
+
+#[test]
+fn a_deposit_is_not_returned_as_a_withdrawal() {
+    for command in [Command::write::<Till>(1, Payment::Open), Command::read::<Till>(&1, &Payment::Open)] {
+        let result = start().call(1, command);
+        assert!(matches!(result, Err(Error::NoReply(_))), "{result:?}");
+    }
+}
+
+#[test]
+fn a_change_of_another_version_stops_the_node_with_advice() {
+    let mut cluster = start();
+    assert_eq!(cluster.write(1, 1, 50), Err(Error::Unknown));
+    assert_eq!(cluster.write(1, 1, 50), Err(Error::Stopped));
+    let why = &cluster.broken[0];
+    assert!(why.contains("a change in the log") && why.contains("Restart"), "{why}");
+}
