@@ -1,0 +1,91 @@
+//! Detects a value whose bytes decode as another value.
+//!
+//! postcard stores no names. If `skip_serializing_if` omits a field, the next bytes are read in its place. And
+//! serde counts a variant with `skip` when it writes, but not when it reads. Both change the value's [`Shape`].
+//! So can a conversion that the program intends, such as `serde(from)`; but that gives a value with other
+//! bytes, which a second round trip leaves as it is.
+
+use alloc::{format, string::String, vec::Vec};
+
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::{applier::without_panic, shape::Shape};
+
+pub(crate) const USUAL_CAUSES: &str = "usual causes are serde_json::Value, a skipped enum variant that is not the last, \
+    and serde's attributes skip_serializing_if, tag, untagged and flatten";
+
+pub(crate) struct Encoded {
+    pub(crate) shape: Shape,
+    pub(crate) bytes: Vec<u8>,
+}
+
+/// Judges a round trip that has changed a shape. `read_again` is the shape after a second one, if that succeeds.
+pub(crate) fn is_accident(written: &Encoded, read: &Encoded, read_again: Option<Shape>) -> bool {
+    let is_ambiguous = if written.shape.omitted == read.shape.omitted {
+        written.bytes == read.bytes
+    } else {
+        // The bytes of a hash table may be in another order.
+        written.bytes.len() == read.bytes.len()
+    };
+    is_ambiguous || read_again != Some(read.shape)
+}
+
+/// Whether `read`, which was decoded from the bytes of `written`, is another value.
+#[inline]
+pub fn is_misread<T: Serialize + DeserializeOwned>(written: &T, read: &T) -> bool {
+    let Some(shape) = shape_at_risk(written) else { return false };
+    is_shape_misread(shape, || postcard::to_allocvec(written).unwrap_or_default(), read)
+}
+
+/// Whether `bytes`, the encoding of `written`, decode as another value. It does not decode plain data.
+#[inline]
+pub fn would_be_misread<T: Serialize + DeserializeOwned>(written: &T, bytes: &[u8]) -> bool {
+    let Some(shape) = shape_at_risk(written) else { return false };
+    decode::<T>(bytes).is_some_and(|read| is_shape_misread(shape, || bytes.to_vec(), &read))
+}
+
+/// The shape of a value that could be misread. `None` for plain data.
+#[inline]
+pub(crate) fn shape_at_risk<T: Serialize>(value: &T) -> Option<Shape> {
+    Shape::of(value).filter(|shape| !shape.is_plain())
+}
+
+/// Like [`is_misread`], given only the shape and the bytes of what was written.
+#[inline]
+pub(crate) fn is_shape_misread<T: Serialize + DeserializeOwned>(
+    written: Shape,
+    bytes: impl FnOnce() -> Vec<u8>,
+    read: &T,
+) -> bool {
+    match Shape::of(read) {
+        Some(shape) if shape != written => {
+            fails_second_trip(&Encoded { shape: written, bytes: bytes() }, read, shape)
+        }
+        _ => false,
+    }
+}
+
+#[cold]
+fn fails_second_trip<T: Serialize + DeserializeOwned>(written: &Encoded, read: &T, shape: Shape) -> bool {
+    let Ok(bytes) = postcard::to_allocvec(read) else { return false };
+    let read_again = decode::<T>(&bytes).and_then(|value| Shape::of(&value));
+    is_accident(written, &Encoded { shape, bytes }, read_again)
+}
+
+/// Whether a value can be encoded and decoded, and is not misread.
+pub(crate) fn reads_back<T: Serialize + DeserializeOwned>(value: &T) -> bool {
+    let Ok(bytes) = postcard::to_allocvec(value) else { return false };
+    decode(&bytes).is_some_and(|read| !is_misread(value, &read))
+}
+
+fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    match without_panic(|| postcard::take_from_bytes(bytes)) {
+        Ok(Ok((value, []))) => Some(value),
+        _ => None,
+    }
+}
+
+/// The message for `what`, such as "a row", if it cannot be decoded or is misread.
+pub fn not_readable(what: &str, type_name: &str) -> String {
+    format!("{what} of the type {type_name} cannot be read back from its bytes; {USUAL_CAUSES}")
+}

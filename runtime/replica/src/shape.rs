@@ -1,0 +1,210 @@
+//! The shape of a value: its enum variants and omitted fields, as serde reports them.
+//!
+//! It leaves out all else that may differ between a value and its intact copy: the order of collections, and
+//! the content of numbers, strings and bytes. So an optimized build does next to nothing for plain data.
+
+use core::fmt::Display;
+
+use postcard::{Error, Result, ser_flavors::Size};
+use serde::{Serialize, Serializer, ser};
+
+use crate::applier::without_panic;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Shape {
+    /// The sum of a hash for each variant, and for each tuple that can omit fields.
+    hash: u64,
+    /// How many named fields `skip_serializing_if` omits.
+    pub(crate) omitted: usize,
+    /// The encoded length of the values that omit fields. Their misread copies may omit the same fields.
+    bytes: usize,
+}
+
+impl Shape {
+    /// `None` if the value cannot be serialized, which is allowed for one that was decoded.
+    #[inline]
+    pub(crate) fn of<T: Serialize + ?Sized>(value: &T) -> Option<Self> {
+        let mut shape = Self::default();
+        without_panic(|| shape.add(value)).ok()?.ok()?;
+        Some(shape)
+    }
+
+    #[inline]
+    pub(crate) fn add<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
+        let omitted_before = self.omitted;
+        value.serialize(&mut *self)?;
+        if self.omitted > omitted_before {
+            self.bytes += postcard::serialize_with_flavor(value, Size::default())?;
+        }
+        Ok(())
+    }
+
+    /// Whether the value has neither variants nor omitted fields.
+    #[inline]
+    pub(crate) fn is_plain(self) -> bool {
+        self == Self::default()
+    }
+
+    #[inline]
+    fn add_variant(&mut self, index: u32) {
+        self.add_hash_of(index.into());
+    }
+
+    /// serde does not report an omitted field without a name, but passes a smaller length.
+    #[inline]
+    fn add_tuple(&mut self, length: usize) {
+        self.add_hash_of(!(length as u64));
+    }
+
+    #[inline]
+    fn add_hash_of(&mut self, number: u64) {
+        // Not linear, so that two changes do not cancel out. The compiler computes it for each variant.
+        const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
+        let spread = (number ^ ODD).wrapping_mul(ODD);
+        let hash = (spread ^ (spread >> 32)).wrapping_mul(ODD);
+        self.hash = self.hash.wrapping_add(hash);
+    }
+}
+
+type Name = &'static str;
+
+/// Implements the methods for values that have no shape.
+macro_rules! scalars {
+    ($($method:ident($($type:ty)?)),*) => {$(
+        #[inline]
+        fn $method(self, $(_: $type)?) -> Result<()> {
+            Ok(())
+        }
+    )*};
+}
+
+impl Serializer for &mut Shape {
+    type Ok = ();
+    type Error = Error;
+    type SerializeSeq = Self;
+    type SerializeTuple = Self;
+    type SerializeTupleStruct = Self;
+    type SerializeTupleVariant = Self;
+    type SerializeMap = Self;
+    type SerializeStruct = Self;
+    type SerializeStructVariant = Self;
+
+    scalars! {
+        serialize_u8(u8), serialize_u16(u16), serialize_u32(u32), serialize_u64(u64), serialize_u128(u128),
+        serialize_i8(i8), serialize_i16(i16), serialize_i32(i32), serialize_i64(i64), serialize_i128(i128),
+        serialize_f32(f32), serialize_f64(f64), serialize_bool(bool), serialize_char(char),
+        serialize_str(&str), serialize_bytes(&[u8]),
+        serialize_none(), serialize_unit(), serialize_unit_struct(Name)
+    }
+
+    #[inline]
+    fn collect_str<T: Display + ?Sized>(self, _: &T) -> Result<()> {
+        Ok(())
+    }
+
+    #[inline]
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<()> {
+        value.serialize(self)
+    }
+
+    #[inline]
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> Result<()> {
+        value.serialize(self)
+    }
+
+    #[inline]
+    fn serialize_unit_variant(self, _: Name, index: u32, _: Name) -> Result<()> {
+        self.add_variant(index);
+        Ok(())
+    }
+
+    #[inline]
+    fn serialize_newtype_variant<T: Serialize + ?Sized>(
+        self,
+        _: Name,
+        index: u32,
+        _: Name,
+        value: &T,
+    ) -> Result<()> {
+        self.add_variant(index);
+        value.serialize(self)
+    }
+
+    #[inline]
+    fn serialize_tuple_variant(self, _: Name, index: u32, _: Name, length: usize) -> Result<Self> {
+        self.add_variant(index);
+        self.add_tuple(length);
+        Ok(self)
+    }
+
+    #[inline]
+    fn serialize_struct_variant(self, _: Name, index: u32, _: Name, _: usize) -> Result<Self> {
+        self.add_variant(index);
+        Ok(self)
+    }
+
+    #[inline]
+    fn serialize_tuple_struct(self, _: Name, length: usize) -> Result<Self> {
+        self.add_tuple(length);
+        Ok(self)
+    }
+
+    #[inline]
+    fn serialize_struct(self, _: Name, _: usize) -> Result<Self> {
+        Ok(self)
+    }
+
+    #[inline]
+    fn serialize_tuple(self, _: usize) -> Result<Self> {
+        Ok(self)
+    }
+
+    #[inline]
+    fn serialize_seq(self, _: Option<usize>) -> Result<Self> {
+        Ok(self)
+    }
+
+    #[inline]
+    fn serialize_map(self, _: Option<usize>) -> Result<Self> {
+        Ok(self)
+    }
+
+    #[inline]
+    fn is_human_readable(&self) -> bool {
+        false
+    }
+}
+
+/// Implements the trait of a compound value, given its methods for elements and for omitted fields.
+macro_rules! compound {
+    ($trait:ident: $($method:ident($($name:ty)?)),+ $(; $skip:ident)?) => {
+        impl ser::$trait for &mut Shape {
+            type Ok = ();
+            type Error = Error;
+
+            $(#[inline]
+            fn $method<T: Serialize + ?Sized>(&mut self, $(_: $name,)? value: &T) -> Result<()> {
+                value.serialize(&mut **self)
+            })+
+
+            $(#[inline]
+            fn $skip(&mut self, _: Name) -> Result<()> {
+                self.omitted += 1;
+                Ok(())
+            })?
+
+            #[inline]
+            fn end(self) -> Result<()> {
+                Ok(())
+            }
+        }
+    };
+}
+
+compound!(SerializeSeq: serialize_element());
+compound!(SerializeTuple: serialize_element());
+compound!(SerializeTupleStruct: serialize_field());
+compound!(SerializeTupleVariant: serialize_field());
+compound!(SerializeMap: serialize_key(), serialize_value());
+compound!(SerializeStruct: serialize_field(Name); skip_field);
+compound!(SerializeStructVariant: serialize_field(Name); skip_field);

@@ -1,0 +1,254 @@
+//! Values whose bytes decode as other values, and values that only look like that.
+#![allow(dead_code, reason = "some variants and fields are only there for serde")]
+
+use quorate_replica::{
+    Broken, Command, Event, Failure, Index, Request, Response, Sessions, SnapshotReader, SnapshotWriter,
+    StateMachine, Unreadable, read_back, read_state, write_state,
+};
+use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
+
+use crate::lab::{Lab, Sum, config};
+
+/// serde counts the skipped variant when it writes, but not when it reads.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+enum Payment {
+    Open,
+    #[serde(skip)]
+    LocalOnly,
+    Deposit(u64),
+    Withdraw(u64),
+    Fee(u64),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Color {
+    #[serde(rename(serialize = "red", deserialize = "RED"), alias = "crimson")]
+    Red,
+    Green,
+    Blue,
+}
+
+/// One type for all cases, so that the node is compiled once.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum Case {
+    Payments(Vec<Option<Payment>>),
+    Order {
+        #[serde(skip_serializing_if = "is_default")]
+        discount: u32,
+        customer: u32,
+        quantities: Vec<u32>,
+    },
+    Tuple(#[serde(skip_serializing_if = "is_default")] u32, Vec<u32>),
+    Floats(f64, f32),
+    /// It has another order after each decoding, like a `HashSet`.
+    Unordered(#[serde(deserialize_with = "reversed")] Vec<Color>),
+    Deduplicated(#[serde(deserialize_with = "deduplicated")] Vec<Color>),
+    Converted(Versioned),
+    Cached {
+        #[serde(skip)]
+        cache: Option<Color>,
+        #[serde(skip_deserializing, skip_serializing_if = "is_default")]
+        unused: u32,
+        color: Color,
+    },
+    Extended {
+        #[serde(skip_serializing_if = "is_default", deserialize_with = "seven_if_missing")]
+        added: u32,
+    },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(from = "Result<u32, u32>")]
+enum Versioned {
+    Old(u32),
+    New(u32),
+}
+
+impl From<Result<u32, u32>> for Versioned {
+    fn from(stored: Result<u32, u32>) -> Self {
+        let (Ok(number) | Err(number)) = stored;
+        Self::New(number)
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+fn reversed<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Color>, D::Error> {
+    let mut colors = Vec::deserialize(from)?;
+    colors.reverse();
+    Ok(colors)
+}
+
+fn deduplicated<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Color>, D::Error> {
+    let mut colors = Vec::deserialize(from)?;
+    colors.dedup();
+    Ok(colors)
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "serde needs this signature")]
+fn seven_if_missing<'de, D: Deserializer<'de>>(from: D) -> Result<u32, D::Error> {
+    Ok(u32::deserialize(from).unwrap_or(7))
+}
+
+fn misread() -> Vec<Case> {
+    vec![
+        Case::Payments(vec![None, Some(Payment::Deposit(100))]),
+        Case::Payments(vec![Some(Payment::Withdraw(100))]),
+        Case::Order { discount: 0, customer: 9, quantities: vec![1, 4] },
+        // What is read omits its discount too.
+        Case::Order { discount: 0, customer: 0, quantities: vec![1, 4] },
+        Case::Tuple(0, vec![1, 4]),
+    ]
+}
+
+fn intact() -> Vec<Case> {
+    vec![
+        Case::Payments(vec![Some(Payment::Open)]),
+        Case::Order { discount: 1, customer: 0, quantities: vec![1, 4] },
+        Case::Floats(f64::NAN, -0.0),
+        Case::Unordered(vec![Color::Red, Color::Green, Color::Blue]),
+        Case::Deduplicated(vec![Color::Red, Color::Red]),
+        Case::Converted(Versioned::Old(1)),
+        Case::Cached { cache: Some(Color::Blue), unused: 0, color: Color::Red },
+        Case::Extended { added: 0 },
+    ]
+}
+
+/// Stores a value, and replies with each command.
+struct Echo<T>(T);
+
+impl<T: Serialize + DeserializeOwned> StateMachine for Echo<T> {
+    type Command = Case;
+    type Reply = Case;
+
+    fn apply(&mut self, command: Case) -> Case {
+        command
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
+
+#[test]
+pub(crate) fn only_a_command_that_would_be_applied_as_another_is_rejected() {
+    let mut node = Lab::start(config(), Sum(0, |_: Case, count| count + 1));
+    for case in intact() {
+        let events = node.submit(Command::Write(case.clone()));
+        assert!(matches!(events[..], [.., Event::Applied { .. }]), "{case:?}: {events:?}");
+    }
+    for case in misread() {
+        assert!(postcard::from_bytes::<Case>(&postcard::to_allocvec(&case).unwrap()).is_ok(), "{case:?}");
+        let events = node.submit(Command::Write(case.clone()));
+        let is_rejected = matches!(events[..], [Event::Failed { failure: Failure::NotReadable { .. }, .. }]);
+        assert!(is_rejected, "{case:?}: {events:?}");
+    }
+}
+
+#[test]
+pub(crate) fn only_a_state_that_would_be_restored_as_another_fails() {
+    for case in intact() {
+        assert_eq!(read_back(&mut Echo(case.clone())), Ok(()), "{case:?}");
+    }
+    for case in misread() {
+        let result = read_back(&mut Echo(case.clone()));
+        assert!(result.is_err_and(|why| why.to_string().contains("another value")), "{case:?}");
+    }
+}
+
+/// Nodes of earlier releases begin with the result of one round trip, and must not diverge from this one.
+#[test]
+fn the_check_leaves_the_result_of_one_round_trip() {
+    let mut state = Echo(Payment::Deposit(1));
+    assert!(read_back(&mut state).is_err());
+    assert_eq!(state.0, Payment::Withdraw(1));
+}
+
+#[test]
+pub(crate) fn a_snapshot_leaves_out_only_the_replies_that_cannot_be_read_back() {
+    // The first cannot be decoded at all, and the second would take the bytes of the next session.
+    let unreadable = [Case::Tuple(0, Vec::new()), Case::Extended { added: 0 }];
+    for case in unreadable.into_iter().chain(misread()) {
+        let mut state = Sessions::new(Echo(5));
+        let [lost, kept] = [case, Case::Floats(1.0, 2.0)].map(|command| {
+            let Response::Opened(session) = state.apply(Request::Open { sessions_max: 2 }) else { panic!() };
+            let request = Request::Once { session, number: 1, command };
+            state.apply(request.clone());
+            request
+        });
+
+        let mut restored = Sessions::new(Echo(0));
+        read_state(&mut restored, &write_state(&mut state, 100).unwrap()).unwrap();
+        assert_eq!(restored.state().0, 5);
+        assert!(matches!(restored.apply(lost.clone()), Response::Expired), "{lost:?}");
+        assert!(matches!(restored.apply(kept), Response::Reply(Case::Floats(..))));
+        assert!(matches!(state.apply(lost), Response::Reply(_)));
+    }
+}
+
+type Restore = fn(&mut Shop, &mut SnapshotReader<'_>) -> Result<(), Unreadable>;
+
+struct Shop {
+    orders: u64,
+    refunds: Vec<u64>,
+    restore_refunds: Restore,
+}
+
+impl StateMachine for Shop {
+    type Command = ();
+    type Reply = ();
+
+    fn apply(&mut self, (): ()) {}
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.orders);
+        to.put_part("".into());
+        to.write(&self.refunds);
+        to.put(b"raw bytes need not be read");
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.orders)?;
+        (self.restore_refunds)(self, from)
+    }
+}
+
+#[test]
+pub(crate) fn a_value_that_restore_does_not_read_fails() {
+    let shop = |restore_refunds| Shop { orders: 1, refunds: vec![5], restore_refunds };
+    let complete: [Restore; 4] = [
+        |shop, from| from.read_into(&mut shop.refunds),
+        |shop, from| from.clone().read_into(&mut shop.refunds),
+        |shop, from| SnapshotReader::new(from.parts()).read_into(&mut shop.refunds),
+        |shop, from| {
+            shop.refunds = SnapshotReader::new(from.parts()).read().unwrap_or_default();
+            Ok(())
+        },
+    ];
+    for restore in complete {
+        let mut state = Sessions::new(shop(restore));
+        assert_eq!(read_back(&mut state), Ok(()));
+        assert_eq!(state.state().refunds, [5]);
+    }
+
+    let error = read_back(&mut Sessions::new(shop(|_, _| Ok(())))).unwrap_err();
+    assert!(error.to_string().contains("read every value"), "{error}");
+}
+
+#[test]
+fn an_error_names_what_cannot_be_decoded_and_what_to_do() {
+    let parts = write_state(&mut Echo(1_u8), 100).unwrap();
+    let error = read_state(&mut Echo((0_u8, 0_u16)), &parts).unwrap_err();
+    assert_eq!(error.source(), Some(&postcard::Error::DeserializeUnexpectedEnd));
+    let text = Broken::Snapshot(error).to_string();
+    assert!(text.contains("snapshot") && text.contains("(u8, u16)") && text.contains("Restart"), "{text}");
+
+    let text = Broken::Command { at: Index(7) }.to_string();
+    assert!(text.contains("command") && text.contains("older") && text.contains("Restart"), "{text}");
+}
