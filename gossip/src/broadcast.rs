@@ -266,10 +266,13 @@ impl Gossip {
 
             // If only the link to a member is broken, another node can reach it. If most links are, finding
             // that node takes more tries.
-            let is_detour = is_own && broadcast.attempts % 2 == 1;
+            let is_detour = is_own && broadcast.attempts % 2 == 1 && self.table.live() > 1;
             let count = if broadcast.attempts < ATTEMPTS_MAX { 1 } else { DETOURS };
-            let receivers =
-                if is_detour { self.table.sample(&mut self.rng, count, None) } else { vec![delegate] };
+            let receivers = if is_detour {
+                self.table.sample(&mut self.rng, count, Some(delegate))
+            } else {
+                vec![delegate]
+            };
             for to in receivers {
                 self.send(to, Body::Tell { errand: subrange, message: broadcast.message.clone() }, out);
             }
