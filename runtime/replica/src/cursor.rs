@@ -11,27 +11,31 @@ pub(crate) struct Cursor<'a, P> {
     pub(crate) offset: usize,
 }
 
-impl<P: AsRef<[u8]>> Cursor<'_, P> {
-    /// Reads the next `length` bytes. If fewer are left, reads nothing and returns their number.
+impl<'a, P: AsRef<[u8]>> Cursor<'a, P> {
+    /// Reads the next `length` bytes, as a slice of each chunk that holds some. If fewer are left, reads
+    /// nothing and returns their number.
     ///
-    /// It looks only at the chunks that hold these bytes: a snapshot can have thousands of chunks and
-    /// millions of values.
-    pub(crate) fn take(&mut self, length: usize) -> Result<Vec<u8>, usize> {
-        // The length may be corrupt, so it is checked before anything is allocated.
-        let (mut lengths, mut end) = (self.parts.iter().map(|part| part.as_ref().len()), 0);
-        while end < self.offset.saturating_add(length) {
-            end += lengths.next().ok_or_else(|| end - self.offset)?;
-        }
-        let mut bytes = Vec::with_capacity(length);
-        while let Some((part, rest)) = self.parts.split_first().filter(|_| bytes.len() < length) {
-            let unread = part.as_ref().get(self.offset..).unwrap_or_default();
-            let taken = unread.get(..length - bytes.len()).unwrap_or(unread);
-            bytes.extend_from_slice(taken);
-            self.offset += taken.len();
-            if taken.len() == unread.len() {
-                (self.parts, self.offset) = (rest, 0);
+    /// It looks at no other chunks: a snapshot can have thousands of chunks and millions of values.
+    pub(crate) fn take(&mut self, length: usize) -> Result<Vec<&'a [u8]>, usize> {
+        let mut next = Self { parts: self.parts, offset: self.offset };
+        let mut slices = Vec::new();
+        let mut missing = length;
+
+        while missing > 0 {
+            let Some((part, rest)) = next.parts.split_first() else { return Err(length - missing) };
+            let unread = part.as_ref().get(next.offset..).unwrap_or_default();
+            let count = unread.len().min(missing);
+            slices.push(&unread[..count]);
+            missing -= count;
+
+            if count == unread.len() {
+                next = Self { parts: rest, offset: 0 };
+            } else {
+                next.offset += count;
             }
         }
-        Ok(bytes)
+
+        *self = next;
+        Ok(slices)
     }
 }

@@ -25,7 +25,7 @@ fn reading_value_by_value_takes_linear_time() {
     let parts: Vec<_> = (0..700).map(|_| Counted(&looks)).collect();
     let mut cursor = Cursor { parts: &parts, offset: 0 };
     for _ in 0..1_000 {
-        assert_eq!(cursor.take(7), Ok(vec![7; 7]));
+        assert_eq!(cursor.take(7).unwrap().concat(), [7; 7]);
     }
     assert!(cursor.parts.is_empty() && looks.get() <= 4 * 1_000, "{} looks at a part", looks.get());
 }
@@ -43,4 +43,24 @@ fn a_length_beyond_the_end_is_an_error_that_reads_nothing() {
     }
     assert_eq!([3, 0, 2].map(|length| from.take(length).unwrap()), [&b"bcd"[..], b"", b"ef"]);
     assert!(from.parts().is_empty());
+}
+
+#[test]
+fn a_value_is_read_wherever_its_chunks_end() {
+    type Value = (u64, String, f64, Vec<String>, char);
+    let value: Value = (u64::MAX, "größer".repeat(3), 0.1, vec![String::new(), "ab".into()], 'φ');
+    let encoded = postcard::to_allocvec(&value).unwrap();
+    let snapshot = [&(encoded.len() as u64).to_le_bytes(), &encoded[..], b"more"].concat();
+
+    for size in 1..=snapshot.len() {
+        let parts: Vec<_> =
+            snapshot.chunks(size).flat_map(|chunk| [Bytes::copy_from_slice(chunk), Bytes::new()]).collect();
+        let mut from = SnapshotReader::new(&parts);
+        assert_eq!(from.read::<Value>().unwrap(), value);
+        assert_eq!(from.take(4).unwrap(), b"more");
+
+        assert!(SnapshotReader::new(&parts).read::<(u64, String)>().is_err(), "bytes are left");
+        assert!(SnapshotReader::new(&parts).read::<(Value, u8)>().is_err(), "bytes are missing");
+        assert!(SnapshotReader::new(&parts).read::<String>().is_err(), "the length is huge");
+    }
 }

@@ -1,0 +1,62 @@
+//! Applies a long log before the node starts, which needs less memory than doing so afterwards.
+
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use quorate_machine::Time;
+use quorate_raft::{Entries, Snapshot};
+
+use crate::{
+    Broken, Query, StateMachine,
+    applier::Applier,
+    envelope::Origin,
+    job::{Batch, Done, Job, Outcome, Progress, Work},
+    protocol::Protocol,
+};
+
+impl<S: StateMachine, Q: Query<S>> Protocol<S, Q> {
+    pub(crate) fn replay_long_log(&mut self, applier: &mut Applier<S, Q>) -> Result<(), Broken> {
+        self.raft.compact_before_start(|snapshot, batches| {
+            push_replay(applier, self.origin, snapshot, batches);
+            let (progress, parts) = finish_and_write_snapshot(applier)?;
+
+            let bytes = parts.iter().map(|part| part.len() as u64).sum();
+            self.snapshots.set_latest(progress, bytes);
+            self.progress = progress;
+            self.counters.restores += 1;
+            self.counters.compactions += 1;
+            Ok(parts)
+        })
+    }
+}
+
+fn push_replay<S: StateMachine, Q: Query<S>>(
+    applier: &mut Applier<S, Q>,
+    origin: Origin,
+    snapshot: Snapshot,
+    batches: Vec<Entries>,
+) {
+    let mut next = snapshot.last.index.next();
+    applier.push(Job(Work::Restore(snapshot)));
+
+    for entries in batches {
+        let count = entries.len() as u64;
+        applier.push(Job(Work::Apply(Batch { origin, next, position: 0, entries })));
+        next = next.plus(count);
+    }
+}
+
+fn finish_and_write_snapshot<S: StateMachine, Q: Query<S>>(
+    applier: &mut Applier<S, Q>,
+) -> Result<(Progress, Vec<Bytes>), Broken> {
+    applier.push(Job(Work::Write));
+    loop {
+        // The node's clock starts afterwards.
+        match applier.work(Time::ZERO) {
+            Some(Done(Outcome::Written { progress, parts })) => return Ok((progress, parts)),
+            Some(Done(Outcome::Broken(why))) => return Err(why),
+            Some(_) => {}
+            None => applier.skip_pause(),
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! Recovers a node from its data directory, and starts its two threads.
+
+use std::{
+    collections::BTreeMap,
+    hash::{BuildHasher as _, Hasher as _, RandomState},
+    io,
+    panic::resume_unwind,
+    sync::{Arc, mpsc},
+    thread::{self, JoinHandle},
+    time::Duration,
+};
+
+use quorate_host::{FolderError, Host, Identity, OpenError, Roster, RunError};
+use quorate_machine::{NodeId, Time};
+use quorate_raft::Index;
+use quorate_replica::{Broken, NotReady, Replicated};
+use tokio::{
+    runtime::Runtime,
+    sync::{Semaphore, watch},
+};
+
+use crate::{
+    Config, Ended, Node, StartError, View,
+    applier::Applier,
+    callers::Callers,
+    config::{Listening, Transport},
+    mailbox::Mailbox,
+    node::Settings,
+    persistent::Space,
+    state, view,
+};
+
+type StateThread = JoinHandle<Result<(), Broken>>;
+
+pub(crate) fn launch<S, A>(
+    config: Config,
+    listening: Listening,
+    machine: S::Config,
+    mut applier: A,
+) -> Result<Node<S>, StartError>
+where
+    S: Replicated<Command: Send, Reply: Send, Config: Send> + 'static,
+    A: Applier<S> + Send + 'static,
+{
+    let id = config.id;
+    let cluster = config.cluster.as_str().into();
+    let settings = Arc::new(settings(&config));
+    let local_reads = Arc::new(Semaphore::new(config.replica.commands_max.min(Semaphore::MAX_PERMITS)));
+
+    let raft = &config.replica.raft;
+    let roster = Roster::new(raft.id, config.addresses(), raft.election_timeout.saturating_mul(30));
+    let (view_in, view, published) = view::publisher(View::first(&config.replica))?;
+    let (tasks_in, tasks) = mpsc::channel();
+    let mailbox = Mailbox::new();
+    let callers = Callers::new(id, view_in, mailbox.clone(), tasks_in, roster);
+
+    // The state's thread also recovers the node. Allocators tend to keep freed memory for the thread that has
+    // allocated it, and this one needs it again for snapshots.
+    let (recovered_in, recovered) = mpsc::channel();
+    let state_thread = thread::Builder::new().name(format!("state-{id}")).spawn(move || {
+        let host = match recover(config, listening, machine, callers, &mut applier) {
+            Ok(host) => host,
+            Err(error) => {
+                // The caller may open the database again as soon as it has the error.
+                drop(applier);
+                let _ = recovered_in.send(Err(error));
+                return Ok(());
+            }
+        };
+
+        let handle = host.handle();
+        let progress = watch::Sender::new(applier.progress());
+        let _ = recovered_in.send(Ok((host, progress.clone())));
+        state::run(id, applier, &tasks, &handle, &mailbox, &progress)
+    })?;
+    let (host, progress) = recovered.recv().map_err(|_| io::Error::other("the recovery has panicked"))??;
+
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let (ended_in, ended) = watch::channel(None);
+    let node = Node {
+        handle: host.handle(),
+        published,
+        view,
+        ended,
+        progress,
+        local_reads,
+        timers: runtime.handle().clone(),
+        host: host.metrics(),
+        cluster,
+        is_restored: host.is_restored(),
+        settings,
+    };
+
+    thread::Builder::new().name(format!("quorate-{id}")).spawn(move || {
+        let mut report = ReportEnd { ended: Ended::Panicked, to: ended_in };
+        report.ended = run(host, runtime);
+        if A::HAS_FILES {
+            report.wait_for(state_thread);
+        }
+    })?;
+    Ok(node)
+}
+
+fn settings(config: &Config) -> Settings {
+    // Enough to reconnect after the longest backoff, and for two of the reports that a peer sends each
+    // second.
+    let reconnect = config.host.backoff_max.saturating_add(Duration::from_secs(2));
+    Settings {
+        addresses: config.addresses(),
+        rejoin_timeout: config.replica.give_up_after.max(reconnect),
+        ready_timeout: NotReady::unresponsive_after(config.replica.raft.election_timeout),
+        space: Space::of(config),
+    }
+}
+
+fn recover<S: Replicated<Command: Send, Reply: Send> + 'static>(
+    config: Config,
+    listening: Listening,
+    machine: S::Config,
+    callers: Callers<S>,
+    applier: &mut impl Applier<S>,
+) -> Result<Host<Callers<S>>, StartError> {
+    let Listening { network, transport, listed } = listening;
+    let host_config = quorate_host::Config {
+        identity: Identity { cluster: config.cluster, node: NodeId(config.id) },
+        data: config.data.clone(),
+        peers: BTreeMap::new(), // they are in `network`
+        // Random at every start: the replica's `origin` comes from it, and must differ from that of earlier
+        // runs, even if the data directory was restored from a copy.
+        seed: RandomState::new().build_hasher().finish(),
+        limits: config.host,
+    };
+    let mut host = match transport {
+        Transport::Socket(listener) => Host::open_on(&network, host_config, listener, machine, callers)?,
+        Transport::Custom(dialer) => Host::open_with_dialer(&network, host_config, dialer, machine, callers)?,
+    };
+
+    let raft = config.replica.raft;
+    let members = host.machine().raft().members();
+    let changed = if members.at() > Index::ZERO { Some(members.addresses()) } else { None };
+    if !Roster::may_list(listed.ids(), raft.voters.ids(), changed) {
+        let expected = listed.ids().iter().copied().collect();
+        let found = raft.voters.ids().iter().copied().collect();
+        return Err(
+            OpenError::Folder(FolderError::OtherMembers { path: config.data, expected, found }).into()
+        );
+    }
+
+    applier.replay_long_log(host.machine_mut()).map_err(StartError::Replay)?;
+
+    host.warn_of_syncs_above(raft.election_timeout / 3);
+    if config.leases {
+        host.machine_mut().use_leases(Time::ZERO);
+    }
+    host.machine_mut().campaign_if_sole_voter(Time::ZERO);
+    Ok(host)
+}
+
+/// Runs the event loop. Even on a panic this drops the runtime, which frees the address and the data
+/// directory, so a caller that learns of the end can restart the node immediately.
+fn run<S: Replicated<Command: Send, Reply: Send> + 'static>(
+    host: Host<Callers<S>>,
+    runtime: Runtime,
+) -> Ended {
+    // As a task, the event loop runs right after the task that has received a message. Before the future of
+    // `block_on`, tokio would poll the sockets again.
+    let outcome = runtime.block_on(runtime.spawn(host.run()));
+    drop(runtime);
+
+    match outcome {
+        Ok(Ok(())) => Ended::Stopped,
+        Ok(Err(RunError::OtherProtocol { peer, .. })) => Ended::OtherKind { peer: peer.0 },
+        Ok(Err(error)) => Ended::Failed(Arc::new(error)),
+        Err(error) => resume_unwind(error.into_panic()),
+    }
+}
+
+/// Reports how the node has ended when it is dropped, even in a panic.
+struct ReportEnd {
+    ended: Ended,
+    to: watch::Sender<Option<Ended>>,
+}
+
+impl ReportEnd {
+    /// Waits until the state has closed its files.
+    fn wait_for(&mut self, state_thread: StateThread) {
+        match state_thread.join() {
+            Err(_) => self.ended = Ended::Panicked,
+            Ok(Err(why)) if matches!(self.ended, Ended::Stopped) => self.ended = Ended::Broken(why),
+            Ok(_) => {}
+        }
+    }
+}
+
+impl Drop for ReportEnd {
+    fn drop(&mut self) {
+        self.to.send_replace(Some(self.ended.clone()));
+    }
+}
