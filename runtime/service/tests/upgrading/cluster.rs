@@ -17,7 +17,7 @@ use super::{
     database::Disk,
     programs::{Deposit, FirstVersion, Program},
 };
-use crate::{common::Site, kinds::quick};
+use crate::common::Site;
 
 /// A node of any program.
 trait Server: Send + Sync {
@@ -90,7 +90,7 @@ impl Cluster {
 
     /// Starts a node that no client uses.
     pub(super) fn try_start<P: Program>(&mut self, id: u64) -> Result<Node<P>, StartError> {
-        let config = quick(self.site.config(id, &[1, 2, 3]));
+        let config = self.site.config(id, &[1, 2, 3]);
         P::start(config, self.disks.entry(id).or_default().clone())
     }
 
