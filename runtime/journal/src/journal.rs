@@ -355,7 +355,7 @@ mod tests {
 
     /// Opens the journal, and returns the records in it.
     fn open(folder: &Arc<Folder>) -> (Journal, Vec<Bytes>) {
-        let opened = open::open(folder).unwrap();
+        let opened = open::open(folder, &mut drop).unwrap();
         assert_eq!(opened.torn_bytes, 0);
         let frames = Writer::resume(&opened.header, &opened.end, Limits::default().record_bytes_max);
         let tail = Tail { file: opened.file, generation: 0, length: opened.end.valid_length };

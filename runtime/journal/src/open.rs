@@ -31,7 +31,7 @@ pub struct Recovery {
     pub incarnation: u64,
 }
 
-/// An open journal: the files to recover from, in order, and the file to append to.
+/// An open journal: the segments to recover from, in order, and the file to append to.
 pub(crate) struct Opened {
     pub(crate) sources: Vec<Source>,
     pub(crate) generation: u64,
@@ -67,22 +67,31 @@ impl Source {
 
 /// Checks all files, then replaces each journal by a synced copy without a torn tail. The caller may rely on
 /// the records only after that.
-pub(crate) fn open(folder: &Folder) -> Result<Opened, JournalFolderError> {
-    open_with(folder, &|path| Ok(Box::new(File::create(path)?)))
+///
+/// `replay_checkpoint` runs before the segments are read, so that they and the checkpoint's file are not in
+/// memory together.
+pub(crate) fn open(
+    folder: &Folder,
+    replay_checkpoint: &mut dyn FnMut(Source),
+) -> Result<Opened, JournalFolderError> {
+    open_with(folder, replay_checkpoint, &|path| Ok(Box::new(File::create(path)?)))
 }
 
-fn open_with(folder: &Folder, create: &Create<'_>) -> Result<Opened, JournalFolderError> {
+fn open_with(
+    folder: &Folder,
+    replay_checkpoint: &mut dyn FnMut(Source),
+    create: &Create<'_>,
+) -> Result<Opened, JournalFolderError> {
     let path = folder.path();
     let marker = match Marker::read(path)? {
         Some(marker) => marker,
         None => initialize(path)?,
     };
 
-    let mut sources = Vec::new();
     let mut checkpoint_bytes = 0;
     if marker.generation > 0 {
         let (checkpoint, bytes) = read_checkpoint(path, &marker)?;
-        sources.push(checkpoint);
+        replay_checkpoint(checkpoint);
         checkpoint_bytes = bytes;
     }
 
@@ -101,7 +110,7 @@ fn open_with(folder: &Folder, create: &Create<'_>) -> Result<Opened, JournalFold
     let (file, header, end) = tail.resume(path, last, create)?;
 
     let torn_bytes = tail.torn_bytes();
-    sources.extend(journals.into_iter().filter_map(JournalFile::into_source));
+    let sources = journals.into_iter().filter_map(JournalFile::into_source).collect();
     Ok(Opened { sources, generation: last, file, header, end, torn_bytes, journal_bytes, checkpoint_bytes })
 }
 

@@ -81,7 +81,8 @@ impl ReadOnlyFolder {
         C: Codec<<M as Machine>::Record>,
     {
         let (sources, dropped) = open::read_only(&self.path)?;
-        let image = recover::absorb::<M, C>(sources, &mut Recovery::default())?;
+        let mut image = M::Image::default();
+        recover::absorb::<M, C>(sources, &mut image, &mut Recovery::default())?;
         Ok((image, dropped))
     }
 }

@@ -31,8 +31,8 @@ impl Journal {
         C: Codec<<M as Machine>::Record>,
     {
         let folder = folder.into();
-        let mut opened = open::open(&folder)?;
-        let (image, recovery) = read_records::<M, C>(&mut opened, &folder)?;
+        let mut image = M::Image::default();
+        let (opened, recovery) = open_and_absorb::<M, C>(&folder, &mut image)?;
         let mut machine = recover(image).map_err(OpenError::Recover)?;
         machine.expect_checkpoints();
 
@@ -60,40 +60,43 @@ where
     M: Durable,
     C: Codec<<M as Machine>::Record>,
 {
-    let mut opened = open::open(folder)?;
-    let (image, _) = read_records::<M, C>(&mut opened, folder)?;
+    let mut image = M::Image::default();
+    open_and_absorb::<M, C>(folder, &mut image)?;
     Ok(image)
 }
 
 /// Combines all records into the image that the machine is recovered from.
-fn read_records<M, C>(
-    opened: &mut Opened,
+fn open_and_absorb<M, C>(
     folder: &Folder,
-) -> Result<(M::Image, Recovery), OpenError<M::Error>>
+    image: &mut M::Image,
+) -> Result<(Opened, Recovery), OpenError<M::Error>>
 where
     M: Durable,
     C: Codec<<M as Machine>::Record>,
 {
-    let mut recovery = Recovery {
-        torn_bytes: opened.torn_bytes,
-        journal_bytes: opened.journal_bytes,
-        incarnation: folder.incarnation(),
-        ..Recovery::default()
-    };
-    let image = absorb::<M, C>(mem::take(&mut opened.sources), &mut recovery)?;
-    Ok((image, recovery))
+    let mut recovery = Recovery { incarnation: folder.incarnation(), ..Recovery::default() };
+    let mut absorbed = Ok(());
+    let mut opened = open::open(folder, &mut |checkpoint| {
+        absorbed = absorb::<M, C>(vec![checkpoint], image, &mut recovery);
+    })?;
+    absorbed?;
+
+    absorb::<M, C>(mem::take(&mut opened.sources), image, &mut recovery)?;
+    recovery.torn_bytes = opened.torn_bytes;
+    recovery.journal_bytes = opened.journal_bytes;
+    Ok((opened, recovery))
 }
 
-/// Combines the records of these files, and counts them in `recovery`.
+/// Adds the records of these files to the image, and counts them in `recovery`.
 pub(crate) fn absorb<M, C>(
     sources: Vec<Source>,
+    image: &mut M::Image,
     recovery: &mut Recovery,
-) -> Result<M::Image, OpenError<M::Error>>
+) -> Result<(), OpenError<M::Error>>
 where
     M: Durable,
     C: Codec<<M as Machine>::Record>,
 {
-    let mut image = M::Image::default();
     for source in sources {
         let path = source.path().to_owned();
         let is_checkpoint = source.is_checkpoint();
@@ -104,7 +107,7 @@ where
                 offset,
                 source: Box::new(source),
             })?;
-            M::absorb(&mut image, record).map_err(|error| OpenError::Absorb {
+            M::absorb(image, record).map_err(|error| OpenError::Absorb {
                 path: path.clone(),
                 offset,
                 error,
@@ -116,5 +119,5 @@ where
             }
         }
     }
-    Ok(image)
+    Ok(())
 }

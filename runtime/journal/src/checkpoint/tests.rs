@@ -63,7 +63,10 @@ impl Disk {
     fn open(&self) -> Result<(Folder, Opened), JournalFolderError> {
         let identity = Identity { cluster: "c".into(), node: NodeId(1) };
         let folder = Folder::open(&self.path, identity).unwrap();
-        open(&folder).map(|opened| (folder, opened))
+        let mut checkpoint = None;
+        let mut opened = open(&folder, &mut |source| checkpoint = Some(source))?;
+        opened.sources.splice(..0, checkpoint);
+        Ok((folder, opened))
     }
 
     /// Opens the journal. Returns the highest number and the names of the files that are left.

@@ -72,7 +72,7 @@ impl Server {
     fn open(&self) -> Result<Opened, JournalFolderError> {
         let identity = Identity { cluster: "c".into(), node: NodeId(1) };
         let folder = Folder::open(&self.data, identity).unwrap();
-        open_with(&folder, &|path: &Path| {
+        open_with(&folder, &mut drop, &|path: &Path| {
             let file = File::create(path)?;
             self.storage.lock().unwrap().files.insert(file.metadata()?.ino(), Vec::new());
             Ok(Box::new(CachedFile { file, unsynced: Vec::new(), storage: Arc::clone(&self.storage) }))

@@ -18,8 +18,8 @@ pub(crate) fn print(options: &Options, megabytes: u32) -> Result<(), Problem> {
     let writes = (keys / 20).next_multiple_of(CALLERS);
     let load = Load { callers: CALLERS, writes, keys, value_bytes: VALUE_BYTES };
 
-    println!("| WAL, MB | running, MB | restart, MB | written, MB | caught up, s |");
-    println!("|---:|---:|---:|---:|---:|");
+    println!("| WAL, MB | running, MB | restart, MB | afterwards, MB | written, MB | caught up, s |");
+    println!("|---:|---:|---:|---:|---:|---:|");
     for _ in 0..options.rounds {
         for mut cluster in cluster::start_all(&[Engine::Memory], &options.folder, &[], load)? {
             print_row(&mut cluster, load)?;
@@ -43,12 +43,13 @@ fn print_row(cluster: &mut Cluster, load: Load) -> Result<(), Problem> {
     let begun = Instant::now();
     cluster.restart(node)?;
     let seconds = begun.elapsed().as_secs_f64();
+    let restart = peak_megabytes(cluster, node)?;
     let written = statistic(cluster, node, "io", "wchar:")? / 1_000_000;
 
-    // Includes the first snapshots after the restart.
+    // Enough for further snapshots.
     cluster.write(Load { writes: load.writes * 6, ..load })?;
-    let restart = peak_megabytes(cluster, node)?;
-    println!("| {wal} | {running} | {restart} | {written} | {seconds:.1} |");
+    let afterwards = peak_megabytes(cluster, node)?;
+    println!("| {wal} | {running} | {restart} | {afterwards} | {written} | {seconds:.1} |");
     Ok(())
 }
 
