@@ -241,3 +241,23 @@ pub(crate) fn a_slow_leader_throttles_forwarded_writes() {
     let costs = [Costs { apply_rate: 10 * MB, ..FREE }, FREE, FREE];
     check_light_client_is_served(Schedule { costs, ..Schedule::default() });
 }
+
+#[test]
+fn a_database_syncs_early_after_large_writes() {
+    let defaults = |id| Config::new(quorate_raft::Config::new(id, config(id).raft.voters));
+    let mut cluster = Cluster::with(1, defaults, |ledger| {
+        ledger.with_trailing_log_bytes(32 << 20).with_sync_interval(SECOND)
+    });
+    cluster.byte_takes.set(Duration::ZERO);
+    cluster.run(2 * SECOND, 0);
+    let leader = cluster.leader().unwrap();
+
+    let mut unsynced_max = 0;
+    for _ in 0..70 {
+        cluster.write(leader, 100_000);
+        cluster.tick();
+        let ledger = cluster.ledger(leader);
+        unsynced_max = unsynced_max.max(ledger.applied - ledger.synced());
+    }
+    assert!((15..25).contains(&unsynced_max), "{unsynced_max} writes of 100 kB were not synced");
+}
