@@ -66,6 +66,8 @@ fn node(text: &str) -> Result<Node, String> {
 }
 
 pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
+    check_names(options)?;
+
     let folder = &options.folder;
     let key = folder.join("ca.key");
     let certificate = folder.join("ca.crt");
@@ -90,6 +92,25 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
         ));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Signs all names with a throwaway key, so that a bad one is rejected before any file is written.
+fn check_names(options: &Options) -> Result<(), Problem> {
+    let key = new_key().map_err(Problem::new)?;
+    let authority = Authority::new(&key).map_err(Problem::new)?;
+    for node in &options.nodes {
+        authority.sign(&key, &names_of(options, node), SystemTime::now()).map_err(Problem::new)?;
+    }
+    Ok(())
+}
+
+/// The names in a node's certificate. The first one identifies it to its peers.
+fn names_of(options: &Options, node: &Node) -> Vec<String> {
+    let identity = Identity { cluster: options.cluster_id.clone(), node: NodeId(node.id) };
+    let mut names = vec![identity.certificate_name()];
+    names.extend_from_slice(&node.names);
+    names.extend(LOCAL.map(str::to_owned).into_iter().filter(|local| !node.names.contains(local)));
+    names
 }
 
 /// Issues the CA certificate, unless the existing one outlives the node certificates. Returns whether it has
@@ -127,17 +148,17 @@ fn issue(
 ) -> Result<(), Problem> {
     let folder = options.folder.join(format!("node-{}", node.id));
     let files = CertificateFiles::in_folder(&folder);
-    let identity = Identity { cluster: options.cluster_id.clone(), node: NodeId(node.id) };
-    let own = identity.certificate_name();
-    let mut names = [vec![own.clone()], node.names.clone()].concat();
-    names.extend(LOCAL.map(str::to_owned).into_iter().filter(|local| !node.names.contains(local)));
+    let names = names_of(options, node);
+
     let key = key_in(&files.key)?;
     let certificate = authority.sign(&key, &names, until).map_err(Problem::new)?;
     write(&files.certificate, &certificate)?;
     write(&files.authority, &text::open(trusted)?)?;
+
     // The authority's certificate may be for another key.
-    Mutual::open(&files, &own).map_err(Problem::new)?;
-    let (days, names) = (options.days, names.join(" "));
+    Mutual::open(&files, &names[0]).map_err(Problem::new)?;
+    let days = options.days;
+    let names = names.join(" ");
     terminal::say(format_args!("{}  for {days} days: {names}", folder.display()));
     Ok(())
 }

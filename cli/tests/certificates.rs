@@ -47,3 +47,14 @@ fn certificates_do_not_outlive_their_authority() {
         "{said}"
     );
 }
+
+#[test]
+fn a_bad_name_is_rejected_before_anything_is_written() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().to_str().unwrap();
+
+    let rejected = output(&["certificate", "1=node-a", "2=node b", "--folder", path]);
+    assert!(!rejected.status.success());
+    assert!(stderr(&rejected).contains("node b"), "{}", stderr(&rejected));
+    assert_eq!(fs::read_dir(path).unwrap().count(), 0);
+}
