@@ -367,3 +367,21 @@ fn banks_and_long_forks_are_judged_by_their_values() {
     assert_contains(&stdout(&json), expected);
     assert_eq!(check(&["--model", "long-fork", &bank]).status.code(), Some(3));
 }
+
+#[test]
+fn failures_that_are_not_checked_as_mismatches_are_reported() {
+    let failure = "\
+{:process 2, :type :invoke, :f :cas, :value [1 2]}
+{:process 2, :type :fail, :f :cas, :value [1 2], :error :wrong-value}
+";
+    let files = Files::new();
+    let file = files.write("history.edn", format!("{GOOD}{failure}"));
+    let warning = "failed `cas` operations with an error count as not executed, not as mismatches: 1";
+
+    let mismatch = check(&["--model", "cas-register", "--failed-cas", "mismatch", &file]);
+    assert_eq!(mismatch.status.code(), Some(0));
+    assert_contains(&stderr(&mismatch), warning);
+
+    let not_done = check(&["--model", "cas-register", &file]);
+    assert!(!stderr(&not_done).contains(warning));
+}

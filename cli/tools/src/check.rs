@@ -107,7 +107,7 @@ pub struct Options {
 enum FailedCasName {
     /// It was not executed
     NotDone,
-    /// It was executed, and found another value
+    /// It was executed and found another value, unless it has an :error
     Mismatch,
 }
 
@@ -231,6 +231,9 @@ fn judge(options: &Options, file: &Path, watch: &Watch) -> Result<Verdict, Probl
     }?;
     if verdict == Verdict::True {
         evidence::warn_of_gaps(entries, file);
+        if recording.header.failed_cas == FailedCas::Mismatch {
+            evidence::warn_of_unchecked_failures(entries, file);
+        }
     }
     Ok(verdict)
 }

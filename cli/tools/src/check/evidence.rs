@@ -37,6 +37,16 @@ pub(super) fn warn_of_gaps(entries: &[Entry], file: &Path) {
     }
 }
 
+/// Some clients report a mismatch as an error, which then escapes the check of mismatches.
+pub(super) fn warn_of_unchecked_failures(entries: &[Entry], file: &Path) {
+    let failures = entries.iter().filter(|entry| entry.kind == Kind::Fail && entry.f == "cas");
+    let count = failures.filter(|entry| entry.is_error()).count();
+    if count > 0 {
+        let what = "failed `cas` operations with an error count as not executed, not as mismatches";
+        warn(file, &format!("{what}: {count}"));
+    }
+}
+
 pub(super) fn warn(file: &Path, what: &str) {
     terminal::remark(format_args!("warning: {}: {what}", file.display()));
 }
