@@ -6,7 +6,7 @@ use quorate_sim::{
     hunt::{Generator, Hunt, Seeded},
 };
 
-use crate::mutants::{self, Outcome, Test};
+use crate::mutants::{self, Test};
 
 /// A word that `caught-by` may name instead of a test, the generator of its fault schedules, and what it runs
 /// for the mutant of a given name.
@@ -16,7 +16,7 @@ pub(crate) type Simulation = (&'static str, fn(u64) -> Plan, fn(&str) -> Seeded<
 ///
 /// A simulation tries the first `seeds` plans, unless it has its own limit. Tests are for mutants that random
 /// runs trigger too rarely, or that affect only performance.
-pub(crate) fn assert_caught<O: Outcome>(tests: &'static [Test<O>], simulations: &[Simulation], seeds: u64) {
+pub(crate) fn assert_caught(tests: &'static [Test], simulations: &[Simulation], seeds: u64) {
     let seeded = |mutant, by| match simulations.iter().find(|(word, ..)| *word == by) {
         Some((_, _, seeded)) => seeded(mutant).only_with(by),
         None => Seeded::by_story(mutant, by, move || mutants::fails(tests, by)),
