@@ -82,9 +82,9 @@ impl Config {
         self
     }
 
-    /// Encrypts all messages with XChaCha20-Poly1305, and rejects plaintext. Members then need both the
-    /// secret and this key, which must be 32 random bytes, not a password. Datagrams [grow by 24
-    /// bytes](crate#wire-format).
+    /// Encrypts all messages with XChaCha20-Poly1305, and rejects plaintext. The key must be 32 random
+    /// bytes, not a password. Members still need the same secret, but that is no protection if the key is
+    /// weak or leaks. Datagrams [grow by 24 bytes](crate#wire-format).
     ///
     /// To switch a running group to encryption, restart the members one by one in three rounds, and finish
     /// each round before the next:

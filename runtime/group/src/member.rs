@@ -25,8 +25,8 @@ use crate::{
 const EVENTS_MAX: usize = 16_384;
 /// The capacity of the command channel.
 const REQUESTS_MAX: usize = 64;
-/// How many wrong-secret hints are buffered for a join. If it misses one, it only waits longer.
-const HINTS_MAX: usize = 64;
+/// How many reports of another secret or key are buffered for a join. If it misses one, it only waits longer.
+const MISMATCHES_MAX: usize = 64;
 
 /// A handle to this process's membership in a SWIM cluster. It is cheap to clone; all clones are the same
 /// member.
@@ -39,7 +39,7 @@ pub struct Member {
     requests: mpsc::Sender<Request>,
     view: watch::Receiver<View>,
     address: SocketAddr,
-    hint_senders: broadcast::Sender<SocketAddr>,
+    mismatches: broadcast::Sender<SocketAddr>,
 }
 
 impl Member {
@@ -84,10 +84,10 @@ impl Member {
         let (events, events_out) = mpsc::channel(EVENTS_MAX);
         let first = View { group: gossip.summary(), datagrams: Datagrams::default() };
         let (view, view_out) = watch::channel(first);
-        let hint_senders = broadcast::Sender::new(HINTS_MAX);
-        let transport = Transport::new(socket, local, keyring, hint_senders.clone());
+        let mismatches = broadcast::Sender::new(MISMATCHES_MAX);
+        let transport = Transport::new(socket, local, keyring, mismatches.clone());
         tokio::spawn(EventLoop::new(gossip, address, transport, requests, events, view).run());
-        Ok((Self { requests: requests_in, view: view_out, address, hint_senders }, events_out))
+        Ok((Self { requests: requests_in, view: view_out, address, mismatches }, events_out))
     }
 
     /// The advertised address, at which others reach this member.
@@ -117,7 +117,8 @@ impl Member {
     /// if another member has this id.
     ///
     /// Responses from a group with a different secret end the wait early only if all addresses are IP
-    /// addresses and each has responded that way.
+    /// addresses and each has responded that way. Otherwise, a group in mid-rotation whose responses this
+    /// member must reject counts as silent; the log and the [counters](Datagrams) show the reason.
     ///
     /// # Errors
     /// [`Error::NobodyAnswered`], [`Error::OtherSecret`] or [`Error::IdInUse`], besides those of
@@ -130,7 +131,7 @@ impl Member {
         let addresses: Vec<String> =
             addresses.into_iter().map(|address| address.as_ref().to_owned()).collect();
         let mut view = self.watch();
-        let hint_senders = self.hint_senders.subscribe();
+        let mismatches = self.mismatches.subscribe();
         let hints = view.borrow().datagrams.other_secret;
         self.join(&addresses).await?;
 
@@ -138,7 +139,7 @@ impl Member {
         let wait = async {
             tokio::select! {
                 has_ended = async { view.wait_for(is_over).await.is_err() } => has_ended.then_some(Error::IdInUse),
-                () = self.all_have_another_secret(&addresses, hint_senders) => Some(Error::OtherSecret),
+                () = self.all_have_another_secret(&addresses, mismatches) => Some(Error::OtherSecret),
             }
         };
         let error = timeout(patience, wait).await.ok().flatten();
@@ -157,19 +158,19 @@ impl Member {
         }
     }
 
-    /// Returns once each address has reported a wrong secret. That never happens for a host name, because it
+    /// Returns once each address has shown another secret or key. That never happens for a host name, because it
     /// can resolve to further addresses.
     async fn all_have_another_secret(
         &self,
         addresses: &[String],
-        mut hint_senders: broadcast::Receiver<SocketAddr>,
+        mut mismatches: broadcast::Receiver<SocketAddr>,
     ) {
         let parsed = addresses.iter().map(|address| address.parse().ok().map(address::canonical));
         let mut open: Vec<_> =
             parsed.filter(|address| *address != Some(address::canonical(self.address))).collect();
         loop {
             // The channel stays open as long as `self`, so an error only says that responses were missed.
-            let Ok(sender) = hint_senders.recv().await else { continue };
+            let Ok(sender) = mismatches.recv().await else { continue };
             open.retain(|address| *address != Some(address::canonical(sender)));
             if open.is_empty() {
                 return;

@@ -26,8 +26,8 @@ pub(crate) struct Transport {
     pub(crate) socket: UdpSocket,
     local: SocketAddr,
     keyring: Keyring,
-    /// Reports each address that has sent a wrong-secret hint.
-    hint_senders: broadcast::Sender<SocketAddr>,
+    /// Reports each address that has another secret or key.
+    mismatches: broadcast::Sender<SocketAddr>,
     buffer: Vec<u8>,
     pub(crate) datagrams: Datagrams,
     /// When the last wrong-secret hint was sent.
@@ -48,13 +48,13 @@ impl Transport {
         socket: UdpSocket,
         local: SocketAddr,
         keyring: Keyring,
-        hint_senders: broadcast::Sender<SocketAddr>,
+        mismatches: broadcast::Sender<SocketAddr>,
     ) -> Self {
         Self {
             socket,
             local,
             keyring,
-            hint_senders,
+            mismatches,
             buffer: Vec::new(),
             datagrams: Datagrams::default(),
             hinted: None,
@@ -109,11 +109,11 @@ impl Transport {
 
         match reason {
             DropReason::Tag | DropReason::NoKey | DropReason::Key | DropReason::Plaintext => self.hint(from),
-            DropReason::OtherSecret => {
-                let _ = self.hint_senders.send(from); // fails if no join is waiting
-            }
-            DropReason::Length | DropReason::Version | DropReason::Message => {}
+            DropReason::OtherSecret => {}
+            DropReason::Length | DropReason::Version | DropReason::Message => return,
         }
+        // During a rotation, the peer may accept this member's datagrams, and so never send a hint.
+        let _ = self.mismatches.send(from); // fails if no join is waiting
     }
 
     /// Notifies a process that its secret or key is wrong. Rate-limited, so that a flood is not reflected.

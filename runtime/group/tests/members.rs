@@ -127,6 +127,25 @@ async fn both_sides_report_a_wrong_or_missing_key() {
     }
 }
 
+/// The group still accepts what the new member sends, so it responds with a message instead of a hint.
+#[tokio::test]
+async fn a_member_that_has_missed_a_round_of_a_rotation_is_told_why_it_cannot_join() {
+    let old = [1; 32];
+    let new = [2; 32];
+    let cases = [
+        (config(1, "secret").encrypt(new).accept_plaintext(), config(2, "secret")),
+        (config(1, "secret").encrypt(new).accept_key(old), config(2, "secret").encrypt(old)),
+        (config(1, "secret").accept_key(new), config(2, "secret").encrypt(new)),
+        (config(1, "new").accept_secret("old"), config(2, "old")),
+    ];
+    for (row, (group, joining)) in cases.into_iter().enumerate() {
+        let (group, _) = Member::start(group).await.unwrap();
+        let (joining, _) = Member::start(joining).await.unwrap();
+        let joined = joining.join_within(Duration::from_secs(20), [group.address().to_string()]).await;
+        assert!(matches!(joined, Err(Error::OtherSecret)), "row {row}: {joined:?}");
+    }
+}
+
 #[test]
 fn debug_output_does_not_depend_on_the_keys() {
     let debug = |key| format!("{:?}", config(1, "secret").encrypt(key).accept_key(key));
