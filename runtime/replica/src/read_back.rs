@@ -106,7 +106,7 @@ impl RoundTrip {
     }
 
     fn is_misread<S: StateMachine>(&self, state: &mut S) -> Result<bool, Unreadable> {
-        let Some((written, read)) = self.written.zip(self.read) else { return Ok(false) };
+        let (Some(written), Some(read)) = (self.written, self.read) else { return Ok(false) };
         if written == read {
             return Ok(false);
         }

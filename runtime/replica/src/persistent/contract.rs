@@ -62,6 +62,7 @@ pub fn check_contract<S: PersistentStateMachine, T: PartialEq + Debug>(
     let commands = commands.into_iter().map(|command| encode(&command)).collect::<Checked<_>>()?;
     let subject = Subject { open: &open, read: &read, commands };
     let reference = Reference::record(&subject)?;
+
     reference.check_one_batch(&subject)?;
     let follower = reference.check_install(&subject)?;
     // A cache may be filled when the database is opened, or by its first commands.
@@ -104,8 +105,10 @@ struct Snapshot {
 
 impl<'a, S: PersistentStateMachine, T: PartialEq + Debug> Reference<'a, S, T> {
     fn record(subject: &'a Subject<'a, S, T>) -> Checked<Self> {
-        let (middle, end) = (subject.commands.len() / 2, subject.commands.len());
-        let (mut leader, mut replies) = (Replica::create(subject, 1)?, Vec::new());
+        let middle = subject.commands.len() / 2;
+        let end = subject.commands.len();
+        let mut leader = Replica::create(subject, 1)?;
+        let mut replies = Vec::new();
         let mut advance = |leader: &mut Replica<'_, S, T>, commands: Range<usize>| {
             for nth in commands.clone() {
                 replies.extend(leader.apply(nth..nth + 1)?);
@@ -117,16 +120,20 @@ impl<'a, S: PersistentStateMachine, T: PartialEq + Debug> Reference<'a, S, T> {
                 snapshot: leader.snapshot(0)?.finish()?,
             })
         };
+
         let empty = advance(&mut leader, 0..0)?;
         let half = advance(&mut leader, 0..middle)?;
-        let (unread, begun) = (leader.snapshot(0)?, leader.snapshot(1)?);
+        let unread = leader.snapshot(0)?;
+        let begun = leader.snapshot(1)?;
         let full = advance(&mut leader, middle..end)?;
         let overtaken = [unread.finish()?, begun.finish()?];
+
         require(
             empty.data != half.data && half.data != full.data,
             "both halves of the commands must change what `read` returns",
         )?;
         require(full.data == empty.data || !leader.is_empty()?, "`is_empty` must be false if there is data")?;
+
         let leader = leader.reopen()?;
         leader.expect(&full.data, "data must survive `sync` and reopening")?;
         leader.expect_metadata("metadata must survive `sync` and reopening")?;
@@ -152,6 +159,7 @@ impl<'a, S: PersistentStateMachine, T: PartialEq + Debug> Reference<'a, S, T> {
         let mut follower = Replica::create(subject, 3)?;
         follower.install(&self.half.snapshot)?;
         follower.expect(&self.half.data, "an installed snapshot must have all data of its source")?;
+
         let mut follower = follower.reopen()?;
         follower.expect(&self.half.data, "an install must survive reopening")?;
         follower.expect_metadata("the metadata of an install must survive reopening")?;
@@ -165,6 +173,7 @@ impl<'a, S: PersistentStateMachine, T: PartialEq + Debug> Reference<'a, S, T> {
             "a snapshot must have all that later commands depend on",
         )?;
         follower.sync()?;
+
         drop(staging);
         follower.install(&self.empty.snapshot)?;
         follower
@@ -208,6 +217,7 @@ impl<'a, S: PersistentStateMachine, T: PartialEq + Debug> Reference<'a, S, T> {
             follower.install(snapshot)?;
             follower.expect(&self.half.data, "an open snapshot must not show later commands")?;
         }
+
         let open = self.leader.snapshot(0)?;
         self.leader.install(&self.half.snapshot)?;
         let Ok(snapshot) = open.finish() else { return Ok(()) };
@@ -247,9 +257,11 @@ impl<'a, S: PersistentStateMachine, T: PartialEq + Debug> Replica<'a, S, T> {
     fn create(subject: &'a Subject<'a, S, T>, node: u64) -> Checked<Self> {
         let owner = Owner::new("contract", NodeId(node), 0);
         let mut replica = Self::open(subject, Catalog::new(owner, LogId::default()))?;
+
         let has_metadata = run("metadata", || replica.state.metadata(0))?.is_some();
         require(!has_metadata, "a database with a new name must have no metadata")?;
         require(replica.is_empty()?, "`is_empty` must be true for a new database")?;
+
         replica.apply(0..0)?;
         replica.sync()?;
         require(replica.is_empty()?, "`is_empty` must ignore the metadata")?;
@@ -263,13 +275,15 @@ impl<'a, S: PersistentStateMachine, T: PartialEq + Debug> Replica<'a, S, T> {
 
     /// Applies these commands in one batch, and returns their replies. A new session precedes each command.
     fn apply(&mut self, commands: Range<usize>) -> Checked<Vec<Vec<u8>>> {
-        let (mut requests, mut catalog) = (Vec::new(), self.catalog.clone());
+        let mut requests = Vec::new();
+        let mut catalog = self.catalog.clone();
         for command in &self.subject.commands[commands] {
             let index = catalog.applied.index.0 + 2;
             requests.push((index - 1, Request::Open { id: index, sessions_max: SESSIONS_MAX }));
             requests.push((index, Request::Plain(decode(command)?)));
             catalog.applied = LogId { term: Term(1), index: Index(index) };
         }
+
         let replies = database::apply(&mut self.state, Batch::new(requests, catalog))
             .map_err(|why| ContractError(format!("`apply`: {why}")))?;
         self.catalog = replies.catalog.clone();
@@ -286,7 +300,9 @@ impl<'a, S: PersistentStateMachine, T: PartialEq + Debug> Replica<'a, S, T> {
         let rest = run("snapshot", || self.state.snapshot())?;
         let read = Snapshot { catalog: self.catalog.clone(), rows: Vec::new() };
         let mut open = OpenSnapshot { read, rest: Some(rest) };
-        (0..rows).try_for_each(|_| open.read_row())?;
+        for _ in 0..rows {
+            open.read_row()?;
+        }
         Ok(open)
     }
 
@@ -302,8 +318,10 @@ impl<'a, S: PersistentStateMachine, T: PartialEq + Debug> Replica<'a, S, T> {
     /// The applied index never decreases, so older data stands for a later state.
     fn install(&mut self, snapshot: &Snapshot) -> Checked {
         let index = snapshot.catalog.applied.index.max(self.catalog.applied.index.next());
-        let (last, sessions) = (LogId { term: Term(1), index }, snapshot.catalog.sessions.to_vec());
+        let last = LogId { term: Term(1), index };
+        let sessions = snapshot.catalog.sessions.to_vec();
         let staged = Staged { staging: self.stage(snapshot)?, sessions, last };
+
         self.catalog = database::install(&mut self.state, self.catalog.owner.clone(), staged)
             .map_err(|why| failed("finish_install", &why))?;
         self.expect_metadata("`finish_install` must store all of its metadata")
@@ -331,10 +349,12 @@ impl<'a, S: PersistentStateMachine, T: PartialEq + Debug> Replica<'a, S, T> {
         for session in self.catalog.sessions.to_vec() {
             all.sessions.push(session);
         }
-        all.take_changes().iter().try_for_each(|(key, value)| {
+
+        for (key, value) in all.take_changes().iter() {
             let found = run("metadata", || self.state.metadata(key))?;
-            require(found.as_deref() == Some(value), &format!("{rule}: key {key} differs"))
-        })
+            require(found.as_deref() == Some(value), &format!("{rule}: key {key} differs"))?;
+        }
+        Ok(())
     }
 }
 

@@ -91,6 +91,7 @@ impl SessionTable {
             }
             Request::Once { session, number, command } => (session, number, command),
         };
+
         let Some(&slot) = self.by_id.get(&id) else { return Ok(Response::Expired) };
         match self.slots.get(&slot).and_then(|session| session.latest.as_ref()) {
             Some((latest, Some(reply))) if number == *latest => {
@@ -99,10 +100,8 @@ impl SessionTable {
             Some((latest, _)) if number <= *latest => Ok(Response::Expired),
             _ => {
                 let reply = apply(command)?;
-                let can_store =
-                    |bytes: &Vec<u8>| bytes.len() <= REPLY_BYTES_MAX && !would_be_misread(&reply, bytes);
-                let stored = postcard::to_allocvec(&reply).ok().filter(can_store);
-                self.put(slot, Session { id, used: index, latest: Some((number, stored.map(Bytes::from))) });
+                let latest = Some((number, encode_reply(&reply)));
+                self.put(slot, Session { id, used: index, latest });
                 Ok(Response::Reply(reply))
             }
         }
@@ -112,8 +111,12 @@ impl SessionTable {
         while self.by_id.contains_key(&id) {
             id = id.wrapping_add(1);
         }
-        let evicted = self.by_use.first().filter(|_| self.len() >= sessions_max);
-        self.put(evicted.map_or(self.len(), |(_, slot)| *slot), Session { id, used: index, latest: None });
+
+        let slot = match self.by_use.first() {
+            Some(&(_, least_recent)) if self.len() >= sessions_max => least_recent,
+            _ => self.len(),
+        };
+        self.put(slot, Session { id, used: index, latest: None });
         id
     }
 
@@ -122,9 +125,19 @@ impl SessionTable {
             self.by_id.remove(&old.id);
             self.by_use.remove(&(old.used, slot));
         }
+
         self.by_id.insert(session.id, slot);
         self.by_use.insert((session.used, slot));
         self.changed.insert(slot);
         self.slots.insert(slot, session);
     }
+}
+
+/// `None` if a session cannot store this reply.
+fn encode_reply<R: Serialize + DeserializeOwned>(reply: &R) -> Option<Bytes> {
+    let bytes = postcard::to_allocvec(reply).ok()?;
+    if bytes.len() > REPLY_BYTES_MAX || would_be_misread(reply, &bytes) {
+        return None;
+    }
+    Some(bytes.into())
 }
