@@ -2,8 +2,8 @@
 //!
 //! postcard stores no names. If `skip_serializing_if` omits a field, the next bytes are read in its place. And
 //! serde counts a variant with `skip` when it writes, but not when it reads. Both change the value's [`Shape`].
-//! So can a conversion that the program intends, such as `serde(from)`; but that gives a value with other
-//! bytes, which a second round trip leaves as it is.
+//! So can a conversion that the program intends, such as `serde(from)`; but a second round trip leaves its
+//! result as it is.
 
 use alloc::{format, string::String, vec::Vec};
 
@@ -21,13 +21,19 @@ pub(crate) struct Encoded {
 
 /// Judges a round trip that has changed a shape. `read_again` is the shape after a second one, if that succeeds.
 pub(crate) fn is_accident(written: &Encoded, read: &Encoded, read_again: Option<Shape>) -> bool {
-    let is_ambiguous = if written.shape.omitted == read.shape.omitted {
-        written.bytes == read.bytes
-    } else {
+    has_shifted_fields(written, read) || read_again != Some(read.shape)
+}
+
+/// Whether the same bytes now fill other fields, because one was omitted.
+fn has_shifted_fields(written: &Encoded, read: &Encoded) -> bool {
+    if written.shape.omitted != read.shape.omitted || written.shape.variants == read.shape.variants {
         // The bytes of a hash table may be in another order.
-        written.bytes.len() == read.bytes.len()
-    };
-    is_ambiguous || read_again != Some(read.shape)
+        return written.bytes.len() == read.bytes.len();
+    }
+
+    // A conversion to another variant often keeps the length.
+    let may_omit_fields = written.shape.omitted > 0 || written.shape.tuples != read.shape.tuples;
+    may_omit_fields && written.bytes == read.bytes
 }
 
 /// Whether `read`, which was decoded from the bytes of `written`, is another value.

@@ -29,7 +29,8 @@ pub(crate) const UNREAD_VALUES: &str = "`restore` has not read every value that 
 /// - If the snapshot cannot be written or read, or a value is read as another one. For the usual causes, see
 ///   [`StateMachine::snapshot`].
 /// - If `restore` leaves a value of [`SnapshotWriter::write`] unread, and does not take it from
-///   [`parts`](crate::SnapshotReader::parts) either.
+///   [`parts`](crate::SnapshotReader::parts) either. A value counts as taken only if `restore` fails or
+///   gives another state without it, so do not test with default values.
 pub fn read_back<S: StateMachine>(state: &mut S) -> Result<(), Unreadable> {
     let trip = RoundTrip::of(state)?;
     if trip.has_unread_values && !trip.needs_unread_bytes(state)? {

@@ -12,8 +12,10 @@ use crate::applier::without_panic;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Shape {
-    /// The sum of a hash for each variant, and for each tuple that can omit fields.
-    hash: u64,
+    /// The sum of a hash for each variant.
+    pub(crate) variants: u64,
+    /// The same for the length of each tuple that can omit fields.
+    pub(crate) tuples: u64,
     /// How many named fields `skip_serializing_if` omits.
     pub(crate) omitted: usize,
     /// The encoded length of the values that omit fields. Their misread copies may omit the same fields.
@@ -47,23 +49,22 @@ impl Shape {
 
     #[inline]
     fn add_variant(&mut self, index: u32) {
-        self.add_hash_of(index.into());
+        self.variants = self.variants.wrapping_add(hash(index.into()));
     }
 
     /// serde does not report an omitted field without a name, but passes a smaller length.
     #[inline]
     fn add_tuple(&mut self, length: usize) {
-        self.add_hash_of(!(length as u64));
+        self.tuples = self.tuples.wrapping_add(hash(length as u64));
     }
+}
 
-    #[inline]
-    fn add_hash_of(&mut self, number: u64) {
-        // Not linear, so that two changes do not cancel out. The compiler computes it for each variant.
-        const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
-        let spread = (number ^ ODD).wrapping_mul(ODD);
-        let hash = (spread ^ (spread >> 32)).wrapping_mul(ODD);
-        self.hash = self.hash.wrapping_add(hash);
-    }
+/// Not linear, so that two changes do not cancel out. The compiler computes it for each variant.
+#[inline]
+const fn hash(number: u64) -> u64 {
+    const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
+    let spread = (number ^ ODD).wrapping_mul(ODD);
+    (spread ^ (spread >> 32)).wrapping_mul(ODD)
 }
 
 type Name = &'static str;

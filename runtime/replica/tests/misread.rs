@@ -39,11 +39,16 @@ enum Case {
         quantities: Vec<u32>,
     },
     Tuple(#[serde(skip_serializing_if = "is_default")] u32, Vec<u32>),
+    UnorderedTuple(
+        #[serde(skip_serializing_if = "is_default")] u32,
+        #[serde(deserialize_with = "reversed")] Vec<u32>,
+    ),
     Floats(f64, f32),
     /// It has another order after each decoding, like a `HashSet`.
     Unordered(#[serde(deserialize_with = "reversed")] Vec<Color>),
     Deduplicated(#[serde(deserialize_with = "deduplicated")] Vec<Color>),
     Converted(Versioned),
+    Parsed(Paint),
     Cached {
         #[serde(skip)]
         cache: Option<Color>,
@@ -71,14 +76,28 @@ impl From<Result<u32, u32>> for Versioned {
     }
 }
 
+/// Both variants have the encoding of a `Color`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(untagged, from = "Color")]
+enum Paint {
+    Code(u8),
+    Color(Color),
+}
+
+impl From<Color> for Paint {
+    fn from(color: Color) -> Self {
+        Self::Color(color)
+    }
+}
+
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-fn reversed<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Color>, D::Error> {
-    let mut colors = Vec::deserialize(from)?;
-    colors.reverse();
-    Ok(colors)
+fn reversed<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Vec<T>, D::Error> {
+    let mut items = Vec::deserialize(from)?;
+    items.reverse();
+    Ok(items)
 }
 
 fn deduplicated<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Color>, D::Error> {
@@ -100,6 +119,7 @@ fn misread() -> Vec<Case> {
         // What is read omits its discount too.
         Case::Order { discount: 0, customer: 0, quantities: vec![1, 4] },
         Case::Tuple(0, vec![1, 4]),
+        Case::UnorderedTuple(0, vec![2, 4, 5]),
     ]
 }
 
@@ -111,6 +131,7 @@ fn intact() -> Vec<Case> {
         Case::Unordered(vec![Color::Red, Color::Green, Color::Blue]),
         Case::Deduplicated(vec![Color::Red, Color::Red]),
         Case::Converted(Versioned::Old(1)),
+        Case::Parsed(Paint::Code(1)),
         Case::Cached { cache: Some(Color::Blue), unused: 0, color: Color::Red },
         Case::Extended { added: 0 },
     ]
@@ -189,6 +210,26 @@ pub(crate) fn a_snapshot_leaves_out_only_the_replies_that_cannot_be_read_back() 
         assert!(matches!(restored.apply(lost.clone()), Response::Expired), "{lost:?}");
         assert!(matches!(restored.apply(kept), Response::Reply(Case::Floats(..))));
         assert!(matches!(state.apply(lost), Response::Reply(_)));
+    }
+}
+
+#[test]
+fn a_node_that_lacks_a_reply_does_not_diverge() {
+    let start = || Sessions::new(Echo(5));
+    let mut original = start();
+    let Response::Opened(session) = original.apply(Request::Open { sessions_max: 2 }) else { panic!() };
+    let write = Request::Once { session, number: 1, command: Case::Tuple(0, Vec::new()) };
+    original.apply(write.clone());
+
+    let mut restored = start();
+    read_state(&mut restored, &write_state(&mut original, 100).unwrap()).unwrap();
+
+    // The retry decides which session expires.
+    let open = Request::Open { sessions_max: 2 };
+    for request in [open.clone(), write, open] {
+        original.apply(request.clone());
+        restored.apply(request);
+        assert_eq!(write_state(&mut original, 100).unwrap(), write_state(&mut restored, 100).unwrap());
     }
 }
 
