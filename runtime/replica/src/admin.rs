@@ -49,9 +49,11 @@ impl Admin {
 
     /// The tags of all callers.
     pub(crate) fn into_tags(self) -> impl Iterator<Item = Tag> {
-        let (transfer, checks) = (self.transfer.map(|it| it.tag), self.checks.into_iter().map(|it| it.tag));
-        let checks = checks.chain(self.ready_checks.into_iter().map(|check| check.tag));
-        checks.chain(transfer).chain(self.compactions.into_iter().map(|(tag, _)| tag))
+        let stop_checks = self.checks.into_iter().map(|check| check.tag);
+        let ready_checks = self.ready_checks.into_iter().map(|check| check.tag);
+        let transfer = self.transfer.map(|transfer| transfer.tag);
+        let compactions = self.compactions.into_iter().map(|(tag, _)| tag);
+        stop_checks.chain(ready_checks).chain(transfer).chain(compactions)
     }
 }
 
@@ -74,7 +76,10 @@ impl StopCheck {
         }
 
         let is_hopeless = self.until <= now || !self.leaves_quorum(raft.members(), |_| true);
-        is_hopeless.then_some(Err(Failure::NeededForQuorum { node: self.node.0 }))
+        if is_hopeless {
+            return Some(Err(Failure::NeededForQuorum { node: self.node.0 }));
+        }
+        None
     }
 
     /// Whether the other ready nodes are a quorum, both now and after the membership change in progress.
@@ -99,7 +104,10 @@ const fn rejection(refusal: Refusal) -> Failure {
 }
 
 fn outcome_event<R, A>(tag: Tag, outcome: Result<(), Failure>) -> Event<R, A> {
-    outcome.map_or_else(|failure| Event::Failed { tag, failure }, |()| Event::Done { tag })
+    match outcome {
+        Ok(()) => Event::Done { tag },
+        Err(failure) => Event::Failed { tag, failure },
+    }
 }
 
 impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
@@ -112,13 +120,17 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
 
     pub(crate) fn on_stop_check(&mut self, now: Time, tag: Tag, node: NodeId, out: &mut Out<S, Q>) {
         if self.admin.checks.len() >= self.config.commands_max {
-            return out.emit(Event::Failed { tag, failure: Failure::Busy });
+            out.emit(Event::Failed { tag, failure: Failure::Busy });
+            return;
         }
         if self.raft.role() == Role::Leader && !self.raft.members().addresses().contains_key(&node) {
-            return out.emit(Event::Failed { tag, failure: Failure::Refused(Refusal::NotAMember { node }) });
+            out.emit(Event::Failed { tag, failure: Failure::Refused(Refusal::NotAMember { node }) });
+            return;
         }
+
         let since = now + self.config.raft.heartbeat;
-        let (last, until) = (self.raft.status().last.index, since + self.config.raft.election_timeout);
+        let last = self.raft.status().last.index;
+        let until = since + self.config.raft.election_timeout;
         self.admin.checks.push(StopCheck { tag, node, last, since, until });
         self.report_admin(now, out);
     }
@@ -136,21 +148,25 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         self.report_ready_checks(now, out);
 
         let Self { admin: Admin { transfer, checks, .. }, raft, .. } = self;
-        if let Some(ended) = transfer.take_if(|it| it.is_done(raft) || it.until <= now) {
-            out.emit(outcome_event(
-                ended.tag,
-                ended.is_done(raft).then_some(()).ok_or(Failure::TransferTimedOut),
-            ));
+        let ended = transfer.take_if(|transfer| transfer.is_done(raft) || transfer.until <= now);
+        if let Some(ended) = ended {
+            let outcome = if ended.is_done(raft) { Ok(()) } else { Err(Failure::TransferTimedOut) };
+            out.emit(outcome_event(ended.tag, outcome));
         }
+
         checks.retain(|check| {
-            check.outcome(now, raft).map(|it| out.emit(outcome_event(check.tag, it))).is_none()
+            let Some(outcome) = check.outcome(now, raft) else { return true };
+            out.emit(outcome_event(check.tag, outcome));
+            false
         });
     }
 
     pub(crate) fn on_compact(&mut self, tag: Tag, out: &mut Out<S, Q>) {
         if self.admin.compactions.len() >= self.config.commands_max {
-            return out.emit(Event::Failed { tag, failure: Failure::Busy });
+            out.emit(Event::Failed { tag, failure: Failure::Busy });
+            return;
         }
+
         // Raft removes all entries up to the marker of a persistent state machine.
         let limit = if self.catch_up.is_some() { self.replicated() } else { Index(u64::MAX) };
         self.admin.compactions.push((tag, deliverable(&self.raft).min(limit)));
@@ -163,18 +179,23 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     fn replicated(&self) -> Index {
         let first = self.raft.status().first;
         let needs_snapshot = |matched: Index| Index::ZERO < matched && matched.next() < first;
-        let served = self.raft.progress().filter(|it| self.raft.hears(it.id) || !needs_snapshot(it.matched));
+        let served =
+            self.raft.progress().filter(|peer| self.raft.hears(peer.id) || !needs_snapshot(peer.matched));
         served.map(|peer| peer.matched).min().unwrap_or(Index(u64::MAX))
     }
 
     /// The highest index that a caller wants compacted, and that a state with the log up to `applied` covers.
     pub(crate) fn compaction_due(&self, applied: Index) -> Option<Index> {
+        if self.snapshots.is_compacting() {
+            return None;
+        }
+
         let is_due = |index: &Index| {
             let status = self.raft.status();
             status.snapshot.index < *index && *index <= applied.min(status.delivered)
         };
         let wanted = self.admin.compactions.iter().map(|(_, index)| *index);
-        wanted.filter(is_due).max().filter(|_| !self.snapshots.is_compacting())
+        wanted.filter(is_due).max()
     }
 
     /// Ends the compactions that Raft's snapshot covers.
@@ -182,8 +203,10 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         if self.admin.compactions.is_empty() || self.snapshots.is_compacting() {
             return;
         }
+
         let snapshot = self.raft.status().snapshot.index;
-        if self.end_compactions(snapshot, Ok(()), out) {
+        let has_ended_any = self.end_compactions(snapshot, Ok(()), out);
+        if has_ended_any {
             self.raft.trim_log(self.replicated());
         }
     }

@@ -94,8 +94,12 @@ impl<R, A> Completions<R, A> {
         while self.writes.front().is_some_and(|(number, _)| oldest.is_none_or(|oldest| *number < oldest)) {
             self.writes.pop_front();
         }
+
         self.writes.extend(pending.after(self.last).map(|(number, write)| (number, write.tag)));
-        self.last = self.writes.back().map_or(self.last, |(number, _)| self.last.max(*number));
+        if let Some(&(newest, _)) = self.writes.back() {
+            self.last = self.last.max(newest);
+        }
+
         // The backpressure of a persistent state machine depends on its progress.
         self.is_awaited = node.catch_up.is_some()
             || !node.pending.barriers.is_empty()
@@ -132,7 +136,12 @@ impl<R, A> Completions<R, A> {
 
 impl<R, A> Default for Completions<R, A> {
     fn default() -> Self {
-        let (queue, writes) = (VecDeque::new(), VecDeque::new());
-        Self { queue, writes, last: Tag(0), is_awaited: true, is_urgent: false }
+        Self {
+            queue: VecDeque::new(),
+            writes: VecDeque::new(),
+            last: Tag(0),
+            is_awaited: true,
+            is_urgent: false,
+        }
     }
 }

@@ -38,8 +38,10 @@ impl Origin {
     /// The entry for a command of this origin.
     pub(crate) fn encode_envelope(&self, number: u64, command: &impl Serialize) -> postcard::Result<Bytes> {
         // Most commands are short. They take one allocation, without spare capacity that would stay in the log.
-        let (mut buffer, len) = ([0; 256], usize::from(self.len));
+        let mut buffer = [0; 256];
+        let len = usize::from(self.len);
         buffer[..VARINT_BYTES_MAX].copy_from_slice(&self.bytes);
+
         match postcard::to_slice(&(number, command), &mut buffer[len..]).map(|used| used.len()) {
             Ok(used) => Ok(Bytes::copy_from_slice(&buffer[..len + used])),
             Err(_) => postcard::to_allocvec(&(self.id, number, command)).map(Bytes::from),
@@ -54,9 +56,13 @@ pub(crate) fn decode_envelope<C: DeserializeOwned>(
     reader: Option<&Origin>,
 ) -> Option<CommandEnvelope<C>> {
     let (number, rest) = match reader.and_then(|origin| payload.strip_prefix(origin.encoded())) {
-        Some(rest) => postcard::take_from_bytes(rest).map(|(number, rest)| (Some(number), rest)).ok()?,
+        Some(rest) => {
+            let (number, rest) = postcard::take_from_bytes(rest).ok()?;
+            (Some(number), rest)
+        }
         None => (None, skip_varint(skip_varint(payload)?)?),
     };
+
     let (command, rest) = postcard::take_from_bytes(rest).ok()?;
     rest.is_empty().then_some(CommandEnvelope { number, command })
 }
@@ -67,7 +73,11 @@ fn skip_varint(bytes: &[u8]) -> Option<&[u8]> {
     const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
     // Nearly every origin is longer than eight bytes.
     let is_long = bytes.first_chunk().is_some_and(|word| u64::from_le_bytes(*word) & HIGH_BITS == HIGH_BITS);
-    let last =
-        (if is_long { 8 } else { 0 }..bytes.len().min(VARINT_BYTES_MAX)).find(|nth| bytes[*nth] < 0x80)?;
-    (last + 1 < VARINT_BYTES_MAX || bytes[last] <= 1).then(|| &bytes[last + 1..])
+    let start = if is_long { 8 } else { 0 };
+    let end = bytes.len().min(VARINT_BYTES_MAX);
+    let last = (start..end).find(|nth| bytes[*nth] < 0x80)?;
+
+    // The tenth byte holds only the 64th bit.
+    let fits = last + 1 < VARINT_BYTES_MAX || bytes[last] <= 1;
+    if fits { Some(&bytes[last + 1..]) } else { None }
 }

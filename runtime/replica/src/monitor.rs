@@ -88,20 +88,28 @@ impl Member {
         for Self { id, role, .. } in members {
             let _ = writeln!(page, "quorate_member_info{{member=\"{id}\",role=\"{}\"}} 1", role.as_str());
         }
+
         let mut gauge = |name: &str, help: &str, value: fn(MemberProgress) -> f64| {
             let _ = writeln!(page, "# HELP {name} {help}\n# TYPE {name} gauge");
-            for (id, value) in members.iter().filter_map(|it| Some((it.id, value(it.progress?)))) {
-                let value: &dyn core::fmt::Display = if value.is_finite() { &value } else { &"+Inf" };
-                let _ = writeln!(page, "{name}{{member=\"{id}\"}} {value}");
+            for Self { id, progress, .. } in members {
+                let Some(value) = progress.map(value) else { continue };
+                if value.is_finite() {
+                    let _ = writeln!(page, "{name}{{member=\"{id}\"}} {value}");
+                } else {
+                    let _ = writeln!(page, "{name}{{member=\"{id}\"}} +Inf");
+                }
             }
         };
+
         #[expect(clippy::cast_precision_loss, reason = "Prometheus stores floats")]
-        gauge("quorate_member_lag_entries", "Committed entries that the member lacks.", |it| it.lag as f64);
-        gauge("quorate_member_last_contact_seconds", "Time since the member's last response.", |it| {
-            it.last_contact.map_or(f64::INFINITY, |since| since.as_secs_f64())
+        gauge("quorate_member_lag_entries", "Committed entries that the member lacks.", |progress| {
+            progress.lag as f64
         });
-        gauge("quorate_member_receiving_snapshot", "1 while the member receives a snapshot.", |it| {
-            it.is_receiving_snapshot.into()
+        gauge("quorate_member_last_contact_seconds", "Time since the member's last response.", |progress| {
+            progress.last_contact.map_or(f64::INFINITY, |since| since.as_secs_f64())
+        });
+        gauge("quorate_member_receiving_snapshot", "1 while the member receives a snapshot.", |progress| {
+            progress.is_receiving_snapshot.into()
         });
         page
     }
@@ -132,6 +140,7 @@ impl<S, Q> Protocol<S, Q> {
             let peer = self.raft.progress().find(|peer| peer.id == id)?;
             (peer.matched, peer.last_contact, peer.is_receiving_snapshot)
         };
+
         // A stream may stay open after the follower has returned to the log.
         let has_stream = self.catch_up.as_ref().is_some_and(|catch_up| catch_up.streams_to(id));
         let gets_rows = has_stream && matched.next() < status.first;

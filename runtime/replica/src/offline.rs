@@ -65,10 +65,15 @@ pub fn replay<S: StateMachine>(state: &mut S, disk: &Image) -> Result<(), Broken
         read_state(state, snapshot.parts()).map_err(Broken::Snapshot)?;
         covered = snapshot.last.index;
     }
+
     let mut at = disk.base.index;
     for entry in &disk.entries {
         at = at.next();
-        let Some(payload) = entry.payload.data().filter(|_| at > covered) else { continue };
+        if at <= covered {
+            continue;
+        }
+
+        let Some(payload) = entry.payload.data() else { continue };
         let envelope = decode_envelope::<S::Command>(payload, None).ok_or(Broken::Command { at })?;
         without_panic(|| drop(state.apply(envelope.command)))
             .map_err(|message| Broken::Panicked { at, message })?;

@@ -82,7 +82,8 @@ impl<M: Durable<Record: Serialize>> Instance<M> {
 
     /// Removes the next entries to propose: as many as fit, but at least one.
     pub(super) fn next_entries(&mut self, bytes_max: usize) -> Vec<Bytes> {
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         while let Some(entry) = self.unproposed.pop_front() {
             let more = entry.len() + ENTRY_OVERHEAD_BYTES;
             if !entries.is_empty() && bytes + more > bytes_max {
@@ -92,6 +93,7 @@ impl<M: Durable<Record: Serialize>> Instance<M> {
             bytes += more;
             entries.push(entry);
         }
+
         self.unproposed_bytes -= bytes;
         entries
     }
@@ -114,6 +116,7 @@ impl<M: Durable<Record: Serialize>> Instance<M> {
             self.open.insert(*tag);
         }
         self.machine.step(now, input, &mut self.out);
+
         let mut effects = Vec::new();
         for effect in self.out.drain() {
             match effect {

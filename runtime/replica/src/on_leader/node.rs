@@ -60,9 +60,11 @@ where
 
     fn recover(config: Config<M>, image: Self::Image, seed: u64, now: Time) -> Result<Self, Self::Error> {
         M::recover(config.machine.clone(), M::Image::default(), seed, now).map_err(RecoverError::Machine)?;
+
         // The state machine's image is only in memory, so every start replays the whole log.
         let raft = quorate_raft::Config { applied: Index::ZERO, ..config.raft.clone() };
         let raft = Raft::recover(raft, image, seed, now)?;
+
         Ok(Self {
             config,
             clock: Clock::starting(now),
@@ -110,6 +112,7 @@ where
             }
             return;
         }
+
         match input {
             Input::Receive { from, message: Message::Log(message) } => {
                 self.feed(now, Input::Receive { from, message }, out);
@@ -128,6 +131,7 @@ where
             Input::Wake if self.deadline().is_none_or(|at| now < at) => return,
             Input::Wake => self.on_wake(now, out),
         }
+
         self.propose(now, out);
         self.compact_if_due(now, out);
     }
@@ -136,6 +140,7 @@ where
         if self.is_broken {
             return None;
         }
+
         let machine = self.instance.as_ref().and_then(|instance| instance.machine.deadline());
         let earliest = self.raft.deadline().into_iter().chain(machine).chain(self.begins_at).min();
         earliest.map(|at| at.max(self.wakes_from))
@@ -176,12 +181,14 @@ where
             self.run(now, Input::Wake, out);
             self.propose(now, out);
         }
-        if self.begins_at.take_if(|at| *at <= now).is_some()
-            && self.leader_term.is_some()
-            && self.instance.is_none()
-        {
-            self.begin_instance(now, out);
+
+        if self.begins_at.is_some_and(|at| at <= now) {
+            self.begins_at = None;
+            if self.leader_term.is_some() && self.instance.is_none() {
+                self.begin_instance(now, out);
+            }
         }
+
         if self.raft.deadline().is_some_and(|at| at <= now) {
             self.feed(now, Input::Wake, out);
         }
@@ -200,6 +207,7 @@ where
                 Effect::Emit(event) => events.push_back(event),
             },
         );
+
         for event in events {
             self.on_raft_event(now, event, out);
         }
@@ -217,17 +225,19 @@ where
         match event {
             RaftEvent::Role { role, term, leader } => {
                 self.leader = leader;
-                let led = core::mem::replace(&mut self.leader_term, (role == Role::Leader).then_some(term));
+                let previous_term = self.leader_term;
+                self.leader_term = if role == Role::Leader { Some(term) } else { None };
+
                 if self.leader_term.is_none() {
                     self.end_instance(out);
-                } else if led != self.leader_term {
+                } else if previous_term != self.leader_term {
                     self.begin_instance(now, out);
                 }
             }
             RaftEvent::Committed { first, entries } => {
                 let mut index = first.0;
                 for entry in entries.iter() {
-                    if let Some(data) = entry.payload.data().filter(|_| !self.is_broken) {
+                    if let Some(data) = entry.payload.data() {
                         self.apply(now, LogId { term: entry.term, index: Index(index) }, data, out);
                     }
                     index += 1;
@@ -260,15 +270,22 @@ where
 
     fn end_instance(&mut self, out: &mut OutboxOf<Self>) {
         let Some(instance) = self.instance.take() else { return };
-        instance.into_open().into_iter().for_each(|tag| out.emit(Event::Unknown { tag }));
+        for tag in instance.into_open() {
+            out.emit(Event::Unknown { tag });
+        }
         out.emit(Event::Runs(false));
     }
 
     fn apply(&mut self, now: Time, at: LogId, data: &[u8], out: &mut OutboxOf<Self>) {
+        if self.is_broken {
+            return;
+        }
+
         match postcard::from_bytes::<Entry<M::Record>>(data) {
             Ok(Entry::Begin { node }) => {
                 self.end_instance(out);
-                (self.applied.instance, self.applied.records) = (at.index.0, 0);
+                self.applied.instance = at.index.0;
+                self.applied.records = 0;
                 // An entry of an earlier term has begun an instance that is gone, perhaps with its process.
                 // Its records are still to be replayed, and a new instance would mistake them for its own.
                 if node == self.config.raft.id && self.leader_term == Some(at.term) {
@@ -280,8 +297,10 @@ where
                 if (instance, number) == (self.applied.instance, self.applied.records) =>
             {
                 if M::absorb(&mut self.applied.image, record).is_err() {
-                    return self.halt(out);
+                    self.halt(out);
+                    return;
                 }
+
                 self.applied.records += 1;
                 self.since_compaction += 1;
                 let own = self.instance.as_mut().filter(|own| own.begun_at == instance);
@@ -309,7 +328,8 @@ where
         let waiting_bytes = instance.unproposed_bytes();
         let effects = instance.step(now, input, self.config.tag_of);
         let waiting_bytes_max = self.config.raft.log_bytes_max.max(self.config.raft.batch_bytes_max);
-        let is_too_fast = (waiting_bytes_max..instance.unproposed_bytes()).contains(&waiting_bytes);
+        let is_too_fast = waiting_bytes >= waiting_bytes_max && instance.unproposed_bytes() > waiting_bytes;
+
         for effect in effects {
             match effect {
                 Effect::Send { to, message } => out.send(to, Message::Machine(message)),
@@ -317,6 +337,7 @@ where
                 Effect::Persist { .. } => {}
             }
         }
+
         if is_too_fast {
             self.restart_instance(now, out);
         }
@@ -331,7 +352,10 @@ where
             let entries = instance.next_entries(bytes_max);
             match self.raft.propose_all(now, Tag(self.last_tag), entries) {
                 Ok(()) => {}
-                Err((RaftCommand::ProposeAll(entries), Refusal::Busy)) => return instance.put_back(entries),
+                Err((RaftCommand::ProposeAll(entries), Refusal::Busy)) => {
+                    instance.put_back(entries);
+                    return;
+                }
                 Err(_) => self.restart_instance(now, out),
             }
         }
@@ -348,7 +372,8 @@ where
 
     fn halt(&mut self, out: &mut OutboxOf<Self>) {
         self.end_instance(out);
-        if !core::mem::replace(&mut self.is_broken, true) {
+        if !self.is_broken {
+            self.is_broken = true;
             out.emit(Event::Broken);
         }
     }
@@ -364,10 +389,14 @@ where
         if self.upto < deliverable(&self.raft) {
             return; // one snapshot at the end of a replay is enough
         }
+
         let Ok(machine) = M::recover(self.config.machine.clone(), self.applied.image.clone(), 0, now) else {
-            return self.halt(out);
+            self.halt(out);
+            return;
         };
-        (self.since_compaction, self.bytes_since_compaction, self.is_compacting) = (0, 0, true);
+        self.since_compaction = 0;
+        self.bytes_since_compaction = 0;
+        self.is_compacting = true;
         let parts = write(&machine, &self.applied, self.config.raft.snapshot_part_bytes_max);
         self.submit(now, RaftCommand::Compact { upto: self.upto, parts }, out);
     }
@@ -376,8 +405,10 @@ where
         self.end_instance(out);
         match read::<M>(snapshot) {
             Some(applied) => {
-                (self.applied, self.upto) = (applied, snapshot.last.index);
-                (self.since_compaction, self.bytes_since_compaction) = (0, 0);
+                self.applied = applied;
+                self.upto = snapshot.last.index;
+                self.since_compaction = 0;
+                self.bytes_since_compaction = 0;
             }
             None => self.halt(out),
         }
@@ -401,16 +432,20 @@ fn write<M: Durable<Record: Serialize>>(
     applied: &Applied<M::Image>,
     part_bytes_max: usize,
 ) -> Vec<Bytes> {
-    let (mut parts, mut open) = (Vec::new(), Vec::new());
+    let mut parts = Vec::new();
     let mut close = |open: &mut Vec<u8>| {
         let mut part = Bytes::from(core::mem::take(open));
         while part.len() > part_bytes_max {
             parts.push(part.split_to(part_bytes_max));
         }
-        parts.extend(Some(part).filter(|part| !part.is_empty()));
+        if !part.is_empty() {
+            parts.push(part);
+        }
     };
-    open.extend_from_slice(&encode(&(applied.instance, applied.records)));
+
+    let mut open = encode(&(applied.instance, applied.records)).to_vec();
     close(&mut open);
+
     machine.checkpoint(&mut |record| {
         let record = encode(&record);
         if open.len() + record.len() > part_bytes_max {
@@ -426,6 +461,7 @@ fn write<M: Durable<Record: Serialize>>(
 fn read<M: Durable<Record: DeserializeOwned>>(snapshot: &Snapshot) -> Option<Applied<M::Image>> {
     let all = snapshot.parts().concat();
     let ((instance, records), mut left) = postcard::take_from_bytes(&all).ok()?;
+
     let mut image = M::Image::default();
     while !left.is_empty() {
         let (record, after) = postcard::take_from_bytes(left).ok()?;

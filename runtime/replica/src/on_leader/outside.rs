@@ -39,9 +39,12 @@ impl<M: Machine> Machine for Outside<M> {
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         let input = match input {
             Input::Receive { from, message: Message::Machine(message) } => {
-                let member = self.group.members.iter().position(|member| *member == from);
-                self.latest = member.unwrap_or(self.latest);
-                Input::Receive { from: if member.is_some() { self.group.id } else { from }, message }
+                if let Some(position) = self.group.members.iter().position(|member| *member == from) {
+                    self.latest = position;
+                    Input::Receive { from: self.group.id, message }
+                } else {
+                    Input::Receive { from, message }
+                }
             }
             Input::Receive { .. } => return,
             Input::Submit { tag, command } => Input::Submit { tag, command },
@@ -52,14 +55,18 @@ impl<M: Machine> Machine for Outside<M> {
                 Input::Wake
             }
         };
+
         let Self { machine, group, latest } = self;
         out.embed(
             &mut Outbox::new(),
             |inner| machine.step(now, input, inner),
             |effect, out| match effect {
                 Effect::Send { to, message } => {
-                    let member = group.members.get(*latest).copied().filter(|_| to == group.id);
-                    out.send(member.unwrap_or(to), Message::Machine(message));
+                    let to = match group.members.get(*latest) {
+                        Some(&member) if to == group.id => member,
+                        _ => to,
+                    };
+                    out.send(to, Message::Machine(message));
                 }
                 Effect::Persist { ticket, record } => out.place_record(ticket, record),
                 Effect::Emit(event) => out.emit(event),

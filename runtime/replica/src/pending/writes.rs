@@ -53,6 +53,7 @@ impl Writes {
     fn remove_out_of_order(&mut self, number: Tag) -> Option<Write> {
         let write = self.slot(number)?.take()?;
         self.gaps += 1;
+
         while self.slots.front().is_some_and(|(_, write)| write.is_none()) {
             self.slots.pop_front();
             self.gaps -= 1;
@@ -81,7 +82,8 @@ impl Writes {
     #[inline]
     fn slot(&mut self, number: Tag) -> Option<&mut Option<Write>> {
         // The guess is right unless a read or a compaction has taken a number since the first slot.
-        let guess = usize::try_from(number.0.checked_sub(self.slots.front()?.0.0)?).unwrap_or(usize::MAX);
+        let (first, _) = self.slots.front()?;
+        let guess = usize::try_from(number.0.checked_sub(first.0)?).unwrap_or(usize::MAX);
         let place = match self.slots.get(guess) {
             Some((found, _)) if *found == number => guess,
             _ => self.slots.binary_search_by_key(&number, |(number, _)| *number).ok()?,

@@ -2,7 +2,7 @@
 //! that commits slow down to the speed of a quorum. Admission control (`admission.rs`) does the rest.
 //! A leader whose database hangs transfers its leadership.
 
-use quorate_machine::Time;
+use quorate_machine::{NodeId, Time};
 use quorate_raft::{Index, Role};
 
 use crate::protocol::Protocol;
@@ -29,7 +29,10 @@ impl<S, Q> Protocol<S, Q> {
         if self.unapplied_bytes() <= max / 2 {
             return None;
         }
-        let (mut found, mut highest) = (self.progress.upto, self.raft.status().last.index);
+
+        // Binary search for the last entry that is within `max` bytes of the applied one.
+        let mut found = self.progress.upto;
+        let mut highest = self.raft.status().last.index;
         let left_min = self.raft.log_bytes_after(found).checked_sub(max)?;
         while found < highest {
             let middle = found.plus(highest.distance_from(found).div_ceil(2));
@@ -60,19 +63,33 @@ impl<S, Q> Protocol<S, Q> {
         let Some(catch_up) = &mut self.catch_up else { return };
         let status = self.raft.status();
         let has_work = self.progress.upto < status.delivered || !self.pending.answering.is_empty();
-        let timeout = self.config.raft.election_timeout.saturating_mul(HUNG_TIMEOUTS);
         if status.role != Role::Leader || !has_work {
             catch_up.hung_at = None;
-        } else if *catch_up.hung_at.get_or_insert(now + timeout) <= now {
-            catch_up.hung_at = Some(now + timeout);
-            let is_current = |peer: &quorate_raft::Progress| peer.matched >= status.committed;
-            let voters = self.raft.members().voters();
-            let peers = self.raft.progress().filter(is_current).map(|peer| peer.id);
-            let next = peers.filter(|id| voters.contains(*id) && self.raft.hears(*id));
-            match next.min_by_key(|id| id.0.wrapping_sub(status.id.0)) {
-                Some(next) => self.raft.hand_over_to(now, next),
-                None => self.raft.hand_over(now),
-            }
+            return;
         }
+
+        let timeout = self.config.raft.election_timeout.saturating_mul(HUNG_TIMEOUTS);
+        let hung_at = *catch_up.hung_at.get_or_insert(now + timeout);
+        if now < hung_at {
+            return;
+        }
+
+        catch_up.hung_at = Some(now + timeout);
+        match self.successor() {
+            Some(successor) => self.raft.hand_over_to(now, successor),
+            None => self.raft.hand_over(now),
+        }
+    }
+
+    /// The next responsive, up-to-date voter after this node, in the cyclic order of ids.
+    fn successor(&self) -> Option<NodeId> {
+        let status = self.raft.status();
+        let voters = self.raft.members().voters();
+        self.raft
+            .progress()
+            .filter(|peer| peer.matched >= status.committed)
+            .map(|peer| peer.id)
+            .filter(|id| voters.contains(*id) && self.raft.hears(*id))
+            .min_by_key(|id| id.0.wrapping_sub(status.id.0))
     }
 }

@@ -81,6 +81,7 @@ impl Catalog {
             return Err(Unreadable::because("its metadata is corrupt, or of a later version of quorate"));
         };
         let Header { owner, applied, sessions } = decode(HEADER_KEY, bytes)?;
+
         let mut catalog = Self::new(owner, applied);
         for key in 1..=sessions {
             let bytes = call(|| state.metadata(key))?.unwrap_or_default();
@@ -93,7 +94,8 @@ impl Catalog {
     pub(super) fn take_changes(&mut self) -> Metadata {
         let header =
             Header { owner: self.owner.clone(), applied: self.applied, sessions: self.sessions.len() };
-        let sessions = self.sessions.take_changed().map(|(slot, it)| (slot + 1, encode(Vec::new(), it)));
+        let sessions =
+            self.sessions.take_changed().map(|(slot, session)| (slot + 1, encode(Vec::new(), session)));
         let records = sessions.chain([(HEADER_KEY, encode(vec![FORMAT], &header))]).collect();
         Metadata { applied: self.applied.index, records }
     }

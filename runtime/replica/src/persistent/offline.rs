@@ -74,7 +74,7 @@ pub fn check_replaceable<S: PersistentStateMachine>(
 ) -> Result<(), DatabaseError> {
     let may_replace =
         owned_by(state, owner)?.is_some() || call(|| state.is_empty()).map_err(DatabaseError::Failed)?;
-    may_replace.then_some(()).ok_or(DatabaseError::NotEmpty)
+    if may_replace { Ok(()) } else { Err(DatabaseError::NotEmpty) }
 }
 
 fn first_records(last: LogId) -> Vec<Record> {
@@ -104,6 +104,7 @@ impl<S: PersistentStateMachine> Export<S> {
     pub fn new(state: &S) -> Result<Self, Unreadable> {
         let catalog = Catalog::read(state)?.ok_or_else(|| Unreadable::because("no node has used it"))?;
         let source = Source::new(state, &catalog)?;
+
         // The metadata and the rows are read in separate transactions, and a running node may write between
         // them.
         if Catalog::read(state)?.is_none_or(|after| after.applied != catalog.applied) {
@@ -162,10 +163,14 @@ fn entries_after(applied: LogId, wal: &Image) -> Result<Vec<(Index, Entries)>, D
     if applied.index < wal.base.index {
         return Err(DatabaseError::BehindLog { applied: applied.index.0, compacted: wal.base.index.0 });
     }
+
     let mut log = (1..).map(|nth| wal.base.index.plus(nth)).zip(&wal.entries);
-    if applied != wal.base && !log.any(|(index, entry)| index == applied.index && entry.term == applied.term)
-    {
-        return Ok(Vec::new());
+    if applied != wal.base {
+        // This advances `log` past the applied entry.
+        let is_in_log = log.any(|(index, entry)| index == applied.index && entry.term == applied.term);
+        if !is_in_log {
+            return Ok(Vec::new());
+        }
     }
     Ok(log.map(|(index, entry)| (index, entry.clone().into())).collect())
 }
@@ -191,8 +196,12 @@ impl<'a, S: PersistentStateMachine> Import<'a, S> {
     /// [`Broken::Snapshot`] if it cannot be decoded, or [`Broken::Database`].
     pub fn write(&mut self, chunk: &[u8]) -> Result<(), Broken> {
         let received = self.sink.consume(chunk, self.state)?;
-        self.staged = received.snapshot.or(self.staged.take());
-        self.batches.extend(Some(received.entries).filter(|entries| !entries.is_empty()));
+        if received.snapshot.is_some() {
+            self.staged = received.snapshot;
+        }
+        if !received.entries.is_empty() {
+            self.batches.push(received.entries);
+        }
         Ok(())
     }
 
@@ -208,12 +217,15 @@ impl<'a, S: PersistentStateMachine> Import<'a, S> {
             if staged.last.index == Index::ZERO && self.batches.is_empty() { FIRST } else { staged.last };
         let staged = Staged { last, ..staged };
         let mut catalog = database::install(self.state, owner.clone(), staged).map_err(Broken::Database)?;
+
         for entries in &self.batches {
             let (applied, envelopes) = decode(entries, catalog.applied, None)?;
-            let requests = envelopes.into_iter().map(|(index, it)| (index.0, it.command)).collect();
+            let requests =
+                envelopes.into_iter().map(|(index, envelope)| (index.0, envelope.command)).collect();
             let batch = Batch::new(requests, Catalog { applied, ..catalog });
             catalog = database::apply(self.state, batch)?.catalog;
         }
+
         call(|| self.state.sync()).map_err(Broken::Database)?;
         Ok(first_records(catalog.applied))
     }

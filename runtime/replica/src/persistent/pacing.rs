@@ -56,7 +56,8 @@ impl Pacing {
     pub(super) fn on_sent(&mut self, now: Time, bytes: u64) {
         let takes = Duration::from_nanos(bytes.saturating_mul(1_000_000_000) / self.bytes_per_second);
         // A late wake-up does not lower the rate, but an idle stream builds up no burst allowance.
-        self.next_at = if now.since(self.next_at) > self.delay_max { now } else { self.next_at } + takes;
+        let start = if now.since(self.next_at) > self.delay_max { now } else { self.next_at };
+        self.next_at = start + takes;
     }
 
     pub(super) fn on_acknowledged(&mut self, now: Time, bytes: u64, sent_at: Time) {
@@ -65,9 +66,15 @@ impl Pacing {
         let is_path = self.minimal_since.is_some_and(|since| since <= sent_at);
         self.shortest_round_trip =
             if is_path { round_trip } else { self.shortest_round_trip.min(round_trip) };
+
         let is_queued = round_trip.saturating_sub(self.shortest_round_trip) > self.delay_max;
         let window = if is_queued { self.window.saturating_sub(bytes / 2) } else { self.window + bytes };
         self.window = window.min(WINDOW_CHUNKS * self.chunk_bytes_max).max(WINDOW_MIN);
-        self.minimal_since = (self.window == WINDOW_MIN).then(|| self.minimal_since.unwrap_or(now));
+
+        if self.window > WINDOW_MIN {
+            self.minimal_since = None;
+        } else if self.minimal_since.is_none() {
+            self.minimal_since = Some(now);
+        }
     }
 }

@@ -98,7 +98,7 @@ impl Sender {
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
-        let send_at = |it: &Outgoing| if it.can_send() { it.pacing.next_at() } else { Time::MAX };
+        let send_at = |stream: &Outgoing| if stream.can_send() { stream.pacing.next_at() } else { Time::MAX };
         self.streams.values().map(|stream| stream.expires_at.min(send_at(stream))).min()
     }
 
@@ -121,29 +121,36 @@ impl Sender {
     pub(super) fn on_open(&mut self, now: Time, from: NodeId, open: Open, origin: u64, out: &mut Effects) {
         let Open { request, applied } = open;
         if let Some(stream) = self.streams.get(&from).filter(|stream| stream.request == request) {
-            return out.send(from, StreamMessage::Opened { request, stream: stream.id });
+            out.send(from, StreamMessage::Opened { request, stream: stream.id });
+            return;
         }
+
         self.opened += 1;
         let id = origin.wrapping_add(self.opened);
         let new = Outgoing::new(request, id, self.pacing.clone(), now, self.timeout);
         if let Some(old) = self.streams.insert(from, new) {
             out.emit(Task::Close { stream: old.id });
         }
+
         out.emit(Task::Open { stream: id, after: applied });
         out.send(from, StreamMessage::Opened { request, stream: id });
     }
 
-    pub(super) fn on_pull(&mut self, now: Time, (from, id): (NodeId, u64), pull: Pull, out: &mut Effects) {
+    pub(super) fn on_pull(&mut self, now: Time, from: NodeId, id: u64, pull: Pull, out: &mut Effects) {
         let Some(stream) = self.streams.get_mut(&from).filter(|stream| stream.id == id) else {
-            return out.send(from, StreamMessage::Closed { stream: id });
+            out.send(from, StreamMessage::Closed { stream: id });
+            return;
         };
-        (stream.expires_at, stream.allowed) = (now + self.timeout, stream.allowed.max(pull.until));
+
+        stream.expires_at = now + self.timeout;
+        stream.allowed = stream.allowed.max(pull.until);
         if pull.next > stream.acknowledged {
             stream.progress_at = now;
         } else if now.since(stream.progress_at) > self.timeout.saturating_mul(STALLED_TIMEOUTS) {
             stream.progress_at = now;
             out.emit(Task::Stalled { stream: id });
         }
+
         stream.acknowledge(now, pull.next);
         if pull.attempt > stream.attempt {
             stream.rewind(pull.attempt);
@@ -152,6 +159,7 @@ impl Sender {
         if pull.is_probe {
             out.send(from, StreamMessage::Sent { stream: id, upto: stream.sent, attempt: stream.attempt });
         }
+
         let wanted = stream.allowed.min(stream.acknowledged + WINDOW_CHUNKS * self.chunk_bytes_max);
         while stream.read + stream.reading * self.chunk_bytes_max < wanted {
             stream.reading += 1;
@@ -159,7 +167,7 @@ impl Sender {
         }
     }
 
-    pub(super) fn on_close(&mut self, (from, id): (NodeId, u64), out: &mut Effects) {
+    pub(super) fn on_close(&mut self, from: NodeId, id: u64, out: &mut Effects) {
         if self.streams.get(&from).is_some_and(|stream| stream.id == id) {
             self.streams.remove(&from);
             out.emit(Task::Close { stream: id });
@@ -189,20 +197,20 @@ impl Sender {
 
     /// Forgets a stream, and returns its follower, which learns of the failure at its next `Pull`.
     pub(super) fn on_failed(&mut self, id: u64) -> Option<NodeId> {
-        let to = *self.streams.iter().find(|(_, stream)| stream.id == id)?.0;
-        self.streams.remove(&to).map(|_| to)
+        let (&to, _) = self.streams.iter().find(|(_, stream)| stream.id == id)?;
+        self.streams.remove(&to);
+        Some(to)
     }
 }
 
 impl Outgoing {
     fn new(request: u64, id: u64, pacing: Pacing, now: Time, timeout: Duration) -> Self {
-        let (inflight, unsent) = (VecDeque::new(), VecDeque::new());
         Self {
             request,
             id,
             attempt: 0,
-            inflight,
-            unsent,
+            inflight: VecDeque::new(),
+            unsent: VecDeque::new(),
             acknowledged: 0,
             sent: 0,
             read: 0,
@@ -221,8 +229,8 @@ impl Outgoing {
 
     fn send(&mut self, now: Time, to: NodeId, out: &mut Effects) {
         while self.can_send() && self.pacing.next_at() <= now {
-            let (offset, bytes) =
-                (self.sent, self.take(self.pacing.chunk_bytes().min(self.allowed - self.sent)));
+            let offset = self.sent;
+            let bytes = self.take(self.pacing.chunk_bytes().min(self.allowed - self.sent));
             self.pacing.on_sent(now, bytes.len() as u64);
             self.inflight.push_back((bytes.clone(), now));
             out.send(to, StreamMessage::Chunk { stream: self.id, offset, bytes });
@@ -232,7 +240,8 @@ impl Outgoing {
     /// Takes the next unsent bytes.
     fn take(&mut self, bytes_max: u64) -> Bytes {
         let mut bytes = self.unsent.pop_front().unwrap_or_default();
-        if let Some(length) = usize::try_from(bytes_max).ok().filter(|max| *max < bytes.len()) {
+        let length = usize::try_from(bytes_max).unwrap_or(usize::MAX);
+        if length < bytes.len() {
             self.unsent.push_front(bytes.split_off(length));
         }
         self.sent += bytes.len() as u64;
@@ -248,7 +257,9 @@ impl Outgoing {
                 self.acknowledged += self.take(missing).len() as u64;
                 continue;
             };
-            if let Some(length) = usize::try_from(missing).ok().filter(|it| *it < bytes.len()) {
+
+            let length = usize::try_from(missing).unwrap_or(usize::MAX);
+            if length < bytes.len() {
                 self.inflight.push_front((bytes.split_off(length), sent_at));
             }
             self.acknowledged += bytes.len() as u64;
@@ -257,7 +268,8 @@ impl Outgoing {
     }
 
     fn rewind(&mut self, attempt: u64) {
-        (self.attempt, self.sent) = (attempt, self.acknowledged);
+        self.attempt = attempt;
+        self.sent = self.acknowledged;
         while let Some((bytes, _)) = self.inflight.pop_back() {
             self.unsent.push_front(bytes);
         }

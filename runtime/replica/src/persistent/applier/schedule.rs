@@ -32,11 +32,12 @@ pub(super) struct Schedule {
 impl Schedule {
     /// Charges the latest unit.
     pub(super) fn advance(&mut self, now: Time) {
-        match self.running.take().map(|(activity, began)| (activity, now.since(began))) {
-            Some((Activity::Job, took)) => self.jobs += took.max(JOB_MIN),
-            Some((Activity::Task, took)) => self.tasks += took.max(TASK_MIN),
-            Some((Activity::Sync, took)) => self.next_sync_min = now + took,
-            None => {}
+        let Some((activity, began)) = self.running.take() else { return };
+        let took = now.since(began);
+        match activity {
+            Activity::Job => self.jobs += took.max(JOB_MIN),
+            Activity::Task => self.tasks += took.max(TASK_MIN),
+            Activity::Sync => self.next_sync_min = now + took,
         }
     }
 
@@ -50,8 +51,16 @@ impl Schedule {
         if has_job && has_task {
             return Some(if self.tasks <= self.jobs { Activity::Task } else { Activity::Job });
         }
-        (self.jobs, self.tasks) = (Duration::ZERO, Duration::ZERO);
-        has_job.then_some(Activity::Job).or(has_task.then_some(Activity::Task))
+
+        self.jobs = Duration::ZERO;
+        self.tasks = Duration::ZERO;
+        if has_job {
+            Some(Activity::Job)
+        } else if has_task {
+            Some(Activity::Task)
+        } else {
+            None
+        }
     }
 
     /// The earliest time for a sync that can wait. Such syncs take at most half of the time.

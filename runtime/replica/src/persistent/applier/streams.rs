@@ -36,18 +36,22 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
         match task {
             Task::Sync => self.sync()?,
             Task::Open { stream, after: Some(after) } if self.archive.is_some() => {
-                self.outgoing
-                    .insert(stream, Outgoing::Archived { rest: BytesMut::new(), next: after.next() });
+                let outgoing = Outgoing::Archived { rest: BytesMut::new(), next: after.next() };
+                self.outgoing.insert(stream, outgoing);
             }
             Task::Open { stream, .. } => {
-                self.take_snapshot(stream).unwrap_or_else(|why| self.fail(stream, why));
+                if let Err(why) = self.take_snapshot(stream) {
+                    self.fail(stream, why);
+                }
             }
             Task::Read { stream } => match self.read_stream(stream) {
                 Ok(bytes) => self.report(Report::Read { stream, bytes }),
                 Err(why) => self.fail(stream, why),
             },
             Task::Stalled { stream } => self.fail_if_snapshot_is_open(stream),
-            Task::Close { stream } => drop(self.outgoing.remove(&stream)),
+            Task::Close { stream } => {
+                self.outgoing.remove(&stream);
+            }
             Task::Consume(chunk) => self.consume(&chunk)?,
             Task::Discard => self.sink = Sink::new(),
         }
@@ -63,7 +67,9 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
 
     /// The next chunk. It is empty if the stream has nothing more for now.
     fn read_stream(&mut self, stream: u64) -> Result<Bytes, Unreadable> {
-        let (bytes_max, applied) = (self.config.raft.snapshot_part_bytes_max, self.applied());
+        let bytes_max = self.config.raft.snapshot_part_bytes_max;
+        let applied = self.applied();
+
         match self.outgoing.get_mut(&stream) {
             Some(Outgoing::Archived { rest, next }) => {
                 while rest.len() < bytes_max && *next <= applied {
@@ -72,6 +78,7 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
                     rest.extend_from_slice(&bytes);
                     *next = Index(last).next();
                 }
+
                 if rest.is_empty() && *next <= applied {
                     self.take_snapshot(stream)?;
                     return self.read_stream(stream);
@@ -92,12 +99,10 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
 
     /// Many databases reuse no space while a snapshot is open, so they grow with each transaction.
     fn fail_if_snapshot_is_open(&mut self, stream: u64) {
-        if matches!(self.outgoing.get(&stream), Some(Outgoing::Whole { snapshot, .. }) if snapshot.is_open())
-        {
-            self.fail(
-                stream,
-                Unreadable::because("the follower has accepted nothing for ten stream timeouts"),
-            );
+        let Some(Outgoing::Whole { snapshot, .. }) = self.outgoing.get(&stream) else { return };
+        if snapshot.is_open() {
+            let why = "the follower has accepted nothing for ten stream timeouts";
+            self.fail(stream, Unreadable::because(why));
         }
     }
 
@@ -106,15 +111,21 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
         if self.archive.is_none() && self.outgoing.is_empty() {
             return;
         }
+
         let items =
             batches.iter().map(|(first, entries)| Item::<()>::Entries(*first, entries.clone()).encode());
         let bytes = match items.collect::<Result<Vec<_>, _>>() {
             Ok(items) => items.concat(),
-            Err(why) => return self.fail_streams(|_| Err(why.clone())),
+            Err(why) => {
+                self.fail_streams(|_| Err(why.clone()));
+                return;
+            }
         };
+
         if let Some(archive) = &mut self.archive {
             archive.append(indexes, &bytes);
         }
+
         self.free_backlog_space(bytes.len() as u64);
         self.fail_streams(|outgoing| {
             let Outgoing::Whole { backlog, backlog_bytes, .. } = outgoing else { return Ok(()) };
@@ -126,12 +137,15 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
     /// Ends the streams with the longest backlogs until the others can grow by this much.
     fn free_backlog_space(&mut self, bytes: u64) {
         let max = self.settings.backlog_bytes_max;
-        while self.outgoing.values().filter_map(Outgoing::backlog_bytes).map(|it| it + bytes).sum::<u64>()
-            > max
-        {
-            let Some((&stream, _)) = self.outgoing.iter().max_by_key(|(_, it)| it.backlog_bytes()) else {
+        loop {
+            let backlogs = self.outgoing.values().filter_map(Outgoing::backlog_bytes);
+            let needed: u64 = backlogs.map(|backlog| backlog + bytes).sum();
+            if needed <= max {
                 return;
-            };
+            }
+
+            let longest = self.outgoing.iter().max_by_key(|(_, outgoing)| outgoing.backlog_bytes());
+            let Some((&stream, _)) = longest else { return };
             let why = format!(
                 "the backlog exceeds {max} bytes: raise backlog_bytes_max or the rate limit, or write less"
             );
@@ -141,8 +155,14 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
 
     /// Calls `act` for each outgoing stream, and ends those for which it fails.
     fn fail_streams(&mut self, mut act: impl FnMut(&mut Outgoing<S>) -> Result<(), Unreadable>) {
-        let failed = self.outgoing.iter_mut().filter_map(|(stream, it)| Some((*stream, act(it).err()?)));
-        for (stream, why) in failed.collect::<Vec<_>>() {
+        let mut failed = Vec::new();
+        for (stream, outgoing) in &mut self.outgoing {
+            if let Err(why) = act(outgoing) {
+                failed.push((*stream, why));
+            }
+        }
+
+        for (stream, why) in failed {
             self.fail(stream, why);
         }
     }
@@ -154,17 +174,22 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
 
     fn consume(&mut self, chunk: &[u8]) -> Result<(), Broken> {
         let received = self.sink.consume(chunk, self.database.state_mut())?;
+
         // The rows need disk space, and no follower can catch up across the gap that the install leaves.
-        if let Some(archive) = self.archive.as_mut().filter(|_| self.sink.is_staging()) {
-            archive.clear();
+        if self.sink.is_staging() {
+            if let Some(archive) = &mut self.archive {
+                archive.clear();
+            }
         }
         // The staging area may be in the database, which should not collect gigabytes for one sync.
         self.is_dirty = true;
+
         // Raft may have delivered entries during the transfer, and the state must never regress.
         if let Some(staged) = received.snapshot.filter(|staged| staged.last.index > self.applied()) {
             self.install(staged)?;
         }
         self.apply(&received.entries)?;
+
         self.outcomes.push_back(Outcome::Applied { progress: self.progress(), reply: None, has_more: false });
         self.report(Report::Consumed { bytes: chunk.len() as u64 });
         Ok(())
