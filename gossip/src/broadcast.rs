@@ -258,10 +258,15 @@ impl Gossip {
         let delegations = self.pick_delegates(&broadcast.unacked);
         broadcast.unacked.clear();
         let is_own = matches!(broadcast.parent, Parent::Caller(_));
+        let is_own_retry = is_own && broadcast.attempts > 0;
+        let is_uplink_full = is_own_retry && self.is_still_queued(now, errand, self.group_progress());
         for &Delegation { subrange, delegate, .. } in &delegations {
             broadcast.unacked.push(subrange);
-            if is_own && broadcast.attempts > 0 && self.is_still_queued(now, errand, delegate) {
-                continue;
+            if is_own_retry {
+                let progress = self.broadcast_progress.get(&delegate).copied();
+                if is_uplink_full || self.is_still_queued(now, errand, progress) {
+                    continue;
+                }
             }
 
             // If only the link to a member is broken, another node can reach it. If most links are, finding
@@ -297,10 +302,17 @@ impl Gossip {
         self.broadcasts.insert(errand, broadcast);
     }
 
-    /// Whether a member is still acknowledging earlier broadcasts, and has acknowledged no later one. Then
+    /// The progress of all members together. If this node's own link is full, each one alone responds rarely.
+    fn group_progress(&self) -> Option<Progress> {
+        let number = self.broadcast_progress.values().map(|progress| progress.number).max()?;
+        let last_ack = self.broadcast_progress.values().map(|progress| progress.last_ack).max()?;
+        Some(Progress { number, last_ack })
+    }
+
+    /// Whether acknowledgements of earlier broadcasts are still arriving, and none of a later one has. Then
     /// this one is probably not lost, and a copy would only keep a full link full.
-    fn is_still_queued(&self, now: Time, errand: Errand, member: NodeId) -> bool {
-        let Some(progress) = self.broadcast_progress.get(&member) else { return false };
+    fn is_still_queued(&self, now: Time, errand: Errand, progress: Option<Progress>) -> bool {
+        let Some(progress) = progress else { return false };
         progress.number < errand.number && now.since(progress.last_ack) < self.config.probe_timeout
     }
 

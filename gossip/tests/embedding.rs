@@ -405,3 +405,27 @@ pub(crate) fn only_the_lost_broadcast_is_resent_on_a_slow_link() {
     let resent: Vec<_> = link[30..].iter().map(|errand| errand.number).collect();
     assert_eq!(resent, [2, 2]);
 }
+
+/// All copies share a link that takes 100 ms for each, so a member acknowledges only once per second.
+#[test]
+fn few_broadcasts_are_resent_on_a_slow_link_to_many_members() {
+    let mut node = node_among(lan().suspicion_multiplier(64), 10);
+    for _ in 0..30 {
+        node.submit(Time::ZERO, Command::Tell("message".into()));
+    }
+
+    let mut link = Vec::new();
+    for (nth, millis) in (0..30_000).step_by(100).enumerate() {
+        let now = Time::ZERO + Duration::from_millis(millis);
+        while let Some(effect) = node.poll(now) {
+            if let Effect::Send { to, message: Message { body: Body::Tell { errand, .. }, .. } } = effect {
+                link.push((to, errand));
+            }
+        }
+
+        let (member, errand) = link[nth];
+        let sender = claim(member.0, 0, "address");
+        node.receive(now, member, Message { sender, sum: 0, body: Body::Told(errand), claims: Vec::new() });
+    }
+    assert!(link.len() < 600, "{} messages for 300 deliveries", link.len());
+}
