@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use thiserror::Error;
 
-use self::batches::Batches;
+use self::batches::{AssumedShift, Batches};
 pub use self::configure::{ConfigureError, Network, Requirements};
 use crate::{
     Threshold,
@@ -30,7 +30,8 @@ use crate::{
 /// Choose it if heartbeats get lost, the interval is known, and you want to bound the detection time: it is
 /// at most Δ + α plus the usual delay of a heartbeat. If the clocks differ by one part in d, the expectation
 /// is off by n·Δ / 2d. Keep that far below the margin. After [`excuse`](crate::Detector::excuse), heartbeats
-/// that were queued during the pause can delay detection by the length of that pause.
+/// that were queued during the pause can delay detection by the length of that pause. So can a queue
+/// that, while it drains, delivers two heartbeats one interval apart.
 ///
 /// Unlike in the paper, a heartbeat that arrives within Δ/4 of the time that the previous one predicts is
 /// trusted for at least α, however late both are. So a sender that was stopped is trusted again from its
@@ -176,6 +177,7 @@ impl Chen {
         // The previous batch ended on the sender's schedule. This heartbeat is late relative to that.
         let has_settled = stats.batches.observe(error, tolerance);
         if has_settled {
+            stats.assumed_shift.add(stats.pending_shift);
             stats.clear_backlog();
         }
 
@@ -214,6 +216,7 @@ pub struct ChenStats {
     /// The part of the backlog that was not learned, because the schedule may have moved.
     pending_shift: u64,
     batches: Batches,
+    assumed_shift: AssumedShift,
     carried: i32,
     len: u16,
     next: u16,
@@ -278,7 +281,8 @@ impl Model for Chen {
     fn observe(&self, stats: &mut ChenStats, ring: &mut [u32], sample: Sample) -> Learned {
         let error = self.error(sample);
         let is_shift = self.track_backlog(stats, error);
-        if is_shift {
+        let moves_back = stats.assumed_shift.take_back(error);
+        if is_shift || moves_back {
             return Learned::Dropped;
         }
         if self.errors == 0 {

@@ -257,3 +257,16 @@ fn regular_batches_do_not_move_the_schedule() {
         assert_eq!(receive(&mut peer, sent.next_multiple_of(20), sent), sent + 31, "heartbeat {sent}");
     }
 }
+
+/// After a stall of 40 s, the queue drains in batches of six. The third batch is 6 s late.
+#[test]
+fn a_queue_that_pauses_while_it_drains_does_not_delay_detection() {
+    let mut peer = after_steady_heartbeats(2);
+    for sent in 1_001..=1_200 {
+        let batch = (sent - 1_001) / 6;
+        let pause = if batch < 2 { 0 } else { 6 };
+        let arrival = sent.max(1_040 + 2 * batch + pause);
+        let deadline = receive(&mut peer, arrival, sent);
+        assert!(deadline <= arrival + 3, "heartbeat {sent} is trusted until {deadline}");
+    }
+}
