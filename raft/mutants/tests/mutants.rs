@@ -24,6 +24,7 @@ mod paper {
     pub(crate) mod catch_up;
     pub(crate) mod changes;
     pub(crate) mod lab;
+    pub(crate) mod long_replay;
     pub(crate) mod scenarios;
     pub(crate) mod transfer;
 }

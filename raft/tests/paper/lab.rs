@@ -150,6 +150,10 @@ impl Lab {
         self.node(id).raft.as_ref().expect("a node that is up")
     }
 
+    pub fn raft_mut(&mut self, id: NodeId) -> &mut Raft {
+        self.node_mut(id).raft.as_mut().expect("a node that is up")
+    }
+
     pub fn status(&self, id: NodeId) -> Status {
         self.raft(id).status()
     }
@@ -357,6 +361,15 @@ impl Lab {
         let allows_changes = core::mem::replace(&mut self.allows_changes, false);
         self.restart_with(id, |_| {});
         self.allows_changes = allows_changes;
+    }
+
+    /// Replaces the node's disk by a checkpoint, and starts it again.
+    pub fn restart_from_checkpoint(&mut self, id: NodeId) {
+        let mut image = Image::default();
+        self.raft(id).checkpoint(&mut |record| Raft::absorb(&mut image, record).expect("a valid checkpoint"));
+        self.crash(id, 0);
+        self.node_mut(id).disk = image;
+        self.restart(id);
     }
 
     /// Starts a new process from the disk.

@@ -9,6 +9,7 @@ mod commitment;
 mod elections;
 mod lab;
 mod leases;
+mod long_replay;
 mod members;
 mod reads;
 mod replication;
