@@ -51,12 +51,13 @@ fn finish_and_write_snapshot<S: StateMachine, Q: Query<S>>(
 ) -> Result<(Progress, Vec<Bytes>), Broken> {
     applier.push(Job(Work::Write));
     loop {
-        // The node's clock starts afterwards.
+        // The applier's clock starts afterwards.
         match applier.work(Time::ZERO) {
             Some(Done(Outcome::Written { progress, parts })) => return Ok((progress, parts)),
             Some(Done(Outcome::Broken(why))) => return Err(why),
+            // Time stands still, so `tidy` would not be due again before the end of the log.
+            Some(Done(Outcome::Applied { has_more: false, .. })) | None => applier.skip_pause(),
             Some(_) => {}
-            None => applier.skip_pause(),
         }
     }
 }

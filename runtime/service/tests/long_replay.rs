@@ -1,6 +1,6 @@
 //! A restart with a snapshot and a WAL that both exceed `log_bytes_max`.
 
-use std::ops::Range;
+use std::{ops::Range, path::Path};
 
 use quorate_service::{
     Broken, Config, Error, Node, SnapshotError, SnapshotReader, SnapshotWriter, StartError, StateMachine,
@@ -33,11 +33,67 @@ impl StateMachine for Lines {
     }
 }
 
+/// Writes and restores one line per piece. Each command leaves garbage for `tidy`.
+#[derive(Default)]
+struct Incremental {
+    lines: Vec<String>,
+    unwritten: Range<usize>,
+    garbage: usize,
+    garbage_max: usize,
+    tidy_panics: bool,
+}
+
+impl StateMachine for Incremental {
+    type Command = String;
+    type Reply = ();
+
+    fn apply(&mut self, line: String) {
+        self.lines.push(line);
+        self.garbage += 1;
+        self.garbage_max = self.garbage_max.max(self.garbage);
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        if to.is_new() {
+            self.unwritten = 0..self.lines.len();
+        }
+
+        let line = self.unwritten.next().map(|number| &self.lines[number]);
+        to.write(&line);
+        if line.is_some() {
+            to.to_be_continued();
+        }
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
+        if from.is_new() {
+            self.lines.clear();
+        }
+
+        if let Some(line) = from.read()? {
+            self.lines.push(line);
+            from.to_be_continued();
+        }
+        Ok(())
+    }
+
+    fn tidy(&mut self) -> bool {
+        assert!(!self.tidy_panics, "a bug");
+        let had_garbage = self.garbage > 0;
+        self.garbage = 0;
+        had_garbage
+    }
+}
+
+trait LineStore: StateMachine<Command = String, Reply = ()> + Send + 'static {}
+impl LineStore for Lines {}
+impl LineStore for Incremental {}
+
 fn line(number: usize) -> String {
     format!("{number:5000}")
 }
 
-fn write(node: &Node<Lines>, numbers: Range<usize>) {
+fn write(node: &Node<impl LineStore>, numbers: Range<usize>) {
     for number in numbers {
         while let Err(error) = block_on(node.write(line(number))) {
             assert_eq!(error, Error::Busy);
@@ -46,12 +102,12 @@ fn write(node: &Node<Lines>, numbers: Range<usize>) {
 }
 
 /// A stopped node with 30 lines in its checkpoint, and 30 more in its WAL.
-fn prepare(directory: &std::path::Path) -> Config {
+fn prepare(directory: &Path, state: impl LineStore) -> Config {
     let mut config = cluster(directory, 1).remove(0);
     config.replica.raft.log_bytes_max = 100_000;
     config.replica.snapshot_log_bytes_min = 10_000;
 
-    let node = Node::start(config.clone(), Lines::default()).unwrap();
+    let node = Node::start(config.clone(), state).unwrap();
     write(&node, 0..30);
     block_on(node.compact()).unwrap();
     write(&node, 30..60);
@@ -62,7 +118,7 @@ fn prepare(directory: &std::path::Path) -> Config {
 #[test]
 fn a_long_log_is_compacted_before_the_start_and_a_failure_loses_nothing() {
     let directory = tempfile::tempdir().unwrap();
-    let config = prepare(directory.path());
+    let config = prepare(directory.path(), Lines::default());
 
     let failed = Node::start(config.clone(), Lines { panics: true, ..Lines::default() });
     assert!(matches!(failed, Err(StartError::Replay(Broken::Panicked { .. }))));
@@ -78,6 +134,28 @@ fn a_long_log_is_compacted_before_the_start_and_a_failure_loses_nothing() {
         if count == 61 {
             block_on(node.compact()).unwrap();
         }
+        block_on(node.stop()).unwrap();
+    }
+}
+
+#[test]
+fn an_incremental_state_is_restored_tidied_and_written_before_the_start() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut config = prepare(directory.path(), Incremental::default());
+    config.replica.raft.batch_entries_max = 4;
+
+    let failed = Node::start(config.clone(), Incremental { tidy_panics: true, ..Incremental::default() });
+    assert!(failed.is_err());
+
+    for _ in 0..2 {
+        let node = Node::start(config.clone(), Incremental::default()).unwrap();
+        let lines = block_on(node.read(|state| state.lines.clone())).unwrap();
+        assert!(lines.into_iter().eq((0..60).map(line)));
+
+        let garbage_max = block_on(node.read(|state| state.garbage_max)).unwrap();
+        assert!(garbage_max <= 8, "{garbage_max}");
+
+        block_on(node.compact()).unwrap();
         block_on(node.stop()).unwrap();
     }
 }
