@@ -9,7 +9,7 @@ use crate::{
     load::{Load, Operation, Outcome},
 };
 
-const CLIENTS: [u32; 4] = [1, 64, 256, 4_096];
+const CLIENTS: [u32; 3] = [1, 64, 4_096];
 
 /// A figure of `Replica`, and the better one of openraft's two configurations.
 struct Pair {
@@ -27,7 +27,9 @@ pub(crate) fn print(rounds: u16, counts_instructions: bool) -> Result<(), Proble
         columns.extend(["instructions: `Replica`", "openraft"]);
     }
     println!("| operation | {} |\n|---|{}", columns.join(" | "), "---:|".repeat(columns.len()));
-    for (operation, bytes) in [(Operation::Write, 0), (Operation::Write, 100), (Operation::Read, 0)] {
+    for (operation, bytes) in
+        [(Operation::Write, 0), (Operation::Write, 100), (Operation::Write, 1_024), (Operation::Read, 0)]
+    {
         for clients in CLIENTS {
             let operations = if clients == 1 { 10_240 } else { 204_800 };
             let load = Load { operation, clients, operations, bytes };
