@@ -15,11 +15,15 @@ impl StateMachine for Accounts {
     type Reply = i64;
 
     fn apply(&mut self, (name, amount): (String, i64)) -> i64 {
-        *self.0.entry(name).and_modify(|balance| *balance += amount).or_insert(amount)
+        let balance = self.0.entry(name).or_insert(0);
+        *balance += amount;
+        *balance
     }
+
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         to.write(&self.0);
     }
+
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
         from.read_into(&mut self.0)
     }
@@ -34,16 +38,21 @@ impl Part for Accounts {
     fn read(&self, name: &String, (): ()) -> i64 {
         self.0.get(name).copied().unwrap_or(0)
     }
+
     fn check(&self, name: &String, amount: &i64) -> Result<(), String> {
         let balance = self.read(name, ());
-        if balance.checked_add(*amount) >= Some(0) { Ok(()) } else { Err(format!("{name:?} has {balance}")) }
+        match balance.checked_add(*amount) {
+            Some(sum) if sum >= 0 => Ok(()),
+            _ => Err(format!("{name:?} has {balance}")),
+        }
     }
 }
 
 type Failure = Box<dyn std::error::Error>;
 
 async fn run(bank: &Shards<Accounts>, line: &str) -> Result<Vec<i64>, Failure> {
-    Ok(match line.split_whitespace().collect::<Vec<_>>()[..] {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    let balances = match words[..] {
         [name] => vec![bank.read(name.into(), ()).await?],
         [name, amount] => vec![bank.write(name.into(), amount.parse()?).await?],
         [from, to, amount] => {
@@ -51,19 +60,24 @@ async fn run(bank: &Shards<Accounts>, line: &str) -> Result<Vec<i64>, Failure> {
             bank.transact([(from.into(), -amount), (to.into(), amount)]).await?
         }
         _ => return Err("type NAME, NAME AMOUNT, or FROM TO AMOUNT".into()),
-    })
+    };
+    Ok(balances)
 }
 
 fn main() -> Result<(), Failure> {
     let nodes = [(1, "127.0.0.1:9301"), (2, "127.0.0.1:9302"), (3, "127.0.0.1:9303")];
     let id = std::env::args().nth(1).ok_or("which node? Run it with 1, 2 or 3")?.parse()?;
-    let bank = Shards::start(Config::new("bank", id, format!("quorate-data/bank-{id}"), nodes)?)?;
+    let config = Config::new("bank", id, format!("quorate-data/bank-{id}"), nodes)?;
+    let bank = Shards::start(config)?;
     println!("Node {id} is running. `cash 100` pays in, `cash rent 30` transfers, `rent` reads.");
+
     for line in std::io::stdin().lines() {
         match block_on(run(&bank, &line?)) {
             Ok(balances) => println!("{balances:?}"),
             Err(error) => println!("{error}"),
         }
     }
-    Ok(block_on(bank.stop())?)
+
+    block_on(bank.stop())?;
+    Ok(())
 }

@@ -19,6 +19,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         history.ok(2, CasRet::Value(value))?;
         history.ok(1, CasRet::Written)?;
     }
+
     history.invoke(3, CasOp::Write(5))?;
     history.invoke(4, CasOp::Cas { from: 9, to: 7 })?;
     history.info(4)?;
@@ -31,9 +32,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     };
     let explanation = Explanation::new(&spec, &history, &found, &Debugged, 12).ok_or("another history")?;
     println!("{explanation}");
+
     let small = Minimizer::default().minimize(&spec, &history, &found);
     let kept: Vec<_> = small.kept.iter().map(ToString::to_string).collect();
     println!("minimal violation: {}", kept.join(", "));
+
     #[cfg(feature = "pages")]
     if let Some(file) = std::env::args().nth(1) {
         std::fs::write(file, explanation.page("a stale read"))?;

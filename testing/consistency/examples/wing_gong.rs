@@ -35,20 +35,25 @@ pub fn is_linearizable(history: &[Operation]) -> bool {
         if !seen.insert((done.clone(), value)) {
             continue;
         }
-        let left = || history.iter().enumerate().filter(|(at, _)| !done[*at]);
-        if left().all(|(_, operation)| operation.returned.is_none()) {
+
+        let remaining: Vec<usize> = (0..history.len()).filter(|&at| !done[at]).collect();
+        let Some(first_return) = remaining.iter().filter_map(|&at| history[at].returned).min() else {
+            // Operations that have not returned need not take effect.
             return true;
-        }
-        // The next operation must have been called before any remaining one returned (Wing and Gong).
-        let first_return = left().filter_map(|(_, operation)| operation.returned).min();
-        for (at, operation) in
-            left().filter(|(_, operation)| first_return.is_none_or(|first| operation.called < first))
-        {
+        };
+
+        for at in remaining {
+            // The next operation must have been called before any remaining one returned (Wing and Gong).
+            let operation = history[at];
+            if operation.called >= first_return {
+                continue;
+            }
             let next = match operation.action {
                 Action::Write(new) => new,
                 Action::Read(result) if result == value => value,
                 Action::Read(_) => continue,
             };
+
             let mut done = done.clone();
             done[at] = true;
             open.push((done, next));
@@ -60,13 +65,12 @@ pub fn is_linearizable(history: &[Operation]) -> bool {
 fn main() {
     println!("The register is 0. While one client writes 1, another one reads twice.");
     for (first, second) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
-        let write = Operation { called: 1, returned: Some(6), action: Action::Write(1) };
-        let reads = [(2, first), (4, second)].map(|(called, result)| Operation {
-            called,
-            returned: Some(called + 1),
-            action: Action::Read(result),
-        });
-        let verdict = if is_linearizable(&[write, reads[0], reads[1]]) { "linearizable" } else { "wrong" };
+        let history = [
+            Operation { called: 1, returned: Some(6), action: Action::Write(1) },
+            Operation { called: 2, returned: Some(3), action: Action::Read(first) },
+            Operation { called: 4, returned: Some(5), action: Action::Read(second) },
+        ];
+        let verdict = if is_linearizable(&history) { "linearizable" } else { "wrong" };
         println!("It reads {first} and then {second}: that is {verdict}.");
     }
 }

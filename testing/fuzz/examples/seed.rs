@@ -38,12 +38,14 @@ fn main() -> std::io::Result<()> {
     let (machine, records) = (0..24).map(cluster).unzip::<_, _, Vec<_>, Vec<_>>();
     save("raft_machine", machine)?;
     save("raft_records", records)?;
+
     let (requests, batches) = commands();
     save("kv_requests", requests)?;
     save("kv_batches", batches)?;
     let (bytes, judged) = histories().into_iter().unzip();
     save("history_bytes", bytes)?;
     save("history_judged", judged)?;
+
     save("vclock_decode", clocks())?;
     save("vclock_shiviz", logs())?;
     save("hashring_stored", tables())?;
@@ -72,13 +74,16 @@ fn heartbeats(seed: u8) -> Vec<u8> {
         script.push(u8::try_from(bits).expect("64 at most"));
         script.extend(&number.to_le_bytes()[..bits.div_ceil(8) as usize]);
     }
-    let (kind, mut rng) = (seed % 9, Rng::new(seed.into()));
+
+    let kind = seed % 9;
+    let mut rng = Rng::new(seed.into());
     let mut script = vec![kind];
-    script.extend(match kind {
-        1 | 3 | 4 | 5 => Some(seed),
-        6.. => Some(64),
-        _ => None,
-    });
+    match kind {
+        1 | 3 | 4 | 5 => script.push(seed),
+        6.. => script.push(64),
+        _ => {}
+    }
+
     let ms = 1_000_000;
     let settings: &[u64] = match kind {
         0 => &[300 * ms],
@@ -91,7 +96,10 @@ fn heartbeats(seed: u8) -> Vec<u8> {
         7 => &[20, 2_000 * ms, 2_000 * ms],
         _ => &[20, 10_000 * ms, 5_000 * ms, 5],
     };
-    settings.iter().for_each(|&setting| number(&mut script, setting));
+    for &setting in settings {
+        number(&mut script, setting);
+    }
+
     for _ in 0..60 {
         let step = rng.below(8);
         script.push(u8::try_from(step).expect("few"));
@@ -101,7 +109,10 @@ fn heartbeats(seed: u8) -> Vec<u8> {
                 number(&mut script, 95 * ms + rng.below(10 * ms));
                 number(&mut script, rng.below(3));
             }
-            4 => (0..2).for_each(|_| number(&mut script, rng.below(4))),
+            4 => {
+                number(&mut script, rng.below(4));
+                number(&mut script, rng.below(4));
+            }
             5 => number(&mut script, rng.below(10_000 * ms)),
             6 => {}
             _ => {
@@ -131,6 +142,7 @@ fn histories() -> Vec<(Vec<u8>, Vec<u8>)> {
         let what = Objects { kind, keys: 1 + usize::from(model % 3), values: 3 };
         made.push((model, objects(what, &mut Chance(model.into()), shape)));
     }
+
     for (model, kind) in
         [(15, TransactionKind::ListAppend), (16, TransactionKind::RwRegister), (16, TransactionKind::Mini)]
     {
@@ -141,6 +153,7 @@ fn histories() -> Vec<(Vec<u8>, Vec<u8>)> {
         recording.header.order = Order::Sessions;
         made.push((model, recording));
     }
+
     let mut inputs = Vec::new();
     for (model, recording) in made {
         for format in Format::ALL {
@@ -158,18 +171,22 @@ fn clocks() -> Vec<Vec<u8>> {
     let dots = [(1, 1), (1, 2), (1, 5), (1, 200), (7, 3), (7, 64), (7, 65)];
     let context: CausalContext<u16> =
         dots.into_iter().filter_map(|(actor, counter)| Dot::new(actor, counter)).collect();
+
     let mut key = Siblings::new();
     for (actor, value) in [(1_u64, "x"), (1, "y"), (9, "")] {
         key.update(&VClock::new(), actor, value.as_bytes().to_vec()).expect("counters are left");
     }
+
     let dot = Dot::new(b"a".to_vec(), 3).expect("not zero");
     let message =
         CausalMessage { dot, after: VClock::from([(b"b".to_vec(), 300)]), payload: "said".to_owned() };
     let named: VClock<String> = [("a".to_owned(), 1), ("bob".to_owned(), 70_000)].into();
+
     let (mut left, mut right) = Stamp::seed().fork().expect("room");
     left.event().expect("room");
     right.event().expect("room");
     let (right, third) = right.fork().expect("room");
+
     vec![
         after(0, VClock::from([(1_u8, 1), (255, 128)]).to_bytes()),
         after(1, VClock::from([(1_u64, u64::MAX), (1 << 40, 7)]).to_bytes()),
@@ -190,7 +207,8 @@ fn clocks() -> Vec<Vec<u8>> {
 
 /// Logs in every format, and clocks as people type them.
 fn logs() -> Vec<Vec<u8>> {
-    let (mut alice, mut bob) = (VClock::new(), VClock::new());
+    let mut alice = VClock::new();
+    let mut bob = VClock::new();
     let mut log = String::new();
     for round in 0..3 {
         alice.increment("alice").expect("counters are left");
@@ -199,6 +217,7 @@ fn logs() -> Vec<Vec<u8>> {
         bob.increment("bob").expect("counters are left");
         write_event(&mut log, &"bob", &bob, "hears").expect("a name");
     }
+
     let lines: Vec<&str> = log.lines().collect();
     let swapped: Vec<&str> = lines.chunks(2).flat_map(|pair| [pair[1], pair[0]]).collect();
     let header = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})";
@@ -222,10 +241,12 @@ fn frames() -> Vec<Vec<u8>> {
     let header = Piece::Header { version: 1, length: 3, body_sum: 0 };
     let newer = Piece::Header { version: 2, length: 3, body_sum: 0 };
     let raw = [&[0][..], &stream(&pieces)].concat();
+
     let broken: Vec<_> =
         bodies().into_iter().take(2).map(Piece::Framed).chain([Piece::Raw(vec![1; 20])]).collect();
     let good: Vec<_> = bodies().into_iter().take(3).map(Piece::Framed).collect();
     let raw_good = [&[8][..], &stream(&good)].concat();
+
     let [one, two, three] =
         [(1, pieces), (5, broken), (9, good)].map(|(first, pieces)| encoded(first, &pieces));
     vec![raw, raw_good, one, two, three, encoded(1, &[header]), encoded(3, &[newer])]
@@ -241,12 +262,14 @@ fn journals() -> Vec<Vec<u8>> {
         || vec![Act::Raw(vec![0; 64])],
         || vec![Act::Raw(b"rest of an older file".to_vec())],
     ];
+
     let script = |floor, damage: fn() -> Vec<Act>| {
         let append = |body: &[u8]| Act::Append(body.to_vec());
         let mut acts = vec![append(b"one"), append(b""), Act::Sync, append(&[3; 40]), append(b"four")];
         acts.extend(damage());
         Script { salt: 0x5a17, first: 1, floor, acts }
     };
+
     let scripts = damages.iter().map(|damage| encoded(1, &[script(None, *damage)]));
     let floors = damages.iter().map(|damage| encoded(1, &[script(Some(3), *damage)]));
     let files = damages.iter().map(|damage| [vec![0], written(&script(None, *damage))].concat());
@@ -265,10 +288,14 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
         let raft = Raft::recover(raft::config(choice, id), Image::default(), 7 + (id.0 + seed) % 7, start);
         nodes.insert(id, (raft.expect("a new node"), OutboxOf::<Raft>::new()));
     }
+
     let mut rng = Rng::new(seed);
     let mut agenda: BTreeMap<(Time, u64), (NodeId, InputOf<Raft>)> = BTreeMap::new();
-    let (mut turns, mut records): (Vec<Turn>, Vec<Record>) = (Vec::new(), Vec::new());
-    let (mut now, mut told, mut order) = (start, start, 0_u64);
+    let mut turns: Vec<Turn> = Vec::new();
+    let mut records: Vec<Record> = Vec::new();
+    let mut now = start;
+    let mut told = start;
+    let mut order = 0_u64;
     while turns.len() < 160 {
         let due = nodes.iter().filter_map(|(id, (raft, _))| Some((raft.deadline()?, *id))).min();
         let (due, sleeper) = due.expect("a node of Raft always waits for something");
@@ -283,11 +310,13 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
                 (sleeper, Input::Wake)
             }
         };
+
         if id == raft::ID {
             let after_us = i32::try_from(now.since(told).as_micros()).unwrap_or(0) + 1;
             told = now;
             turns.push(Turn { after_us, happening: happening(&input) });
         }
+
         order += 1;
         if order % 9 == 0 {
             let id = ids[usize::try_from(rng.below(ids.len() as u64)).unwrap_or(0)];
@@ -299,6 +328,7 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
             };
             agenda.insert((now, order << 8), (id, Input::Submit { tag: Tag(order), command }));
         }
+
         let (raft, out) = nodes.get_mut(&id).expect("one of them");
         raft.step(now, input, out);
         for effect in out.drain() {
@@ -328,6 +358,7 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
             }
         }
     }
+
     if seed % 3 == 0 {
         turns.insert(120, Turn { after_us: 5, happening: Happening::Crash(1) });
     }
@@ -396,6 +427,7 @@ fn commands() -> (Vec<Vec<u8>>, Vec<Vec<u8>>) {
         "PTTL k",
         "QUIT",
     ];
+
     let bulk = |line: &str| {
         let words: Vec<_> = line.split(' ').collect();
         let bodies: String = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())).collect();
@@ -405,6 +437,7 @@ fn commands() -> (Vec<Vec<u8>>, Vec<Vec<u8>>) {
     let single = lines.iter().flat_map(|line| [input(format!("{line}\r\n")), input(bulk(line))]);
     let all = [input(lines.join("\n")), input(lines.iter().map(|line| bulk(line)).collect())];
     let requests = single.chain(all).collect();
+
     let batches: Vec<Batch> =
         lines.iter().enumerate().filter_map(|(nth, line)| batch(nth as u64, line)).collect();
     let one_each = batches.iter().map(|batch| encoded(3, std::slice::from_ref(batch)));
@@ -440,6 +473,7 @@ fn tables() -> Vec<Vec<u8>> {
             old.add(node(name, zone)).expect("the names differ");
             old = old.rebalanced();
         }
+
         old.pin(old.epoch(), 7).expect("it is somebody's");
         let new = old.drained(&["b"]).unwrap_or_else(|_| old.clone());
         let plan = Plan::between(&old, &new, 3).expect("they hash alike");
@@ -448,6 +482,7 @@ fn tables() -> Vec<Vec<u8>> {
         for step in schedule.ready(&progress).expect("it is its progress") {
             progress.start(&step).expect("it is its turn");
         }
+
         let text = serde_json::to_vec(&new).expect("tables can be written");
         inputs.push([vec![1], text].concat());
         inputs.extend([
@@ -466,15 +501,18 @@ fn tables() -> Vec<Vec<u8>> {
         let plan = Plan::between(&before, &ring, copies as usize).expect("they hash alike");
         inputs.extend([stored(9, &ring), stored(10, ring.nodes()), stored(3, &plan)]);
     }
+
     let mut map: RangeMap<u16, Vec<String>> = RangeMap::new(vec!["a".into()]);
     let mut keys = HotKeys::new(4).expect("there are counters");
     for i in 0..9 {
         let key = u16::try_from(KeyHash::mixed(i).scaled(1_000)).unwrap_or(0);
         keys.record(&(key % 7), 3);
         let range = map.locate(&key);
-        let (id, epoch) = (range.id, range.epoch);
+        let id = range.id;
+        let epoch = range.epoch;
         let _ = map.split(id, key, epoch);
     }
+
     let limits = br#"{"split_rate":100,"merge_rate":50,"window":{"secs":1,"nanos":0}}"#;
     inputs.extend([stored(7, &map), stored(8, &keys), [&[11][..], limits].concat()]);
     inputs

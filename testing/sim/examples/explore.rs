@@ -11,10 +11,12 @@ fn main() -> Result<(), ScopeError> {
     let scope =
         std::env::args().nth(1).unwrap_or_else(|| "nodes 3, commands 2, wakes 2, crashes 1".to_owned());
     let scope: Scope = scope.parse()?;
+
     for _ in 0..3 {
         let begun = Instant::now();
         let report = explore(&quorate_subjects::toy::Toy::default(), &scope);
         let elapsed = begun.elapsed();
+
         let per_second = |count: u64| u128::from(count) * 1_000_000 / elapsed.as_micros().max(1);
         print!("{report}");
         println!(

@@ -12,6 +12,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let toy = Toy { bug: Some(Bug::SendsBeforeDurable) };
     let report = run_recorded(&toy, &plan, PICTURE_MOMENTS);
     println!("{}", report.verdict);
+
     for file in env::args().skip(1) {
         let is_still = Path::new(&file).extension().is_some_and(|extension| extension == "svg");
         let picture = if is_still { report.svg(PICTURE_MOMENTS) } else { report.html(&plan) };

@@ -27,6 +27,7 @@ fn main() {
             .collect(),
         ..Plan::default()
     };
+
     let toy = quorate_subjects::toy::Toy::default();
     for _ in 0..3 {
         let begun = Instant::now();
@@ -38,6 +39,7 @@ fn main() {
             report.events, report.verdict
         );
     }
+
     let check = Check { threads: 1, ..Check::default() };
     let bounds = Bounds::default();
     let tally = check.run(&toy, 0..20_000, |seed| generate::mix(seed, &bounds));
