@@ -14,6 +14,7 @@ mod folder;
 mod power_failure;
 mod read_only;
 mod readme;
+mod recovery;
 mod runner;
 
 /// In the program of the mutants, this passes the current one on to the journal's thread.

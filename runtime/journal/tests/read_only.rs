@@ -13,12 +13,12 @@ use quorate_journal::{
 use quorate_quorum::Voters;
 use quorate_raft::{Config, Raft, Record, RecoverError, Term};
 
-fn open(data: &Path) -> Result<Folder, FolderError> {
+pub(super) fn open(data: &Path) -> Result<Folder, FolderError> {
     Folder::open(data, Identity { cluster: "test".into(), node: NodeId(1) })
 }
 
 /// Writes a record for each term, with one sync, and returns the WAL.
-fn write(data: &Path, terms: &[u64]) -> Vec<u8> {
+pub(super) fn write(data: &Path, terms: &[u64]) -> Vec<u8> {
     let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
     let recover = |image| Raft::recover_member(config, image, 0, Time::ZERO);
     let (_, mut journal, _) =

@@ -16,6 +16,7 @@ mod tests {
     pub(crate) mod folder;
     pub(crate) mod power_failure;
     pub(crate) mod read_only;
+    pub(crate) mod recovery;
     pub(crate) mod runner;
 }
 
