@@ -358,6 +358,22 @@ impl<E: LogEntry> Store<E> {
         }
     }
 
+    /// Like [`slice`](Self::slice), but ends with the first batch if that has many entries: one more event
+    /// costs less than a copy of them.
+    #[inline]
+    pub fn slice_to_deliver(&self, first: E::Index, last: E::Index) -> Batch<E> {
+        const MANY: usize = 32;
+
+        let mut last = last;
+        if count(first, last) >= MANY {
+            let batch = self.batches.get(self.place_of(first));
+            if let Some(batch) = batch.filter(|batch| batch.entries.len() >= MANY) {
+                last = last.min(batch.last);
+            }
+        }
+        self.slice(first, last)
+    }
+
     /// Like [`slice`](Self::slice), with other limits.
     #[inline(never)]
     pub fn slice_within(&self, first: E::Index, last: E::Index, limits: Limits) -> Batch<E> {
@@ -543,6 +559,18 @@ mod tests {
         let mut log = Store::new((0, 0), [1_u8, 2], Limits { entries: 5, bytes: usize::MAX });
         log.push_all([4, 4].into_iter());
         assert_eq!([0, 1, 2, 3, 4].map(|index| log.bytes_after(index)), [11, 10, 8, 4, 0]);
+    }
+
+    #[test]
+    fn a_delivery_shares_a_long_batch_and_joins_short_ones() {
+        let mut log = Store::new((0, 0), [], Limits { entries: 999, bytes: usize::MAX });
+        for length in [40, 20, 20, 20] {
+            log.extend(core::iter::repeat_n(1_u8, length).collect());
+        }
+
+        assert_eq!(log.slice_to_deliver(1, 100).as_ptr(), log.batches[0].entries.as_ptr());
+        assert_eq!(log.slice_to_deliver(1, 35).len(), 35);
+        assert_eq!(log.slice_to_deliver(41, 100).len(), 60);
     }
 
     #[test]
