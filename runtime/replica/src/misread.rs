@@ -2,8 +2,8 @@
 //!
 //! postcard stores no names. If `skip_serializing_if` omits a field, the next bytes are read in its place. And
 //! serde counts a variant with `skip` when it writes, but not when it reads. Both change the value's [`Shape`].
-//! So can a conversion that the program intends, such as `serde(from)`; but a second round trip leaves its
-//! result as it is.
+//! So can a conversion that the program intends, such as `serde(from)`; but further round trips then end at
+//! a stable value, whereas a misread variant moves on until it cannot be decoded.
 
 use alloc::{format, string::String, vec::Vec};
 
@@ -19,9 +19,27 @@ pub(crate) struct Encoded {
     pub(crate) bytes: Vec<u8>,
 }
 
-/// Judges a round trip that has changed a shape. `read_again` is the shape after a second one, if that succeeds.
-pub(crate) fn is_accident(written: &Encoded, read: &Encoded, read_again: Option<Shape>) -> bool {
-    has_shifted_fields(written, read) || read_again != Some(read.shape)
+/// Judges a round trip that has changed a shape. `next_trip` makes one more, and returns the shape after it.
+pub(crate) fn is_accident(
+    written: &Encoded,
+    read: &Encoded,
+    next_trip: &mut dyn FnMut() -> Option<Shape>,
+) -> bool {
+    has_shifted_fields(written, read) || !becomes_stable(read.shape, next_trip)
+}
+
+/// It can take several trips, because a migration may advance by one version per decoding.
+fn becomes_stable(mut shape: Shape, next_trip: &mut dyn FnMut() -> Option<Shape>) -> bool {
+    const TRIPS_MAX: usize = 32;
+
+    for _ in 0..TRIPS_MAX {
+        let Some(next) = next_trip() else { return false };
+        if next == shape {
+            return true;
+        }
+        shape = next;
+    }
+    false
 }
 
 /// Whether the same bytes now fill other fields, because one was omitted.
@@ -65,17 +83,22 @@ pub(crate) fn is_shape_misread<T: Serialize + DeserializeOwned>(
 ) -> bool {
     match Shape::of(read) {
         Some(shape) if shape != written => {
-            fails_second_trip(&Encoded { shape: written, bytes: bytes() }, read, shape)
+            fails_further_trips(&Encoded { shape: written, bytes: bytes() }, read, shape)
         }
         _ => false,
     }
 }
 
 #[cold]
-fn fails_second_trip<T: Serialize + DeserializeOwned>(written: &Encoded, read: &T, shape: Shape) -> bool {
-    let Ok(bytes) = postcard::to_allocvec(read) else { return false };
-    let read_again = decode::<T>(&bytes).and_then(|value| Shape::of(&value));
-    is_accident(written, &Encoded { shape, bytes }, read_again)
+fn fails_further_trips<T: Serialize + DeserializeOwned>(written: &Encoded, read: &T, shape: Shape) -> bool {
+    let Ok(mut bytes) = postcard::to_allocvec(read) else { return false };
+    let read = Encoded { shape, bytes: bytes.clone() };
+    is_accident(written, &read, &mut || {
+        let value = decode::<T>(&bytes)?;
+        let shape = Shape::of(&value)?;
+        bytes = postcard::to_allocvec(&value).ok()?;
+        Some(shape)
+    })
 }
 
 /// Whether a value can be encoded and decoded, and is not misread.

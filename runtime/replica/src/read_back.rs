@@ -112,13 +112,16 @@ impl RoundTrip {
             return Ok(false);
         }
 
-        let second = write_state(state, PART_BYTES)?;
-        let read_again = read_state(state, &second).ok().and_then(|()| shape_of(state));
-        read_state(state, &self.parts)?;
-
         let written = Encoded { shape: written, bytes: self.parts.concat() };
-        let read = Encoded { shape: read, bytes: second.concat() };
-        Ok(is_accident(&written, &read, read_again))
+        let read = Encoded { shape: read, bytes: write_state(state, PART_BYTES)?.concat() };
+        let is_misread = is_accident(&written, &read, &mut || {
+            let parts = write_state(state, PART_BYTES).ok()?;
+            read_state(state, &parts).ok()?;
+            shape_of(state)
+        });
+
+        read_state(state, &self.parts)?;
+        Ok(is_misread)
     }
 }
 

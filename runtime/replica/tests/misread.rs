@@ -48,6 +48,7 @@ enum Case {
     Unordered(#[serde(deserialize_with = "reversed")] Vec<Color>),
     Deduplicated(#[serde(deserialize_with = "deduplicated")] Vec<Color>),
     Converted(Versioned),
+    Migrated(#[serde(deserialize_with = "next_color")] Color),
     Parsed(Paint),
     Cached {
         #[serde(skip)]
@@ -100,6 +101,14 @@ fn reversed<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<V
     Ok(items)
 }
 
+/// Like a migration that advances by one version.
+fn next_color<'de, D: Deserializer<'de>>(from: D) -> Result<Color, D::Error> {
+    match Color::deserialize(from)? {
+        Color::Red => Ok(Color::Green),
+        Color::Green | Color::Blue => Ok(Color::Blue),
+    }
+}
+
 fn deduplicated<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Color>, D::Error> {
     let mut colors = Vec::deserialize(from)?;
     colors.dedup();
@@ -131,6 +140,7 @@ fn intact() -> Vec<Case> {
         Case::Unordered(vec![Color::Red, Color::Green, Color::Blue]),
         Case::Deduplicated(vec![Color::Red, Color::Red]),
         Case::Converted(Versioned::Old(1)),
+        Case::Migrated(Color::Red),
         Case::Parsed(Paint::Code(1)),
         Case::Cached { cache: Some(Color::Blue), unused: 0, color: Color::Red },
         Case::Extended { added: 0 },
