@@ -247,10 +247,7 @@ fn the_picture_in_the_readme_is_of_today() {
     let drawn = report.svg(PICTURE_MOMENTS);
     assert!(drawn.len() < 60_000);
     let kept = include_str!("../docs/failure.svg");
-    assert!(
-        kept == drawn,
-        "draw it again: cargo run --example picture -- testing/sim/docs/failure.svg"
-    );
+    assert!(kept == drawn, "draw it again: cargo run --example picture -- testing/sim/docs/failure.svg");
 }
 
 #[test]
