@@ -25,11 +25,14 @@ impl Machine for Sum {
         match input {
             Input::Submit { tag, command } => {
                 self.sum = self.sum.saturating_add(command);
-                self.unsynced.push((out.persist(command), tag, self.sum));
+                let ticket = out.persist(command);
+                self.unsynced.push((ticket, tag, self.sum));
             }
             Input::Persisted(upto) if out.has_issued(upto) => {
                 let durable = self.unsynced.partition_point(|(ticket, ..)| *ticket <= upto);
-                self.unsynced.drain(..durable).for_each(|(_, tag, sum)| out.emit((tag, sum)));
+                for (_, tag, sum) in self.unsynced.drain(..durable) {
+                    out.emit((tag, sum));
+                }
             }
             Input::Persisted(_) | Input::Receive { .. } | Input::Wake => {}
         }
@@ -97,6 +100,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         seed: 42,
         limits: Limits::default(),
     };
+
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         println!("{}", add_once(config.clone(), 40).await?);

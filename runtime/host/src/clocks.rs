@@ -62,7 +62,7 @@ impl Clocks {
             && wall > median
             && are_far_apart(wall, median)
             && self.peer_offsets(at).next().is_some();
-        (!is_open).then_some(median)
+        if is_open { None } else { Some(median) }
     }
 
     /// This node's clock without short backward jumps, as reported to peers. They must see a forward jump to
@@ -191,7 +191,9 @@ mod tests {
     ) -> [Duration; 3] {
         for (from, id) in (0..3).zip(1..) {
             let reported = nodes[from].own(at, walls[from](at));
-            (0..3).filter(|to| *to != from).for_each(|to| nodes[to].record_report(at, NodeId(id), reported));
+            for to in (0..3).filter(|to| *to != from) {
+                nodes[to].record_report(at, NodeId(id), reported);
+            }
         }
         [0, 1, 2].map(|nth| nodes[nth].median(at, walls[nth](at)))
     }
@@ -230,7 +232,8 @@ mod tests {
         assert_eq!(confirmed.settled(at, ahead(at)), Some(ahead(at)));
 
         // Further jumps do not prolong the wait.
-        let ([mut wrong, ..], end) = (jumped(), at + REPORT_DELAY_MAX);
+        let [mut wrong, ..] = jumped();
+        let end = at + REPORT_DELAY_MAX;
         assert_eq!(wrong.settled(end, ahead(end) + HOUR), Some(right(end)));
 
         let mut single = Clocks::default();

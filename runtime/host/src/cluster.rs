@@ -47,10 +47,10 @@ impl Cluster {
     pub(crate) fn open(folder: &Arc<Folder>, founders: &BTreeSet<NodeId>) -> Result<Self, FolderError> {
         let is_joining = !founders.contains(&folder.identity().node);
         let id = match folder.read_text(CLUSTER)? {
-            Some(text) => Some(
-                ClusterId::parse(text.trim())
-                    .ok_or_else(|| FolderError::Damaged { path: folder.path().join(CLUSTER) })?,
-            ),
+            Some(text) => {
+                let damaged = || FolderError::Damaged { path: folder.path().join(CLUSTER) };
+                Some(ClusterId::parse(text.trim()).ok_or_else(damaged)?)
+            }
             None if folder.incarnation() == 1 && !is_joining => {
                 let id = derive_id(founders, []);
                 let unwritable =
@@ -60,17 +60,16 @@ impl Cluster {
             }
             None => None,
         };
-        let foreign = watch::Sender::default();
+
         let is_restored = !is_joining && id.is_some_and(|id| id != derive_id(founders, []));
-        let (node, reported) = (folder.identity().node, Mutex::default());
         Ok(Self {
             folder: Arc::downgrade(folder),
             id: Mutex::new(id),
             is_joining,
             is_restored,
-            foreign,
-            node,
-            reported,
+            foreign: watch::Sender::default(),
+            node: folder.identity().node,
+            reported: Mutex::default(),
         })
     }
 
@@ -86,12 +85,16 @@ impl Cluster {
     /// blocks once.
     pub(crate) fn on_report(&self, peer: NodeId, peer_id: Option<ClusterId>) -> io::Result<bool> {
         self.reported.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, peer_id);
+
         let mut id = self.lock();
-        if let (None, Some(peer_id), true) = (*id, peer_id, self.is_joining) {
-            let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
-            store(&folder, peer_id)?;
-            *id = Some(peer_id);
+        if self.is_joining && id.is_none() {
+            if let Some(peer_id) = peer_id {
+                let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
+                store(&folder, peer_id)?;
+                *id = Some(peer_id);
+            }
         }
+
         let is_foreign = id.is_some_and(|own| peer_id.is_some_and(|peer_id| peer_id != own));
         self.foreign.send_if_modified(
             |foreign| {

@@ -99,12 +99,14 @@ async fn serve(listener: Listener, node: Option<NodeId>, pages: Pages) -> io::Re
     let mut listener = RetryingListener::new(listener, node)?;
     let pages = Arc::new(pages);
     let mut exchanges = JoinSet::new();
+
     loop {
         let (stream, _) = listener.accept().await;
         while exchanges.try_join_next().is_some() {}
         if exchanges.len() >= CONNECTIONS_MAX && timeout(STALL_MAX, exchanges.join_next()).await.is_err() {
             exchanges.shutdown().await;
         }
+
         let pages = Arc::clone(&pages);
         exchanges.spawn(async move {
             // Errors of a slow or disconnected client do not matter to the server.
@@ -125,8 +127,10 @@ async fn exchange(mut stream: TcpStream, pages: &Pages) -> io::Result<()> {
             return Ok(());
         }
     }
+
     let mut words = request.split(u8::is_ascii_whitespace);
-    let (method, target) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+    let method = words.next().unwrap_or_default();
+    let target = words.next().unwrap_or_default();
     let page = match method {
         b"GET" | b"HEAD" | b"OPTIONS" => {
             pages.page(target.split(|&byte| byte == b'?').next().unwrap_or_default()).await
@@ -165,7 +169,8 @@ fn health_page(health: Health) -> (&'static str, String) {
 }
 
 async fn answer(stream: &mut TcpStream, (status, body): (&str, String), with_body: bool) -> io::Result<()> {
-    let (length, body) = (body.len(), if with_body { body.as_str() } else { "" });
+    let length = body.len();
+    let body = if with_body { body.as_str() } else { "" };
     let response = format!(
         "HTTP/1.1 {status}\r\nAllow: GET, HEAD, OPTIONS\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: {length}\r\n\
          Connection: close\r\n\r\n{body}"

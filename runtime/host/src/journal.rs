@@ -29,6 +29,7 @@ fn record(node: NodeId, report: &Report<'_>, metrics: &Metrics, notify: &watch::
             metrics.journal_syncs.add(1);
             metrics.journal_sync_nanos.add(nanos);
             metrics.journal_sync_nanos_max.raise(nanos);
+
             match metrics.slow_disk.classify(Instant::now(), *took) {
                 Some(Transition::Slow) => tracing::warn!(
                     node = node.0,

@@ -133,11 +133,13 @@ impl Metrics {
     /// All metrics in the Prometheus text format.
     pub fn prometheus(&self) -> String {
         let mut page = Sample::page(self.samples().chain(self.certificate_sample()));
+
         // Seconds are the base unit of Prometheus. The names in nanoseconds stay for existing dashboards.
         for Sample { family, kind, help, value, .. } in self.samples() {
             let Some((before, after)) = family.split_once("_nanoseconds") else { continue };
             let family = format!("{before}_seconds{after}");
-            let (seconds, nanos) = (value / 1_000_000_000, value % 1_000_000_000);
+            let seconds = value / 1_000_000_000;
+            let nanos = value % 1_000_000_000;
             // Writing to a string cannot fail.
             let _ = writeln!(
                 page,

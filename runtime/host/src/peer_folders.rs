@@ -130,11 +130,18 @@ impl PeerFolders {
     pub(crate) fn on_restored_report(&self, peer: NodeId, notice: &Notice) -> io::Result<bool> {
         let shared = notice.shared.iter().map(|(node, id)| (*node, *id));
         let claims = shared.filter(|(node, _)| self.shared.contains(node)).chain([(peer, notice.folder)]);
+
         let mut known = self.lock();
         let mut merged = known.clone();
-        let agrees = claims.chain(notice.known.map(|id| (self.node, id))).all(|(node, id)| {
-            id == if node == self.node { self.own } else { *merged.entry(node).or_insert(id) }
-        });
+        let mut agrees = true;
+        for (node, id) in claims.chain(notice.known.map(|id| (self.node, id))) {
+            let expected = if node == self.node { self.own } else { *merged.entry(node).or_insert(id) };
+            if id != expected {
+                agrees = false;
+                break;
+            }
+        }
+
         let mut rejected = self.rejected.lock().unwrap_or_else(PoisonError::into_inner);
         let is_disputed =
             rejected.iter().chain(&notice.rejected).any(|(node, id)| merged.get(node) == Some(id));
@@ -145,6 +152,7 @@ impl PeerFolders {
             }
             return Ok(false);
         }
+
         if merged != *known {
             let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
             store(&folder, &merged)?;

@@ -69,6 +69,7 @@ impl Peers {
                 }
             }
         }
+
         self.advertise_members();
         while self.connections.try_join_next().is_some() {}
     }
@@ -98,6 +99,7 @@ impl Peers {
             .filter(|(peer, _)| is_peer(peer))
             .flat_map(|(_, members)| members)
             .collect();
+
         self.known.retain(|peer, known| !known.is_introduced || members.contains_key(peer));
         for (peer, address) in members {
             let is_expected = self.expected.contains(&peer);
@@ -106,6 +108,7 @@ impl Peers {
                 self.connect(peer, vec![address], !is_expected);
             }
         }
+
         let Self { known, expected, .. } = self;
         self.connector.gate.allowlist.retain(|peer| known.contains_key(&peer) || expected.contains(&peer));
         self.advertise_members();

@@ -41,8 +41,10 @@ impl<A: Application> Ports<A> {
     fn send(&mut self, to: NodeId, message: &MessageOf<A>) {
         self.change_peers();
         let Some(queue) = self.peers.queue(to) else {
-            return self.metrics.dropped_unknown_peer.add(1);
+            self.metrics.dropped_unknown_peer.add(1);
+            return;
         };
+
         match queue.push::<MessageOf<A>, A::Codec>(message, self.message_bytes_max) {
             Queued::Waiting => {}
             Queued::Full => self.metrics.dropped_queue_full.add(1),

@@ -77,6 +77,7 @@ impl Roster {
             self.seen.insert(*id);
             self.removed.remove(id);
         }
+
         if are_settled {
             for gone in self.seen.iter().filter(|id| !members.contains_key(id)) {
                 self.removed.entry(*gone).or_insert(now + self.farewell);
@@ -104,7 +105,12 @@ impl Roster {
         let (_, pause) = self.next_attempt.filter(|(at, _)| *at <= now)?;
         let advertised = parse(self.own, self.own, members.get(&self.own)?);
         let address = self.listed.get(&self.own).filter(|own| is_better(own, advertised.as_ref())).cloned();
-        self.next_attempt = address.is_some().then(|| (now + pause, pause.saturating_mul(2).min(PAUSE_MAX)));
+        self.next_attempt = if address.is_some() {
+            let next_pause = pause.saturating_mul(2).min(PAUSE_MAX);
+            Some((now + pause, next_pause))
+        } else {
+            None
+        };
         address
     }
 }

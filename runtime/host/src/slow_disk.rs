@@ -71,7 +71,8 @@ mod tests {
 
     #[test]
     fn a_slow_disk_is_reported_once_and_its_end_too() {
-        let (disk, start) = (SlowDisk::default(), Instant::now());
+        let disk = SlowDisk::default();
+        let start = Instant::now();
         let classify = |second, millis| {
             disk.classify(start + Duration::from_secs(second), Duration::from_millis(millis))
         };

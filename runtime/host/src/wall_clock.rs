@@ -56,7 +56,8 @@ impl WallClock {
     pub(crate) async fn watch(&self, node: NodeId) {
         let mut was_far_off = false;
         loop {
-            let (system, now) = (system(), self.now());
+            let system = system();
+            let now = self.now();
             let is_far_off = are_far_apart(system, now);
             if is_far_off && !was_far_off {
                 let direction = if system > now { "ahead of" } else { "behind" };
@@ -68,6 +69,7 @@ impl WallClock {
             } else if was_far_off && !is_far_off {
                 tracing::warn!(node = node.0, "this node's clock is close to the cluster's time again");
             }
+
             was_far_off = is_far_off;
             tokio::time::sleep(CHECK_EVERY).await;
         }

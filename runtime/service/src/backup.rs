@@ -141,14 +141,15 @@ impl Backup {
         if is_persistent(&config.data) {
             return Err(BackupError::OtherKind);
         }
+
         let (disk, dropped_tail) = read_wal(&folder)?;
         replay(&mut state, &disk)?;
-        let last = disk.entries.back().map_or(disk.base.term, |entry| entry.term);
+        let last_term = disk.entries.back().map_or(disk.base.term, |entry| entry.term);
         let parts = write_state(&mut state, config.replica.raft.snapshot_part_bytes_max);
         let why = |why| BackupError::State { state: std::any::type_name::<S>(), why };
         Ok(Self {
             cluster: config.cluster.clone(),
-            last: (last.0, disk.last().0),
+            last: (last_term.0, disk.last().0),
             parts: S::snapshot_to_backup(parts.map_err(why)?),
             dropped_tail,
         })
@@ -192,7 +193,9 @@ pub(crate) fn open_stopped(config: &Config) -> Result<ReadOnlyFolder, BackupErro
     let folder = ReadOnlyFolder::open(&config.data)?;
     check_complete(&config.data)?;
     let folder = folder.ok_or_else(|| BackupError::NoNode { path: config.data.clone() })?;
-    let (expected, found) = (config.identity(), folder.identity().clone());
+
+    let expected = config.identity();
+    let found = folder.identity().clone();
     if found != expected {
         return Err(FolderError::Foreign { expected, found }.into());
     }
@@ -218,9 +221,13 @@ where
     /// # fn example<S: StateMachine<Command: Send, Reply: Send> + Send + 'static>(
     /// #     node: Node<S>, config: Config, state: S,
     /// # ) -> Result<(), Box<dyn std::error::Error>> {
-    /// block_on(node.backup())?.write_to(std::fs::File::create("friday.backup")?)?;
+    /// use std::fs::File;
+    ///
+    /// let backup = block_on(node.backup())?;
+    /// backup.write_to(File::create("friday.backup")?)?;
+    ///
     /// // Later, on each node of a new cluster:
-    /// let backup = Backup::read_from(std::fs::File::open("friday.backup")?)?;
+    /// let backup = Backup::read_from(File::open("friday.backup")?)?;
     /// let node = Node::start_from(&backup, config, state)?;
     /// # Ok(())
     /// # }
@@ -232,6 +239,7 @@ where
         let (sender, receiver) = tokio::sync::oneshot::channel();
         let entered = self.handle.enter(|callers, commands| callers.request_backup(sender, commands)).await;
         entered.map_err(|_| Failure::Stopped)?;
+
         let (last, parts) = receiver.await.unwrap_or(Err(Failure::Stopped))?;
         Ok(Backup {
             cluster: self.cluster.to_string(),

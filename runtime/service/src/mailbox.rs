@@ -36,7 +36,8 @@ pub(crate) struct Shared<R> {
 
 impl<R> Mailbox<R> {
     pub(crate) fn new() -> Self {
-        let (waiting, completions) = (HashMap::default(), Completions::default());
+        let waiting = HashMap::default();
+        let completions = Completions::default();
         Self(Arc::new(Mutex::new(Shared { waiting, completions, is_woken: false, is_stopping: false })))
     }
 

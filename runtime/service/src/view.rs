@@ -59,6 +59,7 @@ pub(crate) fn publisher(
     let (view, own) = watch::channel(first.clone());
     let (published_in, published) = watch::channel(first);
     let (copied, seen) = mpsc::channel();
+
     let mut latest = own.clone();
     thread::Builder::new().name("view".to_owned()).spawn(move || {
         while block_on(latest.changed()).is_ok() {
@@ -69,6 +70,7 @@ pub(crate) fn publisher(
         drop(published_in);
         drop(copied);
     })?;
+
     Ok((Publisher { view, published: Published(seen) }, own, published))
 }
 

@@ -170,7 +170,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_peer_whose_system_is_unresponsive_is_reported_once() {
-        let (allowlist, peer) = (Allowlist::default(), NodeId(2));
+        let allowlist = Allowlist::default();
+        let peer = NodeId(2);
         allowlist.allow(peer);
         allowlist.report_unresponsive(peer);
         let mut until_unresponsive = pin!(allowlist.until_unresponsive(peer));
@@ -185,7 +186,8 @@ mod tests {
 
     #[test]
     fn what_the_application_has_removed_returns_only_if_it_is_allowed() {
-        let (allowlist, peer) = (Allowlist::default(), NodeId(2));
+        let allowlist = Allowlist::default();
+        let peer = NodeId(2);
         allowlist.introduce(peer);
         assert!(allowlist.includes(peer));
         allowlist.deny(peer);

@@ -50,6 +50,11 @@ impl Directory {
     /// The latest list of each peer, if one is new.
     pub(crate) fn take_changes(&self) -> Option<BTreeMap<NodeId, Members>> {
         let mut reports = self.reports.lock().unwrap_or_else(PoisonError::into_inner);
-        core::mem::take(&mut reports.is_new).then(|| reports.from.clone())
+        if !reports.is_new {
+            return None;
+        }
+
+        reports.is_new = false;
+        Some(reports.from.clone())
     }
 }

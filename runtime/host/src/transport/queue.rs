@@ -46,6 +46,7 @@ impl SendQueue {
         if waiting.messages >= self.messages_max {
             return Queued::Full;
         }
+
         let before = waiting.bytes.len();
         let encoded = frame::encode(message_bytes_max, &mut waiting.bytes, |body| C::encode(message, body));
         if encoded.is_err() {
@@ -55,6 +56,7 @@ impl SendQueue {
             waiting.bytes.truncate(before);
             return Queued::Full;
         }
+
         waiting.messages += 1;
         Queued::Waiting
     }

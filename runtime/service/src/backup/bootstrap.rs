@@ -31,14 +31,18 @@ impl Backup {
         if bytes > raft.snapshot_part_bytes_max {
             return Err(BackupError::PartTooLong { bytes });
         }
+
         let identity = config.identity();
         let not_new = || BackupError::NotNew { path: config.data.clone() };
         if !raft.voters.contains(identity.node) {
             return Err(not_new());
         }
-        if !restore::begin::<BackupError>(&config.data)? {
-            return self.is_in(config, &founders).then_some(()).ok_or_else(not_new);
+
+        let has_begun = restore::begin::<BackupError>(&config.data)?;
+        if !has_begun {
+            return if self.is_in(config, &founders) { Ok(()) } else { Err(not_new()) };
         }
+
         let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
         begin_from(&folder, &founders, self.parts.iter().map(|part| &part[..]))?;
         write_records(&folder, config, self.records())?;
@@ -72,6 +76,7 @@ pub(crate) fn write_records(
     let mut limits = Limits::default();
     limits.record_bytes_max = limits.record_bytes_max.max(config.host.record_bytes_max);
     let (_, mut journal, _) = Journal::open::<Raft, Postcard>(Arc::clone(folder), limits, recover, |_| {})?;
+
     for (record, ticket) in records.into_iter().zip(1..) {
         journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;
     }

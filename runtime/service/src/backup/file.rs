@@ -24,6 +24,7 @@ impl Backup {
         let mut bytes = MAGIC.to_vec();
         frame::encode(u32::MAX, &mut bytes, |body| Postcard::encode(&head, body))
             .map_err(io::Error::other)?;
+
         for part in &self.parts {
             to.write_all(&bytes)?;
             bytes.clear();
@@ -33,6 +34,7 @@ impl Backup {
             };
             frame::encode(u32::MAX, &mut bytes, copy).map_err(io::Error::other)?;
         }
+
         to.write_all(&bytes)?;
         to.flush()
     }
@@ -51,9 +53,11 @@ impl Backup {
                 BackupError::NotABackup
             });
         }
+
         let mut rest = Vec::new();
         from.read_to_end(&mut rest)?;
         let mut rest = BytesMut::from(Bytes::from(rest));
+
         let mut next = || frame::decode(u32::MAX, &mut rest).ok().flatten().ok_or(BackupError::Damaged);
         let (cluster, last, count): Head = Postcard::decode(&next()?).map_err(|_| BackupError::Damaged)?;
         let parts = (0..count).map(|_| next()).collect::<Result<_, _>>()?;

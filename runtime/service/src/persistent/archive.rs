@@ -37,10 +37,16 @@ pub(super) struct FileArchive {
     /// The size of each segment by its first index, and their sum.
     segments: BTreeMap<u64, u64>,
     bytes: u64,
-    /// The last segment, and the index that continues it.
-    writer: Option<(File, u64)>,
+    /// Appends to the last segment.
+    writer: Option<Writer>,
     readers: VecDeque<Reader>,
     has_warned: bool,
+}
+
+struct Writer {
+    file: File,
+    /// The index with which the next record must begin.
+    next: u64,
 }
 
 /// A position in a segment.
@@ -55,13 +61,13 @@ struct Reader {
 impl FileArchive {
     pub(super) fn open(space: Space, bytes_max: u64) -> Self {
         let segment = |file: fs::DirEntry| {
-            Some((
-                file.file_name().to_str()?.strip_prefix(PREFIX)?.parse().ok()?,
-                file.metadata().ok()?.len(),
-            ))
+            let first = file.file_name().to_str()?.strip_prefix(PREFIX)?.parse().ok()?;
+            let size = file.metadata().ok()?.len();
+            Some((first, size))
         };
         let files = fs::read_dir(&space.directory).into_iter().flatten().flatten();
         let segments: BTreeMap<u64, u64> = files.filter_map(segment).collect();
+
         let mut archive = Self {
             space,
             bytes_max,
@@ -83,19 +89,20 @@ impl FileArchive {
     }
 
     fn check_space(&mut self) {
-        (self.capacity, self.unchecked_bytes) = (self.capacity_with(self.space.available()), 0);
+        self.capacity = self.capacity_with(self.space.available());
+        self.unchecked_bytes = 0;
     }
 
     /// The archive leaves twice what a stream needs, so it is empty before a stream or the WAL lacks space.
     fn capacity_with(&self, available: u64) -> u64 {
         let usable = available.saturating_add(self.bytes);
-        usable.saturating_sub(self.space.needed_for_stream().saturating_mul(2)).min(self.bytes_max)
+        let reserved = self.space.needed_for_stream().saturating_mul(2);
+        usable.saturating_sub(reserved).min(self.bytes_max)
     }
 
     fn shrink_to(&mut self, bytes: u64) {
-        while let Some((&oldest, _)) =
-            self.segments.first_key_value().filter(|_| self.bytes > bytes || bytes == 0)
-        {
+        while self.bytes > bytes || bytes == 0 {
+            let Some((&oldest, _)) = self.segments.first_key_value() else { break };
             self.remove(oldest);
         }
     }
@@ -103,24 +110,30 @@ impl FileArchive {
     fn remove(&mut self, segment: u64) {
         self.bytes -= self.segments.remove(&segment).unwrap_or(0);
         self.readers.retain(|reader| reader.segment != segment);
-        self.writer.take_if(|_| self.segments.range(segment..).next().is_none());
+        let was_newest = self.segments.range(segment..).next().is_none();
+        if was_newest {
+            self.writer = None;
+        }
         let _ = fs::remove_file(self.path(segment)); // an operator may have deleted it
     }
 
-    fn write(&mut self, (first, last): (u64, u64), framed: &[u8]) -> io::Result<()> {
+    fn write(&mut self, first: u64, last: u64, framed: &[u8]) -> io::Result<()> {
         let has_room = |size: &u64| *size < SEGMENT_BYTES_MAX.min(self.capacity / 16);
         let is_open = self.segments.values().next_back().is_some_and(has_room);
         let mut file = match self.writer.take() {
-            Some((file, next)) if next == first && is_open => file,
-            Some((_, next)) if next < first => {
+            Some(writer) if writer.next == first && is_open => writer.file,
+            Some(writer) if writer.next < first => {
                 self.shrink_to(0); // no follower could catch up across the gap
                 self.create(first)?
             }
             _ => self.create(first)?,
         };
+
         file.write_all(framed)?;
-        self.writer = Some((file, last.saturating_add(1)));
-        self.segments.values_mut().next_back().into_iter().for_each(|size| *size += framed.len() as u64);
+        self.writer = Some(Writer { file, next: last.saturating_add(1) });
+        if let Some(size) = self.segments.values_mut().next_back() {
+            *size += framed.len() as u64;
+        }
         self.bytes += framed.len() as u64;
         Ok(())
     }
@@ -151,20 +164,26 @@ impl Archive for FileArchive {
         if self.unchecked_bytes >= CHECK_BYTES && self.bytes_max > 0 {
             self.check_space();
         }
-        let ((first, last), mut framed) = (indexes.into_inner(), Vec::new());
+
+        let (first, last) = indexes.into_inner();
+        let mut framed = Vec::new();
         let body = |body: &mut Vec<u8>| {
             body.extend([first, last].map(u64::to_le_bytes).as_flattened());
             body.extend_from_slice(bytes);
             Ok::<_, Infallible>(())
         };
-        if bytes.len() as u64 >= self.capacity || frame::encode(u32::MAX, &mut framed, body).is_err() {
-            return self.shrink_to(0);
+        let fits = (bytes.len() as u64) < self.capacity;
+        if !fits || frame::encode(u32::MAX, &mut framed, body).is_err() {
+            self.shrink_to(0);
+            return;
         }
+
         self.shrink_to(self.capacity.saturating_sub(framed.len() as u64));
-        if let Err(error) = self.write((first, last), &framed) {
+        if let Err(error) = self.write(first, last, &framed) {
             self.capacity = 0; // until the next check
             self.shrink_to(0);
-            if !std::mem::replace(&mut self.has_warned, true) {
+            if !self.has_warned {
+                self.has_warned = true;
                 let directory = self.space.directory.display();
                 tracing::warn!(node = self.space.node, %directory, %error, "cannot archive entries, so lagging followers receive the whole database");
             }
@@ -173,9 +192,13 @@ impl Archive for FileArchive {
 
     fn read(&mut self, index: u64) -> Option<(u64, Vec<u8>)> {
         let advance = |mut reader: Reader| Some((reader.find(index)?, reader));
-        let known = self.readers.iter().position(|reader| reader.next == index);
-        let known = known.and_then(|nth| self.readers.remove(nth)).and_then(advance);
-        let (record, reader) = known.or_else(|| self.open_reader(index).and_then(advance))?;
+        let position = self.readers.iter().position(|reader| reader.next == index);
+        let cached = position.and_then(|position| self.readers.remove(position));
+        let (record, reader) = match cached.and_then(advance) {
+            Some(found) => found,
+            None => advance(self.open_reader(index)?)?,
+        };
+
         self.readers.truncate(READERS_MAX - 1);
         self.readers.push_front(reader);
         Some(record)
@@ -192,11 +215,16 @@ impl Reader {
         loop {
             let Some(mut body) = frame::decode(u32::MAX, &mut self.buffer).ok()? else {
                 let mut bytes = Vec::new();
-                (&self.file).take(READ_BYTES).read_to_end(&mut bytes).ok().filter(|count| *count > 0)?;
+                let count = (&self.file).take(READ_BYTES).read_to_end(&mut bytes).ok()?;
+                if count == 0 {
+                    return None;
+                }
                 self.buffer.extend_from_slice(&bytes);
                 continue;
             };
-            let (first, last) = (body.try_get_u64_le().ok()?, body.try_get_u64_le().ok()?);
+
+            let first = body.try_get_u64_le().ok()?;
+            let last = body.try_get_u64_le().ok()?;
             if index <= last {
                 self.next = last.saturating_add(1);
                 return (first <= index).then(|| (last, body.to_vec()));
@@ -217,13 +245,17 @@ mod tests {
 
     /// Record `n` has the indexes `2n` and `2n + 1`, and takes 129 bytes.
     fn append(archive: &mut FileArchive, records: Range<u8>) {
-        records.for_each(|n| archive.append(2 * u64::from(n)..=2 * u64::from(n) + 1, &[n; 100]));
+        for n in records {
+            let first = 2 * u64::from(n);
+            archive.append(first..=first + 1, &[n; 100]);
+        }
     }
 
     /// The records that can be read, by either index.
     fn records(archive: &mut FileArchive) -> Vec<u8> {
         let has = |n: &u8| {
-            let (index, record) = (2 * u64::from(*n), (2 * u64::from(*n) + 1, vec![*n; 100]));
+            let index = 2 * u64::from(*n);
+            let record = (2 * u64::from(*n) + 1, vec![*n; 100]);
             let found = [index + 1, index].map(|index| archive.read(index));
             assert!(found[0] == found[1] && found[0].as_ref().is_none_or(|it| *it == record));
             found[0].is_some()
@@ -245,6 +277,7 @@ mod tests {
             "{kept:?}"
         );
         assert!(bytes_on_disk(directory.path()) <= 12_900);
+
         assert_eq!(records(&mut open(directory.path(), 0)), [0_u8; 0]);
         assert_eq!(bytes_on_disk(directory.path()), 0);
     }
@@ -266,6 +299,7 @@ mod tests {
         append(&mut open(directory.path(), 1 << 20), 1..4);
         let path = directory.path().join("archive-2");
         let whole = fs::read(&path).unwrap();
+
         for at in (0..whole.len()).step_by(43) {
             let mut flipped = whole.clone();
             flipped[at] ^= 1;
@@ -303,6 +337,7 @@ mod tests {
         archive.space.reserve = u64::MAX / 2;
         append(&mut archive, 10..80);
         assert_eq!((records(&mut archive).len(), bytes_on_disk(directory.path())), (0, 0));
+
         archive.space.reserve = 0;
         append(&mut archive, 80..200);
         assert_eq!(records(&mut archive).last(), Some(&199));

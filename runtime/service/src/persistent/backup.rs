@@ -127,8 +127,10 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     where
         S: 'static,
     {
+        let export = Arc::downgrade(&self.export);
         // A disk that is nearly full already must still allow a backup.
-        let (export, needed) = (Arc::downgrade(&self.export), reserve.min(available() / 2));
+        let needed = reserve.min(available() / 2);
+
         let watch = move || {
             while export.strong_count() > 0 && available() >= needed {
                 thread::sleep(SPACE_CHECK_INTERVAL);
@@ -144,10 +146,12 @@ impl<S: PersistentStateMachine> BackupStream<S> {
         &self,
         act: impl FnOnce(&mut Export<S>) -> Result<T, Unreadable>,
     ) -> Result<T, BackupError> {
-        let dropped =
-            || Err(Unreadable::because("the snapshot was dropped, because the node's disk is nearly full"));
         let mut export = self.export.lock().unwrap_or_else(PoisonError::into_inner);
-        export.as_mut().map_or_else(dropped, act).map_err(BackupError::Database)
+        let Some(export) = export.as_mut() else {
+            let why = Unreadable::because("the snapshot was dropped, because the node's disk is nearly full");
+            return Err(BackupError::Database(why));
+        };
+        act(export).map_err(BackupError::Database)
     }
 
     /// The index of the last log entry that the backup includes.
@@ -181,20 +185,25 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// restore rejects it.
     pub fn write_to(self, mut to: impl Write) -> Result<(), BackupError> {
         let (cluster, has_entries) = self.with_export(|it| Ok((it.cluster.clone(), it.has_entries)))?;
-        let head: Head = (cluster, self.applied_index(), RandomState::new().hash_one(0));
-        let mut bytes = if has_entries { MAGIC_WITH_ENTRIES } else { MAGIC }.to_vec();
+        let id = RandomState::new().hash_one(0);
+        let head: Head = (cluster, self.applied_index(), id);
+        let magic = if has_entries { MAGIC_WITH_ENTRIES } else { MAGIC };
+
+        let mut bytes = magic.to_vec();
         let not_encoded = |error| BackupError::Output(io::Error::other(error));
         frame::encode(FRAME_BYTES_MAX, &mut bytes, |body| Postcard::encode(&head, body))
             .map_err(|error| not_encoded(error.to_string()))?;
+
         for number in 0_u64.. {
             let chunk = self.with_export(|export| export.read(CHUNK_BYTES))?;
             let copy = |body: &mut Vec<u8>| {
-                body.extend_from_slice(&head.2.wrapping_add(number).to_le_bytes());
+                body.extend_from_slice(&id.wrapping_add(number).to_le_bytes());
                 body.extend_from_slice(&chunk);
                 Ok::<_, Infallible>(())
             };
             frame::encode(FRAME_BYTES_MAX, &mut bytes, copy)
                 .map_err(|error| not_encoded(error.to_string()))?;
+
             to.write_all(&bytes).map_err(BackupError::Output)?;
             bytes.clear();
             if chunk.is_empty() {
@@ -230,6 +239,7 @@ impl<R: Read> BackupReader<R> {
                 BackupError::NotABackup
             });
         }
+
         let mut reader = Self { from, buffer: BytesMut::new(), id: 0 };
         let (_, _, id): Head = Postcard::decode(&reader.next_frame()?).map_err(|_| BackupError::Damaged)?;
         Ok(Self { id, ..reader })
@@ -247,6 +257,7 @@ impl<R: Read> BackupReader<R> {
             Broken::Database(why) => BackupError::Database(why),
             other => other.into(),
         };
+
         let mut import = Import::new(state);
         for number in 0_u64.. {
             let mut chunk = self.next_frame()?;
@@ -258,6 +269,7 @@ impl<R: Read> BackupReader<R> {
             }
             import.write(&chunk).map_err(failed)?;
         }
+
         if !self.buffer.is_empty() || self.fill()? {
             return Err(BackupError::Damaged);
         }
@@ -266,10 +278,14 @@ impl<R: Read> BackupReader<R> {
 
     fn next_frame(&mut self) -> Result<Bytes, BackupError> {
         loop {
-            match frame::decode(FRAME_BYTES_MAX, &mut self.buffer) {
-                Ok(Some(body)) => return Ok(body),
-                Ok(None) if self.fill()? => {}
-                _ => return Err(BackupError::Damaged),
+            let body = frame::decode(FRAME_BYTES_MAX, &mut self.buffer).map_err(|_| BackupError::Damaged)?;
+            if let Some(body) = body {
+                return Ok(body);
+            }
+
+            let has_more = self.fill()?;
+            if !has_more {
+                return Err(BackupError::Damaged);
             }
         }
     }
@@ -331,7 +347,8 @@ mod tests {
     #[test]
     fn the_snapshot_of_a_backup_is_dropped_only_if_the_disk_fills_up() {
         let config = Config::new("test", 1, "unused", [(1, "localhost:1")]).unwrap().replica;
-        let (mut state, owner) = (Persistent::new(Empty::default()), Owner::new("test", NodeId(1), 0));
+        let mut state = Persistent::new(Empty::default());
+        let owner = Owner::new("test", NodeId(1), 0);
         initialize(&mut state, &config, &owner).unwrap();
         let applier = Applier::<_, fn(&Empty)>::open(state, config, &owner).unwrap();
         let state = applier.state();
@@ -341,7 +358,8 @@ mod tests {
         backup.write_to(io::sink()).unwrap();
         guard.join().unwrap();
 
-        let (backup, free) = (BackupStream::of_database(state).unwrap(), AtomicU64::new(5_000));
+        let backup = BackupStream::of_database(state).unwrap();
+        let free = AtomicU64::new(5_000);
         assert_eq!(Arc::strong_count(&state.1), 2);
         backup.guard(move || free.swap(999, Ordering::Relaxed), 1_000).unwrap().join().unwrap();
         assert_eq!(Arc::strong_count(&state.1), 1);

@@ -69,6 +69,7 @@ pub(super) fn open<S: PersistentStateMachine>(
     if first.found.is_some_and(|link| link.state == RESTORING) {
         return Err(BackupError::Interrupted { path: config.data.clone() }.into());
     }
+
     let first = first.claim(|owner| check_new(state, &config.replica, owner).map(drop))?;
     let folder = first.lock()?;
     first.write(&folder, NEW)?;
@@ -87,6 +88,7 @@ pub(super) fn restore<S: PersistentStateMachine>(
     if first.has_marker || first.found.is_some_and(|link| link.state != RESTORING) || !first.is_founder() {
         return Err(BackupError::NotNew { path: config.data.clone() }.into());
     }
+
     let first = first.claim(|owner| check_replaceable(state, owner))?;
     let folder = first.lock()?;
     first.write(&folder, RESTORING)?;
@@ -108,6 +110,7 @@ impl<'a> FirstStart<'a> {
     fn inspect(config: &'a Config) -> Result<Self, StartError> {
         check_complete(&config.data)?;
         let found = read(&config.data).map_err(OpenError::Folder)?;
+
         let mut log = Image::default();
         if found.is_none_or(|link| link.state != READY) {
             if let Some(folder) = ReadOnlyFolder::open(&config.data).map_err(OpenError::Folder)? {
@@ -117,6 +120,7 @@ impl<'a> FirstStart<'a> {
         if found.is_none() && (log.incarnation > 0 || log.term > Term(0)) {
             return Err(DatabaseError::InMemoryLog.into());
         }
+
         let wal = found.map_or_else(|| RandomState::new().hash_one(0), |link| link.wal);
         Ok(Self { config, found, wal, has_marker: log.snapshot.is_some() })
     }
@@ -178,7 +182,8 @@ impl<'a> FirstStart<'a> {
     }
 
     fn finish(&self, folder: &Folder) -> Result<Owner, StartError> {
-        self.write(folder, READY).map(|()| self.owner())
+        self.write(folder, READY)?;
+        Ok(self.owner())
     }
 
     fn unwritable(&self, source: io::Error) -> StartError {
@@ -195,9 +200,11 @@ fn read(data: &Path) -> Result<Option<Link>, FolderError> {
         }
         Err(source) => return Err(FolderError::Unwritable { path, source }),
     };
+
     let parse = |(wal, state): (&str, &str)| {
         let state = [NEW, RESTORING, READY].into_iter().find(|known| *known == state)?;
         Some(Link { wal: u64::from_str_radix(wal, 16).ok()?, state })
     };
-    text.trim().split_once(' ').and_then(parse).map(Some).ok_or(FolderError::Damaged { path })
+    let link = text.trim().split_once(' ').and_then(parse).ok_or(FolderError::Damaged { path })?;
+    Ok(Some(link))
 }

@@ -52,6 +52,7 @@ impl Spool for FileSpool {
             let file = tempfile::tempfile_in(&self.space.directory)?;
             self.segments.push_back(Segment { file, start: 0, end: 0 });
         }
+
         let Some(last) = self.segments.back_mut() else { unreachable!("one was just added") };
         last.file.seek(SeekFrom::Start(last.end))?;
         last.file.write_all(bytes)?;
@@ -61,10 +62,12 @@ impl Spool for FileSpool {
 
     fn pop(&mut self, bytes_max: usize) -> Result<Vec<u8>, Unreadable> {
         let mut bytes = Vec::new();
-        while let Some(first) = self.segments.front_mut().filter(|_| bytes.len() < bytes_max) {
-            let (before, left) =
-                (bytes.len(), usize::try_from(first.end - first.start).unwrap_or(usize::MAX));
+        while bytes.len() < bytes_max {
+            let Some(first) = self.segments.front_mut() else { break };
+            let before = bytes.len();
+            let left = usize::try_from(first.end - first.start).unwrap_or(usize::MAX);
             bytes.resize(before + left.min(bytes_max - before), 0);
+
             first.file.seek(SeekFrom::Start(first.start))?;
             first.file.read_exact(bytes.split_at_mut(before).1)?;
             first.start += (bytes.len() - before) as u64;
@@ -88,6 +91,7 @@ mod tests {
         for bytes in [&first[..], b"abc", b"de"] {
             spool.push(bytes).unwrap();
         }
+
         assert_eq!(spool.pop(first.len() - 1).unwrap(), first[1..]);
         assert_eq!((spool.segments.len(), spool.pop(3).unwrap()), (2, b"\x01ab".to_vec()));
         assert_eq!((spool.segments.len(), spool.pop(9).unwrap()), (1, b"cde".to_vec()));
