@@ -81,7 +81,8 @@ function checkKeys() {
 async function checkGossip() {
   await begin(LESSONS.findIndex(({ name }) => name === 'gossip'));
   check($('calls').textContent === 'Update U', 'no button for an update');
-  jump(after(stops[0].event.at));
+  // Just before a node receives the update, that message is in flight.
+  jump(after(stops[0].event.at) - 1);
   check(every('.trail').length > 0, 'no update shows its sender');
   jump(after(stops[2].event.at));
   check(every('.node.frozen').length === 1 && every('.node.updated').length === 30, 'the frozen node has lost its colour');
