@@ -514,7 +514,7 @@ impl<C: 'static, I: 'static> Act<C, I> {
     }
 
     /// A compensable step whose compensation gets the same [`Job`] as its action, with the results that the
-    /// step [takes](Self::takes), also after a restart. Its third argument is the action's result, or `None`
+    /// step [takes](Self::takes), even after a restart. Its third argument is the action's result, or `None`
     /// if it is unknown whether the action has taken effect.
     ///
     /// The steps of the plan are those of [`undoable`](Self::undoable), so you can switch while sagas are open.
