@@ -7,15 +7,15 @@ use quorate_machine::NodeId;
 
 /// The largest jump or skew that is considered normal, in microseconds.
 const TOLERANCE: u64 = 1_000_000;
-/// How long a jump of the own clock must last before it counts without a majority.
+/// How long a jump of the local clock must last before it counts without a majority.
 const JUMP_CONFIRMED_AFTER: Duration = Duration::from_secs(60);
-/// How long after a jump of the own clock the peers have reported theirs. They do so once a second.
+/// How long after a jump of the local clock the peers have reported theirs. They do so once a second.
 const REPORT_DELAY_MAX: Duration = Duration::from_millis(1_500);
 /// How long a peer's clock report stays valid.
 const REPORT_TTL: Duration = Duration::from_secs(10);
 
 /// The clocks that a host knows, as a plain value. In all methods, `at` is the time of a monotonic clock, and
-/// `wall` is what the own wall clock shows then, since the Unix epoch.
+/// `wall` is what the local wall clock shows then, since the Unix epoch.
 ///
 /// Each clock is kept as an offset: what it showed when the monotonic clock showed zero, in microseconds.
 #[derive(Debug, Default)]
@@ -47,31 +47,34 @@ impl Clocks {
         if times.is_empty() {
             return wall_time(at, self.follow(at, wall));
         }
+
         times.push(self.own(at, wall));
         times.sort_unstable();
         times[(times.len() - 1) / 2]
     }
 
-    /// The median, unless the own clock has just jumped forward and the peers may be about to report the
+    /// The median, unless the local clock has just jumped forward and the peers may be about to report the
     /// same.
     pub(crate) fn settled(&mut self, at: Duration, wall: Duration) -> Option<Duration> {
         let median = self.median(at, wall);
         let left_at = self.own.as_ref().and_then(|own| own.left_at);
         let is_recent = left_at.is_some_and(|left_at| at.saturating_sub(left_at) < REPORT_DELAY_MAX);
-        let is_open = is_recent
+        let awaits_confirmation = is_recent
             && wall > median
             && are_far_apart(wall, median)
             && self.peer_offsets(at).next().is_some();
-        if is_open { None } else { Some(median) }
+        if awaits_confirmation { None } else { Some(median) }
     }
 
     /// This node's clock without short backward jumps, as reported to peers. They must see a forward jump to
     /// find a majority for it.
     pub(crate) fn own(&mut self, at: Duration, wall: Duration) -> Duration {
-        wall_time(at, self.follow(at, wall).max(offset(at, wall)))
+        let followed = self.follow(at, wall);
+        let current = offset(at, wall);
+        wall_time(at, followed.max(current))
     }
 
-    /// The offsets of the peers that count.
+    /// The offsets of the peers whose reports have not expired.
     fn peer_offsets(&self, at: Duration) -> impl Iterator<Item = i64> {
         let recent = self.peers.values().filter(move |report| at.saturating_sub(report.at) <= REPORT_TTL);
         recent.map(|report| report.offset)
@@ -83,16 +86,23 @@ impl Clocks {
     }
 
     /// Follows small changes of the local clock immediately, and a jump once it has lasted for a while.
+    /// Returns the offset that is in effect.
     fn follow(&mut self, at: Duration, wall: Duration) -> i64 {
         let offset = offset(at, wall);
         let own = self.own.get_or_insert(Own { offset, jump: None, left_at: None });
         let is_near = |other: i64| offset.abs_diff(other) <= TOLERANCE;
-        let jump = own.jump.filter(|jump| is_near(jump.offset)).unwrap_or(Report { offset, at });
+        let jump = match own.jump {
+            Some(ongoing) if is_near(ongoing.offset) => ongoing,
+            _ => Report { offset, at },
+        };
+
         if is_near(own.offset) || at.saturating_sub(jump.at) >= JUMP_CONFIRMED_AFTER {
             *own = Own { offset, jump: None, left_at: None };
         } else {
             own.jump = Some(jump);
-            own.left_at.get_or_insert(at);
+            if own.left_at.is_none() {
+                own.left_at = Some(at);
+            }
         }
         own.offset
     }

@@ -28,8 +28,8 @@ pub(crate) type ClusterId = FolderId;
 #[derive(Debug)]
 pub(crate) struct Cluster {
     folder: Weak<Folder>,
-    /// `None` for a node that joins and has not met a member yet, and for clusters that began before there
-    /// were such ids.
+    /// `None` for a joining node that has not contacted a member yet, and for clusters that predate cluster
+    /// ids.
     id: Mutex<Option<ClusterId>>,
     /// Whether this node adopts the first id that a member reports.
     is_joining: bool,
@@ -43,7 +43,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Nodes that begin a cluster together compute the same id from their list.
+    /// The initial members of a cluster compute the same id from their list.
     pub(crate) fn open(folder: &Arc<Folder>, founders: &BTreeSet<NodeId>) -> Result<Self, FolderError> {
         let is_joining = !founders.contains(&folder.identity().node);
         let id = match folder.read_text(CLUSTER)? {
@@ -78,15 +78,15 @@ impl Cluster {
     }
 
     pub(crate) fn id(&self) -> Option<ClusterId> {
-        *self.lock()
+        *self.lock_id()
     }
 
     /// Whether a peer that reports this id may be in the same cluster. A joining node adopts the id, which
     /// blocks once.
     pub(crate) fn on_report(&self, peer: NodeId, peer_id: Option<ClusterId>) -> io::Result<bool> {
-        self.reported.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, peer_id);
+        self.lock_reported().insert(peer, peer_id);
 
-        let mut id = self.lock();
+        let mut id = self.lock_id();
         if self.is_joining && id.is_none() {
             if let Some(peer_id) = peer_id {
                 let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
@@ -95,12 +95,15 @@ impl Cluster {
             }
         }
 
-        let is_foreign = id.is_some_and(|own| peer_id.is_some_and(|peer_id| peer_id != own));
-        self.foreign.send_if_modified(
-            |foreign| {
-                if is_foreign { foreign.insert(peer) } else { foreign.remove(&peer) }
-            },
-        );
+        let is_foreign = match (*id, peer_id) {
+            (Some(own), Some(peer_id)) => peer_id != own,
+            _ => false,
+        };
+        if is_foreign {
+            self.reject(peer);
+        } else {
+            self.foreign.send_if_modified(|foreign| foreign.remove(&peer));
+        }
         Ok(!is_foreign)
     }
 
@@ -108,12 +111,17 @@ impl Cluster {
     /// proves nothing: it may be an initial member that starts late, in a cluster from before there were ids.
     pub(crate) fn is_shared_by_majority(&self, voters: &[NodeId]) -> bool {
         let Some(id) = self.id() else { return false };
-        let reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
-        let has_it = |voter: &&NodeId| **voter == self.node || reported.get(voter) == Some(&Some(id));
-        reported.values().all(Option::is_some) && voters.iter().filter(has_it).count() > voters.len() / 2
+        let reported = self.lock_reported();
+        if reported.values().any(Option::is_none) {
+            return false;
+        }
+
+        let has_id = |voter: &NodeId| *voter == self.node || reported.get(voter) == Some(&Some(id));
+        let voters_with_id = voters.iter().filter(|voter| has_id(voter)).count();
+        voters_with_id > voters.len() / 2
     }
 
-    /// A peer cannot be of the same cluster, whatever its id.
+    /// Records that a peer belongs to another cluster.
     pub(crate) fn reject(&self, peer: NodeId) {
         self.foreign.send_if_modified(|foreign| foreign.insert(peer));
     }
@@ -131,8 +139,12 @@ impl Cluster {
         first.unwrap_or_else(|| unreachable!("`self` keeps the sender"))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<ClusterId>> {
+    fn lock_id(&self) -> MutexGuard<'_, Option<ClusterId>> {
         self.id.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn lock_reported(&self) -> MutexGuard<'_, BTreeMap<NodeId, Option<ClusterId>>> {
+        self.reported.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -33,6 +33,17 @@ struct Pages {
     ready: Option<Box<dyn Fn() -> Probe + Send + Sync>>,
 }
 
+struct Response {
+    status: &'static str,
+    body: String,
+}
+
+impl Response {
+    fn new(status: &'static str, body: impl Into<String>) -> Self {
+        Self { status, body: body.into() }
+    }
+}
+
 /// Serves `GET /metrics` with the text that `source` returns, for as long as this future is polled. Each
 /// connection gets one response.
 ///
@@ -73,8 +84,8 @@ where
     F: Fn() -> String + Send + Sync + 'static,
     H: Fn() -> Result<(), String> + Send + Sync + 'static,
 {
-    serve(listener, None, Pages { metrics: Box::new(source), health: Some(Box::new(health)), ready: None })
-        .await
+    let pages = Pages { metrics: Box::new(source), health: Some(Box::new(health)), ready: None };
+    serve(listener, None, pages).await
 }
 
 /// Like [`serve_public_metrics_and_health`], and serves `GET /ready` in the same way as `/health`. For
@@ -103,8 +114,11 @@ async fn serve(listener: Listener, node: Option<NodeId>, pages: Pages) -> io::Re
     loop {
         let (stream, _) = listener.accept().await;
         while exchanges.try_join_next().is_some() {}
-        if exchanges.len() >= CONNECTIONS_MAX && timeout(STALL_MAX, exchanges.join_next()).await.is_err() {
-            exchanges.shutdown().await;
+        if exchanges.len() >= CONNECTIONS_MAX {
+            let is_stalled = timeout(STALL_MAX, exchanges.join_next()).await.is_err();
+            if is_stalled {
+                exchanges.shutdown().await;
+            }
         }
 
         let pages = Arc::clone(&pages);
@@ -119,7 +133,7 @@ async fn exchange(mut stream: TcpStream, pages: &Pages) -> io::Result<()> {
     let mut request = Vec::with_capacity(REQUEST_BYTES_MAX);
     while !has_empty_line(&request) {
         if request.len() >= REQUEST_BYTES_MAX {
-            let too_long = ("431 Request Header Fields Too Large", "the request is too long\n".to_owned());
+            let too_long = Response::new("431 Request Header Fields Too Large", "the request is too long\n");
             return answer(&mut stream, too_long, true).await;
         }
         let mut limited = (&mut stream).take((REQUEST_BYTES_MAX - request.len()) as u64);
@@ -133,9 +147,10 @@ async fn exchange(mut stream: TcpStream, pages: &Pages) -> io::Result<()> {
     let target = words.next().unwrap_or_default();
     let page = match method {
         b"GET" | b"HEAD" | b"OPTIONS" => {
-            pages.page(target.split(|&byte| byte == b'?').next().unwrap_or_default()).await
+            let path = target.split(|&byte| byte == b'?').next().unwrap_or_default();
+            pages.page(path).await
         }
-        _ => ("405 Method Not Allowed", "the methods are GET, HEAD and OPTIONS\n".to_owned()),
+        _ => Response::new("405 Method Not Allowed", "the methods are GET, HEAD and OPTIONS\n"),
     };
     answer(&mut stream, page, method != b"HEAD").await
 }
@@ -146,35 +161,37 @@ fn has_empty_line(request: &[u8]) -> bool {
 }
 
 impl Pages {
-    async fn page(&self, path: &[u8]) -> (&'static str, String) {
+    async fn page(&self, path: &[u8]) -> Response {
         match (path, &self.health, &self.ready) {
-            (b"/metrics", ..) => ("200 OK", (self.metrics)()),
+            (b"/metrics", ..) => Response::new("200 OK", (self.metrics)()),
             (b"/health", Some(health), _) => health_page(health()),
             (b"/ready", _, Some(ready)) => {
                 let outcome = timeout(PROBE_MAX, ready()).await;
                 health_page(outcome.unwrap_or_else(|_| Err("the readiness check has timed out".to_owned())))
             }
-            (_, None, _) => ("404 Not Found", "the only page is /metrics\n".to_owned()),
-            (_, _, None) => ("404 Not Found", "the pages are /metrics and /health\n".to_owned()),
-            _ => ("404 Not Found", "the pages are /metrics, /health and /ready\n".to_owned()),
+            (_, None, _) => Response::new("404 Not Found", "the only page is /metrics\n"),
+            (_, _, None) => Response::new("404 Not Found", "the pages are /metrics and /health\n"),
+            _ => Response::new("404 Not Found", "the pages are /metrics, /health and /ready\n"),
         }
     }
 }
 
-fn health_page(health: Health) -> (&'static str, String) {
+fn health_page(health: Health) -> Response {
     match health {
-        Ok(()) => ("200 OK", "ok\n".to_owned()),
-        Err(reason) => ("503 Service Unavailable", format!("{reason}\n")),
+        Ok(()) => Response::new("200 OK", "ok\n"),
+        Err(reason) => Response::new("503 Service Unavailable", format!("{reason}\n")),
     }
 }
 
-async fn answer(stream: &mut TcpStream, (status, body): (&str, String), with_body: bool) -> io::Result<()> {
+async fn answer(stream: &mut TcpStream, response: Response, with_body: bool) -> io::Result<()> {
+    let Response { status, body } = response;
     let length = body.len();
     let body = if with_body { body.as_str() } else { "" };
-    let response = format!(
+    let text = format!(
         "HTTP/1.1 {status}\r\nAllow: GET, HEAD, OPTIONS\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: {length}\r\n\
          Connection: close\r\n\r\n{body}"
     );
-    stream.write_all(response.as_bytes()).await?;
+
+    stream.write_all(text.as_bytes()).await?;
     stream.shutdown().await
 }

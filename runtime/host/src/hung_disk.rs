@@ -23,9 +23,11 @@ pub(crate) async fn watch(node: NodeId, directory: PathBuf, metrics: Arc<Metrics
         sleep(CHECK_EVERY).await;
 
         let is_stalled = was_busy && is_busy() && completed() == before;
-        if !verdict.update(is_stalled) {
+        let has_changed = verdict.update(is_stalled);
+        if !has_changed {
             continue;
         }
+
         let directory = directory.display();
         if verdict.is_hung {
             tracing::warn!(

@@ -14,7 +14,8 @@ pub(crate) fn observe(
     metrics: Arc<Metrics>,
 ) -> (impl Fn(Report<'_>) + Send + Sync + 'static, watch::Receiver<()>) {
     let (notify, progress) = watch::channel(());
-    (move |report: Report<'_>| record(node, &report, &metrics, &notify), progress)
+    let on_report = move |report: Report<'_>| record(node, &report, &metrics, &notify);
+    (on_report, progress)
 }
 
 fn record(node: NodeId, report: &Report<'_>, metrics: &Metrics, notify: &watch::Sender<()>) {

@@ -74,7 +74,8 @@ impl PeerFolders {
 
     /// The known ids that are shared with peers. They only grow.
     pub(crate) fn shared(&self) -> FolderIds {
-        self.shared.iter().filter_map(|node| Some((*node, self.of(*node)?))).collect()
+        let with_id = |node: &NodeId| self.of(*node).map(|id| (*node, id));
+        self.shared.iter().filter_map(with_id).collect()
     }
 
     /// The directories that this node knows to belong to another restore.
@@ -97,7 +98,7 @@ impl PeerFolders {
         self.confirmed_at.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, Instant::now());
     }
 
-    /// Whether the peer's directory is known, but has not been confirmed for so long.
+    /// Whether the peer's directory is known, but has not been confirmed within `duration`.
     pub(crate) fn is_missing(&self, peer: NodeId, duration: Duration) -> bool {
         let at = self.confirmed_at.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).copied();
         self.of(peer).is_some() && at.is_none_or(|at| at.elapsed() >= duration)
@@ -116,11 +117,12 @@ impl PeerFolders {
         if let Some(known) = known.get(&peer) {
             return Ok(*known == found);
         }
+
         let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
-        let mut more = known.clone();
-        more.insert(peer, found);
-        store(&folder, &more)?;
-        *known = more;
+        let mut extended = known.clone();
+        extended.insert(peer, found);
+        store(&folder, &extended)?;
+        *known = extended;
         Ok(true)
     }
 
@@ -128,19 +130,9 @@ impl PeerFolders {
     /// directory, and neither of the two has accepted a directory that the other has rejected. If so, its ids
     /// are stored, so the answer for a node of another restore is final.
     pub(crate) fn on_restored_report(&self, peer: NodeId, notice: &Notice) -> io::Result<bool> {
-        let shared = notice.shared.iter().map(|(node, id)| (*node, *id));
-        let claims = shared.filter(|(node, _)| self.shared.contains(node)).chain([(peer, notice.folder)]);
-
         let mut known = self.lock();
         let mut merged = known.clone();
-        let mut agrees = true;
-        for (node, id) in claims.chain(notice.known.map(|id| (self.node, id))) {
-            let expected = if node == self.node { self.own } else { *merged.entry(node).or_insert(id) };
-            if id != expected {
-                agrees = false;
-                break;
-            }
-        }
+        let agrees = self.merge_claims(&mut merged, peer, notice);
 
         let mut rejected = self.rejected.lock().unwrap_or_else(PoisonError::into_inner);
         let is_disputed =
@@ -161,6 +153,22 @@ impl PeerFolders {
         Ok(true)
     }
 
+    /// Adds the ids in a peer's notice to `merged`. Returns `false` at the first one that conflicts.
+    fn merge_claims(&self, merged: &mut FolderIds, peer: NodeId, notice: &Notice) -> bool {
+        let shared = notice.shared.iter().map(|(node, id)| (*node, *id));
+        let of_initial_members = shared.filter(|(node, _)| self.shared.contains(node));
+        let of_peer = [(peer, notice.folder)];
+        let of_this_node = notice.known.map(|id| (self.node, id));
+
+        for (node, id) in of_initial_members.chain(of_peer).chain(of_this_node) {
+            let expected = if node == self.node { self.own } else { *merged.entry(node).or_insert(id) };
+            if id != expected {
+                return false;
+            }
+        }
+        true
+    }
+
     fn unreported(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
         self.unreported.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -176,11 +184,13 @@ fn store(folder: &Folder, known: &FolderIds) -> io::Result<()> {
 }
 
 fn parse(text: &str) -> Option<FolderIds> {
-    let line = |line: &str| {
+    let mut ids = FolderIds::new();
+    for line in text.lines() {
         let (peer, id) = line.split_once(' ')?;
-        Some((NodeId(peer.parse().ok()?), FolderId::parse(id)?))
-    };
-    text.lines().map(line).collect()
+        let peer = NodeId(peer.parse().ok()?);
+        ids.insert(peer, FolderId::parse(id)?);
+    }
+    Some(ids)
 }
 
 impl fmt::Debug for PeerFolders {

@@ -25,7 +25,7 @@ pub(crate) struct Peers {
 }
 
 struct Peer {
-    /// Where it may be, in the order in which they are tried.
+    /// In the order in which they are tried.
     addresses: Vec<Address>,
     /// Whether only other peers know it yet, and not the application.
     is_introduced: bool,
@@ -59,15 +59,7 @@ impl Peers {
                 self.connect(peer, addresses, false);
             }
             Change::Disconnect(peer) => self.disconnect(peer),
-            Change::KeepOnly(members) => {
-                // A node that catches up applies old lists. The leader it learns from may be in none of them
-                // yet, and only known by others.
-                let is_gone = |peer: &NodeId, known: &Peer| !known.is_introduced && !members.contains(peer);
-                let gone = self.known.iter().filter(|(peer, known)| is_gone(peer, known));
-                for peer in gone.map(|(peer, _)| *peer).collect::<Vec<_>>() {
-                    self.disconnect(peer);
-                }
-            }
+            Change::KeepOnly(members) => self.keep_only(&members),
         }
 
         self.advertise_members();
@@ -91,20 +83,19 @@ impl Peers {
 
     /// Also connects to the members that the application's peers know, for as long as they do.
     pub(crate) fn follow_advertisements(&mut self) {
-        let changes = self.connector.facts.directory.as_ref().and_then(|directory| directory.take_changes());
-        let Some(advertised) = changes else { return };
-        let is_peer = |peer: &NodeId| self.known.get(peer).is_some_and(|known| !known.is_introduced);
+        let Some(directory) = &self.connector.facts.directory else { return };
+        let Some(advertised) = directory.take_changes() else { return };
         let members: Members = advertised
             .into_iter()
-            .filter(|(peer, _)| is_peer(peer))
+            .filter(|(peer, _)| self.is_known_to_application(*peer))
             .flat_map(|(_, members)| members)
             .collect();
 
         self.known.retain(|peer, known| !known.is_introduced || members.contains_key(peer));
         for (peer, address) in members {
             let is_expected = self.expected.contains(&peer);
-            let is_known = self.known.get(&peer).is_some_and(|known| !known.is_introduced) && !is_expected;
-            if !is_known && self.connector.gate.allowlist.includes(peer) {
+            let is_configured = self.is_known_to_application(peer) && !is_expected;
+            if !is_configured && self.connector.gate.allowlist.includes(peer) {
                 self.connect(peer, vec![address], !is_expected);
             }
         }
@@ -114,13 +105,24 @@ impl Peers {
         self.advertise_members();
     }
 
+    fn is_known_to_application(&self, peer: NodeId) -> bool {
+        self.known.get(&peer).is_some_and(|known| !known.is_introduced)
+    }
+
     /// Advertises the application's members to the peers.
     fn advertise_members(&self) {
         let Some(directory) = &self.connector.facts.directory else { return };
-        let own = self.known.iter().filter(|(_, known)| !known.is_introduced);
-        // The last address is the one that the members have agreed on.
-        let own = own.filter_map(|(peer, known)| Some((*peer, known.addresses.last()?.clone())));
-        directory.set_own(own.collect());
+        let mut members = Members::new();
+        for (peer, known) in &self.known {
+            if known.is_introduced {
+                continue;
+            }
+            // The last address is the one that the members have agreed on.
+            if let Some(address) = known.addresses.last() {
+                members.insert(*peer, address.clone());
+            }
+        }
+        directory.set_own(members);
     }
 
     /// Accepts a member whose address the application does not know. An address that other members have
@@ -130,9 +132,28 @@ impl Peers {
             return;
         }
         self.connector.gate.allowlist.allow(peer);
-        let is_new = |known: &mut Peer| core::mem::take(&mut known.is_introduced);
-        if self.known.get_mut(&peer).is_none_or(is_new) {
-            self.expected.insert(peer);
+
+        if let Some(known) = self.known.get_mut(&peer) {
+            if !known.is_introduced {
+                return;
+            }
+            known.is_introduced = false;
+        }
+        self.expected.insert(peer);
+    }
+
+    fn keep_only(&mut self, members: &BTreeSet<NodeId>) {
+        let mut removed = Vec::new();
+        for (peer, known) in &self.known {
+            // A node that catches up applies old lists. Its leader may be in none of them yet, and be known
+            // only through other peers.
+            if !known.is_introduced && !members.contains(peer) {
+                removed.push(*peer);
+            }
+        }
+
+        for peer in removed {
+            self.disconnect(peer);
         }
     }
 
@@ -147,10 +168,13 @@ impl Peers {
             self.connector.gate.allowlist.set_connected(peer, true);
             return;
         }
-        if let Some(known) = self.known.get_mut(&peer).filter(|known| known.addresses == addresses) {
-            known.is_introduced = is_introduced;
-            return;
+        if let Some(known) = self.known.get_mut(&peer) {
+            if known.addresses == addresses {
+                known.is_introduced = is_introduced;
+                return;
+            }
         }
+
         let limits = &self.connector.limits;
         let queue = Arc::new(SendQueue::new(limits.peer_queue_messages_max, limits.peer_queue_bytes_max));
         let connection = self.connections.spawn(self.connector.connect(peer, &addresses, Arc::clone(&queue)));

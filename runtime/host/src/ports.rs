@@ -52,8 +52,8 @@ impl<A: Application> Ports<A> {
         }
     }
 
-    /// Does what the application has asked for. This must happen before the next message, which may be for a
-    /// new peer.
+    /// Applies the peer changes that the application has queued. This must happen before the next message,
+    /// which may be for a new peer.
     pub(crate) fn change_peers(&mut self) {
         while let Some(change) = self.commands.pop_change() {
             self.peers.apply(change);

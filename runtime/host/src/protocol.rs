@@ -17,7 +17,9 @@ pub(crate) struct Protocol {
 
 impl Protocol {
     pub(crate) fn new(name: &'static str, founders: BTreeSet<NodeId>) -> Self {
-        let name = name.as_bytes().get(..u8::MAX.into()).unwrap_or(name.as_bytes());
+        // A notice has one byte for the length of the name.
+        let length = name.len().min(u8::MAX.into());
+        let name = &name.as_bytes()[..length];
         Self { name, founders, others: Mutex::default() }
     }
 
@@ -25,12 +27,15 @@ impl Protocol {
         self.name
     }
 
-    /// Notes a new peer with another protocol. Returns whether the remaining initial members are no majority.
+    /// Records a new peer with another protocol. Returns whether the remaining initial members are not a
+    /// majority.
     pub(crate) fn is_outvoted_with(&self, peer: NodeId) -> bool {
         let mut others = self.others.lock().unwrap_or_else(PoisonError::into_inner);
-        self.founders.contains(&peer) && {
-            others.insert(peer);
-            others.len() * 2 >= self.founders.len()
+        if !self.founders.contains(&peer) {
+            return false;
         }
+
+        others.insert(peer);
+        others.len() * 2 >= self.founders.len()
     }
 }

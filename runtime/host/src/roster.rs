@@ -12,7 +12,7 @@ use crate::{Address, Commands};
 
 /// The initial delay between attempts to announce this node's address.
 const PAUSE: Duration = Duration::from_secs(6);
-/// The longest one.
+/// The maximum of that delay.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// Keeps the host's connections in step with membership changes. It connects to members, announces this
@@ -102,16 +102,23 @@ impl Roster {
     /// Returns this node's address if it is time to announce it: the node is a member, and the others do not
     /// know the address yet. Call it in each turn while there is a leader and the membership is settled.
     pub fn introduce(&mut self, now: Time, members: &BTreeMap<NodeId, Bytes>) -> Option<Address> {
-        let (_, pause) = self.next_attempt.filter(|(at, _)| *at <= now)?;
+        let (due_at, pause) = self.next_attempt?;
+        if now < due_at {
+            return None;
+        }
+
         let advertised = parse(self.own, self.own, members.get(&self.own)?);
-        let address = self.listed.get(&self.own).filter(|own| is_better(own, advertised.as_ref())).cloned();
-        self.next_attempt = if address.is_some() {
-            let next_pause = pause.saturating_mul(2).min(PAUSE_MAX);
-            Some((now + pause, next_pause))
-        } else {
-            None
-        };
-        address
+        match self.listed.get(&self.own) {
+            Some(address) if is_better(address, advertised.as_ref()) => {
+                let next_pause = pause.saturating_mul(2).min(PAUSE_MAX);
+                self.next_attempt = Some((now + pause, next_pause));
+                Some(address.clone())
+            }
+            _ => {
+                self.next_attempt = None;
+                None
+            }
+        }
     }
 }
 
@@ -131,7 +138,15 @@ fn parse(own: NodeId, member: NodeId, bytes: &[u8]) -> Option<Address> {
 fn is_better(own: &Address, advertised: Option<&Address>) -> bool {
     let ip = |address: &Address| address.to_socket().map(|socket| socket.ip());
     let is_local = |address: &Address| ip(address).is_some_and(|ip| ip.is_loopback());
-    let is_usable = ip(own).is_none_or(|ip| !ip.is_unspecified()) && !own.to_string().ends_with(":0");
-    is_usable
-        && advertised.is_none_or(|advertised| advertised != own && (!is_local(own) || is_local(advertised)))
+
+    let is_wildcard = ip(own).is_some_and(|ip| ip.is_unspecified()) || own.to_string().ends_with(":0");
+    if is_wildcard {
+        return false;
+    }
+
+    match advertised {
+        None => true,
+        Some(advertised) if advertised == own => false,
+        Some(advertised) => !is_local(own) || is_local(advertised),
+    }
 }

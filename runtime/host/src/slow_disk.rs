@@ -18,8 +18,15 @@ pub(crate) struct SlowDisk(Mutex<Syncs>);
 struct Syncs {
     /// Longer syncs are slow.
     limit: Option<Duration>,
-    /// The latest slow sync, and how many there were since the disk was fast.
-    slow: Option<(Instant, u64)>,
+    /// `None` while the disk is fast.
+    slow: Option<SlowSyncs>,
+}
+
+/// The slow syncs since the disk was last fast.
+#[derive(Clone, Copy, Debug)]
+struct SlowSyncs {
+    latest: Instant,
+    count: u64,
 }
 
 /// A change of the disk's speed, which is logged.
@@ -45,14 +52,14 @@ impl Syncs {
         let is_slow = took > self.limit?;
         match self.slow {
             None if is_slow => {
-                self.slow = Some((now, 1));
+                self.slow = Some(SlowSyncs { latest: now, count: 1 });
                 Some(Transition::Slow)
             }
-            Some((_, count)) if is_slow => {
-                self.slow = Some((now, count + 1));
+            Some(SlowSyncs { count, .. }) if is_slow => {
+                self.slow = Some(SlowSyncs { latest: now, count: count + 1 });
                 None
             }
-            Some((latest, count)) if now.duration_since(latest) >= RECOVERED_AFTER => {
+            Some(SlowSyncs { latest, count }) if now.duration_since(latest) >= RECOVERED_AFTER => {
                 self.slow = None;
                 Some(Transition::FastAgain(count))
             }
@@ -76,13 +83,14 @@ mod tests {
         let classify = |second, millis| {
             disk.classify(start + Duration::from_secs(second), Duration::from_millis(millis))
         };
-        assert_eq!(classify(0, 5_000), None, "nobody has said what is slow");
+        assert_eq!(classify(0, 5_000), None, "no limit is set");
         disk.set_limit(Duration::from_millis(100));
         let transitions = [(1, 100), (2, 101), (3, 900), (4, 1), (62, 1), (63, 1), (64, 1), (65, 101)]
             .map(|(second, millis)| classify(second, millis));
         let mut expected = [None; 8];
-        (expected[1], expected[5], expected[7]) =
-            (Some(Transition::Slow), Some(Transition::FastAgain(2)), Some(Transition::Slow));
+        expected[1] = Some(Transition::Slow);
+        expected[5] = Some(Transition::FastAgain(2));
+        expected[7] = Some(Transition::Slow);
         assert_eq!(transitions, expected);
     }
 }

@@ -27,12 +27,12 @@ impl WallClock {
         Self { begun: uptime(), clocks: Mutex::default() }
     }
 
-    /// The time since the Unix epoch that this host goes by.
+    /// The time since the Unix epoch that this host uses.
     pub(crate) fn now(&self) -> Duration {
         self.with(|clocks, at| clocks.median(at, system()))
     }
 
-    /// The same, once peers have had the time to confirm a forward jump of the own clock.
+    /// Like [`now`](Self::now), once peers have had time to confirm a forward jump of the local clock.
     pub(crate) async fn settled(&self) -> Duration {
         loop {
             if let Some(now) = self.with(|clocks, at| clocks.settled(at, system())) {
@@ -51,7 +51,7 @@ impl WallClock {
         self.with(|clocks, at| clocks.record_report(at, peer, wall));
     }
 
-    /// Checks the own clock for as long as it is polled, so that the end of a jump is noticed, and warns
+    /// Checks the local clock for as long as it is polled, so that the end of a jump is noticed, and warns
     /// while it is wrong.
     pub(crate) async fn watch(&self, node: NodeId) {
         let mut was_far_off = false;

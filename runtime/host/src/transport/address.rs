@@ -26,21 +26,24 @@ impl Address {
     /// The address that the node itself should bind. For a host name, which may resolve to several addresses
     /// or to a forwarded one, that is this port on all interfaces, with both IPv6 and IPv4 if available.
     pub fn to_listen(&self) -> SocketAddr {
-        let port = || self.0.rsplit_once(':')?.1.parse().ok();
-        self.to_socket().unwrap_or_else(|| (unspecified(), port().unwrap_or(0)).into())
+        if let Some(socket) = self.to_socket() {
+            return socket;
+        }
+
+        let port = self.0.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+        SocketAddr::new(unspecified(), port.unwrap_or(0))
     }
 }
 
 /// A socket at `[::]` also accepts connections over IPv4, unless the system has no IPv6 or keeps the two
 /// apart.
 fn unspecified() -> IpAddr {
-    let both =
-        UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).and_then(|socket| SockRef::from(&socket).only_v6());
-    if both.is_ok_and(|only_v6| !only_v6) {
-        Ipv6Addr::UNSPECIFIED.into()
-    } else {
-        Ipv4Addr::UNSPECIFIED.into()
-    }
+    if is_dual_stack() { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() }
+}
+
+fn is_dual_stack() -> bool {
+    let Ok(socket) = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)) else { return false };
+    matches!(SockRef::from(&socket).only_v6(), Ok(false))
 }
 
 impl FromStr for Address {
@@ -50,6 +53,7 @@ impl FromStr for Address {
         if let Ok(address) = text.parse::<SocketAddr>() {
             return Ok(address.into());
         }
+
         let is_name = |host: &str| {
             let plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
             (1..=NAME_BYTES_MAX).contains(&host.len()) && host.bytes().all(plain)

@@ -62,7 +62,7 @@ impl Allowlist {
         allowlist.allowed.remove(&peer);
     }
 
-    /// Rejects all others, until they are invited or introduced again.
+    /// Rejects all others, until they are allowed or introduced again.
     pub(crate) fn retain(&self, stays: impl Fn(NodeId) -> bool) {
         self.lock().allowed.retain(|peer, _| stays(*peer));
     }
@@ -71,7 +71,7 @@ impl Allowlist {
         self.lock().allowed.contains_key(&peer)
     }
 
-    /// Ends the peer's connection before this one. The returned value changes when this one has to end, too.
+    /// Closes the peer's previous connection. The returned value changes when the new one must close, too.
     pub(crate) fn register(
         &self,
         introduction: &Introduction,
@@ -83,7 +83,7 @@ impl Allowlist {
             return Err(Refusal::OldIncarnation);
         }
 
-        // If the peer has restarted or moved without closing its connection, the one to it leads nowhere either.
+        // If the peer has restarted or moved without closing its connection, the outgoing one is dead too.
         let has_changed = introduction.incarnation() > newest.incarnation || source != newest.source;
         if has_changed && !newest.connection.is_closed() {
             newest.unresponsive.send_replace(());
@@ -104,7 +104,7 @@ impl Allowlist {
         }
     }
 
-    /// This node is connected to the peer from now on, or no longer.
+    /// Records whether this node has an outgoing connection to the peer.
     pub(crate) fn set_connected(&self, peer: NodeId, is_connected: bool) {
         if let Some(newest) = self.lock().allowed.get_mut(&peer) {
             newest.is_connected = is_connected;
@@ -153,10 +153,10 @@ impl List {
         let new = || Newest {
             incarnation: 0,
             source: None,
-            connection: watch::channel(0).0,
+            connection: watch::Sender::new(0),
             is_connected: false,
-            unresponsive: watch::channel(()).0,
-            accepted: watch::channel(()).0,
+            unresponsive: watch::Sender::new(()),
+            accepted: watch::Sender::new(()),
         };
         self.allowed.entry(peer).or_insert_with(new);
     }

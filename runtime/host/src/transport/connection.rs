@@ -74,9 +74,13 @@ impl Dialer {
         let mut dialing = pin!(async { (self.0)(wanted.0, address.clone()).await });
         // A panic would end the task that reconnects, and cut the node off from this peer permanently.
         let dialed = poll_fn(|context| {
-            catch_unwind(AssertUnwindSafe(|| dialing.as_mut().poll(context)))
-                .unwrap_or_else(|_| Poll::Ready(Err(invalid("the dialer has panicked".to_owned()))))
+            let polled = catch_unwind(AssertUnwindSafe(|| dialing.as_mut().poll(context)));
+            match polled {
+                Ok(poll) => poll,
+                Err(_) => Poll::Ready(Err(invalid("the dialer has panicked".to_owned()))),
+            }
         });
+
         let Connection { peer, stream } = dialed.await?;
         if peer != wanted {
             return Err(invalid(format!("the dialer has authenticated {peer} instead of {wanted}")));

@@ -26,15 +26,15 @@ impl Guarded {
         &mut self,
         poll: impl FnOnce(Pin<&mut dyn ByteStream>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
-        let stream = self.0.as_deref_mut();
-        let polled = stream.and_then(|stream| catch_unwind(AssertUnwindSafe(|| poll(Pin::new(stream)))).ok());
-        polled.unwrap_or_else(|| {
-            self.close();
-            Poll::Ready(Err(io::Error::new(
-                io::ErrorKind::InvalidData,
-                "the transport's stream has panicked",
-            )))
-        })
+        if let Some(stream) = self.0.as_deref_mut() {
+            if let Ok(polled) = catch_unwind(AssertUnwindSafe(|| poll(Pin::new(stream)))) {
+                return polled;
+            }
+        }
+
+        self.close();
+        let error = io::Error::new(io::ErrorKind::InvalidData, "the transport's stream has panicked");
+        Poll::Ready(Err(error))
     }
 
     fn close(&mut self) {

@@ -82,7 +82,9 @@ impl Inbound {
     pub(crate) async fn read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
         match self {
             Self::Socket(stream, _) => stream.read_buf(buffer).await,
-            Self::Authenticated(it) => timeout(UNRESPONSIVE_MAX, it.stream.read_buf(buffer)).await?,
+            Self::Authenticated(connection) => {
+                timeout(UNRESPONSIVE_MAX, connection.stream.read_buf(buffer)).await?
+            }
         }
     }
 }
