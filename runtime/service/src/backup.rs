@@ -18,7 +18,7 @@ pub(crate) use self::{
     bootstrap::{check_complete, write_records},
     file::MAGIC,
 };
-use crate::{Config, Node, StartError, persistent::is_persistent};
+use crate::{Config, Node, StartError, callers::BackupSnapshot, persistent::is_persistent};
 
 /// A point-in-time backup of a cluster's state. [`Node::backup`] takes one, and [`Node::start_from`] restores
 /// it as a new cluster.
@@ -26,6 +26,7 @@ use crate::{Config, Node, StartError, persistent::is_persistent};
 pub struct Backup {
     /// The cluster's name, for information only.
     cluster: String,
+    /// The term and the index, as [`Backup::last`] returns them.
     last: (u64, u64),
     parts: Vec<Bytes>,
     dropped_tail: Option<DroppedTail>,
@@ -34,7 +35,7 @@ pub struct Backup {
 /// Compares what [`Backup::write_to`] stores.
 impl PartialEq for Backup {
     fn eq(&self, other: &Self) -> bool {
-        (&self.cluster, self.last, &self.parts) == (&other.cluster, other.last, &other.parts)
+        self.cluster == other.cluster && self.last == other.last && self.parts == other.parts
     }
 }
 
@@ -145,12 +146,13 @@ impl Backup {
         let (disk, dropped_tail) = read_wal(&folder)?;
         replay(&mut state, &disk)?;
         let last_term = disk.entries.back().map_or(disk.base.term, |entry| entry.term);
-        let parts = write_state(&mut state, config.replica.raft.snapshot_part_bytes_max);
-        let why = |why| BackupError::State { state: std::any::type_name::<S>(), why };
+
+        let parts =
+            write_state(&mut state, config.replica.raft.snapshot_part_bytes_max).map_err(state_error::<S>)?;
         Ok(Self {
             cluster: config.cluster.clone(),
             last: (last_term.0, disk.last().0),
-            parts: S::snapshot_to_backup(parts.map_err(why)?),
+            parts: S::snapshot_to_backup(parts),
             dropped_tail,
         })
     }
@@ -183,9 +185,12 @@ impl Backup {
     /// # Errors
     /// [`BackupError::State`]. `state` may then be partly overwritten.
     pub fn read<S: StateMachine>(&self, state: &mut S) -> Result<(), BackupError> {
-        read_state(state, &self.parts)
-            .map_err(|why| BackupError::State { state: std::any::type_name::<S>(), why })
+        read_state(state, &self.parts).map_err(state_error::<S>)
     }
+}
+
+fn state_error<S>(why: Unreadable) -> BackupError {
+    BackupError::State { state: std::any::type_name::<S>(), why }
 }
 
 /// Opens the data directory of a stopped node for reading. The node cannot start until it is dropped.
@@ -240,10 +245,10 @@ where
         let entered = self.handle.enter(|callers, commands| callers.request_backup(sender, commands)).await;
         entered.map_err(|_| Failure::Stopped)?;
 
-        let (last, parts) = receiver.await.unwrap_or(Err(Failure::Stopped))?;
+        let BackupSnapshot { term, index, parts } = receiver.await.unwrap_or(Err(Failure::Stopped))?;
         Ok(Backup {
             cluster: self.cluster.to_string(),
-            last,
+            last: (term, index),
             parts: S::snapshot_to_backup(parts),
             dropped_tail: None,
         })

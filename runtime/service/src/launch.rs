@@ -49,10 +49,10 @@ where
 
     let raft = &config.replica.raft;
     let roster = Roster::new(raft.id, config.addresses(), raft.election_timeout.saturating_mul(30));
-    let (view_in, view, published) = view::publisher(View::first(&config.replica))?;
+    let view::Channel { publisher, view, published } = view::channel(View::first(&config.replica))?;
     let (tasks_in, tasks) = mpsc::channel();
     let mailbox = Mailbox::new();
-    let callers = Callers::new(id, view_in, mailbox.clone(), tasks_in, roster);
+    let callers = Callers::new(id, publisher, mailbox.clone(), tasks_in, roster);
 
     // The state's thread also recovers the node. Allocators tend to keep freed memory for the thread that has
     // allocated it, and this one needs it again for snapshots.
@@ -73,7 +73,8 @@ where
         let _ = recovered_in.send(Ok((host, progress.clone())));
         state::run(id, applier, &tasks, &handle, &mailbox, &progress)
     })?;
-    let (host, progress) = recovered.recv().map_err(|_| io::Error::other("the recovery has panicked"))??;
+    let recovery = recovered.recv().map_err(|_| io::Error::other("the recovery has panicked"))?;
+    let (host, progress) = recovery?;
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (ended_in, ended) = watch::channel(None);
@@ -141,9 +142,8 @@ fn recover<S: Replicated<Command: Send, Reply: Send> + 'static>(
     if !Roster::may_list(listed.ids(), raft.voters.ids(), changed) {
         let expected = listed.ids().iter().copied().collect();
         let found = raft.voters.ids().iter().copied().collect();
-        return Err(
-            OpenError::Folder(FolderError::OtherMembers { path: config.data, expected, found }).into()
-        );
+        let error = FolderError::OtherMembers { path: config.data, expected, found };
+        return Err(OpenError::Folder(error).into());
     }
 
     applier.replay_long_log(host.machine_mut()).map_err(StartError::Replay)?;
@@ -162,8 +162,8 @@ fn run<S: Replicated<Command: Send, Reply: Send> + 'static>(
     host: Host<Callers<S>>,
     runtime: Runtime,
 ) -> Ended {
-    // As a task, the event loop runs right after the task that has received a message. Before the future of
-    // `block_on`, tokio would poll the sockets again.
+    // As a task, the event loop runs right after the task that has received a message. If it were the future
+    // of `block_on`, tokio would first poll the sockets again.
     let outcome = runtime.block_on(runtime.spawn(host.run()));
     drop(runtime);
 
@@ -175,7 +175,7 @@ fn run<S: Replicated<Command: Send, Reply: Send> + 'static>(
     }
 }
 
-/// Reports how the node has ended when it is dropped, even in a panic.
+/// A drop guard that reports how the node has ended, even after a panic.
 struct ReportEnd {
     ended: Ended,
     to: watch::Sender<Option<Ended>>,

@@ -4,7 +4,6 @@
 use std::{
     collections::HashMap,
     hash::{BuildHasherDefault, Hasher},
-    mem,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
@@ -34,6 +33,18 @@ pub(crate) struct Shared<R> {
     pub(crate) is_stopping: bool,
 }
 
+impl<R> Shared<R> {
+    /// Queues a result for the node. If a caller waits for it, removes that caller and returns its answer.
+    fn complete(&mut self, done: Done<R, Tag>) -> Option<(Caller<R>, Success<R>)> {
+        let (tag, success) = match self.completions.push(done)? {
+            Completed::Write(tag, reply) => (tag, Success::Reply(reply)),
+            Completed::Read(tag) => (tag, Success::Done),
+        };
+        let caller = self.waiting.remove(&tag)?;
+        Some((caller, success))
+    }
+}
+
 impl<R> Mailbox<R> {
     pub(crate) fn new() -> Self {
         let waiting = HashMap::default();
@@ -48,17 +59,19 @@ impl<R> Mailbox<R> {
     /// Adds a result of the state, and answers its caller. Returns whether the loop must be woken.
     pub(crate) fn post(&self, done: Done<R, Tag>) -> bool {
         let mut shared = self.lock();
-        let answer = shared.completions.push(done).and_then(|completed| match completed {
-            Completed::Write(tag, reply) => Some((shared.waiting.remove(&tag)?, Success::Reply(reply))),
-            Completed::Read(tag) => Some((shared.waiting.remove(&tag)?, Success::Done)),
-        });
-        let wakes = shared.completions.is_urgent() && !mem::replace(&mut shared.is_woken, true);
-        let wakes = wakes || shared.is_stopping;
+        let answer = shared.complete(done);
+
+        let mut must_wake = shared.is_stopping;
+        if shared.completions.is_urgent() && !shared.is_woken {
+            shared.is_woken = true;
+            must_wake = true;
+        }
         drop(shared);
+
         if let Some((caller, success)) = answer {
             let _ = caller.send(Ok(success)); // fails if the caller has dropped its future
         }
-        wakes
+        must_wake
     }
 }
 

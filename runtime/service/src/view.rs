@@ -48,14 +48,20 @@ pub(crate) struct Publisher {
     published: Published,
 }
 
-/// Is notified of each change that callers can see.
+/// Receives each view once callers can see it.
 struct Published(Receiver<View>);
 
-/// The view's two readers: one for the node's own handles, which borrow it for a moment only, and one for
-/// callers.
-pub(crate) fn publisher(
-    first: View,
-) -> io::Result<(Publisher, watch::Receiver<View>, watch::Receiver<View>)> {
+/// The writer of a view and its two readers.
+pub(crate) struct Channel {
+    pub(crate) publisher: Publisher,
+    /// For the node's own handles, which borrow it only briefly.
+    pub(crate) view: watch::Receiver<View>,
+    /// For callers.
+    pub(crate) published: watch::Receiver<View>,
+}
+
+/// Starts the thread that copies each new view to the callers' reader.
+pub(crate) fn channel(first: View) -> io::Result<Channel> {
     let (view, own) = watch::channel(first.clone());
     let (published_in, published) = watch::channel(first);
     let (copied, seen) = mpsc::channel();
@@ -71,7 +77,7 @@ pub(crate) fn publisher(
         drop(copied);
     })?;
 
-    Ok((Publisher { view, published: Published(seen) }, own, published))
+    Ok(Channel { publisher: Publisher { view, published: Published(seen) }, view: own, published })
 }
 
 impl Publisher {
@@ -80,11 +86,13 @@ impl Publisher {
     pub(crate) fn change(&self, change: impl FnOnce(&mut View)) {
         self.view.send_modify(change);
         let latest = self.view.borrow().clone();
-        while self.published.0.recv_timeout(PUBLISH_TIMEOUT).is_ok_and(|published| published != latest) {}
+        while let Ok(published) = self.published.0.recv_timeout(PUBLISH_TIMEOUT) {
+            if published == latest {
+                break;
+            }
+        }
     }
-}
 
-impl Publisher {
     pub(crate) fn term(&self) -> u64 {
         self.view.borrow().term
     }

@@ -40,7 +40,7 @@ impl Backup {
 
         let has_begun = restore::begin::<BackupError>(&config.data)?;
         if !has_begun {
-            return if self.is_in(config, &founders) { Ok(()) } else { Err(not_new()) };
+            return if self.is_already_restored(config, &founders) { Ok(()) } else { Err(not_new()) };
         }
 
         let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
@@ -50,8 +50,8 @@ impl Backup {
     }
 
     /// Whether an earlier attempt has written this backup for this node, and nothing has followed it in the
-    /// log. The node then starts from these files. They are not written anew, because it may have voted.
-    fn is_in(&self, config: &Config, founders: &BTreeSet<NodeId>) -> bool {
+    /// log. The node then starts from these files. They are not rewritten, because it may have voted.
+    fn is_already_restored(&self, config: &Config, founders: &BTreeSet<NodeId>) -> bool {
         let Ok(Some(folder)) = ReadOnlyFolder::open(&config.data) else { return false };
         let Ok((disk, _)) = folder.read_image::<Raft, Postcard>() else { return false };
         *folder.identity() == config.identity()

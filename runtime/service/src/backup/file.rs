@@ -46,25 +46,34 @@ impl Backup {
     pub fn read_from(mut from: impl Read) -> Result<Self, BackupError> {
         let mut magic = Vec::new();
         from.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic)?;
+        if is_stream_magic(&magic) {
+            return Err(BackupError::OtherKind);
+        }
         if magic != MAGIC {
-            return Err(if is_stream_magic(&magic) {
-                BackupError::OtherKind
-            } else {
-                BackupError::NotABackup
-            });
+            return Err(BackupError::NotABackup);
         }
 
         let mut rest = Vec::new();
         from.read_to_end(&mut rest)?;
         let mut rest = BytesMut::from(Bytes::from(rest));
 
-        let mut next = || frame::decode(u32::MAX, &mut rest).ok().flatten().ok_or(BackupError::Damaged);
-        let (cluster, last, count): Head = Postcard::decode(&next()?).map_err(|_| BackupError::Damaged)?;
-        let parts = (0..count).map(|_| next()).collect::<Result<_, _>>()?;
-        if rest.is_empty() {
-            Ok(Self { cluster, last, parts, dropped_tail: None })
-        } else {
-            Err(BackupError::Damaged)
+        let head = next_frame(&mut rest)?;
+        let (cluster, last, count): Head = Postcard::decode(&head).map_err(|_| BackupError::Damaged)?;
+        let mut parts = Vec::new();
+        for _ in 0..count {
+            parts.push(next_frame(&mut rest)?);
         }
+
+        if !rest.is_empty() {
+            return Err(BackupError::Damaged);
+        }
+        Ok(Self { cluster, last, parts, dropped_tail: None })
+    }
+}
+
+fn next_frame(rest: &mut BytesMut) -> Result<Bytes, BackupError> {
+    match frame::decode(u32::MAX, rest) {
+        Ok(Some(body)) => Ok(body),
+        Ok(None) | Err(_) => Err(BackupError::Damaged),
     }
 }

@@ -10,7 +10,7 @@ use std::{
     fs::{self, File},
     io::{self, Read as _, Write as _},
     ops::RangeInclusive,
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 use bytes::{Buf as _, BytesMut};
@@ -31,11 +31,13 @@ const READERS_MAX: usize = 8;
 pub(super) struct FileArchive {
     space: Space,
     bytes_max: u64,
-    /// What the disk has space for, as of the last check, and the bytes appended since.
+    /// How many bytes the disk has space for, as of the last check.
     capacity: u64,
+    /// The bytes appended since that check.
     unchecked_bytes: u64,
-    /// The size of each segment by its first index, and their sum.
+    /// The size of each segment by its first index.
     segments: BTreeMap<u64, u64>,
+    /// The sum of those sizes.
     bytes: u64,
     /// Appends to the last segment.
     writer: Option<Writer>,
@@ -60,14 +62,7 @@ struct Reader {
 
 impl FileArchive {
     pub(super) fn open(space: Space, bytes_max: u64) -> Self {
-        let segment = |file: fs::DirEntry| {
-            let first = file.file_name().to_str()?.strip_prefix(PREFIX)?.parse().ok()?;
-            let size = file.metadata().ok()?.len();
-            Some((first, size))
-        };
-        let files = fs::read_dir(&space.directory).into_iter().flatten().flatten();
-        let segments: BTreeMap<u64, u64> = files.filter_map(segment).collect();
-
+        let segments = list_segments(&space.directory);
         let mut archive = Self {
             space,
             bytes_max,
@@ -100,6 +95,7 @@ impl FileArchive {
         usable.saturating_sub(reserved).min(self.bytes_max)
     }
 
+    /// Removes the oldest segments until at most `bytes` remain. Zero also removes empty segments.
     fn shrink_to(&mut self, bytes: u64) {
         while self.bytes > bytes || bytes == 0 {
             let Some((&oldest, _)) = self.segments.first_key_value() else { break };
@@ -118,8 +114,8 @@ impl FileArchive {
     }
 
     fn write(&mut self, first: u64, last: u64, framed: &[u8]) -> io::Result<()> {
-        let has_room = |size: &u64| *size < SEGMENT_BYTES_MAX.min(self.capacity / 16);
-        let is_open = self.segments.values().next_back().is_some_and(has_room);
+        let has_capacity = |size: &u64| *size < SEGMENT_BYTES_MAX.min(self.capacity / 16);
+        let is_open = self.segments.values().next_back().is_some_and(has_capacity);
         let mut file = match self.writer.take() {
             Some(writer) if writer.next == first && is_open => writer.file,
             Some(writer) if writer.next < first => {
@@ -147,14 +143,21 @@ impl FileArchive {
         File::create(self.path(first))
     }
 
+    /// Removes and returns the cached reader whose next record begins at `index`.
+    fn take_reader(&mut self, index: u64) -> Option<Reader> {
+        let position = self.readers.iter().position(|reader| reader.next == index)?;
+        self.readers.remove(position)
+    }
+
+    fn cache_reader(&mut self, reader: Reader) {
+        self.readers.truncate(READERS_MAX - 1);
+        self.readers.push_front(reader);
+    }
+
     fn open_reader(&self, index: u64) -> Option<Reader> {
         let (&segment, _) = self.segments.range(..=index).next_back()?;
-        Some(Reader {
-            segment,
-            file: File::open(self.path(segment)).ok()?,
-            buffer: BytesMut::new(),
-            next: segment,
-        })
+        let file = File::open(self.path(segment)).ok()?;
+        Some(Reader { segment, file, buffer: BytesMut::new(), next: segment })
     }
 }
 
@@ -191,16 +194,16 @@ impl Archive for FileArchive {
     }
 
     fn read(&mut self, index: u64) -> Option<(u64, Vec<u8>)> {
-        let advance = |mut reader: Reader| Some((reader.find(index)?, reader));
-        let position = self.readers.iter().position(|reader| reader.next == index);
-        let cached = position.and_then(|position| self.readers.remove(position));
-        let (record, reader) = match cached.and_then(advance) {
-            Some(found) => found,
-            None => advance(self.open_reader(index)?)?,
-        };
+        if let Some(mut reader) = self.take_reader(index) {
+            if let Some(record) = reader.find(index) {
+                self.cache_reader(reader);
+                return Some(record);
+            }
+        }
 
-        self.readers.truncate(READERS_MAX - 1);
-        self.readers.push_front(reader);
+        let mut reader = self.open_reader(index)?;
+        let record = reader.find(index)?;
+        self.cache_reader(reader);
         Some(record)
     }
 
@@ -209,8 +212,20 @@ impl Archive for FileArchive {
     }
 }
 
+/// The size of each segment in `directory` by its first index. Whatever cannot be read is left out.
+fn list_segments(directory: &Path) -> BTreeMap<u64, u64> {
+    let segment = |file: fs::DirEntry| {
+        let first = file.file_name().to_str()?.strip_prefix(PREFIX)?.parse().ok()?;
+        let size = file.metadata().ok()?.len();
+        Some((first, size))
+    };
+
+    let Ok(files) = fs::read_dir(directory) else { return BTreeMap::new() };
+    files.filter_map(Result::ok).filter_map(segment).collect()
+}
+
 impl Reader {
-    /// The record with this index, if it is in the rest of the segment.
+    /// The last index and the bytes of the record that includes `index`, if it is in the rest of the segment.
     fn find(&mut self, index: u64) -> Option<(u64, Vec<u8>)> {
         loop {
             let Some(mut body) = frame::decode(u32::MAX, &mut self.buffer).ok()? else {
@@ -227,7 +242,7 @@ impl Reader {
             let last = body.try_get_u64_le().ok()?;
             if index <= last {
                 self.next = last.saturating_add(1);
-                return (first <= index).then(|| (last, body.to_vec()));
+                return if first <= index { Some((last, body.to_vec())) } else { None };
             }
         }
     }

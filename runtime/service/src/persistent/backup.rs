@@ -30,7 +30,7 @@ use crate::{
     backup::{self, open_stopped, read_wal},
 };
 
-/// As long as that of a [`Backup`](crate::Backup). Later versions that this one cannot read have another
+/// Has the same length as the magic of a [`Backup`](crate::Backup). An incompatible format gets another
 /// number.
 const MAGIC: &[u8] = b"quorate stream 1\n";
 /// Log entries follow the snapshot. Version 0.1.1 would restore the snapshot without them, so it must reject
@@ -110,7 +110,8 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// [`BackupError::Database`], including if no node has used the database, or a running node writes to it
     /// during this call.
     pub fn of_database(state: &S) -> Result<Self, BackupError> {
-        Ok(Self::new(Export::new(state).map_err(BackupError::Database)?, None))
+        let export = Export::new(state).map_err(BackupError::Database)?;
+        Ok(Self::new(export, None))
     }
 
     fn new(export: Export<S>, dropped_tail: Option<DroppedTail>) -> Self {
@@ -136,7 +137,7 @@ impl<S: PersistentStateMachine> BackupStream<S> {
                 thread::sleep(SPACE_CHECK_INTERVAL);
             }
             if let Some(export) = export.upgrade() {
-                export.lock().unwrap_or_else(PoisonError::into_inner).take();
+                *export.lock().unwrap_or_else(PoisonError::into_inner) = None;
             }
         };
         thread::Builder::new().name("backup".into()).spawn(watch)
@@ -184,7 +185,8 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// [`BackupError::Output`] or [`BackupError::Database`]. What was written is then incomplete, and a
     /// restore rejects it.
     pub fn write_to(self, mut to: impl Write) -> Result<(), BackupError> {
-        let (cluster, has_entries) = self.with_export(|it| Ok((it.cluster.clone(), it.has_entries)))?;
+        let (cluster, has_entries) =
+            self.with_export(|export| Ok((export.cluster.clone(), export.has_entries)))?;
         let id = RandomState::new().hash_one(0);
         let head: Head = (cluster, self.applied_index(), id);
         let magic = if has_entries { MAGIC_WITH_ENTRIES } else { MAGIC };
@@ -232,12 +234,11 @@ impl<R: Read> BackupReader<R> {
     pub(super) fn new(mut from: R) -> Result<Self, BackupError> {
         let mut magic = Vec::new();
         from.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic)?;
+        if magic == backup::MAGIC {
+            return Err(BackupError::OtherKind);
+        }
         if !is_magic(&magic) {
-            return Err(if magic == backup::MAGIC {
-                BackupError::OtherKind
-            } else {
-                BackupError::NotABackup
-            });
+            return Err(BackupError::NotABackup);
         }
 
         let mut reader = Self { from, buffer: BytesMut::new(), id: 0 };
@@ -270,7 +271,8 @@ impl<R: Read> BackupReader<R> {
             import.write(&chunk).map_err(failed)?;
         }
 
-        if !self.buffer.is_empty() || self.fill()? {
+        let has_trailing_bytes = !self.buffer.is_empty() || self.fill()?;
+        if has_trailing_bytes {
             return Err(BackupError::Damaged);
         }
         import.finish(owner).map_err(failed)

@@ -35,7 +35,9 @@ const READY: &str = "ready";
 /// The content of the file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Link {
+    /// The random number that identifies the write-ahead log (WAL).
     wal: u64,
+    /// [`NEW`], [`RESTORING`] or [`READY`].
     state: &'static str,
 }
 
@@ -74,7 +76,7 @@ pub(super) fn open<S: PersistentStateMachine>(
     let folder = first.lock()?;
     first.write(&folder, NEW)?;
     let records = initialize(state, &config.replica, &first.owner())?;
-    let origin = (!records.is_empty()).then_some(first.wal);
+    let origin = if records.is_empty() { None } else { Some(first.wal) };
     first.begin_log(&folder, origin, records)
 }
 
@@ -114,14 +116,18 @@ impl<'a> FirstStart<'a> {
         let mut log = Image::default();
         if found.is_none_or(|link| link.state != READY) {
             if let Some(folder) = ReadOnlyFolder::open(&config.data).map_err(OpenError::Folder)? {
-                log = folder.read_image::<Raft, Postcard>().map_err(BackupError::Open)?.0;
+                let (image, _) = folder.read_image::<Raft, Postcard>().map_err(BackupError::Open)?;
+                log = image;
             }
         }
         if found.is_none() && (log.incarnation > 0 || log.term > Term(0)) {
             return Err(DatabaseError::InMemoryLog.into());
         }
 
-        let wal = found.map_or_else(|| RandomState::new().hash_one(0), |link| link.wal);
+        let wal = match found {
+            Some(link) => link.wal,
+            None => RandomState::new().hash_one(0),
+        };
         Ok(Self { config, found, wal, has_marker: log.snapshot.is_some() })
     }
 
@@ -134,8 +140,12 @@ impl<'a> FirstStart<'a> {
     fn claim(self, check: impl Fn(&Owner) -> Result<(), DatabaseError>) -> Result<Self, DatabaseError> {
         let renewed = Self { wal: RandomState::new().hash_one(0), ..self };
         match check(&renewed.owner()) {
-            Err(DatabaseError::OtherLog) => check(&self.owner()).map(|()| self),
-            checked => checked.map(|()| renewed),
+            Ok(()) => Ok(renewed),
+            Err(DatabaseError::OtherLog) => {
+                check(&self.owner())?;
+                Ok(self)
+            }
+            Err(error) => Err(error),
         }
     }
 
@@ -201,10 +211,13 @@ fn read(data: &Path) -> Result<Option<Link>, FolderError> {
         Err(source) => return Err(FolderError::Unwritable { path, source }),
     };
 
-    let parse = |(wal, state): (&str, &str)| {
-        let state = [NEW, RESTORING, READY].into_iter().find(|known| *known == state)?;
-        Some(Link { wal: u64::from_str_radix(wal, 16).ok()?, state })
-    };
-    let link = text.trim().split_once(' ').and_then(parse).ok_or(FolderError::Damaged { path })?;
+    let link = parse(&text).ok_or(FolderError::Damaged { path })?;
     Ok(Some(link))
+}
+
+fn parse(text: &str) -> Option<Link> {
+    let (wal, state) = text.trim().split_once(' ')?;
+    let state = [NEW, RESTORING, READY].into_iter().find(|known| *known == state)?;
+    let wal = u64::from_str_radix(wal, 16).ok()?;
+    Some(Link { wal, state })
 }

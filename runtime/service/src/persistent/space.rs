@@ -31,7 +31,9 @@ impl Space {
 
     /// The free bytes; [`u64::MAX`] if the file system reports no size.
     pub(super) fn available(&self) -> u64 {
-        let disk = fs4::statvfs(&self.directory).ok().filter(|disk| disk.total_space() > 0);
-        disk.map_or(u64::MAX, |disk| disk.available_space())
+        match fs4::statvfs(&self.directory) {
+            Ok(disk) if disk.total_space() > 0 => disk.available_space(),
+            _ => u64::MAX,
+        }
     }
 }

@@ -69,7 +69,7 @@ impl Spool for FileSpool {
             bytes.resize(before + left.min(bytes_max - before), 0);
 
             first.file.seek(SeekFrom::Start(first.start))?;
-            first.file.read_exact(bytes.split_at_mut(before).1)?;
+            first.file.read_exact(&mut bytes[before..])?;
             first.start += (bytes.len() - before) as u64;
             if first.start == first.end {
                 self.segments.pop_front();
