@@ -1,0 +1,310 @@
+//! The steps of a script: their functions, arguments and errors.
+
+use alloc::{boxed::Box, sync::Arc, vec::Vec};
+use core::{error::Error, fmt, pin::Pin};
+
+use bytes::Bytes;
+use serde::{Serialize, de::DeserializeOwned};
+
+use super::codec::{SOME, decode, encode};
+use crate::saga::{event::Key, plan::Step, type_check::Type};
+
+/// A step of a [`Script`]: an action and, before the pivot, its compensation. The functions are `async`, but
+/// need no particular runtime.
+///
+/// ```
+/// use quorate_txn::saga::{Act, Job, NotDone, Script};
+///
+/// async fn reserve(_client: (), job: Job<String>) -> Result<u64, NotDone> {
+///     if job.input.is_empty() { Err(NotDone::Refused) } else { Ok(17) }
+/// }
+///
+/// async fn release(_client: (), job: Job<String, Option<u64>>) -> Result<(), NotDone> {
+///     println!("release {}, reservation {:?}", job.key, job.takes);
+///     Ok(())
+/// }
+///
+/// let order = Script::new("order").stage([Act::undoable("stock", reserve, release)]);
+/// assert_eq!(order.plan().validate(), Ok(()));
+/// ```
+///
+/// [`Script`]: super::Script
+#[doc(alias("Action", "ActionFunc", "activity"))]
+pub struct Act<C, I> {
+    pub(super) step: Step,
+    pub(super) functions: Functions<C, I>,
+}
+
+/// The arguments of a step's function.
+///
+/// `T` is the type of the results that the step [takes](Act::takes): none, one, or a tuple of several. For the
+/// compensation of [`Act::undoable`] it is an [`Option`] of its step's result, which is `None` if it is unknown
+/// whether the step has taken effect.
+#[doc(alias = "ActionContext")]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Job<I, T = ()> {
+    /// The idempotency key. All attempts of the step and of its compensation get the same one. Pass it to the
+    /// service, so that it acts once, finds what to compensate, and rejects an action whose compensation came
+    /// first.
+    pub key: Key,
+    /// Which of an [indexed](Act::indexed) act's steps this is, from 0. For other acts it is 0.
+    pub index: u32,
+    /// The saga's input.
+    pub input: I,
+    /// The results that this step takes.
+    pub takes: T,
+    /// The number of this attempt, from 1. It starts again after a restart.
+    pub attempt: u32,
+}
+
+/// The error of a step's function. What happens next depends on whether the service may have acted, so `?`
+/// converts every error to [`NotDone::Unknown`].
+#[doc(alias = "ActionError")]
+#[derive(Debug)]
+pub enum NotDone {
+    /// A permanent failure. No attempt with this key has had an effect, or ever will; see
+    /// [`Report::Failed`](crate::saga::Report::Failed).
+    Refused,
+    /// It is unknown whether the service has acted. The call is retried or compensated.
+    Unknown(AnyError),
+}
+
+pub(super) type AnyError = Box<dyn Error + Send + Sync>;
+
+/// How many steps an indexed act has for this input, or `None` if that cannot be decoded.
+pub(super) type Count = Arc<dyn Fn(&[u8]) -> Option<usize> + Send + Sync>;
+pub(super) type Function<C, I> = Box<dyn Fn(C, Job<I, Vec<u8>>) -> Result<BoxFuture, NotDone> + Send + Sync>;
+pub(super) type BoxFuture = Pin<Box<dyn Future<Output = Result<Bytes, NotDone>> + Send>>;
+
+pub(super) struct Functions<C, I> {
+    pub(super) act: Function<C, I>,
+    pub(super) undo: Option<Function<C, I>>,
+    /// Whether `undo` reads the results that the step takes, followed by the step's own.
+    pub(super) undo_takes: bool,
+    pub(super) expects: Type,
+    /// What other steps take: for an indexed act, `returns_all`.
+    pub(super) returns: Type,
+    /// A `Vec` of the function's results.
+    returns_all: Type,
+    pub(super) count: Option<Count>,
+}
+
+impl<C, I> Functions<C, I> {
+    /// Whether the function for this call reads the results that its step takes.
+    pub(super) const fn reads_takes(&self, key: Key) -> bool {
+        !key.undo || self.undo_takes
+    }
+}
+
+impl<C: 'static, I: 'static> Act<C, I> {
+    /// A compensable step: the action `act`, and its compensation `undo`. If that needs the results of earlier
+    /// steps, use [`undoable_with_takes`](Self::undoable_with_takes).
+    #[doc(alias("compensable", "compensation"))]
+    pub fn undoable<T, R, F, G>(
+        name: &'static str,
+        act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static,
+        undo: impl Fn(C, Job<I, Option<R>>) -> G + Send + Sync + 'static,
+    ) -> Self
+    where
+        T: DeserializeOwned,
+        R: Serialize + DeserializeOwned,
+        F: Future<Output = Result<R, NotDone>> + Send + 'static,
+        G: Future<Output = Result<(), NotDone>> + Send + 'static,
+    {
+        let functions = Functions { undo: Some(function(undo)), ..Self::pivot(name, act).functions };
+        Self { step: Step::undoable(name), functions }
+    }
+
+    /// A compensable step whose compensation gets the same [`Job`] as its action, with the results that the
+    /// step [takes](Self::takes), even after a restart. Its third argument is the action's result, or `None`
+    /// if it is unknown whether the action has taken effect.
+    ///
+    /// The steps of the plan are those of [`undoable`](Self::undoable), so you can switch while sagas are open.
+    /// If a taken value does not match `T`, neither function is called, and the compensation is
+    /// [stuck](crate::saga::executor::Event::Stuck).
+    ///
+    /// ```
+    /// use quorate_txn::saga::{Act, Job, NotDone, Script};
+    ///
+    /// type DiskId = u64;
+    ///
+    /// async fn choose_id(_client: (), _: Job<()>) -> Result<DiskId, NotDone> {
+    ///     Ok(17)
+    /// }
+    ///
+    /// async fn create(_client: (), job: Job<(), DiskId>) -> Result<(), NotDone> {
+    ///     println!("PUT /disks/{}", job.takes);
+    ///     Ok(())
+    /// }
+    ///
+    /// async fn delete(_client: (), job: Job<(), DiskId>, _created: Option<()>) -> Result<(), NotDone> {
+    ///     println!("DELETE /disks/{}", job.takes);
+    ///     Ok(())
+    /// }
+    ///
+    /// let disk = Script::new("disk")
+    ///     .stage([Act::undoable("id", choose_id, |(), _| async { Ok(()) })])
+    ///     .stage([Act::undoable_with_takes("create", create, delete).takes("id")]);
+    /// assert_eq!(disk.plan().validate(), Ok(()));
+    /// ```
+    pub fn undoable_with_takes<T, R, F, G>(
+        name: &'static str,
+        act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static,
+        undo: impl Fn(C, Job<I, T>, Option<R>) -> G + Send + Sync + 'static,
+    ) -> Self
+    where
+        T: DeserializeOwned,
+        R: Serialize + DeserializeOwned,
+        F: Future<Output = Result<R, NotDone>> + Send + 'static,
+        G: Future<Output = Result<(), NotDone>> + Send + 'static,
+    {
+        let undo = function(move |context, job: Job<I, (T, Option<R>)>| {
+            let Job { key, index, input, takes: (takes, result), attempt } = job;
+            undo(context, Job { key, index, input, takes, attempt }, result)
+        });
+        let functions = Functions { undo: Some(undo), undo_takes: true, ..Self::pivot(name, act).functions };
+        Self { step: Step::undoable(name), functions }
+    }
+
+    /// The pivot, or point of no return. If it fails permanently, all steps before it are compensated; if it
+    /// succeeds, all steps after it are run.
+    pub fn pivot<T, R, F>(name: &'static str, act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static) -> Self
+    where
+        T: DeserializeOwned,
+        R: Serialize + DeserializeOwned,
+        F: Future<Output = Result<R, NotDone>> + Send + 'static,
+    {
+        let functions = Functions {
+            act: function(act),
+            undo: None,
+            undo_takes: false,
+            expects: Type::of::<T>(),
+            returns: Type::of::<R>(),
+            returns_all: Type::of::<Vec<R>>(),
+            count: None,
+        };
+        Self { step: Step::pivot(name), functions }
+    }
+
+    /// A retriable step, which follows the pivot. It is retried until it succeeds.
+    #[doc(alias = "retriable")]
+    pub fn surely<T, R, F>(
+        name: &'static str,
+        act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static,
+    ) -> Self
+    where
+        T: DeserializeOwned,
+        R: Serialize + DeserializeOwned,
+        F: Future<Output = Result<R, NotDone>> + Send + 'static,
+    {
+        Self { step: Step::surely(name), ..Self::pivot(name, act) }
+    }
+
+    /// Runs this act `count(input)` times concurrently, such as once per disk. A count of 0 leaves it out.
+    /// `count` must be a pure function, and the rules of [`Plan::from_input`](crate::saga::Plan::from_input)
+    /// apply.
+    ///
+    /// Each of these steps has its own [`Job::index`] and [`Job::key`], and its own compensation. A step that
+    /// [takes](Self::takes) the act gets a `Vec` of all results, in the order of the indexes.
+    ///
+    /// ```
+    /// use quorate_txn::saga::{Act, Job, NotDone, Script};
+    ///
+    /// type Sizes = Vec<u64>;
+    ///
+    /// async fn create((): (), job: Job<Sizes>) -> Result<String, NotDone> {
+    ///     Ok(format!("a disk of {} GB", job.input[job.index as usize]))
+    /// }
+    ///
+    /// async fn boot((): (), job: Job<Sizes, Vec<String>>) -> Result<usize, NotDone> {
+    ///     Ok(job.takes.len())
+    /// }
+    ///
+    /// let vm = Script::new("vm")
+    ///     .stage([Act::undoable("disk", create, |(), _| async { Ok(()) }).indexed(Sizes::len)])
+    ///     .stage([Act::pivot("boot", boot).takes("disk")]);
+    /// assert_eq!(vm.plan().validate(), Ok(()));
+    /// ```
+    #[must_use]
+    #[doc(alias = "for_each")]
+    pub fn indexed(mut self, count: impl Fn(&I) -> usize + Send + Sync + 'static) -> Self
+    where
+        I: DeserializeOwned,
+    {
+        self.functions.count = Some(Arc::new(move |input| Some(count(&decode(input).ok()?))));
+        self.functions.returns = self.functions.returns_all;
+        self
+    }
+
+    /// Adds a dependency: this step gets the result of a step in an earlier stage as [`Job::takes`], and that
+    /// step is compensated only after this one. If an operator [settles] that
+    /// step, it has no result, so this one has to be settled too.
+    ///
+    /// # Types
+    /// The two functions may use different types for the same value: `String` and `Box<str>`, `u32` and
+    /// `u64`, a newtype and its content, a struct and a tuple. Fields and variants are matched by position.
+    /// They may have other names, but a name that both types have must be in the same position.
+    ///
+    /// - If the types do not match, such as `i32` and `u32`, or if a `takes` is missing, the plan is
+    ///   [invalid], and no node starts with it. To detect that, [`Script::stage`]
+    ///   deserializes sample bytes into types that differ. It stops before your first own conversion, such as
+    ///   `serde(from)`, so a mismatch after that is found only in the call. A hand-written `visit_seq`,
+    ///   `visit_map` or `visit_enum` may get a sample, and must not panic.
+    /// - If only some values do not match, such as a `u64` that is too large for a `u32`, the function is not
+    ///   called with these. The outcome counts as [unknown](NotDone::Unknown), and [`Script::on_error`] gets
+    ///   the error.
+    ///
+    /// ```
+    /// use quorate_txn::saga::{Act, Job, Script};
+    ///
+    /// // Nothing names the type of the price, so it is an `i32`.
+    /// let price = Act::undoable("price", |(), _: Job<()>| async { Ok(120) }, |(), _| async { Ok(()) });
+    /// let card = Act::pivot("card", |(), _: Job<(), u32>| async { Ok(()) });
+    /// let order = Script::new("order").stage([price]).stage([card.takes("price")]);
+    /// assert_eq!(
+    ///     order.plan().validate().unwrap_err().to_string(),
+    ///     "plan order: step card expects u32, which does not match the result of step price (i32)"
+    /// );
+    /// ```
+    ///
+    /// [settles]: crate::saga::executor::Command::Settle
+    /// [invalid]: crate::saga::Plan::validate
+    /// [`Script::stage`]: super::Script::stage
+    /// [`Script::on_error`]: super::Script::on_error
+    #[doc(alias("depends_on", "lookup"))]
+    #[must_use]
+    pub fn takes(mut self, step: &'static str) -> Self {
+        self.step = self.step.takes(step);
+        self
+    }
+}
+
+/// Wraps a function, so that all steps have the same type.
+fn function<C, I, T, R, F>(call: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static) -> Function<C, I>
+where
+    T: DeserializeOwned,
+    R: Serialize + DeserializeOwned,
+    F: Future<Output = Result<R, NotDone>> + Send + 'static,
+{
+    Box::new(move |context, Job { key, index, input, takes, attempt }| {
+        let future = call(context, Job { key, index, input, takes: decode(&takes)?, attempt });
+        Ok(Box::pin(async move {
+            let result = encode(&future.await?)?;
+            Ok([&[SOME], &*result].concat().into())
+        }))
+    })
+}
+
+/// [`NotDone`] does not implement [`Error`] itself, so that every error can be converted to it.
+impl<E: Into<AnyError>> From<E> for NotDone {
+    fn from(error: E) -> Self {
+        Self::Unknown(error.into())
+    }
+}
+
+impl<C, I> fmt::Debug for Act<C, I> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Act").field("step", &self.step).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,96 @@
+//! Calls the function of a step, and turns its result into a report.
+
+use alloc::{sync::Arc, vec::Vec};
+use core::{
+    pin::pin,
+    task::{Context, Poll, Waker},
+};
+
+use bytes::Bytes;
+use serde::{Serialize, de::DeserializeOwned};
+
+use super::{
+    OnError, Script, StagedAct,
+    act::{BoxFuture, Job, NotDone},
+    codec::{NONE, decode},
+};
+use crate::saga::event::{Key, Report};
+
+impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
+    /// Calls the act at `position`. The job has the key of the call, the stored input, and no results if one is
+    /// settled. Only a compensation gets `own_result`.
+    pub(super) fn call(
+        &self,
+        context: C,
+        position: Option<usize>,
+        job: Job<&[u8], Option<Vec<u8>>>,
+        own_result: Option<&Bytes>,
+    ) -> Result<BoxFuture, NotDone> {
+        let Job { key, index, input, takes, attempt } = job;
+        let input = input.strip_prefix(&*self.label);
+        let act = position.and_then(|at| self.acts.get(at));
+        let (Some(input), Some(StagedAct { functions, argument })) = (input, act) else {
+            return Err("the call belongs to another script".into());
+        };
+
+        let input = decode(input)?;
+        let mut job = Job { key: Key { undo: false, ..key }, index, input, takes: Vec::new(), attempt };
+        if functions.reads_takes(key) {
+            job.takes = takes.ok_or("an operator has settled the step whose result is taken")?;
+            argument.check_values(&job.takes)?;
+        }
+        if !key.undo {
+            return (functions.act)(context, job);
+        }
+
+        match own_result {
+            Some(result) => job.takes.extend_from_slice(result),
+            None => job.takes.push(NONE),
+        }
+        let undo = functions.undo.as_ref().ok_or("the step has no compensation")?;
+        undo(context, job)
+    }
+
+    pub(super) fn report(
+        &self,
+        key: Key,
+        called: Result<BoxFuture, NotDone>,
+    ) -> impl Future<Output = Report> + Send + use<C, I> {
+        let on_error = Arc::clone(&self.on_error);
+        async move {
+            let result = match called {
+                Ok(later) => later.await,
+                Err(error) => Err(error),
+            };
+            report(key, result, &*on_error)
+        }
+    }
+
+    pub(super) fn poll_once<T>(
+        &self,
+        key: Key,
+        answer: impl Future<Output = T>,
+        command: fn(Key, Report) -> T,
+    ) -> T {
+        match pin!(answer).poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(command) => command,
+            Poll::Pending => {
+                let error = Err("the function was not ready, and was dropped".into());
+                command(key, report(key, error, &*self.on_error))
+            }
+        }
+    }
+}
+
+/// Converts a function's result to a report. Only an explicit rejection proves that the service has not
+/// acted.
+fn report(key: Key, result: Result<Bytes, NotDone>, on_error: &OnError) -> Report {
+    match result {
+        Ok(result) => Report::Done(result),
+        Err(NotDone::Refused) => Report::Failed,
+        Err(NotDone::Unknown(error)) => {
+            on_error(key, error);
+            Report::Unknown
+        }
+    }
+}
