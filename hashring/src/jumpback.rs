@@ -54,13 +54,15 @@ pub fn jump_back(hash: KeyHash, buckets: u32) -> Option<u32> {
 /// upper half of the draw if an odd number of bits is set, and from the lower half otherwise.
 const fn in_octave(draw: u64, bits: u32) -> u32 {
     let octave = 1 << (bits | 1).ilog2();
-    let half = lower(draw >> ((bits.count_ones() & 1) << 5));
+    let shift = (bits.count_ones() & 1) << 5; // 32 if odd, else 0
+    let half = lower(draw >> shift);
     (octave & bits) | (half & (octave - 1))
 }
 
 /// Selects without a branch, with most compilers.
 const fn select(is_first: bool, first: u32, second: u32) -> u32 {
-    second ^ ((first ^ second) & (is_first as u32).wrapping_neg())
+    let all_ones_if_first = (is_first as u32).wrapping_neg();
+    second ^ ((first ^ second) & all_ones_if_first)
 }
 
 /// The first half of a draw, from the third draw on, that is below `buckets`. Each half fails with a

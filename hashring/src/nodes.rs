@@ -108,8 +108,10 @@ impl Nodes {
 
     /// All nodes, ordered by index.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (NodeIx, &Node)> {
-        let index = |index| NodeIx(u32::try_from(index).unwrap_or(u32::MAX));
-        self.slots.iter().enumerate().filter_map(move |(i, node)| Some((index(i), node.as_ref()?)))
+        self.slots.iter().enumerate().filter_map(|(position, slot)| {
+            let index = NodeIx(u32::try_from(position).unwrap_or(u32::MAX));
+            Some((index, slot.as_ref()?))
+        })
     }
 
     /// All nodes, ordered by name. This order does not depend on the order of insertion.
@@ -124,8 +126,12 @@ impl Nodes {
 
     /// Compares two nodes by name. Indexes without a node come last, in numeric order.
     pub fn cmp_names(&self, a: NodeIx, b: NodeIx) -> core::cmp::Ordering {
-        let rank = |index| self.get(index).map_or((true, ""), |node: &Node| (false, node.name()));
-        rank(a).cmp(&rank(b)).then(a.cmp(&b))
+        // The flag says that there is no node; `false` sorts first.
+        let sort_key = |index| match self.get(index) {
+            Some(node) => (false, node.name()),
+            None => (true, ""),
+        };
+        sort_key(a).cmp(&sort_key(b)).then(a.cmp(&b))
     }
 
     /// Adds a node at the lowest free index.

@@ -158,11 +158,10 @@ impl<K: Ord + Clone, V> RangeMap<K, V> {
 
     /// All ranges, in the order of their keys.
     pub fn iter(&self) -> impl Iterator<Item = RangeRef<'_, K, V>> {
+        // Each range ends where the next one starts. The first has no start, and the last no end.
+        let starts = core::iter::once(None).chain(self.rest.iter().map(Some));
         let ends = self.rest.keys().map(Some).chain([None]);
-        core::iter::once(None)
-            .chain(self.rest.iter().map(Some))
-            .zip(ends)
-            .map(|(found, end)| self.range(found, end))
+        starts.zip(ends).map(|(found, end)| self.range(found, end))
     }
 
     /// The ranges that overlap the bounds, in the order of their keys. Empty if the bounds are reversed.
@@ -222,10 +221,12 @@ impl<K: Ord + Clone, V> RangeMap<K, V> {
         has_valid_ids.then_some(map)
     }
 
+    /// The start of the range that follows the one with this start.
     fn after(&self, start: &K) -> Option<&K> {
         self.rest.range((Bound::Excluded(start), Bound::Unbounded)).next().map(|(start, _)| start)
     }
 
+    /// The view of an entry of `rest`, or of the first range if `found` is `None`.
     fn range<'a>(&'a self, found: Option<(&'a K, &'a Entry<V>)>, end: Option<&'a K>) -> RangeRef<'a, K, V> {
         let (start, entry) = match found {
             Some((start, entry)) => (Some(start), entry),

@@ -52,12 +52,13 @@ use crate::{
 pub struct Hrw {
     hashing: Hashing,
     nodes: Nodes,
-    /// Groups of nodes with equal weights, the heaviest first. Within a group the greatest number wins, so
-    /// only the winners need logarithms to be compared.
+    /// Groups of nodes with equal weights, the heaviest first. Within a group the greatest raw score wins,
+    /// so only the winners need logarithms to be compared.
     groups: Vec<Group>,
     /// A seed per node, ordered by weight and then by name, so that ties go to the first node by name. (Nodes
     /// of different weights never have equal scores.)
     seeds: Vec<u64>,
+    /// The node of each seed. A node's *position* is its index in these two lists.
     order: Vec<NodeIx>,
 }
 
@@ -128,26 +129,29 @@ impl Hrw {
 
     /// Inserts a node at its position.
     fn insert_node(&mut self, index: NodeIx, node: &Node) {
-        let (Ok(place) | Err(place)) = self.search(node.name(), node.weight());
-        self.seeds.insert(place, self.hashing.seed(node));
-        self.order.insert(place, index);
+        let (Ok(position) | Err(position)) = self.search(node.name(), node.weight());
+        self.seeds.insert(position, self.hashing.seed(node));
+        self.order.insert(position, index);
     }
 
     /// Removes a node from its position.
     fn remove_node_at(&mut self, index: NodeIx) {
-        if let Some(place) = self.order.iter().position(|&other| other == index) {
-            self.seeds.remove(place);
-            self.order.remove(place);
+        if let Some(position) = self.order.iter().position(|&other| other == index) {
+            self.seeds.remove(position);
+            self.order.remove(position);
         }
     }
 
-    /// The scores of all nodes, grouped by weight, with their positions.
+    /// For each group, its weight and the raw score and position of each of its nodes.
     #[inline]
     fn raw_scores(&self, hash: KeyHash) -> impl Iterator<Item = (u32, impl Iterator<Item = (u64, usize)>)> {
         let mut start = 0;
         self.groups.iter().map(move |group| {
-            let from = core::mem::replace(&mut start, group.end as usize);
-            let seeds = self.seeds.get(from..start).unwrap_or_default();
+            let from = start;
+            let end = group.end as usize;
+            start = end;
+
+            let seeds = self.seeds.get(from..end).unwrap_or_default();
             (group.weight, seeds.iter().map(move |&seed| raw_score(seed, hash)).zip(from..))
         })
     }
@@ -158,25 +162,26 @@ impl Hrw {
         // The best node of each weight.
         let mut candidates = self.raw_scores(hash).filter_map(|(weight, mut nodes)| {
             let (mut most, mut best) = nodes.next()?;
-            for (mixed, place) in nodes {
-                if mixed > most {
-                    most = mixed;
-                    best = place;
+            for (raw, position) in nodes {
+                if raw > most {
+                    most = raw;
+                    best = position;
                 }
             }
             Some((most, best, weight))
         });
 
-        let (mixed, mut best, weight) = candidates.next()?;
+        // Weighted scores are needed only if there are several weights.
+        let (raw, mut best, weight) = candidates.next()?;
         if let Some(second) = candidates.next() {
-            let mut best_score = Score::new(mixed, weight);
-            for (mixed, place, weight) in core::iter::once(second).chain(candidates) {
-                if best_score.surely_beats(mixed, weight) {
+            let mut best_score = Score::new(raw, weight);
+            for (raw, position, weight) in core::iter::once(second).chain(candidates) {
+                if best_score.surely_beats(raw, weight) {
                     continue;
                 }
-                let score = Score::new(mixed, weight);
+                let score = Score::new(raw, weight);
                 if score > best_score {
-                    best = place;
+                    best = position;
                     best_score = score;
                 }
             }
@@ -190,23 +195,24 @@ impl Hrw {
         let mut of_weights =
             self.raw_scores(hash).map(|(weight, nodes)| (weight, top_scores(nodes, &is_eligible)));
         let Some((weight, first)) = of_weights.next() else { return [NO_NODE; BATCH] };
-        let Some(second) = of_weights.next() else { return first.map(|(_, place)| place) };
+        let Some(second) = of_weights.next() else { return first.map(|(_, position)| position) };
 
+        // Merge the best nodes of each weight by their weighted scores.
         let mut best = [(Score::NONE, NO_NODE); BATCH];
-        for (weight, few) in [(weight, first), second].into_iter().chain(of_weights) {
-            for (mixed, place) in few {
-                if place == NO_NODE || best[BATCH - 1].0.surely_beats(mixed, weight) {
+        for (weight, top) in [(weight, first), second].into_iter().chain(of_weights) {
+            for (raw, position) in top {
+                let (worst_kept, _) = &best[BATCH - 1];
+                if position == NO_NODE || worst_kept.surely_beats(raw, weight) {
                     break;
                 }
-                insert(&mut best, (Score::new(mixed, weight), place));
+                insert(&mut best, (Score::new(raw, weight), position));
             }
         }
-        best.map(|(_, place)| place)
+        best.map(|(_, position)| position)
     }
 
     fn scores(&self, hash: KeyHash) -> impl Iterator<Item = Score> {
-        self.raw_scores(hash)
-            .flat_map(|(weight, nodes)| nodes.map(move |(mixed, _)| Score::new(mixed, weight)))
+        self.raw_scores(hash).flat_map(|(weight, nodes)| nodes.map(move |(raw, _)| Score::new(raw, weight)))
     }
 }
 
@@ -222,22 +228,24 @@ fn top_scores(
     nodes: impl Iterator<Item = (u64, usize)>,
     is_eligible: impl Fn(usize) -> bool,
 ) -> [(u64, usize); BATCH] {
-    let mut few = [(0, NO_NODE); BATCH];
-    for (mixed, place) in nodes {
-        if mixed > few[BATCH - 1].0 && is_eligible(place) {
-            insert(&mut few, (mixed, place));
+    let mut top = [(0, NO_NODE); BATCH];
+    for (raw, position) in nodes {
+        let (worst_kept, _) = top[BATCH - 1];
+        if raw > worst_kept && is_eligible(position) {
+            insert(&mut top, (raw, position));
         }
     }
-    few
+    top
 }
 
-/// Inserts an entry behind all entries that are at least as good, and drops the last.
-fn insert<S: Ord + Copy>(few: &mut [(S, usize); BATCH], mut falling: (S, usize)) {
+/// Inserts a score with its position behind all scores that are at least as good, and drops the last entry.
+/// From the insertion point on, each slot swaps with `carried`, which shifts the rest by one.
+fn insert<S: Ord + Copy>(top: &mut [(S, usize); BATCH], mut carried: (S, usize)) {
     let mut is_placed = false;
-    for slot in few {
-        is_placed |= falling.0 > slot.0;
+    for slot in top {
+        is_placed |= carried.0 > slot.0;
         if is_placed {
-            core::mem::swap(slot, &mut falling);
+            core::mem::swap(slot, &mut carried);
         }
     }
 }
@@ -284,9 +292,10 @@ impl Place for Hrw {
         }
 
         if walk.len() < BATCHED_MAX && walk.ranked.is_empty() {
-            let node = |place: usize| self.order.get(place).copied();
-            let few = self.best_batch(hash, |place| node(place).is_some_and(|node| !walk.has_seen(node)));
-            walk.set_batch(few.into_iter().map_while(node));
+            let node_at = |position: usize| self.order.get(position).copied();
+            let is_unseen = |position| node_at(position).is_some_and(|node| !walk.has_seen(node));
+            let top = self.best_batch(hash, is_unseen);
+            walk.set_batch(top.into_iter().map_while(node_at));
             if let Some(node) = walk.next_in_batch() {
                 return Some(node);
             }

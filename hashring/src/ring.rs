@@ -116,8 +116,8 @@ impl fmt::Debug for Ring {
 }
 
 impl Ring {
-    /// The recommended number of tokens per unit of weight: with 160, shares have a standard deviation of 8
-    /// %. A quarter of the tokens doubles the deviation.
+    /// The recommended number of tokens per unit of weight: with 160, shares have a standard deviation of
+    /// 8 %. A quarter of the tokens doubles the deviation.
     #[doc(alias = "virtual_nodes")]
     pub const TOKENS: NonZeroU32 = NonZeroU32::new(160).unwrap();
     /// The maximum number of tokens, 2²⁸. They take 2.4 GB, and up to 9 GB while the ring is built. If that
@@ -241,7 +241,7 @@ impl Ring {
                 return Err(InvalidRing::Unsorted { name: name.into() });
             }
         }
-        if !given.is_sorted_by(|a, b| a.0 < b.0) {
+        if !given.is_sorted_by(|(left, _), (right, _)| left < right) {
             return Err(InvalidRing::UnsortedNodes);
         }
 
@@ -287,6 +287,7 @@ impl Place for Ring {
 
         while steps < self.tokens.slots() as u64 {
             let owner = self.tokens.owner(position)?;
+            // The position after the last slot holds a copy of the first, so the walk continues at 1.
             position = if position >= self.tokens.slots() { 1 } else { position + 1 };
             steps += 1;
             if walk.admit(owner) {

@@ -140,15 +140,17 @@ impl<P: Place> Spread<P> {
             return Replicas::new(nodes.into_iter().map(Some).collect(), self.rule.copies);
         }
 
+        // A positional rule: replicas on live nodes keep their positions, and other nodes fill the gaps.
         let ideal = choose(&self.all_domains, &mut preferences, |_| true, &Preset::new(), self.rule.copies);
         let survivors: Preset = ideal.iter().copied().filter(|&node| is_up(node)).collect();
-        let mut others = choose(live, &mut preferences, is_up, &survivors, self.rule.copies).into_iter();
+        let mut replacements =
+            choose(live, &mut preferences, is_up, &survivors, self.rule.copies).into_iter();
 
         let mut places: replicas::Places =
             ideal.into_iter().map(|node| is_up(node).then_some(node)).collect();
         places.resize(usize::from(self.rule.copies), None);
         for place in places.iter_mut().filter(|place| place.is_none()) {
-            *place = others.next();
+            *place = replacements.next();
         }
         Replicas::new(places, self.rule.copies)
     }

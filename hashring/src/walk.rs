@@ -92,8 +92,11 @@ impl Walk {
     /// a few at a time, without allocating.
     #[cold]
     fn next_scored(&mut self, nodes: &Nodes, hash: KeyHash) -> Option<NodeIx> {
-        let score =
-            |node: &Node| Score::new(mix(hash.get() ^ Hashing::default().seed(node)), node.weight().get());
+        let score = |node: &Node| {
+            let seed = Hashing::default().seed(node);
+            Score::new(mix(hash.get() ^ seed), node.weight().get())
+        };
+
         if let Some(node) = self.next_in_batch() {
             return Some(node);
         }
@@ -122,16 +125,17 @@ impl Walk {
             score.cmp(&other_score).then_with(|| nodes.cmp_names(other, index)).is_gt()
         };
 
+        // An insertion sort: a better node takes the slot, and the displaced one is carried further down.
         let mut best = [None; Self::BATCH];
         for (index, node) in nodes.iter().filter(|&(index, _)| !self.seen.contains(index)) {
-            let mut falling = (score(node), index);
+            let mut carried = (score(node), index);
             for slot in &mut best {
                 let Some(held) = slot else {
-                    *slot = Some(falling);
+                    *slot = Some(carried);
                     break;
                 };
-                if is_before(falling, *held) {
-                    core::mem::swap(held, &mut falling);
+                if is_before(carried, *held) {
+                    core::mem::swap(held, &mut carried);
                 }
             }
         }
@@ -146,7 +150,10 @@ impl Walk {
     /// Like [`Walk::rank`], with precomputed scores.
     pub(crate) fn rank_scored<S: Ord>(&mut self, nodes: &Nodes, scored: impl Iterator<Item = (S, NodeIx)>) {
         let mut rest: Vec<_> = scored.filter(|&(_, index)| !self.seen.contains(index)).collect();
-        rest.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| nodes.cmp_names(b.1, a.1)));
+        // `ranked` is popped from its end, so the best node comes last.
+        rest.sort_unstable_by(|(score, index), (other_score, other)| {
+            score.cmp(other_score).then_with(|| nodes.cmp_names(*other, *index))
+        });
         self.ranked = rest.into_iter().map(|(_, index)| index).collect();
     }
 
@@ -237,7 +244,7 @@ impl Seen {
     #[cold]
     fn is_marked(&self, node: NodeIx) -> bool {
         let word = self.bits.get(node.index() / 64).copied().unwrap_or(0);
-        word >> (node.index() % 64) & 1 == 1
+        (word >> (node.index() % 64)) & 1 == 1
     }
 
     fn mark(&mut self, node: NodeIx) {

@@ -24,6 +24,7 @@ pub(super) fn fill(size: MaglevSize, mut permutations: Vec<Permutation>) -> Vec<
     let mut free = slots.taken.len();
     let heaviest = permutations.iter().map(|permutation| permutation.weight).max().unwrap_or(0);
 
+    // With equal weights, the nodes simply take turns.
     if permutations.iter().all(|permutation| permutation.weight == heaviest) {
         while free > 0 && !permutations.is_empty() {
             for permutation in permutations.iter_mut().take(free) {
@@ -68,8 +69,8 @@ struct Turn {
 pub(super) fn fill_as_envoy(size: MaglevSize, mut permutations: Vec<Permutation>) -> Vec<u32> {
     let mut slots = Slots { size: size.get(), taken: vec![VACANT; size.get() as usize] };
     let total: f64 = permutations.iter().map(|permutation| f64::from(permutation.weight)).sum();
-    let heaviest =
-        permutations.iter().map(|permutation| f64::from(permutation.weight) / total).fold(0.0, f64::max);
+    let share = |permutation: &Permutation| f64::from(permutation.weight) / total;
+    let heaviest = permutations.iter().map(share).fold(0.0, f64::max);
 
     // The share of a node times the round must reach this before it takes its next slot.
     let mut due = vec![0.0; permutations.len()];
@@ -79,7 +80,7 @@ pub(super) fn fill_as_envoy(size: MaglevSize, mut permutations: Vec<Permutation>
             if free == 0 {
                 return slots.taken;
             }
-            if f64::from(round) * (f64::from(permutation.weight) / total) >= *due {
+            if f64::from(round) * share(permutation) >= *due {
                 *due += heaviest;
                 slots.claim_next(permutation);
                 free -= 1;

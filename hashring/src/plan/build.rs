@@ -164,6 +164,7 @@ struct Diff<R> {
     names: Vec<Arc<str>>,
     numbers: BTreeMap<Arc<str>, u32>,
     loads: Vec<Load>,
+    /// The extent of all replicas in the new table.
     all: u128,
     changes: Vec<Change<R>>,
 }
@@ -192,6 +193,7 @@ impl<R: Region> Diff<R> {
         numbers
     }
 
+    /// The numbers of the nodes with these names, without duplicates.
     fn named(&mut self, names: &[Arc<str>]) -> Vec<u32> {
         let mut numbers: Vec<u32> = vec![];
         for name in names {
@@ -215,6 +217,7 @@ impl<R: Region> Diff<R> {
         number
     }
 
+    /// Adds a region to the loads of its old and new nodes, and records a change if they differ.
     fn visit(&mut self, region: R, old: &[u32], new: &[u32]) {
         let extent = region.extent();
         self.all = self.all.saturating_add(extent.saturating_mul(new.len() as u128));
@@ -280,6 +283,7 @@ impl<R: Region> Diff<R> {
     }
 }
 
+/// One change for both, if their regions are adjacent and they have the same old and new nodes.
 fn joined<R: Region>(first: &Change<R>, second: &Change<R>) -> Option<Change<R>> {
     if first.old != second.old || first.new != second.new {
         return None;
@@ -294,8 +298,9 @@ pub(super) fn minimum(old: &Nodes, new: &Nodes) -> Fraction {
     const BITS: u32 = 60;
 
     let [before, after] = [old, new].map(|nodes| {
-        let too_many = (u64::BITS - nodes.weight().leading_zeros()).saturating_sub(BITS);
-        let weight = |node: &Node| u128::from(node.weight().get() >> too_many);
+        let sum_bits = u64::BITS - nodes.weight().leading_zeros();
+        let excess_bits = sum_bits.saturating_sub(BITS);
+        let weight = |node: &Node| u128::from(node.weight().get() >> excess_bits);
         nodes.iter().map(|(_, node)| (node.name(), weight(node))).collect()
     });
     total_variation(&before, &after)
@@ -309,9 +314,10 @@ fn total_variation(before: &BTreeMap<&str, u128>, after: &BTreeMap<&str, u128>) 
         return Fraction::new(new_sum, new_sum);
     }
 
-    let more = |(name, weight): (&&str, &u128)| {
+    // Shares are compared over the common denominator `old_sum * new_sum`.
+    let increase = |(name, weight): (&&str, &u128)| {
         let before = before.get(name).copied().unwrap_or(0);
         (weight * old_sum).saturating_sub(before * new_sum)
     };
-    Fraction::new(after.iter().map(more).sum(), old_sum * new_sum)
+    Fraction::new(after.iter().map(increase).sum(), old_sum * new_sum)
 }

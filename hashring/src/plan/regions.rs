@@ -122,7 +122,8 @@ impl Regions for Ring {
         let mut new = new.tokens().peekable();
         // The tokens of both rings in ascending order, without duplicates.
         let mut borders = core::iter::from_fn(|| {
-            let next = [old.peek(), new.peek()].into_iter().flatten().map(|&(token, _)| token).min()?;
+            let heads = [old.peek(), new.peek()].into_iter().flatten();
+            let next = heads.map(|&(token, _)| token).min()?;
             while old.next_if(|&(token, _)| token == next).is_some() {}
             while new.next_if(|&(token, _)| token == next).is_some() {}
             Some(next)

@@ -86,6 +86,7 @@ pub struct Schedule<'a, R> {
 /// A move. Nodes are positions in [`Schedule::names`].
 #[derive(Clone, Debug)]
 struct Task {
+    /// The position of its region among the changes of the plan.
     change: usize,
     from: Option<u32>,
     to: Option<u32>,
@@ -136,20 +137,22 @@ impl<'a, R: Region> Schedule<'a, R> {
         limits: MoveLimits,
         size: impl Fn(&R) -> u64,
     ) -> Result<Self, MoveLimitsError> {
-        if [limits.per_source, limits.per_target, limits.in_all].contains(&0) || limits.size_in_all == 0 {
+        let MoveLimits { per_source, per_target, in_all, size_in_all } = limits;
+        if per_source == 0 || per_target == 0 || in_all == 0 || size_in_all == 0 {
             return Err(MoveLimitsError);
         }
 
         let mut schedule = Self { plan, limits, tasks: vec![], order: vec![], names: vec![] };
         let mut numbers: BTreeMap<Arc<str>, u32> = BTreeMap::new();
-        let mut number = |name: Arc<str>| {
+        // Numbers the nodes in the order in which they first appear.
+        let mut number_of = |name: Arc<str>| {
             *numbers.entry(name).or_insert_with_key(|name| {
                 schedule.names.push(Arc::clone(name));
                 u32::try_from(schedule.names.len() - 1).unwrap_or(u32::MAX)
             })
         };
 
-        for (i, change) in plan.changes().iter().enumerate() {
+        for (position, change) in plan.changes().iter().enumerate() {
             let size = size(change.region());
             let mut keeper = change.kept().next().or(change.old().first()).cloned();
             for step in change.moves() {
@@ -163,10 +166,10 @@ impl<'a, R: Region> Schedule<'a, R> {
                 }
 
                 let task = Task {
-                    change: i,
-                    from: step.from.map(&mut number),
-                    to: step.to.map(&mut number),
-                    source: source.map(&mut number),
+                    change: position,
+                    from: step.from.map(&mut number_of),
+                    to: step.to.map(&mut number_of),
+                    source: source.map(&mut number_of),
                     size,
                 };
                 schedule.tasks.push(task);
@@ -186,10 +189,10 @@ impl<'a, R: Region> Schedule<'a, R> {
         };
         let urgency = |task: &Task| (waves_needed(task.source).max(waves_needed(task.to)), task.size);
 
-        let mut order: Vec<_> =
-            self.tasks.iter().zip(0..).map(|(task, i)| (Reverse(urgency(task)), i)).collect();
+        let numbered = self.tasks.iter().zip(0..);
+        let mut order: Vec<_> = numbered.map(|(task, number)| (Reverse(urgency(task)), number)).collect();
         order.sort_unstable();
-        self.order = order.into_iter().map(|(_, i)| i).collect();
+        self.order = order.into_iter().map(|(_, number)| number).collect();
     }
 
     /// The plan.
@@ -269,37 +272,37 @@ impl<'a, R: Region> Schedule<'a, R> {
         for_reads.max(for_writes)
     }
 
+    /// The steps that can start at these stages: greedily in this order, as far as the limits allow.
     fn choose(&self, stages: &[Stage], order: &[u32]) -> Vec<Step<R>> {
+        // The moves of a region are made one after the other, so find the first unfinished one of each.
         let mut busy = InFlight::new(self);
         let mut current = vec![None; self.plan.changes().len()];
-        for (i, (task, &stage)) in (0_u32..).zip(self.tasks.iter().zip(stages)) {
+        for (number, (task, &stage)) in (0_u32..).zip(self.tasks.iter().zip(stages)) {
             if stage == Stage::Adding {
                 busy.begin(task);
             }
             if stage == Stage::Done {
                 continue;
             }
-            // The moves of a region are made one after the other.
-            if let Some(current @ None) = current.get_mut(task.change) {
-                *current = Some(i);
+            if let Some(current) = current.get_mut(task.change) {
+                current.get_or_insert(number);
             }
         }
 
         let mut steps = vec![];
-        for &i in order {
-            let Some((task, &stage)) = self.tasks.get(i as usize).zip(stages.get(i as usize)) else {
-                continue;
-            };
-            if current.get(task.change) != Some(&Some(i)) {
+        for &number in order {
+            let Some(task) = self.tasks.get(number as usize) else { continue };
+            let Some(&stage) = stages.get(number as usize) else { continue };
+            if current.get(task.change) != Some(&Some(number)) {
                 continue;
             }
 
             match task.next(stage) {
                 Some(Action::Add) if busy.has_capacity(task, &self.limits) => {
                     busy.begin(task);
-                    steps.extend(self.step(i, task, Action::Add));
+                    steps.extend(self.step(number, task, Action::Add));
                 }
-                Some(Action::Drop) => steps.extend(self.step(i, task, Action::Drop)),
+                Some(Action::Drop) => steps.extend(self.step(number, task, Action::Drop)),
                 Some(Action::Add) | None => {}
             }
         }
@@ -385,7 +388,8 @@ impl<R: Region> Iterator for Waves<'_, '_, R> {
             }
         }
 
-        self.order.retain(|&i| self.stages.get(i as usize).is_some_and(|&stage| stage != Stage::Done));
+        let stage_of = |number: u32| self.stages.get(number as usize);
+        self.order.retain(|&number| stage_of(number).is_some_and(|&stage| stage != Stage::Done));
         Some(steps)
     }
 }

@@ -38,10 +38,10 @@ use crate::{
 pub struct HotKeys<K> {
     capacity: usize,
     total: u64,
-    /// The counter of each key.
+    /// The position of each key's counter in `counters`.
     counter: BTreeMap<K, usize>,
     counters: Vec<Counter<K>>,
-    /// The counters, ordered by count.
+    /// The count and the position of each counter, ordered by count.
     by_count: BTreeSet<(u64, usize)>,
 }
 
@@ -110,22 +110,22 @@ impl<K: Ord + Clone> HotKeys<K> {
         }
 
         self.total = self.total.saturating_add(cost);
-        if let Some(&counter) = self.counter.get(key) {
-            self.increment(counter, cost);
+        if let Some(&index) = self.counter.get(key) {
+            self.increment(index, cost);
         } else if self.counters.len() < self.capacity {
-            let counter = self.counters.len();
+            let index = self.counters.len();
             self.counters.push(Counter { key: key.clone(), count: 0, error: 0 });
-            self.counter.insert(key.clone(), counter);
-            self.increment(counter, cost);
-        } else if let Some(&(least, counter)) = self.by_count.first() {
+            self.counter.insert(key.clone(), index);
+            self.increment(index, cost);
+        } else if let Some(&(least, index)) = self.by_count.first() {
             // Reuse the lowest counter. The new key may have had up to that many uncounted requests.
-            if let Some(old) = self.counters.get_mut(counter) {
+            if let Some(old) = self.counters.get_mut(index) {
                 self.counter.remove(&old.key);
                 old.key = key.clone();
                 old.error = least;
             }
-            self.counter.insert(key.clone(), counter);
-            self.increment(counter, cost);
+            self.counter.insert(key.clone(), index);
+            self.increment(index, cost);
         }
     }
 
@@ -145,13 +145,13 @@ impl<K: Ord + Clone> HotKeys<K> {
 
     /// Bounds for the count of a key.
     pub fn estimate(&self, key: &K) -> Estimate {
-        let counter = self.counter.get(key).and_then(|&counter| self.counters.get(counter));
+        let counter = self.counter.get(key).and_then(|&index| self.counters.get(index));
         counter.map_or(Estimate { at_least: 0, at_most: self.error() }, Counter::estimate)
     }
 
     /// All keys with a counter, the highest count first.
     pub fn top(&self) -> impl Iterator<Item = (&K, Estimate)> {
-        let counters = self.by_count.iter().rev().filter_map(|&(_, counter)| self.counters.get(counter));
+        let counters = self.by_count.iter().rev().filter_map(|&(_, index)| self.counters.get(index));
         counters.map(|counter| (&counter.key, counter.estimate()))
     }
 
@@ -208,8 +208,8 @@ impl<K: Ord + Clone> HotKeys<K> {
         let mut sum = 0_u64;
         for (key, count, error) in counters {
             let index = self.counters.len();
-            let is_twice = self.counter.insert(key.clone(), index).is_some();
-            if is_twice || count == 0 || error >= count || index >= self.capacity {
+            let is_duplicate = self.counter.insert(key.clone(), index).is_some();
+            if is_duplicate || count == 0 || error >= count || index >= self.capacity {
                 return None;
             }
             sum = sum.saturating_add(count);

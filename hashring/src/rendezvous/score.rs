@@ -11,8 +11,10 @@ use core::cmp::Ordering;
 /// wins, and no logarithm is needed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Score {
+    /// `−log₂ u` in fixed point.
     cost: u64,
     weight: u32,
+    /// `u · 2⁶⁴`.
     mixed: u64,
 }
 
@@ -64,17 +66,21 @@ pub(super) const ONE: u64 = 1 << 48;
 #[inline]
 #[expect(clippy::cast_possible_truncation, reason = "the index has 8 bits, and `chord` is at most `rise`")]
 pub(super) fn cost(mixed: u64) -> u64 {
+    // Normalize to `1.fraction · 2^−(zeros + 1)`. The top 8 bits of the fraction select a step of the table,
+    // and the next 32 say how far into that step the number lies.
     let number = mixed | 1;
     let zeros = number.leading_zeros();
-    let fraction = number << zeros << 1;
+    let fraction = (number << zeros) << 1;
     let step = fraction >> 56;
     let rest = (fraction >> 24) & 0xffff_ffff;
 
     // An index of 8 bits is always in range.
     let Knot { height, rise, bulge } = KNOTS.get(step as usize).copied().unwrap_or(KNOTS[0]);
+
     // Linear interpolation between two steps, plus a parabola for the curvature.
     let chord = (u128::from(rise) * u128::from(rest)) >> 32;
-    let above = (bulge * ((rest * ((1 << 32) - rest)) >> 32)) >> 32;
+    let parabola = (rest * ((1 << 32) - rest)) >> 32;
+    let above = (bulge * parabola) >> 32;
     (u64::from(zeros) + 1) * ONE - height - chord as u64 - above
 }
 

@@ -68,9 +68,10 @@ impl Ring {
         self.check_capacity(sorted.len() as u64, 0).map_err(|error| PlaceTokensReason::Node(error.into()))
     }
 
-    /// Replaces the tokens of a node, or recomputes the tokens of all nodes if they depend on each other.
+    /// Replaces the tokens of a node. They are `None` if the tokens of all nodes depend on each other, which
+    /// are then recomputed.
     fn change(&mut self, node: NodeIx, old: Option<Vec<u64>>, new: Option<Vec<u64>>) {
-        let Some((old, mut new)) = old.zip(new) else {
+        let (Some(old), Some(mut new)) = (old, new) else {
             self.rebuild();
             return;
         };

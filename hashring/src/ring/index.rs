@@ -9,6 +9,11 @@ use core::ops::Range;
 /// Eight buckets are packed into one number: the position of their first token (31 bits), and the count of
 /// each (4 bits). The tokens of such a group are adjacent. There may be free slots between groups, unless a
 /// bucket overflows.
+///
+/// ```text
+/// bit   63         62 … 32          31 … 28   …   3 … 0
+///       overflow   first position   count 7   …   count 0
+/// ```
 #[derive(Clone)]
 pub(crate) struct Index {
     groups: Vec<u64>,
@@ -27,6 +32,8 @@ struct BucketStart {
 pub(super) const GROUP: usize = 8;
 /// Marks a group whose buckets are in the list `overflow`.
 const OVERFLOW: u64 = 1 << 63;
+/// The bits of a group that hold its eight counts.
+const COUNTS: u64 = 0xffff_ffff;
 const COUNT_MAX: u32 = 15;
 
 impl Index {
@@ -57,29 +64,31 @@ impl Index {
         Self { groups, overflow }
     }
 
-    /// The positions of the tokens of a bucket. `all` is the number of slots.
+    /// The positions of the tokens of a bucket. `slots` is the number of tokens and free slots.
     #[inline]
-    pub(crate) fn range(&self, bucket: usize, all: usize) -> Range<usize> {
-        let Some(&group) = self.groups.get(bucket / GROUP) else { return all..all };
+    pub(crate) fn range(&self, bucket: usize, slots: usize) -> Range<usize> {
+        let Some(&group) = self.groups.get(bucket / GROUP) else { return slots..slots };
         if group >= OVERFLOW {
-            return self.overflow_range(bucket, all);
+            return self.overflow_range(bucket, slots);
         }
 
-        let place = bucket % GROUP * 4;
+        let shift = bucket % GROUP * 4;
         #[expect(clippy::cast_possible_truncation, reason = "the lower half has the counts")]
         let counts = group as u32;
-        let start = (group >> 32) as usize + sum(counts & ((1 << place) - 1)) as usize;
-        let count = (counts >> place) & COUNT_MAX;
+        let earlier_counts = counts & ((1 << shift) - 1);
+        let start = (group >> 32) as usize + sum(earlier_counts) as usize;
+        let count = (counts >> shift) & COUNT_MAX;
         start..start + count as usize
     }
 
     #[cold]
-    fn overflow_range(&self, bucket: usize, all: usize) -> Range<usize> {
+    fn overflow_range(&self, bucket: usize, slots: usize) -> Range<usize> {
         let at = self.overflow.partition_point(|entry| (entry.bucket as usize) < bucket);
-        let start = self.overflow.get(at).map_or(all, |entry| entry.start as usize);
+        let start = self.overflow.get(at).map_or(slots, |entry| entry.start as usize);
+        // The last bucket of a group ends where the next group starts.
         let end = match self.overflow.get(at + 1) {
             Some(next) if (bucket + 1) % GROUP != 0 => next.start as usize,
-            _ => self.groups.get(bucket / GROUP + 1).map_or(all, |&next| start_of(next)),
+            _ => self.groups.get(bucket / GROUP + 1).map_or(slots, |&next| start_of(next)),
         };
         start..end
     }
@@ -87,26 +96,27 @@ impl Index {
     /// The bucket of the first token from `position` on, wrapping around. The position must be that of a
     /// hash of bucket `own`, which makes the common case fast.
     #[inline]
-    pub(crate) fn bucket_at(&self, position: usize, own: usize, all: usize) -> Option<usize> {
-        if self.range(own, all).contains(&position) {
+    pub(crate) fn bucket_at(&self, position: usize, own: usize, slots: usize) -> Option<usize> {
+        if self.range(own, slots).contains(&position) {
             return Some(own);
         }
 
         // Usually it is the next non-empty bucket of the same group.
-        let counts = self.groups.get(own / GROUP).copied().filter(|&group| group < OVERFLOW).unwrap_or(0);
-        let later = (counts & u64::from(u32::MAX)) >> (own % GROUP * 4 + 4);
-        if later != 0 {
-            return Some(own + 1 + later.trailing_zeros() as usize / 4);
+        let group = self.groups.get(own / GROUP).copied().filter(|&group| group < OVERFLOW).unwrap_or(0);
+        let later_counts = (group & COUNTS) >> (own % GROUP * 4 + 4);
+        if later_counts != 0 {
+            let empty_buckets = later_counts.trailing_zeros() as usize / 4;
+            return Some(own + 1 + empty_buckets);
         }
 
-        self.bucket_from(position, all).or_else(|| self.bucket_from(0, all))
+        self.bucket_from(position, slots).or_else(|| self.bucket_from(0, slots))
     }
 
     /// The bucket of the first token from a position on.
-    fn bucket_from(&self, position: usize, all: usize) -> Option<usize> {
+    fn bucket_from(&self, position: usize, slots: usize) -> Option<usize> {
         let group = self.groups.partition_point(|&group| start_of(group) <= position).saturating_sub(1);
         (group * GROUP..self.len()).find(|&bucket| {
-            let tokens = self.range(bucket, all);
+            let tokens = self.range(bucket, slots);
             position < tokens.end && !tokens.is_empty()
         })
     }
@@ -130,8 +140,10 @@ impl Index {
 
     /// Counts one more token in a bucket, and moves the groups up to the next free slot by one. Returns that
     /// slot. `None` if there is none, or if the bucket is full; nothing has changed then.
-    pub(crate) fn increment(&mut self, bucket: usize, all: usize) -> Option<usize> {
+    pub(crate) fn increment(&mut self, bucket: usize, slots: usize) -> Option<usize> {
         let (own, later) = self.groups.get_mut(bucket / GROUP..)?.split_first_mut()?;
+
+        // Groups without a gap between them must move together.
         let mut free = range_of(*own).end;
         let mut moved = 0;
         for &group in later.iter() {
@@ -142,31 +154,33 @@ impl Index {
             moved += 1;
         }
 
-        let full = one(bucket) * u64::from(COUNT_MAX);
-        if free == all || *own & full == full {
+        let full_count = one(bucket) * u64::from(COUNT_MAX);
+        if free == slots || (*own & full_count) == full_count {
             return None;
         }
 
         *own += one(bucket);
         for group in later.iter_mut().take(moved) {
-            *group += 1 << 32;
+            *group += 1 << 32; // the position of its first token
         }
         Some(free)
     }
 
-    /// An index with each bucket split in two. `upper` counts the tokens at these positions that belong to
-    /// the second half of their bucket.
-    pub(crate) fn doubled(&self, upper: impl Fn(Range<usize>) -> u64) -> Self {
+    /// An index with each bucket split in two. `count_upper` counts the tokens at these positions that
+    /// belong to the second half of their bucket.
+    pub(crate) fn doubled(&self, count_upper: impl Fn(Range<usize>) -> u64) -> Self {
         let mut groups = Vec::with_capacity(2 * self.groups.len());
         for &group in &self.groups {
             let mut start = start_of(group);
+            // Four buckets of the old group become the eight buckets of a new one.
             for half in [group, group >> 16] {
                 let mut new = (start as u64) << 32;
                 for bucket in 0..GROUP / 2 {
-                    let count = half >> (4 * bucket) & u64::from(COUNT_MAX);
+                    let count = (half >> (4 * bucket)) & u64::from(COUNT_MAX);
                     let end = start + usize::try_from(count).unwrap_or(0);
-                    let upper = upper(start..end);
-                    new |= (upper << 4 | (count - upper)) << (8 * bucket);
+                    let upper = count_upper(start..end);
+                    let lower = count - upper;
+                    new |= ((upper << 4) | lower) << (8 * bucket);
                     start = end;
                 }
                 groups.push(new);
@@ -179,7 +193,7 @@ impl Index {
     pub(crate) fn move_groups(&mut self, mut start: impl FnMut(Range<usize>) -> usize) {
         for group in &mut self.groups {
             let new_start = start(range_of(*group)) as u64;
-            let counts = *group & u64::from(u32::MAX);
+            let counts = *group & COUNTS;
             *group = new_start << 32 | counts;
         }
     }
@@ -195,10 +209,12 @@ impl Index {
     }
 }
 
+/// The position of a group's first token.
 const fn start_of(group: u64) -> usize {
     ((group & !OVERFLOW) >> 32) as usize
 }
 
+/// The positions of the tokens of a group without overflow.
 #[expect(clippy::cast_possible_truncation, reason = "the lower half has the counts")]
 const fn range_of(group: u64) -> Range<usize> {
     start_of(group)..start_of(group) + sum(group as u32) as usize
@@ -213,6 +229,8 @@ const fn one(bucket: usize) -> u64 {
 #[inline]
 const fn sum(counts: u32) -> u32 {
     const BYTES: u32 = 0x0f0f_0f0f;
-    let pairs = (counts & BYTES) + (counts >> 4 & BYTES);
+
+    // Each byte gets the sum of its two counts. The multiplication adds up all four bytes in the highest one.
+    let pairs = (counts & BYTES) + ((counts >> 4) & BYTES);
     pairs.wrapping_mul(0x0101_0101) >> 24
 }

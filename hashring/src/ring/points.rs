@@ -86,8 +86,13 @@ impl Points {
                     let count = per_weight.get().saturating_mul(node.weight().get());
                     (0..count).map(|number| hashing.token(node.name(), number)).collect()
                 };
-                let own = |(index, node)| (index, given.get(&index).cloned().unwrap_or_else(|| hashed(node)));
-                Tokens::of(&nodes.iter().map(own).collect::<Vec<_>>(), nodes)
+                let tokens_of = |(index, node)| match given.get(&index) {
+                    Some(tokens) => (index, tokens.clone()),
+                    None => (index, hashed(node)),
+                };
+
+                let owned: Vec<_> = nodes.iter().map(tokens_of).collect();
+                Tokens::of(&owned, nodes)
             }
             #[cfg(feature = "compat")]
             Self::Like(dialect) => Tokens::of(&dialect.tokens(hashing, nodes), nodes),

@@ -58,7 +58,7 @@ impl Tokens {
             }
         }
 
-        // First distribute the tokens over the buckets, then sort each bucket.
+        // A bucket sort: first distribute the tokens over the buckets.
         let mut next: Vec<_> = starts(&builder.counts).collect();
         builder.packed.resize(count, 0);
         for (owner, tokens) in owned {
@@ -71,6 +71,7 @@ impl Tokens {
             }
         }
 
+        // Then sort each bucket by token, and equal tokens by the names of their owners.
         let mut rest = builder.packed.as_mut_slice();
         for &count in &builder.counts {
             let Some((bucket, others)) = rest.split_at_mut_checked(count as usize) else { break };
@@ -90,11 +91,11 @@ impl Tokens {
     fn insertion_point(&self, token: u64, node: NodeIx, nodes: &Nodes) -> usize {
         let mut position = self.position(token);
         let bucket = self.range(token);
-        let low = (token << self.bits) >> self.bits;
+        let low_bits = (token << self.bits) >> self.bits;
 
         while bucket.contains(&position) {
             let Some(&packed) = self.packed.get(position) else { break };
-            let is_before = packed >> self.bits == low
+            let is_before = (packed >> self.bits) == low_bits
                 && nodes.cmp_names(owner_of(packed, self.bits), node) == Ordering::Less;
             if !is_before {
                 break;
@@ -170,7 +171,7 @@ impl Tokens {
             Some(&[first, second, third]) if count <= PADDING => {
                 // One bit per token, to count those below the target without a branch.
                 let is_below = |packed| u32::from(packed < target);
-                let below = is_below(first) | is_below(second) << 1 | is_below(third) << 2;
+                let below = is_below(first) | (is_below(second) << 1) | (is_below(third) << 2);
                 let in_bucket = !(u32::MAX << count);
                 start + (below & in_bucket).trailing_ones() as usize
             }
@@ -203,8 +204,9 @@ impl Tokens {
         self.packed.capacity() * size_of::<u64>() + self.index.bytes()
     }
 
+    /// The whole token: its bucket has the top bits, and its slot the others.
     fn unpacked(&self, bucket: usize, packed: u64) -> u64 {
-        (bucket as u64) << (64 - self.bits) | packed >> self.bits
+        ((bucket as u64) << (64 - self.bits)) | (packed >> self.bits)
     }
 }
 
@@ -277,6 +279,7 @@ const fn bucket_of(hash: u64, bits: u32) -> usize {
     (hash >> (64 - bits)) as usize
 }
 
+/// The content of a slot: the token without its top bits, followed by its owner.
 #[inline]
 fn packed(token: u64, owner: NodeIx, bits: u32) -> u64 {
     token << bits | u64::from(owner.get())

@@ -150,7 +150,7 @@ impl Slots {
                 Some(known) if known.path() != node.path() => {
                     return Err(RetargetError::OtherDomain { name: node.name().into() });
                 }
-                // Neither can fail: the name was just looked up.
+                // Neither call can fail: the name was just looked up.
                 Some(_) => _ = new.set_weight(node.name(), node.weight()),
                 None => _ = new.add(node.clone()),
             }
@@ -179,6 +179,7 @@ impl Slots {
 /// The rank of a node by name. Comparing ranks breaks ties by name.
 type Rank = u32;
 
+/// The state of one rebalancing. Lists with an entry for each node are indexed by [`Rank`].
 struct Rebalancer {
     /// The index of each node.
     indexes: Vec<NodeIx>,
@@ -187,7 +188,9 @@ struct Rebalancer {
     weights: Vec<u64>,
     /// The failure domain of each node.
     group: Vec<u32>,
+    /// The number of replicas that each node has.
     have: Vec<u64>,
+    /// The number of replicas that each node should have.
     want: Vec<u64>,
     /// The number of replicas of each slot that is not pinned.
     copies: usize,
@@ -306,9 +309,9 @@ impl Rebalancer {
         get(&self.have, rank) > get(&self.want, rank)
     }
 
-    /// Whether a slot has a replica in a failure domain, ignoring the replica on `but`.
-    fn has_group(&self, slot: usize, group: u32, but: Option<Rank>) -> bool {
-        self.slots.of(slot).iter().any(|&rank| Some(rank) != but && self.group_of(rank) == group)
+    /// Whether a slot has a replica in a failure domain, ignoring the replica on `except`.
+    fn has_group(&self, slot: usize, group: u32, except: Option<Rank>) -> bool {
+        self.slots.of(slot).iter().any(|&rank| Some(rank) != except && self.group_of(rank) == group)
     }
 
     fn group_of(&self, rank: Rank) -> u32 {
@@ -349,20 +352,22 @@ fn groups(nodes: &[(NodeIx, &Node)], apart: Option<u32>) -> Vec<u32> {
 /// The number of replicas for each node: first divides them among failure domains, then among the nodes of
 /// each.
 fn wanted(total: u64, free: u64, claims: &[Claim], group: &[u32]) -> Vec<u64> {
-    let mut of_group: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
-    for (i, &group) in group.iter().enumerate() {
-        of_group.entry(group).or_default().push(i);
+    let mut ranks_by_group: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
+    for (rank, &group) in group.iter().enumerate() {
+        ranks_by_group.entry(group).or_default().push(rank);
     }
 
-    let members =
-        |list: &[usize]| -> Vec<Claim> { list.iter().filter_map(|&i| claims.get(i).copied()).collect() };
-    let group_claims: Vec<Claim> = of_group.values().map(|list| group_claim(&members(list), free)).collect();
+    let claims_of = |ranks: &[usize]| -> Vec<Claim> {
+        ranks.iter().filter_map(|&rank| claims.get(rank).copied()).collect()
+    };
+    let group_claims: Vec<Claim> =
+        ranks_by_group.values().map(|ranks| group_claim(&claims_of(ranks), free)).collect();
     let shares = apportion(total, &group_claims);
 
     let mut want = vec![0; claims.len()];
-    for (list, share) in of_group.values().zip(shares) {
-        for (&i, given) in list.iter().zip(apportion(share, &members(list))) {
-            if let Some(want) = want.get_mut(i) {
+    for (ranks, share) in ranks_by_group.values().zip(shares) {
+        for (&rank, given) in ranks.iter().zip(apportion(share, &claims_of(ranks))) {
+            if let Some(want) = want.get_mut(rank) {
                 *want = given;
             }
         }

@@ -8,6 +8,7 @@ use smallvec::SmallVec;
 use super::domains::{Domains, Level, Share};
 use crate::{hash::KeyHash, nodes::NodeIx, place::Place, walk::Walk};
 
+/// A short list of nodes that have a replica.
 pub(super) type Preset = SmallVec<[NodeIx; 8]>;
 
 /// The preferences of a key, computed on demand.
@@ -42,9 +43,9 @@ pub(super) fn choose<P: Place>(
     copies: u16,
 ) -> Preset {
     let mut chosen = Preset::new();
-    let mut got = Counts::of_all(u32::from(copies));
+    let mut per_parent = Counts::of_all(u32::from(copies));
     for level in &domains.levels {
-        let mut round = Round::new(level, &got, preset);
+        let mut round = Round::new(level, &per_parent, preset);
         chosen.clear();
 
         let mut rank = 0;
@@ -59,29 +60,32 @@ pub(super) fn choose<P: Place>(
                 chosen.push(node);
             }
         }
-        got = round.taken;
+        per_parent = round.taken;
     }
     chosen
 }
 
 /// Number of replicas in each domain, for domains that have any.
 #[derive(Default)]
-struct Counts(SmallVec<[(u32, u32); 8]>);
+struct Counts {
+    /// Pairs of a domain and its count.
+    by_domain: SmallVec<[(u32, u32); 8]>,
+}
 
 impl Counts {
     /// All replicas in the single root domain.
     fn of_all(copies: u32) -> Self {
-        Self(SmallVec::from_slice(&[(0, copies)]))
+        Self { by_domain: SmallVec::from_slice(&[(0, copies)]) }
     }
 
     fn get(&self, domain: u32) -> u32 {
-        self.0.iter().find(|(other, _)| *other == domain).map_or(0, |(_, count)| *count)
+        self.by_domain.iter().find(|(other, _)| *other == domain).map_or(0, |(_, count)| *count)
     }
 
     fn increment(&mut self, domain: u32) {
-        match self.0.iter_mut().find(|(other, _)| *other == domain) {
+        match self.by_domain.iter_mut().find(|(other, _)| *other == domain) {
             Some((_, count)) => *count += 1,
-            None => self.0.push((domain, 1)),
+            None => self.by_domain.push((domain, 1)),
         }
     }
 }
@@ -95,8 +99,9 @@ struct Round<'a> {
 }
 
 impl<'a> Round<'a> {
-    fn new(level: &'a Level, got: &Counts, preset: &Preset) -> Self {
-        let shares = got.0.iter().map(|&(parent, copies)| (parent, level.share(parent, copies))).collect();
+    fn new(level: &'a Level, per_parent: &Counts, preset: &Preset) -> Self {
+        let parents = per_parent.by_domain.iter();
+        let shares = parents.map(|&(parent, copies)| (parent, level.share(parent, copies))).collect();
         let mut round = Self { level, shares, taken: Counts::default() };
         for &node in preset {
             let domain = level.domain(node);
@@ -131,10 +136,10 @@ impl<'a> Round<'a> {
         if taken < share.base {
             return true;
         }
-        let is_next = taken == share.base && share.extras > 0;
-        if is_next {
+        let takes_extra = taken == share.base && share.extras > 0;
+        if takes_extra {
             share.extras -= 1;
         }
-        is_next
+        takes_extra
     }
 }

@@ -49,7 +49,8 @@ impl Domains {
         let mut levels: Vec<Level> = vec![];
         let mut limits = vec![];
         for &(depth, limit) in &rule.limits {
-            if rule.limits.iter().filter(|(level, _)| *level == depth).count() > 1 {
+            let mentions = rule.limits.iter().filter(|(level, _)| *level == depth).count();
+            if mentions > 1 {
                 return Err(RuleError::LevelTwice { level: depth });
             }
             levels.push(Level::within(levels.last(), nodes, depth)?);
@@ -114,6 +115,7 @@ impl Level {
             }
         }
 
+        // A domain of capacity `c` counts towards the first `c` entries of its parent.
         let parents = self.parent.iter().max().map_or(1, |&parent| parent as usize + 1);
         self.domains_with_capacity = vec![vec![]; parents];
         for (&parent, &capacity) in self.parent.iter().zip(&self.capacity) {
@@ -124,11 +126,8 @@ impl Level {
             }
         }
 
-        self.parent
-            .iter()
-            .zip(&self.capacity)
-            .map(|(&domain, &capacity)| Content { domain, capacity })
-            .collect()
+        let domains = self.parent.iter().zip(&self.capacity);
+        domains.map(|(&parent, &capacity)| Content { domain: parent, capacity }).collect()
     }
 
     pub(super) fn domain(&self, node: NodeIx) -> u32 {
@@ -148,6 +147,8 @@ impl Level {
     pub(super) fn share(&self, parent: u32, copies: u32) -> Share {
         let domains_with_capacity =
             self.domains_with_capacity.get(parent as usize).map_or(&[][..], Vec::as_slice);
+
+        // Deal out one replica per round to each domain that has capacity left. The last round is the extras.
         let mut share = Share { base: 0, extras: copies };
         for &count in domains_with_capacity {
             if count >= share.extras {

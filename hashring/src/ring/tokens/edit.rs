@@ -17,9 +17,12 @@ impl Tokens {
     /// Returns `None` if a bucket overflows; the tokens must then be rebuilt.
     pub(crate) fn edit(&mut self, node: NodeIx, old: &[u64], new: &mut [u64], nodes: &Nodes) -> Option<()> {
         let count = self.len - old.len() + new.len();
-        if bits(count, 0) == self.bits + 1 && !self.index.has_overflow() {
+        let needs_one_more_bit = bits(count, 0) == self.bits + 1;
+        if needs_one_more_bit && !self.index.has_overflow() {
             self.double_buckets();
         }
+
+        // Copy all tokens if none stays, or if the layout does not suit their new number.
         if self.len == old.len() || !self.is_editable(count, nodes.span()) {
             new.sort_unstable();
             *self = self.merged(node, old.len(), new, nodes);
@@ -30,6 +33,7 @@ impl Tokens {
             self.remove(token, node)?;
         }
 
+        // Insertions need a reserve of free slots, or their shifts get long.
         if !new.is_empty() && self.slots() < count + count / 10 {
             self.spread(count);
         }
@@ -60,9 +64,10 @@ impl Tokens {
             tokens.iter().map(|packed| packed >> 63).sum()
         });
 
-        let owner = (1 << self.bits) - 1;
+        // The token loses its top bit to the index, and the owner gains a bit.
+        let owner_mask = (1 << self.bits) - 1;
         for packed in &mut self.packed {
-            *packed = ((*packed & !owner) << 1) | (*packed & owner);
+            *packed = ((*packed & !owner_mask) << 1) | (*packed & owner_mask);
         }
         self.bits += 1;
     }
@@ -116,6 +121,7 @@ impl Tokens {
         let next = *self.packed.get(end)?;
         let groups = self.index.len() / GROUP;
 
+        // Go backwards through the groups, up to the first one that has a token.
         for earlier in (0..group).rev().chain((group..groups).rev()) {
             if earlier == groups - 1 {
                 end = self.packed.len();
@@ -140,20 +146,24 @@ impl Tokens {
 
         let mut start = 0;
         let mut copied = 0;
-        let mut due = 0;
+        // Each group is followed by `free / groups` free slots. This is their running total times `groups`.
+        let mut scaled_free = 0;
         self.index.move_groups(|tokens| {
             copied += tokens.len();
-            due += free as u64;
-            let next_start = copied + usize::try_from(due >> group_bits).unwrap_or(free);
+            scaled_free += free as u64;
+            let next_start = copied + usize::try_from(scaled_free >> group_bits).unwrap_or(free);
 
             // The slot after a group has the next token, or a copy of it.
             let next = self.packed.get(tokens.end).copied().unwrap_or(0);
+
             // Fixed lengths avoid unpredictable branches. The excess is truncated.
             match self.packed.get(tokens.start..).and_then(<[u64]>::first_chunk::<CHUNK>) {
                 Some(chunk) if tokens.len() <= CHUNK => spread.extend_from_slice(chunk),
                 _ => spread.extend(self.packed.get(tokens.clone()).into_iter().flatten()),
             }
             spread.truncate(start + tokens.len());
+
+            // Fill the free slots up to the next group, and return where this one starts.
             spread.extend([next; CHUNK / 2]);
             spread.resize(next_start, next);
             mem::replace(&mut start, next_start)

@@ -40,12 +40,18 @@ impl Rebalancer {
         let lacking: u64 = (0..).take(self.want.len()).map(|rank| self.deficit_of(rank)).sum();
         for _ in 0..lacking {
             let reached = self.reach();
-            let ends = (0..).zip(&reached).filter(|&(rank, _)| self.deficit_of(rank) > 0);
-            let best =
-                ends.filter_map(|(rank, reached)| reached.map(|reached| (reached.cost, reached.moves, rank)));
-            let Some((_, _, end)) = best.min() else { return };
+            let Some(end) = self.cheapest_end(&reached) else { return };
             self.walk_back(&reached, end);
         }
+    }
+
+    /// The node with a deficit that has the cheapest path. Ties go to the fewest moves, then to the first
+    /// name.
+    fn cheapest_end(&self, reached: &[Option<Reached>]) -> Option<Rank> {
+        let lacking = (0..).zip(reached).filter(|&(rank, _)| self.deficit_of(rank) > 0);
+        let paths = lacking.filter_map(|(rank, path)| path.map(|path| (path.cost, path.moves, rank)));
+        let (_cost, _moves, end) = paths.min()?;
+        Some(end)
     }
 
     /// The cheapest path to each node (Bellman 1958). No cycle has a negative cost, so a path has at most as
@@ -76,7 +82,7 @@ impl Rebalancer {
     }
 
     /// Tries the moves of one slot that could shorten a path: to nodes that had the slot before, and to nodes
-    /// whose current path costs more than a move to a new node.
+    /// whose current path costs more than a move to a new node. Returns whether any path got shorter.
     fn relax(
         &self,
         slot: usize,
@@ -84,20 +90,24 @@ impl Rebalancer {
         before: &[Option<Reached>],
         order: &[Rank],
     ) -> bool {
+        // A move starts at a missing replica, or at a node that has the slot and was reached before.
         let replicas = self.slots.of(slot);
         let missing = if replicas.len() < self.copies { Some((None, Reached::START)) } else { None };
         let held = replicas.iter().filter_map(|&rank| Some((Some(rank), path_to(before, rank)?)));
 
         let mut has_changed = false;
         for (from, path) in missing.into_iter().chain(held) {
+            // Taking a replica away from a node refunds what it cost to put it there.
             let cost = path.cost - from.map_or(0, |rank| self.cost_on(slot, rank));
             let to_new_node = Reached { cost: cost + 1, moves: path.moves + 1, by: Some(Hop { from, slot }) };
             let worse = order.iter().take_while(|&&to| to_new_node.is_better_than(path_to(before, to)));
 
             for &to in self.before.of(slot).iter().chain(worse) {
-                if self.has_group(slot, self.group_of(to), from) || Some(to) == from || self.is_draining(to) {
+                let shares_domain = self.has_group(slot, self.group_of(to), from);
+                if shares_domain || Some(to) == from || self.is_draining(to) {
                     continue;
                 }
+
                 let Some(known) = reached.get_mut(to as usize) else { continue };
                 let candidate = Reached { cost: cost + self.cost_on(slot, to), ..to_new_node };
                 if candidate.is_better_than(*known) {

@@ -2,6 +2,7 @@
 //! work of owners.
 
 use alloc::{vec, vec::Vec};
+use core::cmp::Reverse;
 
 use super::{Rank, Rebalancer, add, get};
 use crate::slots::apportion::{Claim, apportion};
@@ -23,11 +24,12 @@ impl Rebalancer {
     /// Gives each node its share of owned slots, as closely as its replicas permit: first by direct changes
     /// between two replicas, then along chains of slots. A slot keeps its owner unless that owns too many.
     pub(super) fn owners(&mut self) {
-        let mut owners = self.owned();
+        let mut owners = self.count_owners();
         self.promote_directly(&mut owners);
         self.promote_along_chains(&mut owners);
     }
 
+    /// Passes each slot whose owner has too many to the replica with the largest deficit.
     fn promote_directly(&mut self, owners: &mut Owners) {
         for slot in 0..self.slots.len() {
             let Some(from) = self.at(slot, 0) else { continue };
@@ -36,23 +38,26 @@ impl Rebalancer {
             }
 
             let replicas = self.slots.of(slot).iter().copied();
-            let most = replicas.max_by_key(|&rank| (owners.deficit_of(rank), core::cmp::Reverse(rank)));
-            if let Some(to) = most.filter(|&rank| owners.deficit_of(rank) > 0) {
+            let neediest = replicas.max_by_key(|&rank| (owners.deficit_of(rank), Reverse(rank)));
+            if let Some(to) = neediest.filter(|&rank| owners.deficit_of(rank) > 0) {
                 self.slots.promote(slot, to);
                 owners.transfer(from, to);
             }
         }
     }
 
+    /// Fills each remaining deficit along a chain of nodes, each of which passes one slot to the next.
     fn promote_along_chains(&mut self, owners: &mut Owners) {
         let lacking: u64 = (0..).take(owners.want.len()).map(|rank| owners.deficit_of(rank)).sum();
-        let mut owned = self.lists();
+        let mut owned = self.owned_slots();
 
         for _ in 0..lacking {
-            let Some((by, end)) = self.nearest(owners, &owned) else { return };
+            let Some((reached, end)) = self.nearest(owners, &owned) else { return };
+
+            // Follow the path backwards. Only its two ends change their number of slots.
             let mut to = end;
-            for _ in 0..by.len() {
-                let Some(&Reached::By { from, slot }) = by.get(to as usize) else { break };
+            for _ in 0..reached.len() {
+                let Some(&Reached::By { from, slot }) = reached.get(to as usize) else { break };
                 self.slots.promote(slot, to);
                 give(&mut owned, slot, from, to);
                 to = from;
@@ -62,7 +67,7 @@ impl Rebalancer {
     }
 
     /// The unpinned slots that each node owns.
-    fn lists(&self) -> Vec<Vec<usize>> {
+    fn owned_slots(&self) -> Vec<Vec<usize>> {
         let mut owned = vec![vec![]; self.want.len()];
         for slot in (0..self.slots.len()).filter(|&slot| !self.is_pinned(slot)) {
             if let Some(list) = self.at(slot, 0).and_then(|rank| owned.get_mut(rank as usize)) {
@@ -72,7 +77,8 @@ impl Rebalancer {
         owned
     }
 
-    fn owned(&self) -> Owners {
+    /// Counts the slots that each node owns, and decides how many it should own.
+    fn count_owners(&self) -> Owners {
         let nodes = self.want.len();
         let mut have = vec![0; nodes];
         let mut fixed = vec![0; nodes];
@@ -89,6 +95,7 @@ impl Rebalancer {
             }
         }
 
+        // A node owns at least its pinned slots, and at most those and the others of which it has a replica.
         let claim = |(rank, &weight): (Rank, &u64)| {
             let min = get(&fixed, rank);
             Claim { weight, min, max: min + get(&copies, rank), have: get(&have, rank) }
@@ -100,10 +107,11 @@ impl Rebalancer {
 
     /// A breadth-first search from the nodes that own too many slots to the nearest one that owns too few.
     fn nearest(&self, owners: &Owners, owned: &[Vec<usize>]) -> Option<(Vec<Reached>, Rank)> {
-        let mut by = vec![Reached::Not; owners.want.len()];
-        let mut queue: Vec<Rank> = (0..).take(by.len()).filter(|&rank| owners.owns_too_many(rank)).collect();
+        let mut reached = vec![Reached::Not; owners.want.len()];
+        let mut queue: Vec<Rank> =
+            (0..).take(reached.len()).filter(|&rank| owners.owns_too_many(rank)).collect();
         for &rank in &queue {
-            if let Some(place) = by.get_mut(rank as usize) {
+            if let Some(place) = reached.get_mut(rank as usize) {
                 *place = Reached::Start;
             }
         }
@@ -114,10 +122,10 @@ impl Rebalancer {
             next += 1;
             for &slot in owned.get(from as usize)? {
                 for &to in self.slots.of(slot) {
-                    let Some(place @ Reached::Not) = by.get_mut(to as usize) else { continue };
+                    let Some(place @ Reached::Not) = reached.get_mut(to as usize) else { continue };
                     *place = Reached::By { from, slot };
                     if owners.deficit_of(to) > 0 {
-                        return Some((by, to));
+                        return Some((reached, to));
                     }
                     queue.push(to);
                 }
@@ -127,6 +135,7 @@ impl Rebalancer {
     }
 }
 
+/// Moves a slot from one node's list to another's.
 fn give(owned: &mut [Vec<usize>], slot: usize, from: Rank, to: Rank) {
     if let Some(list) = owned.get_mut(from as usize) {
         list.retain(|&other| other != slot);
