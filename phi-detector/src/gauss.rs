@@ -37,6 +37,7 @@ pub fn phi(y: f64) -> f64 {
 /// Uses Newton's method on a convex function. Call it once per threshold. `target` must be positive and
 /// finite.
 pub fn quantile(target: f64) -> f64 {
+    // φ(0) is log₁₀ 2, about 0.301. Above that, φ grows like y²/2 · log₁₀ e.
     let mut y = if target < 0.301 { -1.0 } else { sqrt(2.0 * target / LOG10_E) };
     for _ in 0..NEWTON_MAX {
         let step = (phi(y) - target) / (hazard(y) * LOG10_E);
@@ -97,6 +98,9 @@ fn erfcx_asymptotic(x: f64) -> f64 {
 const ERFC_LIMIT: f64 = 26.2 * SQRT_2;
 /// The rounding error of `FRAC_1_SQRT_2`.
 const FRAC_1_SQRT_2_LOW: f64 = -4.833_646_656_726_457e-17;
+/// The maximum number of steps of Newton's method.
 const NEWTON_MAX: usize = 64;
+/// The longest such step, in standard deviations.
 const STEP_MAX: f64 = 8.0;
+/// By how many representable numbers the result is adjusted at most, in each direction.
 const ROUNDING_MAX: usize = 64;

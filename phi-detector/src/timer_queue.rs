@@ -20,14 +20,14 @@ pub(crate) struct TimerQueue {
     heap: Vec<(u64, u32)>,
     /// The first entry of each bucket, or [`NONE`].
     heads: Box<[u32]>,
-    /// The non-empty buckets of each level.
+    /// For each level, one bit per slot that says whether its bucket has entries.
     occupied: [u64; TimerQueue::LEVELS],
     /// The position of the wheel. No entry of the wheel is earlier, and the heap holds all entries up to and
     /// including the finest bucket around it.
     cursor: u64,
     /// A lower bound for all entries of the wheel; `u64::MAX` if it is empty.
     wheel_start: u64,
-    /// The bucket that `far_start` belongs to.
+    /// The bucket that `wheel_start` belongs to.
     wheel_bucket: u16,
     /// Whether the first entry was up to date when it was last checked.
     is_settled: bool,
@@ -78,7 +78,7 @@ impl TimerQueue {
     pub(crate) fn is_checked_by(&self, number: u32, at: u64) -> bool {
         match self.entries.get(number as usize).map(|entry| entry.location) {
             Some(Location::Heap(position)) => {
-                self.heap.get(position as usize).is_some_and(|(heap, _)| *heap <= at)
+                self.heap.get(position as usize).is_some_and(|(deadline, _)| *deadline <= at)
             }
             Some(Location::Wheel(bucket)) => self.start(bucket) <= at,
             Some(Location::Nowhere) | None => false,
@@ -93,7 +93,8 @@ impl TimerQueue {
             self.cursor = at;
         }
 
-        if at >> FINEST_BITS <= self.cursor >> FINEST_BITS {
+        // The heap holds everything up to the end of the finest bucket around the cursor.
+        if (at >> FINEST_BITS) <= (self.cursor >> FINEST_BITS) {
             self.push_heap(number, at);
         } else {
             self.link(number, at);
@@ -169,8 +170,10 @@ impl TimerQueue {
     fn first_bucket(&self) -> Option<(u64, u16)> {
         let mut first: Option<(u64, u16)> = None;
         for (level, &slots) in self.occupied.iter().enumerate().filter(|(_, slots)| **slots != 0) {
+            // Rotate the cursor's slot to bit 0. The lowest set bit is then the distance to the next entries.
             let here = (self.cursor >> shift(level)) & SLOT_MASK;
-            let ahead = u64::from(slots.rotate_right(u32::try_from(here).unwrap_or(0)).trailing_zeros());
+            let from_here = slots.rotate_right(u32::try_from(here).unwrap_or(0));
+            let ahead = u64::from(from_here.trailing_zeros());
             let bucket = bucket(level, (here + ahead) & SLOT_MASK);
             let start = self.start(bucket);
 
@@ -200,6 +203,7 @@ impl TimerQueue {
         let bucket = bucket(level, slot);
         let start = self.start(bucket);
 
+        // Push the entry to the front of the list of its bucket.
         let Some(head) = self.heads.get_mut(usize::from(bucket)) else { return };
         let next = core::mem::replace(head, number);
         if let Some(entry) = self.entries.get_mut(number as usize) {
@@ -219,6 +223,7 @@ impl TimerQueue {
         }
     }
 
+    /// Removes an entry from the list of its bucket.
     fn unlink(&mut self, number: u32, bucket: u16) {
         let Some(&Entry { next, previous, .. }) = self.entries.get(number as usize) else { return };
         if let Some(next) = self.entries.get_mut(next as usize) {
@@ -229,6 +234,7 @@ impl TimerQueue {
             return;
         }
 
+        // It was the first entry. If it was also the last, the bucket is empty now.
         if let Some(head) = self.heads.get_mut(usize::from(bucket)) {
             *head = next;
         }
@@ -304,11 +310,13 @@ impl TimerQueue {
     }
 }
 
+/// The binary logarithm of the width of a bucket at this level, in nanoseconds.
 #[expect(clippy::cast_possible_truncation, reason = "there are eight levels of 64 slots")]
 const fn shift(level: usize) -> u32 {
     FINEST_BITS + level as u32 * DIGIT_BITS
 }
 
+/// The index of a bucket: its level, followed by its slot within that level.
 #[expect(clippy::cast_possible_truncation, reason = "there are eight levels of 64 slots")]
 const fn bucket(level: usize, slot: u64) -> u16 {
     (level as u16) << DIGIT_BITS | slot as u16
@@ -318,5 +326,6 @@ const fn bucket(level: usize, slot: u64) -> u16 {
 const NONE: u32 = u32::MAX;
 /// A bucket of the finest level is 2²⁰ ns wide.
 const FINEST_BITS: u32 = 20;
+/// Each level has 2⁶ slots, and its buckets are 2⁶ times as wide as those of the level below.
 const DIGIT_BITS: u32 = 6;
 const SLOT_MASK: u64 = (1 << DIGIT_BITS) - 1;

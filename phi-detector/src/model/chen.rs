@@ -54,10 +54,13 @@ use crate::{
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Chen {
+    /// In nanoseconds, like `margin` and `shift`.
     interval: u64,
     margin: f64,
     pub(crate) shift: u64,
+    /// The number of errors in a full window: one fewer than its arrivals.
     pub(crate) errors: u16,
+    /// The binary logarithm of [`Chen::unit`].
     unit_bits: u8,
     pub(crate) two_windows: bool,
     pub(crate) numbered: bool,
@@ -209,7 +212,9 @@ impl Chen {
 /// The data that [`Chen`] keeps for one peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ChenStats {
+    /// The sum of the errors in the window, with the k-th oldest counted k times, in units.
     errors: i64,
+    /// Their plain sum.
     total: i64,
     /// How much the delay has grown since the last heartbeat that came at the sender's pace, in nanoseconds.
     backlog: u64,
@@ -217,8 +222,11 @@ pub struct ChenStats {
     pending_shift: u64,
     batches: Batches,
     assumed_shift: AssumedShift,
+    /// What was lost when the last error was rounded to units, in nanoseconds.
     carried: i32,
+    /// The number of errors in the window.
     len: u16,
+    /// The slot of the ring buffer that the next error takes.
     next: u16,
 }
 
@@ -290,6 +298,7 @@ impl Model for Chen {
         }
 
         let Some(slot) = ring.get_mut(usize::from(stats.next)) else { return Learned::Dropped };
+
         // Rounds to whole units, and carries the remainder over to the next error.
         let error = i64::try_from(error).unwrap_or(0) + i64::from(stats.carried);
         let half = (1 << self.unit_bits) >> 1;
@@ -322,6 +331,7 @@ impl Model for Chen {
     }
 }
 
+/// The bits of a stored error, without its sign.
 const ERROR_BITS: u32 = 31;
 /// 52 days. Up to here a float resolves nanoseconds, so horizons stay exact.
 const BACKLOG_MAX: i128 = 1 << 52;

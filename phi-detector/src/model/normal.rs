@@ -39,6 +39,7 @@ pub struct Normal<H = Window> {
     memory: H,
     pub(crate) deviation_min: f64,
     pub(crate) pause: f64,
+    /// The two assumed intervals with which a memory starts, in nanoseconds.
     pub(crate) prior: [u64; 2],
 }
 

@@ -89,8 +89,11 @@ impl<S> Peer<S> {
 /// All peers.
 #[derive(Clone, Debug)]
 pub(super) struct Peers<M: Model> {
+    /// By number, like `ids`.
     hot: Vec<Peer<M::Stats>>,
+    /// The ring buffers of all peers, one after the other.
     rings: Vec<u32>,
+    /// The length of one ring buffer.
     slots: usize,
     ids: Vec<NodeId>,
     numbers: HashMap<NodeId, u32, Mix>,

@@ -24,7 +24,7 @@ impl<M: Model> Monitor<M> {
             return Err(Refusal::NotHeard { peer: from });
         }
 
-        let began = peer.last;
+        let silence_began = peer.last;
         let (beat, silence) = peer.on_heartbeat(own, stamp);
         match beat {
             Beat::Stale => {
@@ -38,9 +38,10 @@ impl<M: Model> Monitor<M> {
                 out.emit(Event::Restarted { peer: from, generation });
             }
             Beat::Next { missed } => {
+                // The second outage in a row is learned: the peer has become slower.
                 let is_outage = self.config.unlearned.is_some_and(|level| peer.level > level);
                 peer.skipped_outage = is_outage && !peer.skipped_outage;
-                if peer.skipped_outage || !self.clock.no_pause_since(began) {
+                if peer.skipped_outage || !self.clock.no_pause_since(silence_began) {
                     self.counts.unlearned += 1;
                 } else {
                     let sample = Sample { interval: silence, missed };

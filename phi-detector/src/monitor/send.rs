@@ -23,7 +23,7 @@ pub(super) struct Schedule {
     /// The start of the current round.
     round_start: Time,
     round: u64,
-    /// The last slot of this round that has been handled.
+    /// The phase of the last slot of this round that has been handled.
     done: Option<u32>,
     next: Option<Next>,
 }
@@ -32,7 +32,7 @@ pub(super) struct Schedule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Next {
     is_of_next_round: bool,
-    /// Its time, in units of 2⁻³² of a round.
+    /// Its time, in units of 2⁻³² of a round: the number of the slot with its bits reversed.
     phase: u32,
 }
 
@@ -93,6 +93,7 @@ impl Schedule {
         }
 
         self.roll(now);
+        // If the time of the new slot has passed in this round, it is first due in the next one.
         let is_over = self.done.is_some_and(|done| phase <= done) || self.at(Next::this_round(phase)) < now;
         let added = Next { is_of_next_round: is_over, phase };
         self.next = self.next.map(|next| next.min(added));

@@ -146,14 +146,14 @@ impl Broadcast {
         // Peers reject more than a store can hold.
         let mut budget = self.config.repair_bytes_max.min(self.config.store_bytes_max);
         let mut attached = Vec::new();
-        let is_new = |entry: &&Arc<Entry>| snapshot.cut.contains(&entry.dot);
-        let (new, lost): (Vec<_>, Vec<_>) = self.store.values().partition(is_new);
+        let is_covered = |entry: &&Arc<Entry>| snapshot.cut.contains(&entry.dot);
+        let (covered, uncovered): (Vec<_>, Vec<_>) = self.store.values().partition(is_covered);
 
-        for entry in lost.into_iter().filter(|entry| cut.contains(&entry.dot)) {
+        for entry in uncovered.into_iter().filter(|entry| cut.contains(&entry.dot)) {
             budget = budget.checked_sub(entry_bytes(entry))?;
             attached.push(entry.clone());
         }
-        for entry in new {
+        for entry in covered {
             let Some(rest) = budget.checked_sub(entry_bytes(entry)) else { break };
             budget = rest;
             attached.push(entry.clone());
@@ -225,6 +225,7 @@ impl Broadcast {
     }
 }
 
+/// The first and the last dot of a range.
 pub(super) fn bounds(range: DotRange<Origin>) -> (Dot<Origin>, Dot<Origin>) {
     let DotRange { actor, first, last } = range;
     (Dot { actor, counter: first }, Dot { actor, counter: last })

@@ -33,13 +33,12 @@ impl Members {
 
     /// Whether the node is a member.
     pub fn contains(&self, node: NodeId) -> bool {
-        self.changes.get(&node).is_some_and(|changes| changes.iter().any(|change| change.admits))
+        self.changes.get(&node).is_some_and(|changes| any_admits(changes))
     }
 
     /// The members, sorted by id.
     pub fn iter(&self) -> impl Iterator<Item = NodeId> {
-        let is_member = |(_, changes): &(&NodeId, &Vec<Change>)| changes.iter().any(|change| change.admits);
-        self.changes.iter().filter(is_member).map(|(node, _)| *node)
+        self.changes.iter().filter(|(_, changes)| any_admits(changes)).map(|(node, _)| *node)
     }
 
     /// Applies a delivered message, if it is a membership change.
@@ -50,10 +49,15 @@ impl Members {
             Content::Remove(node) => (*node, false),
         };
 
+        // The new change replaces those that it causally follows, and the initial membership.
         let changes = self.changes.entry(node).or_default();
         let follows = |dot: &Dot<Origin>| entry.after.contains(dot) || dot.actor == entry.dot.actor;
         changes.retain(|change| change.by.as_ref().is_some_and(|by| !follows(by)));
         changes.push(Change { by: Some(entry.dot), admits });
         changes.sort();
     }
+}
+
+fn any_admits(changes: &[Change]) -> bool {
+    changes.iter().any(|change| change.admits)
 }

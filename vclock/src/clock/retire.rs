@@ -108,8 +108,10 @@ impl<A: Ord> VClock<A> {
             return Pruned { dropped: Self::new() };
         }
 
+        // The positions of the entries, by descending rank.
         let mut ranked: Vec<(R, usize)> = self.iter().enumerate().map(|(at, dot)| (rank(dot), at)).collect();
-        ranked.sort_by(|(left, first), (right, second)| right.cmp(left).then(first.cmp(second)));
+        ranked.sort_by(|(rank, at), (other_rank, other_at)| other_rank.cmp(rank).then(at.cmp(other_at)));
+
         let mut kept: Vec<usize> = ranked.iter().take(keep).map(|(_, at)| *at).collect();
         kept.sort_unstable();
 

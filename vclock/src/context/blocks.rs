@@ -36,11 +36,12 @@ impl Row {
         self.blocks.get_mut(at)
     }
 
+    /// The number of each block within the row, and its bits.
     fn iter(&self) -> impl Iterator<Item = (u64, u64)> {
         let mut present = self.present;
         self.blocks.iter().map(move |bits| {
             let number = u64::from(present.trailing_zeros());
-            present &= present - 1;
+            present &= present - 1; // clears the lowest bit
             (number, bits.get())
         })
     }
@@ -111,12 +112,14 @@ impl Blocks {
         }
     }
 
+    /// The number and the bits of the first block.
     pub(super) fn first(&self) -> Option<(u64, u64)> {
         let (number, row) = self.0.first_key_value()?;
         let (block, bits) = row.iter().next()?;
         Some((number * BLOCKS + block, bits))
     }
 
+    /// The number and the bits of the last block.
     pub(super) fn last(&self) -> Option<(u64, u64)> {
         let (number, row) = self.0.last_key_value()?;
         let block = u64::from(row.present.ilog2());
@@ -126,8 +129,7 @@ impl Blocks {
 
     /// The blocks with their numbers, in order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.0
-            .iter()
-            .flat_map(|(number, row)| row.iter().map(move |(block, bits)| (number * BLOCKS + block, bits)))
+        let rows = self.0.iter();
+        rows.flat_map(|(number, row)| row.iter().map(move |(block, bits)| (number * BLOCKS + block, bits)))
     }
 }

@@ -97,17 +97,17 @@ fn put_id(bits: &mut Writer, id: &Tree) {
     let mut next = Some(id.cursor());
     while let Some(id) = next.take().or_else(|| pending.pop()) {
         match id.halves() {
-            None => bits.put(id.low(), 3),
+            None => bits.put(id.low(), 3), // 000 or 001
             Some((left, right)) if left.is(0) => {
-                bits.put(1, 2);
+                bits.put(0b01, 2);
                 next = Some(right);
             }
             Some((left, right)) if right.is(0) => {
-                bits.put(2, 2);
+                bits.put(0b10, 2);
                 next = Some(left);
             }
             Some((left, right)) => {
-                bits.put(3, 2);
+                bits.put(0b11, 2);
                 pending.push(right);
                 next = Some(left);
             }
@@ -115,9 +115,14 @@ fn put_id(bits: &mut Writer, id: &Tree) {
     }
 }
 
+/// Writes the nodes in prefix order. A zero leaf below a parent is not written, because the parent's bits
+/// imply it:
+///
+/// | parent                 | left half is zero | right half is zero | neither |
+/// |------------------------|-------------------|--------------------|---------|
+/// | with the number 0      | `000`             | `001`              | `010`   |
+/// | followed by its number | `01100`           | `01101`            | `0111`  |
 fn put_history(bits: &mut Writer, history: &Tree) {
-    // Nodes are written in prefix order. A zero leaf below a parent is not written, because the parent's bits
-    // imply it.
     for (at, node) in history.nodes.iter().enumerate() {
         if node.is_leaf() {
             if node.base > 0 || at == 0 {
@@ -126,10 +131,10 @@ fn put_history(bits: &mut Writer, history: &Tree) {
             continue;
         }
 
-        let zero = |at: usize| history.nodes.get(at).is_some_and(|half| half.is_leaf() && half.base == 0);
+        let is_zero = |at: usize| history.nodes.get(at).is_some_and(|half| half.is_leaf() && half.base == 0);
         let left = at + 1;
         let right = left + history.nodes.get(left).map_or(1, |half| half.size);
-        match (zero(left), zero(right), node.base) {
+        match (is_zero(left), is_zero(right), node.base) {
             (true, _, 0) => bits.put(0b000, 3),
             (_, true, 0) => bits.put(0b001, 3),
             (_, _, 0) => bits.put(0b010, 3),
@@ -203,8 +208,9 @@ impl Decoder<'_> {
             }
 
             built.open(None);
-            pending.push(if halves & 1 == 0 { Next::Level(0) } else { Next::Tree(0) });
-            pending.push(if halves & 2 == 0 { Next::Level(0) } else { Next::Tree(0) });
+            // The right half first, so that the left one is decoded first.
+            pending.push(if halves & 0b01 == 0 { Next::Level(0) } else { Next::Tree(0) });
+            pending.push(if halves & 0b10 == 0 { Next::Level(0) } else { Next::Tree(0) });
         }
         Ok(built.finish())
     }
@@ -241,12 +247,12 @@ impl Decoder<'_> {
         Ok(built.finish())
     }
 
-    /// Reads an inner node of a history, after its first bit.
+    /// Reads an inner node of a history, after its first bit. [`put_history`] lists the codes.
     fn parent(&mut self, above: u64) -> Result<Parent, DecodeError> {
         match self.take(2)? {
-            0 => return Ok(Parent { base: above, zero_half: Some(Half::Left) }),
-            1 => return Ok(Parent { base: above, zero_half: Some(Half::Right) }),
-            2 => return Ok(Parent { base: above, zero_half: None }),
+            0b00 => return Ok(Parent { base: above, zero_half: Some(Half::Left) }),
+            0b01 => return Ok(Parent { base: above, zero_half: Some(Half::Right) }),
+            0b10 => return Ok(Parent { base: above, zero_half: None }),
             _ => {}
         }
 

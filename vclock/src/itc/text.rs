@@ -24,13 +24,14 @@ impl fmt::Debug for Stamp {
     }
 }
 
-fn write_tree(f: &mut fmt::Formatter<'_>, tree: &Tree, bases: bool) -> fmt::Result {
+/// The parents of a history have a base, `(base, left, right)`; those of an id have none, `(left, right)`.
+fn write_tree(f: &mut fmt::Formatter<'_>, tree: &Tree, has_bases: bool) -> fmt::Result {
     // For each open parent, whether its left half has been written.
     let mut open: Vec<bool> = Vec::new();
     for node in &tree.nodes {
         if !node.is_leaf() {
             f.write_str("(")?;
-            if bases {
+            if has_bases {
                 write!(f, "{}, ", node.base)?;
             }
             open.push(false);
@@ -38,6 +39,7 @@ fn write_tree(f: &mut fmt::Formatter<'_>, tree: &Tree, bases: bool) -> fmt::Resu
         }
 
         write!(f, "{}", node.base)?;
+        // Close the parents that this leaf completes.
         while let Some(left_written) = open.last_mut() {
             if !*left_written {
                 *left_written = true;
@@ -76,10 +78,12 @@ struct OpenParent {
     is_left_read: bool,
 }
 
-fn read_tree(scanner: &mut Scanner<'_>, bases: bool) -> Result<Tree, TextError> {
+/// Reads what [`write_tree`] writes, without recursion.
+fn read_tree(scanner: &mut Scanner<'_>, has_bases: bool) -> Result<Tree, TextError> {
     let start = *scanner;
     let Limits { nodes_max, depth_max } = Limits::default();
     let mut built = Builder::default();
+    // The numbers as they stand in the text, in prefix order.
     let mut written = Vec::new();
     let mut open: Vec<OpenParent> = Vec::new();
 
@@ -90,13 +94,13 @@ fn read_tree(scanner: &mut Scanner<'_>, bases: bool) -> Result<Tree, TextError> 
         }
 
         let is_parent = scanner.take('(');
-        let base = if is_parent && !bases { 0 } else { scanner.number()? };
+        let base = if is_parent && !has_bases { 0 } else { scanner.number()? };
         let above = open.last().map_or(0, |parent| parent.sum);
         let sum = above.checked_add(base).ok_or_else(|| node.mistake(TextMistake::TooLarge))?;
         written.push(base);
 
         if is_parent {
-            if bases {
+            if has_bases {
                 comma(scanner)?;
             }
             built.open(None);
@@ -119,11 +123,9 @@ fn read_tree(scanner: &mut Scanner<'_>, bases: bool) -> Result<Tree, TextError> 
     // The builder normalizes, so it changes exactly the trees that were not in normal form.
     let tree = built.finish();
     let is_normal = tree.nodes.iter().map(|node| &node.base).eq(&written);
-    if is_normal && (bases || written.iter().all(|value| *value <= 1)) {
-        Ok(tree)
-    } else {
-        Err(start.mistake(TextMistake::NotNormal))
-    }
+    // The leaves of an id are 0 or 1.
+    let is_valid = is_normal && (has_bases || written.iter().all(|value| *value <= 1));
+    if is_valid { Ok(tree) } else { Err(start.mistake(TextMistake::NotNormal)) }
 }
 
 fn comma(scanner: &mut Scanner<'_>) -> Result<(), TextError> {

@@ -25,11 +25,12 @@ impl<A: Serialize> Serialize for CausalContext<A> {
 
 impl Form {
     fn of(seen: &Seen) -> Self {
-        let bits = seen.blocks.iter().flat_map(|(block, bits)| {
+        // Each set bit, numbered from 0 across all blocks. Counters start at 1.
+        let positions = seen.blocks.iter().flat_map(|(block, bits)| {
             let first = block * u64::from(u64::BITS);
             (0..u64::BITS).filter(move |bit| (bits >> bit) & 1 == 1).map(move |bit| first + u64::from(bit))
         });
-        let above = bits.filter_map(|before| NonZeroU64::MIN.checked_add(before)).collect();
+        let above = positions.filter_map(|position| NonZeroU64::MIN.checked_add(position)).collect();
         Self { floor: seen.floor, above }
     }
 

@@ -176,9 +176,16 @@ pub(super) fn is_expression(line: &str) -> bool {
     line.contains("(?<event>") && line.contains("(?<clock>") && !line.starts_with(' ')
 }
 
-/// Reads the first lines of a file, which may define form and delimiter. Also returns their number; `None` if
-/// they define nothing.
-pub(super) fn header(text: &str) -> Result<Option<(Layout, Delimiter<'_>, usize)>, LogError> {
+/// What the first lines of a file define.
+pub(super) struct Header<'a> {
+    pub(super) layout: Layout,
+    pub(super) delimiter: Delimiter<'a>,
+    /// The number of these lines.
+    pub(super) lines: usize,
+}
+
+/// Reads the header of a file; `None` if it has none.
+pub(super) fn header(text: &str) -> Result<Option<Header<'_>>, LogError> {
     let mut lines = text.lines();
     let expression = lines.next().unwrap_or_default();
     if !is_expression(expression) {
@@ -188,9 +195,9 @@ pub(super) fn header(text: &str) -> Result<Option<(Layout, Delimiter<'_>, usize)
     let layout =
         Layout::of_expression(expression).ok_or(LogError { line: 1, mistake: LogMistake::Expression })?;
 
-    let delimiter =
-        Delimiter::new(lines.next().unwrap_or_default()).map_err(|mistake| LogError { line: 2, mistake })?;
-    Ok(Some((layout, delimiter, 2)))
+    let second_line = lines.next().unwrap_or_default();
+    let delimiter = Delimiter::new(second_line).map_err(|mistake| LogError { line: 2, mistake })?;
+    Ok(Some(Header { layout, delimiter, lines: 2 }))
 }
 
 /// Splits a line that looks like a host and its clock: a word, a space and the start of a JSON object.
@@ -208,8 +215,8 @@ pub(super) fn split(line: &str) -> Option<(&str, &str)> {
 pub(super) fn read_line(line: &str) -> Option<Result<(&str, VClock<String>), LogMistake>> {
     let (host, clock) = split(line)?;
     Some(match read_json(clock, host) {
-        Ok((clock, true)) => Ok((host, clock)),
-        Ok((_, false)) => Err(LogMistake::OwnHost),
+        Ok((clock, has_own_entry)) if has_own_entry => Ok((host, clock)),
+        Ok(_) => Err(LogMistake::OwnHost),
         Err(mut error) => {
             error.column += host.chars().count() + 1;
             Err(error.into())

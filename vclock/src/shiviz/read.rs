@@ -3,7 +3,7 @@ use core::{mem, str::FromStr};
 
 use super::{
     Event, Execution, Log, LogError, LogMistake,
-    layout::{Delimiter, Form, Layout, header, read_line, skip_words},
+    layout::{Delimiter, Form, Header, Layout, header, read_line, skip_words},
 };
 use crate::VClock;
 
@@ -16,10 +16,11 @@ impl FromStr for Log {
     fn from_str(text: &str) -> Result<Self, LogError> {
         // Some editors start UTF-8 files with a byte order mark.
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        if let Some((layout, delimiter, skipped)) = header(text)? {
-            return read(text, layout, delimiter, skipped);
+        if let Some(Header { layout, delimiter, lines }) = header(text)? {
+            return read(text, layout, delimiter, lines);
         }
 
+        // If no fallback fits either, report the error of the usual layout.
         let usual = guess(text).and_then(|form| read(text, Layout::new(form), Delimiter::Customary, 0));
         usual.or_else(|error| {
             let read = |layout| read(text, layout, Delimiter::Customary, 0).ok();
@@ -93,6 +94,7 @@ impl<'a> Parser<'a> {
     }
 
     fn line(&mut self, number: usize, line: &'a str, delimiter: Delimiter<'a>) -> Result<(), LogError> {
+        // The customary delimiter is only a guess, so it does not count within the text of an event.
         let is_inside = self.layout.form == Form::TextFirst && !self.text.is_empty();
         let is_certain = !matches!(delimiter, Delimiter::Customary);
         let label = if is_certain || !is_inside { delimiter.label(line) } else { None };

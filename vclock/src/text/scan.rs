@@ -35,6 +35,7 @@ impl<'a> Scanner<'a> {
         TextError { column, mistake }
     }
 
+    /// Takes this character if it comes next, and returns whether it did.
     pub(crate) fn take(&mut self, char: char) -> bool {
         let Some(after) = self.rest.strip_prefix(char) else { return false };
         self.rest = after;
@@ -148,7 +149,7 @@ impl<'a> Scanner<'a> {
         let open = *self;
         let mut name = String::new();
         let mut chars = self.rest.chars();
-        chars.next();
+        chars.next(); // the opening quote
 
         loop {
             let here = chars.as_str();
@@ -199,6 +200,7 @@ fn unicode(text: &str) -> Option<(char, &str)> {
     Some((char::from_u32(0x1_0000 + (high << 10) + low)?, after))
 }
 
+/// Parses one UTF-16 code unit of four hexadecimal digits, and returns the rest.
 fn unit(text: &str) -> Option<(u32, &str)> {
     let (digits, after) = text.split_at_checked(4)?;
     if !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {

@@ -59,7 +59,7 @@ pub trait Actor: Ord + Sized {
 
 /// The difference from the previous number. It wraps if they are out of order, and decoding reverses that;
 /// the clock checks the order.
-const fn rise(value: u64, before: Option<u64>) -> u64 {
+const fn delta(value: u64, before: Option<u64>) -> u64 {
     match before {
         None => value,
         Some(before) => value.wrapping_sub(before),
@@ -68,8 +68,8 @@ const fn rise(value: u64, before: Option<u64>) -> u64 {
 
 fn read_delta(before: Option<u64>, max: u64, reader: &mut Reader<'_>) -> Result<u64, DecodeError> {
     let too_large = reader.refused_here(Malformed::TooLarge);
-    let rise = reader.varint()?;
-    let value = before.unwrap_or(0).checked_add(rise);
+    let delta = reader.varint()?;
+    let value = before.unwrap_or(0).checked_add(delta);
     value.filter(|value| *value <= max).ok_or(too_large)
 }
 
@@ -79,11 +79,11 @@ macro_rules! numbers {
             const BYTES_MIN: usize = 1;
 
             fn encode(&self, before: Option<&Self>, out: &mut Vec<u8>) {
-                put_varint(rise(u64::from(*self), before.map(|before| u64::from(*before))), out);
+                put_varint(delta(u64::from(*self), before.map(|before| u64::from(*before))), out);
             }
 
             fn encoded_len(&self, before: Option<&Self>) -> usize {
-                varint_len(rise(u64::from(*self), before.map(|before| u64::from(*before))))
+                varint_len(delta(u64::from(*self), before.map(|before| u64::from(*before))))
             }
 
             fn decode(before: Option<&Self>, reader: &mut Reader<'_>) -> Result<Self, DecodeError> {

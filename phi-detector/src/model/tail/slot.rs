@@ -14,6 +14,7 @@ pub(super) struct Slot {
 }
 
 impl Slot {
+    /// From the lowest bit: 26 bits of the value, 5 bits of the code of `lost`, and the outlier flag.
     pub(super) const fn pack(self) -> u32 {
         let lost = code(self.lost) << VALUE_BITS;
         let outlier = (self.is_outlier as u32) << (u32::BITS - 1);
@@ -35,20 +36,27 @@ pub(super) const fn run(lost: u32) -> u32 {
     length(code(lost))
 }
 
+/// Encodes a number of lost heartbeats. Codes below [`EXACT`] stand for themselves, and the others for 16,
+/// 32, 64 and so on.
 const fn code(lost: u32) -> u32 {
     if lost < EXACT {
         return lost;
     }
 
+    // The bit below the highest one says whether the next power of two is nearer.
     let floor = lost.ilog2();
     let nearest = if (lost >> (floor - 1)) & 1 == 1 { floor + 1 } else { floor };
-    let code = nearest + (EXACT - EXACT.ilog2());
+    let code = nearest + EXPONENT_OFFSET;
     if code > CODE_MAX { CODE_MAX } else { code }
 }
 
+/// The number of lost heartbeats that a code stands for.
 const fn length(code: u32) -> u32 {
-    if code < EXACT { code } else { 1 << (code - (EXACT - EXACT.ilog2())) }
+    if code < EXACT { code } else { 1 << (code - EXPONENT_OFFSET) }
 }
 
+/// Smaller numbers are stored exactly.
 const EXACT: u32 = 16;
+/// The code of a power of two is its exponent plus this.
+const EXPONENT_OFFSET: u32 = EXACT - EXACT.ilog2();
 const CODE_MAX: u32 = 31;
