@@ -52,6 +52,7 @@ impl Errand {
         (self.first..=self.last).contains(&position)
     }
 
+    /// The same broadcast for another range; `None` if that is empty.
     fn part(self, first: u64, last: u64) -> Option<Self> {
         (first <= last).then_some(Self { first, last, ..self })
     }
@@ -132,7 +133,7 @@ impl Received {
             return true;
         }
 
-        let bit = |distance: u64| match distance {
+        let bit_at = |distance: u64| match distance {
             1..=Self::WINDOW => 1 << (distance - 1),
             _ => 0_u64,
         };
@@ -140,11 +141,12 @@ impl Received {
             let ahead = number - self.newest;
             let before = if ahead < Self::WINDOW { self.before << ahead } else { 0 };
             self.newest = number;
-            self.before = before | bit(ahead);
+            self.before = before | bit_at(ahead);
             return true;
         }
 
-        let bit = bit(self.newest - number);
+        // A number below the window has no bit, and counts as a duplicate.
+        let bit = bit_at(self.newest - number);
         let is_new = bit != 0 && self.before & bit == 0;
         self.before |= bit;
         is_new
@@ -260,6 +262,7 @@ impl Gossip {
         let is_own = matches!(broadcast.parent, Parent::Caller(_));
         let is_own_retry = is_own && broadcast.attempts > 0;
         let is_uplink_full = is_own_retry && self.is_still_queued(now, errand, self.group_progress());
+
         for &Delegation { subrange, delegate, .. } in &delegations {
             broadcast.unacked.push(subrange);
             if is_own_retry {
@@ -369,13 +372,13 @@ impl Gossip {
             progress.last_ack = now;
         }
 
+        // This node may forward the same message for several ranges.
         let of_message =
             Errand { first: 0, last: 0, ..subrange }..=Errand { first: u64::MAX, last: u64::MAX, ..subrange };
+        let is_covered = |other: &Errand| subrange.first <= other.first && other.last <= subrange.last;
         let mut done = Vec::new();
         for (errand, broadcast) in self.broadcasts.range_mut(of_message) {
-            broadcast
-                .unacked
-                .retain(|unacked| unacked.first < subrange.first || unacked.last > subrange.last);
+            broadcast.unacked.retain(|unacked| !is_covered(unacked));
             if broadcast.unacked.is_empty() {
                 done.push((*errand, broadcast.parent));
             }

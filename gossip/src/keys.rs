@@ -89,16 +89,13 @@ impl Gossip {
         true
     }
 
+    /// The bytes that a message has left for entries.
     fn capacity_for_entries(&self) -> usize {
-        self.capacity_for_claims(&Body::Keys {
-            node: NodeId(0),
-            life: 0,
-            after: 0,
-            upto: 0,
-            entries: Vec::new(),
-        })
+        let empty = Body::Keys { node: NodeId(0), life: 0, after: 0, upto: 0, entries: Vec::new() };
+        self.capacity_for_claims(&empty)
     }
 
+    /// The version up to which this node has the changes of a publisher.
     fn known_keys(&self, node: NodeId) -> u64 {
         self.published.get(&node).map_or(0, Published::upto)
     }
@@ -107,11 +104,8 @@ impl Gossip {
     pub(crate) fn want_keys(&mut self, now: Time, source: NodeId, node: NodeId, out: &mut OutboxOf<Self>) {
         let lacks =
             self.table.get(node).is_some_and(|row| row.status.is_live() && row.keys > self.known_keys(node));
-        if !lacks
-            || node == self.config.id
-            || source == self.config.id
-            || self.key_requests.contains_key(&node)
-        {
+        let involves_self = node == self.config.id || source == self.config.id;
+        if !lacks || involves_self || self.key_requests.contains_key(&node) {
             return;
         }
 
@@ -142,6 +136,7 @@ impl Gossip {
         self.want_keys(now, source, node, out);
     }
 
+    /// Responds with one page of the changes of `node` after the version `after`.
     pub(crate) fn on_want(&mut self, from: NodeId, node: NodeId, after: u64, out: &mut OutboxOf<Self>) {
         let Some(life) = self.table.get(node).map(|row| row.version.life) else { return };
         let Some(published) = self.published.get(&node).filter(|published| published.can_serve(after)) else {
@@ -175,6 +170,7 @@ impl Gossip {
         }
     }
 
+    /// Merges a page of the changes of `node`, and requests the next one if some are still missing.
     pub(crate) fn on_keys(
         &mut self,
         now: Time,

@@ -51,7 +51,7 @@ pub(crate) const fn position(id: NodeId) -> u64 {
     mixed ^ (mixed >> 32)
 }
 
-/// The bucket for this position.
+/// The bucket for this position: its top six bits.
 const fn bucket_at(position: u64) -> usize {
     (position >> 58) as usize
 }
@@ -144,8 +144,8 @@ impl Table {
         begin: usize,
         is_wanted: impl Fn(usize) -> bool,
     ) -> impl Iterator<Item = &Row> {
-        let (end, start) = self.rows.split_at(begin.min(self.rows.len()));
-        start.iter().chain(end).filter(move |row| is_wanted(bucket_at(position(row.id))))
+        let (before, from_begin) = self.rows.split_at(begin.min(self.rows.len()));
+        from_begin.iter().chain(before).filter(move |row| is_wanted(bucket_at(position(row.id))))
     }
 
     /// Adds a node that is not in the table.
@@ -210,6 +210,7 @@ impl Table {
         }
     }
 
+    /// Removes the node at this place from the list of live nodes.
     fn unlist(&mut self, mut place: usize) {
         // The probed ones stay in front.
         if place < self.probed {
@@ -238,6 +239,7 @@ impl Table {
             self.probed = 0;
         }
 
+        // One step of a Fisher-Yates shuffle.
         let left = self.live.len() - self.probed;
         let offset = usize::try_from(rng.below(left as u64)).unwrap_or(0);
         self.swap(self.probed, self.probed + offset);

@@ -217,7 +217,8 @@ impl Gossip {
 
     pub(crate) fn forget_old(&mut self, now: Time) {
         let old = self.gone.iter().filter(|(_, gone)| gone.since + self.config.forget_after <= now);
-        for id in old.map(|(id, _)| *id).collect::<Vec<_>>() {
+        let old: Vec<NodeId> = old.map(|(id, _)| *id).collect();
+        for id in old {
             self.forget(id);
         }
     }

@@ -52,6 +52,7 @@ impl Partial {
 pub(crate) struct Fetch {
     to: NodeId,
     after: Index,
+    /// The last entry of the incomplete snapshot, and the number of its chunks that have arrived.
     held: Option<(LogId, u32)>,
     at: Time,
 }
@@ -155,8 +156,8 @@ impl Log {
         let held = partial.map(|partial| (partial.last, partial.held.count()));
 
         let patience = self.config.heartbeat.saturating_mul(2);
-        let same = |fetch: &Fetch| (fetch.to, fetch.after, fetch.held) == (to, after, held);
-        if self.fetch.is_some_and(|fetch| same(&fetch) && now < fetch.at + patience) {
+        let is_same = |fetch: &Fetch| (fetch.to, fetch.after, fetch.held) == (to, after, held);
+        if self.fetch.is_some_and(|fetch| is_same(&fetch) && now < fetch.at + patience) {
             return;
         }
 
@@ -204,13 +205,13 @@ impl Log {
     ) {
         let Header { from, committed, .. } = header;
         let end = prev.index.plus(entries.len() as u64);
-        let copies =
+        let adopts_log =
             copies_vote && matches!(&self.state, State::Candidate(candidate) if candidate.fetches_from(from));
         if !self.is_valid_accept(prev, &entries) {
             self.counters.nonsense += 1;
             return;
         }
-        if matches!(self.state, State::Leader(_)) || !self.matches(prev) || (!copies && end > committed) {
+        if matches!(self.state, State::Leader(_)) || !self.matches(prev) || (!adopts_log && end > committed) {
             self.counters.stale += 1;
             return;
         }
@@ -224,7 +225,7 @@ impl Log {
         let is_new = committed.min(end) > self.committed;
         self.advance_commit(now, committed.min(end), out);
 
-        if copies && self.epoch() == epoch {
+        if adopts_log && self.epoch() == epoch {
             self.on_log_fetched(now, from, end, out);
             return;
         }
@@ -254,6 +255,7 @@ impl Log {
         has_dropped || self.snapshot_source(now).is_none()
     }
 
+    /// Stores a chunk of a snapshot, and installs the snapshot once it is complete.
     pub(crate) fn on_part(&mut self, now: Time, header: Header, chunk: Chunk, out: &mut OutboxOf<Self>) {
         let Header { from, committed, .. } = header;
         let Chunk { last, epoch, part, parts, bytes } = chunk;
@@ -277,7 +279,7 @@ impl Log {
         }
 
         let Some(partial) = self.partial.as_mut().filter(|partial| partial.is_of(from, last)) else { return };
-        let held = partial.held.count();
+        let count_before = partial.held.count();
         partial.held.insert(part, bytes, CHUNKS_PER_REQUEST as usize);
         let count = partial.held.count();
         if count == parts {
@@ -287,7 +289,7 @@ impl Log {
         }
 
         self.on_source_progress(now, from, count < parts || self.leader != Some(from));
-        let ends_request = count / CHUNKS_PER_REQUEST > held / CHUNKS_PER_REQUEST;
+        let ends_request = count / CHUNKS_PER_REQUEST > count_before / CHUNKS_PER_REQUEST;
         if count == parts || ends_request {
             self.request(now, from, out);
         }

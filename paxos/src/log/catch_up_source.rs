@@ -28,7 +28,8 @@ pub(crate) struct Serving {
 impl Serving {
     fn end_transfer(&mut self, to: NodeId) -> Option<Snapshot> {
         let place = self.transfers.iter().position(|(node, _)| *node == to)?;
-        Some(self.transfers.remove(place).1)
+        let (_, snapshot) = self.transfers.remove(place);
+        Some(snapshot)
     }
 
     /// The last index of the snapshot that this node was sent.
@@ -49,6 +50,9 @@ impl Serving {
 }
 
 impl Log {
+    /// Responds to a request for the entries after `after`, or for a snapshot if they are compacted. `held`
+    /// names the snapshot of which the requester has chunks, and their number. `copies_vote`: the requester
+    /// is a candidate that adopts this log, so it gets uncommitted entries, too.
     pub(crate) fn on_fetch(
         &mut self,
         now: Time,
@@ -120,7 +124,10 @@ impl Log {
     /// Continues the snapshot of which the receiver holds chunks, if this node still has it. Otherwise begins
     /// the latest one.
     fn send_chunks(&mut self, now: Time, to: NodeId, held: Option<(LogId, u32)>, out: &mut OutboxOf<Self>) {
-        let held_of = |snapshot: &Snapshot| held.filter(|(of, _)| *of == snapshot.last).map(|(_, held)| held);
+        let held_of = |snapshot: &Snapshot| match held {
+            Some((last, chunks)) if last == snapshot.last => Some(chunks),
+            Some(_) | None => None,
+        };
         let begun = self.serving.end_transfer(to).filter(|snapshot| held_of(snapshot).is_some());
         let Some(snapshot) = begun.or_else(|| self.snapshot.clone()) else { return };
 

@@ -5,7 +5,7 @@ use core::hash::{Hash, Hasher};
 
 use super::{LogEntry, LogIndex, batch::Batch};
 
-/// It takes 210 ms at 10 Mbit/s.
+/// The size up to which entries share a batch. Sending that much takes 210 ms at 10 Mbit/s.
 const PACKED_BYTES_MAX: usize = 256 << 10;
 
 /// The log after its base, in the batches that records and messages carry, so that all of them share the
@@ -130,6 +130,7 @@ impl<E: LogEntry> Store<E> {
             return 0;
         }
 
+        // Subtract all earlier batches, and the entries before `first` in its batch or among the unsealed.
         let first = index.max(self.base.index).next();
         let (begin, entries, offset) = match self.batches.get(self.place_of(first)) {
             Some(batch) => (batch.first, &*batch.entries, batch.offset.wrapping_sub(self.compacted_bytes)),
@@ -154,7 +155,8 @@ impl<E: LogEntry> Store<E> {
     pub fn entries_from(&self, first: E::Index) -> impl Iterator<Item = &E> {
         let later = &self.batches[self.place_of(first)..];
         let begin = later.first().map_or(self.last_sealed().next(), |batch| batch.first);
-        later.iter().flat_map(|batch| &*batch.entries).chain(&self.unsealed).skip(count(begin, first))
+        let sealed = later.iter().flat_map(|batch| &*batch.entries);
+        sealed.chain(&self.unsealed).skip(count(begin, first))
     }
 
     /// The position of the batch that holds the entry at `index`, or the number of batches if none does.
@@ -389,6 +391,7 @@ impl<E: LogEntry> Store<E> {
             let entries = &batch.entries;
             let next_bytes = later.first().map_or(0, |next| next.entries.bytes_bound());
             let fits = entries.len() <= wanted && entries.bytes_bound() <= limits.bytes;
+            // Large: it takes more than half of the limit, or the next batch would not fit in as well.
             let is_large = entries.bytes_bound() + next_bytes.max(limits.bytes / 2) > limits.bytes;
             let is_enough = entries.len() == wanted || is_large;
             if batch.first == first && fits && is_enough {

@@ -434,8 +434,15 @@ mod tests {
     #[test]
     fn a_duplicate_descriptor_does_not_keep_a_directory_locked() {
         let directory = tempfile::tempdir().unwrap();
-        let _of_writer = lock(directory.path()).unwrap().0.try_clone().unwrap();
-        let _of_reader = lock_shared(directory.path()).unwrap().unwrap().0.try_clone().unwrap();
+
+        let writer = lock(directory.path()).unwrap();
+        let _duplicate = writer.0.try_clone().unwrap();
+        drop(writer);
+
+        let reader = lock_shared(directory.path()).unwrap().unwrap();
+        let _duplicate = reader.0.try_clone().unwrap();
+        drop(reader);
+
         lock(directory.path()).unwrap();
     }
 }

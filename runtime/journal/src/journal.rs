@@ -362,6 +362,7 @@ mod tests {
         let thread = JournalThread::start(Arc::clone(folder), tail, frames.synced(), Box::new(|_| {}));
         let sizes =
             Sizes { generation: 0, file_bytes: 0, journal_bytes: 0, checkpoint_bytes: 0, pending: None };
+
         let held = opened.sources.into_iter().flat_map(Source::frames).map(|frame| frame.body).collect();
         (Journal::new(frames, opened.header.salt(), thread.unwrap(), sizes, Limits::default()), held)
     }
@@ -376,6 +377,7 @@ mod tests {
         for start in 0..3_u8 {
             let (mut journal, held) = open(&folder);
             assert!(held == expected, "{} records instead of {}", held.len(), expected.len());
+
             for (turn, bytes) in [10, BATCH_BYTES_ENCODED / 4, 10].into_iter().enumerate() {
                 for record in 0..20_u8 {
                     let record = Bytes::from(vec![start ^ record; bytes + usize::from(record)]);

@@ -205,6 +205,8 @@ fn latest_generation(folder: &Path, published: u64) -> Result<u64, JournalFolder
     Ok(latest)
 }
 
+/// Reads and checks the journals from the published generation up to `last`. Each is checked against the
+/// header of the next one, so this reads one file ahead.
 fn read_journals(folder: &Path, marker: &Marker, last: u64) -> Result<Vec<JournalFile>, JournalFolderError> {
     let mut journals = Vec::new();
     let mut first = marker.journal_first;
@@ -228,6 +230,7 @@ fn read_journals(folder: &Path, marker: &Marker, last: u64) -> Result<Vec<Journa
         }
 
         let journal = JournalFile::check(path, file, first, synced)?;
+        // Only the last journal may have a torn tail.
         if next.is_some() {
             if let Some(offset) = journal.torn_offset() {
                 return Err(JournalFolderError::Unfinished { path: journal.path, offset });

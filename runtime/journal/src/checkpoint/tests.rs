@@ -75,6 +75,7 @@ impl Disk {
         let sources = opened.sources.drain(..).flat_map(Source::frames);
         let numbers = sources.map(|frame| u64::from_le_bytes(frame.body[..].try_into().unwrap()));
         let highest = numbers.max().unwrap_or(0);
+
         let mut names: Vec<String> = fs::read_dir(&self.path)
             .unwrap()
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
@@ -201,13 +202,9 @@ fn a_lost_file_is_an_error() {
     };
     assert!(matches!(without("CURRENT"), JournalFolderError::Missing { .. }));
     assert!(matches!(without("journal-0"), JournalFolderError::Missing { .. }));
+
     files::create(&disk.path, 1, &files::new_header(2)).unwrap();
     checkpoint(1).complete(&disk.path, 1, 2).unwrap();
-    let without = |name: &str| {
-        let copy = disk.crashed();
-        fs::remove_file(copy.path.join(name)).unwrap();
-        copy.reopen().unwrap_err()
-    };
     assert!(matches!(without("CURRENT"), JournalFolderError::Missing { .. }));
     assert!(matches!(without("checkpoint-1"), JournalFolderError::Missing { .. }));
     assert!(matches!(without("journal-1"), JournalFolderError::Missing { .. }));

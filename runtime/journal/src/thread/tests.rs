@@ -81,6 +81,7 @@ fn a_full_disk_is_reported_and_nothing_is_acknowledged() {
     let (thread, _, _temporary) = start(|_| FullDisk);
     thread.append(&mut batch(b"record", Some(1), 1));
     let progress = wait(&thread, |progress| progress.ended);
+
     let failure = progress.failure.unwrap();
     assert_eq!(failure.source.kind(), io::ErrorKind::StorageFull);
     assert!(failure.to_string().starts_with("disk full while writing "), "{failure}");
@@ -100,10 +101,11 @@ fn batches_are_written_in_order_and_records_without_a_ticket_cost_no_sync() {
     }
 
     let progress = wait(&thread, |progress| progress.ticket == Ticket(10));
-    assert!(progress.sequence == 100 && progress.failure.is_none());
-    assert!((1..=10).contains(&syncs.load(Ordering::Relaxed)), "{} syncs", syncs.load(Ordering::Relaxed));
-
+    assert_eq!(progress.sequence, 100);
+    assert!(progress.failure.is_none());
     let synced = syncs.load(Ordering::Relaxed);
+    assert!((1..=10).contains(&synced), "{synced} syncs");
+
     thread.append(&mut batch(&[101], None, 101));
     expected.push(101);
     drop(thread);
@@ -182,24 +184,30 @@ fn next(done: &mpsc::Receiver<Done>) -> Done {
     done.recv_timeout(TIMEOUT).expect("the disk is used")
 }
 
-type Controls = (mpsc::Receiver<Done>, mpsc::Sender<io::Result<()>>);
+/// The test's end of a [`ScriptedDisk`].
+struct Controls {
+    done: mpsc::Receiver<Done>,
+    sync: mpsc::Sender<io::Result<()>>,
+}
 
 fn start_scripted() -> (JournalThread, Controls, tempfile::TempDir) {
     let (operations, done) = mpsc::channel();
     let (sync, syncs) = mpsc::channel();
     let (thread, _, temporary) = start(|_| ScriptedDisk { operations, syncs });
-    (thread, (done, sync), temporary)
+    (thread, Controls { done, sync }, temporary)
 }
 
 #[test]
 fn nothing_is_acknowledged_before_its_sync_has_returned() {
-    let (thread, (done, sync), _temporary) = start_scripted();
+    let (thread, Controls { done, sync }, _temporary) = start_scripted();
     for number in 1..=20 {
         thread.append(&mut batch(b"record", Some(number), number));
         assert_eq!(next(&done), Done::Appended(b"record".to_vec()));
         assert_eq!(next(&done), Done::SyncBegun);
+
         let meanwhile = thread.progress();
         assert_eq!((meanwhile.ticket, meanwhile.sequence), (Ticket(number - 1), number - 1));
+
         sync.send(Ok(())).unwrap();
         let after = wait(&thread, |progress| progress.ticket != Ticket(number - 1));
         assert_eq!((after.ticket, after.sequence), (Ticket(number), number));
@@ -208,10 +216,11 @@ fn nothing_is_acknowledged_before_its_sync_has_returned() {
 
 #[test]
 fn batches_that_arrive_during_a_sync_share_the_next_one() {
-    let (thread, (done, sync), _temporary) = start_scripted();
+    let (thread, Controls { done, sync }, _temporary) = start_scripted();
     thread.append(&mut batch(b"a", Some(1), 1));
     assert_eq!(next(&done), Done::Appended(b"a".to_vec()));
     assert_eq!(next(&done), Done::SyncBegun);
+
     for number in 2..=9 {
         thread.append(&mut batch(b"b", Some(number), number));
     }
@@ -219,19 +228,22 @@ fn batches_that_arrive_during_a_sync_share_the_next_one() {
     assert_eq!(next(&done), Done::Appended(b"bbbbbbbb".to_vec()));
     assert_eq!(next(&done), Done::SyncBegun);
     assert_eq!(thread.progress().ticket, Ticket(1));
+
     sync.send(Ok(())).unwrap();
     assert_eq!(wait(&thread, |progress| progress.ticket > Ticket(1)).ticket, Ticket(9));
 }
 
 #[test]
 fn after_a_failed_sync_the_unsynced_end_is_truncated_and_the_thread_ends() {
-    let (thread, (done, sync), _temporary) = start_scripted();
+    let (thread, Controls { done, sync }, _temporary) = start_scripted();
     thread.append(&mut batch(b"kept", Some(1), 1));
     sync.send(Ok(())).unwrap();
     wait(&thread, |progress| progress.ticket == Ticket(1));
+
     thread.append(&mut batch(b"lost", Some(2), 2));
     sync.send(Err(io::ErrorKind::StorageFull.into())).unwrap();
     thread.append(&mut batch(b"late", Some(3), 3));
+
     let end = wait(&thread, |progress| progress.ended);
     assert_eq!((end.ticket, end.sequence), (Ticket(1), 1));
     assert_eq!(end.failure.unwrap().source.kind(), io::ErrorKind::StorageFull);
