@@ -147,6 +147,7 @@ impl Image {
         self.chunks.as_ref().is_some_and(|chunks| chunks.end.is_continued_by(from, changes))
     }
 
+    /// Merges a peer's changes. Chunks are collected, and merged together when the last one arrives.
     fn learn(&mut self, from: NodeId, changes: &Changes) {
         let earlier = if self.continues(from, changes) { self.chunks.take() } else { None };
         let Changes { since, seen, keys, .. } = changes;
@@ -235,6 +236,7 @@ impl Image {
 
     /// Calls `record` with records that rebuild this image.
     pub(crate) fn checkpoint(&self, node: NodeId, bytes_max: usize, record: &mut dyn FnMut(Record)) {
+        // The keys, as a full state from this node itself.
         let learned = |from, changes| Record::Learned { from, is_answer: false, changes };
         let mut changes = self.changes(None, false, bytes_max);
         while let Some(upto) = changes.upto().cloned() {
@@ -243,6 +245,7 @@ impl Image {
         }
         record(learned(node, changes));
 
+        // The incarnation, and an empty response for each member that is no longer missing.
         if let Some(origin) = self.origin {
             record(Record::Born { origin, missing: self.others.clone() });
             for from in self.others.iter().filter(|node| !self.missing.contains(node)) {
@@ -251,6 +254,7 @@ impl Image {
             }
         }
 
+        // An unfinished transfer, as one chunk per key.
         let Some(Chunks { since, end, keys, .. }) = &self.chunks else { return };
         let ChunkEnd { from, upto, seen, purged } = end;
         let mut since = since.clone();

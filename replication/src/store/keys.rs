@@ -30,7 +30,7 @@ pub(crate) struct Keys {
     /// Entries without versions are free.
     entries: Vec<Entry>,
     free: Vec<u32>,
-    /// Finds the entry of a key.
+    /// Finds the entry of a key. Here and below, a `u32` is a position in `entries`.
     index: HashTable<u32>,
     /// The key of the hash function, so that clients cannot choose keys that collide.
     secret: u64,
@@ -51,10 +51,10 @@ struct Entry {
 impl Keys {
     /// Hashes with this secret from now on.
     pub(crate) fn rehash(&mut self, secret: u64) {
-        let hash = |entry: &u32| hash(secret, &self.entries[*entry as usize].key);
+        let hash_of = |entry: &u32| hash(secret, &self.entries[*entry as usize].key);
         let mut index = HashTable::with_capacity(self.index.len());
         for entry in self.index.drain() {
-            index.insert_unique(hash(&entry), entry, hash);
+            index.insert_unique(hash_of(&entry), entry, hash_of);
         }
         self.index = index;
         self.secret = secret;
@@ -67,7 +67,7 @@ impl Keys {
     /// Whether this write is still current.
     pub(crate) fn has(&self, dot: Dot) -> bool {
         let versions = self.versions_at(self.dots.entry_of(dot));
-        versions.iter().any(|version| version.dot == dot)
+        has_dot(versions, dot)
     }
 
     /// The number of keys, including those that have only tombstones.
@@ -118,12 +118,16 @@ impl Keys {
         let entry = self.find(key);
         let ours = self.versions_at(entry);
 
-        let is_listed = |held: &Version| theirs.iter().any(|version| version.dot == held.dot);
-        let is_needed = |held: &Version| held.value.is_none() && !theirs.iter().any(|new| covers(new, held));
-        let stays = |held: &&Version| is_needed(held) || !their_clock.contains(held.dot) || is_listed(held);
+        let is_theirs_too = |held: &Version| has_dot(theirs, held.dot);
+        let is_needed_tombstone =
+            |held: &Version| held.value.is_none() && !theirs.iter().any(|new| covers(new, held));
+        let stays = |held: &&Version| {
+            is_needed_tombstone(held) || !their_clock.contains(held.dot) || is_theirs_too(held)
+        };
         let is_new = |version: &&Version| !our_clock.contains(version.dot);
 
-        let new = if ours.iter().any(|held| stays(&held)) || !theirs.iter().all(|version| is_new(&version)) {
+        let keeps_any = ours.iter().any(|held| stays(&held));
+        let new = if keeps_any || !theirs.iter().all(|version| is_new(&version)) {
             sorted(ours.iter().filter(stays).cloned(), theirs.iter().filter(is_new).cloned())
         } else {
             theirs.clone() // the usual case: a later write has replaced all that this node has
@@ -143,7 +147,9 @@ impl Keys {
 
     /// The last of the first `max` tombstones of an origin up to this dot.
     pub(crate) fn purgeable(&self, upto: Dot, max: usize) -> Option<Dot> {
-        self.tombstones.range(first(upto)..=upto).take(max).last().map(|(dot, _)| *dot)
+        let tombstones = self.tombstones.range(first(upto)..=upto);
+        let (dot, _) = tombstones.take(max).last()?;
+        Some(*dot)
     }
 
     /// Purges the tombstones of an origin up to this dot.
@@ -167,14 +173,17 @@ impl Keys {
         let old = mem::replace(&mut held.versions, new);
         let new = &held.versions;
 
-        for version in old.iter().filter(|old| !new.iter().any(|new| new.dot == old.dot)) {
+        let removed = old.iter().filter(|version| !has_dot(new, version.dot));
+        for version in removed {
             self.versions -= 1;
             self.bytes -= size(key, version.value.as_ref());
             if version.value.is_none() {
                 self.tombstones.remove(&version.dot);
             }
         }
-        for version in new.iter().filter(|new| !old.iter().any(|old| old.dot == new.dot)) {
+
+        let added = new.iter().filter(|version| !has_dot(&old, version.dot));
+        for version in added {
             self.versions += 1;
             self.bytes += size(key, version.value.as_ref());
             self.dots.add(version.dot, entry);
@@ -196,7 +205,7 @@ impl Keys {
         }
         self.dots.retain(|dot, entry| {
             let Some(held) = self.entries.get(entry as usize) else { return false };
-            held.versions.iter().any(|version| version.dot == dot)
+            has_dot(&held.versions, dot)
         });
     }
 
@@ -213,6 +222,7 @@ impl Keys {
         self.index.find(hash(self.secret, key), is_same).copied()
     }
 
+    /// Adds an entry without versions for a new key.
     fn insert(&mut self, key: &Bytes) -> u32 {
         let new = Entry { key: key.clone(), versions: Versions::default() };
         let entry = if let Some(entry) = self.free.pop() {
@@ -245,9 +255,9 @@ impl Keys {
 /// Omits the secret.
 impl fmt::Debug for Keys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_map()
-            .entries(self.since(&Clock::default()).map(|(_, key, versions)| (key, versions)))
-            .finish()
+        let nothing = Clock::default();
+        let keys = self.since(&nothing).map(|(_, key, versions)| (key, versions));
+        f.debug_map().entries(keys).finish()
     }
 }
 
@@ -265,6 +275,11 @@ impl Hash for Keys {
             (key, versions).hash(state);
         }
     }
+}
+
+#[inline]
+fn has_dot(versions: &[Version], dot: Dot) -> bool {
+    versions.iter().any(|version| version.dot == dot)
 }
 
 fn hash(secret: u64, key: &[u8]) -> u64 {

@@ -25,7 +25,8 @@ impl Store {
             }
         }
 
-        if self.download.is_none() && self.peers.iter().all(|peer| peer.inbox.waits_since().is_none()) {
+        let is_idle = |peer: &Peer| peer.inbox.waits_since().is_none();
+        if self.download.is_none() && self.peers.iter().all(is_idle) {
             self.check_at = None;
             return;
         }

@@ -72,6 +72,7 @@ impl Store {
         None
     }
 
+    /// Issues the record of a delta, unless it brings nothing new, and arranges its acknowledgement.
     fn apply(&mut self, slot: usize, delta: Delta, out: &mut OutboxOf<Self>) {
         let Delta { mut changes, wants_ack, is_answer, answered } = delta;
         let Some(peer) = self.peers.get_mut(slot) else { return };
@@ -103,8 +104,9 @@ impl Store {
     /// Whether this node has the base state of a delta. A later chunk may lack tombstones that its sender has
     /// purged since the first one, so it cannot start another transfer.
     pub(crate) fn has_base_state(&self, changes: &Changes) -> bool {
-        let is_first = |since: &Clock| changes.part.as_ref().is_none_or(|part| since.includes(&part.purged));
-        changes.since.as_ref().is_none_or(|since| self.issued.includes(since) && is_first(since))
+        let includes_purged =
+            |since: &Clock| changes.part.as_ref().is_none_or(|part| since.includes(&part.purged));
+        changes.since.as_ref().is_none_or(|since| self.issued.includes(since) && includes_purged(since))
     }
 
     /// Whether a peer has not responded since this node's disk was empty, and no pending record says that it

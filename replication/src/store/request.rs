@@ -180,6 +180,8 @@ impl Store {
                 *admission = Admission::Held(*asked);
                 return false;
             }
+
+            // A write that was held back is rejected if it has too little time left to complete.
             let is_late = due.since(now) < window.time_needed();
             if is_late && matches!(admission, Admission::Held(_)) {
                 refusal = Some(Refusal::Busy);
@@ -188,6 +190,7 @@ impl Store {
             }
         }
 
+        // Without a dot, the counter of this origin is exhausted.
         let (Some(dot), None) = (dot, refusal) else {
             let command = Command::Put {
                 key: mem::take(key),

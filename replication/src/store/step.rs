@@ -66,8 +66,8 @@ impl Store {
             Message::Have { seen } | Message::Ask { seen, .. } => seen,
         };
         let is_new = |dot: &Dot| self.issued.get(dot.actor) == 0;
-        let new = seen.iter().filter(is_new).count();
-        let has_too_many_origins = new > 0 && self.issued.len() + new >= ORIGINS_MAX;
+        let new_origins = seen.iter().filter(is_new).count();
+        let has_too_many_origins = new_origins > 0 && self.issued.len() + new_origins >= ORIGINS_MAX;
         if has_too_many_origins || !is_well_formed(seen, &message) {
             self.counters.nonsense += 1;
             return;
@@ -112,12 +112,12 @@ impl Store {
     /// then needs a new origin, or it would reuse the dots (write ids) of the lost writes.
     fn detect_disk_loss(&mut self, seen: &Clock, out: &mut OutboxOf<Self>) {
         let is_own = |origin: Origin| origin.node == self.config.id;
-        let lost = |dot: &Dot| is_own(dot.actor) && !self.issued.contains(*dot);
-        if !seen.iter().any(|dot| lost(&dot)) {
+        let is_lost = |dot: &Dot| is_own(dot.actor) && !self.issued.contains(*dot);
+        if !seen.iter().any(|dot| is_lost(&dot)) {
             return;
         }
 
-        if seen.iter().any(|dot| lost(&dot) && self.origin() == Some(dot.actor)) {
+        if seen.iter().any(|dot| is_lost(&dot) && self.origin() == Some(dot.actor)) {
             let origin = self.draw_origin();
             self.begin(origin, out);
         }
@@ -145,6 +145,7 @@ impl Store {
             return;
         }
 
+        // Apply the durable records to the image, and push this node's writes to its peers in batches.
         let mut batch = Batch::default();
         let mut has_chunk = false;
         while let Some((_, record)) = pop_front_if(&mut self.unsynced, |(ticket, _)| is_covered(*ticket)) {
@@ -166,11 +167,13 @@ impl Store {
                 Record::Learned { changes, .. } if changes.part.is_some() => has_chunk = true,
                 Record::Learned { .. } | Record::Purged { .. } => {}
             }
+
             let applied = self.disk.apply(&record);
             debug_assert!(applied.is_ok(), "a record is only issued if it follows: {applied:?}");
         }
         self.push(now, &batch, out);
 
+        // The peers' states that waited for these records now count as included.
         for peer in &mut self.peers {
             while let Some(later) = pop_front_if(&mut peer.later, |later| is_covered(later.ticket)) {
                 peer.include(later.state, later.answered);
