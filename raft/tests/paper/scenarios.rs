@@ -440,3 +440,27 @@ pub(crate) fn replaced_entries_do_not_make_a_snapshot_durable() {
     assert!(early < Index(3));
     assert_eq!(highest_acknowledged(&lab), Index(3));
 }
+
+/// The commit index jumps over two long batches and into a third. Joining them would copy their entries.
+#[test]
+pub(crate) fn long_batches_are_delivered_one_by_one_up_to_the_commit_index() {
+    let mut lab = three();
+    let commands: Vec<_> = (0..120).map(|number: u8| vec![number]).collect();
+    let appends = [(at(0, 0), Index::ZERO), (at(1, 40), Index::ZERO), (at(1, 80), Index(115))];
+    for (batch, (prev, committed)) in commands.chunks(40).zip(appends) {
+        let entry = |data: &Vec<u8>| Entry { term: Term(1), payload: Payload::Data(data.clone().into()) };
+        let body = Body::Append { prev, entries: batch.iter().map(entry).collect(), committed, round: 0 };
+        lab.feed(id(1), Input::Receive { from: id(3), message: Message { term: Term(1), body } });
+    }
+    lab.isolate(id(1));
+    lab.run();
+
+    let mut delivered = Vec::new();
+    for event in lab.events(id(1)) {
+        if let Event::Committed { first, entries } = event {
+            delivered.push((first.0, entries.len()));
+        }
+    }
+    assert_eq!(delivered, [(1, 40), (41, 40), (81, 35)]);
+    assert_eq!(lab.applied(id(1)), commands[..115]);
+}
