@@ -1,20 +1,29 @@
 //! Persistent state machines under random faults: crashes, power failures, replaced members, slow databases,
 //! and a bad network.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
-use quorate_machine::{NodeId, Rng};
-use quorate_replica::{Change, Command, Event, persistent::Message};
+use quorate_machine::{NodeId, Rng, Time};
+use quorate_replica::{Change, Command, Config, Event, persistent::Message};
 use quorate_sim::depth::is_full;
 
-use crate::databases::{Cluster, TICK};
+use crate::{
+    databases::{Cluster, TICK, config},
+    persistent::SECOND,
+};
+
+const LARGE_WRITE_BYTES: usize = 400_000;
+const TRAILING_LOG_BYTES: usize = 8 << 20;
 
 #[test]
 pub(crate) fn no_write_is_lost_and_all_members_catch_up() {
     let (mut reached, seeds) = (Reached::default(), if is_full() { 20 } else { 1 });
     for seed in 0..seeds {
         println!("seed {seed}");
-        Run::new(seed, &mut reached).run();
+        Run::new(Cluster::new(seed), &mut reached).run(40);
     }
     println!("{reached:?}");
     assert!(reached.acknowledged > 0, "{reached:?}");
@@ -26,6 +35,30 @@ pub(crate) fn no_write_is_lost_and_all_members_catch_up() {
     }
 }
 
+/// The size after which a database syncs early is no setting, so it cannot be scaled down.
+#[test]
+pub(crate) fn no_write_is_lost_while_databases_sync_early() {
+    let mut reached = Reached::default();
+    let seeds = if is_full() { 20 } else { 1 };
+    for seed in 0..seeds {
+        println!("seed {seed}");
+        let cluster = Cluster::with(seed, with_large_log, |ledger| ledger);
+        cluster.byte_takes.set(Duration::from_nanos(10));
+        Run { has_large_writes: true, ..Run::new(cluster, &mut reached) }.run(8);
+    }
+
+    println!("{reached:?}");
+    assert!(reached.early_syncs > 0, "{reached:?}");
+    assert!(!is_full() || reached.crashes_after_early_sync > 0 && reached.installs > 0, "{reached:?}");
+}
+
+/// A compaction is due when the log exceeds its trailing part by half of `snapshot_log_bytes_min` or more.
+fn with_large_log(id: NodeId) -> Config {
+    let mut raft = quorate_raft::Config::new(id, config(id).raft.voters);
+    raft.log_bytes_max = 4 * TRAILING_LOG_BYTES;
+    Config { snapshot_log_bytes_min: TRAILING_LOG_BYTES as u64 / 2, ..Config::new(raft) }
+}
+
 #[derive(Debug, Default)]
 struct Reached {
     acknowledged: usize,
@@ -34,24 +67,45 @@ struct Reached {
     ahead_of_log: u64,
     replaced: u64,
     installs: u64,
+    /// Syncs that neither the interval nor a compaction has caused.
+    early_syncs: u64,
+    /// Crashes of a node whose latest sync was such a one.
+    crashes_after_early_sync: u64,
+}
+
+/// The latest sync of a node's database.
+#[derive(Clone, Copy)]
+struct LatestSync {
+    index: u64,
+    at: Time,
+    is_early: bool,
 }
 
 struct Run<'a> {
     cluster: Cluster,
     reached: &'a mut Reached,
     last_id: u64,
+    has_large_writes: bool,
+    syncs: BTreeMap<NodeId, LatestSync>,
     /// Lost messages that arrive after all.
     late: VecDeque<(NodeId, NodeId, Message)>,
 }
 
 impl<'a> Run<'a> {
-    fn new(seed: u64, reached: &'a mut Reached) -> Self {
-        Self { cluster: Cluster::new(seed), reached, last_id: 3, late: VecDeque::new() }
+    fn new(cluster: Cluster, reached: &'a mut Reached) -> Self {
+        Self {
+            cluster,
+            reached,
+            last_id: 3,
+            has_large_writes: false,
+            syncs: BTreeMap::new(),
+            late: VecDeque::new(),
+        }
     }
 
-    fn run(mut self) {
+    fn run(mut self, faults: usize) {
         self.isolate(None);
-        for _ in 0..40 {
+        for _ in 0..faults {
             self.fault();
             let span = self.cluster.rng.span(TICK..Duration::from_millis(1500));
             (0..span.as_millis() / TICK.as_millis()).for_each(|_| self.tick());
@@ -73,10 +127,37 @@ impl<'a> Run<'a> {
                 25..=28 => self.cluster.read(node, Command::ReadBarrier),
                 29..=32 => self.cluster.read(node, Command::Read(|ledger| ledger.applied)),
                 33..=40 => self.deliver_late(),
+                41..=44 if self.has_large_writes => self.cluster.write(node, LARGE_WRITE_BYTES),
                 _ => {}
             }
         }
         self.cluster.tick();
+
+        if self.has_large_writes {
+            for id in self.cluster.running() {
+                self.observe_sync(id);
+            }
+        }
+    }
+
+    /// A sync counts as early if it comes well within the interval, and neither a compaction nor a stream can
+    /// have asked for it.
+    fn observe_sync(&mut self, id: NodeId) {
+        let now = self.cluster.lab.now();
+        let index = self.cluster.ledger(id).synced();
+        let latest = self.syncs.entry(id).or_insert(LatestSync { index, at: now, is_early: false });
+        if index == latest.index {
+            return;
+        }
+
+        let raft = self.cluster.lab.node(id).unwrap().raft();
+        let snapshot = raft.status().snapshot.index;
+        let has_short_log = raft.log_bytes_after(snapshot) < TRAILING_LOG_BYTES + TRAILING_LOG_BYTES / 4;
+        let has_no_stream = self.cluster.counters(id).bytes_received == 0;
+        let is_early = now.since(latest.at) < SECOND / 2 && has_short_log && has_no_stream;
+
+        *latest = LatestSync { index, at: now, is_early };
+        self.reached.early_syncs += u64::from(is_early);
     }
 
     /// Has a lost message arrive, and keeps it to arrive again.
@@ -121,6 +202,9 @@ impl<'a> Run<'a> {
             self.cluster.cut_power(id);
         }
         self.reached.crashes += 1;
+        let is_after_early_sync = self.syncs.remove(&id).is_some_and(|sync| sync.is_early);
+        self.reached.crashes_after_early_sync += u64::from(is_after_early_sync);
+
         let wal = self.cluster.lab.disk(id).unwrap().last().0;
         self.reached.ahead_of_log += u64::from(self.cluster.closed[&id].applied > wal);
     }

@@ -4,13 +4,13 @@
 
 use std::time::Duration;
 
-use quorate_machine::{NodeId, Rng};
-use quorate_replica::{Command, Config, Failure};
+use quorate_machine::{NodeId, Rng, Time};
+use quorate_replica::{Command, Config, Failure, persistent::Persistent};
 use quorate_sim::depth::is_full;
 
 use crate::{
     databases::{Cluster, NodeCommand, TICK, config},
-    ledger::Costs,
+    ledger::{Costs, Ledger},
     persistent::{ALL, SECOND},
 };
 
@@ -242,22 +242,59 @@ pub(crate) fn a_slow_leader_throttles_forwarded_writes() {
     check_light_client_is_served(Schedule { costs, ..Schedule::default() });
 }
 
-#[test]
-fn a_database_syncs_early_after_large_writes() {
-    let defaults = |id| Config::new(quorate_raft::Config::new(id, config(id).raft.voters));
-    let mut cluster = Cluster::with(1, defaults, |ledger| {
-        ledger.with_trailing_log_bytes(32 << 20).with_sync_interval(SECOND)
-    });
-    cluster.byte_takes.set(Duration::ZERO);
-    cluster.run(2 * SECOND, 0);
-    let leader = cluster.leader().unwrap();
+/// What a sync of a database has made durable, and when it began.
+#[derive(Debug)]
+struct Synced {
+    writes: u64,
+    at: Time,
+}
 
-    let mut unsynced_max = 0;
-    for _ in 0..70 {
+/// The leader of a cluster with the default sizes gets a write of 100 kB in each tick. Returns its syncs.
+fn syncs_under_load(
+    settings: fn(Persistent<Ledger>) -> Persistent<Ledger>,
+    costs: Costs,
+    ticks: usize,
+) -> Vec<Synced> {
+    let defaults = |id| Config::new(quorate_raft::Config::new(id, config(id).raft.voters));
+    let mut cluster = Cluster::with(1, defaults, settings);
+    cluster.byte_takes.set(Duration::ZERO);
+    cluster.run(3 * SECOND, 0);
+    let leader = cluster.leader().unwrap();
+    cluster.ledger(leader).set_costs(costs);
+
+    let mut syncs = Vec::new();
+    for _ in 0..ticks {
+        let before = cluster.ledger(leader).synced();
         cluster.write(leader, 100_000);
         cluster.tick();
-        let ledger = cluster.ledger(leader);
-        unsynced_max = unsynced_max.max(ledger.applied - ledger.synced());
+
+        let writes = cluster.ledger(leader).synced() - before;
+        if writes > 0 {
+            syncs.push(Synced { writes, at: cluster.lab.now() });
+        }
     }
-    assert!((15..25).contains(&unsynced_max), "{unsynced_max} writes of 100 kB were not synced");
+    syncs
+}
+
+#[test]
+pub(crate) fn a_database_syncs_early_after_large_writes() {
+    let syncs = syncs_under_load(|ledger| ledger, FREE, 75);
+    assert_eq!(syncs.len(), 3, "{syncs:?}");
+    assert!(syncs.iter().all(|sync| (21..25).contains(&sync.writes)), "{syncs:?}");
+}
+
+#[test]
+pub(crate) fn a_longer_sync_interval_allows_more_unsynced_writes() {
+    let syncs = syncs_under_load(|ledger| ledger.with_sync_interval(2 * SECOND), FREE, 75);
+    assert!(matches!(syncs[..], [Synced { writes: 42..46, .. }]), "{syncs:?}");
+}
+
+#[test]
+pub(crate) fn early_syncs_take_at_most_half_of_the_time() {
+    let sync = Duration::from_millis(60);
+    let syncs = syncs_under_load(|ledger| ledger, Costs { sync, ..FREE }, 160);
+    assert!(syncs.len() >= 2, "{syncs:?}");
+    for pair in syncs.windows(2) {
+        assert!(pair[1].at.since(pair[0].at) + TICK >= 2 * sync, "{syncs:?}");
+    }
 }

@@ -3,9 +3,10 @@
 #[path = "../src/cursor.rs"]
 mod cursor;
 
-use core::cell::Cell;
+use core::{cell::Cell, fmt};
 
 use quorate_replica::{Bytes, SnapshotReader};
+use serde::{Deserialize, Deserializer, de::Visitor};
 
 use self::cursor::Cursor;
 
@@ -46,7 +47,7 @@ fn a_length_beyond_the_end_is_an_error_that_reads_nothing() {
 }
 
 #[test]
-fn a_value_is_read_wherever_its_chunks_end() {
+pub(crate) fn a_value_is_read_wherever_its_chunks_end() {
     type Value = (u64, String, f64, Vec<String>, char);
     let value: Value = (u64::MAX, "größer".repeat(3), 0.1, vec![String::new(), "ab".into()], 'φ');
     let encoded = postcard::to_allocvec(&value).unwrap();
@@ -63,4 +64,34 @@ fn a_value_is_read_wherever_its_chunks_end() {
         assert!(SnapshotReader::new(&parts).read::<(Value, u8)>().is_err(), "bytes are missing");
         assert!(SnapshotReader::new(&parts).read::<String>().is_err(), "the length is huge");
     }
+}
+
+/// Where the bytes of a string were when it was decoded.
+struct Address(*const u8);
+
+impl<'de> Deserialize<'de> for Address {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        from.deserialize_str(AddressVisitor)
+    }
+}
+
+struct AddressVisitor;
+
+impl Visitor<'_> for AddressVisitor {
+    type Value = Address;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a string")
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<Address, E> {
+        Ok(Address(text.as_ptr()))
+    }
+}
+
+#[test]
+pub(crate) fn a_value_is_decoded_without_joining_its_chunks() {
+    let parts = [&10_u64.to_le_bytes()[..], b"\x04left", b"\x04over"].map(Bytes::copy_from_slice);
+    let (first, second): (Address, Address) = SnapshotReader::new(&parts).read().unwrap();
+    assert_eq!([first.0, second.0], [parts[1][1..].as_ptr(), parts[2][1..].as_ptr()]);
 }

@@ -6,12 +6,12 @@ use quorate_machine::{Rng, Time};
 use quorate_raft::{Index, Raft};
 use quorate_replica::{
     Config, Response, Seen,
-    detached::{Applier, Done, Job},
+    detached::{Applier, Detached, Done, Job},
 };
 
 use super::{
     Counters, Kind, Look, look,
-    slow::{Slow, Worker},
+    slow::{Replay, Slow, Worker},
 };
 
 pub(crate) type Late = Slow<Counters, LateApplier>;
@@ -44,6 +44,10 @@ impl Worker<Counters> for LateApplier {
         (Self { applier: Applier::new(counters, &config), works_at: None, rng }, config)
     }
 
+    fn replay_long_log(&mut self, node: &mut Detached<Counters, Look>) {
+        node.replay_long_log(&mut self.applier).unwrap();
+    }
+
     fn push(&mut self, now: Time, job: Job<Look>) {
         self.applier.push(job);
         self.works_at.get_or_insert(now.next());
@@ -72,6 +76,14 @@ impl Worker<Counters> for LateApplier {
 }
 
 impl Kind for Late {
+    fn enable_replay_before_start(&mut self) {
+        self.replay = Replay::Pending;
+    }
+
+    fn has_replayed_before_start(&self) -> bool {
+        self.replay == Replay::Done
+    }
+
     fn use_leases(&mut self, now: Time) {
         self.inner.use_leases(now);
     }

@@ -24,6 +24,9 @@ const ONE_CONTACT: &str = "became a voter with a contact list of one member";
 const TRANSFERRED: &str = "completed a leadership transfer";
 /// Only a detached node has leases.
 pub(crate) const BY_LEASE: &str = "answered a read under a lease";
+const REPLAYED: &str = "compacted a long log before its start";
+
+pub(super) const WITH_LARGE_STATE: &[&str] = &[REPLAYED];
 
 pub(super) const fn of(clients: Clients) -> &'static [&'static str] {
     macro_rules! common_and {
@@ -70,6 +73,7 @@ pub(super) fn mark<K: Kind>(view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster
         (TRANSFERRED, steps_down && emits(&|event| matches!(event, Event::Done { .. }))),
         (ELECTED_IN_REPLAY, is_elected && node.incarnation() > 0 && status.delivered < status.committed),
         (OWN_STATE, has_started && status.delivered > Index::ZERO),
+        (REPLAYED, machine.has_replayed_before_start()),
         (BY_LEASE, machine.has_read_by_lease()),
         (IN_CHECKPOINT, has_started && is_from_checkpoint(options, &status)),
     ];

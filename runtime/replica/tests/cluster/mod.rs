@@ -21,8 +21,8 @@ use quorate_replica::{
     SnapshotWriter, StateMachine, Unreadable, replay,
 };
 use quorate_sim::{
-    Answers, App, Bounds, Call, Invariant, Linearizable, Marks, NodeSet, Plan, Step, Subject, View,
-    depth::is_full, generate, invariant,
+    Answers, App, Bounds, Call, Fault, Invariant, Linearizable, Loss, Marks, NodeSet, Plan, PlannedCommand,
+    Step, Subject, Trigger, View, Who, depth::is_full, generate, invariant,
 };
 
 /// A counter that writes and restores its state in two pieces or more, so that other events come between
@@ -39,6 +39,8 @@ pub(crate) struct Counter {
     ballast: usize,
     unwritten: usize,
     unread: usize,
+    /// How many bytes follow the sum. They are never read, so any counter can restore the snapshot.
+    padding: usize,
 }
 
 impl Counter {
@@ -69,6 +71,7 @@ impl StateMachine for Counter {
             return to.to_be_continued();
         }
         to.write(&self.being_written);
+        to.put(&vec![0; self.padding]);
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
@@ -135,6 +138,11 @@ pub(crate) trait Kind:
     }
     /// Only a detached node has leases.
     fn use_leases(&mut self, _: Time) {}
+    /// Only a detached node can replay its log before its first step.
+    fn enable_replay_before_start(&mut self) {}
+    fn has_replayed_before_start(&self) -> bool {
+        false
+    }
     /// Whether it has served a lease read.
     fn has_read_by_lease(&self) -> bool {
         false
@@ -179,6 +187,7 @@ type Op = Call<CounterOp, CounterRet>;
 /// A limit of sessions that is never reached, since there are fewer commands. The first request of a client
 /// adds its number to it, because an `Open` has no other field for the number that is to be added later.
 const SESSIONS: u64 = 1_000_000;
+const LARGE_STATE_BYTES: usize = 600;
 
 pub(crate) fn look(counters: &Counters) -> i64 {
     counters.state().sum
@@ -209,11 +218,21 @@ impl Clients {
 }
 
 /// A cluster of nodes of the kind `K`.
-pub(crate) struct Cluster<K>(Clients, PhantomData<fn() -> K>);
+pub(crate) struct Cluster<K> {
+    clients: Clients,
+    has_large_state: bool,
+    kind: PhantomData<fn() -> K>,
+}
 
 impl<K: Kind> Cluster<K> {
     pub(crate) const fn of(clients: Clients) -> Self {
-        Self(clients, PhantomData)
+        Self { clients, has_large_state: false, kind: PhantomData }
+    }
+
+    /// Snapshots exceed `log_bytes_max`. As in a service, nodes expect checkpoints, and replay a long log
+    /// before they start. For plans [`with_long_logs`].
+    pub(crate) const fn with_large_state(self) -> Self {
+        Self { has_large_state: true, ..self }
     }
 }
 
@@ -222,15 +241,22 @@ impl<K: Kind> Subject for Cluster<K> {
     type App = Client;
 
     fn config(&self, id: NodeId, plan: &Plan, _: &Client) -> Start<K> {
-        let (options, mut rng) = (Options::of(plan), Rng::new(plan.seed).fork(0x6c69_6d69));
-        let initial = if self.0 == Clients::Restless { 3 } else { u64::from(plan.nodes) };
+        let mut options = Options::of(plan);
+        let mut rng = Rng::new(plan.seed).fork(0x6c69_6d69);
+        let initial = if self.clients == Clients::Restless { 3 } else { u64::from(plan.nodes) };
         let contact = 1 + rng.below(initial);
         let known = if id.0 > initial && options.has_one_contact { contact..=contact } else { 1..=initial };
         let mut raft = quorate_raft::Config::new(id, Voters::majority(known.map(NodeId)).unwrap());
         options::draw_limits(&mut raft, plan, &mut rng);
-        if self.0 == Clients::Restless {
+        if self.clients == Clients::Restless {
             raft.snapshot_part_bytes_max = 200; // the members must fit into one
         }
+        let has_large_state = self.has_large_state;
+        if has_large_state {
+            raft.log_bytes_max = LARGE_STATE_BYTES;
+            options.expects_checkpoints = true;
+        }
+
         let mut config = Config {
             commands_max: pick(&mut rng, [2, 16_384, 16_384]),
             // Beyond `raft.outcome_timeout`, the replica submits rejected commands and queries to Raft again.
@@ -241,12 +267,20 @@ impl<K: Kind> Subject for Cluster<K> {
             snapshot_piece_bytes: pick(&mut rng, [1, 1 << 20, usize::MAX]),
             ..Config::new(raft)
         };
-        let mut state = Counters::new(Counter { is_checked: rng.below(2) == 0, ..Counter::default() });
+        let padding = if has_large_state { LARGE_STATE_BYTES } else { 0 };
+        let mut state =
+            Counters::new(Counter { is_checked: rng.below(2) == 0, padding, ..Counter::default() });
+
         let recover = move |image, seed, now| {
             if options.keeps_state {
                 config.raft.applied = load(&mut state, &image, seed);
             }
-            K::start((config, state), options, image, seed, now)
+
+            let mut node = K::start((config, state), options, image, seed, now)?;
+            if has_large_state {
+                node.enable_replay_before_start();
+            }
+            Ok(node)
         };
         (options, Box::new(recover))
     }
@@ -256,12 +290,12 @@ impl<K: Kind> Subject for Cluster<K> {
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Client {
-        Client { clients: self.0, open: BTreeMap::new(), lost_session: false, read_snapshot: false }
+        Client { clients: self.clients, open: BTreeMap::new(), lost_session: false, read_snapshot: false }
     }
 
     fn command(&self, _: u64, rng: &mut Rng) -> NodeCommand {
         let by = 1 + rng.below(1_000);
-        match (rng.below(3), self.0) {
+        match (rng.below(3), self.clients) {
             (0, Clients::Restless) if by % 32 == 0 => Command::HandOver,
             (0, Clients::Restless) if by % 32 == 1 => Command::Move("elsewhere".into()),
             (0, Clients::Restless) if by % 32 == 2 => {
@@ -290,7 +324,7 @@ impl<K: Kind> Subject for Cluster<K> {
     }
 
     fn disks_lost_max(&self, plan: &Plan) -> usize {
-        if self.0 == Clients::Restless { 0 } else { usize::from(plan.nodes - 1) / 2 }
+        if self.clients == Clients::Restless { 0 } else { usize::from(plan.nodes - 1) / 2 }
     }
 
     /// All nodes. A leader outside a smaller core may not reach all of it, and a client that retries would
@@ -304,7 +338,7 @@ impl<K: Kind> Subject for Cluster<K> {
     }
 
     fn marks(&self) -> &'static [&'static str] {
-        marks::of(self.0)
+        if self.has_large_state { marks::WITH_LARGE_STATE } else { marks::of(self.clients) }
     }
 
     fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
@@ -334,11 +368,14 @@ impl<K: Kind> Subject for Cluster<K> {
                 }
                 Ok(())
             }),
-            Box::new(Linearizable::new(spec::Counter { initial: 0 })),
         ];
+        // Long logs have too many unknown outcomes for this check.
+        if !self.has_large_state {
+            invariants.push(Box::new(Linearizable::new(spec::Counter { initial: 0 })));
+        }
         // The reply to a retried command can be older than what its client has read since.
-        if self.0.give_up() {
-            invariants.push(Box::new(SessionClients::new(self.0 == Clients::Forgetful)));
+        if self.clients.give_up() {
+            invariants.push(Box::new(SessionClients::new(self.clients == Clients::Forgetful)));
         }
         invariants
     }
@@ -516,4 +553,26 @@ pub(crate) fn five_nodes(seed: u64) -> Plan {
     let bounds =
         Bounds { nodes: 5..=5, disks_lost_max: 0, safety: Duration::from_secs(4), ..Bounds::default() };
     options::fit(generate::mix(seed, &bounds))
+}
+
+/// Gives a plan a steady load and few checkpoints. Each node crashes once more, in the second half.
+pub(crate) fn with_long_logs(mut plan: Plan) -> Plan {
+    const COMMANDS: u32 = 120;
+
+    let mut rng = Rng::new(plan.seed).fork(0x6c6f_6e67);
+    plan.disk.checkpoint_every = pick(&mut rng, [25, 40, 60]);
+
+    plan.commands.clear();
+    for nth in 0..COMMANDS {
+        let at = Time::ZERO + plan.safety / COMMANDS * nth;
+        let node = NodeId(1 + rng.below(plan.nodes.into()));
+        plan.commands.push(PlannedCommand { at, node, k: nth.into() });
+    }
+
+    for node in NodeSet::first(plan.nodes).iter() {
+        let at = Time::ZERO + rng.span(plan.safety / 2..plan.safety);
+        let down = rng.span(Duration::ZERO..plan.safety / 10);
+        plan.faults.push((Trigger::At(at), Fault::Crash { who: Who::Node(node), down, loss: Loss::Suffix }));
+    }
+    plan
 }

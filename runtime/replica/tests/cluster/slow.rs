@@ -19,11 +19,21 @@ pub(crate) trait Worker<S: Replicated>: Sized {
 
     /// Also returns the configuration of the node.
     fn start(config: Self::Config, rng: Rng) -> (Self, S::Config);
+    fn replay_long_log(&mut self, _: &mut Inner<S>) {}
     fn push(&mut self, now: Time, job: Job<Look<S>>);
     /// Does work that is due. Reports each result, and when it may reach the node.
     fn work(&mut self, now: Time, report: impl FnMut(Time, Done<S::Reply, i64>));
     fn deadline(&self) -> Option<Time>;
     fn digest(&self, _: &mut dyn Hasher) {}
+}
+
+/// The replay of a long log before the first step. It is no part of `recover`, after which the simulator
+/// expects the image unchanged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Replay {
+    Skipped,
+    Pending,
+    Done,
 }
 
 #[derive(Clone, Debug)]
@@ -36,6 +46,7 @@ pub(crate) struct Slow<S: Replicated<Message: Clone + Debug>, W> {
     /// Whether a read waits for the next wake, in which the node asks Raft.
     has_new_read: bool,
     pub(super) has_read_by_lease: bool,
+    pub(super) replay: Replay,
     out: Aside<OutboxOf<Inner<S>>>,
 }
 
@@ -67,6 +78,12 @@ impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Machine for Slow<S, W>
     type Event = quorate_replica::Event<S::Reply, i64>;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        if self.replay == Replay::Pending {
+            self.worker.replay_long_log(&mut self.inner);
+            let was_long = self.inner.counters().compactions > 0;
+            self.replay = if was_long { Replay::Done } else { Replay::Skipped };
+        }
+
         let now = self.clock.advance(now);
         while self.done.front().is_some_and(|(at, _)| *at <= now) {
             let Some((_, done)) = self.done.pop_front() else { break };
@@ -120,6 +137,7 @@ impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Durable for Slow<S, W>
             done: VecDeque::new(),
             has_new_read: false,
             has_read_by_lease: false,
+            replay: Replay::Skipped,
             out: Aside::default(),
         })
     }
