@@ -1,7 +1,10 @@
 //! The content of a log entry: a command, and where its caller waits for the reply. It has the encoding of
 //! `(origin, number, command)` in postcard.
 
+use alloc::vec::Vec;
+
 use bytes::Bytes;
+use postcard::ser_flavors::Size;
 use serde::{Serialize, de::DeserializeOwned};
 
 /// The most bytes that a `u64` takes as a varint.
@@ -35,17 +38,24 @@ impl Origin {
         &self.bytes[..self.len.into()]
     }
 
-    /// The entry for a command of this origin.
+    /// The entry for a command of this origin. It takes one allocation, without spare capacity that would
+    /// stay in the log.
     pub(crate) fn encode_envelope(&self, number: u64, command: &impl Serialize) -> postcard::Result<Bytes> {
-        // Most commands are short. They take one allocation, without spare capacity that would stay in the log.
+        // Most commands are short, and need not be measured first.
         let mut buffer = [0; 256];
         let len = usize::from(self.len);
         buffer[..VARINT_BYTES_MAX].copy_from_slice(&self.bytes);
 
-        match postcard::to_slice(&(number, command), &mut buffer[len..]).map(|used| used.len()) {
-            Ok(used) => Ok(Bytes::copy_from_slice(&buffer[..len + used])),
-            Err(_) => postcard::to_allocvec(&(self.id, number, command)).map(Bytes::from),
+        let content = (number, command);
+        if let Ok(used) = postcard::to_slice(&content, &mut buffer[len..]) {
+            let end = len + used.len();
+            return Ok(Bytes::copy_from_slice(&buffer[..end]));
         }
+
+        let content_len: usize = postcard::serialize_with_flavor(&content, Size::default())?;
+        let mut entry = Vec::with_capacity(len + content_len);
+        entry.extend_from_slice(self.encoded());
+        postcard::to_extend(&content, entry).map(Bytes::from)
     }
 }
 

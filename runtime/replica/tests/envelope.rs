@@ -14,11 +14,23 @@ fn an_entry_is_a_tuple_in_postcard() {
         let [id, number] = [(); 2].map(|()| rng.draw() >> (rng.draw() % 64));
         let (origin, command) = (Origin::new(id), "c".repeat(length));
         let entry = origin.encode_envelope(number, &command).unwrap();
-        assert_eq!(entry, postcard::to_allocvec(&(id, number, &command)).unwrap());
+        assert_eq!(entry, postcard::to_allocvec(&(origin.id, number, &command)).unwrap());
         for (reader, own) in [(Some(origin), Some(number)), (Some(Origin::new(id ^ 1)), None), (None, None)] {
             let envelope = decode_envelope::<String>(&entry, reader.as_ref()).unwrap();
             assert_eq!((envelope.number, &envelope.command), (own, &command));
         }
+    }
+}
+
+/// The log's limit counts the length of an entry. A growing buffer would double for the last field.
+#[test]
+fn an_entry_has_no_spare_capacity() {
+    for length in [10, 250, 1_000, 100_000] {
+        let command = ("c".repeat(length), true);
+        let entry = Origin::new(u64::MAX).encode_envelope(1, &command).unwrap();
+
+        let buffer = entry.try_into_mut().unwrap();
+        assert_eq!(buffer.capacity(), buffer.len());
     }
 }
 
