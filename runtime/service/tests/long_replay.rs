@@ -7,7 +7,7 @@ use quorate_service::{
     block_on,
 };
 
-use crate::common::cluster;
+use crate::{common::cluster, logged::logged};
 
 #[derive(Default)]
 struct Lines {
@@ -85,6 +85,34 @@ impl StateMachine for Incremental {
     }
 }
 
+/// Its snapshots end with a value that it does not restore, unless it is empty.
+#[derive(Default)]
+struct Forgetful(Lines);
+
+impl StateMachine for Forgetful {
+    type Command = String;
+    type Reply = ();
+
+    fn apply(&mut self, line: String) {
+        self.0.apply(line);
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        self.0.snapshot(to);
+        if let Some(last) = self.0.lines.last() {
+            to.write(last);
+        }
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
+        self.0.restore(from)
+    }
+
+    fn empty(&self) -> Option<Self> {
+        Some(Self::default())
+    }
+}
+
 trait LineStore: StateMachine<Command = String, Reply = ()> + Send + 'static {}
 impl LineStore for Lines {}
 impl LineStore for Incremental {}
@@ -158,4 +186,18 @@ fn an_incremental_state_is_restored_tidied_and_written_before_the_start() {
         block_on(node.compact()).unwrap();
         block_on(node.stop()).unwrap();
     }
+}
+
+#[test]
+fn unread_values_in_the_snapshot_of_the_replay_give_a_warning() {
+    let is_warning = |line: &&str| line.contains("read every value") && line.contains("node=1");
+    let warnings = || logged().lines().filter(is_warning).count();
+    let directory = tempfile::tempdir().unwrap();
+    let config = prepare(directory.path(), Lines::default());
+    assert_eq!(warnings(), 0);
+
+    let node = Node::start(config, Forgetful::default()).unwrap();
+    block_on(node.read_stale(|_| ())).unwrap();
+    assert_eq!(warnings(), 1);
+    block_on(node.stop()).unwrap();
 }
