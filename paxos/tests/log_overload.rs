@@ -123,3 +123,23 @@ fn forwarded_batches_grow_on_a_long_and_fast_link() {
         assert_eq!(cluster.failures(), 0, "{round_trip:?}");
     }
 }
+
+/// Prints and returns the MB/s of 100 callers that write 100 kB each, at 1 Gbit/s and a round trip of 80 ms.
+#[allow(clippy::print_stdout, reason = "this is the output of a test")]
+fn throughput(clients: Clients) -> f64 {
+    let round_trip = Duration::from_millis(80);
+    let scenario = Scenario { round_trip, clients, ..Scenario::lan(1_000.0, 100_000) };
+    let mut cluster = Cluster::<Proposals>::start(scenario);
+    cluster.call(100, 4 * SECOND);
+
+    let megabytes = cluster.goodput(2 * SECOND) / 10.0;
+    println!("{clients:?}: {megabytes:.1} MB/s");
+    megabytes
+}
+
+/// The README's limits state these rates.
+#[test]
+fn throughput_over_distance_is_one_batch_per_round_trip_on_a_follower() {
+    assert!(throughput(Clients::OnFollower) > 10.0);
+    assert!(throughput(Clients::OnLeader) > 55.0);
+}
