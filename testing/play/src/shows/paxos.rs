@@ -49,7 +49,7 @@ impl Show for Decisions {
             Event::Readable { tag, .. } => {
                 let value = context.machine().and_then(latest).unwrap_or_default();
                 let said = if value.is_empty() { "nothing" } else { &value };
-                let text = format!("{id} returns {said}, after a majority confirmed the leader.");
+                let text = format!("{id} returns {said}, after it has asked a majority.");
                 self.clients.has_read(tag, value, context, text);
             }
             Event::Refused { tag, refusal, .. } => {
