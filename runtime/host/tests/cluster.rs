@@ -128,6 +128,28 @@ async fn a_stopping_host_ends_after_drain_max() {
 }
 
 #[tokio::test]
+async fn time_limits_may_be_infinite() {
+    let forever = std::time::Duration::MAX;
+    let mut cluster = Cluster::new(2);
+    cluster.limits.turn_max = forever;
+    cluster.limits.drain_max = forever;
+    cluster.limits.handshake_max = forever;
+    cluster.limits.backoff_max = forever;
+    let mut writer = cluster.start(1);
+    let other = cluster.start(2);
+    writer.write(1).await;
+
+    // The pending request makes the host wait with its shutdown deadline.
+    let handle = writer.handle.clone();
+    handle.enter(|recorder, _| recorder.pending = true).await.unwrap();
+    handle.stop();
+    while handle.enter(|_, _| {}).await.is_ok() {}
+    handle.answer(Tag(5), 5).unwrap();
+    writer.stop().await;
+    other.stop().await;
+}
+
+#[tokio::test]
 async fn commands_wait_for_a_slow_disk_and_none_is_lost() {
     let mut cluster = Cluster::new(1);
     cluster.limits.journal_queue_bytes_max = 1;
