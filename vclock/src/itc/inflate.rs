@@ -23,7 +23,7 @@ pub(super) struct Growth {
     depth: usize,
     /// The index of the id's leaf that owns it.
     owner: usize,
-    /// The new value of the counter.
+    /// The value of the counter before it is incremented.
     pub(super) counter: u64,
 }
 
