@@ -21,6 +21,8 @@ use crate::{
 
 /// Certificates are valid from an hour before they are made, since clocks differ.
 const EARLIER: Duration = Duration::from_secs(3600);
+/// The end of the year 9999, as the time since the Unix epoch. A certificate cannot express a later time.
+const LATEST: Duration = Duration::from_secs(253_402_300_799);
 
 /// An error from issuing a certificate.
 #[derive(Debug, thiserror::Error)]
@@ -68,7 +70,7 @@ impl Authority {
     pub fn certificate(&self, until: SystemTime) -> Result<String, IssueError> {
         let mut params = own_params(&self.key);
         params.serial_number = Some(new_serial()?);
-        set_life(&mut params, until);
+        set_life(&mut params, until)?;
         Ok(params.self_signed(&self.key)?.pem())
     }
 
@@ -96,7 +98,7 @@ impl Authority {
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         params.use_authority_key_identifier_extension = true;
         params.serial_number = Some(new_serial()?);
-        set_life(&mut params, until);
+        set_life(&mut params, until)?;
         Ok(params.signed_by(&KeyPair::from_pem(key)?, &Issuer::new(own_params(&self.key), &self.key))?.pem())
     }
 }
@@ -128,8 +130,14 @@ fn called(name: &str) -> DistinguishedName {
     called
 }
 
-fn set_life(params: &mut CertificateParams, until: SystemTime) {
+fn set_life(params: &mut CertificateParams, until: SystemTime) -> Result<(), IssueError> {
+    let end = until.duration_since(UNIX_EPOCH).unwrap_or_default();
+    if end.as_secs() > LATEST.as_secs() {
+        return Err(rcgen::Error::Time.into());
+    }
+
     let begin = until.min(SystemTime::now()).duration_since(UNIX_EPOCH).unwrap_or_default();
     params.not_before = date_time_ymd(1970, 1, 1) + begin.saturating_sub(EARLIER);
-    params.not_after = date_time_ymd(1970, 1, 1) + until.duration_since(UNIX_EPOCH).unwrap_or_default();
+    params.not_after = date_time_ymd(1970, 1, 1) + end;
+    Ok(())
 }

@@ -1,4 +1,4 @@
-//! Certificates for the tests.
+//! Certificates for the tests, and the limit of their lifetime.
 
 use std::{
     fs,
@@ -27,4 +27,16 @@ pub(crate) fn issue_until(authority: &Authority, until: SystemTime, name: &str, 
 
 pub(crate) fn issue(authority: &Authority, name: &str, folder: &Path) -> Files {
     issue_until(authority, SystemTime::now() + HOUR, name, folder)
+}
+
+#[test]
+fn an_expiry_after_the_year_9999_is_an_error() {
+    let authority = new_authority();
+    let latest = SystemTime::UNIX_EPOCH + Duration::from_secs(253_402_300_799);
+    let certificate = authority.certificate(latest).unwrap();
+    assert_eq!(authority.end_of(&certificate), Some(latest));
+
+    let too_late = latest + Duration::from_secs(1);
+    assert!(authority.certificate(too_late).is_err());
+    assert!(authority.sign(&new_key().unwrap(), &[], too_late).is_err());
 }
