@@ -1,5 +1,6 @@
-//! Three nodes of Raft with threads and UDP. `README.md` shows how to run it.
-#![allow(clippy::print_stdout, reason = "it answers on the terminal")]
+//! Three nodes of Raft with threads and UDP. `README.md` shows how to run it. `tests/processes.rs`
+//! calls `run` with other addresses.
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "it answers on the terminal")]
 #![allow(clippy::disallowed_methods, reason = "it uses threads")]
 
 use std::net::{SocketAddr, UdpSocket};
@@ -21,9 +22,11 @@ fn main() -> Result<(), Box<dyn Error>> {
 pub(crate) fn run(id: NodeId, nodes: &BTreeMap<NodeId, SocketAddr>) -> Result<(), Box<dyn Error>> {
     let founders = nodes.keys().copied().collect();
     let identity = Identity { cluster: "udp".into(), node: id };
-    let folder = Folder::open_for(format!("quorate-data/udp-{id}").as_ref(), identity, &founders)?;
+    let path = format!("quorate-data/udp-{id}");
+    let folder = Folder::open_for(path.as_ref(), identity, &founders)?;
 
-    let builder = Builder::new(id, nodes.iter().map(|(id, address)| (*id, address.to_string())))?;
+    let members = nodes.iter().map(|(id, address)| (*id, address.to_string()));
+    let builder = Builder::new(id, members)?;
     let builder = builder.max_message_bytes(8_000); // fits into a datagram
     let mut node: Runner<RaftNode> = Runner::open(folder, builder, Limits::default())?;
 
@@ -44,7 +47,10 @@ pub(crate) fn run(id: NodeId, nodes: &BTreeMap<NodeId, SocketAddr>) -> Result<()
                     println!("{}", String::from_utf8_lossy(line));
                 }
             }
-            Output::Emit(_) => {} // leader changes and the outcomes of commands
+            Output::Emit(Event::SnapshotNeeded { .. }) => eprintln!("the log is filling up"),
+            Output::Emit(Event::Rejected { error, .. }) => eprintln!("a line was rejected: {error}"),
+            Output::Emit(Event::Unknown { .. }) => eprintln!("a line may have been lost"),
+            Output::Emit(_) => {} // such as leader changes
         }
     }
     Ok(())
@@ -56,7 +62,8 @@ fn spawn_receiver(socket: UdpSocket, nodes: BTreeMap<NodeId, SocketAddr>, inbox:
         loop {
             let Ok((length, from)) = socket.recv_from(&mut buffer) else { continue };
             let Some((sender, _)) = nodes.iter().find(|(_, address)| **address == from) else { continue };
-            if let Ok(message) = Postcard::decode(&buffer[..length].to_vec().into()) {
+            let datagram = buffer[..length].to_vec().into();
+            if let Ok(message) = Postcard::decode(&datagram) {
                 let _ = inbox.receive(*sender, message);
             }
         }
@@ -66,8 +73,10 @@ fn spawn_receiver(socket: UdpSocket, nodes: BTreeMap<NodeId, SocketAddr>, inbox:
 fn spawn_line_reader(inbox: Inbox<RaftNode>) {
     thread::spawn(move || {
         for (tag, line) in (1..).zip(stdin().lines().map_while(Result::ok)) {
-            inbox.submit(Tag(tag), Command::Propose(line.into()))?;
+            if inbox.submit(Tag(tag), Command::Propose(line.into())).is_err() {
+                return; // the runner has stopped
+            }
         }
-        inbox.stop()
+        let _ = inbox.stop();
     });
 }
