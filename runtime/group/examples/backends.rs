@@ -27,11 +27,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
         }
 
         tokio::select! {
-            event = events.recv() => {
-                if let None | Some(Event::Replaced { .. }) = event {
-                    return Err("another process has this id".into());
-                }
-            }
+            event = events.recv() => match event {
+                Some(Event::Replaced { .. }) => return Err("another process has this id".into()),
+                Some(_) => {} // print the table again
+                None => return Err("the member has stopped".into()),
+            },
             _ = &mut interrupt => break,
         }
     }
