@@ -1,7 +1,7 @@
 //! Accounts with transfers, in 64 shards on three nodes. Run it with 1, 2 and 3 in three terminals.
 #![allow(clippy::print_stdout, reason = "an example")]
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, error::Error};
 
 use quorate_shards::{
     Config, Part, Shards, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, block_on,
@@ -32,10 +32,10 @@ impl StateMachine for Accounts {
 impl Part for Accounts {
     type Key = String;
     type Change = i64;
-    type Query = ();
+    type Query = (); // a read needs only the key
     type Answer = i64;
 
-    fn read(&self, name: &String, (): ()) -> i64 {
+    fn read(&self, name: &String, _query: ()) -> i64 {
         self.0.get(name).copied().unwrap_or(0)
     }
 
@@ -48,9 +48,7 @@ impl Part for Accounts {
     }
 }
 
-type Failure = Box<dyn std::error::Error>;
-
-async fn run(bank: &Shards<Accounts>, line: &str) -> Result<Vec<i64>, Failure> {
+async fn run(bank: &Shards<Accounts>, line: &str) -> Result<Vec<i64>, Box<dyn Error>> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let balances = match words[..] {
         [name] => vec![bank.read(name.into(), ()).await?],
@@ -64,7 +62,7 @@ async fn run(bank: &Shards<Accounts>, line: &str) -> Result<Vec<i64>, Failure> {
     Ok(balances)
 }
 
-fn main() -> Result<(), Failure> {
+fn main() -> Result<(), Box<dyn Error>> {
     let nodes = [(1, "127.0.0.1:9301"), (2, "127.0.0.1:9302"), (3, "127.0.0.1:9303")];
     let id = std::env::args().nth(1).ok_or("which node? Run it with 1, 2 or 3")?.parse()?;
     let config = Config::new("bank", id, format!("quorate-data/bank-{id}"), nodes)?;
