@@ -14,6 +14,9 @@ use crate::{
     stamp::{LastHeartbeat, Received},
 };
 
+/// The deadline of a peer that has no next level.
+pub(super) const NEVER: u64 = u64::MAX;
+
 /// The data that every heartbeat needs. Fits into a cache line with the statistics of a window or a decaying
 /// memory.
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +24,7 @@ pub(super) struct Peer<S> {
     /// The start of the current silence on the monitor's clock.
     pub(super) last: u64,
     stamp: Stamp,
-    /// The instant of the next level on the monitor's clock, unless there is a heartbeat; `u64::MAX` if there
+    /// The instant of the next level on the monitor's clock, unless there is a heartbeat; [`NEVER`] if there
     /// is none.
     pub(super) due: u64,
     pub(super) stats: S,
@@ -43,7 +46,7 @@ impl<S> Peer<S> {
         Self {
             last: own,
             stamp,
-            due: u64::MAX,
+            due: NEVER,
             stats,
             level: 0,
             received: Received::Never,
@@ -66,7 +69,7 @@ impl<S> Peer<S> {
 
     /// The instant at which to check the peer, on the monitor's clock.
     pub(super) fn due(&self) -> Option<u64> {
-        (self.due < u64::MAX).then_some(self.due)
+        (self.due != NEVER).then_some(self.due)
     }
 
     pub(super) fn stamp(&self) -> Option<Stamp> {

@@ -3,21 +3,23 @@ use core::time::Duration;
 use quorate_machine::{NodeId, OutboxOf};
 
 use super::{
+    config::Config,
     event::{Event, Refusal},
-    peers::Peer,
+    peers::{NEVER, Peer},
     state::Monitor,
+    status::Counts,
 };
 use crate::{Beat, Learned, Model, Sample, Stamp, Threshold, timer_queue::TimerQueue};
 
 impl<M: Model> Monitor<M> {
-    /// Records a heartbeat.
+    /// Records a heartbeat, learns its interval, ends a suspicion of the peer, and moves its deadline.
     pub(super) fn on_heartbeat(
         &mut self,
         from: NodeId,
         stamp: Option<Stamp>,
         out: &mut OutboxOf<Self>,
     ) -> Result<(), Refusal> {
-        let own = self.clock.latest();
+        let now = self.clock.latest();
         let number = self.peers.number(from).ok_or(Refusal::NotWatched { peer: from })?;
         let (peer, ring) = self.peers.get_mut(number).ok_or(Refusal::NotWatched { peer: from })?;
         if !peer.expects_heartbeats() {
@@ -25,7 +27,7 @@ impl<M: Model> Monitor<M> {
         }
 
         let silence_began = peer.last;
-        let (beat, silence) = peer.on_heartbeat(own, stamp);
+        let (beat, silence) = peer.on_heartbeat(now, stamp);
         match beat {
             Beat::Stale => {
                 self.counts.stale += 1;
@@ -38,49 +40,35 @@ impl<M: Model> Monitor<M> {
                 out.emit(Event::Restarted { peer: from, generation });
             }
             Beat::Next { missed } => {
-                // The second outage in a row is learned: the peer has become slower.
-                let is_outage = self.config.unlearned.is_some_and(|level| peer.level > level);
-                peer.skipped_outage = is_outage && !peer.skipped_outage;
-                if peer.skipped_outage || !self.clock.no_pause_since(silence_began) {
-                    self.counts.unlearned += 1;
-                } else {
-                    let sample = Sample { interval: silence, missed };
-                    match self.config.model.observe(&mut peer.stats, ring, sample) {
-                        Learned::AsItIs => {}
-                        Learned::Clamped => self.counts.clamped += 1,
-                        Learned::Dropped => self.counts.dropped += 1,
-                    }
-                }
+                let sample = Sample { interval: silence, missed };
+                let was_paused = !self.clock.no_pause_since(silence_began);
+                learn(&self.config, peer, ring, sample, was_paused, &mut self.counts);
             }
         }
         self.counts.heard += 1;
 
-        // An overdue heartbeat may leave φ above the peer's level.
-        let is_still_reached = |level: &u8| {
-            let threshold = self.config.levels.get(usize::from(*level));
-            threshold.is_some_and(|threshold| self.config.model.horizon(&peer.stats, threshold) == 0)
-        };
-        if let Some(level) = peer.level.checked_sub(1).filter(|level| !is_still_reached(level)) {
-            peer.level = 0;
+        if let Some(level) = restore_trust(&self.config, peer) {
             out.emit(Event::Trusted { peer: from, level, silence: Duration::from_nanos(silence) });
         }
 
-        let before = peer.due;
-        peer.due = due(&self.config.model, &self.config.levels, peer);
-        if peer.due < before && before < u64::MAX {
+        let old_due = peer.due;
+        peer.due = next_level_at(&self.config.model, &self.config.levels, peer);
+        if peer.due < old_due && old_due != NEVER {
             self.counts.advanced += 1;
         }
-        self.reschedule(number, before);
+        self.reschedule(number, old_due);
         Ok(())
     }
 
     /// Call this after the deadline of a peer has changed. Usually it is later, and the timer queue is not
     /// updated unless this peer is its first entry.
-    pub(super) fn reschedule(&mut self, number: u32, before: u64) {
+    pub(super) fn reschedule(&mut self, number: u32, old_due: u64) {
         let Some(peer) = self.peers.get(number) else { return };
-        if peer.due < before || before == u64::MAX {
-            if let Some(due) = peer.due().filter(|due| !self.timers.is_checked_by(number, *due)) {
-                self.timers.set(number, due);
+        if peer.due < old_due || old_due == NEVER {
+            if let Some(due) = peer.due() {
+                if !self.timers.is_checked_by(number, due) {
+                    self.timers.set(number, due);
+                }
             }
         }
 
@@ -103,11 +91,58 @@ impl<M: Model> Monitor<M> {
     }
 }
 
-/// The instant of the peer's next level on the monitor's clock; `u64::MAX` if there is none.
-pub(super) fn due<M: Model>(model: &M, levels: &[Threshold], peer: &Peer<M::Stats>) -> u64 {
-    if !peer.expects_heartbeats() {
-        return u64::MAX;
+/// Adds an interval to the peer's statistics, unless it includes an outage of the peer or a pause of this
+/// node.
+#[inline]
+fn learn<M: Model>(
+    config: &Config<M>,
+    peer: &mut Peer<M::Stats>,
+    ring: &mut [u32],
+    sample: Sample,
+    was_paused: bool,
+    counts: &mut Counts,
+) {
+    // The second outage in a row is learned: the peer has become slower.
+    let is_outage = config.unlearned.is_some_and(|level| peer.level > level);
+    peer.skipped_outage = is_outage && !peer.skipped_outage;
+    if peer.skipped_outage || was_paused {
+        counts.unlearned += 1;
+        return;
     }
-    let Some(level) = levels.get(usize::from(peer.level)) else { return u64::MAX };
+
+    match config.model.observe(&mut peer.stats, ring, sample) {
+        Learned::AsItIs => {}
+        Learned::Clamped => counts.clamped += 1,
+        Learned::Dropped => counts.dropped += 1,
+    }
+}
+
+/// Ends the suspicion of a peer after its heartbeat, and returns the highest level that it had reached.
+/// `None` if the peer was not suspected, or still is.
+#[inline]
+fn restore_trust<M: Model>(config: &Config<M>, peer: &mut Peer<M::Stats>) -> Option<u8> {
+    if peer.level == 0 {
+        return None;
+    }
+
+    let highest = peer.level - 1;
+    if let Some(threshold) = config.levels.get(usize::from(highest)) {
+        // An overdue heartbeat may leave φ above the peer's level.
+        let is_still_reached = config.model.horizon(&peer.stats, threshold) == 0;
+        if is_still_reached {
+            return None;
+        }
+    }
+
+    peer.level = 0;
+    Some(highest)
+}
+
+/// The instant of the peer's next level on the monitor's clock; [`NEVER`] if there is none.
+pub(super) fn next_level_at<M: Model>(model: &M, levels: &[Threshold], peer: &Peer<M::Stats>) -> u64 {
+    if !peer.expects_heartbeats() {
+        return NEVER;
+    }
+    let Some(level) = levels.get(usize::from(peer.level)) else { return NEVER };
     peer.last.saturating_add(model.horizon(&peer.stats, level))
 }

@@ -2,7 +2,7 @@ use core::time::Duration;
 
 use quorate_machine::{OutboxOf, Time};
 
-use super::{event::Event, peers::Peer, receive::due, state::Monitor};
+use super::{event::Event, peers::Peer, receive::next_level_at, state::Monitor};
 use crate::Model;
 
 impl<M: Model> Monitor<M> {
@@ -30,7 +30,7 @@ impl<M: Model> Monitor<M> {
         self.counts.reached += 1;
 
         peer.level += 1;
-        peer.due = due(&self.config.model, &self.config.levels, peer);
+        peer.due = next_level_at(&self.config.model, &self.config.levels, peer);
         match peer.due() {
             Some(due) => self.timers.set(number, due),
             None => self.timers.remove(number),
