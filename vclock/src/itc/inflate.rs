@@ -1,5 +1,8 @@
 //! Recording an event: increments the history somewhere within the id, where it keeps the tree smallest
 //! (§5.3).
+//!
+//! The walks are depth-first, from left to right. `next` is the left half to visit now, and `pending` is the
+//! stack of right halves. Keeping `next` off the stack means that a tree of one leaf needs no allocation.
 
 use alloc::vec::Vec;
 use core::iter;
@@ -22,7 +25,7 @@ pub(super) struct Growth {
     expansions: usize,
     depth: usize,
     /// The index of the id's leaf that owns it.
-    owner: usize,
+    owner_index: usize,
     /// The value of the counter before it is incremented.
     pub(super) counter: u64,
 }
@@ -34,6 +37,15 @@ impl Growth {
     }
 }
 
+/// The same part of the interval in an id and in a history.
+struct Visit<'a> {
+    id: Cursor<'a>,
+    history: Cursor<'a>,
+    /// How many times a leaf of the history must be halved to get here.
+    expansions: usize,
+    depth: usize,
+}
+
 /// How to record an event; `None` if the id owns nothing.
 ///
 /// `fill` changes a history exactly where a fully owned part is not constant, or is below the minimum of its
@@ -42,31 +54,31 @@ impl Growth {
 pub(super) fn inflation(id: &Tree, history: &Tree) -> Option<Inflation> {
     let mut cheapest: Option<Growth> = None;
     let mut pending = Vec::new();
-    let mut next = Some((id.cursor(), history.cursor(), 0, 0));
-    while let Some((id, history, expansions, depth)) = next.take().or_else(|| pending.pop()) {
-        let Some((id_left, id_right)) = id.halves() else {
-            if id.is(0) {
-                continue;
+    let mut next = Some(Visit { id: id.cursor(), history: history.cursor(), expansions: 0, depth: 0 });
+    while let Some(Visit { id, history, expansions, depth }) = next.take().or_else(|| pending.pop()) {
+        match id.halves() {
+            None if owns_nothing(id) => {}
+            None if !history.is_leaf() => return Some(Inflation::Fill),
+            None => {
+                // Of two leaves with the same cost, the later one wins, which is further right.
+                if cheapest.is_none_or(|held| (expansions, depth) <= (held.expansions, held.depth)) {
+                    cheapest = Some(Growth { expansions, depth, owner_index: id.at, counter: history.low() });
+                }
             }
-            if !history.is_leaf() {
-                return Some(Inflation::Fill);
-            }
-            if cheapest.is_none_or(|held| (expansions, depth) <= (held.expansions, held.depth)) {
-                cheapest = Some(Growth { expansions, depth, owner: id.at, counter: history.low() });
-            }
-            continue;
-        };
+            Some((id_left, id_right)) => {
+                let (left, right) = history.split();
+                if owns_all(id_left) && left.low() < right.low() {
+                    return Some(Inflation::Fill);
+                }
+                if owns_all(id_right) && right.low() < left.low() {
+                    return Some(Inflation::Fill);
+                }
 
-        let (left, right) = history.split();
-        let can_raise =
-            |owner: Cursor<'_>, half: Cursor<'_>, other: Cursor<'_>| owner.is(1) && half.low() < other.low();
-        if can_raise(id_left, left, right) || can_raise(id_right, right, left) {
-            return Some(Inflation::Fill);
+                let expansions = if history.is_leaf() { expansions + 1 } else { expansions };
+                pending.push(Visit { id: id_right, history: right, expansions, depth: depth + 1 });
+                next = Some(Visit { id: id_left, history: left, expansions, depth: depth + 1 });
+            }
         }
-
-        let expansions = if history.is_leaf() { expansions + 1 } else { expansions };
-        pending.push((id_right, right, expansions, depth + 1));
-        next = Some((id_left, left, expansions, depth + 1));
     }
     cheapest.map(Inflation::Grow)
 }
@@ -78,13 +90,13 @@ pub(super) fn fill(id: &Tree, history: &Tree) -> Tree {
     let mut next = Some((id.cursor(), history.cursor()));
     while let Some((id, history)) = next.take().or_else(|| pending.pop()) {
         match (id.halves(), history.halves()) {
-            (None, _) if id.is(0) => built.copy(history),
+            (None, _) if owns_nothing(id) => built.copy(history),
             (None, _) => built.leaf(history.high()),
             (Some(_), None) => built.leaf(history.low()),
             (Some((id_left, id_right)), Some((left, right))) => {
-                let raise = if id_left.is(1) {
+                let raise = if owns_all(id_left) {
                     Some(Half::Left)
-                } else if id_right.is(1) {
+                } else if owns_all(id_right) {
                     Some(Half::Right)
                 } else {
                     None
@@ -104,12 +116,12 @@ pub(super) fn fill(id: &Tree, history: &Tree) -> Tree {
 /// sibling, or is part of a chain that starts here.
 pub(super) fn grow(id: &Tree, history: &mut Tree, growth: Growth) {
     // Descends to the leaf that grows. Its ancestors get the new nodes.
-    let mut owner = id.cursor();
+    let mut id_part = id.cursor();
     let mut at = 0;
     while let Some(parent) = history.nodes.get_mut(at).filter(|node| !node.is_leaf()) {
         parent.size += growth.added();
-        let (inner, half) = half_containing(owner, growth.owner);
-        owner = inner;
+        let (inner, half) = half_containing(id_part, growth.owner_index);
+        id_part = inner;
         at += 1;
         if half == Half::Right {
             at += history.nodes[at].size;
@@ -123,8 +135,8 @@ pub(super) fn grow(id: &Tree, history: &mut Tree, growth: Growth) {
     for remaining in (1..=growth.expansions).rev() {
         chain.push(Node { base, size: 1 + 2 * remaining });
         base = 0;
-        let (inner, half) = half_containing(owner, growth.owner);
-        owner = inner;
+        let (inner, half) = half_containing(id_part, growth.owner_index);
+        id_part = inner;
         match half {
             Half::Left => after += 1,
             Half::Right => chain.push(Node::leaf(0)),
@@ -136,8 +148,18 @@ pub(super) fn grow(id: &Tree, history: &mut Tree, growth: Growth) {
     history.nodes.splice(at..=at, chain);
 }
 
-/// The half of the id that contains the leaf `owner`.
-fn half_containing(id: Cursor<'_>, owner: usize) -> (Cursor<'_>, Half) {
+/// Whether this part of an id owns none of its interval.
+fn owns_nothing(id: Cursor<'_>) -> bool {
+    id.is(0)
+}
+
+/// Whether this part of an id owns all of its interval.
+fn owns_all(id: Cursor<'_>) -> bool {
+    id.is(1)
+}
+
+/// The half of the id that contains the leaf with this index.
+fn half_containing(id: Cursor<'_>, leaf_index: usize) -> (Cursor<'_>, Half) {
     let (left, right) = id.split();
-    if owner < right.at { (left, Half::Left) } else { (right, Half::Right) }
+    if leaf_index < right.at { (left, Half::Left) } else { (right, Half::Right) }
 }
