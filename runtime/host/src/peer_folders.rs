@@ -30,6 +30,13 @@ pub(crate) const PEERS: &str = "PEERS";
 /// The ids of some nodes' data directories.
 pub(crate) type FolderIds = BTreeMap<NodeId, FolderId>;
 
+/// The result of checking the directory ids that a peer reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Accepted,
+    Rejected,
+}
+
 /// The id of this node's directory, and those of the peers that it has been in contact with.
 pub(crate) struct PeerFolders {
     node: NodeId,
@@ -69,7 +76,7 @@ impl PeerFolders {
     }
 
     pub(crate) fn of(&self, peer: NodeId) -> Option<FolderId> {
-        self.lock().get(&peer).copied()
+        lock(&self.known).get(&peer).copied()
     }
 
     /// The known ids that are shared with peers. They only grow.
@@ -80,107 +87,119 @@ impl PeerFolders {
 
     /// The directories that this node knows to belong to another restore.
     pub(crate) fn rejected(&self) -> FolderIds {
-        self.rejected.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.rejected).clone()
     }
 
     /// Makes the peer report its id again, because it may have been downgraded to a version without ids.
     pub(crate) fn on_connection(&self, peer: NodeId) {
-        self.unreported().insert(peer);
+        lock(&self.unreported).insert(peer);
     }
 
     /// Whether the peer has reported its directory id, now or when it was last connected.
     pub(crate) fn has_met(&self, peer: NodeId) -> bool {
-        !self.unreported().contains(&peer) && self.of(peer).is_some()
+        !lock(&self.unreported).contains(&peer) && self.of(peer).is_some()
     }
 
     /// The peer has reported the directory that it is known by.
     pub(crate) fn confirm(&self, peer: NodeId) {
-        self.confirmed_at.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, Instant::now());
+        lock(&self.confirmed_at).insert(peer, Instant::now());
     }
 
     /// Whether the peer's directory is known, but has not been confirmed within `duration`.
     pub(crate) fn is_missing(&self, peer: NodeId, duration: Duration) -> bool {
-        let at = self.confirmed_at.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).copied();
+        let at = lock(&self.confirmed_at).get(&peer).copied();
         self.of(peer).is_some() && at.is_none_or(|at| at.elapsed() >= duration)
     }
 
     /// Whether a peer has connected without reporting its directory id.
     pub(crate) fn has_unreported(&self) -> bool {
-        !self.unreported().is_empty()
+        !lock(&self.unreported).is_empty()
     }
 
-    /// Whether a peer's directory id matches the stored one. The id of a new peer is stored first, which
-    /// blocks, but only once for each peer.
-    pub(crate) fn on_report(&self, peer: NodeId, found: FolderId) -> io::Result<bool> {
-        self.unreported().remove(&peer);
-        let mut known = self.lock();
-        if let Some(known) = known.get(&peer) {
-            return Ok(*known == found);
+    /// Accepts a peer's directory id if it matches the stored one. The id of a new peer is stored first,
+    /// which blocks, but only once for each peer.
+    pub(crate) fn on_report(&self, peer: NodeId, found: FolderId) -> io::Result<Verdict> {
+        lock(&self.unreported).remove(&peer);
+        let mut known = lock(&self.known);
+        match known.get(&peer) {
+            Some(stored) if *stored == found => Ok(Verdict::Accepted),
+            Some(_) => Ok(Verdict::Rejected),
+            None => {
+                let mut extended = known.clone();
+                extended.insert(peer, found);
+                self.store(&extended)?;
+                *known = extended;
+                Ok(Verdict::Accepted)
+            }
         }
-
-        let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
-        let mut extended = known.clone();
-        extended.insert(peer, found);
-        store(&folder, &extended)?;
-        *known = extended;
-        Ok(true)
     }
 
-    /// Whether a peer is of the same restore as this node: it knows no node, this one included, by another
-    /// directory, and neither of the two has accepted a directory that the other has rejected. If so, its ids
-    /// are stored, so the answer for a node of another restore is final.
-    pub(crate) fn on_restored_report(&self, peer: NodeId, notice: &Notice) -> io::Result<bool> {
-        let mut known = self.lock();
+    /// Accepts a peer if it is of the same restore as this node: it knows no node, this one included, by
+    /// another directory, and neither of the two has accepted a directory that the other has rejected. If so,
+    /// its ids are stored, so the verdict on a node of another restore is final.
+    pub(crate) fn on_restored_report(&self, peer: NodeId, notice: &Notice) -> io::Result<Verdict> {
+        let mut known = lock(&self.known);
         let mut merged = known.clone();
         let agrees = self.merge_claims(&mut merged, peer, notice);
 
-        let mut rejected = self.rejected.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_disputed =
-            rejected.iter().chain(&notice.rejected).any(|(node, id)| merged.get(node) == Some(id));
+        let mut rejected = lock(&self.rejected);
+        let is_disputed = contains_any(&merged, &rejected) || contains_any(&merged, &notice.rejected);
         if !agrees || is_disputed {
             // Rejecting a directory that was accepted before would turn this node against all its peers.
-            if known.get(&peer) != Some(&notice.folder) {
+            let was_accepted = known.get(&peer) == Some(&notice.folder);
+            if !was_accepted {
                 rejected.insert(peer, notice.folder);
             }
-            return Ok(false);
+            return Ok(Verdict::Rejected);
         }
 
         if merged != *known {
-            let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
-            store(&folder, &merged)?;
+            self.store(&merged)?;
             *known = merged;
         }
-        Ok(true)
+        Ok(Verdict::Accepted)
     }
 
     /// Adds the ids in a peer's notice to `merged`. Returns `false` at the first one that conflicts.
     fn merge_claims(&self, merged: &mut FolderIds, peer: NodeId, notice: &Notice) -> bool {
-        let shared = notice.shared.iter().map(|(node, id)| (*node, *id));
-        let of_initial_members = shared.filter(|(node, _)| self.shared.contains(node));
-        let of_peer = [(peer, notice.folder)];
-        let of_this_node = notice.known.map(|id| (self.node, id));
-
-        for (node, id) in of_initial_members.chain(of_peer).chain(of_this_node) {
-            let expected = if node == self.node { self.own } else { *merged.entry(node).or_insert(id) };
-            if id != expected {
+        for (node, id) in &notice.shared {
+            let is_initial_member = self.shared.contains(node);
+            if is_initial_member && !self.merge_claim(merged, *node, *id) {
                 return false;
             }
         }
-        true
+        if !self.merge_claim(merged, peer, notice.folder) {
+            return false;
+        }
+
+        // The directory by which the peer knows this node.
+        notice.known.is_none_or(|id| id == self.own)
     }
 
-    fn unreported(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
-        self.unreported.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Adds the id of another node to `merged`. Returns `false` if the node is known by a different one.
+    fn merge_claim(&self, merged: &mut FolderIds, node: NodeId, id: FolderId) -> bool {
+        if node == self.node {
+            return id == self.own;
+        }
+        let expected = *merged.entry(node).or_insert(id);
+        id == expected
     }
 
-    fn lock(&self) -> MutexGuard<'_, FolderIds> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn store(&self, ids: &FolderIds) -> io::Result<()> {
+        let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
+        let lines: Vec<String> = ids.iter().map(|(peer, id)| format!("{} {id}\n", peer.0)).collect();
+        folder.write_text(PEERS, &lines.concat())
     }
 }
 
-fn store(folder: &Folder, known: &FolderIds) -> io::Result<()> {
-    let lines: Vec<String> = known.iter().map(|(peer, id)| format!("{} {id}\n", peer.0)).collect();
-    folder.write_text(PEERS, &lines.concat())
+/// Locks a mutex, even if it is poisoned.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Whether `ids` has the same directory as `others` for any node.
+fn contains_any(ids: &FolderIds, others: &FolderIds) -> bool {
+    others.iter().any(|(node, id)| ids.get(node) == Some(id))
 }
 
 fn parse(text: &str) -> Option<FolderIds> {
