@@ -1,7 +1,9 @@
-//! The shape of a value: its enum variants and omitted fields, as serde reports them.
+//! Compares a value with its decoded copy without `PartialEq`, so that [`misread`](crate::misread) can detect
+//! bytes that decode as another value.
 //!
-//! It leaves out all else that may differ between a value and its intact copy: the order of collections, and
-//! the content of numbers, strings and bytes. So an optimized build does next to nothing for plain data.
+//! What is compared is the value's shape: its enum variants and omitted fields, as serde reports them. The
+//! shape leaves out all else that may differ between a value and its intact copy: the order of collections,
+//! and the content of numbers, strings and bytes. So an optimized build does next to nothing for plain data.
 
 use core::fmt::Display;
 
@@ -27,8 +29,8 @@ impl Shape {
     #[inline]
     pub(crate) fn of<T: Serialize + ?Sized>(value: &T) -> Option<Self> {
         let mut shape = Self::default();
-        without_panic(|| shape.add(value)).ok()?.ok()?;
-        Some(shape)
+        let Ok(serialized) = without_panic(|| shape.add(value)) else { return None };
+        if serialized.is_ok() { Some(shape) } else { None }
     }
 
     #[inline]
@@ -176,23 +178,17 @@ impl Serializer for &mut Shape {
     }
 }
 
-/// Implements the trait of a compound value, given its methods for elements and for omitted fields.
-macro_rules! compound {
-    ($trait:ident: $($method:ident($($name:ty)?)),+ $(; $skip:ident)?) => {
+/// Implements the trait of a compound value whose elements have no names.
+macro_rules! unnamed_elements {
+    ($trait:ident, $method:ident) => {
         impl ser::$trait for &mut Shape {
             type Ok = ();
             type Error = Error;
 
-            $(#[inline]
-            fn $method<T: Serialize + ?Sized>(&mut self, $(_: $name,)? value: &T) -> Result<()> {
+            #[inline]
+            fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
                 value.serialize(&mut **self)
-            })+
-
-            $(#[inline]
-            fn $skip(&mut self, _: Name) -> Result<()> {
-                self.omitted += 1;
-                Ok(())
-            })?
+            }
 
             #[inline]
             fn end(self) -> Result<()> {
@@ -202,10 +198,56 @@ macro_rules! compound {
     };
 }
 
-compound!(SerializeSeq: serialize_element());
-compound!(SerializeTuple: serialize_element());
-compound!(SerializeTupleStruct: serialize_field());
-compound!(SerializeTupleVariant: serialize_field());
-compound!(SerializeMap: serialize_key(), serialize_value());
-compound!(SerializeStruct: serialize_field(Name); skip_field);
-compound!(SerializeStructVariant: serialize_field(Name); skip_field);
+unnamed_elements!(SerializeSeq, serialize_element);
+unnamed_elements!(SerializeTuple, serialize_element);
+unnamed_elements!(SerializeTupleStruct, serialize_field);
+unnamed_elements!(SerializeTupleVariant, serialize_field);
+
+/// Implements the trait of a compound value with named fields, and counts the omitted ones.
+macro_rules! named_fields {
+    ($trait:ident) => {
+        impl ser::$trait for &mut Shape {
+            type Ok = ();
+            type Error = Error;
+
+            #[inline]
+            fn serialize_field<T: Serialize + ?Sized>(&mut self, _: Name, value: &T) -> Result<()> {
+                value.serialize(&mut **self)
+            }
+
+            #[inline]
+            fn skip_field(&mut self, _: Name) -> Result<()> {
+                self.omitted += 1;
+                Ok(())
+            }
+
+            #[inline]
+            fn end(self) -> Result<()> {
+                Ok(())
+            }
+        }
+    };
+}
+
+named_fields!(SerializeStruct);
+named_fields!(SerializeStructVariant);
+
+impl ser::SerializeMap for &mut Shape {
+    type Ok = ();
+    type Error = Error;
+
+    #[inline]
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
+        value.serialize(&mut **self)
+    }
+
+    #[inline]
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
+        value.serialize(&mut **self)
+    }
+
+    #[inline]
+    fn end(self) -> Result<()> {
+        Ok(())
+    }
+}

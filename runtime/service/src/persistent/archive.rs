@@ -13,7 +13,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use bytes::{Buf as _, BytesMut};
+use bytes::{Buf as _, Bytes, BytesMut};
 use quorate_replica::persistent::Archive;
 use quorate_wire::frame;
 
@@ -21,9 +21,15 @@ use super::space::Space;
 
 const PREFIX: &str = "archive-";
 const SEGMENT_BYTES_MAX: u64 = 16 << 20;
-/// After how many bytes to check the free space. A record counts as at least a 64th of that, because the
-/// database grows with each transaction too.
+/// A full archive has about this many segments or more, so that removing the oldest loses little.
+const SEGMENTS_MIN: u64 = 16;
+/// After how many bytes to check the free space.
 const CHECK_BYTES: u64 = 4 << 20;
+/// Or after how many records, however small they are, because the database grows with each transaction too.
+const CHECK_RECORDS: u64 = 64;
+/// Only the capacity limits the size of a record, not the frame.
+const BODY_BYTES_MAX: u32 = u32::MAX;
+/// How much a reader reads from its file at a time.
 const READ_BYTES: u64 = 256 << 10;
 /// How many followers can read without searching their segment for each record.
 const READERS_MAX: usize = 8;
@@ -95,10 +101,21 @@ impl FileArchive {
         usable.saturating_sub(reserved).min(self.bytes_max)
     }
 
-    /// Removes the oldest segments until at most `bytes` remain. Zero also removes empty segments.
+    /// Removes the oldest segments until at most `bytes` remain.
     fn shrink_to(&mut self, bytes: u64) {
-        while self.bytes > bytes || bytes == 0 {
+        if bytes == 0 {
+            self.remove_all(); // including empty segments, which the loop below would keep
+            return;
+        }
+
+        while self.bytes > bytes {
             let Some((&oldest, _)) = self.segments.first_key_value() else { break };
+            self.remove(oldest);
+        }
+    }
+
+    fn remove_all(&mut self) {
+        while let Some((&oldest, _)) = self.segments.first_key_value() {
             self.remove(oldest);
         }
     }
@@ -113,13 +130,16 @@ impl FileArchive {
         let _ = fs::remove_file(self.path(segment)); // an operator may have deleted it
     }
 
+    fn last_segment_has_capacity(&self) -> bool {
+        let size_max = SEGMENT_BYTES_MAX.min(self.capacity / SEGMENTS_MIN);
+        self.segments.values().next_back().is_some_and(|size| *size < size_max)
+    }
+
     fn write(&mut self, first: u64, last: u64, framed: &[u8]) -> io::Result<()> {
-        let has_capacity = |size: &u64| *size < SEGMENT_BYTES_MAX.min(self.capacity / 16);
-        let is_open = self.segments.values().next_back().is_some_and(has_capacity);
         let mut file = match self.writer.take() {
-            Some(writer) if writer.next == first && is_open => writer.file,
+            Some(writer) if writer.next == first && self.last_segment_has_capacity() => writer.file,
             Some(writer) if writer.next < first => {
-                self.shrink_to(0); // no follower could catch up across the gap
+                self.remove_all(); // no follower could catch up across the gap
                 self.create(first)?
             }
             _ => self.create(first)?,
@@ -163,28 +183,23 @@ impl FileArchive {
 
 impl Archive for FileArchive {
     fn append(&mut self, indexes: RangeInclusive<u64>, bytes: &[u8]) {
-        self.unchecked_bytes += (bytes.len() as u64).max(CHECK_BYTES / 64);
+        self.unchecked_bytes += (bytes.len() as u64).max(CHECK_BYTES / CHECK_RECORDS);
         if self.unchecked_bytes >= CHECK_BYTES && self.bytes_max > 0 {
             self.check_space();
         }
 
         let (first, last) = indexes.into_inner();
-        let mut framed = Vec::new();
-        let body = |body: &mut Vec<u8>| {
-            body.extend([first, last].map(u64::to_le_bytes).as_flattened());
-            body.extend_from_slice(bytes);
-            Ok::<_, Infallible>(())
-        };
         let fits = (bytes.len() as u64) < self.capacity;
-        if !fits || frame::encode(u32::MAX, &mut framed, body).is_err() {
-            self.shrink_to(0);
+        let framed = if fits { encode_record(first, last, bytes) } else { None };
+        let Some(framed) = framed else {
+            self.remove_all(); // no follower could catch up across the missing record
             return;
-        }
+        };
 
         self.shrink_to(self.capacity.saturating_sub(framed.len() as u64));
         if let Err(error) = self.write(first, last, &framed) {
             self.capacity = 0; // until the next check
-            self.shrink_to(0);
+            self.remove_all();
             if !self.has_warned {
                 self.has_warned = true;
                 let directory = self.space.directory.display();
@@ -208,8 +223,21 @@ impl Archive for FileArchive {
     }
 
     fn clear(&mut self) {
-        self.shrink_to(0);
+        self.remove_all();
     }
+}
+
+/// The frame of a record. `None` if it is too large for one.
+fn encode_record(first: u64, last: u64, bytes: &[u8]) -> Option<Vec<u8>> {
+    let write_body = |body: &mut Vec<u8>| {
+        body.extend([first, last].map(u64::to_le_bytes).as_flattened());
+        body.extend_from_slice(bytes);
+        Ok::<_, Infallible>(())
+    };
+
+    let mut framed = Vec::new();
+    frame::encode(BODY_BYTES_MAX, &mut framed, write_body).ok()?;
+    Some(framed)
 }
 
 /// The size of each segment in `directory` by its first index. Whatever cannot be read is left out.
@@ -228,22 +256,29 @@ impl Reader {
     /// The last index and the bytes of the record that includes `index`, if it is in the rest of the segment.
     fn find(&mut self, index: u64) -> Option<(u64, Vec<u8>)> {
         loop {
-            let Some(mut body) = frame::decode(u32::MAX, &mut self.buffer).ok()? else {
-                let mut bytes = Vec::new();
-                let count = (&self.file).take(READ_BYTES).read_to_end(&mut bytes).ok()?;
-                if count == 0 {
-                    return None;
-                }
-                self.buffer.extend_from_slice(&bytes);
-                continue;
-            };
-
+            let mut body = self.next_frame()?;
             let first = body.try_get_u64_le().ok()?;
             let last = body.try_get_u64_le().ok()?;
             if index <= last {
                 self.next = last.saturating_add(1);
                 return if first <= index { Some((last, body.to_vec())) } else { None };
             }
+        }
+    }
+
+    /// The body of the next frame. `None` at the end of the file, and if the frame is corrupt or unreadable.
+    fn next_frame(&mut self) -> Option<Bytes> {
+        loop {
+            if let Some(body) = frame::decode(BODY_BYTES_MAX, &mut self.buffer).ok()? {
+                return Some(body);
+            }
+
+            let mut bytes = Vec::new();
+            let count = (&self.file).take(READ_BYTES).read_to_end(&mut bytes).ok()?;
+            if count == 0 {
+                return None;
+            }
+            self.buffer.extend_from_slice(&bytes);
         }
     }
 }
@@ -254,11 +289,14 @@ mod tests {
 
     use super::{Archive as _, FileArchive, Space};
 
+    /// The size on disk of each record that `append` writes.
+    const RECORD_BYTES: usize = 129;
+
     fn open(directory: &Path, bytes_max: u64) -> FileArchive {
         FileArchive::open(Space { node: 1, directory: directory.to_owned(), reserve: 0 }, bytes_max)
     }
 
-    /// Record `n` has the indexes `2n` and `2n + 1`, and takes 129 bytes.
+    /// Record `n` has the indexes `2n` and `2n + 1`.
     fn append(archive: &mut FileArchive, records: Range<u8>) {
         for n in records {
             let first = 2 * u64::from(n);
@@ -268,14 +306,19 @@ mod tests {
 
     /// The records that can be read, by either index.
     fn records(archive: &mut FileArchive) -> Vec<u8> {
-        let has = |n: &u8| {
-            let index = 2 * u64::from(*n);
-            let record = (2 * u64::from(*n) + 1, vec![*n; 100]);
-            let found = [index + 1, index].map(|index| archive.read(index));
-            assert!(found[0] == found[1] && found[0].as_ref().is_none_or(|it| *it == record));
-            found[0].is_some()
-        };
-        (0..=u8::MAX).filter(has).collect()
+        let mut readable = Vec::new();
+        for n in 0..=u8::MAX {
+            let first = 2 * u64::from(n);
+            let by_last = archive.read(first + 1);
+            let by_first = archive.read(first);
+            assert_eq!(by_first, by_last, "record {n}");
+
+            if let Some(record) = by_first {
+                assert_eq!(record, (first + 1, vec![n; 100]));
+                readable.push(n);
+            }
+        }
+        readable
     }
 
     fn bytes_on_disk(directory: &Path) -> u64 {
@@ -285,13 +328,13 @@ mod tests {
     #[test]
     fn the_latest_records_survive_a_restart_within_the_limit() {
         let directory = tempfile::tempdir().unwrap();
-        append(&mut open(directory.path(), 12_900), 1..200);
-        let kept = records(&mut open(directory.path(), 12_900));
-        assert!(
-            kept.len() > 90 && kept.iter().rev().copied().eq((0..200).rev().take(kept.len())),
-            "{kept:?}"
-        );
-        assert!(bytes_on_disk(directory.path()) <= 12_900);
+        let bytes_max = 100 * RECORD_BYTES as u64;
+        append(&mut open(directory.path(), bytes_max), 1..200);
+
+        let kept = records(&mut open(directory.path(), bytes_max));
+        assert!(kept.len() > 90, "{kept:?}");
+        assert_eq!(kept, (kept[0]..200).collect::<Vec<_>>());
+        assert!(bytes_on_disk(directory.path()) <= bytes_max);
 
         assert_eq!(records(&mut open(directory.path(), 0)), [0_u8; 0]);
         assert_eq!(bytes_on_disk(directory.path()), 0);
@@ -303,7 +346,7 @@ mod tests {
         append(&mut open(directory.path(), 30_000), 1..50);
         let mut archive = open(directory.path(), 30_000);
         append(&mut archive, 40..60);
-        assert!(records(&mut archive).into_iter().eq(1..60));
+        assert_eq!(records(&mut archive), (1..60).collect::<Vec<_>>());
         append(&mut archive, 70..72);
         assert_eq!(records(&mut archive), [70, 71]);
     }
@@ -315,12 +358,12 @@ mod tests {
         let path = directory.path().join("archive-2");
         let whole = fs::read(&path).unwrap();
 
-        for at in (0..whole.len()).step_by(43) {
+        for at in (0..whole.len()).step_by(RECORD_BYTES / 3) {
             let mut flipped = whole.clone();
             flipped[at] ^= 1;
             for bytes in [&flipped[..], &whole[..at]] {
                 fs::write(&path, bytes).unwrap();
-                assert_eq!(records(&mut open(directory.path(), 1 << 20)).len(), at / 129);
+                assert_eq!(records(&mut open(directory.path(), 1 << 20)).len(), at / RECORD_BYTES);
             }
         }
     }
@@ -351,7 +394,8 @@ mod tests {
         append(&mut archive, 1..10);
         archive.space.reserve = u64::MAX / 2;
         append(&mut archive, 10..80);
-        assert_eq!((records(&mut archive).len(), bytes_on_disk(directory.path())), (0, 0));
+        assert_eq!(records(&mut archive), [0_u8; 0]);
+        assert_eq!(bytes_on_disk(directory.path()), 0);
 
         archive.space.reserve = 0;
         append(&mut archive, 80..200);
