@@ -1,4 +1,7 @@
 //! Adds, removes and reweights the nodes of a ring.
+//!
+//! In a dialect, which is the ring of another system, a node's tokens depend on the other nodes. `Points`
+//! then returns `None` for a single node's tokens and for their number, and each change rebuilds the ring.
 
 use alloc::vec::Vec;
 
@@ -68,14 +71,8 @@ impl Ring {
         self.check_capacity(sorted.len() as u64, 0).map_err(|error| PlaceTokensReason::Node(error.into()))
     }
 
-    /// Replaces the tokens of a node. They are `None` if the tokens of all nodes depend on each other, which
-    /// are then recomputed.
-    fn change(&mut self, node: NodeIx, old: Option<Vec<u64>>, new: Option<Vec<u64>>) {
-        let (Some(old), Some(mut new)) = (old, new) else {
-            self.rebuild();
-            return;
-        };
-
+    /// Replaces the hashed tokens of a node. Not for a dialect.
+    fn replace_tokens(&mut self, node: NodeIx, old: &[u64], mut new: Vec<u64>) {
         if !self.given.is_empty() {
             // Explicit tokens may be clustered, which an edit in place does not allow.
             new.sort_unstable();
@@ -83,16 +80,16 @@ impl Ring {
             return;
         }
 
-        let edited = self.tokens.edit(node, &old, &mut new, &self.nodes);
+        let edited = self.tokens.edit(node, old, &mut new, &self.nodes);
         if edited.is_none() {
             self.rebuild();
         }
     }
 
-    /// Checks that `more` tokens fit after `fewer` are removed.
-    fn check_capacity(&self, more: u64, fewer: u64) -> Result<(), TooLarge> {
-        let wanted = (self.tokens.len() as u64).saturating_sub(fewer).saturating_add(more);
-        capacity::check(wanted, more.saturating_add(fewer))
+    /// Checks that the tokens still fit after a change that adds and removes this many.
+    fn check_capacity(&self, added: u64, removed: u64) -> Result<(), TooLarge> {
+        let wanted = (self.tokens.len() as u64).saturating_sub(removed).saturating_add(added);
+        capacity::check(wanted, added.saturating_add(removed))
     }
 }
 
@@ -102,9 +99,9 @@ impl Elastic for Ring {
     }
 
     fn add_avoiding(&mut self, node: Node, is_reserved: &dyn Fn(NodeIx) -> bool) -> Result<NodeIx, AddError> {
-        let count = self.points.count(node.weight());
-        let fits = match count {
+        let fits = match self.points.count(node.weight()) {
             Some(count) => self.check_capacity(count, 0),
+            // A dialect: check the most tokens that all nodes together can have.
             None => capacity::check_limit(self.points.count_max(self.nodes.len() as u64 + 1)),
         };
         if let Err(error) = fits {
@@ -113,7 +110,10 @@ impl Elastic for Ring {
 
         let tokens = self.points.of(&self.hashing, &node);
         let index = self.nodes.add_avoiding(node, is_reserved)?;
-        self.change(index, Some(Vec::new()), tokens);
+        match tokens {
+            Some(tokens) => self.replace_tokens(index, &[], tokens),
+            None => self.rebuild(),
+        }
         Ok(index)
     }
 
@@ -121,8 +121,10 @@ impl Elastic for Ring {
         let (index, node) = self.nodes.remove(name)?;
         if let Some(given) = self.given.remove(&index) {
             self.tokens = self.tokens.merged(index, given.len(), &[], &self.nodes);
+        } else if let Some(tokens) = self.points.of(&self.hashing, &node) {
+            self.replace_tokens(index, &tokens, Vec::new());
         } else {
-            self.change(index, self.points.of(&self.hashing, &node), Some(Vec::new()));
+            self.rebuild();
         }
         Ok(node)
     }
@@ -146,7 +148,10 @@ impl Elastic for Ring {
         let old = self.points.of(&self.hashing, node);
         let new = self.points.of(&self.hashing, &node.clone().weighing(weight));
         let before = self.nodes.set_weight(index, weight).ok_or(error(WeightReason::Unknown))?;
-        self.change(index, old, new);
+        match (old, new) {
+            (Some(old), Some(new)) => self.replace_tokens(index, &old, new),
+            _ => self.rebuild(),
+        }
         Ok(before)
     }
 }
