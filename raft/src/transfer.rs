@@ -113,8 +113,8 @@ impl Raft {
             return false;
         };
 
-        // Correct followers have only a few batches in flight. What a faulty one sends beyond the limit ends
-        // as unknown there.
+        // Correct followers have only a few batches in flight. A batch beyond the limit is not remembered, so
+        // it is not returned to its sender, whose proposals may then end in `Event::Unknown`.
         if transfer.withheld.len() < max {
             transfer.withheld.insert((from, batch));
         }
@@ -148,6 +148,8 @@ impl Raft {
         let requested = leading.transfer.as_ref()?.to;
         let last = self.log.last_index();
 
+        // `peers` is indexed by slot, and the voters have the first slots, in the order of their ids. So the
+        // zip pairs each voter with its progress, and leaves out the other replicas.
         for (peer, &id) in leading.peers.iter().zip(self.membership.voters().ids()) {
             let is_eligible = id != self.config.id && requested.is_none_or(|requested| requested == id);
             let is_responsive = now.since(peer.contact_at) <= self.config.heartbeat.saturating_mul(2);
@@ -164,8 +166,9 @@ impl Raft {
         let mut responses = mem::take(&mut leading.responses);
         let withheld = leading.transfer.take().map(|transfer| transfer.withheld).unwrap_or_default();
 
-        // This comes first, because forwarded proposals without a response end as unknown when the next term
-        // begins.
+        // Notify each follower which of its batches will not be appended, so that it can forward them to the
+        // next leader. This must precede the `TimeoutNow`: when the next term begins, a follower ends the
+        // forwarded proposals that have no response in `Event::Unknown`.
         for peer in self.membership.replicas().iter().filter(|peer| **peer != self.config.id) {
             let notice = responses.remove(peer).unwrap_or_default().last_notice();
             self.notify(*peer, notice, out);
@@ -187,6 +190,7 @@ impl Raft {
             out.send(peer, Message { term, body: Notice::SteppedDown.into_body() });
         }
         out.send(successor, Message { term, body: Notice::TimeoutNow.into_body() });
+        // An older release does not know that notice, and starts its election on this message instead.
         out.send(successor, Message { term, body: Notice::legacy_timeout_now(term) });
 
         self.transfer_retry =
@@ -203,9 +207,11 @@ impl Raft {
         }
     }
 
-    /// Retransmits until a leader is known or the election timeout passes. The invitation may be lost. And a
-    /// successor skips the pre-vote, so its vote requests can overtake the leader's notice that it has
-    /// stepped down. Nodes that still follow the leader ignore them.
+    /// Retransmits a transfer's messages until a leader is known or the election timeout passes:
+    ///
+    /// - The successor repeats its vote requests. It skips the pre-vote, so they can overtake the leader's
+    ///   `SteppedDown`, and nodes that still follow the leader ignore them.
+    /// - The old leader repeats `SteppedDown` and `TimeoutNow`, which may have been lost.
     #[cold]
     pub(crate) fn retransmit_transfer(&mut self, now: Time, out: &mut impl Effects) {
         if matches!(self.state, State::Candidate(_)) {

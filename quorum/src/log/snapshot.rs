@@ -14,7 +14,7 @@ pub struct Assembly<T, const OVERHEAD: usize> {
 }
 
 impl<T: AsRef<[u8]>, const OVERHEAD: usize> Assembly<T, OVERHEAD> {
-    /// Continues after these first chunks, if any.
+    /// Creates an assembly that already has the first `chunks` of the snapshot, which may be none.
     pub fn new(chunks: Vec<T>) -> Self {
         let bytes = chunks.iter().map(|chunk| OVERHEAD + chunk.as_ref().len()).sum();
         Self { chunks, bytes, early: BTreeMap::new() }
@@ -35,26 +35,27 @@ impl<T: AsRef<[u8]>, const OVERHEAD: usize> Assembly<T, OVERHEAD> {
         &self.chunks[before..]
     }
 
-    /// The chunks before the first gap.
+    /// Returns the chunks before the first gap.
     pub fn chunks(&self) -> &[T] {
         &self.chunks
     }
 
-    /// The same, by value.
+    /// Returns the chunks before the first gap, and drops the later ones.
     pub fn into_chunks(self) -> Vec<T> {
         self.chunks
     }
 
-    /// The number of chunks before the first gap.
+    /// Returns the number of chunks before the first gap.
     pub fn count(&self) -> u32 {
         u32::try_from(self.chunks.len()).unwrap_or(u32::MAX)
     }
 
-    /// Their size and the limit, if they take more memory than `chunks_max` chunks of `chunk_bytes_max`. Then
-    /// the caller adds no more, so one window of chunks may exceed the limit.
+    /// Returns `(bytes, bytes_max)` if the chunks before the first gap take more memory than `chunks_max`
+    /// chunks of `chunk_bytes_max`: their size, and that limit. The caller then adds no more chunks, so the
+    /// limit is exceeded by at most one window of them.
     pub fn excess(&self, chunks_max: u32, chunk_bytes_max: usize) -> Option<(usize, usize)> {
-        let max = chunk_bytes_max.saturating_add(OVERHEAD).saturating_mul(chunks_max as usize);
-        if self.bytes > max { Some((self.bytes, max)) } else { None }
+        let bytes_max = chunk_bytes_max.saturating_add(OVERHEAD).saturating_mul(chunks_max as usize);
+        if self.bytes > bytes_max { Some((self.bytes, bytes_max)) } else { None }
     }
 }
 
@@ -74,13 +75,13 @@ impl<T: AsRef<[u8]> + Clone, const OVERHEAD: usize> Writer<T, OVERHEAD> {
         Self { chunks, written: 0, log_bytes }
     }
 
-    /// The chunks that have a record. A checkpoint must include them, since the next batch continues from
-    /// there.
+    /// Returns the chunks that have a record. A checkpoint must include them, since the next batch continues
+    /// from there.
     pub fn written(&self) -> &[T] {
         &self.chunks[..self.written]
     }
 
-    /// Whether all chunks have a record.
+    /// Returns whether all chunks have a record.
     pub fn is_complete(&self) -> bool {
         self.written == self.chunks.len()
     }
@@ -90,18 +91,23 @@ impl<T: AsRef<[u8]> + Clone, const OVERHEAD: usize> Writer<T, OVERHEAD> {
         self.written = 0;
     }
 
-    /// How many chunks the next batch needs at least, so that the snapshot is complete before the log is
-    /// full. That is more if the log has grown fast since the last batch.
+    /// Returns how many chunks the next batch needs at least, so that the snapshot is complete before the log
+    /// is full. That is more if the log has grown fast since the last batch.
+    ///
+    /// Call it once for each batch: it stores `log_bytes` to measure the growth until the next call.
     pub fn pace(&mut self, log_bytes: usize, log_bytes_max: usize) -> usize {
         let grown = log_bytes.saturating_sub(self.log_bytes);
         self.log_bytes = log_bytes;
 
+        // At this rate, the log uses up `capacity` in `capacity / grown` batches, which must carry all
+        // remaining chunks. Counting only half of the free space leaves a margin if the log grows faster.
         let capacity = log_bytes_max.saturating_sub(log_bytes) / 2;
         let remaining = self.chunks.len() - self.written;
         remaining.saturating_mul(grown) / capacity.max(1)
     }
 
-    /// The next chunks with their numbers: at least so many bytes and chunks, if there are as many.
+    /// Returns the next chunks with their numbers, and counts them as written. The batch has at least
+    /// `bytes_min` bytes and `chunks_min` chunks, or else all remaining chunks.
     pub fn next_batch(&mut self, bytes_min: usize, chunks_min: usize) -> Vec<(u32, T)> {
         let mut batch = Vec::new();
         let mut bytes = 0;
