@@ -1,7 +1,7 @@
 //! The content of a log entry: a command, and where its caller waits for the reply. It has the encoding of
 //! `(origin, number, command)` in postcard.
 
-use alloc::vec::Vec;
+use alloc::vec;
 
 use bytes::Bytes;
 use postcard::ser_flavors::Size;
@@ -53,9 +53,16 @@ impl Origin {
         }
 
         let content_len: usize = postcard::serialize_with_flavor(&content, Size::default())?;
-        let mut entry = Vec::with_capacity(len + content_len);
-        entry.extend_from_slice(self.encoded());
-        postcard::to_extend(&content, entry).map(Bytes::from)
+        let mut entry = vec![0; len + content_len];
+        entry[..len].copy_from_slice(self.encoded());
+        if let Ok(used) = postcard::to_slice(&content, &mut entry[len..]) {
+            let end = len + used.len();
+            entry.truncate(end);
+            return Ok(entry.into());
+        }
+
+        // The command shares data that has grown since it was measured.
+        postcard::to_allocvec(&(self.id, number, command)).map(Bytes::from)
     }
 }
 

@@ -3,7 +3,10 @@
 #[path = "../src/envelope.rs"]
 mod source;
 
+use std::cell::Cell;
+
 use quorate_machine::Rng;
+use serde::{Serialize, Serializer};
 
 use self::source::{Origin, decode_envelope};
 
@@ -14,7 +17,7 @@ fn an_entry_is_a_tuple_in_postcard() {
         let [id, number] = [(); 2].map(|()| rng.draw() >> (rng.draw() % 64));
         let (origin, command) = (Origin::new(id), "c".repeat(length));
         let entry = origin.encode_envelope(number, &command).unwrap();
-        assert_eq!(entry, postcard::to_allocvec(&(origin.id, number, &command)).unwrap());
+        assert_eq!(entry, postcard::to_allocvec(&(id, number, &command)).unwrap());
         for (reader, own) in [(Some(origin), Some(number)), (Some(Origin::new(id ^ 1)), None), (None, None)] {
             let envelope = decode_envelope::<String>(&entry, reader.as_ref()).unwrap();
             assert_eq!((envelope.number, &envelope.command), (own, &command));
@@ -31,6 +34,29 @@ fn an_entry_has_no_spare_capacity() {
 
         let buffer = entry.try_into_mut().unwrap();
         assert_eq!(buffer.capacity(), buffer.len());
+    }
+}
+
+#[test]
+fn a_command_may_change_its_length_while_it_is_encoded() {
+    struct Changing {
+        length: Cell<usize>,
+        step: isize,
+    }
+
+    impl Serialize for Changing {
+        fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            self.length.set(self.length.get().saturating_add_signed(self.step));
+            serializer.serialize_str(&"c".repeat(self.length.get()))
+        }
+    }
+
+    for step in [-10, 10] {
+        let command = Changing { length: Cell::new(1_000), step };
+        let entry = Origin::new(1).encode_envelope(1, &command).unwrap();
+
+        let envelope = decode_envelope::<String>(&entry, None).unwrap();
+        assert_eq!(envelope.command.len(), command.length.get());
     }
 }
 
