@@ -1,9 +1,8 @@
 //! A state that is too large for the limit of its log.
 
-use quorate_service::{Error, Node, block_on};
+use quorate_service::{Config, Error, Node, block_on};
 
 use crate::{
-    common::cluster,
     kinds::{Kind, in_memory},
     logged::logged,
 };
@@ -11,12 +10,15 @@ use crate::{
 #[test]
 fn a_node_warns_once_when_its_state_outgrows_the_log_and_each_line_names_its_node() {
     let folder = tempfile::tempdir().unwrap();
-    // The nodes of other tests log here too, but their states are small.
-    let warnings = || logged().matches("raise `replica.raft.log_bytes_max`").count();
+    // The nodes of other tests log here too, under other ids.
+    let is_warning =
+        |line: &&str| line.contains("raise `replica.raft.log_bytes_max`") && line.contains("node=98");
+    let warnings = || logged().lines().filter(is_warning).count();
     assert_eq!(warnings(), 0);
 
-    let mut config = cluster(folder.path(), 1).remove(0);
-    (config.replica.raft.log_bytes_max, config.replica.snapshot_log_bytes_min) = (100_000, 10_000);
+    let mut config = Config::new("outgrown", 98, folder.path().join("data"), [(98, "127.0.0.1:0")]).unwrap();
+    config.replica.raft.log_bytes_max = 100_000;
+    config.replica.snapshot_log_bytes_min = 10_000;
     let node = Node::start(config, in_memory()).unwrap();
     let (session, first) = Kind::open_session(&node).unwrap();
     let write = |numbers: std::ops::RangeInclusive<u64>| {
@@ -33,7 +35,7 @@ fn a_node_warns_once_when_its_state_outgrows_the_log_and_each_line_names_its_nod
 
     let log = logged();
     let (complete, _) = log.rsplit_once('\n').unwrap();
-    assert!(complete.contains("role changed node=1"), "{log}");
+    assert!(complete.contains("role changed node=98"), "{log}");
     for line in complete.lines().filter(|line| line.contains(" quorate_")) {
         assert!(line.contains(" node="), "{line}");
     }
