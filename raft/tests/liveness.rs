@@ -357,3 +357,24 @@ pub(crate) fn a_follower_forwards_a_change_right_after_its_restart() {
     lab.start(B, builder(B)).unwrap();
     assert!(matches!(outcome(&mut lab, B, change(add_learner(D))), Event::Proposed { .. }));
 }
+
+/// Nodes that start in the same instant split every vote if their timeouts are equal.
+fn assert_election_with_seeds(seed_of: fn(NodeId) -> u64) {
+    let mut lab = Lab::<RaftNode>::new();
+    for id in [A, B, C] {
+        lab.start_with(id, |image, _, now| builder(id).start(image, seed_of(id), now)).unwrap();
+    }
+
+    lab.run(5 * SECOND);
+    assert!(node(&lab, A).status().leader.is_some());
+}
+
+#[test]
+pub(crate) fn nodes_with_one_seed_elect_a_leader() {
+    assert_election_with_seeds(|_| 7);
+}
+
+#[test]
+pub(crate) fn nodes_whose_seed_is_their_id_elect_a_leader() {
+    assert_election_with_seeds(|id| id.0);
+}

@@ -125,8 +125,8 @@ impl Builder {
     /// [`RaftNode::absorb`](crate::Durable::absorb). Only a node that has never run may start from an empty
     /// image.
     ///
-    /// The `seed` randomizes election timeouts, so it must differ between nodes. It may be the same at each
-    /// start. The node does nothing until it is polled.
+    /// The `seed` randomizes election timeouts, together with the node's id and the number of its starts. So
+    /// it may be the same on all nodes and at each start. The node does nothing until it is polled.
     ///
     /// # Errors
     /// If the settings contradict each other or the image.
