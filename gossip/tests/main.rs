@@ -1,5 +1,6 @@
 //! All tests of gossip in one program, so that what they share is compiled and linked once.
 
+mod baseline;
 mod checksums;
 mod churn;
 mod deployments;

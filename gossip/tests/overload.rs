@@ -20,7 +20,7 @@ fn start_member(lab: &mut Lab<Gossip>, id: NodeId) {
 }
 
 #[derive(Default)]
-struct Broadcasts;
+pub(crate) struct Broadcasts;
 
 impl Workload for Broadcasts {
     type Node = Gossip;
@@ -46,7 +46,7 @@ impl Workload for Broadcasts {
 
 /// Each member overwrites 50 keys. A write succeeds when both others have seen it, or a later one of its key.
 #[derive(Default)]
-struct Keys(BTreeMap<(NodeId, Bytes), Key>);
+pub(crate) struct Keys(BTreeMap<(NodeId, Bytes), Key>);
 
 #[derive(Default)]
 struct Key {

@@ -1,5 +1,6 @@
 //! All tests of Raft in one program, so that what they share is compiled and linked once.
 
+mod baseline;
 mod codec;
 mod departures;
 mod disk;

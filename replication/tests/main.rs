@@ -3,6 +3,7 @@
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
 mod backups;
+mod baseline;
 mod clusters;
 mod config;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]

@@ -1,7 +1,7 @@
 //! The store and the primary-backup example recover from bursts, stalls, outages and overload.
 
 #[path = "../examples/backup/node.rs"]
-mod backup;
+pub(crate) mod backup;
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ fn lost_messages_are_repaired_promptly() {
 }
 
 #[derive(Default)]
-struct Backups;
+pub(crate) struct Backups;
 
 impl Workload for Backups {
     type Node = backup::Node;

@@ -1,5 +1,6 @@
 //! All tests of transactions in one program.
 
+mod baseline;
 mod cancel;
 mod compensations;
 mod costs;

@@ -1,5 +1,6 @@
 //! The broadcast state machine, in simulated groups under every fault of the fault model.
 
+mod baseline;
 mod full;
 mod group;
 mod invariants;

@@ -12,6 +12,7 @@
 extern crate alloc;
 
 mod archive;
+mod baseline;
 mod behind;
 mod cluster;
 mod databases;

@@ -6,7 +6,8 @@
 //! 3. A new cluster is offered half of that, whatever becomes of earlier commands. Then comes the trigger.
 //! 4. The [`Outcome`] must be within the protocol's [`Limits`].
 //!
-//! Links are ordered and independent of each other. Disks and CPUs have no rate.
+//! Links are independent of each other, and are ordered unless the scenario has another [`Transport`]. Disks
+//! and CPUs have no rate. [`assert_baseline`] guards the ordinary cases, which this property does not see.
 //!
 //! `OVERLOAD_SEEDS=100..220` selects other seeds, and `--nocapture` shows the outcome of each.
 #![allow(
@@ -16,7 +17,9 @@
     reason = "rates and counts are small and positive"
 )]
 
+mod baseline;
 mod cluster;
+mod link;
 mod network;
 mod property;
 mod scenario;
@@ -28,9 +31,10 @@ use quorate_machine::{Durable, Lab, Machine, NodeId, Tag};
 use serde::Serialize;
 
 pub use self::{
+    baseline::assert_baseline,
     cluster::{Call, Cluster},
     property::{Limits, Outcome, mean_latency_with_loss, run},
-    scenario::{Clients, Scenario, Trigger},
+    scenario::{Clients, Scenario, Transport, Trigger},
 };
 use crate::depth;
 
@@ -46,7 +50,7 @@ pub type Ended = Vec<(Tag, bool)>;
 /// All that the property needs to know about a protocol.
 pub trait Workload: Default {
     /// The state machine.
-    type Node: Durable<Message: Serialize>;
+    type Node: Durable<Message: Clone + Serialize>;
 
     /// The largest payload to draw, in bytes.
     const PAYLOAD_MAX: f64 = 256e3;
@@ -104,17 +108,44 @@ pub fn scenarios<W: Workload>(count: u64) -> impl Iterator<Item = Scenario> {
 
 /// Asserts that the outcome of every scenario is within the limits.
 #[track_caller]
-#[expect(clippy::print_stdout, reason = "this is the output of a test")]
 pub fn assert_recovers<W: Workload>(scenarios: impl IntoIterator<Item = Scenario>, limits: Limits) {
+    assert_most_recover::<W>(scenarios, limits, 0);
+}
+
+/// Runs the scenarios on `transport`, and asserts that at most this percentage of the outcomes exceeds the
+/// limits.
+#[track_caller]
+pub fn assert_recovers_on<W: Workload>(
+    transport: Transport,
+    scenarios: impl IntoIterator<Item = Scenario>,
+    limits: Limits,
+    failing_percent_max: usize,
+) {
+    let scenarios = scenarios.into_iter().map(|scenario| Scenario { transport, ..scenario });
+    assert_most_recover::<W>(scenarios, limits, failing_percent_max);
+}
+
+#[track_caller]
+#[expect(clippy::print_stdout, reason = "this is the output of a test")]
+fn assert_most_recover<W: Workload>(
+    scenarios: impl IntoIterator<Item = Scenario>,
+    limits: Limits,
+    failing_percent_max: usize,
+) {
+    let mut runs = 0;
     let mut failures = Vec::new();
     for scenario in scenarios {
         let outcome = run::<W>(scenario);
         let line = format!("{scenario}: {outcome}");
         println!("{line}");
 
+        runs += 1;
         if !outcome.is_within(limits) {
             failures.push(line);
         }
     }
-    assert!(failures.is_empty(), "{} runs exceed {limits:?}:\n{}", failures.len(), failures.join("\n"));
+
+    let summary = format!("{} of {runs} runs exceed {limits:?}:\n{}", failures.len(), failures.join("\n"));
+    println!("{summary}");
+    assert!(100 * failures.len() <= failing_percent_max * runs, "{summary}");
 }

@@ -19,7 +19,7 @@ const RECEIVER: NodeId = IDS[2];
 
 /// A write succeeds when another member delivers it.
 #[derive(Default)]
-struct Causal {
+pub(crate) struct Causal {
     undelivered: BTreeMap<Dot<Origin>, Tag>,
 }
 

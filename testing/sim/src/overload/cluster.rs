@@ -48,6 +48,8 @@ pub struct Cluster<W: Workload> {
     pub bytes_sent: usize,
     /// The chance that a message is lost.
     pub loss: Chance,
+    /// Whether to lose the next message that is at least as large as a payload.
+    pub loses_next_payload: bool,
     /// The nodes that have clients.
     pub clients: Vec<NodeId>,
     scenario: Scenario,
@@ -68,6 +70,7 @@ impl<W: Workload> Cluster<W> {
             calls: Vec::new(),
             bytes_sent: 0,
             loss: Chance::ppm(0),
+            loses_next_payload: false,
             clients: Vec::new(),
             scenario,
             network: Network::new(scenario),
@@ -86,14 +89,19 @@ impl<W: Workload> Cluster<W> {
         cluster.run(Duration::from_secs(5));
         cluster.bytes_sent = 0;
 
-        let leader = IDS.iter().position(|id| cluster.lab.node(*id).is_some_and(W::is_leader));
-        let leader = leader.expect("an idle cluster elects a leader");
+        let leader = cluster.leader();
         cluster.clients = match scenario.clients {
             Clients::OnLeader => vec![IDS[leader]],
             Clients::OnFollower => vec![IDS[(leader + 1) % IDS.len()]],
             Clients::OnAll => IDS.into(),
         };
         cluster
+    }
+
+    /// The position of the leader in [`IDS`].
+    pub fn leader(&self) -> usize {
+        let leader = IDS.iter().position(|id| self.lab.node(*id).is_some_and(W::is_leader));
+        leader.expect("an idle cluster elects a leader")
     }
 
     /// Starts or restarts a node.
@@ -104,6 +112,18 @@ impl<W: Workload> Cluster<W> {
     /// The links of this node transmit nothing new for a while, but keep their queues.
     pub fn stall(&mut self, id: NodeId, duration: Duration) {
         self.network.stall(self.lab.now(), id, duration);
+    }
+
+    /// From now on, the links of this node have the rate, the delays and the transport of `scenario`.
+    pub fn reconfigure(&mut self, id: NodeId, scenario: Scenario) {
+        self.network.reconfigure(id, scenario);
+    }
+
+    /// Begins a new measurement, without the calls and bytes until now.
+    pub fn forget_calls(&mut self) {
+        self.calls.clear();
+        self.outstanding.clear();
+        self.bytes_sent = 0;
     }
 
     /// Submits one write now. A read follows every fourth.
@@ -181,8 +201,12 @@ impl<W: Workload> Cluster<W> {
 
     /// Bytes sent per byte of successful writes and other node. At best 1, or 1.5 with forwarding.
     pub fn cost(&self) -> f64 {
-        let useful = self.successes().count().max(1) * self.scenario.payload * (IDS.len() - 1);
-        self.bytes_sent as f64 / useful as f64
+        self.bytes_sent as f64 / self.useful_bytes() as f64
+    }
+
+    /// The payloads of the successful writes, or of one, for each other node.
+    pub(super) fn useful_bytes(&self) -> usize {
+        self.successes().count().max(1) * self.scenario.payload * (IDS.len() - 1)
     }
 
     /// The [`Workload::progress`] of each running node.
@@ -197,7 +221,7 @@ impl<W: Workload> Cluster<W> {
 
     fn run_until(&mut self, end: Time) {
         loop {
-            let arrival = self.network.next_arrival();
+            let arrival = self.network.deadline();
             if self.lab.next_step(arrival.min(end)).is_some() {
                 self.collect_effects();
             } else if arrival > end {
@@ -235,7 +259,11 @@ impl<W: Workload> Cluster<W> {
         let bytes = FRAME_BYTES + encoded.expect("a message can be encoded");
         self.bytes_sent += bytes;
 
-        let is_lost = self.rng.chance(self.loss);
-        self.network.send(self.lab.now(), Frame { from, to, bytes, message }, is_lost);
+        let mut is_lost = self.rng.chance(self.loss);
+        if self.loses_next_payload && bytes >= self.scenario.payload {
+            self.loses_next_payload = false;
+            is_lost = true;
+        }
+        self.network.send(self.lab.now(), Frame { from, to, message }, bytes, is_lost);
     }
 }

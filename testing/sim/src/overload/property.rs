@@ -4,7 +4,7 @@ use std::{fmt, ops::Range, time::Duration};
 
 use quorate_machine::Chance;
 
-use super::{Call, Cluster, IDS, Scenario, Trigger, Workload};
+use super::{Call, Cluster, IDS, Scenario, Transport, Trigger, Workload};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// For how many seconds the load goes on after the trigger.
@@ -31,7 +31,7 @@ impl Limits {
 /// What a run has measured.
 #[derive(Clone, Copy, Debug)]
 pub struct Outcome {
-    /// The capacity, as a share of one link's rate.
+    /// The capacity on ordered links, as a share of one link's rate.
     pub capacity: f64,
     /// Seconds from the trigger's end until the end of the last bad second; 25 if the cluster never recovers.
     /// A second is bad if over 5 % of its calls fail or are slow, or a node lags by more than a second.
@@ -67,7 +67,8 @@ impl fmt::Display for Outcome {
 
 /// Runs one scenario.
 pub fn run<W: Workload>(scenario: Scenario) -> Outcome {
-    let capacity = capacity::<W>(scenario);
+    // A protocol that the transport slows down must not get a lighter load.
+    let capacity = capacity::<W>(Scenario { transport: Transport::Ordered, ..scenario });
 
     let mut cluster = Cluster::<W>::start(scenario);
     cluster.offer(capacity / 2.0, 2 * SECOND);

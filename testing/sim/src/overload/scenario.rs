@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use quorate_machine::Rng;
+use quorate_machine::{Chance, Rng};
 
 use super::Workload;
 
@@ -21,6 +21,19 @@ pub enum Clients {
     OnFollower,
     /// On all nodes in turn.
     OnAll,
+}
+
+/// How a link carries messages. A message is lost as a whole, and there is no congestion control.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Transport {
+    /// One queue, like a TCP connection.
+    Ordered,
+    /// Each message takes a random time of up to [`Scenario::jitter`] longer, so others can overtake it.
+    Jitter,
+    /// One stream for each message. They share the rate equally, so small messages overtake large ones.
+    Streams,
+    /// Like `Jitter`, but [`Scenario::loss`] of the messages are lost, and 1 % arrive twice.
+    Lossy,
 }
 
 /// What disturbs the cluster.
@@ -53,10 +66,17 @@ pub struct Scenario {
     pub clients: Clients,
     /// What disturbs the cluster.
     pub trigger: Trigger,
+    /// How the links carry messages.
+    pub transport: Transport,
+    /// The longest further delay of a message, on the transports that have one.
+    pub jitter: Duration,
+    /// The share of messages that [`Transport::Lossy`] loses.
+    pub loss: Chance,
 }
 
 impl Scenario {
-    /// Twelve consecutive seeds cover all pairs of clients and trigger. The numbers are log-uniform.
+    /// Twelve consecutive seeds cover all pairs of clients and trigger. The numbers are log-uniform, and the
+    /// links are ordered.
     pub fn draw<W: Workload>(seed: u64) -> Self {
         const TRIGGERS: [Trigger; 4] =
             [Trigger::Burst, Trigger::Stall, Trigger::Outage, Trigger::Overload(5)];
@@ -74,6 +94,9 @@ impl Scenario {
             payload: between(payload_at(WRITES_MAX), payload_at(WRITES_MIN)) as usize,
             clients: W::CLIENTS[seed as usize % W::CLIENTS.len()],
             trigger: TRIGGERS[seed as usize % TRIGGERS.len()],
+            transport: Transport::Ordered,
+            jitter: Duration::from_secs_f64(between(0.000_05, 0.005)),
+            loss: Chance::ppm(between(10_000.0, 20_000.0) as u32),
         }
     }
 
@@ -87,6 +110,9 @@ impl Scenario {
             payload,
             clients: Clients::OnFollower,
             trigger: Trigger::Burst,
+            transport: Transport::Ordered,
+            jitter: Duration::from_micros(100),
+            loss: Chance::ppm(15_000),
         }
     }
 
@@ -103,8 +129,12 @@ impl Scenario {
 
 impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { seed, mbit, round_trip, sync, payload, clients, trigger } = self;
+        let Self { seed, mbit, round_trip, sync, payload, clients, trigger, transport, jitter, .. } = self;
         write!(f, "seed {seed}, {mbit:.0} Mbit/s, round trip {round_trip:.0?}, sync {sync:.0?}, ")?;
-        write!(f, "{payload} bytes, {clients:?}, {trigger:?}")
+        write!(f, "{payload} bytes, {clients:?}, {trigger:?}, {transport:?}")?;
+        if matches!(transport, Transport::Jitter | Transport::Lossy) {
+            write!(f, " by {jitter:.0?}")?;
+        }
+        Ok(())
     }
 }

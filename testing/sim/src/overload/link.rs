@@ -1,0 +1,203 @@
+//! One direction between two nodes, on any [`Transport`].
+
+use std::{collections::BTreeMap, time::Duration};
+
+use quorate_machine::{Chance, NodeId, Rng, Time};
+
+use super::{Scenario, Transport};
+
+/// The send queue of `quorate-host`. A message that does not fit is lost.
+const QUEUE_BYTES: usize = 32 << 20;
+/// The share of messages that arrive twice on [`Transport::Lossy`].
+const DUPLICATES: Chance = Chance::ppm(10_000);
+
+struct Packet<M> {
+    /// What it occupies of the send queue.
+    bytes: usize,
+    /// `None` if it uses the link, but is lost.
+    message: Option<M>,
+}
+
+pub(super) struct Link<M> {
+    pub(super) from: NodeId,
+    pub(super) to: NodeId,
+    /// The rate and the delays of this link.
+    pub(super) scenario: Scenario,
+    rng: Rng,
+    /// When the queue is empty. With streams, the time up to which `served` is counted.
+    free_at: Time,
+    /// For how long a stream that is always open would have had the link to itself.
+    served: Duration,
+    /// The open streams, by the value of `served` at which each is complete.
+    streams: BTreeMap<(Duration, u64), Packet<M>>,
+    /// What has left the sender, by the time of its arrival.
+    arrivals: BTreeMap<(Time, u64), Packet<M>>,
+    /// Keeps the order of packets with equal times.
+    sequence: u64,
+    queued_bytes: usize,
+    deadline: Time,
+}
+
+impl<M: Clone> Link<M> {
+    pub(super) fn new(from: NodeId, to: NodeId, scenario: Scenario) -> Self {
+        Self {
+            from,
+            to,
+            scenario,
+            rng: Rng::new(scenario.seed).fork(2).fork(from.0).fork(to.0),
+            free_at: Time::ZERO,
+            served: Duration::ZERO,
+            streams: BTreeMap::new(),
+            arrivals: BTreeMap::new(),
+            sequence: 0,
+            queued_bytes: 0,
+            deadline: Time::MAX,
+        }
+    }
+
+    /// When to call [`receive`](Self::receive) next.
+    pub(super) const fn deadline(&self) -> Time {
+        self.deadline
+    }
+
+    /// A message that is `None` takes its time on the link, but never arrives.
+    pub(super) fn send(&mut self, now: Time, bytes: usize, message: Option<M>) {
+        if self.queued_bytes + bytes > QUEUE_BYTES {
+            return;
+        }
+        self.serve(now);
+
+        let packet = Packet { bytes, message };
+        let takes = self.scenario.time_for(bytes);
+        self.queued_bytes += bytes;
+        if self.scenario.transport == Transport::Streams {
+            self.sequence += 1;
+            self.streams.insert((self.served + takes, self.sequence), packet);
+        } else {
+            self.free_at = self.free_at + takes;
+            self.depart(packet);
+        }
+        self.update_deadline();
+    }
+
+    /// Takes a message that has arrived by now.
+    pub(super) fn receive(&mut self, now: Time) -> Option<M> {
+        self.serve(now);
+
+        let mut message = None;
+        if self.next_arrival() <= now {
+            let (_, packet) = self.arrivals.pop_first()?;
+            self.queued_bytes -= packet.bytes;
+            message = packet.message;
+        }
+        self.update_deadline();
+        message
+    }
+
+    pub(super) fn stall(&mut self, now: Time, duration: Duration) {
+        self.serve(now);
+        self.free_at = self.free_at + duration;
+        self.update_deadline();
+    }
+
+    fn update_deadline(&mut self) {
+        self.deadline = self.next_arrival().min(self.next_completion());
+    }
+
+    fn next_arrival(&self) -> Time {
+        self.arrivals.first_key_value().map_or(Time::MAX, |((at, _), _)| *at)
+    }
+
+    fn next_completion(&self) -> Time {
+        let Some(((end, _), _)) = self.streams.first_key_value() else { return Time::MAX };
+        self.free_at + end.saturating_sub(self.served) * self.streams.len() as u32
+    }
+
+    /// Shares the time until `now` equally among the open streams.
+    fn serve(&mut self, now: Time) {
+        while self.next_completion() <= now {
+            self.free_at = self.next_completion();
+            let Some(((end, _), packet)) = self.streams.pop_first() else { break };
+            self.served = end;
+            self.depart(packet);
+        }
+
+        if !self.streams.is_empty() {
+            self.served += now.since(self.free_at) / self.streams.len() as u32;
+        }
+        self.free_at = self.free_at.max(now);
+    }
+
+    /// The packet's last byte leaves at `free_at`.
+    fn depart(&mut self, mut packet: Packet<M>) {
+        if self.scenario.transport == Transport::Lossy {
+            if self.rng.chance(self.scenario.loss) {
+                packet.message = None;
+            } else if self.rng.chance(DUPLICATES) {
+                self.travel(Packet { bytes: 0, message: packet.message.clone() });
+            }
+        }
+        self.travel(packet);
+    }
+
+    fn travel(&mut self, packet: Packet<M>) {
+        let jitter = match self.scenario.transport {
+            Transport::Ordered | Transport::Streams => Duration::ZERO,
+            Transport::Jitter | Transport::Lossy => self.rng.span(Duration::ZERO..self.scenario.jitter),
+        };
+        let arrival = self.free_at + self.scenario.round_trip / 2 + jitter;
+
+        self.sequence += 1;
+        self.arrivals.insert((arrival, self.sequence), packet);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The numbers of the messages in the order of their arrival, and the time of the last one.
+    fn transmit(transport: Transport, sizes: &[usize]) -> (Vec<usize>, Time) {
+        let scenario = Scenario { transport, ..Scenario::lan(8.0, 0) };
+        let mut link = Link::new(NodeId(0), NodeId(1), scenario);
+        for (nth, bytes) in sizes.iter().enumerate() {
+            link.send(Time::ZERO, *bytes, Some(nth));
+        }
+
+        let mut arrived = Vec::new();
+        let mut now = Time::ZERO;
+        while link.deadline() < Time::MAX {
+            now = link.deadline();
+            arrived.extend(link.receive(now));
+        }
+        (arrived, now)
+    }
+
+    #[test]
+    fn small_streams_overtake_large_ones_at_the_same_total_rate() {
+        let sizes = [500_000, 1_000, 250_000];
+        let end = Time::ZERO + Duration::from_millis(752);
+        assert_eq!(transmit(Transport::Ordered, &sizes), (vec![0, 1, 2], end));
+        assert_eq!(transmit(Transport::Streams, &sizes), (vec![1, 2, 0], end));
+    }
+
+    #[test]
+    fn jitter_reorders_messages_and_loses_none() {
+        let (mut arrived, _) = transmit(Transport::Jitter, &[10; 1_000]);
+        assert!(!arrived.is_sorted());
+
+        arrived.sort_unstable();
+        assert!(arrived.into_iter().eq(0..1_000));
+    }
+
+    #[test]
+    fn a_lossy_link_loses_and_duplicates_messages() {
+        let (mut arrived, _) = transmit(Transport::Lossy, &[10; 1_000]);
+        let with_duplicates = arrived.len();
+        arrived.sort_unstable();
+        arrived.dedup();
+
+        assert!(arrived.len() < with_duplicates);
+        assert!((970..1_000).contains(&arrived.len()), "{}", arrived.len());
+    }
+}
