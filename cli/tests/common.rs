@@ -19,6 +19,7 @@ use std::{
     sync::atomic::{AtomicU32, Ordering},
 };
 
+use quorate_sim::harness;
 pub use quorate_sim::harness::{Process, TIMEOUT, eventually};
 use tempfile::TempDir;
 
@@ -27,7 +28,15 @@ pub const NOT_FOUND: &str = if cfg!(windows) { "The system cannot find the" } el
 
 /// A call of `quorate`.
 pub fn quorate(arguments: &[impl AsRef<OsStr>]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let mut command = harness::command(env!("CARGO_BIN_EXE_quorate"));
+    command.args(arguments).stdin(Stdio::null());
+    command
+}
+
+/// A call of `quorate` that is going to get SIGHUP or SIGINT, which the test itself may ignore.
+#[cfg(unix)]
+pub fn interruptible(arguments: &[impl AsRef<OsStr>]) -> Command {
+    let mut command = harness::command_with_default_signals(env!("CARGO_BIN_EXE_quorate"));
     command.args(arguments).stdin(Stdio::null());
     command
 }
@@ -186,10 +195,15 @@ impl Nodes {
     }
 
     pub fn restart(&mut self, id: u16) {
+        self.restart_with(id, |arguments| quorate(arguments));
+    }
+
+    /// `call` makes the command from its arguments.
+    pub fn restart_with(&mut self, id: u16, call: impl FnOnce(&[&str]) -> Command) {
         let (id_text, data) = (id.to_string(), self.data(id));
         let address = self.address(id);
         let mut command =
-            quorate(&["serve", "--id", &id_text, "--data", data.to_str().unwrap(), "--client", &address]);
+            call(&["serve", "--id", &id_text, "--data", data.to_str().unwrap(), "--client", &address]);
         for other in self.ids() {
             command.args(["--peer".to_owned(), format!("{other}=127.0.0.1:{}", self.port + 100 + other - 1)]);
         }

@@ -308,7 +308,8 @@ fn a_member_is_added_and_removed() {
 #[test]
 fn a_change_goes_on_after_ctrl_c() {
     let cluster = Cluster::start(1, 2);
-    let mut adding = Process::start(quorate(&cluster.arguments(&format!("add 2 {}", cluster.peer(2)))));
+    let arguments = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
+    let mut adding = Process::start(crate::common::interruptible(&arguments));
     adding.wait_for("node 2 does not respond");
     adding.signal("INT");
     assert_eq!(adding.wait().code(), Some(130));

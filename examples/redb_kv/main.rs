@@ -153,7 +153,9 @@ impl Client {
                 block_on(self.node.add(id.parse()?, address.parse()?))?;
                 Ok("ok".into())
             }
-            ["backup", path] => {
+            ["backup", _, ..] => {
+                // The path may contain spaces.
+                let path = line.trim().trim_start_matches("backup").trim_start();
                 let backup = block_on(self.node.stream_backup())?;
                 save(backup, path)?;
                 Ok("ok".into())

@@ -119,8 +119,8 @@ fn a_rescue_never_writes_its_dump_into_the_data_directory() {
     let before = content(&data);
     let linked = ["to-wal", "dangling", "to-data/new", "moved"].map(outside);
     for file in [wal.clone(), data.join("new"), "/dev/stdout".into(), "-".into()].into_iter().chain(linked) {
-        let mut rescue = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        rescue.arg("rescue").args([&data, &file]).stdout(File::options().append(true).open(&wal).unwrap());
+        let mut rescue = quorate(&["rescue"]);
+        rescue.args([&data, &file]).stdout(File::options().append(true).open(&wal).unwrap());
         let rejected = rescue.current_dir(nodes.folder.path()).output().unwrap();
         assert!(content(&data) == before, "{} has changed the data directory", file.display());
         assert_eq!(rejected.status.code(), Some(1));

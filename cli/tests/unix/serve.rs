@@ -75,8 +75,8 @@ fn systemd_is_notified_at_an_abstract_socket() {
 fn assert_notifies(systemd: &UnixDatagram, socket: &str) {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
     systemd.set_read_timeout(Some(TIMEOUT)).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    command.args(alone(&folder.path().join("n1"), port)).env("NOTIFY_SOCKET", socket);
+    let mut command = quorate(&alone(&folder.path().join("n1"), port));
+    command.env("NOTIFY_SOCKET", socket);
     let mut node = Process::start(command);
     let told = || {
         let mut text = [0; 64];

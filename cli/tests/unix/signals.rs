@@ -1,13 +1,12 @@
 //! How the subcommands respond to signals.
 
-use std::process::Command;
-
+use quorate_sim::harness;
 use rustix::process::{Pid, Signal, getpgid, kill_process};
 use tempfile::TempDir;
 
 use crate::{
     command::{cluster, set},
-    common::{Client, Nodes, Process, free_ports, quorate, stdout},
+    common::{Client, Nodes, Process, free_ports, interruptible, stdout},
     made::make,
     serve::alone,
 };
@@ -16,6 +15,9 @@ use crate::{
 fn sigterm_ctrl_c_and_the_end_of_a_terminal_stop_it_cleanly() {
     for signal in ["TERM", "INT", "HUP"] {
         let mut nodes = Nodes::start(1);
+        nodes.kill(1);
+        nodes.restart_with(1, |arguments| interruptible(arguments));
+        nodes.leader();
         assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
         nodes.running(1).signal(signal);
         assert_eq!(nodes.running(1).wait().code(), Some(0));
@@ -30,7 +32,7 @@ fn sigterm_ctrl_c_and_the_end_of_a_terminal_stop_it_cleanly() {
 #[test]
 fn an_ignored_sighup_stays_ignored() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
-    let mut command = Command::new("sh");
+    let mut command = harness::command("sh");
     command.args(["-c", "trap '' HUP; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_quorate")]);
     command.args(alone(&folder.path().join("n1"), port));
     let mut node = Process::start(command);
@@ -73,8 +75,16 @@ fn cluster_runs_tells_and_stops() {
 
 #[test]
 fn sim_tells_on_ctrl_c_what_it_has_covered() {
-    let sim =
-        Process::start(quorate(&["sim", "raft", "--seeds", "100000000", "--nodes", "1", "--mix", "calm"]));
+    let sim = Process::start(interruptible(&[
+        "sim",
+        "raft",
+        "--seeds",
+        "100000000",
+        "--nodes",
+        "1",
+        "--mix",
+        "calm",
+    ]));
     sim.wait_for("100,000,000 plans");
     sim.signal("INT");
     let told = sim.wait_with_output();
@@ -99,7 +109,7 @@ fn ctrl_c_ends_a_long_search_with_what_is_known() {
         &hard,
     ]);
     make(&["--model", "register", &easy]);
-    let check = Process::start(quorate(&["check", "--steps", "1000000000000", &easy, &hard, &easy]));
+    let check = Process::start(interruptible(&["check", "--steps", "1000000000000", &easy, &hard, &easy]));
     check.wait_for("this search is taking a while: Ctrl-C stops it and prints the results so far\n");
     check.signal("INT");
     let told = check.wait_with_output();

@@ -9,6 +9,7 @@
     reason = "tests wait for real processes, and fail by panicking"
 )]
 
+mod command;
 pub mod formats;
 mod process;
 mod runner;
@@ -23,7 +24,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+#[cfg(unix)]
+pub use self::command::command_with_default_signals;
 pub use self::{
+    command::command,
     process::Process,
     runner::{Test, filter, test},
 };
@@ -50,7 +54,7 @@ pub fn child(role: &str) -> Command {
         });
         address
     });
-    let mut command = Command::new(env::current_exe().unwrap());
+    let mut command = command(env::current_exe().unwrap());
     command.env(ROLE, role).env(PARENT, &*ADDRESS);
     command
 }
