@@ -12,7 +12,7 @@ use crate::redb_kv;
 /// Rate limits of snapshot streams, in bytes per second. With the first, a stream of this test would take a
 /// quarter of an hour.
 const SLOW: u64 = 1 << 10;
-const FAST: u64 = 1 << 30;
+pub(crate) const FAST: u64 = 1 << 30;
 /// How many increments are typed at once.
 const INCREMENTS: u64 = 20;
 

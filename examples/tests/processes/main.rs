@@ -24,6 +24,7 @@ mod redb_kv;
 #[path = "../../sqlite/main.rs"]
 #[allow(dead_code, reason = "its main keeps a long log")]
 mod sqlite;
+mod stored;
 mod transfers;
 #[path = "../../trip.rs"]
 #[allow(dead_code, reason = "its main has fixed addresses")]
@@ -53,6 +54,8 @@ fn main() -> ExitCode {
     run_if_child("warehouse", warehouse::run_node);
     run_tests!([
         test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
+        test("stored::redb_kv_continues", stored::redb_kv_continues),
+        test("stored::sqlite_continues", stored::sqlite_continues),
         // These need PostgreSQL.
         test("transfers::no_money_is_lost_in_postgresql", || run(transfers::no_money_is_lost)).ignored(),
         test("transfers::a_migration_of_the_accounts_ends", transfers::a_migration_of_the_accounts_ends)

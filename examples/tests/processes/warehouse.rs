@@ -156,13 +156,13 @@ fn follow(get: impl Fn(&str) -> Value, item: &str, count: u64) -> Vec<Value> {
     feed
 }
 
-struct Cluster {
-    directory: TempDir,
-    addresses: [String; 4],
+pub(crate) struct Cluster {
+    pub(crate) directory: TempDir,
+    pub(crate) addresses: [String; 4],
 }
 
 impl Cluster {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let secret = directory.path().join(SECRET_FILE);
         fs::create_dir_all(secret.parent().unwrap()).unwrap();
@@ -178,13 +178,13 @@ impl Cluster {
         .0
     }
 
-    fn write(&self, node: usize, command: &Value) -> (u16, Value) {
+    pub(crate) fn write(&self, node: usize, command: &Value) -> (u16, Value) {
         let session = self.retry(node, "POST /sessions", &Value::Null).1;
         self.retry(node, &format!("PUT /sessions/{session}/1"), command)
     }
 
     /// Tries the first three nodes in turn, from `node` on, until one is available.
-    fn retry(&self, node: usize, request: &str, body: &Value) -> (u16, Value) {
+    pub(crate) fn retry(&self, node: usize, request: &str, body: &Value) -> (u16, Value) {
         let attempt = |nth| self.send((node - 1 + nth) % 3 + 1, request, body).ok().filter(|it| it.0 != 503);
         (0..100).find_map(attempt).expect("a node that is available")
     }

@@ -2,11 +2,14 @@
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod counter;
+#[path = "../../../runtime/service/examples/seats/hall.rs"]
+mod hall;
 mod list;
 mod persistent;
 mod primitives;
 mod runner;
 mod running;
+mod seats;
 mod service;
 mod setting;
 mod shards;

@@ -1,0 +1,34 @@
+//! A snapshot with a version, written by `runtime/service/examples/seats`.
+
+use std::path::Path;
+
+use quorate_service::{Config, Node, Request, Response, Sessions};
+
+use crate::{
+    hall::{Command, Hall, Reply},
+    running::{addresses, copy, soon},
+};
+
+fn start(data: &Path) -> Node<Sessions<Hall>> {
+    let [(id, address)] = addresses([1]);
+    let config = Config::new("seats", id, data.join("1"), [(id, address.as_str())]).unwrap();
+    Node::start(config, Sessions::new(Hall::default())).unwrap()
+}
+
+async fn names(node: &Node<Sessions<Hall>>) -> Vec<String> {
+    soon(node.read(|hall| hall.state().booked.values().cloned().collect())).await.unwrap()
+}
+
+#[tokio::test]
+async fn a_hall_keeps_its_bookings_and_takes_more() {
+    let data = copy("8d47aaad/seats");
+    let node = start(data.path());
+    assert_eq!(names(&node).await, ["Ann", "Ben"]);
+    let book = Command::Book { seat: 9, name: "Cleo".into() };
+    assert_eq!(soon(node.write(Request::Plain(book))).await, Ok(Response::Reply(Reply::Done)));
+    soon(node.stop()).await.unwrap();
+
+    let node = start(data.path());
+    assert_eq!(names(&node).await, ["Ann", "Ben", "Cleo"]);
+    soon(node.stop()).await.unwrap();
+}
