@@ -90,3 +90,17 @@ fn a_needless_probe_raises_the_timeout_for_a_while() {
     pacer.on_response(at(4_001), Some(Sent::at(at(4_000))));
     assert_eq!(pacer.due_at(Sent::at(at(5_000)), TIMEOUT), at(5_100));
 }
+
+#[test]
+fn backoff_is_forgotten_on_an_idle_link() {
+    let mut pacer = Pacer::default();
+    let mut abandoned = requests();
+    for millis in 0..3_000 {
+        resend(&mut pacer, at(millis), &mut abandoned);
+    }
+
+    let mut request = Sent::at(at(60_000));
+    assert_eq!(pacer.due_at(request, TIMEOUT), at(60_100));
+    assert!(pacer.should_resend(at(60_100), &mut request, TIMEOUT));
+    assert_eq!(pacer.due_at(request, TIMEOUT), at(60_300));
+}

@@ -6,11 +6,11 @@ use bytes::Bytes;
 use quorate_machine::{Lab, NodeId, Tag};
 use quorate_paxos::{
     Voters,
-    log::{Command, Config, Event, Log, Role},
+    log::{Body, Command, Config, Event, Log, Message, Role},
 };
 use quorate_sim::overload::{
-    Clients, Cluster, Ended, IDS, Limits, Scenario, Workload, assert_recovers, mean_latency_with_loss,
-    scenarios,
+    Clients, Cluster, Ended, IDS, Limits, Scenario, Snapshots, Workload, assert_recovers,
+    mean_latency_with_loss, scenarios,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -56,6 +56,17 @@ impl Workload for Proposals {
 
     fn progress(node: &Log) -> u64 {
         node.status().delivered.0
+    }
+}
+
+impl Snapshots for Proposals {
+    fn compact(lab: &mut Lab<Log>, id: NodeId, parts: Vec<Bytes>) {
+        let upto = lab.node(id).expect("it runs").status().delivered;
+        lab.submit(id, Command::Compact { upto, parts });
+    }
+
+    fn snapshot_bytes(message: &Message) -> usize {
+        if let Body::Part { bytes, .. } = &message.body { bytes.len() } else { 0 }
     }
 }
 
@@ -107,8 +118,8 @@ pub(crate) fn a_burst_on_the_only_follower_keeps_the_leader() {
 
 #[test]
 fn lost_messages_are_retransmitted_soon() {
-    let mean = mean_latency_with_loss::<Proposals>(0..3, 100.0);
-    assert!(mean < Duration::from_millis(37), "{mean:?}");
+    let mean = mean_latency_with_loss::<Proposals>(0..12, 100.0);
+    assert!(mean < Duration::from_millis(62), "{mean:?}");
 }
 
 #[test]

@@ -9,7 +9,8 @@ use quorate_paxos::{
     registers::{Command, Config, Event, Registers},
 };
 use quorate_sim::overload::{
-    Cluster, Ended, IDS, Limits, Scenario, Workload, assert_recovers, mean_latency_with_loss, scenarios,
+    Cluster, Ended, IDS, Limits, Scenario, Transport, Workload, assert_recovers, mean_latency_with_loss,
+    scenarios,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -115,4 +116,16 @@ fn frequent_reads_of_one_register_succeed_after_a_long_partition() {
     cluster.offer(120.0, 4 * SECOND);
     cluster.run(3 * SECOND);
     assert!(cluster.calls[first..].iter().all(|call| call.succeeded_at.is_some()));
+}
+
+/// The `Prepare` of each swap overtakes the values of earlier ones.
+#[test]
+pub(crate) fn values_are_sent_about_once_with_one_stream_per_message() {
+    let scenario = Scenario { transport: Transport::Streams, ..Scenario::lan(100.0, 100_000) };
+    let mut cluster = Cluster::<Swaps>::start(scenario);
+    cluster.call(64, 5 * SECOND);
+    cluster.run(3 * SECOND);
+
+    assert_eq!(cluster.failures(), 0);
+    assert!(cluster.cost() < 1.3, "{}", cluster.cost());
 }

@@ -5,9 +5,10 @@ use quorate_machine::Time;
 
 use crate::{
     id::Index,
-    progress::{Flow, Progress, SnapshotTransfer},
+    progress::{Flow, Progress},
     shared::retention::{Compaction, Position, Retention},
     snapshot::Snapshot,
+    snapshot_transfer::SnapshotTransfer,
     state::{Raft, State},
 };
 

@@ -13,5 +13,7 @@ mod liveness;
 mod node;
 mod overload;
 mod reordered;
+mod repair;
 mod settings;
 mod sim;
+mod transports;

@@ -5,13 +5,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_machine::{Lab, NodeId, Tag};
 use quorate_raft::{
-    Config, Raft, Role, Voters,
+    Body, Config, Message, Raft, Role, Voters,
     node::{Command, Event, RaftNode},
 };
 use quorate_sim::depth;
 use quorate_sim::overload::{
-    Call, Clients, Cluster, Ended, IDS, Limits, Scenario, Workload, assert_recovers, mean_latency_with_loss,
-    scenarios,
+    Call, Clients, Cluster, Ended, IDS, Limits, Scenario, Snapshots, Workload, assert_recovers,
+    mean_latency_with_loss, scenarios,
 };
 
 use crate::node::{A, MILLI, SECOND, cluster, node};
@@ -55,6 +55,17 @@ impl Workload for Proposals {
 
     fn progress(node: &RaftNode) -> u64 {
         node.status().committed.0
+    }
+}
+
+impl Snapshots for Proposals {
+    fn compact(lab: &mut Lab<RaftNode>, id: NodeId, chunks: Vec<Bytes>) {
+        let upto = node(lab, id).status().delivered;
+        lab.submit(id, Command::Compact { upto, state: chunks.concat().into() });
+    }
+
+    fn snapshot_bytes(message: &Message) -> usize {
+        if let Body::Snapshot { bytes, .. } = &message.body { bytes.len() } else { 0 }
     }
 }
 

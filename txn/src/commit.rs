@@ -20,6 +20,7 @@ mod message;
 mod node;
 mod participant;
 mod record;
+mod retransmit;
 mod step;
 mod termination;
 mod timer;

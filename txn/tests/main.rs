@@ -18,6 +18,7 @@ mod termination;
 mod three_phase;
 mod timeouts;
 mod transfers;
+mod transports;
 mod trips;
 mod two_phase;
 mod types;

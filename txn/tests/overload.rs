@@ -5,17 +5,22 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_machine::{Chance, Lab, NodeId, Tag};
 use quorate_sim::overload::{
-    Cluster, Ended, IDS, Limits, Scenario, Workload, assert_recovers, mean_latency_with_loss, scenarios,
+    Cluster, Ended, IDS, Limits, Scenario, Transport, Workload, assert_recovers, mean_latency_with_loss,
+    scenarios,
 };
 use quorate_txn::commit::{Command, Commit, Config, Event, Outcome, Vote};
 
 const SECOND: Duration = Duration::from_secs(1);
+/// The bytes of a payload that needs no lock.
+const UNLOCKED: u8 = 0;
 
 /// The two other nodes participate, and vote yes immediately.
 #[derive(Default)]
 pub(crate) struct Transactions {
     /// A transaction that arrives now never gets a vote, as if it waited for a lock.
     is_locked: bool,
+    /// The write that needs no lock.
+    unlocked: Option<usize>,
 }
 
 impl Workload for Transactions {
@@ -25,7 +30,8 @@ impl Workload for Transactions {
         lab.start(id, Config::new(id)).expect("the defaults are valid");
     }
 
-    fn write(&mut self, lab: &mut Lab<Commit>, id: NodeId, _: usize, payload: Bytes) -> Option<Tag> {
+    fn write(&mut self, lab: &mut Lab<Commit>, id: NodeId, nth: usize, payload: Bytes) -> Option<Tag> {
+        let payload = if self.unlocked == Some(nth) { vec![UNLOCKED; payload.len()].into() } else { payload };
         let participants = IDS.into_iter().filter(|other| *other != id);
         let shares = participants.map(|other| (other, payload.clone())).collect();
         Some(lab.submit(id, Command::Begin { shares }))
@@ -33,7 +39,7 @@ impl Workload for Transactions {
 
     fn on_event(&mut self, lab: &mut Lab<Commit>, id: NodeId, event: Event, ended: &mut Ended) {
         match event {
-            Event::Prepare { txn, .. } if !self.is_locked => {
+            Event::Prepare { txn, share } if !self.is_locked || share[0] == UNLOCKED => {
                 lab.submit(id, Command::Vote { txn, vote: Vote::Yes });
             }
             Event::Finish { txn, .. } => {
@@ -97,4 +103,32 @@ pub(crate) fn large_payloads_that_are_lost_are_sent_again() {
     cluster.loss = Chance::ppm(0);
     cluster.run(2 * SECOND);
     assert_eq!(cluster.failures(), 0);
+}
+
+/// Before and after the lost transaction, others begin to wait for a lock.
+#[test]
+pub(crate) fn a_lost_request_is_sent_again_while_others_wait_for_locks() {
+    for payload in [2_000, 100_000] {
+        let mut cluster = Cluster::<Transactions>::start(Scenario::lan(1_000.0, payload));
+        cluster.workload.is_locked = true;
+        cluster.offer(20.0, 3 * SECOND);
+        cluster.run(SECOND / 100);
+
+        cluster.workload.unlocked = Some(cluster.calls.len());
+        cluster.loses_next_payload = true;
+        cluster.offer(20.0, SECOND / 2);
+        assert_eq!(cluster.successes().count(), 1, "{payload} bytes");
+    }
+}
+
+/// Each inquiry overtakes the request that it is about.
+#[test]
+pub(crate) fn inquiries_cause_few_copies_with_one_stream_per_message() {
+    let scenario = Scenario { transport: Transport::Streams, ..Scenario::lan(40.0, 50_000) };
+    let mut cluster = Cluster::<Transactions>::start(scenario);
+    cluster.offer(10_000.0, SECOND / 100);
+    cluster.run(3 * SECOND);
+
+    assert_eq!(cluster.failures(), 0);
+    assert!(cluster.cost() < 1.1, "{}", cluster.cost());
 }

@@ -10,6 +10,8 @@ mod log_scenarios;
 
 #[path = "../../tests/log_overload.rs"]
 mod log_overload;
+#[path = "../../tests/log_repair.rs"]
+mod log_repair;
 #[path = "../../tests/registers_overload.rs"]
 mod registers_overload;
 #[path = "../../tests/registers_scenarios.rs"]

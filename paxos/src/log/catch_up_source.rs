@@ -2,7 +2,11 @@
 //! still needs.
 
 use alloc::vec::Vec;
-use core::hash::{Hash, Hasher};
+use core::{
+    hash::{Hash, Hasher},
+    ops::Range,
+    time::Duration,
+};
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
@@ -14,34 +18,63 @@ use super::{
     snapshot::Snapshot,
     state::{Log, State},
 };
-use crate::shared::retention::{Compaction, Position, Retention};
+use crate::shared::{
+    repair::Repair,
+    retention::{Compaction, Position, Retention},
+};
 
 /// The nodes that catch up from this one.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Serving {
     retention: Retention,
-    /// The snapshot that each is receiving. It may be older than the latest one, but the log has the entries
-    /// after it.
-    transfers: Vec<(NodeId, Snapshot)>,
+    transfers: Vec<Transfer>,
+}
+
+/// A snapshot that a node is receiving. It may be older than the latest one, but the log has the entries after it.
+#[derive(Clone, Debug, Hash)]
+struct Transfer {
+    to: NodeId,
+    snapshot: Snapshot,
+    /// The chunks of the latest response, without retransmissions.
+    sent: Range<u32>,
+    repair: Repair,
+}
+
+impl Transfer {
+    /// The chunks to send to a receiver that holds this many.
+    ///
+    /// It repeats its request while it waits for chunks that may only be queued or late, and keeps those that
+    /// arrive early. So it is sent only the first missing ones again.
+    fn chunks_for(&mut self, now: Time, held: u32, heartbeat: Duration) -> Range<u32> {
+        if self.sent.contains(&held) {
+            return self.repair.on_missing_chunk(now, held..self.sent.end, self.snapshot.parts(), heartbeat);
+        }
+
+        // The receiver sends its next request at a multiple of `CHUNKS_PER_REQUEST`.
+        let end = (held - held % CHUNKS_PER_REQUEST).saturating_add(CHUNKS_PER_REQUEST);
+        self.sent = held..end.min(self.snapshot.count());
+        self.sent.clone()
+    }
 }
 
 impl Serving {
-    fn end_transfer(&mut self, to: NodeId) -> Option<Snapshot> {
-        let place = self.transfers.iter().position(|(node, _)| *node == to)?;
-        let (_, snapshot) = self.transfers.remove(place);
-        Some(snapshot)
+    fn end_transfer(&mut self, to: NodeId) -> Option<Transfer> {
+        let place = self.transfers.iter().position(|transfer| transfer.to == to)?;
+        Some(self.transfers.remove(place))
     }
 
     /// The last index of the snapshot that this node was sent.
     pub(crate) fn snapshot_sent_to(&self, node: NodeId) -> Option<Index> {
-        self.transfers.iter().find(|(to, _)| *to == node).map(|(_, snapshot)| snapshot.last.index)
+        let transfer = self.transfers.iter().find(|transfer| transfer.to == node)?;
+        Some(transfer.snapshot.last.index)
     }
 
     /// The log begins after `base` now. Drops the snapshots that the log no longer continues, and those of
     /// receivers that have stalled.
     pub(crate) fn prune(&mut self, base: Index) {
         let retention = &self.retention;
-        self.transfers.retain(|(node, snapshot)| snapshot.last.index >= base && retention.contains(*node));
+        self.transfers
+            .retain(|transfer| transfer.snapshot.last.index >= base && retention.contains(transfer.to));
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
@@ -128,20 +161,25 @@ impl Log {
             Some((last, chunks)) if last == snapshot.last => Some(chunks),
             Some(_) | None => None,
         };
-        let begun = self.serving.end_transfer(to).filter(|snapshot| held_of(snapshot).is_some());
-        let Some(snapshot) = begun.or_else(|| self.snapshot.clone()) else { return };
+        let Some(latest) = &self.snapshot else { return };
+        let mut transfer = match self.serving.end_transfer(to) {
+            Some(begun) if held_of(&begun.snapshot).is_some() || begun.snapshot.last == latest.last => begun,
+            Some(_) | None => {
+                Transfer { to, snapshot: latest.clone(), sent: 0..0, repair: Repair::default() }
+            }
+        };
 
-        let last = snapshot.last;
-        let parts = snapshot.count();
-        let held = held_of(&snapshot).unwrap_or(0);
-        let epoch = self.epoch_to_send(&snapshot.epoch);
-        let chunks = snapshot.parts().iter().skip(held as usize).take(CHUNKS_PER_REQUEST as usize);
-        for (part, bytes) in (held..parts).zip(chunks) {
-            self.send(to, Body::Part { last, epoch: epoch.clone(), part, parts, bytes: bytes.clone() }, out);
+        let last = transfer.snapshot.last;
+        let parts = transfer.snapshot.count();
+        let held = held_of(&transfer.snapshot).unwrap_or(0);
+        let epoch = self.epoch_to_send(&transfer.snapshot.epoch);
+        for part in transfer.chunks_for(now, held, self.config.heartbeat) {
+            let Some(bytes) = transfer.snapshot.parts().get(part as usize).cloned() else { break };
+            self.send(to, Body::Part { last, epoch: epoch.clone(), part, parts, bytes }, out);
         }
 
         self.serving.retention.observe(now, to, Position::in_snapshot(last.index.0, held));
-        self.serving.transfers.push((to, snapshot));
+        self.serving.transfers.push(transfer);
     }
 
     /// Removes the entries that a new snapshot up to `last` includes, except the latest ones and those still

@@ -114,3 +114,39 @@ pub fn a_snapshot_of_entries_that_are_not_delivered_is_rejected() {
     lab.pass(ELECTION / 100);
     assert_eq!(outcome(&lab, id(1), tag), Some("refused"));
 }
+
+fn accept_after(prev: LogId, of: Ballot) -> Body {
+    Body::Accept { prev, entries: entries(&[of]), found: Index(1) }
+}
+
+#[test]
+pub fn an_early_accept_is_written_once_the_missing_one_arrives() {
+    let mut lab = started();
+    follow(&mut lab);
+    let leader = ballot(5, 2);
+    receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: leader, index: Index(2) }, leader));
+    assert_eq!(lab.status(id(1)).last.index, Index(1));
+    assert_eq!(lab.status(id(1)).committed, Index::ZERO);
+
+    receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: ballot(1, 3), index: Index(1) }, leader));
+    assert_eq!(lab.status(id(1)).committed, Index(3));
+}
+
+/// The next leader has adopted the entry 2, but not the entry 3.
+#[test]
+pub fn the_early_accepts_of_a_past_leader_are_dropped() {
+    let mut lab = started();
+    follow(&mut lab);
+    let past = ballot(5, 2);
+    receive(&mut lab, 2, past, 0, accept_after(LogId { ballot: past, index: Index(2) }, past));
+
+    receive(
+        &mut lab,
+        3,
+        ballot(6, 3),
+        3,
+        accept_after(LogId { ballot: ballot(1, 3), index: Index(1) }, past),
+    );
+    assert_eq!(lab.status(id(1)).last.index, Index(2));
+    assert_eq!(lab.status(id(1)).committed, Index(2));
+}

@@ -17,12 +17,14 @@ mod tests {
     pub(crate) mod node;
     pub(crate) mod overload;
     pub(crate) mod reordered;
+    pub(crate) mod repair;
 }
 
 #[path = "../../tests/paper"]
 mod paper {
     pub(crate) mod catch_up;
     pub(crate) mod changes;
+    pub(crate) mod early;
     pub(crate) mod lab;
     pub(crate) mod long_replay;
     pub(crate) mod scenarios;

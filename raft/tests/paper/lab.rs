@@ -39,6 +39,8 @@ struct Node {
     out: OutboxOf<Raft>,
     /// The node's own clock.
     now: Time,
+    /// When it will report a gap in its log.
+    gap_due_at: Option<Time>,
     starts: u64,
     disk: Image,
     unsynced: VecDeque<(Option<Ticket>, Record)>,
@@ -121,6 +123,7 @@ impl Lab {
                 raft: None,
                 out: Outbox::new(),
                 now: Time::ZERO,
+                gap_due_at: None,
                 starts: 0,
                 disk: image_of(log),
                 unsynced: VecDeque::new(),
@@ -261,7 +264,28 @@ impl Lab {
     pub fn deliver(&mut self, mut packet: Packet) {
         (self.translates)(&mut packet);
         if !(self.loses)(&packet) {
+            let is_append = is_append(&packet);
             self.feed(packet.to, Input::Receive { from: packet.from, message: packet.message });
+            if is_append {
+                self.note_gap(packet.to);
+            }
+        }
+    }
+
+    /// An append has restarted the node's election timer, so a deadline that is near is that of a gap.
+    fn note_gap(&mut self, id: NodeId) {
+        let node = self.node_mut(id);
+        let deadline = node.raft.as_ref().and_then(Raft::deadline);
+        node.gap_due_at = deadline.filter(|at| node.now < *at && *at <= node.now + HEARTBEAT / 5);
+    }
+
+    /// Lets the followers' wait for missing appends end.
+    fn report_gaps(&mut self) {
+        for id in self.ids() {
+            let node = self.node_mut(id);
+            let Some(due_at) = node.gap_due_at.take() else { continue };
+            node.now = node.now.max(due_at);
+            self.feed(id, Input::Wake);
         }
     }
 
@@ -455,6 +479,9 @@ impl Lab {
         for _ in 0..times {
             self.pass(HEARTBEAT);
             self.expire(leader);
+            self.run();
+
+            self.report_gaps();
             self.run();
         }
     }

@@ -6,6 +6,7 @@ mod catch_up;
 mod changes;
 mod clients;
 mod commitment;
+mod early;
 mod elections;
 mod lab;
 mod leases;

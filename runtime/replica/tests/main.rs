@@ -44,4 +44,5 @@ mod restarts;
 mod sessions;
 mod sim;
 mod snapshots;
+mod transports;
 mod versions;

@@ -22,7 +22,9 @@ mod cluster;
 mod link;
 mod network;
 mod property;
+pub mod repair;
 mod scenario;
+mod snapshot;
 
 use std::{env, ops::Range, time::Duration};
 
@@ -35,6 +37,7 @@ pub use self::{
     cluster::{Call, Cluster},
     property::{Limits, Outcome, mean_latency_with_loss, run},
     scenario::{Clients, Scenario, Transport, Trigger},
+    snapshot::{Snapshots, after_compaction, assert_snapshot_arrives},
 };
 use crate::depth;
 
@@ -43,6 +46,9 @@ pub const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
 /// The events of a workload's nodes.
 pub type EventOf<W> = <<W as Workload>::Node as Machine>::Event;
+
+/// The messages of a workload's nodes.
+pub type MessageOf<W> = <<W as Workload>::Node as Machine>::Message;
 
 /// The commands that have ended, and whether each has succeeded.
 pub type Ended = Vec<(Tag, bool)>;

@@ -17,7 +17,7 @@ mod reads;
 mod replication;
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Tag, Time};
 use quorate_quorum::Voters;
@@ -114,6 +114,8 @@ struct InTerm {
     acknowledged: BTreeMap<NodeId, Index>,
     /// Up to where the leader's messages have shown that its log equals this node's.
     verified: Index,
+    /// The appends that lay beyond the end of its log, as their previous and last index. It may take them later.
+    early: BTreeSet<(Index, Index)>,
     rounds: reads::Rounds,
 }
 

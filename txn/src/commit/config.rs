@@ -34,7 +34,8 @@ pub struct Config {
     /// times the sum of the round-trip time and a disk sync. Default: 200 ms.
     ///
     /// While more than 64 KiB are in flight, a payload may only be queued. It is then retransmitted once the
-    /// participant has voted on a later one, or else singly and with backoff.
+    /// participant has voted on a later one, or shows that it lacks this one, or else singly and with
+    /// backoff.
     #[cfg_attr(feature = "serde", serde(default = "default::resend_after"))]
     pub resend_after: Duration,
     /// The maximum size of a participant's payload, in bytes. It must be the same on all nodes. Default: 1

@@ -96,7 +96,8 @@ pub enum Body {
     Finish(Outcome),
     /// The acknowledgement of a commit: the sender has applied it, and the receiver may forget it.
     Finished,
-    /// An inquiry: an in-doubt participant asks for the outcome.
+    /// An inquiry: an in-doubt participant asks for the outcome. A node that does not know the transaction
+    /// passes it on to the coordinator, which also uses it to find out whether a large request has arrived.
     Ask,
     /// The coordinator asks the only participant for its decision, which is an abort if it has not decided
     /// yet.

@@ -42,7 +42,9 @@ impl Commit {
         let outcome = if is_own { self.outcome_of(txn.number) } else { self.known_outcome(txn) };
         if let Some(outcome) = outcome {
             self.send(from, txn, Body::Finish(outcome), out);
-        } else if !is_own && !self.branches.contains_key(&txn) {
+        } else if is_own {
+            self.on_early_inquiry(from, txn.number, out);
+        } else if !self.branches.contains_key(&txn) {
             // This node may be able to reach the coordinator although the sender cannot. The sender will
             // retry.
             self.send(txn.node, txn, Body::Ask, out);

@@ -4,18 +4,16 @@ use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use postcard::ser_flavors::Size;
-use quorate_machine::{Chance, Lab, Machine, NodeId, Rng, Tag, Time};
+use quorate_machine::{Chance, Lab, NodeId, Rng, Tag, Time};
 
 use super::{
-    Clients, Ended, IDS, Scenario, Workload,
+    Clients, Ended, IDS, MessageOf, Scenario, Workload,
     network::{Frame, Network},
 };
 
 /// What a transport adds to each message.
 const FRAME_BYTES: usize = 16;
 const WRITES_PER_READ: usize = 4;
-
-type MessageOf<W> = <<W as Workload>::Node as Machine>::Message;
 
 /// A client's read or write.
 #[derive(Clone, Copy, Debug)]

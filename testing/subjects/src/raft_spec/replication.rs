@@ -13,6 +13,17 @@ impl InTerm {
         }
     }
 
+    /// Whether early appends continue one that ends at `end`, without a gap, and the last of them ends at `last`.
+    fn joins(&self, end: Index, last: Index) -> bool {
+        let mut reached = end;
+        for (prev, end) in &self.early {
+            if *prev <= reached && *end <= last {
+                reached = reached.max(*end);
+            }
+        }
+        reached == last
+    }
+
     fn match_index(&self, follower: NodeId) -> Index {
         self.acknowledged.get(&follower).copied().unwrap_or_default()
     }
@@ -23,7 +34,14 @@ impl Spec {
     pub(super) fn verify(&self, node: &mut Node, step: &Step<'_>, body: &Body) {
         let upto = match body {
             Body::Append { prev, entries, .. } if self.logs.contains(node.log, *prev) => {
-                prev.index.plus(entries.len() as u64)
+                let end = prev.index.plus(entries.len() as u64);
+                let log = step.now.last;
+                let has_joined = log != node.log && node.in_term.joins(end, log.index);
+                if has_joined { log.index } else { end }
+            }
+            Body::Append { prev, entries, .. } if prev.index > node.log.index && !entries.is_empty() => {
+                node.in_term.early.insert((prev.index, prev.index.plus(entries.len() as u64)));
+                return;
             }
             Body::Snapshot { last, .. } if self.logs.contains(step.now.last, *last) => last.index,
             _ => return,
@@ -61,7 +79,8 @@ impl Spec {
                     "a follower has the entry before those it appends",
                     self.logs.contains(node.log, *prev),
                 )?;
-                Some(prev.index.plus(entries.len() as u64))
+                let end = prev.index.plus(entries.len() as u64);
+                Some(if node.in_term.joins(end, log.index) { log.index } else { end })
             }
             Some((_, Message { body: Body::Snapshot { last, .. }, .. })) => Some(last.index),
             _ => None,

@@ -1,0 +1,95 @@
+//! A follower's accepts that do not match its log: it keeps those that may have overtaken another, and fetches
+//! what is missing. [`Early`](crate::shared::early::Early) decides how long it waits.
+
+use quorate_machine::{NodeId, OutboxOf, Time};
+
+use super::{
+    entry::Entries,
+    id::{Index, LogId},
+    state::{Log, State},
+};
+
+impl Log {
+    /// Entries are late or lost, or this log conflicts.
+    #[cold]
+    pub(crate) fn on_mismatch(
+        &mut self,
+        now: Time,
+        from: NodeId,
+        prev: LogId,
+        entries: Entries,
+        committed: Index,
+        out: &mut OutboxOf<Self>,
+    ) {
+        // A snapshot transfer has its own timer.
+        if prev.index <= self.slots.last_index() || self.partial.is_some() {
+            self.fetch(now, from, out);
+            return;
+        }
+
+        let State::Follower(following) = &mut self.state else { return };
+        following.early.keep(now, prev, entries.0, committed, self.config.inflight_bytes_max);
+        if following.early.report(now, self.config.heartbeat).is_some() {
+            self.fetch(now, from, out);
+        }
+        self.acknowledge(from, out); // it counts for CheckQuorum
+        self.schedule_gap_report();
+    }
+
+    /// An accept of this size has extended a log with a gap. Writes the early accepts that the log has reached,
+    /// as if they arrived now.
+    #[cold]
+    pub(crate) fn write_early(
+        &mut self,
+        now: Time,
+        bytes: usize,
+        committed: Index,
+        out: &mut OutboxOf<Self>,
+    ) {
+        if let State::Follower(following) = &mut self.state {
+            following.early.on_filled(bytes, committed);
+        }
+
+        while let Some((prev, entries)) = self.take_early() {
+            let end = prev.index.plus(entries.count());
+            if !self.matches(prev) {
+                continue;
+            }
+            if self.write(prev.index, entries, committed, out).is_some() {
+                self.match_leader(end);
+            }
+        }
+        self.report_gap(now, out);
+    }
+
+    fn take_early(&mut self) -> Option<(LogId, Entries)> {
+        let State::Follower(following) = &mut self.state else { return None };
+        let (prev, entries) = following.early.take(self.slots.last_index())?;
+        Some((prev, Entries(entries)))
+    }
+
+    /// Fetches the entries of a gap that has become overdue, without waiting for the leader's next message.
+    #[inline]
+    pub(crate) fn report_gap(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        let State::Follower(following) = &mut self.state else { return };
+        if following.early.due_at(self.config.heartbeat).is_none() {
+            return;
+        }
+
+        let Some(missing) = following.early.report(now, self.config.heartbeat) else {
+            self.schedule_gap_report();
+            return;
+        };
+        let Some(leader) = self.leader else { return };
+        if missing.index > self.slots.last_index() {
+            self.fetch(now, leader, out);
+        }
+    }
+
+    fn schedule_gap_report(&mut self) {
+        let State::Follower(following) = &self.state else { return };
+        if let Some(due_at) = following.early.due_at(self.config.heartbeat) {
+            self.flush_at = self.flush_at.min(due_at);
+        }
+    }
+}

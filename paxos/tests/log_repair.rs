@@ -1,0 +1,59 @@
+//! The log sends again soon what is lost, and not what is only late.
+
+use std::time::Duration;
+
+use quorate_sim::overload::{Scenario, Transport, assert_snapshot_arrives, repair};
+
+use crate::log_overload::Proposals;
+
+const MILLI: Duration = Duration::from_millis(1);
+
+#[test]
+pub(crate) fn a_burst_with_jitter_is_sent_once() {
+    let cost = repair::cost_of_burst::<Proposals>(Transport::Jitter);
+    assert!(cost < 1.01, "{cost}");
+}
+
+#[test]
+pub(crate) fn a_burst_with_one_stream_per_message_is_sent_about_once() {
+    let cost = repair::cost_of_burst::<Proposals>(Transport::Streams);
+    assert!(cost < 1.2, "{cost}");
+}
+
+#[test]
+pub(crate) fn only_the_lost_part_of_a_burst_is_sent_again() {
+    let cost = repair::cost_of_burst_with_one_loss::<Proposals>();
+    assert!(cost < 1.03, "{cost}");
+}
+
+/// A heartbeat shows the gap, and the follower does not wait for a second one.
+#[test]
+pub(crate) fn a_lost_write_is_repaired_after_one_heartbeat() {
+    let latency = repair::latency_with_one_loss::<Proposals>();
+    assert!(latency < 50 * MILLI, "{latency:?}");
+}
+
+#[test]
+pub(crate) fn earlier_trouble_does_not_delay_the_retransmission_of_a_forwarded_write() {
+    let latency = repair::latency_with_one_loss_after_trouble::<Proposals>();
+    assert!(latency < 160 * MILLI, "{latency:?}");
+}
+
+#[test]
+pub(crate) fn a_follower_that_was_unresponsive_is_sent_a_whole_window() {
+    let latency = repair::catch_up_after_outage::<Proposals>(1_000 * MILLI);
+    assert!(latency < 250 * MILLI, "{latency:?}");
+}
+
+#[test]
+pub(crate) fn retransmissions_grow_while_the_gap_continues() {
+    let latency = repair::catch_up_after_outage::<Proposals>(100 * MILLI);
+    assert!(latency < 800 * MILLI, "{latency:?}");
+}
+
+#[test]
+pub(crate) fn a_snapshot_crosses_a_slow_link_about_once() {
+    let lan = Scenario::lan(10.0, 50_000);
+    assert_snapshot_arrives::<Proposals>([lan], 1.15);
+    assert_snapshot_arrives::<Proposals>([Scenario { transport: Transport::Streams, ..lan }], 1.5);
+}

@@ -1,0 +1,100 @@
+//! A follower's appends that do not match its log: it keeps those that may have overtaken another, and rejects
+//! the rest (Raft §5.3). [`Early`](crate::shared::early::Early) decides how long it waits.
+
+use quorate_machine::{NodeId, Time};
+
+use crate::{
+    effects::Effects,
+    entry::Entries,
+    id::{Index, LogId},
+    log::last_not_above,
+    message::Body,
+    state::{Raft, State},
+};
+
+impl Raft {
+    #[cold]
+    pub(crate) fn on_mismatch(
+        &mut self,
+        now: Time,
+        from: NodeId,
+        prev: LogId,
+        entries: Entries,
+        committed: Index,
+        out: &mut impl Effects,
+    ) {
+        // During a snapshot transfer, an acknowledgement would mean that all chunks have arrived.
+        if prev.index <= self.log.last_index() || self.snapshots.incoming().is_some() {
+            self.reject(from, prev, out);
+            return;
+        }
+
+        let State::Follower(following) = &mut self.state else { return };
+        following.early.keep(now, prev, entries.0, committed, self.config.inflight_bytes_max);
+        if following.early.report(now, self.config.heartbeat).is_some() {
+            self.reject(from, prev, out);
+        } else {
+            self.acknowledge(from, out); // it confirms the leader
+            self.schedule_gap_report();
+        }
+    }
+
+    /// An append of this size has extended a log with a gap. Accepts the early appends that the log has reached,
+    /// as if they arrived now.
+    #[cold]
+    pub(crate) fn accept_early(&mut self, now: Time, bytes: usize, committed: Index, out: &mut impl Effects) {
+        if let State::Follower(following) = &mut self.state {
+            following.early.on_filled(bytes, committed);
+        }
+
+        while let Some((prev, entries)) = self.take_early() {
+            let end = prev.index.plus(entries.count());
+            if !self.matches(prev) || self.contradicts_base(prev, &entries) {
+                continue;
+            }
+            if self.accept(prev, entries, committed, out).is_some() {
+                self.verify(end);
+            }
+        }
+        self.report_gap(now, out);
+    }
+
+    fn take_early(&mut self) -> Option<(LogId, Entries)> {
+        let State::Follower(following) = &mut self.state else { return None };
+        let (prev, entries) = following.early.take(self.log.last_index())?;
+        Some((prev, Entries(entries)))
+    }
+
+    /// Reports a gap that has become overdue, without waiting for the leader's next message.
+    #[inline]
+    pub(crate) fn report_gap(&mut self, now: Time, out: &mut impl Effects) {
+        let State::Follower(following) = &mut self.state else { return };
+        if following.early.due_at(self.config.heartbeat).is_none() {
+            return;
+        }
+
+        let Some(missing) = following.early.report(now, self.config.heartbeat) else {
+            self.schedule_gap_report();
+            return;
+        };
+        let Some(leader) = self.leader() else { return };
+        if missing.index > self.log.last_index() {
+            self.reject(leader, missing, out);
+        }
+    }
+
+    fn schedule_gap_report(&mut self) {
+        if let Some(due_at) =
+            self.following().and_then(|following| following.early.due_at(self.config.heartbeat))
+        {
+            self.flush_at = self.flush_at.min(due_at);
+        }
+    }
+
+    #[cold]
+    fn reject(&mut self, to: NodeId, prev: LogId, out: &mut impl Effects) {
+        self.counters.rejections += 1;
+        let hint = last_not_above(&self.log, prev.index, prev.term);
+        self.send(to, Body::Rejected { prev: prev.index, hint, round: self.observed_round() }, out);
+    }
+}

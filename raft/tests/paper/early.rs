@@ -1,0 +1,73 @@
+//! Appends that overtake another one. The consistency check of Raft §5.3 applies when the follower takes them.
+
+use std::time::Duration;
+
+use quorate_machine::Input;
+use quorate_raft::{Body, Entries, Entry, Index, LogId, Message, Payload, Term};
+
+use crate::lab::{Lab, at, id};
+
+/// Feeds n1 an append with one entry of `term` from that term's leader.
+fn append(lab: &mut Lab, term: u64, prev: LogId) {
+    let entries = Entries::from_iter([Entry { term: Term(term), payload: Payload::Noop }]);
+    let body = Body::Append { prev, entries, committed: Index::ZERO, round: 0 };
+    lab.feed(id(1), Input::Receive { from: id(2), message: Message { term: Term(term), body } });
+    lab.sync(id(1));
+}
+
+fn last_response(lab: &mut Lab) -> Option<Body> {
+    lab.wire.drain(..).next_back().map(|packet| packet.message.body)
+}
+
+#[test]
+pub(crate) fn an_early_append_is_acknowledged_only_after_the_missing_one() {
+    let mut lab = Lab::of_logs(&[&[], &[], &[]]);
+    append(&mut lab, 2, LogId::ZERO);
+    append(&mut lab, 2, at(2, 3));
+    append(&mut lab, 2, at(2, 2));
+    assert_eq!(last_response(&mut lab), Some(Body::Appended { matched: Index(1), round: 0 }));
+
+    append(&mut lab, 2, at(2, 1));
+    assert_eq!(last_response(&mut lab), Some(Body::Appended { matched: Index(4), round: 0 }));
+
+    lab.wait(id(1), Duration::from_millis(100));
+    assert_eq!(lab.status(id(1)).counters.rejections, 0);
+}
+
+#[test]
+pub(crate) fn a_gap_that_lasts_is_reported_without_another_message() {
+    let mut lab = Lab::of_logs(&[&[], &[], &[]]);
+    append(&mut lab, 2, LogId::ZERO);
+    append(&mut lab, 2, at(2, 2));
+
+    lab.wait(id(1), Duration::from_millis(10));
+    assert_eq!(last_response(&mut lab), Some(Body::Rejected { prev: Index(2), hint: at(2, 1), round: 0 }));
+}
+
+/// The leader of term 3 has the entry 2 of term 2, but not the entry 3.
+#[test]
+pub(crate) fn the_early_appends_of_a_past_leader_are_dropped() {
+    let mut lab = Lab::of_logs(&[&[], &[], &[]]);
+    append(&mut lab, 2, LogId::ZERO);
+    append(&mut lab, 2, at(2, 2));
+
+    let entries = Entries::from_iter([Entry { term: Term(2), payload: Payload::Noop }]);
+    let body = Body::Append { prev: at(2, 1), entries, committed: Index(3), round: 0 };
+    lab.feed(id(1), Input::Receive { from: id(3), message: Message { term: Term(3), body } });
+
+    assert_eq!(lab.log(id(1)), [2, 2]);
+    assert_eq!(lab.status(id(1)).committed, Index(2));
+}
+
+#[test]
+pub(crate) fn early_appends_are_limited_in_bytes() {
+    // An entry without a payload counts as 32 bytes.
+    let mut lab = Lab::with(&[&[], &[], &[]], |config| config.inflight_bytes_max = 10 * 32);
+    append(&mut lab, 2, LogId::ZERO);
+    for prev in 2..100 {
+        append(&mut lab, 2, at(2, prev));
+    }
+
+    append(&mut lab, 2, at(2, 1));
+    assert_eq!(lab.log(id(1)).len(), 12);
+}

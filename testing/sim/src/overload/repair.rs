@@ -1,0 +1,94 @@
+//! Single situations in which a protocol must repair a loss, or must not take reordering for one.
+
+use std::time::Duration;
+
+use super::{Clients, Cluster, IDS, Scenario, Transport, Workload};
+
+const MILLI: Duration = Duration::from_millis(1);
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Writes of 100 kB on the leader, of which a link carries 125 per second.
+fn cluster<W: Workload>(transport: Transport) -> Cluster<W> {
+    let lan = Scenario::lan(100.0, 100_000);
+    Cluster::start(Scenario { transport, jitter: 5 * MILLI, clients: Clients::OnLeader, ..lan })
+}
+
+/// Submits 8 MB at once, and then 40 % of a link. Asserts that all succeeds, and returns the [`Cluster::cost`].
+#[track_caller]
+fn burst<W: Workload>(mut cluster: Cluster<W>) -> f64 {
+    for _ in 0..80 {
+        cluster.submit();
+    }
+    cluster.offer(50.0, 3 * SECOND);
+    cluster.run(2 * SECOND);
+
+    assert_eq!(cluster.failures(), 0);
+    assert_eq!(cluster.progress().min(), cluster.progress().max(), "a node lags");
+    cluster.cost()
+}
+
+/// The cost of a burst on this transport. Asserts that all calls succeed.
+#[track_caller]
+pub fn cost_of_burst<W: Workload>(transport: Transport) -> f64 {
+    burst(cluster::<W>(transport))
+}
+
+/// The cost of a burst on ordered links that lose its first payload. Asserts that all calls succeed.
+#[track_caller]
+pub fn cost_of_burst_with_one_loss<W: Workload>() -> f64 {
+    let mut cluster = cluster::<W>(Transport::Ordered);
+    cluster.loses_next_payload = true;
+    burst(cluster)
+}
+
+/// How long a write on the leader takes, while it and one follower are up, if its payload is lost once.
+pub fn latency_with_one_loss<W: Workload>() -> Duration {
+    let mut cluster = cluster::<W>(Transport::Ordered);
+    cluster.lab.crash(IDS[(cluster.leader() + 1) % IDS.len()]);
+    cluster.loses_next_payload = true;
+    cluster.submit();
+    cluster.run(3 * SECOND);
+    cluster.calls[0].latency().unwrap_or(Duration::MAX)
+}
+
+/// How long a small write on a follower takes if it is lost once, a minute after the follower's previous write
+/// was delayed and one after that never arrived.
+pub fn latency_with_one_loss_after_trouble<W: Workload>() -> Duration {
+    let mut cluster = Cluster::<W>::start(Scenario::lan(100.0, 1_000));
+    let follower = cluster.clients[0];
+    cluster.stall(follower, 240 * MILLI);
+    cluster.submit();
+    cluster.run(SECOND);
+
+    cluster.submit();
+    let end = cluster.lab.now() + 4 * SECOND;
+    while cluster.lab.now() < end {
+        cluster.loses_next_payload = true;
+        cluster.run(MILLI);
+    }
+    cluster.run(60 * SECOND);
+
+    cluster.forget_calls();
+    cluster.submit();
+    cluster.run(3 * SECOND);
+    assert!(!cluster.loses_next_payload, "the write was not lost");
+    cluster.calls[0].latency().unwrap_or(Duration::MAX)
+}
+
+/// How long a follower takes for the 8 MB that it has missed while it was down for this long. A round trip takes
+/// 80 ms, and a link takes 64 ms for that much.
+pub fn catch_up_after_outage<W: Workload>(duration: Duration) -> Duration {
+    let lan = Scenario::lan(1_000.0, 50_000);
+    let scenario = Scenario { round_trip: 80 * MILLI, clients: Clients::OnLeader, ..lan };
+    let mut cluster = Cluster::<W>::start(scenario);
+    let late = IDS[(cluster.leader() + 1) % IDS.len()];
+    cluster.lab.crash(late);
+    cluster.offer(160.0 / duration.as_secs_f64(), duration);
+
+    cluster.start_node(late);
+    let start = cluster.lab.now();
+    while cluster.progress().min() < cluster.progress().max() && cluster.lab.now() < start + 10 * SECOND {
+        cluster.run(MILLI);
+    }
+    cluster.lab.now().since(start)
+}
