@@ -92,6 +92,13 @@ impl<M: Machine> Stepper<M> {
         self.effects.extend(self.out.drain());
     }
 
+    /// Reports that more bytes of an incomplete message from a peer have arrived: see
+    /// [`Machine::receive_partial`]. As with [`receive`](Self::receive), `from` must be the real sender.
+    pub fn receive_partial(&mut self, now: Time, from: NodeId) {
+        self.machine.receive_partial(now, from, &mut self.out);
+        self.effects.extend(self.out.drain());
+    }
+
     /// Confirms that all records up to and including the one with `ticket` are durable.
     pub fn persisted(&mut self, now: Time, ticket: Ticket) {
         self.step(now, Input::Persisted(ticket));

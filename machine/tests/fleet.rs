@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quickcheck::{Arbitrary, Gen, QuickCheck};
 use quorate_machine::{
     Durable, Effect, Fleet, FleetError, FleetEvent, FleetImage, Input, InputOf, Keyed, Machine, NodeId,
-    Outbox, OutboxOf, Tag, Ticket, Time,
+    Outbox, OutboxOf, Stepper, Tag, Ticket, Time,
 };
 use quorate_sim::depth;
 
@@ -48,6 +48,12 @@ impl Machine for Member {
             }
             Input::Wake => {}
         }
+    }
+
+    /// Responds, and postpones its deadline.
+    fn receive_partial(&mut self, now: Time, from: NodeId, out: &mut OutboxOf<Self>) {
+        self.at = Some(Time::from_nanos(now.as_nanos() + 100));
+        out.send(from, self.seen);
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -241,4 +247,19 @@ fn an_event_has_the_tag_of_its_command() {
     let member = FleetEvent::<_, (), _>::Member(Keyed { key: 1, inner: Tag(7) });
     let orphan = FleetEvent::NoMember { tag: Tag(8), command: Keyed { key: 2, inner: () } };
     assert_eq!([member, orphan].map(|event| event.tag(|tag| Some(*tag))), [Some(Tag(7)), Some(Tag(8))]);
+}
+
+#[test]
+fn a_partial_message_reaches_the_members_that_have_a_deadline() {
+    let peer = NodeId(2);
+    let mut fleet = Fleet::new();
+    fleet.insert("idle", Member::default());
+    fleet.insert("waiting", Member { at: Some(Time::from_nanos(50)), ..Member::default() });
+    let mut node = Stepper::new(fleet);
+
+    let now = Time::from_nanos(10);
+    node.receive_partial(now, peer);
+    assert_eq!(node.poll(now), Some(Effect::Send { to: peer, message: Keyed { key: "waiting", inner: 0 } }));
+    assert_eq!(node.poll(now), None);
+    assert_eq!(node.machine().deadline(), Some(Time::from_nanos(110)));
 }

@@ -2,6 +2,7 @@
 
 mod baseline;
 mod embedding;
+mod large_commands;
 mod laws;
 mod log;
 mod log_overload;

@@ -16,6 +16,8 @@ pub(crate) struct Leadership {
     /// When a leader's message last arrived, unless it has stepped down since. It outlives the leader's term,
     /// as a lease does.
     contact_at: Option<Time>,
+    /// When bytes of an incomplete message last counted as contact with a leader.
+    partial_contact_at: Time,
     /// Set if leaders have leases: the end of the quiet period after this start, in which the node does not
     /// vote.
     quiet_until: Option<Time>,
@@ -53,8 +55,17 @@ impl Leadership {
         self.contact_at = None;
     }
 
-    pub(crate) fn has_contact(&self, now: Time, election_timeout: Duration) -> bool {
-        self.contact_at.is_some_and(|at| now.since(at) < election_timeout)
+    pub(crate) fn has_contact(&self, now: Time, within: Duration) -> bool {
+        self.contact_at.is_some_and(|at| now.since(at) < within)
+    }
+
+    pub(crate) const fn on_partial_contact(&mut self, now: Time) {
+        self.partial_contact_at = now;
+    }
+
+    /// Like [`has_contact`](Self::has_contact), but the bytes of an incomplete message count too.
+    pub(crate) fn has_any_contact(&self, now: Time, within: Duration) -> bool {
+        self.contact_at.is_some_and(|at| now.since(at.max(self.partial_contact_at)) < within)
     }
 
     pub(crate) const fn on_stepped_down(&mut self, tenure: Tenure) {

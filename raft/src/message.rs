@@ -159,7 +159,9 @@ pub enum Body {
         /// The index to apply first. Every write acknowledged before the request is at or below it.
         index: Index,
     },
-    /// Notifies the receiver of the sender's higher term, in response to a stale request.
+    /// Notifies the receiver of the sender's higher term, in response to a stale request. Between a leader
+    /// and a follower, it is also the keepalive that a node sends while the other's large message is
+    /// arriving.
     Nudge,
 }
 

@@ -8,6 +8,8 @@ extern crate quorate_subjects_mutants as quorate_subjects;
 #[allow(deprecated, reason = "`Command::ChangeVoters` must keep working")]
 mod log_scenarios;
 
+#[path = "../../tests/large_commands.rs"]
+mod large_commands;
 #[path = "../../tests/log_overload.rs"]
 mod log_overload;
 #[path = "../../tests/log_repair.rs"]

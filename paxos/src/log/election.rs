@@ -262,10 +262,10 @@ impl Log {
         self.election_at = now + self.randomized_timeout;
     }
 
-    /// Whether this node is the leader, or has received a message from the leader within the minimum election
+    /// Whether this node is the leader, or has received bytes from the leader within the minimum election
     /// timeout.
     pub(crate) fn has_live_leader(&self, now: Time) -> bool {
-        let recent = |at: Time| now.since(at) < self.config.election_timeout;
+        let recent = |at: Time| now.since(at.max(self.partial_contact_at)) < self.config.election_timeout;
         matches!(self.state, State::Leader(_))
             || (self.leader.is_some() && self.contact_at.is_some_and(recent))
     }

@@ -144,7 +144,8 @@ pub enum Body {
     },
     /// Notifies the receiver of the sender's epoch and ballot, in response to a stale request. A non-voter
     /// also sends it if it lacks what [`Body::Fetch`] requests, and so does any node while it writes a
-    /// fetched snapshot to disk.
+    /// fetched snapshot to disk. A leader sends it as a keepalive while a follower's large message is
+    /// arriving.
     Nudge,
 }
 

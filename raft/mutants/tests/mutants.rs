@@ -12,6 +12,7 @@ mod tests {
     pub(crate) mod departures;
     pub(crate) mod disk;
     pub(crate) mod images;
+    pub(crate) mod large_commands;
     pub(crate) mod limits;
     pub(crate) mod liveness;
     pub(crate) mod node;

@@ -65,8 +65,10 @@ impl Builder {
     /// The default is 300 ms. Choose at least ten round trips and several disk syncs, and the same on every
     /// node.
     ///
-    /// It must also exceed the time to send the largest command, or 256 KiB if that is more, to all followers:
-    /// heartbeats wait behind it.
+    /// Heartbeats wait behind a large message. So unless the driver reports
+    /// [partial messages](quorate_machine::Machine::receive_partial), it must also exceed the time to send
+    /// the largest command, or 256 KiB if that is more, to all followers. Otherwise only `outcome_timeout`
+    /// must.
     ///
     /// The heartbeat interval becomes a sixth of it. The timeouts for the disk and for commands rise to three
     /// and ten times as much, unless they are longer already.

@@ -31,6 +31,11 @@ impl Machine for RaftNode {
         self.after_step(out);
     }
 
+    fn receive_partial(&mut self, now: Time, from: NodeId, out: &mut OutboxOf<Self>) {
+        let now = self.raft.clock.advance(now);
+        self.raft.on_partial_message(now, from, out);
+    }
+
     #[inline]
     fn deadline(&self) -> Option<Time> {
         self.raft.deadline().map(|deadline| deadline.min(self.timer))

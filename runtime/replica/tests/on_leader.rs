@@ -457,3 +457,20 @@ fn a_machine_outside_learns_that_its_driver_writes_checkpoints() {
 pub(crate) fn what_is_acknowledged_survives_every_leader() {
     sweep(&Cluster, 0..scaled(2_000), plan, &[]);
 }
+
+#[test]
+fn nodes_respond_to_the_bytes_of_a_large_message() {
+    let ids = [1, 2].map(NodeId);
+    let mut lab: Lab<OnLeader<Sum>> = Lab::new();
+    for id in ids {
+        lab.start(id, config(id, 2)).expect("a valid configuration");
+    }
+    lab.run(Duration::from_secs(3));
+    lab.lose(|_, _, _| true);
+    lab.run(Duration::from_millis(100));
+    lab.lost();
+
+    lab.send_partial(ids[0], ids[1]);
+    lab.send_partial(ids[1], ids[0]);
+    assert_eq!(lab.lost().len(), 2);
+}

@@ -1,4 +1,4 @@
-//! Nodes with the default settings, on TCP connections of 100 Mbit/s.
+//! Nodes with the default settings, on TCP connections of a finite rate.
 
 use std::{collections::VecDeque, io, net::SocketAddr, path::Path, time::Duration};
 
@@ -13,8 +13,12 @@ use tokio::{
 
 use crate::common::name;
 
-const TIME_PER_BYTE: Duration = Duration::from_nanos(80);
-/// The steady load takes 40 % of a link.
+/// The time per byte at 100 and at 8 Mbit/s.
+const WIDE: Duration = Duration::from_nanos(80);
+const NARROW: Duration = Duration::from_micros(1);
+/// On a narrow link, this takes more than the longest election timeout.
+const LARGE_WRITE_BYTES: usize = 800_000;
+/// The steady load takes 40 % of a wide link.
 const WRITE_BYTES: usize = 100_000;
 const WRITES_PER_SECOND: u32 = 50;
 const BURST_WRITES: u32 = 60;
@@ -33,7 +37,11 @@ impl StateMachine for Discard {
 }
 
 /// Copies at the rate of the link.
-async fn throttle(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin) -> io::Result<()> {
+async fn throttle(
+    mut from: impl AsyncRead + Unpin,
+    mut to: impl AsyncWrite + Unpin,
+    time_per_byte: Duration,
+) -> io::Result<()> {
     // Makes up for timers that fire late, which would lower the rate.
     const CREDIT_MAX: Duration = Duration::from_millis(20);
 
@@ -44,13 +52,13 @@ async fn throttle(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Un
         if bytes == 0 {
             return to.shutdown().await;
         }
-        sent_at = sent_at.max(Instant::now() - CREDIT_MAX) + TIME_PER_BYTE * u32::try_from(bytes).unwrap();
+        sent_at = sent_at.max(Instant::now() - CREDIT_MAX) + time_per_byte * u32::try_from(bytes).unwrap();
         sleep_until(sent_at).await;
         to.write_all(&buffer[..bytes]).await?;
     }
 }
 
-async fn proxy(listener: TcpListener, node: SocketAddr) -> io::Result<()> {
+async fn proxy(listener: TcpListener, node: SocketAddr, time_per_byte: Duration) -> io::Result<()> {
     loop {
         let (mut near, _) = listener.accept().await?;
         tokio::spawn(async move {
@@ -59,19 +67,21 @@ async fn proxy(listener: TcpListener, node: SocketAddr) -> io::Result<()> {
             far.set_nodelay(true)?;
             let (from_near, to_near) = near.split();
             let (from_far, to_far) = far.split();
-            tokio::try_join!(throttle(from_near, to_far), throttle(from_far, to_near))
+            let inbound = throttle(from_near, to_far, time_per_byte);
+            let outbound = throttle(from_far, to_near, time_per_byte);
+            tokio::try_join!(inbound, outbound)
         });
     }
 }
 
 /// Three nodes, each behind a proxy.
-async fn start(folder: &Path) -> Vec<Node<Discard>> {
+async fn start(folder: &Path, time_per_byte: Duration) -> Vec<Node<Discard>> {
     let addresses = free_addresses::<6>();
     let (proxies, sockets) = addresses.split_at(3);
     let mut nodes = Vec::new();
     for ((id, address), socket) in (1..).zip(proxies).zip(sockets) {
         let socket = socket.parse().unwrap();
-        tokio::spawn(proxy(TcpListener::bind(address).await.unwrap(), socket));
+        tokio::spawn(proxy(TcpListener::bind(address).await.unwrap(), socket, time_per_byte));
 
         let members = (1..).zip(proxies.iter().map(String::as_str));
         let mut config = Config::new(&name(folder), id, folder.join(id.to_string()), members).unwrap();
@@ -92,7 +102,7 @@ fn write(node: &Node<Discard>) -> JoinHandle<bool> {
 #[tokio::test]
 async fn a_follower_under_steady_load_recovers_from_a_burst() {
     let folder = tempfile::tempdir().unwrap();
-    let nodes = start(folder.path()).await;
+    let nodes = start(folder.path(), WIDE).await;
     for node in &nodes {
         while node.read(|_| ()).await.is_err() {}
     }
@@ -121,6 +131,47 @@ async fn a_follower_under_steady_load_recovers_from_a_burst() {
             outcomes.push(pending.pop_front().unwrap().await.unwrap());
         }
     }
+
+    for node in &nodes {
+        node.stop().await.unwrap();
+    }
+}
+
+/// A large write on a node with this role succeeds without an election. A busy computer can cause one, too,
+/// so there are several attempts.
+async fn assert_large_write_keeps_the_leader(nodes: &[Node<Discard>], role: Role) {
+    for _ in 0..10 {
+        for node in nodes {
+            while node.read(|_| ()).await.is_err() {}
+        }
+        let Some(node) = nodes.iter().find(|node| node.watch().borrow().role == role) else { continue };
+
+        let term = node.watch().borrow().term;
+        let outcome = node.write("x".repeat(LARGE_WRITE_BYTES)).await;
+        if outcome.is_ok() && node.watch().borrow().term == term {
+            return;
+        }
+    }
+    panic!("each large write on a {role:?} has failed, or deposed the leader");
+}
+
+#[tokio::test]
+async fn a_large_write_on_a_narrow_link_keeps_the_leader() {
+    let folder = tempfile::tempdir().unwrap();
+    let nodes = start(folder.path(), NARROW).await;
+    assert_large_write_keeps_the_leader(&nodes, Role::Leader).await;
+
+    for node in &nodes {
+        node.stop().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn the_only_responsive_follower_can_forward_a_large_write() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut nodes = start(folder.path(), NARROW).await;
+    nodes.pop().unwrap().stop().await.unwrap();
+    assert_large_write_keeps_the_leader(&nodes, Role::Follower).await;
 
     for node in &nodes {
         node.stop().await.unwrap();

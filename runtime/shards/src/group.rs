@@ -15,7 +15,7 @@ use std::{
     sync::Arc,
 };
 
-use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Time};
+use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Time};
 use quorate_raft::{Index, LogId, Raft};
 use quorate_replica::Unreadable;
 use serde::{Deserialize, Serialize};
@@ -166,6 +166,21 @@ impl Machine for Group {
             self.clock.halt();
             out.emit(Event::Broken(why));
         }
+    }
+
+    /// `from` is the id of a node, not that of its replica.
+    fn receive_partial(&mut self, now: Time, from: NodeId, out: &mut Out) {
+        let Some(sender) = self.others().find(|other| other.node == from) else { return };
+        self.clock.advance(now);
+        out.embed(
+            &mut Outbox::new(),
+            |inner| self.raft.receive_partial(self.clock.now(), sender.in_raft(), inner),
+            |effect, out| {
+                if let Effect::Send { to, message } = effect {
+                    out.send(to, Message::Raft(message));
+                }
+            },
+        );
     }
 
     fn deadline(&self) -> Option<Time> {

@@ -5,10 +5,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_shards::{
     Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
-    machine::{Command, Config, Event, Lab, Node, NodeId, Tag},
+    machine::{Command, Config, Event, Lab, Message, Node, NodeId, Tag},
 };
 use quorate_sim::{
     depth,
+    harness::NarrowLinks,
     overload::{self, Cluster, Ended, IDS, Limits, Scenario, Workload},
 };
 
@@ -112,4 +113,50 @@ fn large_calls_survive_the_loss_of_their_leader() {
     cluster.offer(100.0, SECOND / 2);
     cluster.run(4 * SECOND);
     assert_eq!(cluster.failures(), 0);
+}
+
+/// One shard that is not quiescent, with a call of 1 MB on its way from the leader, which is also returned.
+fn begin_large_call(bytes_per_second: usize) -> (Lab<Node>, NarrowLinks<Message>, NodeId) {
+    let mut lab: Lab<Node> = Lab::new();
+    for id in IDS {
+        let mut config = Config::new::<Sink>(id, IDS);
+        config.settings.layout = Layout::Hash(1);
+        lab.start(id, config).unwrap();
+    }
+    lab.run(8 * SECOND);
+    let leader = NodeId(lab.node(IDS[0]).unwrap().status().parts[0].leader.unwrap());
+
+    let size_of = |message: &Message| postcard::to_allocvec(message).unwrap().len();
+    let mut links = NarrowLinks::new(bytes_per_second, size_of);
+    lab.submit(leader, Command::write::<Sink>(0, Bytes::new()));
+    links.run(&mut lab, SECOND / 10);
+    lab.take_events();
+
+    lab.submit(leader, Command::write::<Sink>(0, vec![0; 1_000_000].into()));
+    (lab, links, leader)
+}
+
+#[test]
+pub(crate) fn a_large_call_keeps_its_leader() {
+    let (mut lab, mut links, leader) = begin_large_call(400_000);
+    for _ in 0..30 {
+        links.run(&mut lab, SECOND / 10);
+        for id in IDS {
+            let status = lab.node(id).unwrap().status();
+            assert_eq!(status.parts[0].leader, Some(leader.0), "on {id}");
+            assert_eq!(status.unreachable, [0; 0], "on {id}");
+        }
+    }
+
+    let events = lab.take_events();
+    assert!(events.iter().any(|(_, event)| matches!(event, Event::Done { result: Ok(_), .. })));
+}
+
+#[test]
+pub(crate) fn a_node_whose_bytes_only_trickle_becomes_unreachable() {
+    let (mut lab, mut links, leader) = begin_large_call(20_000);
+    links.run(&mut lab, 6 * SECOND);
+
+    let follower = IDS.into_iter().find(|id| *id != leader).unwrap();
+    assert_eq!(lab.node(follower).unwrap().status().unreachable, [leader.0]);
 }

@@ -1,4 +1,5 @@
-//! Child processes, `main` functions and round trips for quorate's own tests. This is not part of the API.
+//! Child processes, `main` functions, round trips and narrow links for quorate's own tests. This is not part
+//! of the API.
 //!
 //! It adds no dependency, so users of this crate build nothing more for it.
 #![expect(
@@ -11,6 +12,7 @@
 
 mod command;
 pub mod formats;
+mod narrow_links;
 mod process;
 mod runner;
 
@@ -28,6 +30,7 @@ use std::{
 pub use self::command::command_with_default_signals;
 pub use self::{
     command::command,
+    narrow_links::NarrowLinks,
     process::Process,
     runner::{Test, filter, test},
 };

@@ -136,6 +136,23 @@ where
         self.compact_if_due(now, out);
     }
 
+    fn receive_partial(&mut self, now: Time, from: NodeId, out: &mut OutboxOf<Self>) {
+        let now = self.clock.advance(now);
+        if self.is_broken {
+            return;
+        }
+
+        out.embed(
+            &mut self.scratch,
+            |inner| self.raft.receive_partial(now, from, inner),
+            |effect, out| {
+                if let Effect::Send { to, message } = effect {
+                    out.send(to, Message::Log(message));
+                }
+            },
+        );
+    }
+
     fn deadline(&self) -> Option<Time> {
         if self.is_broken {
             return None;

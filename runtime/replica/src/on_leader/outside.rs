@@ -30,6 +30,28 @@ impl<M> Outside<M> {
     }
 }
 
+impl<M: Machine> Outside<M> {
+    /// Calls the state machine, and routes its messages.
+    fn run(&mut self, out: &mut OutboxOf<Self>, call: impl FnOnce(&mut M, &mut OutboxOf<M>)) {
+        let Self { machine, group, latest } = self;
+        out.embed(
+            &mut Outbox::new(),
+            |inner| call(machine, inner),
+            |effect, out| match effect {
+                Effect::Send { to, message } => {
+                    let to = match group.members.get(*latest) {
+                        Some(&member) if to == group.id => member,
+                        _ => to,
+                    };
+                    out.send(to, Message::Machine(message));
+                }
+                Effect::Persist { ticket, record } => out.place_record(ticket, record),
+                Effect::Emit(event) => out.emit(event),
+            },
+        );
+    }
+}
+
 impl<M: Machine> Machine for Outside<M> {
     type Message = Message<M::Message>;
     type Command = M::Command;
@@ -56,22 +78,12 @@ impl<M: Machine> Machine for Outside<M> {
             }
         };
 
-        let Self { machine, group, latest } = self;
-        out.embed(
-            &mut Outbox::new(),
-            |inner| machine.step(now, input, inner),
-            |effect, out| match effect {
-                Effect::Send { to, message } => {
-                    let to = match group.members.get(*latest) {
-                        Some(&member) if to == group.id => member,
-                        _ => to,
-                    };
-                    out.send(to, Message::Machine(message));
-                }
-                Effect::Persist { ticket, record } => out.place_record(ticket, record),
-                Effect::Emit(event) => out.emit(event),
-            },
-        );
+        self.run(out, |machine, inner| machine.step(now, input, inner));
+    }
+
+    fn receive_partial(&mut self, now: Time, from: NodeId, out: &mut OutboxOf<Self>) {
+        let from = if self.group.members.contains(&from) { self.group.id } else { from };
+        self.run(out, |machine, inner| machine.receive_partial(now, from, inner));
     }
 
     fn deadline(&self) -> Option<Time> {

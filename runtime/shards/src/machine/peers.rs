@@ -13,10 +13,12 @@ use super::{
     message::{Body, Heartbeat, Item},
     view::Health,
 };
-use crate::{id::CallId, request::BYTES_MAX, settings::NODES_MAX};
+use crate::{Settings, id::CallId, request::BYTES_MAX, settings::NODES_MAX};
 
 /// For how many election timeouts after its restart a node leads only groups that no other node can lead.
 const PROBATION_TIMEOUTS: u32 = 3;
+/// For how many election timeouts an incomplete message counts as contact: a group's `outcome_timeout`.
+const PARTIAL_TIMEOUTS: u32 = 3;
 
 #[derive(Clone)]
 pub(super) struct Peers {
@@ -37,6 +39,8 @@ pub(super) struct Peers {
 #[derive(Clone)]
 struct Received {
     at: Time,
+    /// `at`, or when the bytes of a large message have stood in for a later heartbeat.
+    contact_at: Time,
     heartbeat: Heartbeat,
 }
 
@@ -96,7 +100,21 @@ impl Peers {
         if let Some(start) = start.max(self.starts.get(&from).copied()) {
             self.starts.insert(from, start);
         }
-        self.received.insert(from, Received { at: now, heartbeat });
+        self.received.insert(from, Received { at: now, contact_at: now, heartbeat });
+    }
+
+    /// Heartbeats wait behind a large message, so its bytes stand in for them, for a limited time. Returns
+    /// whether they do now, which is at most once per heartbeat.
+    pub(super) fn on_partial_message(&mut self, now: Time, from: NodeId, settings: &Settings) -> bool {
+        let Some(received) = self.received.get_mut(&from) else { return false };
+        let is_plausible = now.since(received.at) < settings.election_timeout * PARTIAL_TIMEOUTS;
+        let is_due = now.since(received.contact_at) >= settings.heartbeat;
+        if !is_plausible || !is_due {
+            return false;
+        }
+
+        received.contact_at = now;
+        true
     }
 
     /// A node in a crash loop may never be unresponsive for long, but it loses all its leaderships at each
@@ -106,7 +124,7 @@ impl Peers {
     }
 
     pub(super) fn expire(&mut self, now: Time, election_timeout: Duration) {
-        self.received.retain(|_, received| now.since(received.at) < election_timeout);
+        self.received.retain(|_, received| now.since(received.contact_at) < election_timeout);
         self.restarted.retain(|_, at| now.since(*at) < election_timeout * PROBATION_TIMEOUTS);
     }
 

@@ -30,8 +30,9 @@ pub fn command(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// Like [`command`], for a program whose response to SIGHUP, SIGINT or SIGQUIT is tested. It starts with their
-/// default dispositions, although `nohup` ignores the first, and a shell's background job the other two.
+/// Like [`command`], for a program whose response to SIGHUP, SIGINT or SIGQUIT is tested. It starts with
+/// their default dispositions, although `nohup` ignores the first, and a shell's background job the other
+/// two.
 ///
 /// Other children keep what they inherit, so that they survive the end of the terminal as the test does.
 #[cfg(unix)]
