@@ -48,6 +48,8 @@ pub struct Cluster<W: Workload> {
     pub loss: Chance,
     /// Whether to lose the next message that is at least as large as a payload.
     pub loses_next_payload: bool,
+    /// Whether to lose a message, given its sender, its receiver and its size.
+    pub loses: fn(NodeId, NodeId, usize) -> bool,
     /// The nodes that have clients.
     pub clients: Vec<NodeId>,
     scenario: Scenario,
@@ -69,6 +71,7 @@ impl<W: Workload> Cluster<W> {
             bytes_sent: 0,
             loss: Chance::ppm(0),
             loses_next_payload: false,
+            loses: |_, _, _| false,
             clients: Vec::new(),
             scenario,
             network: Network::new(scenario),
@@ -115,6 +118,11 @@ impl<W: Workload> Cluster<W> {
     /// From now on, the links of this node have the rate, the delays and the transport of `scenario`.
     pub fn reconfigure(&mut self, id: NodeId, scenario: Scenario) {
         self.network.reconfigure(id, scenario);
+    }
+
+    /// The same for one direction of one link.
+    pub fn reconfigure_link(&mut self, from: NodeId, to: NodeId, scenario: Scenario) {
+        self.network.link(from, to).scenario = scenario;
     }
 
     /// Begins a new measurement, without the calls and bytes until now.
@@ -257,7 +265,7 @@ impl<W: Workload> Cluster<W> {
         let bytes = FRAME_BYTES + encoded.expect("a message can be encoded");
         self.bytes_sent += bytes;
 
-        let mut is_lost = self.rng.chance(self.loss);
+        let mut is_lost = self.rng.chance(self.loss) || (self.loses)(from, to, bytes);
         if self.loses_next_payload && bytes >= self.scenario.payload {
             self.loses_next_payload = false;
             is_lost = true;

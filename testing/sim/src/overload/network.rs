@@ -35,7 +35,7 @@ impl<M: Clone> Network<M> {
 
     /// A frame that is lost still takes its time on the link.
     pub(super) fn send(&mut self, now: Time, frame: Frame<M>, bytes: usize, is_lost: bool) {
-        let link = &mut self.links[frame.from.0 as usize * IDS.len() + frame.to.0 as usize];
+        let link = self.link(frame.from, frame.to);
         let message = if is_lost { None } else { Some(frame.message) };
         link.send(now, bytes, message);
         self.update_deadline();
@@ -62,6 +62,10 @@ impl<M: Clone> Network<M> {
         for link in self.links_of(id) {
             link.scenario = scenario;
         }
+    }
+
+    pub(super) fn link(&mut self, from: NodeId, to: NodeId) -> &mut Link<M> {
+        &mut self.links[from.0 as usize * IDS.len() + to.0 as usize]
     }
 
     fn links_of(&mut self, id: NodeId) -> impl Iterator<Item = &mut Link<M>> {
