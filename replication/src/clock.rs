@@ -116,6 +116,17 @@ impl Clock {
         self.0.is_sorted_by(|(left, _), (right, _)| left < right)
     }
 
+    /// The number of writes that were seen.
+    pub(crate) fn total(&self) -> u64 {
+        self.iter().map(|dot| dot.counter.get()).fold(0, u64::saturating_add)
+    }
+
+    /// The number of writes that only the other clock has seen.
+    pub(crate) fn missing_from(&self, other: &Self) -> u64 {
+        let missing = other.iter().map(|dot| dot.counter.get().saturating_sub(self.get(dot.actor)));
+        missing.fold(0, u64::saturating_add)
+    }
+
     /// The number of origins.
     pub(crate) fn len(&self) -> usize {
         self.0.len()

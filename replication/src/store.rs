@@ -7,11 +7,14 @@
 
 mod anti_entropy;
 mod config;
+mod deltas;
 mod dot_index;
 mod download;
 mod event;
+mod gaps;
 mod image;
 mod inbox;
+mod interval;
 mod keys;
 mod loss;
 mod message;
@@ -22,7 +25,9 @@ mod receive;
 mod record;
 mod recover;
 mod request;
+mod resend;
 mod round;
+mod sender_choice;
 #[cfg(feature = "serde")]
 mod serial;
 mod state;

@@ -249,6 +249,7 @@ pub(crate) fn a_tombstone_that_only_others_have_purged_is_kept() {
     lab.deliver(|envelope| envelope.to != 2);
     lab.meet(&[1, 3]);
     assert_eq!([lab.status(1).deleted, lab.status(2).deleted], [0, 1]);
+    lab.restart(1); // without its recent pushes, it sends the key as it is now
     lab.meet(&[1, 2]);
     assert_eq!(lab.values(2, "key"), ["beside"]);
     lab.start_from(3, copy);

@@ -6,7 +6,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use quorate_machine::Chance;
 use quorate_replication::store::{Command, Copies};
-use quorate_sim::overload::{Cluster, IDS, Scenario, Workload};
+use quorate_sim::overload::{Cluster, IDS, Scenario, Transport, Workload};
 
 use crate::{
     lab::nobody,
@@ -45,7 +45,7 @@ pub(crate) fn a_node_downloads_what_it_missed_once_at_half_of_the_rate_or_more()
         print!("{megabytes} MB, {} Mbit/s, {:?}: ", scenario.mbit, scenario.round_trip);
         let missed = megabytes * MB;
         let mut cluster = after_outage(scenario, megabytes);
-        assert_catches_up(&mut cluster, has_reads, 2 * scenario.time_for(missed), missed + MB);
+        assert_catches_up(&mut cluster, has_reads, 2 * scenario.time_for(missed), missed + 2 * MB);
     }
 }
 
@@ -54,7 +54,7 @@ pub(crate) fn slow_syncs_cause_no_retransmission() {
     let mut cluster = after_outage(wan(1_000.0, 1), 50);
     cluster.lab.delay_disk(LATE, Duration::from_millis(1_200));
     Quorums.read(&mut cluster.lab, LATE, 0); // makes it probe the sender while chunks wait for the disk
-    assert_catches_up(&mut cluster, false, 10 * SECOND, 51 * MB);
+    assert_catches_up(&mut cluster, false, 10 * SECOND, 53 * MB);
 }
 
 #[test]
@@ -63,7 +63,7 @@ pub(crate) fn a_stall_discards_no_progress() {
         let mut cluster = after_outage(wan(50.0, 20), 20);
         cluster.run(2 * SECOND);
         cluster.stall(id, seconds * SECOND);
-        assert_catches_up(&mut cluster, false, (seconds + 2) * SECOND, 21 * MB);
+        assert_catches_up(&mut cluster, false, (seconds + 2) * SECOND, 23 * MB);
     }
 }
 
@@ -92,10 +92,10 @@ pub(crate) fn another_peer_takes_over_from_a_lost_sender() {
 }
 
 #[test]
-pub(crate) fn a_transfer_ends_although_chunks_are_lost() {
+pub(crate) fn a_transfer_repeats_only_the_chunks_that_are_lost() {
     let mut cluster = after_outage(wan(50.0, 20), 10);
     cluster.loss = Chance::ppm(50_000);
-    assert_catches_up(&mut cluster, false, 8 * SECOND, 30 * MB);
+    assert_catches_up(&mut cluster, false, 3 * SECOND, 12 * MB);
 }
 
 #[test]
@@ -208,4 +208,24 @@ pub(crate) fn writes_recover_from_a_stall_while_syncs_are_slow() {
 pub(crate) fn large_chunks_do_not_make_the_senders_alternate() {
     let mut cluster = after_outage(Scenario { payload: 2 * MB, ..wan(10.0, 20) }, 8);
     assert_catches_up(&mut cluster, false, 12 * SECOND, 12 * MB);
+}
+
+/// The chunks of the first window all arrive after 0.8 s, and so later than a sample of the other peer.
+#[test]
+pub(crate) fn senders_do_not_alternate_while_their_chunks_share_a_link() {
+    let mut cluster = after_outage(Scenario { transport: Transport::Streams, ..wan(10.0, 20) }, 5);
+    assert_catches_up(&mut cluster, false, 6 * SECOND, 7 * MB);
+}
+
+#[test]
+pub(crate) fn a_short_gap_is_downloaded_once() {
+    let mut cluster = Cluster::<Quorums>::start(wan(10.0, 20));
+    cluster.loses = |from, to, _| from == LATE || to == LATE;
+    cluster.offer(6.0, 2 * SECOND);
+    cluster.run(2 * SECOND);
+
+    let missed = cluster.successes().count() * VALUE_BYTES;
+    cluster.bytes_sent = 0;
+    cluster.loses = |_, _, _| false;
+    assert_catches_up(&mut cluster, false, SECOND, missed * 5 / 4);
 }

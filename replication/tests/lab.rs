@@ -258,7 +258,11 @@ pub(crate) fn clocks(counts: &[(Origin, u64)]) -> Clock {
 }
 
 pub(crate) const fn asks_for_next_part(envelope: &Envelope) -> bool {
-    matches!(envelope.message, Message::Ask { after: Some(_), .. })
+    matches!(envelope.message, Message::Ask { after: Some(_), round, .. } if round >> 62 == 0b11)
+}
+
+pub(crate) const fn asks_for_gap(envelope: &Envelope) -> bool {
+    matches!(envelope.message, Message::Ask { round, .. } if round >> 61 == 0b101)
 }
 
 pub(crate) fn has_keys(envelope: &Envelope) -> bool {

@@ -1,9 +1,10 @@
 //! The store rejects what exceeds its limits, and ignores invalid messages.
 
+use bytes::Bytes;
 use quorate_machine::NodeId;
 use quorate_replication::{
     Clock, Few, Origin, Seen,
-    store::{Change, Changes, Copies, Event, Message, Refusal},
+    store::{Change, Changes, Copies, Event, Message, Refusal, Version},
 };
 
 use crate::lab::{Lab, clock, clocks, get, nobody, put, refusal, stored};
@@ -148,16 +149,29 @@ fn debug_shows_neither_the_secret_nor_all_values() {
 pub(crate) fn deltas_that_wait_for_a_lost_one_take_bounded_memory() {
     let mut lab = Lab::new(2);
     lab.put(1, "lost", "value", &nobody());
-    lab.put(1, "key", "value", &nobody());
-    let Some(Message::Tell(mut changes)) = lab.flight.pop().map(|envelope| envelope.message) else {
-        panic!("a write is pushed");
-    };
+    let origin = lab.status(1).origin.expect("it has started");
+    let value = Some(Bytes::from(vec![0; 1 << 20]));
 
-    let mut version = changes.keys[0].versions[0].clone();
-    version.value = Some(vec![0; 1 << 20].into());
-    for key in 0..100 {
-        changes.keys = Few::one(Change { key: key.to_string().into(), versions: Few::one(version.clone()) });
-        lab.receive(1, 2, Message::Tell(changes.clone()));
+    for write in 2..102 {
+        let seen = clock(origin, write);
+        let version = Version { dot: seen.iter().next().expect("one origin"), value: value.clone() };
+        let keys = Few::one(Change { key: write.to_string().into(), versions: Few::one(version) });
+        let since = Some(clock(origin, write - 1));
+        lab.receive(1, 2, Message::Tell(Changes { since, seen, part: None, keys }));
     }
-    assert_eq!(lab.status(2).counters.dropped, 100 - 64);
+    assert_eq!(lab.status(2).counters.dropped, 100 - 63);
+}
+
+#[test]
+pub(crate) fn clocks_that_wait_for_lost_writes_take_bounded_memory() {
+    let mut lab = Lab::new(2);
+    let origins = (0..1_000).map(|life| (Origin { node: NodeId(1), life }, 1));
+    let mut counts: Vec<_> = origins.collect();
+    lab.restart(2);
+
+    for write in 1..=750 {
+        counts[0].1 = write;
+        lab.receive(1, 2, Message::Have { seen: clocks(&counts) });
+    }
+    assert!(lab.status(2).counters.dropped > 0);
 }

@@ -3,6 +3,7 @@
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
 mod backups;
+mod bad_node;
 mod baseline;
 mod clusters;
 mod config;
@@ -12,6 +13,7 @@ mod deletions;
 mod disks;
 mod flow;
 mod follower;
+mod gaps;
 #[allow(unreachable_pub, reason = "the tests of the mutants use it as well")]
 mod lab;
 mod laws;

@@ -9,14 +9,13 @@ use bytes::Bytes;
 use quorate_machine::{Lab, NodeId, Tag};
 use quorate_sim::{
     depth,
-    overload::{self, Clients, Ended, Limits, Workload},
+    overload::{self, Clients, Ended, Limits, Scenario, Transport, Workload},
 };
 
 use crate::links::Quorums;
 
-#[test]
-fn the_store_recovers() {
-    let mut scenarios: Vec<_> = overload::scenarios::<Quorums>(48).collect();
+fn scenarios(count: u64) -> Vec<Scenario> {
+    let mut scenarios: Vec<_> = overload::scenarios::<Quorums>(count).collect();
     if !depth::is_full() {
         // Slow links carry few writes, which keeps the quick tier quick.
         for scenario in &mut scenarios {
@@ -24,7 +23,19 @@ fn the_store_recovers() {
             scenario.payload = 50_000;
         }
     }
-    overload::assert_recovers::<Quorums>(scenarios, Limits::BASIC);
+    scenarios
+}
+
+#[test]
+fn the_store_recovers() {
+    overload::assert_recovers::<Quorums>(scenarios(48), Limits::BASIC);
+}
+
+#[test]
+fn the_store_recovers_on_any_transport() {
+    for transport in [Transport::Jitter, Transport::Streams, Transport::Lossy] {
+        overload::assert_recovers_on::<Quorums>(transport, scenarios(24), Limits::BASIC, 2);
+    }
 }
 
 /// The limit is 20 % above the latency of version 0.1.2, in which each request fetched all missing writes.

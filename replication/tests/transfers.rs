@@ -10,7 +10,9 @@ use quorate_replication::{
 };
 use quorate_sim::depth;
 
-use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, has_keys, nobody, put, refusal};
+use crate::lab::{
+    Envelope, KEYS, Lab, asks_for_gap, asks_for_next_part, get, has_keys, nobody, put, refusal,
+};
 
 /// A node gets all keys in many chunks, while the others write, delete, and purge tombstones.
 #[test]
@@ -129,6 +131,7 @@ pub(crate) fn chunks_from_before_and_after_a_lost_disk_are_not_mixed() {
         lab.put(1, key, "old", &nobody());
     }
     lab.flight.clear();
+    lab.restart(2);
     while !lab.flight.iter().any(asks_for_next_part) {
         lab.pass();
         lab.deliver(|envelope| !asks_for_next_part(envelope));
@@ -185,7 +188,7 @@ pub(crate) fn many_reads_send_what_others_lack_once() {
     lab.deliver(|envelope| envelope.from == 1);
     lab.deliver(|envelope| envelope.to == 1);
     let told = lab.flight.iter().filter(|envelope| matches!(envelope.message, Message::Tell(_))).count();
-    assert_eq!(lab.flight.iter().filter(|envelope| has_keys(envelope)).count(), 2);
+    assert_eq!(lab.flight.iter().filter(|envelope| has_keys(envelope)).count(), 2 * KEYS.len());
     lab.deliver_among(&[1, 2, 3]);
     for tag in tags {
         assert!(matches!(lab.outcome(tag), Some(Event::Got { .. })));
@@ -245,13 +248,13 @@ fn with_chunks_in_flight(message_bytes_max: usize) -> Lab {
         lab.put(1, key, "value", &nobody());
     }
     lab.flight.clear();
-    lab.pass();
+    lab.restart(2);
     lab.deliver(|envelope| !has_keys(envelope));
     lab
 }
 
 #[test]
-pub(crate) fn reordered_and_duplicated_chunks_are_not_requested_again() {
+pub(crate) fn reordered_and_duplicated_chunks_are_kept() {
     let mut lab = with_chunks_in_flight(100);
     assert_eq!(lab.flight.len(), KEYS.len());
     lab.flight[1..].reverse();
@@ -260,6 +263,22 @@ pub(crate) fn reordered_and_duplicated_chunks_are_not_requested_again() {
     lab.deliver(has_keys);
     assert_eq!(lab.status(2).keys, KEYS.len());
     lab.deliver(|envelope| !has_keys(envelope));
+    assert!(lab.flight.len() <= 1, "only the first gap is requested without a wait: {:?}", lab.flight);
+}
+
+#[test]
+pub(crate) fn chunks_that_are_only_queued_are_not_requested_again() {
+    let mut lab = with_chunks_in_flight(100);
+    lab.work(Duration::from_secs(1));
+    assert!(!lab.flight.iter().any(asks_for_gap));
+}
+
+#[test]
+pub(crate) fn no_chunk_is_requested_while_the_sender_waits_for_this_disk() {
+    let mut lab = with_chunks_in_flight(1);
+    lab.delay_disk(2, Duration::MAX);
+    lab.submit(2, get("0", Copies::Majority, &nobody()));
+    lab.deliver(|envelope| !asks_for_gap(envelope));
     assert!(lab.flight.is_empty(), "{:?}", lab.flight);
 }
 
@@ -353,22 +372,64 @@ pub(crate) fn a_full_transfer_does_not_begin_with_its_second_chunk() {
     assert_eq!(lab.values(2, "5"), [""; 0]);
 }
 
-/// Messages with keys take 300 ms longer than others, as on a transport with one stream per message.
-#[test]
-pub(crate) fn a_transfer_ends_although_probes_overtake_all_chunks() {
-    let mut lab = with_chunks_in_flight(1);
-    for _ in 0..2 * KEYS.len() {
-        let chunks = lab.flight.split_off(0);
-        for _ in 0..3 {
-            lab.work(Duration::from_millis(100));
-            lab.deliver(|envelope| !has_keys(envelope));
-        }
-        for chunk in chunks {
-            lab.receive(chunk.from, chunk.to, chunk.message);
+/// For this many tenths of a second, messages with keys stay in flight while others arrive, as on a transport with
+/// one stream per message. Like version 0.1.3, the sender rejects all requests for gaps.
+fn overtake_chunks(lab: &mut Lab, tenths: usize) {
+    for _ in 0..tenths {
+        lab.work(Duration::from_millis(100));
+        lab.deliver(|envelope| !has_keys(envelope) && !asks_for_gap(envelope));
+        for request in lab.flight.iter_mut().filter(|envelope| asks_for_gap(envelope)) {
+            if let Message::Ask { after, .. } = &mut request.message {
+                *after = None;
+            }
         }
         lab.deliver(|envelope| !has_keys(envelope));
     }
+}
+
+/// Every chunk takes 300 ms.
+fn assert_ends_with_late_chunks(lab: &mut Lab) {
+    for _ in 0..2 * KEYS.len() {
+        let chunks = lab.flight.split_off(0);
+        overtake_chunks(lab, 3);
+        for chunk in chunks {
+            lab.receive(chunk.from, chunk.to, chunk.message);
+        }
+        lab.deliver(|envelope| !has_keys(envelope) && !asks_for_gap(envelope));
+    }
     assert_eq!(lab.status(2).keys, KEYS.len());
+}
+
+#[test]
+pub(crate) fn a_transfer_ends_although_probes_overtake_all_chunks() {
+    assert_ends_with_late_chunks(&mut with_chunks_in_flight(1));
+}
+
+/// Node 2 has a chunk on disk that node 1 cannot continue, because it has lost its disk since.
+#[test]
+pub(crate) fn a_transfer_that_has_started_over_does_not_return_to_the_old_chunks() {
+    let mut lab = with_chunks_in_flight(1);
+    lab.deliver(has_keys);
+    lab.wipe(1);
+    for key in KEYS {
+        lab.put(1, key, "new", &nobody());
+    }
+    lab.flight.clear();
+
+    lab.restart(2);
+    lab.deliver(|envelope| !has_keys(envelope));
+    lab.deliver(has_keys);
+    lab.deliver(|envelope| !has_keys(envelope));
+    overtake_chunks(&mut lab, 1);
+    assert_ends_with_late_chunks(&mut lab);
+}
+
+#[test]
+pub(crate) fn a_transfer_that_keeps_starting_over_does_not_congest_the_link() {
+    let mut lab = with_chunks_in_flight(100);
+    overtake_chunks(&mut lab, 50);
+    let repeated = lab.flight.len() - KEYS.len();
+    assert!(repeated <= 6, "{repeated} chunks were sent again");
 }
 
 /// Node 3 hears from node 1, but cannot reach it. After 4 s without an acknowledgement, node 1 stops pushing.
@@ -398,6 +459,7 @@ pub(crate) fn a_transfer_sends_each_sibling_once() {
     }
     lab.meet(&[1, 2]);
 
+    lab.restart(3);
     while !lab.flight.iter().any(has_keys) {
         lab.pass();
         lab.deliver(|envelope| envelope.from != 2 && !has_keys(envelope));
@@ -419,6 +481,7 @@ pub(crate) fn a_transfer_sends_each_sibling_once() {
 /// Node 3 gets one chunk from node 2.
 fn transfer_first_chunk(lab: &mut Lab) {
     lab.flight.clear();
+    lab.restart(3);
     while !lab.flight.iter().any(asks_for_next_part) {
         lab.pass();
         lab.deliver(|envelope| envelope.from != 1 && envelope.to != 1 && !asks_for_next_part(envelope));

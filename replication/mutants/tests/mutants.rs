@@ -9,10 +9,12 @@ mod hunt;
 
 #[path = "../../tests"]
 mod tests {
+    pub(crate) mod bad_node;
     pub(crate) mod deletions;
     pub(crate) mod disks;
     pub(crate) mod flow;
     pub(crate) mod follower;
+    pub(crate) mod gaps;
     pub(crate) mod lab;
     pub(crate) mod limits;
     pub(crate) mod links;

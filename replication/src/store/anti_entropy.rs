@@ -7,7 +7,7 @@ use quorate_machine::{OutboxOf, Time};
 use super::{
     message::{Changes, Message},
     record::Record,
-    round::Kind,
+    round::{GapRequest, Kind},
     state::Store,
 };
 use crate::clock::Clock;
@@ -19,6 +19,7 @@ impl Store {
     /// One round of anti-entropy, which reveals any loss of messages.
     pub(crate) fn anti_entropy(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.purge(now, out);
+        self.forget_deltas(now);
 
         // Pending commands, and a node that does not count towards read quorums yet, wait for several peers.
         if self.requests.is_empty() && self.vouches() {
@@ -51,7 +52,7 @@ impl Store {
         out.send(peer.id, Message::Ask { seen: self.disk.seen.clone(), after, round });
     }
 
-    /// Responds to a peer's request with this node's clock, one chunk, or a transfer.
+    /// Responds to a peer's request with this node's clock, one chunk, a gap's deltas, or a transfer.
     pub(crate) fn answer(
         &mut self,
         now: Time,
@@ -64,6 +65,12 @@ impl Store {
         let changes = match Kind::of(round) {
             Kind::Probe => Changes::clock_only(self.disk.seen.clone()),
             Kind::OneChunk => self.disk.chunk_for(&peer.known, after, self.config.message_bytes_max),
+            Kind::Gap => {
+                if self.resend(slot, GapRequest::of(round), after, out) {
+                    return;
+                }
+                Changes::clock_only(self.disk.seen.clone())
+            }
             Kind::Transfer => {
                 self.upload(now, slot, round, after, out);
                 return;
@@ -78,7 +85,8 @@ impl Store {
             return;
         }
 
-        let is_under_way = self.unsynced.iter().any(|(_, record)| matches!(record, Record::Purged { .. }));
+        let is_under_way =
+            self.unsynced.iter().any(|unsynced| matches!(unsynced.record, Record::Purged { .. }));
         let restarts_transfer = self.peers.iter().any(|peer| peer.is_catching_up(now));
         if is_under_way || restarts_transfer {
             return;

@@ -1,6 +1,6 @@
 //! The receiver's side of a transfer.
 
-use alloc::{boxed::Box, vec::Vec};
+use alloc::{boxed::Box, vec, vec::Vec};
 use core::{
     hash::{Hash, Hasher},
     time::Duration,
@@ -9,19 +9,22 @@ use core::{
 use quorate_machine::{OutboxOf, Ticket, Time};
 
 use super::{
-    image::{ChunkEnd, Image},
-    loss::UNRESPONSIVE_AFTER,
+    deltas::Deltas,
+    gaps::{GAPS_MAX, GapRequests},
+    image::ChunkEnd,
+    interval::{Interval, transfer_origin},
     message::Changes,
-    round::Kind,
+    round::{Kind, Resent},
+    sender_choice::Pace,
     state::Store,
     window,
 };
+use crate::clock::Origin;
 
-/// The longest wait for an unresponsive sender while another peer could take over.
-const PATIENCE_MAX: Duration = Duration::from_secs(5);
-
-/// The maximum number of chunks that wait for an earlier one.
-const EARLY_MAX: usize = 256;
+/// The shortest and the longest wait for the first chunk of a repeated request. Each request fills a window, and
+/// version 0.1.3 needs one whenever a probe has overtaken its chunks.
+const RESTART_WAIT_MIN: Duration = Duration::from_millis(100);
+const RESTART_WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// The transfer that this node receives. It is replaced only when all its chunks are durable.
 #[derive(Clone, Debug)]
@@ -29,21 +32,25 @@ pub(crate) struct Download {
     /// The sender.
     pub(crate) slot: usize,
     round: u64,
+    origin: Origin,
     /// The round of the first request, which later ones have repeated.
     first_round: u64,
     started_at: Time,
+    /// How long a gap waits at least. It doubles with each request that brings no chunk in time.
+    restart_wait: Duration,
+    /// Whether a chunk of this request has arrived.
+    has_chunk: bool,
     stage: Stage,
     /// The ticket of the last chunk, until that is durable.
     unsynced: Option<Ticket>,
-    /// Chunks that have overtaken an earlier one.
-    early: Vec<Changes>,
+    /// The chunk whose sync is being timed.
+    timed: Option<(Ticket, Time)>,
+    /// Chunks that wait for an earlier one.
+    early: Deltas,
+    pub(crate) gaps: GapRequests,
     /// The latest round at the time of the last request or acknowledgement.
     requested_in: u64,
-    /// Whether a chunk has arrived since the last check.
-    pub(crate) has_advanced: bool,
-    pub(crate) unresponsive_for: Duration,
-    /// The shortest wait for an unresponsive sender.
-    patience: Duration,
+    pub(crate) pace: Pace,
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -52,6 +59,10 @@ enum Stage {
     First,
     /// Waits for the chunk after this one.
     After(Box<ChunkEnd>),
+    /// The rest must be requested from the peer in this slot.
+    Interrupted(usize),
+    /// The request must be repeated. Any chunks on disk belong to an earlier transfer.
+    Unanswered,
     /// The sender cannot continue, so the transfer must start over.
     Broken,
     /// Needs no more chunks.
@@ -70,28 +81,59 @@ impl Download {
         self.unsynced.is_some()
     }
 
-    /// Another sender must start over, so the wait grows with the progress: by a second per megabyte.
-    pub(crate) fn is_sender_lost(&self, disk: &Image) -> bool {
-        let bytes = match (&self.stage, &disk.chunks) {
-            (Stage::After(_), Some(chunks)) => chunks.bytes,
-            _ => 0,
-        };
-        let patience = self.patience + Duration::from_micros(bytes as u64);
-        self.unresponsive_for >= patience.min(PATIENCE_MAX)
+    /// How long a chunk takes to become durable.
+    pub(crate) fn sync_takes(&self, now: Time) -> Duration {
+        let so_far = self.timed.map_or(Duration::ZERO, |(_, at)| now.since(at));
+        self.pace.sync_takes.max(so_far)
     }
 
-    fn hold(&mut self, chunk: Changes) {
-        let bytes: usize = self.early.iter().map(Changes::bytes).sum();
-        let is_held = self.early.iter().any(|held| held.since == chunk.since);
-        if !is_held && self.early.len() < EARLY_MAX && bytes < window::LIMIT_MAX {
-            self.early.push(chunk);
+    /// The end of the last chunk, if the transfer waits for the next one.
+    pub(crate) fn end(&self) -> Option<&ChunkEnd> {
+        if let Stage::After(end) = &self.stage { Some(end) } else { None }
+    }
+
+    /// All that the transfer may still bring; `None` if it waits for no chunk.
+    fn rest(&self) -> Option<Interval> {
+        match &self.stage {
+            Stage::First => Interval::new(self.origin, 0, u64::MAX),
+            Stage::After(end) => Interval::new(self.origin, end.upto.total(), u64::MAX),
+            Stage::Interrupted(_) | Stage::Unanswered | Stage::Broken | Stage::Complete => None,
+        }
+    }
+
+    /// The chunks that later messages have overtaken. The sender has `responded` to that round.
+    fn missing(&self, responded: u64) -> Vec<Interval> {
+        let Some(rest) = self.rest() else { return Vec::new() };
+        if let Some(last) = self.early.end(self.origin) {
+            return self.early.gaps(Interval { last, ..rest }, GAPS_MAX);
+        }
+
+        // The last acknowledgement has made the sender send more, before it responded to a later probe.
+        let is_overtaken = responded > self.requested_in && !self.is_syncing();
+        if is_overtaken { vec![rest] } else { Vec::new() }
+    }
+
+    fn interval_of(&self, chunk: &Changes) -> Interval {
+        Interval::of_chunk(self.origin, chunk.since.as_ref(), chunk)
+    }
+
+    /// Whether a chunk of this transfer has not arrived yet.
+    fn lacks(&self, chunk: Interval) -> bool {
+        self.rest().is_some_and(|rest| rest.overlaps(chunk)) && !self.early.gaps(chunk, 1).is_empty()
+    }
+
+    fn interrupt(&mut self, next: usize) {
+        match self.stage {
+            Stage::First if next == self.slot => self.stage = Stage::Unanswered,
+            Stage::First | Stage::After(_) => self.stage = Stage::Interrupted(next),
+            Stage::Interrupted(_) | Stage::Unanswered | Stage::Broken | Stage::Complete => {}
         }
     }
 
     fn take_next(&mut self) -> Option<Changes> {
-        let Stage::After(end) = &self.stage else { return None };
-        let at = self.early.iter().position(|chunk| chunk.since.as_ref() == Some(&end.upto))?;
-        Some(self.early.swap_remove(at))
+        let rest = self.rest()?;
+        let entry = self.early.pop_if(|chunk| chunk.interval.after <= rest.after)?;
+        Some(entry.changes)
     }
 }
 
@@ -122,57 +164,99 @@ impl Store {
             _ => round,
         };
         let chunks = if resumes { self.disk.chunks.as_ref() } else { None };
-        let patience = match &self.download {
-            None => UNRESPONSIVE_AFTER,
-            Some(earlier) if earlier.slot == slot => earlier.patience,
-            // A link is also silent while it carries a large chunk, so the senders could alternate forever.
-            Some(earlier) => earlier.patience.saturating_mul(2),
+        let restart_wait = match &self.download {
+            Some(earlier) if earlier.slot == slot && !earlier.has_chunk => {
+                earlier.restart_wait.saturating_mul(2).clamp(RESTART_WAIT_MIN, RESTART_WAIT_MAX)
+            }
+            _ => Duration::ZERO,
+        };
+        let pace = match &self.download {
+            Some(earlier) if earlier.slot == slot => earlier.pace.clone(),
+            Some(earlier) => {
+                // It must respond again before it is considered again.
+                self.peers[earlier.slot].needs_transfer = false;
+                earlier.pace.for_next_sender()
+            }
+            None => Pace::default(),
         };
 
         self.ask(slot, round, chunks.map(|chunks| &chunks.end.upto), out);
         self.download = Some(Download {
             slot,
             round,
+            origin: transfer_origin(self.peers[slot].id, round),
             first_round,
             started_at: now,
+            restart_wait,
+            has_chunk: false,
             stage: chunks.map_or(Stage::First, |chunks| Stage::After(Box::new(chunks.end.clone()))),
             unsynced: None,
-            early: Vec::new(),
+            timed: None,
+            early: Deltas::default(),
+            gaps: GapRequests::default(),
             requested_in: number,
-            has_advanced: false,
-            unresponsive_for: Duration::ZERO,
-            patience,
+            pace,
         });
     }
 
-    /// Handles a response as far as it concerns the transfer: as a chunk, or as evidence of a loss.
-    pub(crate) fn advance_download(
+    /// Requests the rest anew, from the same sender or another one, once the chunks so far are durable.
+    pub(crate) fn continue_download_from(&mut self, now: Time, slot: usize, out: &mut OutboxOf<Self>) {
+        let Some(download) = &mut self.download else { return };
+        download.interrupt(slot);
+        self.finish_download(now, out);
+    }
+
+    pub(crate) fn request_lost_chunks(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        let Some(download) = &mut self.download else { return };
+        let Download { slot, round, .. } = *download;
+        let responded = self.peers[slot].responded;
+
+        let missing = download.missing(responded);
+        let wait_min = if download.has_chunk { Duration::ZERO } else { download.restart_wait };
+        let gaps = download.gaps.poll(now, &missing, wait_min, responded, self.rounds.latest + 1);
+        let wants_all = download.gaps.is_useful();
+
+        // If no later chunk has arrived, what is lost may be the request or the acknowledgement.
+        if gaps.last().is_some_and(|gap| gap.last == u64::MAX) {
+            let upto = download.end().map(|end| end.upto.clone());
+            self.ask(slot, round, upto.as_ref(), out);
+        }
+        self.ask_for_gaps(slot, &gaps, wants_all, out);
+    }
+
+    /// Handles a response to the request for a transfer.
+    pub(crate) fn on_chunk(
         &mut self,
         now: Time,
         slot: usize,
         round: u64,
-        changes: &Changes,
+        resent: Option<Resent>,
+        chunk: &Changes,
         out: &mut OutboxOf<Self>,
     ) {
         let Some(download) = &self.download else { return };
-        if download.slot != slot {
+        if download.slot != slot || (round != download.round && !self.is_next_chunk(download, round, chunk)) {
             return;
         }
 
-        if round != download.round && !self.is_next_chunk(download, round, changes) {
-            // The sender responds in order, so the chunks that were requested earlier would have arrived.
-            let is_later = self.rounds.number(round).is_some_and(|number| number > download.requested_in);
-            if Kind::of(round) == Kind::Probe && is_later && !download.is_syncing() {
-                self.start_download(now, slot, out);
-            }
-            return;
+        let interval = download.interval_of(chunk);
+        let is_useful = download.lacks(interval);
+        if let Some(download) = &mut self.download {
+            download.has_chunk |= round == download.round;
         }
 
-        self.receive_chunk(changes.clone(), out);
+        self.receive_chunk(now, chunk.clone(), out);
         while let Some(chunk) = self.download.as_mut().and_then(Download::take_next) {
-            self.receive_chunk(chunk, out);
+            self.receive_chunk(now, chunk, out);
         }
         self.receive_buffered(out);
+
+        if let (Some(Resent { is_last: true, is_long, .. }), Some(download)) = (resent, &mut self.download) {
+            download.gaps.on_response(now, interval, is_useful);
+            if is_useful && is_long {
+                self.continue_download_from(now, slot, out);
+            }
+        }
         self.finish_download(now, out);
     }
 
@@ -185,34 +269,33 @@ impl Store {
         match &download.stage {
             Stage::First => chunk.part.is_some() && self.has_base_state(chunk),
             Stage::After(end) => end.is_continued_by(self.peers[download.slot].id, chunk),
-            Stage::Broken | Stage::Complete => false,
+            Stage::Interrupted(_) | Stage::Unanswered | Stage::Broken | Stage::Complete => false,
         }
     }
 
-    fn receive_chunk(&mut self, chunk: Changes, out: &mut OutboxOf<Self>) {
+    fn receive_chunk(&mut self, now: Time, chunk: Changes, out: &mut OutboxOf<Self>) {
         let has_base_state = self.has_base_state(&chunk);
         let Some(download) = &mut self.download else { return };
+        let Some(rest) = download.rest() else { return };
         let from = self.peers[download.slot].id;
+        let interval = download.interval_of(&chunk);
 
         match &download.stage {
-            Stage::Broken | Stage::Complete => {}
             _ if self.issued.includes(&chunk.seen) => download.stage = Stage::Complete,
-            Stage::First if has_base_state => self.accept_chunk(chunk, out),
-            Stage::After(_) if has_base_state && chunk.part.is_none() => self.accept_chunk(chunk, out),
-            Stage::After(end) if end.is_continued_by(from, &chunk) => self.accept_chunk(chunk, out),
+            Stage::First if has_base_state => self.accept_chunk(now, chunk, out),
+            Stage::After(_) if has_base_state && chunk.part.is_none() => self.accept_chunk(now, chunk, out),
+            Stage::After(end) if end.is_continued_by(from, &chunk) => self.accept_chunk(now, chunk, out),
             Stage::After(end) if chunk.since.as_ref() == Some(&end.upto) => download.stage = Stage::Broken,
-            Stage::After(end) if chunk.upto().is_some_and(|upto| end.upto.includes(upto)) => {} // a duplicate
-            Stage::First | Stage::After(_) => {
-                let is_new_gap = download.early.is_empty();
-                download.hold(chunk);
-                if is_new_gap {
-                    self.probe_all(out); // the response will show whether the missing chunk is late or lost
-                }
-            }
+            _ if !interval.overlaps(rest) => {} // a duplicate
+            // The sender has cut its chunks at other places than in the response to an earlier request.
+            _ if interval.has_start_of(rest) => download.interrupt(download.slot),
+            _ if download.early.bytes() < window::LIMIT_MAX => download.early.insert(now, interval, chunk),
+            Stage::First | Stage::After(_) => self.counters.dropped += 1,
+            Stage::Interrupted(_) | Stage::Unanswered | Stage::Broken | Stage::Complete => {}
         }
     }
 
-    fn accept_chunk(&mut self, chunk: Changes, out: &mut OutboxOf<Self>) {
+    fn accept_chunk(&mut self, now: Time, chunk: Changes, out: &mut OutboxOf<Self>) {
         let Some(mut download) = self.download.take() else { return };
         let from = self.peers[download.slot].id;
         download.stage = if chunk.upto().is_some() {
@@ -220,10 +303,13 @@ impl Store {
         } else {
             Stage::Complete
         };
-        download.has_advanced = true;
+        download.pace.on_chunk(chunk.bytes());
 
         self.learn(from, chunk, true, out);
-        download.unsynced = self.unsynced.back().map(|(ticket, _)| *ticket);
+        download.unsynced = self.unsynced.back().map(|unsynced| unsynced.ticket);
+        if download.timed.is_none() {
+            download.timed = download.unsynced.map(|ticket| (ticket, now));
+        }
         self.download = Some(download);
     }
 
@@ -236,36 +322,42 @@ impl Store {
 
         download.requested_in = self.rounds.latest;
         let Download { slot, round, .. } = *download;
-        let has_gap = !download.early.is_empty();
-
         self.ask(slot, round, Some(&chunks.end.upto), out);
-        if has_gap {
-            self.probe_all(out);
-        }
     }
 
     pub(crate) fn on_download_persisted(&mut self, now: Time, upto: Ticket, out: &mut OutboxOf<Self>) {
         let Some(download) = &mut self.download else { return };
+        if let Some((ticket, at)) = download.timed {
+            if ticket <= upto {
+                download.pace.sync_takes = now.since(at);
+                download.timed = None;
+            }
+        }
+
         if download.unsynced.is_some_and(|ticket| ticket <= upto) {
             download.unsynced = None;
             self.finish_download(now, out);
         }
     }
 
-    /// Ends a complete or broken transfer once it is durable. A request says only what is on disk, so an earlier
-    /// one would fetch the same keys again.
-    fn finish_download(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    /// Ends or replaces the transfer once its chunks are durable. A request says only what is on disk, so an
+    /// earlier one would fetch the same keys again.
+    pub(crate) fn finish_download(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let Some(download) = &self.download else { return };
         if download.is_syncing() {
             return;
         }
 
         let Download { slot, started_at, .. } = *download;
-        match download.stage {
+        match &download.stage {
+            // Other peers have filled the gaps.
+            Stage::First if self.peers[slot].inbox.waits_since().is_none() => self.end_download(),
+            Stage::After(end) if self.issued.includes(&end.seen) => self.end_download(),
             Stage::First | Stage::After(_) => {}
-            Stage::Broken => self.request_chunks(now, slot, false, out),
+            Stage::Interrupted(next) => self.start_download(now, *next, out),
+            Stage::Unanswered | Stage::Broken => self.request_chunks(now, slot, false, out),
             Stage::Complete => {
-                self.download = None;
+                self.end_download();
                 // What still waits from before the transfer needs writes that the sender has lost with its disk.
                 let inbox = &mut self.peers[slot].inbox;
                 while inbox.waits_since().is_some_and(|at| at <= started_at) {
@@ -273,6 +365,14 @@ impl Store {
                 }
                 self.receive_buffered(out);
             }
+        }
+    }
+
+    fn end_download(&mut self) {
+        self.download = None;
+        for peer in &mut self.peers {
+            peer.needs_transfer = false;
+            peer.sample = None;
         }
     }
 }

@@ -1,22 +1,35 @@
-//! Decides when missing writes count as lost, and from which peer to fetch them.
+//! Finds the writes that peers have and this node lacks, and requests them.
+//!
+//! Each peer is asked for whatever its own messages depend on. So the progress between two nodes never depends
+//! on a third one.
 
-use core::{mem, time::Duration};
+use alloc::vec::Vec;
+use core::time::Duration;
 
-use quorate_machine::{NodeId, OutboxOf, Time};
+use quorate_machine::{OutboxOf, Time};
 
 use super::{
-    inbox::Inbox,
+    gaps::{GAPS_MAX, GapRequests},
+    interval::Interval,
+    message::Changes,
+    push::ACK_TIMEOUT,
+    round::{GapRequest, Resent},
     state::{Peer, Store},
 };
+use crate::clock::Clock;
 
 /// How often a node that waits for writes checks its progress, unless `compare_every` is shorter.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 
-/// After this time without a message, commands do not wait for a peer's data if another one has it.
-pub(crate) const UNRESPONSIVE_AFTER: Duration = Duration::from_millis(300);
+impl Peer {
+    fn gap_requests(&self) -> [&GapRequests; 2] {
+        [&self.own_gaps, &self.relayed_gaps]
+    }
+}
 
 impl Store {
-    /// Starts a transfer if writes are lost, and keeps a timer running while any are missing.
+    /// Requests the gaps that are overdue, starts a transfer if one is needed, and keeps a timer running while
+    /// any writes are missing.
     pub(crate) fn repair(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if self.rounds.is_unused() {
             // The process has just started. Any other sender would discard the chunks on disk.
@@ -26,88 +39,173 @@ impl Store {
         }
 
         let is_idle = |peer: &Peer| peer.inbox.waits_since().is_none();
-        if self.download.is_none() && self.peers.iter().all(is_idle) {
-            self.check_at = None;
-            return;
-        }
-        if self.check_at.is_none() {
-            self.check_at = Some(now + self.check_every());
+        let lacks_nothing = self.download.is_none() && self.peers.iter().all(is_idle);
+        if lacks_nothing && self.check_at.is_none() {
+            return; // the usual case
         }
 
+        for slot in 0..self.peers.len() {
+            self.request_pushes(now, slot, out);
+        }
+        self.request_lost_chunks(now, out);
         if self.download.is_none() {
-            if let Some(slot) = self.choose_sender(now, |peer| !peer.is_unreachable) {
+            if let Some(slot) = self.choose_sender() {
                 self.start_download(now, slot, out);
             }
         }
+
+        let of_peers = self.peers.iter().flat_map(Peer::gap_requests);
+        let of_download = self.download.iter().map(|download| &download.gaps);
+        self.request_at = of_peers.chain(of_download).filter_map(GapRequests::deadline).min();
+        if lacks_nothing {
+            self.check_at = None;
+        } else if self.check_at.is_none() {
+            self.check_at = Some(now + self.check_every());
+        }
     }
 
-    fn check_every(&self) -> Duration {
+    pub(crate) fn check_every(&self) -> Duration {
         CHECK_EVERY.min(self.config.compare_every)
     }
 
-    /// Of the eligible peers that have lost writes, the one whose inbox has waited longest.
-    fn choose_sender(&self, now: Time, is_eligible: impl Fn(&Peer) -> bool) -> Option<usize> {
-        let peers = self.peers.iter().enumerate();
-        let senders = peers.filter(|(_, peer)| is_eligible(peer) && self.has_lost_writes(now, peer));
+    /// Of the peers that could send a transfer, the one whose inbox has waited longest.
+    fn choose_sender(&self) -> Option<usize> {
+        let senders = self.peers.iter().enumerate().filter(|(_, peer)| peer.offers_transfer());
         senders.min_by_key(|(_, peer)| peer.inbox.waits_since()).map(|(slot, _)| slot)
     }
 
-    /// Whether a peer has writes that no push will bring in time.
-    fn has_lost_writes(&self, now: Time, peer: &Peer) -> bool {
-        let Some(since) = peer.inbox.waits_since() else { return false };
-        let authors = || peer.inbox.lacks(&self.issued).map(|dot| dot.actor.node);
+    fn request_pushes(&mut self, now: Time, slot: usize, out: &mut OutboxOf<Self>) {
+        let peer = &self.peers[slot];
+        let is_sender = self.download.as_ref().is_some_and(|download| download.slot == slot);
+        // More writes would only pile up in front of such a disk.
+        let is_disk_stuck = self.unsynced.front().is_some_and(|first| now.since(first.at) >= ACK_TIMEOUT);
 
-        // A node pushes its own writes before any other message mentions them.
-        if authors().any(|author| author == peer.id) || peer.inbox.is_stalled() {
-            return true;
+        let mut gaps = Vec::new();
+        if let Some(state) = peer.inbox.latest() {
+            if !peer.needs_transfer && !is_sender && !is_disk_stuck {
+                gaps = self.gaps_in(state);
+                // Without a gap, the early pushes wait for something that this peer has never mentioned.
+                self.peers[slot].needs_transfer = gaps.is_empty();
+            }
         }
-        if self.requests.is_empty() {
-            return false;
+
+        let check_every = self.check_every();
+        let peer = &mut self.peers[slot];
+        let (own, mut relayed): (Vec<_>, Vec<_>) =
+            gaps.into_iter().partition(|gap| gap.origin.node == peer.id);
+
+        // If no command waits on either node, the author gets its chance as long as its writes keep arriving.
+        let mut relay_after = Duration::ZERO;
+        if self.requests.is_empty() && !peer.inbox.wants_ack() && !peer.relayed_gaps.is_useful() {
+            relay_after = check_every;
+            for gap in &mut relayed {
+                gap.last = gap.after + 1;
+            }
         }
-        let is_late = now.since(since) >= self.config.give_up_after / 2;
-        is_late || authors().any(|author| !self.is_responsive(now, author))
+
+        let own = peer.own_gaps.poll(now, &own, Duration::ZERO, peer.responded, self.rounds.latest + 1);
+        self.ask_for_gaps(slot, &own, self.peers[slot].own_gaps.is_useful(), out);
+
+        let peer = &mut self.peers[slot];
+        let relayed =
+            peer.relayed_gaps.poll(now, &relayed, relay_after, peer.responded, self.rounds.latest + 1);
+        self.ask_for_gaps(slot, &relayed, self.peers[slot].relayed_gaps.is_useful(), out);
     }
 
-    fn is_responsive(&self, now: Time, id: NodeId) -> bool {
-        let Some(peer) = self.peers.iter().find(|peer| peer.id == id) else { return false };
-        !peer.is_unreachable && peer.heard_at.is_some_and(|at| now.since(at) < UNRESPONSIVE_AFTER)
+    /// The first writes of a state that have not arrived.
+    fn gaps_in(&self, state: &Clock) -> Vec<Interval> {
+        let mut gaps = Vec::new();
+        for last in state.iter() {
+            if let Some(lacking) = Interval::new(last.actor, self.issued.get(last.actor), last.counter.get())
+            {
+                gaps.extend(self.early.gaps(lacking, GAPS_MAX - gaps.len()));
+            }
+        }
+        gaps
     }
 
-    pub(crate) fn check_progress(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        for peer in &mut self.peers {
-            peer.inbox.check_progress(&self.issued);
-        }
-        self.check_download(now, out);
-        for peer in &mut self.peers {
-            peer.has_responded = false;
-        }
-    }
-
-    /// Probes if no chunk has arrived since the last check, and replaces a sender that does not respond.
-    fn check_download(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let interval = self.check_every();
-        let Some(download) = &mut self.download else { return };
-        let sender = download.slot;
-
-        // If no peer responds, the fault is probably at this end, and another sender would not help.
-        if self.peers[sender].has_responded {
-            download.unresponsive_for = Duration::ZERO;
-        } else if self.peers.iter().any(|peer| peer.has_responded) {
-            download.unresponsive_for += interval;
-        }
-
-        let has_advanced = mem::take(&mut download.has_advanced);
-        if has_advanced || download.is_syncing() {
+    /// Sends the requests in a new round. A probe of that round can only follow them.
+    pub(crate) fn ask_for_gaps(
+        &mut self,
+        slot: usize,
+        gaps: &[Interval],
+        wants_all: bool,
+        out: &mut OutboxOf<Self>,
+    ) {
+        if gaps.is_empty() {
             return;
         }
 
-        if download.is_sender_lost(&self.disk) {
-            if let Some(slot) = self.choose_sender(now, |peer| peer.has_responded) {
-                self.peers[sender].inbox = Inbox::default();
-                self.peers[sender].is_unreachable = true;
-                self.start_download(now, slot, out);
-            }
+        let number = self.rounds.advance();
+        for gap in gaps {
+            let mut start = Clock::default();
+            start.set(gap.origin, gap.after + 1);
+            let request = GapRequest { number, writes: gap.last - gap.after, wants_all };
+            self.ask(slot, request.round(), Some(&start), out);
         }
-        self.probe_all(out);
+    }
+
+    /// Handles a push that this node has requested. Its clock is an earlier state of its author, so it says
+    /// nothing about the peer.
+    pub(crate) fn on_resent_push(
+        &mut self,
+        now: Time,
+        slot: usize,
+        resent: Resent,
+        changes: Changes,
+        out: &mut OutboxOf<Self>,
+    ) {
+        let Some(interval) = Interval::of_push(&changes) else { return };
+        let was_missing = self.lacks(interval);
+        if was_missing {
+            self.hold(now, changes);
+            self.receive_buffered(out);
+        }
+        if !resent.is_last {
+            return;
+        }
+
+        let is_useful = was_missing && !self.lacks(interval);
+        let peer = &mut self.peers[slot];
+        let requests =
+            if interval.origin.node == peer.id { &mut peer.own_gaps } else { &mut peer.relayed_gaps };
+        requests.on_response(now, interval, is_useful);
+        if is_useful && resent.is_long {
+            peer.needs_transfer = true;
+        }
+    }
+
+    fn lacks(&self, writes: Interval) -> bool {
+        self.issued.get(writes.origin) < writes.last && !self.early.gaps(writes, 1).is_empty()
+    }
+
+    /// Handles the response of a peer that cannot fill a gap. Only a transfer can, if the gap is still there.
+    pub(crate) fn on_gap_rejected(
+        &mut self,
+        now: Time,
+        slot: usize,
+        request: GapRequest,
+        out: &mut OutboxOf<Self>,
+    ) {
+        let peer = &mut self.peers[slot];
+        if peer.own_gaps.has(request) || peer.relayed_gaps.has(request) {
+            peer.needs_transfer = true;
+            peer.own_gaps = GapRequests::default();
+            peer.relayed_gaps = GapRequests::default();
+        }
+
+        if self.download.as_ref().is_some_and(|download| download.slot == slot && download.gaps.has(request))
+        {
+            self.continue_download_from(now, slot, out);
+        }
+    }
+
+    /// Probes while a response is outstanding. The response to the probe shows whether the other one is lost.
+    pub(crate) fn check_progress(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        let awaits_chunks = self.check_download(now, out);
+        let awaits_pushes = self.peers.iter().flat_map(Peer::gap_requests).any(GapRequests::awaits_response);
+        if awaits_chunks || awaits_pushes {
+            self.probe_all(out);
+        }
     }
 }

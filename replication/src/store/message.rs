@@ -22,18 +22,19 @@ pub enum Message {
         /// The writes that the sender has on disk.
         seen: Clock,
     },
-    /// Requests the receiver's clock, for anti-entropy or a quorum read, or a transfer of what the sender lacks.
+    /// Requests the receiver's clock, for anti-entropy or a quorum read, or writes that the sender lacks.
     Ask {
         /// The writes that the sender has on disk.
         seen: Clock,
-        /// The end of the last chunk received, if the response did not fit into one message.
+        /// The end of the last chunk received, if the response did not fit into one message. In a request for
+        /// a gap, its first write.
         after: Option<Box<Clock>>,
-        /// The number of the request. Its two highest bits say what is requested.
+        /// The number of the request. Its highest bits say what is requested.
         round: u64,
     },
     /// The response to [`Message::Ask`].
     Answer {
-        /// The `round` of the request.
+        /// The `round` of the request. If that was for a gap, it describes the response instead.
         round: u64,
         /// Whether the sender has all writes that it ever acknowledged. If not, its response does not count
         /// towards a read quorum.

@@ -86,6 +86,7 @@ impl Store {
             }
             out.send(peer.id, Message::Tell(changes.clone()));
         }
+        self.remember(now, changes);
     }
 
     /// The size of a push or a chunk. It is small, so that a slow link shows steady progress, but much larger

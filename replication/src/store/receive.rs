@@ -3,15 +3,20 @@
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use super::{
-    inbox::Delta,
+    deltas::Entry,
+    inbox::Report,
+    interval::Interval,
     message::{Changes, Message},
     record::Record,
-    state::{LaterState, Store},
+    state::{LaterState, Store, Unsynced},
 };
 use crate::clock::Clock;
 
-/// The size of all inboxes together. A transfer repairs what is dropped.
-const INBOXES_BYTES_MAX: usize = 64 << 20;
+/// The size of all early pushes together. What is dropped is requested again.
+const EARLY_BYTES_MAX: usize = 64 << 20;
+
+/// The size of all inboxes together. Later reports replace those that are dropped.
+const INBOXES_BYTES_MAX: usize = 16 << 20;
 
 impl Store {
     /// Notes the clock of a message that has no delta.
@@ -19,65 +24,98 @@ impl Store {
         if self.issued.includes(&seen) {
             self.include(slot, seen, 0);
         } else {
-            self.buffer(now, slot, Delta::new(Changes::clock_only(seen)));
+            self.buffer(now, slot, Report::new(seen));
         }
     }
 
     /// Applies a delta if this node has its base state, and buffers it otherwise. Of a chunk, only the clock
     /// counts here.
-    pub(crate) fn receive(&mut self, now: Time, slot: usize, mut delta: Delta, out: &mut OutboxOf<Self>) {
-        if delta.changes.part.is_some() {
-            delta.changes = Changes::clock_only(delta.changes.seen);
-        }
-        if !self.has_base_state(&delta.changes) && !self.issued.includes(&delta.changes.seen) {
-            self.buffer(now, slot, delta);
+    pub(crate) fn receive(
+        &mut self,
+        now: Time,
+        slot: usize,
+        changes: Changes,
+        report: Report,
+        out: &mut OutboxOf<Self>,
+    ) {
+        let is_new = !self.issued.includes(&changes.seen);
+        if is_new && (changes.part.is_some() || !self.has_base_state(&changes)) {
+            self.hold(now, changes);
+            self.buffer(now, slot, report);
             return;
         }
 
-        let state = delta.changes.seen.clone();
-        let answered = delta.answered;
-        self.apply(slot, delta, out);
-        let had_buffered = self.receive_buffered(out);
-        if had_buffered && self.issued.includes(&state) {
-            self.include(slot, state, answered); // the peer has reported it after its buffered states
+        if is_new {
+            if self.drops_for_disk() {
+                return;
+            }
+            self.learn(self.peers[slot].id, changes, report.is_answer, out);
+            self.receive_buffered(out);
         }
+        self.complete(slot, report, out); // the peer has reported this state after its buffered ones
     }
 
-    fn buffer(&mut self, now: Time, slot: usize, delta: Delta) {
+    /// Keeps a push until its base state has arrived.
+    pub(crate) fn hold(&mut self, now: Time, changes: Changes) {
+        let Some(interval) = Interval::of_push(&changes) else { return };
+        self.early.insert(now, interval, changes);
+        self.counters.dropped += self.early.shrink_to(EARLY_BYTES_MAX);
+    }
+
+    fn buffer(&mut self, now: Time, slot: usize, report: Report) {
         let bytes_max = INBOXES_BYTES_MAX / self.peers.len().max(1);
         let Some(peer) = self.peers.get_mut(slot) else { return };
         while peer.inbox.bytes() > bytes_max {
             peer.inbox.pop();
             self.counters.dropped += 1;
         }
-        peer.inbox.insert(now, delta);
+        peer.inbox.insert(now, report);
     }
 
-    /// Applies the buffered deltas whose base state has arrived. Returns whether there were any.
-    pub(crate) fn receive_buffered(&mut self, out: &mut OutboxOf<Self>) -> bool {
-        let mut has_applied = false;
-        while let Some((slot, delta)) = self.pop_buffered() {
-            self.apply(slot, delta, out);
-            has_applied = true;
-        }
-        has_applied
-    }
+    /// Applies the early pushes whose base state has arrived, and completes the reports that waited for them.
+    pub(crate) fn receive_buffered(&mut self, out: &mut OutboxOf<Self>) {
+        while let Some(Entry { interval, changes, .. }) = self.pop_early() {
+            let is_new = self.issued.get(interval.origin) < interval.last;
+            if !is_new || self.drops_for_disk() {
+                continue;
+            }
 
-    fn pop_buffered(&mut self) -> Option<(usize, Delta)> {
-        for (slot, peer) in self.peers.iter_mut().enumerate() {
-            if let Some(delta) = peer.inbox.pop_ready(&self.issued) {
-                return Some((slot, delta));
+            let author = interval.origin.node;
+            self.learn(author, changes, false, out);
+            if let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == author) {
+                peer.is_ack_due = true; // even if another peer has relayed the push
             }
         }
-        None
+
+        for slot in 0..self.peers.len() {
+            while let Some(report) = self.peers[slot].inbox.pop_if(|state| self.issued.includes(state)) {
+                self.complete(slot, report, out);
+            }
+        }
     }
 
-    /// Issues the record of a delta, unless it brings nothing new, and arranges its acknowledgement.
-    fn apply(&mut self, slot: usize, delta: Delta, out: &mut OutboxOf<Self>) {
-        let Delta { mut changes, wants_ack, is_answer, answered } = delta;
+    /// Takes an early push that can be applied, or is no longer needed.
+    fn pop_early(&mut self) -> Option<Entry> {
+        self.early.pop_if(|Entry { interval, changes, .. }| {
+            let is_ready = changes.since.as_ref().is_some_and(|base| self.issued.includes(base));
+            is_ready || self.issued.get(interval.origin) >= interval.last
+        })
+    }
+
+    /// Whether a message must be dropped, because too many records wait for the disk. Counts it if so.
+    fn drops_for_disk(&mut self) -> bool {
+        let is_busy = self.unsynced.len() >= self.config.requests_max;
+        if is_busy {
+            self.counters.dropped += 1;
+        }
+        is_busy
+    }
+
+    /// Handles the report of a state that this node includes, or will once its records are durable.
+    fn complete(&mut self, slot: usize, report: Report, out: &mut OutboxOf<Self>) {
+        let Report { state, wants_ack, is_answer, answered } = report;
         let Some(peer) = self.peers.get_mut(slot) else { return };
         let from = peer.id;
-        let state = changes.seen.clone();
 
         if wants_ack && !self.unsynced.is_empty() && self.disk.seen.includes(&state) {
             // The acknowledgement of a duplicate need not wait for later records.
@@ -86,17 +124,11 @@ impl Store {
             peer.is_ack_due = true;
         }
 
-        let is_known = self.issued.includes(&state);
-        let needs_record = !is_known || (is_answer && self.misses(from));
-        if needs_record {
-            if self.unsynced.len() >= self.config.requests_max {
-                self.counters.dropped += 1;
+        if is_answer && self.misses(from) {
+            if self.drops_for_disk() {
                 return;
             }
-            if is_known {
-                changes = Changes::clock_only(changes.seen);
-            }
-            self.learn(from, changes, is_answer, out);
+            self.learn(from, Changes::clock_only(state.clone()), true, out);
         }
         self.include(slot, state, answered);
     }
@@ -116,7 +148,7 @@ impl Store {
             matches!(record, Record::Learned { from, is_answer: true, changes }
                 if *from == peer && changes.upto().is_none())
         };
-        self.disk.missing.contains(&peer) && !self.unsynced.iter().any(|(_, record)| is_answer(record))
+        self.disk.missing.contains(&peer) && !self.unsynced.iter().any(|unsynced| is_answer(&unsynced.record))
     }
 
     pub(crate) fn learn(
@@ -136,7 +168,11 @@ impl Store {
     /// the round that the peer has responded to, or 0.
     fn include(&mut self, slot: usize, state: Clock, answered: u64) {
         let Some(peer) = self.peers.get_mut(slot) else { return };
-        let Some(&(ticket, _)) = self.unsynced.back() else {
+        if peer.inbox.waits_since().is_none() {
+            peer.needs_transfer = false;
+        }
+
+        let Some(&Unsynced { ticket, .. }) = self.unsynced.back() else {
             peer.include(state, answered);
             return;
         };

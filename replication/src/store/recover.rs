@@ -5,6 +5,7 @@ use thiserror::Error;
 
 use super::{
     config::{Config, ConfigError},
+    deltas::Deltas,
     image::{Image, RecordError},
     pending::Pending,
     record::Record,
@@ -62,6 +63,8 @@ impl Durable for Store {
             issued: image.seen.clone(),
             disk: image,
             unsynced: VecDeque::new(),
+            early: Deltas::default(),
+            recent: Deltas::default(),
             pending: Pending::default(),
             is_origin_pending: false,
             download: None,
@@ -72,6 +75,7 @@ impl Durable for Store {
             to_repair: Vec::new(),
             rounds,
             check_at: Some(now),
+            request_at: None,
             ask_at: Some(now),
             anti_entropy_at,
             turn: 0,
@@ -82,8 +86,8 @@ impl Durable for Store {
 
     fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
         self.disk.checkpoint(self.config.id, self.config.message_bytes_max, record);
-        for (_, unsynced) in &self.unsynced {
-            record(unsynced.clone());
+        for unsynced in &self.unsynced {
+            record(unsynced.record.clone());
         }
     }
 }

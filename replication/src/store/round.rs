@@ -1,33 +1,117 @@
-//! The `round` of a request: its number, and its kind in the two highest bits.
+//! The `round` of a request and its responses: the kind in the highest bits, and a number in the lowest.
 
 use quorate_machine::Rng;
 
-const NUMBER_BITS: u32 = 62;
+use super::interval::Interval;
+use crate::clock::Clock;
+
+const KIND_SHIFT: u32 = 61;
+const NUMBER_MASK: u64 = (1 << 56) - 1;
+
+/// A request for a gap has the low bits of its number, and above them as many for the number of writes.
+const HALF_SHIFT: u32 = 28;
+const HALF_MASK: u64 = (1 << HALF_SHIFT) - 1;
+
+// The flags of `Kind::Gap`.
+const WANTS_ALL: u64 = 1 << 56;
+const IS_RESENT: u64 = 1 << 57;
+const IS_LAST: u64 = 1 << 58;
+const IS_LONG: u64 = 1 << 59;
 
 /// What a request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// One chunk of what the requester lacks. Versions up to 0.1.2 send only this kind, and treat every
     /// request as one.
-    OneChunk = 0b00,
+    OneChunk = 0b000,
     /// The peer's clock.
-    Probe = 0b10,
+    Probe = 0b100,
+    /// Pushes or chunks that are missing. A peer that does not have them responds as to a probe. Version 0.1.3
+    /// always does, because it reads only two bits.
+    Gap = 0b101,
     /// A stream of chunks. Further requests with the same number acknowledge them.
-    Transfer = 0b11,
+    Transfer = 0b110,
 }
 
 impl Kind {
     pub(crate) const fn of(round: u64) -> Self {
-        match round >> NUMBER_BITS {
-            0b10 => Self::Probe,
-            0b11 => Self::Transfer,
+        match round >> KIND_SHIFT {
+            0b100 => Self::Probe,
+            0b101 => Self::Gap,
+            0b110 | 0b111 => Self::Transfer,
             _ => Self::OneChunk,
         }
     }
 
     pub(crate) const fn round(self, number: u64) -> u64 {
-        ((self as u64) << NUMBER_BITS) | number
+        ((self as u64) << KIND_SHIFT) | number
     }
+}
+
+/// The round of a request for a gap. The `after` of its message has only the gap's first write.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GapRequest {
+    pub(crate) number: u64,
+    pub(crate) writes: u64,
+    /// Whether the requester expects that the writes are lost, and not only late.
+    pub(crate) wants_all: bool,
+}
+
+impl GapRequest {
+    pub(crate) const fn of(round: u64) -> Self {
+        Self {
+            number: round & HALF_MASK,
+            writes: (round >> HALF_SHIFT) & HALF_MASK,
+            wants_all: round & WANTS_ALL != 0,
+        }
+    }
+
+    pub(crate) fn round(self) -> u64 {
+        let writes = self.writes.min(HALF_MASK) << HALF_SHIFT;
+        Kind::Gap.round(self.number & HALF_MASK) | writes | flag(self.wants_all, WANTS_ALL)
+    }
+
+    pub(crate) const fn has_number(self, number: u64) -> bool {
+        (self.number ^ number) & HALF_MASK == 0
+    }
+
+    pub(crate) fn gap(self, start: Option<&Clock>) -> Option<Interval> {
+        let first = start?.iter().next()?;
+        let after = first.counter.get() - 1;
+        Interval::new(first.actor, after, after.saturating_add(self.writes))
+    }
+}
+
+/// The round of a response with a delta that is sent again.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Resent {
+    /// The round of the transfer, if the delta is a chunk.
+    pub(crate) transfer: Option<u64>,
+    /// Whether it ends the response.
+    pub(crate) is_last: bool,
+    /// Whether the gap is so long that it needs a new transfer.
+    pub(crate) is_long: bool,
+}
+
+impl Resent {
+    pub(crate) fn of(round: u64) -> Option<Self> {
+        if Kind::of(round) != Kind::Gap || round & IS_RESENT == 0 {
+            return None;
+        }
+
+        let number = round & NUMBER_MASK;
+        let transfer = (number != 0).then_some(Kind::Transfer.round(number));
+        Some(Self { transfer, is_last: round & IS_LAST != 0, is_long: round & IS_LONG != 0 })
+    }
+
+    pub(crate) fn round(self) -> u64 {
+        let number = self.transfer.unwrap_or(0) & NUMBER_MASK;
+        Kind::Gap.round(number) | IS_RESENT | flag(self.is_last, IS_LAST) | flag(self.is_long, IS_LONG)
+    }
+}
+
+const fn flag(is_set: bool, bit: u64) -> u64 {
+    if is_set { bit } else { 0 }
 }
 
 /// The request numbers that this process has used.
@@ -40,7 +124,7 @@ pub(crate) struct Rounds {
 
 impl Rounds {
     pub(crate) fn new(rng: &mut Rng) -> Self {
-        let first = (rng.draw() >> 3) | 1; // nonzero, and far from the bits of the kind
+        let first = (rng.draw() >> 9) | 1; // nonzero, and far from the flags
         Self { first, latest: first }
     }
 
@@ -53,9 +137,10 @@ impl Rounds {
         self.latest
     }
 
-    /// The number of a round, if this process has used it.
+    /// The number of a round, if this process has used it. Requests for gaps have only part of one.
     pub(crate) fn number(self, round: u64) -> Option<u64> {
-        let number = round & ((1 << NUMBER_BITS) - 1);
-        (self.first..=self.latest).contains(&number).then_some(number)
+        let number = round & ((1 << KIND_SHIFT) - 1);
+        let is_used = (self.first..=self.latest).contains(&number);
+        (is_used && Kind::of(round) != Kind::Gap).then_some(number)
     }
 }

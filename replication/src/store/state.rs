@@ -8,15 +8,19 @@ use quorate_machine::{Aside, NodeId, OutboxOf, Rng, Ticket, Time};
 
 use super::{
     config::Config,
+    deltas::Deltas,
     download::Download,
+    gaps::GapRequests,
     image::Image,
     inbox::Inbox,
+    interval::Interval,
     message::Version,
     pending::Pending,
     push::Unacked,
     record::Record,
     request::Request,
     round::Rounds,
+    sender_choice::Sample,
     status::{Counters, Status},
     upload::Upload,
     window::Window,
@@ -68,7 +72,11 @@ pub struct Store {
     pub(crate) disk: Image,
     /// What `disk.seen` will be when all records are durable.
     pub(crate) issued: Clock,
-    pub(crate) unsynced: VecDeque<(Ticket, Record)>,
+    pub(crate) unsynced: VecDeque<Unsynced>,
+    /// The pushes that wait for their base state.
+    pub(crate) early: Deltas,
+    /// The durable pushes of all nodes that a peer may still request.
+    pub(crate) recent: Deltas,
     pub(crate) pending: Pending,
     /// Whether a new incarnation or a membership change is not durable yet.
     pub(crate) is_origin_pending: bool,
@@ -86,6 +94,8 @@ pub struct Store {
     pub(crate) rounds: Rounds,
     /// When to check whether missing writes are arriving.
     pub(crate) check_at: Option<Time>,
+    /// When the next gap is overdue.
+    pub(crate) request_at: Option<Time>,
     pub(crate) ask_at: Option<Time>,
     pub(crate) anti_entropy_at: Time,
     /// The peer whose turn it is for anti-entropy.
@@ -106,6 +116,14 @@ impl fmt::Debug for Store {
     }
 }
 
+/// A record that is not durable yet.
+#[derive(Clone)]
+pub(crate) struct Unsynced {
+    pub(crate) ticket: Ticket,
+    pub(crate) at: Time,
+    pub(crate) record: Record,
+}
+
 /// The replication state of a peer.
 #[derive(Clone)]
 pub(crate) struct Peer {
@@ -123,11 +141,16 @@ pub(crate) struct Peer {
     pub(crate) is_ack_due: bool,
     /// When its last message arrived.
     pub(crate) heard_at: Option<Time>,
-    /// Whether it has responded to a request since the last check for progress.
-    pub(crate) has_responded: bool,
-    /// Whether it was replaced as the sender of a transfer, and has not responded to a request since.
-    pub(crate) is_unreachable: bool,
+    /// The latest round to which any response of it has arrived.
+    pub(crate) responded: u64,
     pub(crate) inbox: Inbox,
+    /// The requests for its own writes.
+    pub(crate) own_gaps: GapRequests,
+    /// The requests for the writes of other nodes, which are late or lost for other reasons.
+    pub(crate) relayed_gaps: GapRequests,
+    /// Whether requests for gaps cannot bring what its inbox waits for. That is assumed after a start.
+    pub(crate) needs_transfer: bool,
+    pub(crate) sample: Option<Sample>,
     pub(crate) unacked: Unacked,
     pub(crate) upload: Option<Upload>,
 }
@@ -140,7 +163,6 @@ pub(crate) struct LaterState {
     pub(crate) answered: u64,
 }
 
-/// Omits the buffered keys.
 impl fmt::Debug for Peer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Peer")
@@ -156,7 +178,7 @@ impl fmt::Debug for Peer {
 impl Hash for Peer {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.id, &self.known, &self.included, self.answered, self.is_ack_due).hash(state);
-        (&self.inbox, &self.upload).hash(state);
+        (&self.inbox, self.needs_transfer, &self.upload).hash(state);
         for later in &self.later {
             (&later.state, later.answered).hash(state);
         }
@@ -169,6 +191,15 @@ impl Peer {
         self.answered = self.answered.max(round);
     }
 
+    pub(crate) fn has_all_of(&self, writes: Interval) -> bool {
+        self.known.get(writes.origin) >= writes.last
+    }
+
+    /// Whether it has writes that only a transfer can bring.
+    pub(crate) fn offers_transfer(&self) -> bool {
+        self.needs_transfer && self.inbox.waits_since().is_some()
+    }
+
     pub(crate) fn new(id: NodeId) -> Self {
         Self {
             id,
@@ -178,9 +209,12 @@ impl Peer {
             later: VecDeque::new(),
             is_ack_due: false,
             heard_at: None,
-            has_responded: false,
-            is_unreachable: false,
+            responded: 0,
             inbox: Inbox::default(),
+            own_gaps: GapRequests::default(),
+            relayed_gaps: GapRequests::default(),
+            needs_transfer: true,
+            sample: None,
             unacked: Unacked::default(),
             upload: None,
         }
@@ -244,6 +278,6 @@ impl Store {
 
     pub(crate) fn issue(&mut self, record: Record, out: &mut OutboxOf<Self>) {
         let ticket = out.persist(record.clone());
-        self.unsynced.push_back((ticket, record));
+        self.unsynced.push_back(Unsynced { ticket, at: self.time.latest(), record });
     }
 }

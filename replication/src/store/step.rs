@@ -8,13 +8,14 @@ use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Ticket, Time};
 
 use super::{
     event::{Command, Event},
-    inbox::Delta,
+    inbox::Report,
     keys::size,
     message::{Change, Changes, Message, Part, Version},
     pop_front_if,
     push::Batch,
     record::Record,
-    state::Store,
+    round::{GapRequest, Kind, Resent},
+    state::{Store, Unsynced},
 };
 use crate::clock::{Clock, Dot, Origin};
 
@@ -42,13 +43,15 @@ impl Machine for Store {
         let request = self.requests.front().map_or(Time::MAX, |request| request.due);
         let ask = self.ask_at.unwrap_or(Time::MAX);
         let check = self.check_at.unwrap_or(Time::MAX);
-        Some(self.anti_entropy_at.min(request).min(ask).min(check))
+        let gap = self.request_at.unwrap_or(Time::MAX);
+        Some(self.anti_entropy_at.min(request).min(ask).min(check).min(gap))
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         (&self.disk, &self.issued, &self.peers, &self.requests, &self.download).hash(&mut hasher);
-        for (_, record) in &self.unsynced {
-            record.hash(&mut hasher);
+        (&self.early, &self.recent).hash(&mut hasher);
+        for unsynced in &self.unsynced {
+            unsynced.record.hash(&mut hasher);
         }
         (self.is_origin_pending, self.has_reported_loss, self.ask_at.is_some(), self.turn).hash(&mut hasher);
     }
@@ -75,13 +78,17 @@ impl Store {
 
         self.detect_disk_loss(seen, out);
         let peer = &mut self.peers[slot];
-        peer.known.clone_from(seen);
         peer.heard_at = Some(now);
         peer.unacked.on_ack(now, seen);
+        let is_resent = matches!(&message, Message::Answer { round, .. } if Resent::of(*round).is_some());
+        if !is_resent {
+            peer.known.clone_from(seen);
+        }
 
         match message {
             Message::Tell(changes) => {
-                self.receive(now, slot, Delta { wants_ack: true, ..Delta::new(changes) }, out);
+                let report = Report { wants_ack: true, ..Report::new(changes.seen.clone()) };
+                self.receive(now, slot, changes, report, out);
             }
             Message::Have { seen } => self.receive_clock(now, slot, seen),
             Message::Ask { seen, after, round } => {
@@ -89,15 +96,7 @@ impl Store {
                 self.receive_clock(now, slot, seen);
             }
             Message::Answer { round, vouches, changes } => {
-                let mut delta = Delta { wants_ack: !changes.keys.is_empty(), ..Delta::new(changes) };
-                if let Some(number) = self.rounds.number(round) {
-                    peer.has_responded = true;
-                    peer.is_unreachable = false;
-                    delta.is_answer = true;
-                    delta.answered = if vouches { number } else { 0 };
-                    self.advance_download(now, slot, round, &delta.changes, out);
-                }
-                self.receive(now, slot, delta, out);
+                self.on_answer(now, slot, round, vouches, changes, out);
             }
         }
 
@@ -106,6 +105,44 @@ impl Store {
         }
         self.advance_requests(now, out);
         self.repair(now, out);
+    }
+
+    fn on_answer(
+        &mut self,
+        now: Time,
+        slot: usize,
+        mut round: u64,
+        vouches: bool,
+        changes: Changes,
+        out: &mut OutboxOf<Self>,
+    ) {
+        let resent = Resent::of(round);
+        match resent {
+            Some(Resent { transfer: Some(transfer), .. }) => round = transfer,
+            Some(resent) => {
+                self.on_resent_push(now, slot, resent, changes, out);
+                return;
+            }
+            None if Kind::of(round) == Kind::Gap => {
+                self.on_gap_rejected(now, slot, GapRequest::of(round), out);
+            }
+            None => {}
+        }
+
+        let mut report = Report { wants_ack: !changes.keys.is_empty(), ..Report::new(changes.seen.clone()) };
+        if let Some(number) = self.rounds.number(round) {
+            let peer = &mut self.peers[slot];
+            peer.responded = peer.responded.max(number);
+            report.is_answer = true;
+            report.answered = if vouches { number } else { 0 };
+
+            match Kind::of(round) {
+                Kind::Transfer => self.on_chunk(now, slot, round, resent, &changes, out),
+                Kind::OneChunk => self.on_sample(now, slot, number, &changes, out),
+                Kind::Probe | Kind::Gap => {}
+            }
+        }
+        self.receive(now, slot, changes, report, out);
     }
 
     /// Peers cannot know more of this node's writes than it does, unless its disk was lost or rolled back. It
@@ -140,15 +177,15 @@ impl Store {
     }
 
     fn on_persisted(&mut self, now: Time, upto: Ticket, out: &mut OutboxOf<Self>) {
-        let is_covered = |ticket: Ticket| ticket <= upto;
-        if !out.has_issued(upto) || !self.unsynced.front().is_some_and(|(ticket, _)| is_covered(*ticket)) {
+        let is_durable = |unsynced: &Unsynced| unsynced.ticket <= upto;
+        if !out.has_issued(upto) || !self.unsynced.front().is_some_and(is_durable) {
             return;
         }
 
         // Apply the durable records to the image, and push this node's writes to its peers in batches.
         let mut batch = Batch::default();
         let mut has_chunk = false;
-        while let Some((_, record)) = pop_front_if(&mut self.unsynced, |(ticket, _)| is_covered(*ticket)) {
+        while let Some(Unsynced { record, .. }) = pop_front_if(&mut self.unsynced, is_durable) {
             match &record {
                 Record::Born { .. } => {
                     self.push(now, &mem::take(&mut batch), out);
@@ -170,12 +207,15 @@ impl Store {
 
             let applied = self.disk.apply(&record);
             debug_assert!(applied.is_ok(), "a record is only issued if it follows: {applied:?}");
+            if let Record::Learned { is_answer: false, changes, .. } = record {
+                self.remember(now, changes);
+            }
         }
         self.push(now, &batch, out);
 
         // The peers' states that waited for these records now count as included.
         for peer in &mut self.peers {
-            while let Some(later) = pop_front_if(&mut peer.later, |later| is_covered(later.ticket)) {
+            while let Some(later) = pop_front_if(&mut peer.later, |later| later.ticket <= upto) {
                 peer.include(later.state, later.answered);
             }
         }
@@ -196,8 +236,11 @@ impl Store {
         }
 
         if self.check_at.is_some_and(|at| at <= now) {
-            self.check_at = None;
+            self.check_at = Some(now + self.check_every());
             self.check_progress(now, out);
+            self.repair(now, out);
+        }
+        if self.request_at.is_some_and(|at| at <= now) {
             self.repair(now, out);
         }
         if self.ask_at.is_some_and(|at| at <= now) {

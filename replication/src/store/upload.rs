@@ -6,18 +6,23 @@ use core::{
     time::Duration,
 };
 
-use quorate_machine::{OutboxOf, Time};
+use quorate_machine::{NodeId, OutboxOf, Time};
 
 use super::{
+    deltas::Deltas,
+    interval::{Interval, transfer_origin},
     message::Message,
     push::{ACK_TIMEOUT, Unacked},
     state::{Peer, Store},
     window::{Sent, Window},
 };
-use crate::clock::Clock;
+use crate::clock::{Clock, Origin};
 
 const FIRST_WINDOW: usize = 1 << 20;
 const WINDOW_AFTER_LOSS: usize = 256 << 10;
+/// For a peer that asks again before it has acknowledged anything. Version 0.1.3 does so whenever a probe overtakes
+/// the chunks, and whole windows would congest the link permanently.
+const WINDOW_AFTER_SILENCE: usize = 1;
 const TARGET_LATENCY: Duration = Duration::from_millis(250);
 
 /// A transport for small messages has small queues, so at most this many times `message_bytes_max` is in flight.
@@ -29,14 +34,18 @@ const OVERTAKEN_MAX: u64 = 1_024;
 /// The latest transfer to a peer. It stays after its last chunk, so that acknowledgements do not start it again.
 #[derive(Clone, Debug)]
 pub(crate) struct Upload {
-    round: u64,
+    pub(crate) round: u64,
+    pub(crate) origin: Origin,
     /// This node's clock at the start.
     goal: Clock,
     /// Where the next chunk begins; `None` before the first one.
     after: Option<Clock>,
     is_sent: bool,
+    has_ack: bool,
     /// The ends of the unacknowledged chunks.
     in_flight: VecDeque<(Clock, Sent)>,
+    /// The unacknowledged chunks, which the peer may request again.
+    pub(crate) chunks: Deltas,
     window: Window,
     requested_at: Time,
 }
@@ -49,10 +58,19 @@ impl Hash for Upload {
 }
 
 impl Upload {
-    fn new(now: Time, round: u64, goal: Clock, after: Option<Clock>) -> Self {
-        let limit = if after.is_some() { WINDOW_AFTER_LOSS } else { FIRST_WINDOW };
-        let window = Window::new(limit, TARGET_LATENCY);
-        Self { round, goal, after, is_sent: false, in_flight: VecDeque::new(), window, requested_at: now }
+    fn new(now: Time, sender: NodeId, round: u64, goal: Clock, after: Option<Clock>, limit: usize) -> Self {
+        Self {
+            round,
+            origin: transfer_origin(sender, round),
+            goal,
+            after,
+            is_sent: false,
+            has_ack: false,
+            in_flight: VecDeque::new(),
+            chunks: Deltas::default(),
+            window: Window::new(limit, TARGET_LATENCY),
+            requested_at: now,
+        }
     }
 
     fn on_ack(&mut self, now: Time, upto: Option<&Clock>) {
@@ -60,11 +78,30 @@ impl Upload {
         for (_, sent) in self.in_flight.drain(..=last) {
             self.window.on_ack(now, sent);
         }
+
+        let acknowledged = upto.map_or(0, Clock::total);
+        self.chunks.trim(|chunk| chunk.interval.last <= acknowledged);
+        self.has_ack = true;
         self.requested_at = now;
     }
 }
 
 impl Peer {
+    fn first_window(&self, now: Time, resumes: bool) -> usize {
+        let is_unanswered = |upload: &Upload| {
+            !upload.has_ack
+                && now.since(upload.requested_at) < ACK_TIMEOUT
+                && !self.known.includes(&upload.goal)
+        };
+        if self.upload.as_ref().is_some_and(is_unanswered) {
+            WINDOW_AFTER_SILENCE
+        } else if resumes {
+            WINDOW_AFTER_LOSS
+        } else {
+            FIRST_WINDOW
+        }
+    }
+
     /// Whether a transfer to this peer is under way, whose later chunks will have this node's new writes.
     pub(crate) fn is_catching_up(&self, now: Time) -> bool {
         let Some(upload) = &self.upload else { return false };
@@ -86,7 +123,11 @@ impl Store {
         match &mut peer.upload {
             Some(upload) if upload.round == round => upload.on_ack(now, after),
             Some(upload) if upload.round.wrapping_sub(round) <= OVERTAKEN_MAX => return,
-            _ => peer.upload = Some(Upload::new(now, round, self.disk.seen.clone(), after.cloned())),
+            _ => {
+                let goal = self.disk.seen.clone();
+                let limit = peer.first_window(now, after.is_some());
+                peer.upload = Some(Upload::new(now, self.config.id, round, goal, after.cloned(), limit));
+            }
         }
         self.send_chunks(now, slot, out);
     }
@@ -100,6 +141,9 @@ impl Store {
 
         while !upload.is_sent && !upload.window.is_full() && upload.window.in_flight() < bytes_max {
             let changes = self.disk.chunk_for(&peer.known, upload.after.as_ref(), chunk_bytes);
+            let interval = Interval::of_chunk(upload.origin, upload.after.as_ref(), &changes);
+            upload.chunks.insert(now, interval, changes.clone());
+
             if let Some(upto) = changes.upto() {
                 let sent = upload.window.send(now, changes.bytes());
                 upload.in_flight.push_back((upto.clone(), sent));

@@ -33,17 +33,20 @@ impl Scripted for Cluster {
         match below(g, 8) {
             0 => Message::Have { seen: some_clock(g, &held.seen) },
             1 => {
-                let after = (below(g, 4) == 0).then(|| Box::new(some_clock(g, &held.seen)));
-                Message::Ask {
-                    seen: some_clock(g, &held.seen),
-                    after,
-                    round: (below(g, 4) << KIND_SHIFT) | below(g, 10),
-                }
+                let after = (below(g, 2) == 0).then(|| Box::new(some_clock(g, &held.seen)));
+                let round = (below(g, 8) << KIND_SHIFT) | below(g, 10);
+                Message::Ask { seen: some_clock(g, &held.seen), after, round }
             }
             2..5 => Message::Tell(some_changes(g, near, &held)),
             _ => {
-                let kind = 2 + below(g, 2); // a probe or a transfer
-                let round = (kind << KIND_SHIFT) | latest_round(near).saturating_sub(below(g, 2));
+                let number = latest_round(near).saturating_sub(below(g, 2));
+                let round = match below(g, 8) {
+                    0 => number,
+                    1 => GAP | some_flags(g),
+                    2 => GAP | some_flags(g) | number,
+                    3..6 => PROBE | number,
+                    _ => TRANSFER | number,
+                };
                 Message::Answer { round, vouches: below(g, 4) > 0, changes: some_changes(g, near, &held) }
             }
         }
@@ -289,8 +292,16 @@ fn some_token(g: &mut Gen, node: &Store, key: &Bytes) -> Seen {
     seen.unwrap_or_default()
 }
 
-/// The two highest bits of a round are the kind of its request.
-const KIND_SHIFT: u32 = 62;
+/// The three highest bits of a round are the kind of its request.
+const KIND_SHIFT: u32 = 61;
+const PROBE: u64 = 0b100 << KIND_SHIFT;
+const GAP: u64 = 0b101 << KIND_SHIFT;
+const TRANSFER: u64 = 0b110 << KIND_SHIFT;
+
+/// The flags in the response to a request for a gap.
+fn some_flags(g: &mut Gen) -> u64 {
+    below(g, 16) << 56
+}
 
 /// The number of the node's latest request: one less than that of the request which a read would cause.
 fn latest_round(node: &Store) -> u64 {

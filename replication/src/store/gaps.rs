@@ -1,0 +1,156 @@
+//! Decides when to request a gap from a peer.
+//!
+//! What is missing may be lost, or only late. A request is the experiment that shows which: if its response
+//! arrives before the original, it was needed.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use quorate_machine::Time;
+
+use super::{interval::Interval, round::GapRequest};
+
+/// The maximum number of gaps that are requested concurrently.
+pub(crate) const GAPS_MAX: usize = 64;
+
+const BACKOFF_MIN: Duration = Duration::from_millis(2);
+const BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// Without requests, the backoff halves after this time.
+const BACKOFF_HALF_LIFE: Duration = Duration::from_secs(4);
+
+/// The requests to one peer for one kind of gap.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GapRequests {
+    /// The requests that wait for a response.
+    open: Vec<Request>,
+    /// The gaps to request at `due`, unless they are filled by then.
+    waiting: Vec<Interval>,
+    waits_since: Time,
+    due: Time,
+    /// How long a gap waits. It doubles with each round of requests, and a useful response resets it.
+    backoff: Duration,
+    requested_at: Time,
+    requested_in: u64,
+    /// The request whose response time is being measured.
+    timed: Option<Request>,
+    /// Whether the last request was needed. If not, the next ones ask for little.
+    is_useful: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Request {
+    gap: Interval,
+    round: u64,
+    at: Time,
+}
+
+impl GapRequests {
+    pub(crate) fn deadline(&self) -> Option<Time> {
+        if self.waiting.is_empty() { None } else { Some(self.due) }
+    }
+
+    pub(crate) fn awaits_response(&self) -> bool {
+        !self.open.is_empty()
+    }
+
+    /// Whether this is one of the requests, and its gap is still missing. A probe may have overtaken the response.
+    pub(crate) fn has(&self, request: GapRequest) -> bool {
+        let was_overtaken = !self.waiting.is_empty() && request.has_number(self.requested_in);
+        was_overtaken || self.open.iter().any(|open| request.has_number(open.round))
+    }
+
+    pub(crate) const fn is_useful(&self) -> bool {
+        self.is_useful
+    }
+
+    /// Returns the parts of the gaps to request now, in `round`. `responded` is the peer's latest response.
+    pub(crate) fn poll(
+        &mut self,
+        now: Time,
+        gaps: &[Interval],
+        wait_min: Duration,
+        responded: u64,
+        round: u64,
+    ) -> Vec<Interval> {
+        self.open.retain(|request| gaps.iter().any(|gap| gap.overlaps(request.gap)));
+
+        // The response to a later probe shows that the link does not merely have a queue.
+        let unanswered = self.open.iter().filter(|request| request.round <= responded);
+        let unanswered: Vec<_> = unanswered.map(|request| request.gap).collect();
+        if !unanswered.is_empty() {
+            self.open.retain(|request| request.round > responded);
+            self.is_useful = false;
+            self.waiting.extend(unanswered);
+            self.waits_since = self.requested_at;
+        }
+
+        let wanted = gaps.iter().filter_map(|gap| self.unrequested(*gap));
+        let wanted: Vec<_> = wanted.take(GAPS_MAX - self.open.len()).collect();
+        self.waiting.retain(|waiting| wanted.iter().any(|gap| waiting.has_start_of(*gap)));
+        if self.waiting.is_empty() {
+            self.waiting.clone_from(&wanted);
+            self.waits_since = now;
+        }
+
+        self.due = self.waits_since + self.backoff_at(now).max(wait_min);
+        if self.waiting.is_empty() || now < self.due {
+            return Vec::new();
+        }
+
+        let (overdue, later): (Vec<_>, Vec<_>) =
+            wanted.into_iter().partition(|gap| self.waiting.iter().any(|waiting| waiting.has_start_of(*gap)));
+        self.open.extend(overdue.iter().map(|gap| Request { gap: *gap, round, at: now }));
+        if self.timed.is_none_or(|timed| timed.round <= responded) {
+            self.timed = self.open.last().copied();
+        }
+        self.backoff = self.backoff_at(now).saturating_mul(2).clamp(BACKOFF_MIN, BACKOFF_MAX);
+        self.requested_at = now;
+        self.requested_in = round;
+
+        self.waiting = later;
+        self.waits_since = now;
+        self.due = now + self.backoff.max(wait_min);
+        overdue
+    }
+
+    fn backoff_at(&self, now: Time) -> Duration {
+        let halvings = now.since(self.requested_at).as_secs() / BACKOFF_HALF_LIFE.as_secs();
+        let backoff = self.backoff / (1 << halvings.min(16));
+        if backoff < BACKOFF_MIN { Duration::ZERO } else { backoff }
+    }
+
+    /// The first part of a gap that is not requested. While a gap's start is in doubt, the rest waits.
+    fn unrequested(&self, mut gap: Interval) -> Option<Interval> {
+        while let Some(request) = self.open.iter().find(|request| request.gap.has_start_of(gap)) {
+            if !self.is_useful {
+                return None;
+            }
+            gap = Interval::new(gap.origin, request.gap.last, gap.last)?;
+        }
+
+        for request in &self.open {
+            if request.gap.overlaps(gap) {
+                gap.last = request.gap.after;
+            }
+        }
+        Some(gap)
+    }
+
+    /// Handles the last delta of a response, which is useful if it was still missing.
+    pub(crate) fn on_response(&mut self, now: Time, delta: Interval, is_useful: bool) {
+        self.open.retain(|request| !request.gap.overlaps(delta));
+        self.is_useful = is_useful;
+        if is_useful {
+            self.backoff = Duration::ZERO;
+            self.waiting.clear();
+        }
+
+        // A longer wait would cost more time than a request.
+        if let Some(timed) = self.timed {
+            if timed.gap.overlaps(delta) {
+                self.backoff = self.backoff.min(now.since(timed.at));
+                self.timed = None;
+            }
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! The writes that a push or a chunk covers, so that a gap between two of them has a name.
+
+use quorate_machine::NodeId;
+
+use super::message::Changes;
+use crate::clock::{Clock, Origin};
+
+/// Consecutive writes of one origin. It is never empty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Interval {
+    pub(crate) origin: Origin,
+    /// The number of writes before the first one.
+    pub(crate) after: u64,
+    pub(crate) last: u64,
+}
+
+impl Interval {
+    pub(crate) fn new(origin: Origin, after: u64, last: u64) -> Option<Self> {
+        (after < last).then_some(Self { origin, after, last })
+    }
+
+    /// The writes of a push. `None` for any other delta.
+    pub(crate) fn of_push(changes: &Changes) -> Option<Self> {
+        let since = changes.since.as_ref()?;
+        if changes.part.is_some() || !changes.seen.includes(since) {
+            return None;
+        }
+
+        let mut advanced = changes.seen.iter().filter(|dot| !since.contains(*dot));
+        let last = advanced.next()?;
+        if advanced.next().is_some() {
+            return None;
+        }
+        Self::new(last.actor, since.get(last.actor), last.counter.get())
+    }
+
+    /// A transfer has writes of all origins. They are numbered in the order of its chunks, as if they had a
+    /// single [origin](transfer_origin). `start` is the end of the previous chunk, if there is one.
+    pub(crate) fn of_chunk(origin: Origin, start: Option<&Clock>, chunk: &Changes) -> Self {
+        let after = start.map_or(0, Clock::total).min(u64::MAX - 1);
+        let end = chunk.upto().unwrap_or(&chunk.seen);
+        Self { origin, after, last: end.total().max(after + 1) }
+    }
+
+    pub(crate) fn overlaps(self, other: Self) -> bool {
+        self.origin == other.origin && self.after < other.last && other.after < self.last
+    }
+
+    /// Whether this interval has the first write of the other one.
+    pub(crate) fn has_start_of(self, other: Self) -> bool {
+        self.overlaps(other) && self.after <= other.after
+    }
+}
+
+/// Identifies a transfer, by its sender and the round of its request. It never enters the clock of a node.
+pub(crate) const fn transfer_origin(sender: NodeId, round: u64) -> Origin {
+    Origin { node: sender, life: round }
+}

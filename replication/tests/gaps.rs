@@ -1,0 +1,188 @@
+//! A node keeps what arrives early, and requests only the gap, from any peer that has it.
+
+use core::time::Duration;
+
+use bytes::Bytes;
+use quorate_replication::{
+    Clock,
+    store::{Command, Copies, Event, Message},
+};
+
+use crate::lab::{Envelope, KEYS, Lab, clock, has_keys, nobody, put};
+
+const INTERVAL: Duration = Duration::from_millis(100);
+
+const fn is_transfer_request(envelope: &Envelope) -> bool {
+    matches!(envelope.message, Message::Ask { round, .. } if round >> 62 == 0b11)
+}
+
+/// Delivers everything without keys, and counts the messages with keys that are in flight then.
+fn deltas_in_flight(lab: &mut Lab) -> usize {
+    lab.deliver(|envelope| !has_keys(envelope));
+    lab.flight.len()
+}
+
+/// Node 1 writes values of 64 KiB, each of which fills a message.
+fn write_large(lab: &mut Lab, count: usize) {
+    let value = Some(Bytes::from(vec![7; 64 << 10]));
+    for key in 0..count {
+        let key = key.to_string().into();
+        lab.write(1, Command::Put { key, value: value.clone(), copies: Copies::One, seen: nobody() });
+    }
+}
+
+#[test]
+pub(crate) fn only_the_lost_pushes_are_sent_again_all_in_one_round_trip() {
+    let mut lab = Lab::new(2);
+    for key in KEYS {
+        lab.put(1, key, "value", &nobody());
+    }
+    for lost in [7, 4, 1] {
+        lab.flight.remove(lost);
+    }
+
+    lab.deliver(has_keys);
+    lab.work(INTERVAL / 10);
+    assert_eq!(deltas_in_flight(&mut lab), 3);
+    lab.deliver(has_keys);
+    assert_eq!(lab.status(2).keys, KEYS.len());
+}
+
+/// Node 2 receives only the second push of node 3, which then becomes unreachable.
+#[test]
+pub(crate) fn a_write_does_not_wait_for_the_author_of_a_lost_push() {
+    let mut lab = Lab::new(3);
+    lab.put(3, "lost", "value", &nobody());
+    lab.deliver_among(&[1, 3]);
+    lab.put(3, "early", "value", &nobody());
+    lab.deliver(|envelope| envelope.from == 3);
+
+    let tag = lab.submit(1, put("key", Some("value"), Copies::Majority, &nobody()));
+    lab.deliver_among(&[1, 2]);
+    assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
+}
+
+#[test]
+pub(crate) fn the_author_learns_that_its_relayed_write_has_arrived() {
+    let mut lab = Lab::new(3);
+    let tag = lab.submit(3, put("key", Some("value"), Copies::All, &nobody()));
+    lab.deliver_among(&[1, 3]);
+
+    lab.put(1, "later", "value", &nobody());
+    lab.deliver(|envelope| envelope.from != 3 && envelope.to != 3);
+    lab.deliver(|envelope| envelope.from == 2);
+    assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
+}
+
+/// As on a transport with one stream per message, the probes of 3 s overtake ten pushes.
+fn overtake_pushes(lab: &mut Lab) {
+    write_large(lab, 10);
+    for _ in 0..30 {
+        lab.work(INTERVAL);
+        lab.deliver(|envelope| !has_keys(envelope));
+    }
+}
+
+#[test]
+pub(crate) fn few_pushes_are_sent_again_while_they_are_only_late() {
+    let mut lab = Lab::new(2);
+    overtake_pushes(&mut lab);
+    let repeated = lab.flight.len() - 10;
+    assert!(repeated <= 12, "{repeated} were sent again");
+}
+
+#[test]
+pub(crate) fn a_minute_after_needless_requests_a_gap_is_requested_immediately() {
+    let mut lab = Lab::new(2);
+    overtake_pushes(&mut lab);
+    lab.deliver(|_| true);
+    lab.work(Duration::from_secs(60));
+    lab.flight.clear();
+
+    lab.put(1, "lost", "value", &nobody());
+    lab.flight.clear();
+    lab.put(1, "early", "value", &nobody());
+    lab.deliver(|_| true);
+    assert_eq!(lab.values(2, "early"), ["value"]);
+}
+
+#[test]
+pub(crate) fn a_response_that_is_only_queued_is_not_requested_again() {
+    let mut lab = Lab::new(2);
+    lab.put(1, "lost", "value", &nobody());
+    lab.flight.clear();
+    lab.put(1, "early", "value", &nobody());
+    lab.deliver(|envelope| envelope.to == 2);
+
+    for _ in 0..10 {
+        lab.deliver(|envelope| envelope.to == 1);
+        lab.work(INTERVAL);
+    }
+    assert_eq!(lab.flight.iter().filter(|envelope| has_keys(envelope)).count(), 1);
+}
+
+#[test]
+pub(crate) fn a_long_gap_is_left_to_a_transfer() {
+    for (writes, is_long) in [(10, false), (40, true)] {
+        let mut lab = Lab::new(2);
+        write_large(&mut lab, writes);
+        lab.flight.clear();
+        lab.work(INTERVAL);
+
+        lab.deliver(|envelope| !is_transfer_request(envelope));
+        assert_eq!(lab.status(2).keys, if is_long { 1 } else { writes });
+        lab.deliver(|_| true);
+        assert_eq!(lab.status(2).keys, writes);
+    }
+}
+
+/// Version 0.1.3 responds like a node that does not have the pushes.
+#[test]
+pub(crate) fn a_transfer_brings_the_pushes_that_no_peer_has_kept() {
+    let mut lab = Lab::new(2);
+    lab.put(1, "lost", "value", &nobody());
+    lab.work(Duration::from_secs(10));
+    lab.flight.clear();
+    lab.work(INTERVAL);
+
+    lab.deliver(|envelope| !is_transfer_request(envelope));
+    assert_eq!(lab.status(2).keys, 0);
+    lab.deliver(|_| true);
+    assert_eq!(lab.status(2).keys, 1);
+}
+
+/// Node 1 may have begun to count towards read quorums since it cut the chunk.
+#[test]
+pub(crate) fn a_chunk_that_is_sent_again_does_not_count_for_a_read() {
+    let mut lab = Lab::with(2, |config| config.message_bytes_max = 100);
+    for key in KEYS {
+        lab.put(1, key, "value", &nobody());
+    }
+    lab.flight.clear();
+    lab.restart(2);
+    lab.deliver(|envelope| !has_keys(envelope));
+
+    lab.flight.remove(3);
+    lab.deliver(has_keys);
+    assert_eq!(deltas_in_flight(&mut lab), 1);
+    assert!(matches!(lab.flight[0].message, Message::Answer { vouches: false, .. }));
+    lab.deliver(has_keys);
+    assert_eq!(lab.status(2).keys, KEYS.len());
+}
+
+#[test]
+fn a_request_for_an_impossible_gap_gets_only_a_clock() {
+    const GAP: u64 = 0b101 << 61;
+
+    let mut lab = Lab::new(2);
+    lab.put(1, "key", "value", &nobody());
+    let origin = lab.status(1).origin.expect("it has started");
+    let cases = [(None, 1), (Some(1), 0), (Some(2), 1), (Some(u64::MAX), (1 << 28) - 1)];
+
+    for (first, writes) in cases {
+        let after = first.map(|first| Box::new(clock(origin, first)));
+        lab.flight.clear();
+        lab.receive(2, 1, Message::Ask { seen: Clock::default(), after, round: GAP | (writes << 28) });
+        assert!(matches!(&lab.flight[..], [response] if !has_keys(response)), "{:?}", lab.flight);
+    }
+}
