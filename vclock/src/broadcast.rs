@@ -10,8 +10,9 @@
 //!   differ exchange them ([`Message::Digest`]). If a message is missing for a whole interval, the member
 //!   requests it ([`Want`]) from any peer that has it, so repair works even if the sender is down. When all
 //!   members agree, no messages are sent.
-//! - What is only queued is not sent again. A member waits for the response to its request, and for a sender
-//!   whose messages are still arriving. A sender keeps what exceeds its
+//! - What is only queued is rarely sent again. A member waits for the response to its request, and for a sender
+//!   whose messages are still arriving, even after its digests. It requests a long gap in growing steps, and
+//!   repeats an unanswered request only for the first message of each gap. A sender keeps what exceeds its
 //!   [send window](Config::repair_bytes_max) in its store.
 //! - A message that every member has on disk is [stable](crate::MatrixClock) ([`Event::Stable`]). The store
 //!   drops it once the application has provided a snapshot that includes it ([`Command::Compact`]).
@@ -28,6 +29,8 @@
 //!   [bound the broadcasts in flight](crate::guide#backpressure-in-causal-broadcast).
 //! - If a sender or the peer that was asked fails, a repair waits for ten digest intervals. A snapshot that
 //!   takes longer than that to arrive may be requested from other peers too.
+//! - On a transport with one stream per message, a sender's whole window shares the link. During an overload
+//!   of a slow link, few messages finish then: 6 % of the simulated overload runs miss their limits.
 //! - A member that is down stops messages from becoming stable. Once a sender's window is full, its
 //!   broadcasts are rejected until that member recovers or is removed.
 //! - Full stores drain again once all members are connected and their applications compact. To allow this, a

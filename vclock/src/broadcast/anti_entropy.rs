@@ -187,6 +187,7 @@ impl Broadcast {
             }
             if self.has_entry(&entry.dot) {
                 self.counters.repeated += 1;
+                self.caution.on_duplicate();
                 continue;
             }
 
@@ -200,8 +201,8 @@ impl Broadcast {
             }
 
             self.detect_impostor(&VClock::from_iter([entry.dot]), out);
+            self.note_new_data(from, entry.dot);
             self.add_to_batch(entry, bytes);
-            self.note_new_data(from);
         }
     }
 

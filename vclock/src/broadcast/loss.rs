@@ -3,14 +3,19 @@
 //! A sender's digest follows its messages on the link, so those that it names and that have not arrived are
 //! lost. Another member's digest proves nothing, because that member's link may just be ahead. It counts
 //! only if the sender's link delivers nothing new, or is far behind.
+//!
+//! On some transports, digests overtake messages. While that happens, the sender's digest proves nothing either.
+
+use core::num::NonZeroU64;
 
 use quorate_machine::NodeId;
 
 use super::{
     entry::{Origin, limit},
+    request::RANGE_MIN,
     state::Broadcast,
 };
-use crate::VClock;
+use crate::{Dot, VClock};
 
 /// After this many ticks without progress, a node stops waiting for a peer and asks the others.
 pub(super) const IDLE_TICKS_MAX: u32 = 10;
@@ -25,11 +30,35 @@ pub(super) struct ActiveLink {
     /// The counter of the peer's latest message that any member was known to have, `lag_ticks` ago.
     awaited: u64,
     lag_ticks: u32,
+    /// The counter of the peer's latest message at the last tick, according to its own digests.
+    sent: u64,
+    /// Whether such a digest has overtaken the last message that arrived without a request.
+    is_overtaken: bool,
 }
 
 impl Broadcast {
-    pub(super) fn note_new_data(&mut self, from: NodeId) {
-        self.active_links.entry(from).or_default().idle_ticks = 0;
+    pub(super) fn note_new_data(&mut self, from: NodeId, dot: Dot<Origin>) {
+        if self.is_requested(&dot) {
+            return;
+        }
+
+        let link = self.active_links.entry(from).or_default();
+        link.idle_ticks = 0;
+        link.is_overtaken = dot.actor.node == from && dot.counter.get() <= link.sent;
+    }
+
+    /// The last message of an origin that may count as lost while its link is active.
+    fn last_overdue(&self, origin: Origin, link: &ActiveLink) -> u64 {
+        if link.is_overtaken {
+            return 0;
+        }
+
+        // This digest may be the first to overtake messages, so only a few beyond the received ones count.
+        let first = Dot { actor: origin, counter: NonZeroU64::MIN };
+        let last = Dot { actor: origin, counter: NonZeroU64::MAX };
+        let stored = self.store.range(first..=last).next_back().map_or(0, |(dot, _)| dot.counter.get());
+        let received = stored.max(self.buffer.delivered().get(&origin));
+        link.sent.min(received.saturating_add(RANGE_MIN))
     }
 
     /// Updates `overdue` at a tick. A message gets at least one interval, since a digest may overtake it.
@@ -45,13 +74,15 @@ impl Broadcast {
 
             let origin = self.origin_of(peer);
             let sent = self.delivered_by(peer, origin);
+            link.sent = sent;
             if sent >= link.awaited {
                 link.awaited = known.get(&origin);
                 link.lag_ticks = 0;
             }
             if link.lag_ticks < LAG_TICKS_MAX {
                 link.lag_ticks += 1;
-                limit(&mut self.overdue, origin, sent);
+                let last = self.last_overdue(origin, &link);
+                limit(&mut self.overdue, origin, last);
             }
             self.active_links.insert(peer, link);
         }

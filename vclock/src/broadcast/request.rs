@@ -2,15 +2,18 @@
 //!
 //! A peer sends all parts of a response together, so its next digest after any of them ends the response.
 //! If digests arrive but no response does, it is either lost or queued behind them. A *probe* finds out: it
-//! requests a single message, and its response ends the request like any other.
+//! requests only the first message of a gap, and its response ends the request like any other.
+//!
+//! Missing messages may also be merely late. So a long gap is requested in growing steps (slow start), and
+//! duplicates make the node more careful.
 
-use alloc::{collections::BTreeMap, sync::Arc, vec, vec::Vec};
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 use quorate_machine::{NodeId, OutboxOf};
 
 use super::{
     anti_entropy::{RANGES_MAX, bounds},
-    entry::{Entry, Origin},
+    entry::{Entry, Origin, entry_bytes},
     loss::IDLE_TICKS_MAX,
     message::Want,
     state::Broadcast,
@@ -19,8 +22,39 @@ use crate::{Dot, DotRange};
 
 /// After how many ticks with digests but no response a probe is sent.
 const PROBE_TICKS: [u32; 6] = [2, 4, 8, 16, 32, 48];
+/// For this many ticks after a request, a probe is sent at each one, unless that is likely to be expensive.
+const EAGER_TICKS: u32 = 8;
 /// After how many such ticks a request is abandoned. A peer may be unable to answer it, but not the next one.
 const ABANDON_TICKS: u32 = 64;
+
+/// How many messages of a gap are requested at first, and by what factor a complete response raises that.
+pub(super) const RANGE_MIN: u64 = 2;
+const RANGE_GROWTH: u64 = 4;
+/// After a complete response, this much is requested even if the messages are small.
+const RANGE_BYTES: usize = 256 << 10;
+
+/// For how many ticks each duplicate suspends the eager probes, and all of them together.
+const CAREFUL_TICKS: u32 = 2;
+const CAREFUL_TICKS_MAX: u32 = 20;
+
+/// How much this node dares to request, given the outcome of its recent requests.
+#[derive(Clone, Debug, Hash)]
+pub(super) struct Caution {
+    /// The maximum number of messages that are requested of each gap.
+    range_max: u64,
+    careful_ticks: u32,
+}
+
+impl Caution {
+    pub(super) const fn new() -> Self {
+        Self { range_max: RANGE_MIN, careful_ticks: 0 }
+    }
+
+    pub(super) fn on_duplicate(&mut self) {
+        self.range_max = RANGE_MIN;
+        self.careful_ticks = CAREFUL_TICKS_MAX.min(self.careful_ticks + CAREFUL_TICKS);
+    }
+}
 
 /// A request whose response is not complete.
 #[derive(Clone, Debug, Default, Hash)]
@@ -37,9 +71,13 @@ pub(super) struct Request {
 }
 
 impl Request {
+    fn has(&self, dot: &Dot<Origin>) -> bool {
+        self.ranges.iter().any(|range| range.contains(dot))
+    }
+
     pub(super) fn on_data(&mut self, entries: &[Arc<Entry>]) {
         let Some(first) = entries.first() else { return };
-        if self.ranges.iter().any(|range| range.contains(&first.dot)) {
+        if self.has(&first.dot) {
             self.on_response();
         }
     }
@@ -53,25 +91,46 @@ impl Request {
 impl Broadcast {
     /// Advances the open requests by a tick, and returns the probes that are due.
     pub(super) fn probes(&mut self) -> BTreeMap<NodeId, Want> {
+        self.caution.careful_ticks = self.caution.careful_ticks.saturating_sub(1);
+
         let mut probes = BTreeMap::new();
         for (peer, mut request) in core::mem::take(&mut self.requests) {
-            let Some(missing) = self.first_missing(&request) else { continue };
-            if !self.is_peer(peer) || request.unanswered_ticks >= ABANDON_TICKS {
+            let missing = self.still_missing(&request);
+            if missing.is_empty() || !self.is_peer(peer) || request.unanswered_ticks >= ABANDON_TICKS {
+                self.end_request(&request);
                 continue;
             }
 
             request.idle_ticks = request.idle_ticks.saturating_add(1);
-            if request.has_digest {
-                request.has_digest = false;
-                request.unanswered_ticks += 1;
-                if PROBE_TICKS.contains(&request.unanswered_ticks) {
-                    let ranges = vec![DotRange { last: missing.first, ..missing }];
-                    probes.insert(peer, Want { ranges, cut: self.cut() });
-                }
+            if let Some(probe) = self.probe(&mut request, missing) {
+                probes.insert(peer, probe);
             }
             self.requests.insert(peer, request);
         }
         probes
+    }
+
+    fn probe(&self, request: &mut Request, mut ranges: Vec<DotRange<Origin>>) -> Option<Want> {
+        let has_digest = core::mem::take(&mut request.has_digest);
+        if has_digest {
+            request.unanswered_ticks += 1;
+        }
+
+        // A node that has nothing of an origin may be new, and then each response is a snapshot.
+        let may_need_snapshot = ranges.iter().any(|range| self.buffer.delivered().get(&range.actor) == 0);
+        let is_recent = !request.has_response && request.idle_ticks <= EAGER_TICKS;
+        let is_eager = is_recent && self.caution.careful_ticks == 0 && !may_need_snapshot;
+        if !is_eager {
+            if !has_digest || !PROBE_TICKS.contains(&request.unanswered_ticks) {
+                return None;
+            }
+            ranges.truncate(1);
+        }
+
+        for range in &mut ranges {
+            range.last = range.first;
+        }
+        Some(Want { ranges, cut: self.cut() })
     }
 
     /// Handles a digest of a peer. If it ends a response, requests what is still missing.
@@ -82,7 +141,9 @@ impl Broadcast {
             return;
         }
         let first = request.ranges.first().map(|range| bounds(*range).0);
-        self.requests.remove(&from);
+        if let Some(request) = self.requests.remove(&from) {
+            self.end_request(&request);
+        }
 
         // A full store drops the response. Then the next attempt waits for a tick.
         if !first.is_some_and(|dot| self.has_entry(&dot)) {
@@ -98,7 +159,10 @@ impl Broadcast {
         if self.requests.values().any(|request| request.idle_ticks < IDLE_TICKS_MAX) {
             return None;
         }
-        let (lacking, turn) = self.missing_ranges()?;
+        let Some((lacking, turn)) = self.missing_ranges() else {
+            self.caution.range_max = RANGE_MIN;
+            return None;
+        };
         let sought = *lacking.first()?;
         self.turn = self.turn.wrapping_add(1);
 
@@ -108,7 +172,8 @@ impl Broadcast {
         let peer = *candidates.get(turn.checked_rem(candidates.len())?)?;
 
         let available = |range: DotRange<Origin>| {
-            let last = range.last.get().min(self.delivered_by(peer, range.actor));
+            let dared = range.first.get().saturating_add(self.caution.range_max - 1);
+            let last = range.last.get().min(self.delivered_by(peer, range.actor)).min(dared);
             DotRange::new(range.actor, range.first.get(), last)
         };
         let ranges: Vec<_> = lacking.into_iter().filter_map(available).collect();
@@ -116,9 +181,29 @@ impl Broadcast {
         Some((peer, Want { ranges, cut: self.cut() }))
     }
 
-    /// The first requested messages that have not arrived, from any peer.
-    fn first_missing(&self, request: &Request) -> Option<DotRange<Origin>> {
-        request.ranges.iter().find_map(|range| self.not_received(*range).first().copied())
+    pub(super) fn is_requested(&self, dot: &Dot<Origin>) -> bool {
+        self.requests.values().any(|request| request.has(dot))
+    }
+
+    /// Sets the size of the next request from how much of this one has arrived.
+    fn end_request(&mut self, request: &Request) {
+        let Some(longest) = request.ranges.iter().max_by_key(|range| range.len()) else { return };
+        let missing = self.still_missing(request).into_iter().filter(|range| range.actor == longest.actor);
+        let missing = missing.map(|range| range.len()).fold(0, u64::saturating_add);
+        if missing > 0 {
+            self.caution.range_max = longest.len().saturating_sub(missing).max(RANGE_MIN);
+            return;
+        }
+
+        let (first, _) = bounds(*longest);
+        let example = self.store.get(&first).or_else(|| self.pending.get(&first));
+        let by_size = example.map_or(0, |entry| RANGE_BYTES / entry_bytes(entry));
+        self.caution.range_max = longest.len().saturating_mul(RANGE_GROWTH).max(by_size as u64);
+    }
+
+    /// The requested messages that have not arrived, from any peer.
+    fn still_missing(&self, request: &Request) -> Vec<DotRange<Origin>> {
+        request.ranges.iter().flat_map(|range| self.not_received(*range)).take(RANGES_MAX).collect()
     }
 
     /// The missing ranges in the order in which to request them, and the number of complete rotations so far.

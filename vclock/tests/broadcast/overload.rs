@@ -3,10 +3,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
-use quorate_machine::{Chance, Lab, NodeId, Tag};
+use quorate_machine::{Chance, Lab, NodeId, Rng, Tag};
 use quorate_sim::{
     depth,
-    overload::{self, Clients, Cluster, Ended, IDS, Limits, Scenario, Workload},
+    overload::{self, Clients, Cluster, Ended, IDS, Limits, Scenario, Transport, Workload},
 };
 use quorate_vclock::{
     Dot,
@@ -69,6 +69,55 @@ fn a_group_recovers_from_overload() {
     overload::assert_recovers::<Causal>(overload::scenarios::<Causal>(48), limits);
 }
 
+/// What fails is mostly the goodput during an overload, while all messages share the link and few finish.
+#[test]
+fn a_group_recovers_on_any_transport() {
+    let limits = Limits { cost: 1.5, ..Limits::BASIC };
+    for (transport, percent) in [(Transport::Jitter, 2), (Transport::Streams, 15), (Transport::Lossy, 10)] {
+        overload::assert_recovers_on::<Causal>(transport, overload::scenarios::<Causal>(24), limits, percent);
+    }
+}
+
+/// The 99th percentile of the time until a member delivers a message, if links without delay lose a fifth.
+fn delivery_with_loss(seed: u64) -> Duration {
+    let mut lab = Lab::new();
+    for id in IDS {
+        Causal::default().start(&mut lab, id);
+    }
+    let mut rng = Rng::new(seed);
+    lab.lose(move |_, _, _| rng.below(5) == 0);
+
+    let messages = if depth::is_full() { 3_000 } else { 600 };
+    let mut sent_at = BTreeMap::new();
+    let mut latencies = Vec::new();
+    for nth in 0..messages + 500 {
+        if nth < messages {
+            lab.submit(IDS[nth % IDS.len()], Command::Broadcast("hello".into()));
+        }
+        lab.run(SECOND / 100);
+
+        for (_, event) in lab.take_events() {
+            let Event::Delivered { entries, .. } = event else { continue };
+            for entry in entries {
+                let first_delivery = *sent_at.entry(entry.dot).or_insert(lab.now());
+                latencies.push(lab.now().since(first_delivery));
+            }
+        }
+    }
+
+    assert_eq!(latencies.len(), messages * IDS.len());
+    latencies.sort_unstable();
+    latencies[latencies.len() * 99 / 100]
+}
+
+#[test]
+pub(crate) fn lost_requests_and_responses_are_repeated_soon() {
+    let mut percentiles: Vec<_> = overload::seeds(5).map(delivery_with_loss).collect();
+    percentiles.sort_unstable();
+    println!("{percentiles:?}");
+    assert!(percentiles[percentiles.len() / 2] <= SECOND * 9 / 10, "{percentiles:?}");
+}
+
 #[test]
 pub(crate) fn lost_messages_are_repaired_promptly() {
     let latency = overload::mean_latency_with_loss::<Causal>(0..depth::scaled(24), 100.0);
@@ -111,6 +160,9 @@ pub(crate) fn a_burst_does_not_overflow_the_send_queue() {
     burst(&mut cluster, 100);
     cluster.run(5 * SECOND);
     assert_all_delivered(&cluster, 1.01);
+
+    let receiver = cluster.lab.node(RECEIVER).expect("it runs");
+    assert_eq!(receiver.status().counters.wants, 0, "what waits for the window is not lost");
 }
 
 #[test]
@@ -168,4 +220,72 @@ pub(crate) fn a_slow_link_is_bypassed() {
         lab.run(SECOND / 2);
     }
     assert_eq!(lab.node(RECEIVER).map(Causal::progress), Some(20));
+}
+
+fn on_streams(mbit: f64, payload: usize) -> Cluster<Causal> {
+    let scenario = Scenario::lan(mbit, payload);
+    Cluster::start(Scenario { clients: Clients::OnLeader, transport: Transport::Streams, ..scenario })
+}
+
+/// All messages share the link, so none arrives for 2 s, while the digests do.
+#[test]
+pub(crate) fn a_burst_that_digests_overtake_is_not_requested_as_a_whole() {
+    let mut cluster = on_streams(20.0, 50_000);
+    for _ in 0..100 {
+        cluster.submit();
+    }
+    cluster.run(6 * SECOND);
+    assert_all_delivered(&cluster, 1.3);
+}
+
+#[test]
+pub(crate) fn a_backlog_that_digests_overtake_is_not_requested() {
+    let mut cluster = on_streams(50.0, 50_000);
+    cluster.offer(250.0, 4 * SECOND);
+    cluster.run(6 * SECOND);
+    assert_all_delivered(&cluster, 1.01);
+}
+
+#[test]
+pub(crate) fn a_long_gap_of_small_messages_takes_few_round_trips() {
+    let round_trip = Duration::from_millis(80);
+    let scenario = Scenario { round_trip, clients: Clients::OnLeader, ..Scenario::lan(1_000.0, 100) };
+    let mut cluster = Cluster::<Causal>::start(scenario);
+    cluster.lab.crash(RECEIVER);
+    cluster.offer(1_000.0, SECOND);
+    cluster.run(2 * SECOND);
+
+    cluster.start_node(RECEIVER);
+    cluster.run(SECOND / 2);
+    assert_all_delivered(&cluster, 2.0);
+}
+
+/// Returns how many requests a member sends in 0.8 s after its first one, which all are lost.
+fn repeated_requests(has_earlier_message: bool) -> usize {
+    let mut lab = Lab::new();
+    for id in IDS {
+        Causal::default().start(&mut lab, id);
+    }
+    if has_earlier_message {
+        lab.submit(SENDER, Command::Broadcast("earlier".into()));
+    }
+    lab.run(SECOND);
+
+    let is_request = |message: &Message| matches!(message, Message::Digest { want: Some(_), .. });
+    lab.lose(move |_, to, message| {
+        is_request(message) || (to == RECEIVER && matches!(message, Message::Data { .. }))
+    });
+    lab.submit(SENDER, Command::Broadcast("lost".into()));
+    while !lab.lost().iter().any(|(.., message)| is_request(message)) {
+        lab.run(SECOND / 100);
+    }
+
+    lab.run(SECOND * 8 / 10);
+    lab.lost().iter().filter(|(.., message)| is_request(message)).count()
+}
+
+#[test]
+pub(crate) fn a_request_that_may_bring_a_snapshot_is_repeated_less_often() {
+    assert_eq!(repeated_requests(true), 8);
+    assert!(repeated_requests(false) <= 3);
 }
