@@ -21,6 +21,7 @@ fn main() -> ExitCode {
     run_if_child("example", |_| udp::main());
     run_tests!([
         test("the_sum_survives_kills_snapshots_and_a_replaced_member", the_sum_survives),
+        test("a_cluster_recovers_from_bursts_on_all_nodes", bursts),
         test("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", corrupt_wals),
         test("a_message_for_another_id_is_dropped", reused_address),
     ])
@@ -46,6 +47,10 @@ impl Node {
     /// Types a command and returns its outcome.
     fn ask(&mut self, command: &str) -> String {
         self.process.send(command);
+        self.outcome()
+    }
+
+    fn outcome(&mut self) -> String {
         loop {
             let line = self.process.line();
             if !line.starts_with("voters") {
@@ -105,6 +110,36 @@ fn the_sum_survives() {
     assert!((sum..sum + 10).contains(&three.read()));
     assert!(four.ask("add x").starts_with("rejected"));
     assert!(four.count_to(sum + 20) >= sum + 20);
+}
+
+/// No caller waits for an outcome, so windows and logs fill up.
+fn bursts() {
+    const BURST: i64 = 1_000;
+
+    let directory = tempfile::tempdir().unwrap();
+    let addresses = free_udp_addresses::<3>();
+    let initial = addresses.join(",");
+    let start = |id: usize| Node::start(directory.path(), &[&id.to_string(), &addresses[id - 1], &initial]);
+    let mut nodes = [1, 2, 3].map(start);
+    let before = nodes[0].count_to(10);
+
+    for node in &mut nodes {
+        for _ in 0..BURST {
+            node.process.send("1");
+        }
+    }
+    let mut acknowledged = 0;
+    for node in &mut nodes {
+        for _ in 0..BURST {
+            acknowledged += i64::from(node.outcome().starts_with("sum"));
+        }
+    }
+
+    let after = nodes[0].read();
+    assert!(acknowledged > 0 && after >= before + acknowledged, "{before} + {acknowledged} > {after}");
+    for (node, more) in nodes.iter_mut().zip([10, 20, 30]) {
+        assert!(node.count_to(after + more) >= after + more);
+    }
 }
 
 /// Node 3 has the address of node 2. The test plays node 1.

@@ -62,7 +62,6 @@ struct Row {
 /// Asserts that no figure is more than 10 % above that in the table at `path`, which is relative to the
 /// package. The quick tier measures only the first row.
 #[track_caller]
-#[expect(clippy::disallowed_methods, reason = "the caller of `cargo test` may ask for a new table")]
 #[expect(clippy::print_stdout, reason = "this is the output of a test")]
 pub fn assert_baseline<W: Workload>(path: &str) {
     let records = env::var_os("OVERLOAD_RECORD").is_some();
