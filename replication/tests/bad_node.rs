@@ -11,7 +11,7 @@ use quorate_sim::{
 };
 
 use crate::{
-    lab::nobody,
+    lab::{nobody, put},
     links::{LATE, Quorums, after_outage, catch_up, wan},
 };
 
@@ -144,7 +144,12 @@ pub(crate) fn a_transfer_leaves_a_sender_that_becomes_slow() {
 pub(crate) fn a_returning_node_serves_quorum_writes_although_the_third_is_slow() {
     let scenario = Scenario { payload: 10_000, ..wan(1_000.0, 2) };
     let mut cluster = after_outage(scenario, 4);
+    cluster.lab.crash(LATE);
+    cluster.lab.submit(IDS[1], put("small", Some("value"), Copies::One, &nobody()));
+    cluster.run(SECOND);
+
     cluster.reconfigure(IDS[1], wan(5.0, 1));
+    cluster.start_node(LATE);
     cluster.offer(100.0, 8 * SECOND);
     cluster.run(SECOND / 10);
     assert_eq!(cluster.failures(), 0);

@@ -229,3 +229,17 @@ pub(crate) fn a_short_gap_is_downloaded_once() {
     cluster.loses = |_, _, _| false;
     assert_catches_up(&mut cluster, false, SECOND, missed * 5 / 4);
 }
+
+#[test]
+pub(crate) fn a_returning_node_prefers_the_author_of_steady_writes() {
+    let mut cluster = Cluster::<Quorums>::start(wan(50.0, 20));
+    cluster.reconfigure_link(IDS[1], LATE, wan(50.0, 2));
+    cluster.lab.crash(LATE);
+    cluster.offer(60.0, 2 * SECOND);
+    cluster.run(SECOND / 10);
+
+    cluster.start_node(LATE);
+    cluster.run(SECOND / 20);
+    cluster.offer(60.0, 3 * SECOND);
+    assert!(cluster.cost() < 1.1, "each write was sent {} times", cluster.cost());
+}

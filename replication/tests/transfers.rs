@@ -346,6 +346,7 @@ pub(crate) fn a_node_stops_fetching_writes_that_no_longer_exist() {
     lab.pass();
     lab.deliver(|envelope| envelope.to == 2);
     lab.wipe(1);
+    lab.work(Duration::from_millis(100));
 
     for _ in 0..10 {
         lab.deliver(|envelope| envelope.to == 1);

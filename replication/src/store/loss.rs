@@ -49,7 +49,7 @@ impl Store {
         }
         self.request_lost_chunks(now, out);
         if self.download.is_none() {
-            if let Some(slot) = self.choose_sender() {
+            if let Some(slot) = self.choose_sender(now) {
                 self.start_download(now, slot, out);
             }
         }
@@ -68,10 +68,23 @@ impl Store {
         CHECK_EVERY.min(self.config.compare_every)
     }
 
-    /// Of the peers that could send a transfer, the one whose inbox has waited longest.
-    fn choose_sender(&self) -> Option<usize> {
-        let senders = self.peers.iter().enumerate().filter(|(_, peer)| peer.offers_transfer());
+    /// Of the peers that could send a transfer, the one whose inbox has waited longest. An author of the missing
+    /// writes has a head start, because it pauses its pushes during its transfer, and so sends nothing twice.
+    fn choose_sender(&self, now: Time) -> Option<usize> {
+        let is_eligible = |peer: &Peer| {
+            let mut writes = peer.known.iter();
+            let is_author = writes.any(|last| last.actor.node == peer.id && !self.issued.contains(last));
+            let has_waited = peer.inbox.waits_since().is_some_and(|at| now.since(at) >= self.check_every());
+            is_author || has_waited || self.is_urgent(peer)
+        };
+        let senders =
+            self.peers.iter().enumerate().filter(|(_, peer)| peer.offers_transfer() && is_eligible(peer));
         senders.min_by_key(|(_, peer)| peer.inbox.waits_since()).map(|(slot, _)| slot)
+    }
+
+    /// Whether a command on either node may be waiting for the writes that a peer has reported.
+    fn is_urgent(&self, peer: &Peer) -> bool {
+        !self.requests.is_empty() || peer.inbox.wants_ack()
     }
 
     fn request_pushes(&mut self, now: Time, slot: usize, out: &mut OutboxOf<Self>) {
@@ -90,13 +103,14 @@ impl Store {
         }
 
         let check_every = self.check_every();
+        let is_urgent = self.is_urgent(&self.peers[slot]);
         let peer = &mut self.peers[slot];
         let (own, mut relayed): (Vec<_>, Vec<_>) =
             gaps.into_iter().partition(|gap| gap.origin.node == peer.id);
 
-        // If no command waits on either node, the author gets its chance as long as its writes keep arriving.
+        // If no command waits, the author gets its chance as long as its writes keep arriving.
         let mut relay_after = Duration::ZERO;
-        if self.requests.is_empty() && !peer.inbox.wants_ack() && !peer.relayed_gaps.is_useful() {
+        if !is_urgent && !peer.relayed_gaps.is_useful() {
             relay_after = check_every;
             for gap in &mut relayed {
                 gap.last = gap.after + 1;

@@ -20,8 +20,8 @@ use crate::clock::{Clock, Origin};
 
 const FIRST_WINDOW: usize = 1 << 20;
 const WINDOW_AFTER_LOSS: usize = 256 << 10;
-/// For a peer that asks again before it has acknowledged anything. Version 0.1.3 does so whenever a probe overtakes
-/// the chunks, and whole windows would congest the link permanently.
+/// For a peer that asks again before it has acknowledged anything. Version 0.1.3 does so whenever a probe
+/// overtakes the chunks, and whole windows would congest the link permanently.
 const WINDOW_AFTER_SILENCE: usize = 1;
 const TARGET_LATENCY: Duration = Duration::from_millis(250);
 
