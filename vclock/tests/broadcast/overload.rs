@@ -160,9 +160,36 @@ pub(crate) fn a_burst_does_not_overflow_the_send_queue() {
     burst(&mut cluster, 100);
     cluster.run(5 * SECOND);
     assert_all_delivered(&cluster, 1.01);
+}
 
-    let receiver = cluster.lab.node(RECEIVER).expect("it runs");
-    assert_eq!(receiver.status().counters.wants, 0, "what waits for the window is not lost");
+#[test]
+pub(crate) fn digests_omit_what_waits_for_the_send_window() {
+    let mut lab = Lab::new();
+    for id in IDS {
+        Causal::default().start(&mut lab, id);
+    }
+    lab.run(SECOND);
+
+    lab.lose(|_, _, _| true);
+    let payload = Bytes::from(vec![7; 1_000_000]);
+    for _ in 0..20 {
+        lab.submit(SENDER, Command::Broadcast(payload.clone()));
+    }
+    lab.run(SECOND / 5);
+
+    let mut sent = 0;
+    let mut announced = 0;
+    for (.., message) in lab.lost().into_iter().filter(|(_, to, _)| *to == RECEIVER) {
+        match message {
+            Message::Data { entries } => sent += entries.len() as u64,
+            Message::Digest { delivered, .. } => {
+                announced = delivered.iter().map(|dot| dot.counter.get()).sum();
+            }
+            Message::Snapshot { .. } => {}
+        }
+    }
+    assert!(sent < 20);
+    assert_eq!(announced, sent);
 }
 
 #[test]
