@@ -8,7 +8,7 @@ use quorate_sim::overload::{
     Cluster, Ended, IDS, Limits, Scenario, Transport, Workload, assert_recovers, mean_latency_with_loss,
     scenarios,
 };
-use quorate_txn::commit::{Command, Commit, Config, Event, Outcome, Vote};
+use quorate_txn::commit::{Body, Command, Commit, Config, Event, Outcome, Vote};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// The bytes of a payload that needs no lock.
@@ -131,4 +131,22 @@ pub(crate) fn inquiries_cause_few_copies_with_one_stream_per_message() {
 
     assert_eq!(cluster.failures(), 0);
     assert!(cluster.cost() < 1.1, "{}", cluster.cost());
+}
+
+/// The participant would pass it back. A coordinator that has restarted meanwhile would respond with a presumed
+/// abort, although the participant decides.
+#[test]
+pub(crate) fn the_only_participant_gets_no_inquiry() {
+    let [coordinator, participant, _] = IDS;
+    let mut lab = Lab::<Commit>::new();
+    lab.start(coordinator, Config::new(coordinator)).expect("the defaults are valid");
+    lab.lose(|_, _, _| true);
+    for _ in 0..2 {
+        lab.submit(coordinator, Command::Begin { shares: vec![(participant, vec![7; 100_000].into())] });
+    }
+    lab.run(3 * SECOND);
+
+    let sent = lab.lost();
+    assert!(sent.len() > 2, "nothing was retransmitted");
+    assert!(sent.iter().all(|(_, _, message)| message.body != Body::Ask));
 }

@@ -95,12 +95,16 @@ impl Commit {
     /// Sends these participants an inquiry, with exponential backoff.
     fn ask_whether_received(&mut self, number: u64, nodes: &[NodeId], out: &mut OutboxOf<Self>) {
         let Some(entry) = self.undecided.get_mut(&number) else { return };
-        if nodes.is_empty() {
+
+        // After a restart, this node would answer the returning inquiry with a presumed abort. That is wrong if
+        // the only participant decides.
+        let is_one_phase = entry.shares.len() == 1;
+        if nodes.is_empty() || is_one_phase {
             return;
         }
 
-        entry.held_back = entry.held_back.saturating_add(1);
-        if !entry.held_back.is_power_of_two() {
+        entry.times_held_back = entry.times_held_back.saturating_add(1);
+        if !entry.times_held_back.is_power_of_two() {
             return;
         }
 
@@ -121,7 +125,7 @@ impl Commit {
         let Some(link) = self.links.get_mut(&from) else { return };
 
         let is_recent = now.since(entry.sent[position].last()) < self.config.resend_after;
-        if entry.held_back == 0 || is_recent || now < link.busy_until {
+        if entry.times_held_back == 0 || is_recent || now < link.busy_until {
             return;
         }
 

@@ -36,7 +36,7 @@ impl Commit {
         self.schedule_inquiry(now, txn, retries);
     }
 
-    /// Handles the inquiry of an in-doubt participant.
+    /// Handles the inquiry of an in-doubt participant, or of a coordinator that waits for a vote.
     pub(super) fn on_inquiry(&mut self, from: NodeId, txn: Txn, out: &mut OutboxOf<Self>) {
         let is_own = txn.node == self.config.id;
         let outcome = if is_own { self.outcome_of(txn.number) } else { self.known_outcome(txn) };
