@@ -110,6 +110,8 @@ pub(crate) fn a_transfer_to_a_node_that_has_just_failed_is_a_failure() {
     cluster.kill(down);
     let tag = cluster.ask(leader, Command::TransferLeadership(Some(down)));
     assert_eq!(outcome(&mut cluster, tag), Err(Failure::TransferTimedOut));
+
+    let leader = cluster.leader().unwrap();
     let again = execute(&mut cluster, leader, Command::TransferLeadership(Some(down)));
     assert_eq!(again, Err(Failure::Refused(Refusal::Unreachable { node: down })));
 }

@@ -107,6 +107,7 @@ fn transactions_follow_the_same_clock() {
     let mut town = Town::new();
     town.wall_ms += DAY_MS;
     town.write(1, Operation::Tick);
+    town.pass(100); // the followers apply it with the next heartbeat
     town.wall_ms -= DAY_MS;
     // Whichever node leads, it gets the time now and then.
     for node in [1, 2, 3] {
