@@ -40,15 +40,17 @@ pub(crate) fn earlier_trouble_does_not_delay_the_retransmission_of_a_forwarded_w
 }
 
 #[test]
-pub(crate) fn a_follower_that_was_unresponsive_is_sent_a_whole_window() {
-    let latency = repair::catch_up_after_outage::<Proposals>(1_000 * MILLI);
-    assert!(latency < 250 * MILLI, "{latency:?}");
+pub(crate) fn a_lost_window_is_repaired_in_two_steps() {
+    for outage in [200, 1_000] {
+        let latency = repair::catch_up_after_outage::<Proposals>(outage * MILLI);
+        assert!(latency < 600 * MILLI, "{latency:?} after {outage} ms");
+    }
 }
 
 #[test]
-pub(crate) fn retransmissions_grow_while_the_gap_continues() {
-    let latency = repair::catch_up_after_outage::<Proposals>(100 * MILLI);
-    assert!(latency < 800 * MILLI, "{latency:?}");
+pub(crate) fn frequent_losses_are_repaired_together() {
+    let latency = repair::latency_with_frequent_loss::<Proposals>();
+    assert!(latency < 350 * MILLI, "{latency:?}");
 }
 
 #[test]

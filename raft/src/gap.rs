@@ -29,7 +29,13 @@ impl Raft {
             return;
         }
 
+        let is_blocked = self.ignores_entries();
         let State::Follower(following) = &mut self.state else { return };
+        if is_blocked && following.verified == self.log.last_index() {
+            self.acknowledge(from, out); // a report would only make the leader back off
+            return;
+        }
+
         following.early.keep(now, prev, entries.0, committed, self.config.inflight_bytes_max);
         if following.early.report(now, self.config.heartbeat).is_some() {
             self.reject(from, prev, out);
@@ -37,6 +43,13 @@ impl Raft {
             self.acknowledge(from, out); // it confirms the leader
             self.schedule_gap_report();
         }
+    }
+
+    /// Whether the next append would be ignored, like the last one.
+    fn ignores_entries(&self) -> bool {
+        let rejected = self.capacity.rejected();
+        let is_full = rejected > 0 && self.is_too_full(self.log.last_index(), rejected);
+        is_full || self.delivered < self.long_replay_upto
     }
 
     /// An append of this size has extended a log with a gap. Accepts the early appends that the log has reached,

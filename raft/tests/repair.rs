@@ -40,15 +40,17 @@ pub(crate) fn earlier_trouble_does_not_delay_the_retransmission_of_a_forwarded_w
 }
 
 #[test]
-pub(crate) fn a_follower_that_was_unresponsive_is_sent_a_whole_window() {
-    let latency = repair::catch_up_after_outage::<Proposals>(1_000 * MILLI);
-    assert!(latency < 480 * MILLI, "{latency:?}");
+pub(crate) fn a_lost_window_is_repaired_in_two_steps() {
+    for outage in [200, 1_000] {
+        let latency = repair::catch_up_after_outage::<Proposals>(outage * MILLI);
+        assert!(latency < 750 * MILLI, "{latency:?} after {outage} ms");
+    }
 }
 
 #[test]
-pub(crate) fn retransmissions_grow_while_the_gap_continues() {
-    let latency = repair::catch_up_after_outage::<Proposals>(100 * MILLI);
-    assert!(latency < 800 * MILLI, "{latency:?}");
+pub(crate) fn frequent_losses_are_repaired_together() {
+    let latency = repair::latency_with_frequent_loss::<Proposals>();
+    assert!(latency < 350 * MILLI, "{latency:?}");
 }
 
 #[test]
@@ -67,4 +69,22 @@ pub(crate) fn a_lost_first_chunk_costs_one_chunk() {
 
     assert_eq!(cluster.progress().min(), cluster.progress().max());
     assert!(cluster.bytes_sent < 11_000_000, "{} bytes for 10 MB", cluster.bytes_sent);
+}
+
+/// At one chunk for each two heartbeats, it would take four seconds.
+#[test]
+pub(crate) fn retransmissions_grow_if_a_window_of_chunks_is_lost() {
+    let mut cluster = after_compaction::<Proposals>(Scenario::lan(1_000.0, 100_000));
+    cluster.forget_calls();
+    while cluster.bytes_sent < 100_000 {
+        cluster.run(MILLI);
+    }
+
+    cluster.loses = |_, _, bytes| bytes > 100_000;
+    cluster.run(20 * MILLI);
+    assert!(cluster.bytes_sent > 10_000_000, "all chunks were sent");
+
+    cluster.loses = |_, _, _| false;
+    cluster.run(1_500 * MILLI);
+    assert_eq!(cluster.progress().min(), cluster.progress().max());
 }

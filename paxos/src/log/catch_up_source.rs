@@ -41,6 +41,10 @@ struct Transfer {
 }
 
 impl Transfer {
+    fn new(to: NodeId, snapshot: Snapshot) -> Self {
+        Self { to, snapshot, sent: 0..0, repair: Repair::default() }
+    }
+
     /// The chunks to send to a receiver that holds this many.
     ///
     /// It repeats its request while it waits for chunks that may only be queued or late, and keeps those that
@@ -162,12 +166,10 @@ impl Log {
             Some(_) | None => None,
         };
         let Some(latest) = &self.snapshot else { return };
-        let mut transfer = match self.serving.end_transfer(to) {
-            Some(begun) if held_of(&begun.snapshot).is_some() || begun.snapshot.last == latest.last => begun,
-            Some(_) | None => {
-                Transfer { to, snapshot: latest.clone(), sent: 0..0, repair: Repair::default() }
-            }
-        };
+        let continues =
+            |begun: &Transfer| held_of(&begun.snapshot).is_some() || begun.snapshot.last == latest.last;
+        let begun = self.serving.end_transfer(to).filter(continues);
+        let mut transfer = begun.unwrap_or_else(|| Transfer::new(to, latest.clone()));
 
         let last = transfer.snapshot.last;
         let parts = transfer.snapshot.count();

@@ -21,13 +21,20 @@ impl Log {
         committed: Index,
         out: &mut OutboxOf<Self>,
     ) {
-        // A snapshot transfer has its own timer.
-        if prev.index <= self.slots.last_index() || self.partial.is_some() {
+        // A snapshot transfer has its own timer, and its sender must hear that the snapshot is being written.
+        let receives_snapshot = self.partial.is_some() || self.is_installing();
+        if prev.index <= self.slots.last_index() || receives_snapshot {
             self.fetch(now, from, out);
             return;
         }
 
+        let is_blocked = self.is_too_full() && self.capacity.rejected() > 0;
         let State::Follower(following) = &mut self.state else { return };
+        if is_blocked && following.matched == self.slots.last_index() {
+            self.acknowledge(from, out); // a report would only make the leader back off
+            return;
+        }
+
         following.early.keep(now, prev, entries.0, committed, self.config.inflight_bytes_max);
         if following.early.report(now, self.config.heartbeat).is_some() {
             self.fetch(now, from, out);

@@ -150,3 +150,36 @@ pub fn the_early_accepts_of_a_past_leader_are_dropped() {
     assert_eq!(lab.status(id(1)).last.index, Index(2));
     assert_eq!(lab.status(id(1)).committed, Index(2));
 }
+
+/// The leader would resend in vain, and back off.
+#[test]
+pub fn a_full_log_fetches_nothing() {
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_bytes_max = 2 << 20);
+    lab.pass(ELECTION / 100);
+    lab.net.lose(|_, _, _| true);
+
+    let leader = ballot(5, 2);
+    let entry = Entry { ballot: leader, payload: Payload::Data(vec![7; 1_000_000].into()) };
+    for index in 0..10 {
+        let prev = if index == 0 { LogId::ZERO } else { LogId { ballot: leader, index: Index(index) } };
+        let entries = Entries::from(vec![entry.clone()]);
+        receive(&mut lab, 2, leader, 0, Body::Accept { prev, entries, found: Index::ZERO });
+    }
+    lab.pass(ELECTION / 10);
+
+    assert_eq!(lab.status(id(1)).last.index, Index(5));
+    assert!(!lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Fetch { .. })));
+}
+
+#[test]
+pub fn forwarding_works_with_an_endless_election_timeout() {
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.election_timeout = core::time::Duration::MAX);
+    lab.pass(ELECTION / 100);
+    follow(&mut lab);
+
+    for _ in 0..2 {
+        let tag = lab.net.submit(id(1), Command::Propose(vec![7; 100_000].into()));
+        lab.pass(20 * ELECTION);
+        assert_eq!(outcome(&lab, id(1), tag), Some("unknown"));
+    }
+}

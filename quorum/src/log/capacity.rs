@@ -93,6 +93,11 @@ impl Capacity {
         self.rejected = self.rejected.max(bytes);
     }
 
+    /// The size of the largest proposal or batch that was rejected since the last compaction.
+    pub const fn rejected(&self) -> usize {
+        self.rejected
+    }
+
     /// Notes that `bytes` of entries were delivered to the application.
     #[inline]
     pub fn on_delivered(&mut self, bytes: usize) {

@@ -17,8 +17,6 @@ use super::{LogEntry, LogIndex, batch::Batch};
 const JITTER_DIVISOR: u32 = 5;
 /// By how many heartbeat intervals a large append may be late on a link whose messages share its rate.
 const SHARED_LINK_HEARTBEATS: u32 = 16;
-/// A smaller append is cheaper to send twice than to wait for.
-const LARGE_BYTES: usize = 8 << 10;
 
 /// The appends of the current leader that lie beyond the end of the log, and when to report that gap.
 ///
@@ -65,8 +63,8 @@ enum Order {
     Unknown,
     /// In the order in which they were sent, except for jitter.
     BySending,
-    /// Smaller messages have overtaken one of this size, as they do if each has a stream or a connection of its own.
-    BySize(usize),
+    /// Small messages overtake large ones, as they do if each has a stream or a connection of its own.
+    BySize,
 }
 
 impl<E: LogEntry> Early<E> {
@@ -83,13 +81,15 @@ impl<E: LogEntry> Early<E> {
             self.gap = Some(Gap { evidence: arrival.clone(), is_reported: false });
         }
 
-        if matches!(self.order, Order::BySize(late) if entries.bytes_bound() >= late) {
-            self.order = Order::BySending; // its size does not explain why it is early
+        // A leader that is looking for the end of this log will send these entries again.
+        if self.order == Order::Unknown || self.bytes >= bytes_max {
+            return;
         }
 
-        // A leader that is looking for the end of this log will send these entries again.
-        let is_new = !entries.is_empty() && !self.appends.contains_key(&prev_index);
-        if is_new && self.order != Order::Unknown && self.bytes < bytes_max {
+        // A retransmission may join several appends.
+        let kept = self.appends.get(&prev_index).map(|kept| &kept.entries);
+        if entries.count() > kept.map_or(0, Batch::count) {
+            self.bytes -= kept.map_or(0, Batch::bytes_bound);
             self.bytes += entries.bytes_bound();
             self.appends.insert(prev_index, Kept { arrival, entries });
         }
@@ -102,13 +102,14 @@ impl<E: LogEntry> Early<E> {
         if gap.is_reported { None } else { Some(gap.evidence.at + self.patience(heartbeat)) }
     }
 
-    /// If the gap is overdue, counts it as reported, and returns an entry that the log lacks.
+    /// If the gap is overdue, counts it as reported, and returns an entry that the log lacks. It stays overdue.
     pub fn report(&mut self, now: Time, heartbeat: Duration) -> Option<E::Id> {
-        if self.due_at(heartbeat).is_some_and(|due_at| now < due_at) {
+        let patience = self.patience(heartbeat);
+        let gap = self.gap.as_mut()?;
+        if !gap.is_reported && now < gap.evidence.at + patience {
             return None;
         }
 
-        let gap = self.gap.as_mut()?;
         gap.is_reported = true;
         Some(E::id(gap.evidence.prev_term, gap.evidence.prev_index))
     }
@@ -125,15 +126,16 @@ impl<E: LogEntry> Early<E> {
 
     /// A missing append of this size and with this commit index has extended the log.
     ///
-    /// It was only late if it has come before the report of the gap, or if its commit index shows that it is older
-    /// than what has overtaken it. Any other may be a retransmission.
+    /// A retransmission never has a lower commit index than an earlier message. So a lower one proves that the
+    /// append was only late, and if the gap has been reported, by more than jitter explains.
     pub fn on_filled(&mut self, bytes: usize, committed: E::Index) {
         let Some(gap) = self.gap.take() else { return };
-        let was_late = !gap.is_reported || committed < gap.evidence.committed;
+        let was_late = match self.order {
+            Order::BySize => committed <= gap.evidence.committed,
+            Order::BySending | Order::Unknown => committed < gap.evidence.committed && gap.is_reported,
+        };
         let is_largest = self.appends.values().all(|kept| kept.entries.bytes_bound() < bytes);
-
-        let is_by_size = was_late && is_largest && bytes >= LARGE_BYTES;
-        self.order = if is_by_size { Order::BySize(bytes) } else { Order::BySending };
+        self.order = if was_late && is_largest { Order::BySize } else { Order::BySending };
     }
 
     /// Takes the next append that a log which ends at `last` has reached.
@@ -165,7 +167,7 @@ impl<E: LogEntry> Early<E> {
         match self.order {
             Order::Unknown => Duration::ZERO,
             Order::BySending => heartbeat / JITTER_DIVISOR,
-            Order::BySize(_) => heartbeat.saturating_mul(SHARED_LINK_HEARTBEATS),
+            Order::BySize => heartbeat.saturating_mul(SHARED_LINK_HEARTBEATS),
         }
     }
 }

@@ -9,7 +9,7 @@ use quorate_machine::{Queue, Time};
 
 use super::{
     LogIndex,
-    repair::{Repair, Unacknowledged},
+    repair::{Load, Repair, Unacknowledged},
 };
 
 /// The unacknowledged appends, in order and without gaps.
@@ -85,13 +85,17 @@ impl<I: LogIndex> Inflight<I> {
         }
     }
 
-    /// The follower lacks the entry after `after`, which is in flight.
-    pub fn on_gap(&mut self, now: Time, after: I, heartbeat: Duration) {
+    /// The follower lacks the entry after `after`, which is in flight. The window has `bytes_max`.
+    pub fn on_gap(&mut self, now: Time, after: I, bytes_max: usize, heartbeat: Duration) {
+        // If the follower has kept nothing, as after an outage, no copy is needless.
+        let is_light = self.bytes < bytes_max / 4 * 3 || self.repair.is_continued_at(after.get());
+        let load = if is_light { Load::Light } else { Load::Heavy };
+
         let first = self.appends.partition_point(|append| append.last <= after);
         let missing = self.appends[first..].iter();
         let missing = missing.map(|append| Unacknowledged { upto: append.last.get(), bytes: append.bytes });
 
-        if let Some(upto) = self.repair.on_gap(now, after.get(), missing, heartbeat) {
+        if let Some(upto) = self.repair.on_gap(now, after.get(), missing, load, heartbeat) {
             self.lost = Some(Lost { after, upto: I::new(upto) });
         }
     }

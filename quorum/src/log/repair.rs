@@ -1,7 +1,8 @@
 //! How much a sender retransmits when a receiver reports a gap, in a log or in the chunks of a snapshot.
 //!
-//! The receiver keeps what has arrived behind the gap, so the sender begins with one message. It sends more only if
-//! the gap turns out to be longer. So a needless report costs little, however much is in flight.
+//! The receiver keeps what has arrived behind the gap, so the sender begins with one message. A needless report
+//! then costs little, however much is in flight. But a receiver reports one gap per round trip, so the sender
+//! resends more if the next one follows soon.
 
 use core::{
     hash::{Hash, Hasher},
@@ -11,10 +12,13 @@ use core::{
 
 use quorate_machine::{Time, pacer::time_for_copy};
 
-/// The first retransmission has up to this size, or one message. That repairs nearby gaps too, and cannot fill a link.
+/// The first retransmission has up to this size, or one message. That repairs nearby gaps too, and cannot fill a
+/// link.
 const FIRST_BYTES: usize = 64 << 10;
 /// By what factor retransmissions grow while the receiver has nothing behind them.
 const GROWTH: usize = 4;
+/// A copy that has its effect within so many heartbeat intervals has not waited in a long queue.
+const PROMPT_HEARTBEATS: u32 = 8;
 /// The longest wait between two copies, in heartbeat intervals.
 const HEARTBEATS_MAX: u32 = 32;
 
@@ -29,8 +33,12 @@ struct Resent {
     upto: u64,
     bytes: usize,
     at: Time,
-    /// For so long, reports of a gap among them are ignored: they may be older than this copy.
+    /// Until then, reports of the same gap are ignored: they may be older than the copy.
+    quiet_until: Time,
+    /// The length of that wait.
     wait: Duration,
+    /// The highest `upto` so far.
+    furthest: u64,
 }
 
 /// A message that was sent, and is not acknowledged.
@@ -42,6 +50,15 @@ pub struct Unacknowledged {
     pub bytes: usize,
 }
 
+/// How busy the sender keeps its link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Load {
+    /// The link has capacity to spare.
+    Light,
+    /// Needless copies may delay what waits for the window.
+    Heavy,
+}
+
 impl Repair {
     /// The receiver lacks the position after `after`. `messages` begins with the one that has it.
     ///
@@ -51,29 +68,17 @@ impl Repair {
         now: Time,
         after: u64,
         messages: impl Iterator<Item = Unacknowledged>,
+        load: Load,
         heartbeat: Duration,
     ) -> Option<u64> {
-        let mut bytes_max = FIRST_BYTES;
-        let mut wait = heartbeat;
-        if let Some(before) = self.0 {
-            if (before.after..before.upto).contains(&after) && now < before.at + before.wait {
-                return None;
-            }
-
-            if after == before.after {
-                wait = before.wait;
-            } else if after == before.upto {
-                bytes_max = bytes_max.max(before.bytes.saturating_mul(GROWTH));
-            }
+        if let Some(before) = self.0.as_mut().filter(|before| before.after == after) {
+            return before.repeat(now, messages, heartbeat);
         }
 
-        let Unacknowledged { upto, bytes } = join(messages, bytes_max)?;
-
-        // Copies of one message back off until they cannot fill a link. So small ones do not back off.
-        let wait_max = time_for_copy(bytes).clamp(heartbeat, heartbeat.saturating_mul(HEARTBEATS_MAX));
-        let wait = wait.saturating_mul(2).min(wait_max);
-
-        self.0 = Some(Resent { after, upto, bytes, at: now, wait });
+        let Unacknowledged { upto, bytes } = join(messages, self.bytes_max(now, after, load, heartbeat))?;
+        let wait = backoff(heartbeat, bytes, heartbeat);
+        let furthest = self.0.map_or(upto, |before| before.furthest.max(upto));
+        self.0 = Some(Resent { after, upto, bytes, at: now, quiet_until: now + wait, wait, furthest });
         Some(upto)
     }
 
@@ -91,9 +96,63 @@ impl Repair {
             bytes: chunk.as_ref().len(),
         });
 
-        let upto = self.on_gap(now, first.into(), messages, heartbeat);
-        first..upto.and_then(|upto| u32::try_from(upto).ok()).unwrap_or(first)
+        let Some(upto) = self.on_gap(now, first.into(), messages, Load::Heavy, heartbeat) else {
+            return first..first;
+        };
+        first..u32::try_from(upto).unwrap_or(u32::MAX)
     }
+
+    /// Whether the receiver has had nothing behind the latest retransmission.
+    pub fn is_continued_at(&self, after: u64) -> bool {
+        self.0.is_some_and(|before| before.upto == after)
+    }
+
+    /// How much to retransmit for a new gap.
+    fn bytes_max(&self, now: Time, after: u64, load: Load, heartbeat: Duration) -> usize {
+        let Some(before) = self.0 else { return FIRST_BYTES };
+        let is_continued = self.is_continued_at(after);
+        if after < before.furthest && !is_continued {
+            return FIRST_BYTES; // a copy of it may still be on its way
+        }
+
+        let is_prompt = now.since(before.at) <= heartbeat.saturating_mul(PROMPT_HEARTBEATS);
+        if is_prompt && load == Load::Light {
+            usize::MAX
+        } else if is_continued {
+            before.bytes.saturating_mul(GROWTH).max(FIRST_BYTES)
+        } else {
+            FIRST_BYTES
+        }
+    }
+}
+
+impl Resent {
+    /// The same gap is reported again: the copy is lost too, or only late. If it was long, its first message is
+    /// enough to find out.
+    fn repeat(
+        &mut self,
+        now: Time,
+        messages: impl Iterator<Item = Unacknowledged>,
+        heartbeat: Duration,
+    ) -> Option<u64> {
+        if now < self.quiet_until {
+            return None;
+        }
+
+        let copy = join(messages, FIRST_BYTES)?;
+        self.upto = copy.upto;
+        self.bytes = copy.bytes;
+        self.wait = backoff(self.wait, copy.bytes, heartbeat);
+        self.quiet_until = now + self.wait;
+        Some(copy.upto)
+    }
+}
+
+/// Doubles the wait between two copies of this size, until they cannot fill a link. So it stays short for small
+/// ones.
+fn backoff(wait: Duration, bytes: usize, heartbeat: Duration) -> Duration {
+    let wait_max = time_for_copy(bytes).clamp(heartbeat, heartbeat.saturating_mul(HEARTBEATS_MAX));
+    wait.saturating_mul(2).min(wait_max)
 }
 
 /// The first of the messages, and as many more as fit into `bytes_max`.

@@ -71,3 +71,78 @@ pub(crate) fn early_appends_are_limited_in_bytes() {
     append(&mut lab, 2, at(2, 1));
     assert_eq!(lab.log(id(1)).len(), 12);
 }
+
+/// Feeds n1 an append of term 2, with one entry of this size unless that is zero. Returns whether n1 reports a
+/// gap within 10 ms.
+fn reports_gap(lab: &mut Lab, prev: u64, bytes: usize, committed: u64) -> bool {
+    let entry = Entry { term: Term(2), payload: Payload::Data(vec![7; bytes].into()) };
+    let entries = if bytes == 0 { Entries::new() } else { Entries::from_iter([entry]) };
+    let body = Body::Append { prev: at(2, prev), entries, committed: Index(committed), round: 0 };
+    lab.feed(id(1), Input::Receive { from: id(2), message: Message { term: Term(2), body } });
+    lab.sync(id(1));
+
+    lab.wait(id(1), Duration::from_millis(10));
+    !lab.intercept(|packet| matches!(packet.message.body, Body::Rejected { .. })).is_empty()
+}
+
+#[test]
+pub(crate) fn a_follower_waits_longer_while_heartbeats_overtake_large_appends() {
+    let mut lab = Lab::of_logs(&[&[], &[], &[]]);
+    append(&mut lab, 2, LogId::ZERO);
+    assert!(reports_gap(&mut lab, 2, 0, 1));
+    assert!(!reports_gap(&mut lab, 1, 100_000, 0), "its commit index shows that it is older");
+    assert!(!reports_gap(&mut lab, 3, 0, 1));
+    assert!(!reports_gap(&mut lab, 2, 100_000, 1));
+
+    assert!(!reports_gap(&mut lab, 3, 0, 1), "this heartbeat has overtaken nothing");
+    assert!(reports_gap(&mut lab, 4, 0, 1));
+}
+
+#[test]
+pub(crate) fn a_retransmission_does_not_make_a_follower_wait_longer() {
+    let mut lab = Lab::of_logs(&[&[], &[], &[]]);
+    append(&mut lab, 2, LogId::ZERO);
+    assert!(reports_gap(&mut lab, 2, 0, 1));
+    assert!(!reports_gap(&mut lab, 1, 100_000, 1));
+    assert!(reports_gap(&mut lab, 3, 0, 1));
+}
+
+#[test]
+pub(crate) fn jitter_does_not_make_a_follower_wait_longer() {
+    let mut lab = Lab::of_logs(&[&[], &[], &[]]);
+    append(&mut lab, 2, LogId::ZERO);
+    let body = Body::Append { prev: at(2, 2), entries: Entries::new(), committed: Index(1), round: 0 };
+    lab.feed(id(1), Input::Receive { from: id(2), message: Message { term: Term(2), body } });
+
+    assert!(!reports_gap(&mut lab, 1, 100_000, 0));
+    assert!(reports_gap(&mut lab, 3, 0, 1));
+}
+
+#[test]
+pub(crate) fn a_longer_copy_replaces_an_early_append() {
+    let mut lab = Lab::of_logs(&[&[], &[], &[]]);
+    append(&mut lab, 2, LogId::ZERO);
+    append(&mut lab, 2, at(2, 2));
+    let entries = Entries::from(vec![Entry { term: Term(2), payload: Payload::Noop }; 3]);
+    let body = Body::Append { prev: at(2, 2), entries, committed: Index::ZERO, round: 0 };
+    lab.feed(id(1), Input::Receive { from: id(2), message: Message { term: Term(2), body } });
+
+    append(&mut lab, 2, at(2, 1));
+    assert_eq!(lab.log(id(1)).len(), 5);
+}
+
+/// The leader would resend in vain, and back off.
+#[test]
+pub(crate) fn a_full_log_reports_its_gap_only_after_a_compaction() {
+    let mut lab = Lab::with(&[&[], &[], &[]], |config| config.log_bytes_max = 2 << 20);
+    append(&mut lab, 2, LogId::ZERO);
+    for prev in 1..=5 {
+        assert!(!reports_gap(&mut lab, prev, 1_000_000, prev));
+    }
+    assert_eq!(lab.log(id(1)).len(), 5);
+    assert!(!reports_gap(&mut lab, 6, 0, 5));
+
+    lab.compact(id(1), &["state"]);
+    lab.run();
+    assert!(reports_gap(&mut lab, 6, 0, 5));
+}

@@ -464,3 +464,22 @@ pub(crate) fn long_batches_are_delivered_one_by_one_up_to_the_commit_index() {
     assert_eq!(delivered, [(1, 40), (41, 40), (81, 35)]);
     assert_eq!(lab.applied(id(1)), commands[..115]);
 }
+
+/// Figure 2: `nextIndex` stays above `matchIndex`, even if an acknowledgement has overtaken a rejection.
+#[test]
+pub(crate) fn a_late_rejection_resends_nothing_that_is_acknowledged() {
+    let mut lab = Lab::of_logs(&[&[1, 1, 1], &[], &[1, 1, 1]]);
+    lab.isolate(id(2));
+    lab.elect(id(1));
+
+    let term = lab.status(id(1)).term;
+    let acknowledgement = Body::Appended { matched: Index(2), round: 0 };
+    let rejection = Body::Rejected { prev: Index(3), hint: at(0, 0), round: 0 };
+    for body in [acknowledgement, rejection] {
+        lab.feed(id(1), Input::Receive { from: id(2), message: Message { term, body } });
+    }
+    lab.flush(id(1));
+
+    let append = lab.intercept(carries_entries).pop().map(|packet| packet.message.body);
+    assert!(matches!(append, Some(Body::Append { prev, .. }) if prev == at(1, 2)), "{append:?}");
+}

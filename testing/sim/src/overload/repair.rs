@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use super::{Clients, Cluster, IDS, Scenario, Transport, Workload};
+use quorate_machine::Chance;
+
+use super::{Call, Clients, Cluster, IDS, Scenario, Transport, Workload};
 
 const MILLI: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
@@ -75,11 +77,27 @@ pub fn latency_with_one_loss_after_trouble<W: Workload>() -> Duration {
     cluster.calls[0].latency().unwrap_or(Duration::MAX)
 }
 
+/// The 99th percentile of 1,000 writes of 10 kB per second, with a round trip of 80 ms and a loss of 5 %. Each
+/// follower has several gaps per round trip.
+pub fn latency_with_frequent_loss<W: Workload>() -> Duration {
+    let lan = Scenario::lan(1_000.0, 10_000);
+    let mut cluster =
+        Cluster::<W>::start(Scenario { round_trip: 80 * MILLI, clients: Clients::OnLeader, ..lan });
+    cluster.loss = Chance::ppm(50_000);
+    cluster.offer(1_000.0, 3 * SECOND);
+    cluster.run(3 * SECOND);
+
+    let writes = cluster.calls.iter().filter(|call| call.is_write);
+    let mut latencies: Vec<_> = writes.map(Call::latency).map(|it| it.unwrap_or(Duration::MAX)).collect();
+    latencies.sort();
+    latencies[latencies.len() * 99 / 100]
+}
+
 /// How long a follower takes for the 8 MB that it has missed while it was down for this long. A round trip takes
-/// 80 ms, and a link takes 64 ms for that much.
+/// 150 ms, and a link takes 64 ms for that much.
 pub fn catch_up_after_outage<W: Workload>(duration: Duration) -> Duration {
     let lan = Scenario::lan(1_000.0, 50_000);
-    let scenario = Scenario { round_trip: 80 * MILLI, clients: Clients::OnLeader, ..lan };
+    let scenario = Scenario { round_trip: 150 * MILLI, clients: Clients::OnLeader, ..lan };
     let mut cluster = Cluster::<W>::start(scenario);
     let late = IDS[(cluster.leader() + 1) % IDS.len()];
     cluster.lab.crash(late);

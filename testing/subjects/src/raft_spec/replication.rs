@@ -16,9 +16,9 @@ impl InTerm {
     /// Whether early appends continue one that ends at `end`, without a gap, and the last of them ends at `last`.
     fn joins(&self, end: Index, last: Index) -> bool {
         let mut reached = end;
-        for (prev, end) in &self.early {
-            if *prev <= reached && *end <= last {
-                reached = reached.max(*end);
+        for (prev, upto) in &self.early {
+            if *prev <= reached && *upto <= last {
+                reached = reached.max(*upto);
             }
         }
         reached == last
