@@ -157,17 +157,15 @@ impl Deltas {
     }
 
     /// The deltas that cover an interval from its start, up to the first gap.
-    pub(crate) fn covering(&self, mut rest: Interval) -> impl Iterator<Item = &Entry> {
-        let entries = self.origins.get(&rest.origin).into_iter().flat_map(move |sequence| {
-            let first = sequence.entries.partition_point(|entry| entry.interval.last <= rest.after);
+    pub(crate) fn covering(&self, writes: Interval) -> impl Iterator<Item = &Entry> {
+        let first_gap = self.gaps(writes, 1).pop();
+        let covered_upto = first_gap.map_or(writes.last, |gap| gap.after);
+
+        let entries = self.origins.get(&writes.origin).into_iter().flat_map(move |sequence| {
+            let first = sequence.entries.partition_point(|entry| entry.interval.last <= writes.after);
             sequence.entries.range(first..)
         });
-
-        entries.take_while(move |entry| {
-            let is_next = entry.interval.after <= rest.after && rest.after < rest.last;
-            rest.after = entry.interval.last;
-            is_next
-        })
+        entries.take_while(move |entry| entry.interval.after < covered_upto)
     }
 
     fn runs(&self) -> impl Iterator<Item = &Interval> {

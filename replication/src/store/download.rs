@@ -174,7 +174,7 @@ impl Store {
             Some(earlier) if earlier.slot == slot => earlier.pace.clone(),
             Some(earlier) => {
                 // It must respond again before it is considered again.
-                self.peers[earlier.slot].needs_transfer = false;
+                self.peers[earlier.slot].resume_gap_requests();
                 earlier.pace.for_next_sender()
             }
             None => Pace::default(),
@@ -251,13 +251,31 @@ impl Store {
         }
         self.receive_buffered(out);
 
-        if let (Some(Resent { is_last: true, is_long, .. }), Some(download)) = (resent, &mut self.download) {
-            download.gaps.on_response(now, interval, is_useful);
-            if is_useful && is_long {
-                self.continue_download_from(now, slot, out);
-            }
+        if let Some(resent) = resent {
+            self.on_resent_chunk(now, resent, interval, is_useful, out);
         }
         self.finish_download(now, out);
+    }
+
+    /// Ends the request for a gap with the last chunk of its response. A long gap needs a new request for the rest.
+    fn on_resent_chunk(
+        &mut self,
+        now: Time,
+        resent: Resent,
+        chunk: Interval,
+        is_useful: bool,
+        out: &mut OutboxOf<Self>,
+    ) {
+        let Some(download) = &mut self.download else { return };
+        if !resent.is_last {
+            return;
+        }
+
+        download.gaps.on_response(now, chunk, is_useful);
+        if is_useful && resent.is_long {
+            let slot = download.slot;
+            self.continue_download_from(now, slot, out);
+        }
     }
 
     /// Whether a response to an earlier request fits into the transfer. It was taken for lost, but only overtaken.
@@ -280,18 +298,36 @@ impl Store {
         let from = self.peers[download.slot].id;
         let interval = download.interval_of(&chunk);
 
-        match &download.stage {
-            _ if self.issued.includes(&chunk.seen) => download.stage = Stage::Complete,
-            Stage::First if has_base_state => self.accept_chunk(now, chunk, out),
-            Stage::After(_) if has_base_state && chunk.part.is_none() => self.accept_chunk(now, chunk, out),
-            Stage::After(end) if end.is_continued_by(from, &chunk) => self.accept_chunk(now, chunk, out),
-            Stage::After(end) if chunk.since.as_ref() == Some(&end.upto) => download.stage = Stage::Broken,
-            _ if !interval.overlaps(rest) => {} // a duplicate
+        if self.issued.includes(&chunk.seen) {
+            download.stage = Stage::Complete;
+            return;
+        }
+
+        let is_next = match download.end() {
+            None => has_base_state,
+            Some(end) => (has_base_state && chunk.part.is_none()) || end.is_continued_by(from, &chunk),
+        };
+        if is_next {
+            self.accept_chunk(now, chunk, out);
+            return;
+        }
+
+        // A chunk that begins in the right place, and still does not fit, shows that the sender cannot continue.
+        if download.end().is_some_and(|end| chunk.since.as_ref() == Some(&end.upto)) {
+            download.stage = Stage::Broken;
+            return;
+        }
+        if !interval.overlaps(rest) {
+            return; // a duplicate
+        }
+
+        if interval.has_start_of(rest) {
             // The sender has cut its chunks at other places than in the response to an earlier request.
-            _ if interval.has_start_of(rest) => download.interrupt(download.slot),
-            _ if download.early.bytes() < window::LIMIT_MAX => download.early.insert(now, interval, chunk),
-            Stage::First | Stage::After(_) => self.counters.dropped += 1,
-            Stage::Interrupted(_) | Stage::Unanswered | Stage::Broken | Stage::Complete => {}
+            download.interrupt(download.slot);
+        } else if download.early.bytes() < window::LIMIT_MAX {
+            download.early.insert(now, interval, chunk);
+        } else {
+            self.counters.dropped += 1;
         }
     }
 
@@ -371,7 +407,7 @@ impl Store {
     fn end_download(&mut self) {
         self.download = None;
         for peer in &mut self.peers {
-            peer.needs_transfer = false;
+            peer.resume_gap_requests();
             peer.sample = None;
         }
     }

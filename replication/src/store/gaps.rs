@@ -73,24 +73,11 @@ impl GapRequests {
         round: u64,
     ) -> Vec<Interval> {
         self.open.retain(|request| gaps.iter().any(|gap| gap.overlaps(request.gap)));
-
-        // The response to a later probe shows that the link does not merely have a queue.
-        let unanswered = self.open.iter().filter(|request| request.round <= responded);
-        let unanswered: Vec<_> = unanswered.map(|request| request.gap).collect();
-        if !unanswered.is_empty() {
-            self.open.retain(|request| request.round > responded);
-            self.is_useful = false;
-            self.waiting.extend(unanswered);
-            self.waits_since = self.requested_at;
-        }
+        self.expire_unanswered(responded);
 
         let wanted = gaps.iter().filter_map(|gap| self.unrequested(*gap));
         let wanted: Vec<_> = wanted.take(GAPS_MAX - self.open.len()).collect();
-        self.waiting.retain(|waiting| wanted.iter().any(|gap| waiting.has_start_of(*gap)));
-        if self.waiting.is_empty() {
-            self.waiting.clone_from(&wanted);
-            self.waits_since = now;
-        }
+        self.update_waiting(now, &wanted);
 
         self.due = self.waits_since + self.backoff_at(now).max(wait_min);
         if self.waiting.is_empty() || now < self.due {
@@ -99,18 +86,46 @@ impl GapRequests {
 
         let (overdue, later): (Vec<_>, Vec<_>) =
             wanted.into_iter().partition(|gap| self.waiting.iter().any(|waiting| waiting.has_start_of(*gap)));
-        self.open.extend(overdue.iter().map(|gap| Request { gap: *gap, round, at: now }));
-        if self.timed.is_none_or(|timed| timed.round <= responded) {
-            self.timed = self.open.last().copied();
-        }
-        self.backoff = self.backoff_at(now).saturating_mul(2).clamp(BACKOFF_MIN, BACKOFF_MAX);
-        self.requested_at = now;
-        self.requested_in = round;
+        self.open_requests(now, &overdue, responded, round);
 
         self.waiting = later;
         self.waits_since = now;
         self.due = now + self.backoff.max(wait_min);
         overdue
+    }
+
+    /// Lets a gap wait again if the peer has responded to a later probe, which shows that the link does not
+    /// merely have a queue.
+    fn expire_unanswered(&mut self, responded: u64) {
+        for request in &self.open {
+            if request.round <= responded {
+                self.waiting.push(request.gap);
+                self.waits_since = self.requested_at;
+                self.is_useful = false;
+            }
+        }
+        self.open.retain(|request| request.round > responded);
+    }
+
+    /// Forgets the waiting gaps that are filled. If none is left, the wanted ones begin to wait.
+    fn update_waiting(&mut self, now: Time, wanted: &[Interval]) {
+        self.waiting.retain(|waiting| wanted.iter().any(|gap| waiting.has_start_of(*gap)));
+        if self.waiting.is_empty() {
+            self.waiting.extend_from_slice(wanted);
+            self.waits_since = now;
+        }
+    }
+
+    /// Notes that these gaps are requested in `round`, and doubles the backoff.
+    fn open_requests(&mut self, now: Time, gaps: &[Interval], responded: u64, round: u64) {
+        self.open.extend(gaps.iter().map(|gap| Request { gap: *gap, round, at: now }));
+        if self.timed.is_none_or(|timed| timed.round <= responded) {
+            self.timed = self.open.last().copied();
+        }
+
+        self.backoff = self.backoff_at(now).saturating_mul(2).clamp(BACKOFF_MIN, BACKOFF_MAX);
+        self.requested_at = now;
+        self.requested_in = round;
     }
 
     fn backoff_at(&self, now: Time) -> Duration {

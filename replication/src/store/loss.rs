@@ -88,42 +88,61 @@ impl Store {
     }
 
     fn request_pushes(&mut self, now: Time, slot: usize, out: &mut OutboxOf<Self>) {
-        let peer = &self.peers[slot];
+        let gaps = self.gaps_to_request(now, slot);
+        let id = self.peers[slot].id;
+        let (own, relayed): (Vec<_>, Vec<_>) = gaps.into_iter().partition(|gap| gap.origin.node == id);
+        self.request_own_pushes(now, slot, &own, out);
+        self.request_relayed_pushes(now, slot, relayed, out);
+    }
+
+    /// The gaps that a peer is to fill. Falls back to a transfer if its inbox waits although there are none.
+    fn gaps_to_request(&mut self, now: Time, slot: usize) -> Vec<Interval> {
+        let Some(state) = self.peers[slot].state_to_repair() else { return Vec::new() };
         let is_sender = self.download.as_ref().is_some_and(|download| download.slot == slot);
         // More writes would only pile up in front of such a disk.
         let is_disk_stuck = self.unsynced.front().is_some_and(|first| now.since(first.at) >= ACK_TIMEOUT);
-
-        let mut gaps = Vec::new();
-        if let Some(state) = peer.inbox.latest() {
-            if !peer.needs_transfer && !is_sender && !is_disk_stuck {
-                gaps = self.gaps_in(state);
-                // Without a gap, the early pushes wait for something that this peer has never mentioned.
-                self.peers[slot].needs_transfer = gaps.is_empty();
-            }
+        if is_sender || is_disk_stuck {
+            return Vec::new();
         }
 
-        let check_every = self.check_every();
-        let is_urgent = self.is_urgent(&self.peers[slot]);
-        let peer = &mut self.peers[slot];
-        let (own, mut relayed): (Vec<_>, Vec<_>) =
-            gaps.into_iter().partition(|gap| gap.origin.node == peer.id);
+        let gaps = self.gaps_in(state);
+        if gaps.is_empty() {
+            // The early pushes wait for something that this peer has never mentioned.
+            self.peers[slot].fall_back_to_transfer();
+        }
+        gaps
+    }
 
+    /// Requests writes from their author.
+    fn request_own_pushes(&mut self, now: Time, slot: usize, gaps: &[Interval], out: &mut OutboxOf<Self>) {
+        let peer = &mut self.peers[slot];
+        let overdue = peer.own_gaps.poll(now, gaps, Duration::ZERO, peer.responded, self.rounds.latest + 1);
+        let wants_all = peer.own_gaps.is_useful();
+        self.ask_for_gaps(slot, &overdue, wants_all, out);
+    }
+
+    /// Requests the writes of other nodes from a peer.
+    fn request_relayed_pushes(
+        &mut self,
+        now: Time,
+        slot: usize,
+        mut gaps: Vec<Interval>,
+        out: &mut OutboxOf<Self>,
+    ) {
         // If no command waits, the author gets its chance as long as its writes keep arriving.
-        let mut relay_after = Duration::ZERO;
-        if !is_urgent && !peer.relayed_gaps.is_useful() {
-            relay_after = check_every;
-            for gap in &mut relayed {
+        let peer = &self.peers[slot];
+        let mut wait_min = Duration::ZERO;
+        if !self.is_urgent(peer) && !peer.relayed_gaps.is_useful() {
+            wait_min = self.check_every();
+            for gap in &mut gaps {
                 gap.last = gap.after + 1;
             }
         }
 
-        let own = peer.own_gaps.poll(now, &own, Duration::ZERO, peer.responded, self.rounds.latest + 1);
-        self.ask_for_gaps(slot, &own, self.peers[slot].own_gaps.is_useful(), out);
-
         let peer = &mut self.peers[slot];
-        let relayed =
-            peer.relayed_gaps.poll(now, &relayed, relay_after, peer.responded, self.rounds.latest + 1);
-        self.ask_for_gaps(slot, &relayed, self.peers[slot].relayed_gaps.is_useful(), out);
+        let overdue = peer.relayed_gaps.poll(now, &gaps, wait_min, peer.responded, self.rounds.latest + 1);
+        let wants_all = peer.relayed_gaps.is_useful();
+        self.ask_for_gaps(slot, &overdue, wants_all, out);
     }
 
     /// The first writes of a state that have not arrived.
@@ -185,7 +204,7 @@ impl Store {
             if interval.origin.node == peer.id { &mut peer.own_gaps } else { &mut peer.relayed_gaps };
         requests.on_response(now, interval, is_useful);
         if is_useful && resent.is_long {
-            peer.needs_transfer = true;
+            peer.fall_back_to_transfer();
         }
     }
 
@@ -203,7 +222,7 @@ impl Store {
     ) {
         let peer = &mut self.peers[slot];
         if peer.own_gaps.has(request) || peer.relayed_gaps.has(request) {
-            peer.needs_transfer = true;
+            peer.fall_back_to_transfer();
             peer.own_gaps = GapRequests::default();
             peer.relayed_gaps = GapRequests::default();
         }

@@ -169,7 +169,7 @@ impl Store {
     fn include(&mut self, slot: usize, state: Clock, answered: u64) {
         let Some(peer) = self.peers.get_mut(slot) else { return };
         if peer.inbox.waits_since().is_none() {
-            peer.needs_transfer = false;
+            peer.resume_gap_requests();
         }
 
         let Some(&Unsynced { ticket, .. }) = self.unsynced.back() else {

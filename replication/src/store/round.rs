@@ -1,4 +1,13 @@
 //! The `round` of a request and its responses: the kind in the highest bits, and a number in the lowest.
+//!
+//! | round | bits 63–61 | 60 | 59 | 58 | 57 | 56 | 55–28 | 27–0 |
+//! |---|---|---|---|---|---|---|---|---|
+//! | one chunk | `000` | 0 | 0 | 0 | 0 | 0 | number, high bits | number, low bits |
+//! | probe | `100` | 0 | 0 | 0 | 0 | 0 | number, high bits | number, low bits |
+//! | transfer | `110` | 0 | 0 | 0 | 0 | 0 | number, high bits | number, low bits |
+//! | [`GapRequest`], and its rejection | `101` | 0 | 0 | 0 | 0 | `wants_all` | `writes` | number, low bits |
+//! | [`Resent`] push | `101` | 0 | `is_long` | `is_last` | 1 | 0 | 0 | 0 |
+//! | [`Resent`] chunk | `101` | 0 | `is_long` | `is_last` | 1 | 0 | transfer, high bits | transfer, low bits |
 
 use quorate_machine::Rng;
 

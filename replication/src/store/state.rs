@@ -149,7 +149,7 @@ pub(crate) struct Peer {
     /// The requests for the writes of other nodes, which are late or lost for other reasons.
     pub(crate) relayed_gaps: GapRequests,
     /// Whether requests for gaps cannot bring what its inbox waits for. That is assumed after a start.
-    pub(crate) needs_transfer: bool,
+    needs_transfer: bool,
     pub(crate) sample: Option<Sample>,
     pub(crate) unacked: Unacked,
     pub(crate) upload: Option<Upload>,
@@ -198,6 +198,21 @@ impl Peer {
     /// Whether it has writes that only a transfer can bring.
     pub(crate) fn offers_transfer(&self) -> bool {
         self.needs_transfer && self.inbox.waits_since().is_some()
+    }
+
+    /// The state whose gaps are requested from it; `None` if there is none, or only a transfer can bring it.
+    pub(crate) fn state_to_repair(&self) -> Option<&Clock> {
+        if self.needs_transfer { None } else { self.inbox.latest() }
+    }
+
+    /// Stops requesting gaps from it, and makes it a candidate for the next transfer.
+    pub(crate) const fn fall_back_to_transfer(&mut self) {
+        self.needs_transfer = true;
+    }
+
+    /// Requests gaps from it again. It offers no transfer until that has failed.
+    pub(crate) const fn resume_gap_requests(&mut self) {
+        self.needs_transfer = false;
     }
 
     pub(crate) fn new(id: NodeId) -> Self {
