@@ -1,7 +1,10 @@
 //! Nodes that have lost their disks, or start from the wrong one.
 
+use core::time::Duration;
+
+use bytes::Bytes;
 use quorate_machine::NodeId;
-use quorate_replication::store::{Copies, Message, RecoverError, Refusal};
+use quorate_replication::store::{Command, Copies, Message, RecoverError, Refusal};
 
 use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, got, nobody, put, refusal, stored};
 
@@ -172,4 +175,61 @@ pub(crate) fn a_member_is_replaced_by_a_new_one() {
     assert!(lab.status(4).vouches);
     assert_eq!(got(lab.run(4, get("key", Copies::Majority, &nobody()), &[2, 4])).0, ["value"]);
     assert_eq!(refusal(&lab.run(4, get("late", Copies::One, &late), &[1, 2, 4])), Some(Refusal::NoAnswer));
+}
+
+/// Node 1 is rolled back by two writes, of which node 2 has received only the second. Returns that push.
+fn roll_back_before_an_early_push(lab: &mut Lab) -> Message {
+    let backup = lab.image(1);
+    lab.put(1, "lost", "value", &nobody());
+    lab.flight.clear();
+    lab.put(1, "stale", "value", &nobody());
+    let push = lab.flight[0].message.clone();
+    lab.deliver(|envelope| envelope.to == 2);
+
+    lab.start_from(1, backup);
+    lab.deliver(|_| true);
+    push
+}
+
+fn assert_new_writes_arrive(lab: &mut Lab) {
+    lab.put(1, "first", "value", &nobody());
+    lab.put(1, "second", "value", &nobody());
+    lab.deliver(|_| true);
+    assert_eq!(lab.values(2, "second"), ["value"]);
+    assert_eq!(lab.values(2, "stale"), [""; 0]);
+}
+
+#[test]
+pub(crate) fn an_early_push_from_before_a_rollback_does_not_replace_a_new_write() {
+    let mut lab = Lab::new(2);
+    roll_back_before_an_early_push(&mut lab);
+    assert_new_writes_arrive(&mut lab);
+}
+
+/// A response to a request for a gap arrives after the transfer that has shown its write to be lost.
+#[test]
+pub(crate) fn a_late_response_from_before_a_rollback_does_not_replace_a_new_write() {
+    const RESENT_PUSH: u64 = (0b101 << 61) | (1 << 57);
+
+    let mut lab = Lab::new(2);
+    let Message::Tell(changes) = roll_back_before_an_early_push(&mut lab) else { panic!("it is no push") };
+    lab.receive(1, 2, Message::Answer { round: RESENT_PUSH, vouches: false, changes });
+    lab.work(Duration::from_millis(100));
+    assert_new_writes_arrive(&mut lab);
+}
+
+#[test]
+fn the_early_pushes_of_a_lost_disk_are_freed() {
+    let mut lab = Lab::new(2);
+    lab.put(1, "lost", "value", &nobody());
+    lab.flight.clear();
+    let value = Bytes::from(vec![7; 1_000]);
+    let key = "early".into();
+    lab.write(1, Command::Put { key, value: Some(value.clone()), copies: Copies::One, seen: nobody() });
+    lab.deliver(|envelope| envelope.to == 2);
+
+    lab.wipe(1);
+    assert!(!value.is_unique(), "node 2 holds the push");
+    lab.meet(&[1, 2]);
+    assert!(value.is_unique());
 }

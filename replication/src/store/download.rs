@@ -400,6 +400,7 @@ impl Store {
                     inbox.pop();
                 }
                 self.receive_buffered(out);
+                self.forget_early_pushes();
             }
         }
     }

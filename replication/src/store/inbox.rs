@@ -5,7 +5,7 @@ use core::hash::{Hash, Hasher};
 
 use quorate_machine::Time;
 
-use super::pop_front_if;
+use super::{interval::Interval, pop_front_if};
 use crate::clock::{Clock, Dot};
 
 /// A state of a peer, and what its message means once this node includes it.
@@ -64,6 +64,11 @@ impl Inbox {
 
     pub(crate) fn latest(&self) -> Option<&Clock> {
         self.reports.back().map(|(_, report)| &report.state)
+    }
+
+    /// Whether any of the states has these writes.
+    pub(crate) fn waits_for(&self, writes: Interval) -> bool {
+        self.reports.iter().rev().any(|(_, report)| report.state.get(writes.origin) >= writes.last)
     }
 
     pub(crate) fn insert(&mut self, now: Time, report: Report) {

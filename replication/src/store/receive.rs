@@ -62,6 +62,14 @@ impl Store {
         self.counters.dropped += self.early.shrink_to(EARLY_BYTES_MAX);
     }
 
+    /// Drops the early pushes that this node has, or that no inbox waits for. The latter follow writes that were
+    /// lost with a disk. If that disk was rolled back, they would be applied in place of new writes with their dots.
+    pub(crate) fn forget_early_pushes(&mut self) {
+        let is_applied = |writes: Interval| self.issued.get(writes.origin) >= writes.last;
+        let is_awaited = |writes: Interval| self.peers.iter().any(|peer| peer.inbox.waits_for(writes));
+        self.early.trim(|push| is_applied(push.interval) || !is_awaited(push.interval));
+    }
+
     fn buffer(&mut self, now: Time, slot: usize, report: Report) {
         let bytes_max = INBOXES_BYTES_MAX / self.peers.len().max(1);
         let Some(peer) = self.peers.get_mut(slot) else { return };

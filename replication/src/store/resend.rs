@@ -35,7 +35,7 @@ impl Store {
 
     /// Drops the pushes and chunks that no peer is likely to request.
     pub(crate) fn forget_deltas(&mut self, now: Time) {
-        self.early.trim(|entry| self.issued.get(entry.interval.origin) >= entry.interval.last);
+        self.forget_early_pushes();
 
         let is_old = |entry: &Entry| now.since(entry.added_at) >= RECENT_FOR;
         let is_everywhere = |entry: &Entry| self.peers.iter().all(|peer| peer.has_all_of(entry.interval));
