@@ -186,3 +186,20 @@ fn a_request_for_an_impossible_gap_gets_only_a_clock() {
         assert!(matches!(&lab.flight[..], [response] if !has_keys(response)), "{:?}", lab.flight);
     }
 }
+
+#[test]
+pub(crate) fn hundreds_of_gaps_are_filled_in_one_round_trip() {
+    let mut lab = Lab::new(2);
+    for key in 0..400 {
+        lab.write(1, put(key.to_string(), Some("value"), Copies::One, &nobody()));
+        if key % 2 == 0 {
+            lab.flight.pop();
+        }
+    }
+
+    lab.deliver(has_keys);
+    lab.work(INTERVAL / 10);
+    assert_eq!(deltas_in_flight(&mut lab), 200);
+    lab.deliver(has_keys);
+    assert_eq!(lab.status(2).keys, 400);
+}

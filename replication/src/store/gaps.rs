@@ -11,14 +11,14 @@ use quorate_machine::Time;
 use super::{interval::Interval, round::GapRequest};
 
 /// The maximum number of gaps that are requested concurrently.
-pub(crate) const GAPS_MAX: usize = 64;
+pub(crate) const GAPS_MAX: usize = 256;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(2);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// Without requests, the backoff halves after this time.
 const BACKOFF_HALF_LIFE: Duration = Duration::from_secs(4);
 
-/// The requests to one peer for one kind of gap.
+/// The requests to one peer for one kind of gap. All lists of gaps are sorted, and without overlaps.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GapRequests {
     /// The requests that wait for a response.
@@ -72,7 +72,7 @@ impl GapRequests {
         responded: u64,
         round: u64,
     ) -> Vec<Interval> {
-        self.open.retain(|request| gaps.iter().any(|gap| gap.overlaps(request.gap)));
+        self.open.retain(|request| !overlapping(gaps, request.gap).is_empty());
         self.expire_unanswered(responded);
 
         let wanted = gaps.iter().filter_map(|gap| self.unrequested(*gap));
@@ -84,8 +84,10 @@ impl GapRequests {
             return Vec::new();
         }
 
-        let (overdue, later): (Vec<_>, Vec<_>) =
-            wanted.into_iter().partition(|gap| self.waiting.iter().any(|waiting| waiting.has_start_of(*gap)));
+        let has_waited = |gap: &Interval| {
+            overlapping(&self.waiting, *gap).first().is_some_and(|waiting| waiting.has_start_of(*gap))
+        };
+        let (overdue, later): (Vec<_>, Vec<_>) = wanted.into_iter().partition(has_waited);
         self.open_requests(now, &overdue, responded, round);
 
         self.waiting = later;
@@ -105,11 +107,13 @@ impl GapRequests {
             }
         }
         self.open.retain(|request| request.round > responded);
+        self.waiting.sort_unstable();
     }
 
     /// Forgets the waiting gaps that are filled. If none is left, the wanted ones begin to wait.
     fn update_waiting(&mut self, now: Time, wanted: &[Interval]) {
-        self.waiting.retain(|waiting| wanted.iter().any(|gap| waiting.has_start_of(*gap)));
+        self.waiting
+            .retain(|waiting| overlapping(wanted, *waiting).iter().any(|gap| waiting.has_start_of(*gap)));
         if self.waiting.is_empty() {
             self.waiting.extend_from_slice(wanted);
             self.waits_since = now;
@@ -122,6 +126,7 @@ impl GapRequests {
         if self.timed.is_none_or(|timed| timed.round <= responded) {
             self.timed = self.open.last().copied();
         }
+        self.open.sort_unstable_by_key(|request| request.gap);
 
         self.backoff = self.backoff_at(now).saturating_mul(2).clamp(BACKOFF_MIN, BACKOFF_MAX);
         self.requested_at = now;
@@ -136,17 +141,18 @@ impl GapRequests {
 
     /// The first part of a gap that is not requested. While a gap's start is in doubt, the rest waits.
     fn unrequested(&self, mut gap: Interval) -> Option<Interval> {
-        while let Some(request) = self.open.iter().find(|request| request.gap.has_start_of(gap)) {
+        let first = self.open.partition_point(|request| request.gap.is_before(gap));
+        for request in &self.open[first..] {
+            if !request.gap.overlaps(gap) {
+                break;
+            }
+            if !request.gap.has_start_of(gap) {
+                return Interval::new(gap.origin, gap.after, request.gap.after);
+            }
             if !self.is_useful {
                 return None;
             }
             gap = Interval::new(gap.origin, request.gap.last, gap.last)?;
-        }
-
-        for request in &self.open {
-            if request.gap.overlaps(gap) {
-                gap.last = request.gap.after;
-            }
         }
         Some(gap)
     }
@@ -168,4 +174,12 @@ impl GapRequests {
             }
         }
     }
+}
+
+/// The gaps that overlap an interval. This runs for each gap at each message, so it is a binary search.
+fn overlapping(sorted: &[Interval], interval: Interval) -> &[Interval] {
+    let first = sorted.partition_point(|gap| gap.is_before(interval));
+    let rest = &sorted[first..];
+    let count = rest.iter().take_while(|gap| gap.overlaps(interval)).count();
+    &rest[..count]
 }

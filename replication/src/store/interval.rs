@@ -6,7 +6,7 @@ use super::message::Changes;
 use crate::clock::{Clock, Origin};
 
 /// Consecutive writes of one origin. It is never empty.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Interval {
     pub(crate) origin: Origin,
     /// The number of writes before the first one.
@@ -44,6 +44,11 @@ impl Interval {
 
     pub(crate) fn overlaps(self, other: Self) -> bool {
         self.origin == other.origin && self.after < other.last && other.after < self.last
+    }
+
+    /// Whether this interval sorts before the other one, without overlapping it.
+    pub(crate) fn is_before(self, other: Self) -> bool {
+        (self.origin, self.last) <= (other.origin, other.after)
     }
 
     /// Whether this interval has the first write of the other one.
