@@ -535,3 +535,28 @@ pub(crate) fn a_value_is_transferred_although_a_tombstone_of_its_key_disappears(
     }
     assert_eq!(lab.values(3, "0"), ["stays"]);
 }
+
+/// As on a link that drops large messages. With a long backoff, the transfer would resume long after the fault.
+#[test]
+pub(crate) fn a_transfer_resumes_soon_after_its_chunks_were_lost_for_long() {
+    let mut lab = with_chunks_in_flight(100);
+    overtake_chunks(&mut lab, 100);
+    for _ in 0..4 {
+        lab.flight.clear();
+        overtake_chunks(&mut lab, 25);
+        assert!(lab.flight.iter().any(has_keys), "no chunk was sent for 2.5 s");
+    }
+}
+
+#[test]
+pub(crate) fn a_transfer_backs_off_further_if_its_chunks_are_only_late() {
+    let mut lab = with_chunks_in_flight(100);
+    overtake_chunks(&mut lab, 10);
+    let late = lab.flight.remove(1);
+    lab.receive(late.from, late.to, late.message);
+    overtake_chunks(&mut lab, 130);
+
+    lab.flight.clear();
+    overtake_chunks(&mut lab, 50);
+    assert!(lab.flight.is_empty(), "{:?}", lab.flight);
+}

@@ -24,7 +24,9 @@ use crate::clock::Origin;
 /// The shortest and the longest wait for the first chunk of a repeated request. Each request fills a window, and
 /// version 0.1.3 needs one whenever a probe has overtaken its chunks.
 const RESTART_WAIT_MIN: Duration = Duration::from_millis(100);
-const RESTART_WAIT_MAX: Duration = Duration::from_secs(20);
+const RESTART_WAIT_MAX: Duration = Duration::from_secs(2);
+/// The longest wait once chunks have proved to be late rather than lost. More requests would congest the link.
+const RESTART_WAIT_MAX_IF_LATE: Duration = Duration::from_secs(20);
 
 /// The transfer that this node receives. It is replaced only when all its chunks are durable.
 #[derive(Clone, Debug)]
@@ -40,6 +42,8 @@ pub(crate) struct Download {
     restart_wait: Duration,
     /// Whether a chunk of this request has arrived.
     has_chunk: bool,
+    /// Whether a chunk from any sender has arrived after its request was replaced.
+    has_late_chunk: bool,
     stage: Stage,
     /// The ticket of the last chunk, until that is durable.
     unsynced: Option<Ticket>,
@@ -113,6 +117,11 @@ impl Download {
         if is_overtaken { vec![rest] } else { Vec::new() }
     }
 
+    fn next_restart_wait(&self) -> Duration {
+        let wait_max = if self.has_late_chunk { RESTART_WAIT_MAX_IF_LATE } else { RESTART_WAIT_MAX };
+        self.restart_wait.saturating_mul(2).clamp(RESTART_WAIT_MIN, wait_max)
+    }
+
     fn interval_of(&self, chunk: &Changes) -> Interval {
         Interval::of_chunk(self.origin, chunk.since.as_ref(), chunk)
     }
@@ -165,11 +174,10 @@ impl Store {
         };
         let chunks = if resumes { self.disk.chunks.as_ref() } else { None };
         let restart_wait = match &self.download {
-            Some(earlier) if earlier.slot == slot && !earlier.has_chunk => {
-                earlier.restart_wait.saturating_mul(2).clamp(RESTART_WAIT_MIN, RESTART_WAIT_MAX)
-            }
+            Some(earlier) if earlier.slot == slot && !earlier.has_chunk => earlier.next_restart_wait(),
             _ => Duration::ZERO,
         };
+        let has_late_chunk = self.download.as_ref().is_some_and(|earlier| earlier.has_late_chunk);
         let pace = match &self.download {
             Some(earlier) if earlier.slot == slot => earlier.pace.clone(),
             Some(earlier) => {
@@ -189,6 +197,7 @@ impl Store {
             started_at: now,
             restart_wait,
             has_chunk: false,
+            has_late_chunk,
             stage: chunks.map_or(Stage::First, |chunks| Stage::After(Box::new(chunks.end.clone()))),
             unsynced: None,
             timed: None,
@@ -234,17 +243,20 @@ impl Store {
         chunk: &Changes,
         out: &mut OutboxOf<Self>,
     ) {
+        let Some(download) = &mut self.download else { return };
+        download.has_late_chunk |= round < download.round;
+        if download.slot != slot {
+            return;
+        }
+        download.has_chunk |= round == download.round;
+
         let Some(download) = &self.download else { return };
-        if download.slot != slot || (round != download.round && !self.is_next_chunk(download, round, chunk)) {
+        if round != download.round && !self.is_next_chunk(download, round, chunk) {
             return;
         }
 
         let interval = download.interval_of(chunk);
         let is_useful = download.lacks(interval);
-        if let Some(download) = &mut self.download {
-            download.has_chunk |= round == download.round;
-        }
-
         self.receive_chunk(now, chunk.clone(), out);
         while let Some(chunk) = self.download.as_mut().and_then(Download::take_next) {
             self.receive_chunk(now, chunk, out);
