@@ -217,6 +217,14 @@ pub(crate) fn senders_do_not_alternate_while_their_chunks_share_a_link() {
     assert_catches_up(&mut cluster, false, 6 * SECOND, 7 * MB);
 }
 
+/// The first window takes longer than a receiver waits for its first sender.
+#[test]
+pub(crate) fn senders_stop_alternating_on_a_very_slow_link() {
+    let scenario = Scenario { transport: Transport::Streams, payload: 20_000, ..wan(2.0, 20) };
+    let mut cluster = after_outage(scenario, 4);
+    assert_catches_up(&mut cluster, false, 200 * SECOND, 80 * MB);
+}
+
 #[test]
 pub(crate) fn a_short_gap_is_downloaded_once() {
     let mut cluster = Cluster::<Quorums>::start(wan(10.0, 20));

@@ -18,6 +18,8 @@ use crate::clock::Clock;
 /// The shortest and the longest wait for a sender's next chunk, and between two samples.
 const PATIENCE_MIN: Duration = Duration::from_millis(300);
 const PATIENCE_MAX: Duration = Duration::from_secs(5);
+/// After changes of sender, the longest wait for a chunk grows up to this many times.
+const PATIENCE_FACTOR_MAX: u32 = 12;
 
 /// A sample has at most one in this many of the missing writes.
 const SAMPLE_SHARE: u64 = 16;
@@ -101,7 +103,10 @@ impl Pace {
     /// buys a second. The sample buys time too, because chunks that share a link may all arrive at the end.
     fn has_stopped(&self, received: usize, sample: Measurement) -> bool {
         let for_progress = Duration::from_micros(received as u64).max(sample.took.saturating_mul(4));
-        self.idle_for >= backoff(self.changes).saturating_add(for_progress).min(PATIENCE_MAX)
+        let patience = PATIENCE_MIN.saturating_mul(2_u32.saturating_pow(self.changes));
+        // Each change fills another window, so on a slow link a fixed limit would make senders alternate forever.
+        let limit = PATIENCE_MAX * self.changes.clamp(1, PATIENCE_FACTOR_MAX);
+        self.idle_for >= patience.saturating_add(for_progress).min(limit)
     }
 }
 
