@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_sim::overload::{Scenario, Transport, assert_snapshot_arrives, repair};
+use quorate_sim::overload::{Clients, Cluster, Scenario, Transport, assert_snapshot_arrives, repair};
 
 use crate::log_overload::Proposals;
 
@@ -58,4 +58,26 @@ pub(crate) fn a_snapshot_crosses_a_slow_link_about_once() {
     let lan = Scenario::lan(10.0, 50_000);
     assert_snapshot_arrives::<Proposals>([lan], 1.15);
     assert_snapshot_arrives::<Proposals>([Scenario { transport: Transport::Streams, ..lan }], 1.5);
+}
+
+/// Many appends are late for so long that they count as lost.
+#[test]
+pub(crate) fn heavy_jitter_does_not_fill_a_slow_link_with_copies() {
+    for (jitter, burst) in [(30, 0), (20, 250)] {
+        let mut cluster = Cluster::<Proposals>::start(Scenario {
+            round_trip: 80 * MILLI,
+            transport: Transport::Jitter,
+            jitter: jitter * MILLI,
+            clients: Clients::OnLeader,
+            ..Scenario::lan(10.0, 5_000)
+        });
+        for _ in 0..burst {
+            cluster.submit();
+        }
+        cluster.offer(125.0, 12_000 * MILLI);
+        cluster.run(1_000 * MILLI);
+
+        assert_eq!(cluster.failures(), 0, "{jitter} ms");
+        assert!(cluster.cost() < if burst == 0 { 2.0 } else { 1.5 }, "{jitter} ms: {}", cluster.cost());
+    }
 }

@@ -30,8 +30,8 @@
 //! - If a sender or the peer that was asked fails, a repair waits for ten digest intervals. A snapshot that
 //!   takes longer than that to arrive may be requested from other peers too.
 //! - On a transport with one stream per message, a sender's whole window shares the link. During an overload
-//!   of a slow link, few messages finish then. A returning member also catches up more slowly. So 5 of 120
-//!   simulated overload runs miss their limits (`OVERLOAD_SEEDS=1000..1120 cargo test on_any_transport`).
+//!   of a slow link, few messages finish then. A returning member also catches up more slowly. So a few
+//!   simulated overload runs miss their limits: see `testing/bench/docs/overload.md`.
 //! - A member that is down stops messages from becoming stable. Once a sender's window is full, its
 //!   broadcasts are rejected until that member recovers or is removed.
 //! - Full stores drain again once all members are connected and their applications compact. To allow this, a

@@ -126,7 +126,7 @@ pub fn an_early_accept_is_written_once_the_missing_one_arrives() {
     let leader = ballot(5, 2);
     receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: leader, index: Index(2) }, leader));
     assert_eq!(lab.status(id(1)).last.index, Index(1));
-    assert_eq!(lab.status(id(1)).committed, Index::ZERO);
+    assert_eq!(lab.status(id(1)).committed, Index(1), "or a full log could never be compacted");
 
     receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: ballot(1, 3), index: Index(1) }, leader));
     assert_eq!(lab.status(id(1)).committed, Index(3));

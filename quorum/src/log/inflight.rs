@@ -9,7 +9,7 @@ use quorate_machine::{Queue, Time};
 
 use super::{
     LogIndex,
-    repair::{Load, Repair, Unacknowledged},
+    repair::{Load, PROMPT_HEARTBEATS, Repair, Unacknowledged},
 };
 
 /// The unacknowledged appends, in order and without gaps.
@@ -87,11 +87,15 @@ impl<I: LogIndex> Inflight<I> {
 
     /// The follower lacks the entry after `after`, which is in flight. The window has `bytes_max`.
     pub fn on_gap(&mut self, now: Time, after: I, bytes_max: usize, heartbeat: Duration) {
+        let first = self.appends.partition_point(|append| append.last <= after);
+        let Some(oldest) = self.appends.get(first) else { return };
+
         // If the follower has kept nothing, as after an outage, no copy is needless.
-        let is_light = self.bytes < bytes_max / 4 * 3 || self.repair.is_continued_at(after.get());
+        let has_short_queue = now.since(oldest.at) <= heartbeat.saturating_mul(PROMPT_HEARTBEATS);
+        let has_capacity = has_short_queue && self.bytes < bytes_max / 4 * 3;
+        let is_light = has_capacity || self.repair.is_continued_at(after.get());
         let load = if is_light { Load::Light } else { Load::Heavy };
 
-        let first = self.appends.partition_point(|append| append.last <= after);
         let missing = self.appends[first..].iter();
         let missing = missing.map(|append| Unacknowledged { upto: append.last.get(), bytes: append.bytes });
 

@@ -17,8 +17,8 @@ use quorate_machine::{Time, pacer::time_for_copy};
 const FIRST_BYTES: usize = 64 << 10;
 /// By what factor retransmissions grow while the receiver has nothing behind them.
 const GROWTH: usize = 4;
-/// A copy that has its effect within so many heartbeat intervals has not waited in a long queue.
-const PROMPT_HEARTBEATS: u32 = 8;
+/// Gaps count as frequent, and a queue as short, up to so many heartbeat intervals.
+pub(super) const PROMPT_HEARTBEATS: u32 = 8;
 /// The longest wait between two copies, in heartbeat intervals.
 const HEARTBEATS_MAX: u32 = 32;
 
@@ -107,12 +107,12 @@ impl Repair {
         self.0.is_some_and(|before| before.upto == after)
     }
 
-    /// How much to retransmit for a new gap.
+    /// How much to retransmit for a new gap. It is always at least one message.
     fn bytes_max(&self, now: Time, after: u64, load: Load, heartbeat: Duration) -> usize {
         let Some(before) = self.0 else { return FIRST_BYTES };
         let is_continued = self.is_continued_at(after);
         if after < before.furthest && !is_continued {
-            return FIRST_BYTES; // a copy of it may still be on its way
+            return 0; // a copy of it may still be on its way, so one message is enough
         }
 
         let is_prompt = now.since(before.at) <= heartbeat.saturating_mul(PROMPT_HEARTBEATS);
