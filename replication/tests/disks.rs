@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
-use quorate_replication::store::{Command, Copies, Message, RecoverError, Refusal};
+use quorate_replication::store::{Command, Config, Copies, Image, Message, RecoverError, Refusal, Store};
 
 use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, got, nobody, put, refusal, stored};
 
@@ -231,5 +231,56 @@ fn the_early_pushes_of_a_lost_disk_are_freed() {
     lab.wipe(1);
     assert!(!value.is_unique(), "node 2 holds the push");
     lab.meet(&[1, 2]);
+    assert!(value.is_unique());
+}
+
+/// The third node's new clocks wait for writes on a longer link, so an inbox is never empty.
+#[test]
+pub(crate) fn the_early_pushes_of_a_lost_disk_are_freed_under_load() {
+    const MILLI: Duration = Duration::from_millis(1);
+
+    let ids = [0, 1, 2].map(NodeId);
+    let [_, writer, wiped] = ids;
+    let write = |key: String, value| Command::Put {
+        key: key.into(),
+        value: Some(value),
+        copies: Copies::One,
+        seen: nobody(),
+    };
+    let mut lab = quorate_machine::Lab::<Store>::new();
+    for id in ids {
+        lab.start(id, Config::new(id, ids)).expect("the defaults are valid");
+    }
+    lab.run(1_000 * MILLI);
+
+    let value = Bytes::from(vec![7; 600]);
+    lab.lose(|_, _, _| true);
+    lab.submit(wiped, write("lost".into(), "value".into()));
+    lab.run(MILLI);
+    lab.lose(|_, _, _| false);
+    lab.submit(wiped, write("early".into(), value.clone()));
+    lab.run(MILLI);
+    lab.crash(wiped);
+    lab.replace_disk(wiped, Image::default());
+    lab.run(1_000 * MILLI);
+    lab.lost();
+    assert!(!value.is_unique(), "the others hold the push");
+
+    lab.delay(move |from, to, _| if from == wiped || to == wiped { 5 * MILLI } else { 50 * MILLI });
+    for id in ids {
+        lab.delay_disk(id, 5 * MILLI);
+    }
+    for nth in 0..1_000 {
+        lab.submit(writer, write(format!("a{nth}"), "value".into()));
+        if nth == 300 {
+            lab.start(wiped, Config::new(wiped, ids)).expect("the defaults are valid");
+        }
+        if nth >= 300 {
+            lab.submit(wiped, write(format!("b{nth}"), "value".into()));
+        }
+        lab.run(MILLI);
+    }
+
+    lab.take_events();
     assert!(value.is_unique());
 }

@@ -407,10 +407,7 @@ impl Store {
             Stage::Complete => {
                 self.end_download();
                 // What still waits from before the transfer needs writes that the sender has lost with its disk.
-                let inbox = &mut self.peers[slot].inbox;
-                while inbox.waits_since().is_some_and(|at| at <= started_at) {
-                    inbox.pop();
-                }
+                self.peers[slot].inbox.drop_until(started_at);
                 self.receive_buffered(out);
                 self.forget_early_pushes();
             }

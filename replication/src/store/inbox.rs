@@ -82,6 +82,13 @@ impl Inbox {
         self.reports.insert(before.map_or(0, |at| at + 1), (now, report));
     }
 
+    /// Drops the reports that have arrived by this time. Later ones may precede them in the order of states.
+    pub(crate) fn drop_until(&mut self, time: Time) {
+        self.reports.retain(|(at, _)| *at > time);
+        self.bytes = self.reports.iter().map(|(_, report)| report.bytes()).sum();
+        self.acks_wanted = self.reports.iter().filter(|(_, report)| report.wants_ack).count();
+    }
+
     pub(crate) fn pop(&mut self) -> Option<Report> {
         self.pop_if(|_| true)
     }
