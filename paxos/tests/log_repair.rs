@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_machine::Chance;
 use quorate_sim::overload::{Clients, Cluster, Scenario, Transport, assert_snapshot_arrives, repair};
 
 use crate::log_overload::Proposals;
@@ -80,4 +81,20 @@ pub(crate) fn heavy_jitter_does_not_fill_a_slow_link_with_copies() {
         assert_eq!(cluster.failures(), 0, "{jitter} ms");
         assert!(cluster.cost() < if burst == 0 { 2.0 } else { 1.5 }, "{jitter} ms: {}", cluster.cost());
     }
+}
+
+#[test]
+pub(crate) fn a_slow_link_with_streams_and_loss_recovers_from_a_burst() {
+    let mut cluster = Cluster::<Proposals>::start(Scenario {
+        round_trip: 80 * MILLI,
+        transport: Transport::Streams,
+        clients: Clients::OnLeader,
+        ..Scenario::lan(10.0, 5_000)
+    });
+    cluster.loss = Chance::ppm(20_000);
+    cluster.offer(25_000.0, 10 * MILLI);
+    cluster.offer(125.0, 20_000 * MILLI);
+
+    let goodput = cluster.goodput(5_000 * MILLI);
+    assert!(goodput > 100.0, "{goodput} of 125 writes per second");
 }

@@ -8,7 +8,7 @@ use core::{
     time::Duration,
 };
 
-use quorate_machine::{NodeId, OutboxOf, Time};
+use quorate_machine::{Aside, NodeId, OutboxOf, Time};
 
 use super::{
     catch_up::CHUNKS_PER_REQUEST,
@@ -37,12 +37,12 @@ struct Transfer {
     snapshot: Snapshot,
     /// The chunks of the latest response, without retransmissions.
     sent: Range<u32>,
-    repair: Repair,
+    repair: Aside<Repair>,
 }
 
 impl Transfer {
     fn new(to: NodeId, snapshot: Snapshot) -> Self {
-        Self { to, snapshot, sent: 0..0, repair: Repair::default() }
+        Self { to, snapshot, sent: 0..0, repair: Aside::new(Repair::default()) }
     }
 
     /// The chunks to send to a receiver that holds this many.

@@ -21,9 +21,18 @@ impl Log {
         committed: Index,
         out: &mut OutboxOf<Self>,
     ) {
+        let is_early = prev.index > self.slots.last_index();
+        if is_early {
+            // A full log must deliver its entries before it can take more.
+            self.on_commit(now, from, committed, out);
+        }
+        if self.leader != Some(from) {
+            return; // that has ended the epoch
+        }
+
         // A snapshot transfer has its own timer, and its sender must hear that the snapshot is being written.
         let receives_snapshot = self.partial.is_some() || self.is_installing();
-        if prev.index <= self.slots.last_index() || receives_snapshot {
+        if !is_early || receives_snapshot {
             self.fetch(now, from, out);
             return;
         }

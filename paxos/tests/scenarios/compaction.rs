@@ -205,6 +205,11 @@ pub fn snapshots_do_not_pile_up_before_a_disk_that_hangs() {
     lab.start(node);
     write(&mut lab, leader, 1);
     lab.net.delay_disk(node, Duration::MAX);
+
+    // Without entries, its log is never full, so it keeps asking for what it lacks.
+    lab.net.lose(move |_, to, message| {
+        to == node && matches!(&message.body, Body::Accept { entries, .. } if !entries.is_empty())
+    });
     write(&mut lab, leader, 25); // more than the sender keeps
     assert_eq!(lab.status(node).counters.installs, 1);
 }

@@ -138,7 +138,8 @@ impl<E: LogEntry> Early<E> {
         self.order = if was_late && is_largest { Order::BySize } else { Order::BySending };
     }
 
-    /// Takes the next append that a log which ends at `last` has reached.
+    /// Takes the next append that a log which ends at `last` has reached, without the entries up to there. So
+    /// it never replaces an entry.
     ///
     /// If the one after it is beyond another gap, that is a loss of its own, and may be overdue already. Any other
     /// gap needs new evidence, because its retransmission may be under way.
@@ -158,7 +159,12 @@ impl<E: LogEntry> Early<E> {
             }
             Some(_) | None => None,
         };
-        Some((E::id(kept.arrival.prev_term, index), kept.entries))
+
+        let overlap = usize::try_from(last.get() - index.get()).unwrap_or(usize::MAX).min(kept.entries.len());
+        let Some(prev) = kept.entries[..overlap].last() else {
+            return Some((E::id(kept.arrival.prev_term, index), kept.entries));
+        };
+        Some((E::id(prev.term(), index.plus(overlap as u64)), kept.entries.without_first(overlap)))
     }
 
     /// For how long a message may be missing on the link to the leader before it counts as lost.

@@ -120,6 +120,10 @@ impl Scripted for Kv {
         Some(config)
     }
 
+    fn mixes_id_into_seed(&self) -> bool {
+        true
+    }
+
     fn names(&self) -> Option<Names<Self>> {
         Some(Names {
             config: |config, by| {

@@ -118,6 +118,12 @@ pub trait Scripted: Subject {
         None
     }
 
+    /// Whether the machine hashes its node's id into its seed, as Raft does. Its timeouts then depend on that id, so
+    /// [`commutes_with_renaming`] renames only the other nodes.
+    fn mixes_id_into_seed(&self) -> bool {
+        false
+    }
+
     /// Claims that the seed affects only when the machine wants to be woken.
     fn decides_without_its_seed(&self) -> bool {
         false

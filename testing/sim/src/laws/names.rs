@@ -29,6 +29,18 @@ impl Renaming {
         Self { names }
     }
 
+    /// Gives `id` its own name back.
+    fn keep(&mut self, id: NodeId) {
+        let other = self.of(id);
+        for name in &mut self.names {
+            if *name == id {
+                *name = other;
+            } else if *name == other {
+                *name = id;
+            }
+        }
+    }
+
     /// The new id for `id`.
     #[must_use]
     pub fn of(&self, id: NodeId) -> NodeId {
@@ -152,7 +164,11 @@ impl<S: Subject> Names<S> {
 pub fn commutes_with_renaming<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let Some(names) = subject.names() else { return Ok(Finding::NotClaimed) };
     let mut first = Harness::with_history(subject, g)?;
-    let by = Renaming::drawn(g, first.plan.nodes);
+    let mut by = Renaming::drawn(g, first.plan.nodes);
+    if subject.mixes_id_into_seed() {
+        by.keep(first.id);
+    }
+
     let mut second = renamed(&first, &names, &by)?;
     let mut acts = Vec::new();
     let script = first.play(g, Inputs::Arbitrary, |harness, _, effects| {

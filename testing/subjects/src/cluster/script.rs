@@ -17,7 +17,7 @@ use super::{
         draw::{self, Scene},
         samples,
     },
-    BAD_SETTINGS, Body, GOLDEN, LOG_FACTOR, names, promises,
+    BAD_SETTINGS, Body, GOLDEN, LOG_FACTOR, MIXES_ID_INTO_SEED, names, promises,
 };
 use crate::properties::{changing, encode, round_trip};
 
@@ -59,6 +59,10 @@ impl Scripted for Cluster {
 
     fn names(&self) -> Option<Names<Self>> {
         names()
+    }
+
+    fn mixes_id_into_seed(&self) -> bool {
+        MIXES_ID_INTO_SEED
     }
 
     fn decides_without_its_seed(&self) -> bool {

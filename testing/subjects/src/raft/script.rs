@@ -12,6 +12,7 @@ use super::Cluster;
 const GOLDEN: &str = "tests/golden/raft.hex";
 /// How many times `log_bytes_max` a node's log may take.
 const LOG_FACTOR: usize = 2;
+const MIXES_ID_INTO_SEED: bool = true;
 const BAD_SETTINGS: &[fn(&mut Config)] = &[|config| config.inflight_messages_max = 0];
 
 #[expect(clippy::unnecessary_wraps, reason = "Paxos has none")]

@@ -14,6 +14,7 @@ use super::Cluster;
 const GOLDEN: &str = "tests/golden/log.hex";
 /// How many times `log_bytes_max` a node's log may take.
 const LOG_FACTOR: usize = 3;
+const MIXES_ID_INTO_SEED: bool = false;
 const BAD_SETTINGS: &[fn(&mut Config)] = &[];
 
 /// Ballots are ordered by node, so nodes cannot be renamed.
