@@ -71,6 +71,7 @@ struct Run<K: Kind> {
     origin: Option<Saved>,
     /// A node of the previous cluster with its id, and the writes that were sent to that cluster.
     leftover: Option<(u64, Node<K>, Writes)>,
+    is_leftover_corrupt: bool,
     /// The writes that this cluster may have, and those that it must have.
     sent: Writes,
     acknowledged: Writes,
@@ -85,6 +86,8 @@ struct Member<K: Kind> {
     database: Tally,
     node: Option<Node<K>>,
     has_run: bool,
+    /// Whether the test has corrupted the tail of its WAL.
+    is_corrupt: bool,
     /// Writes that its disks are known to have.
     stored: Writes,
 }
@@ -117,6 +120,7 @@ impl<K: Kind> Run<K> {
             members: BTreeMap::new(),
             origin: None,
             leftover: None,
+            is_leftover_corrupt: false,
             sent: Writes::new(),
             acknowledged: Writes::new(),
             clients: Vec::new(),
@@ -158,7 +162,15 @@ impl<K: Kind> Run<K> {
         let nodes = (1..=size).zip(self.addresses.iter().map(String::as_str));
         let mut config = quick(Config::new(&self.name, id, &data, nodes).unwrap());
         config.replica.snapshot_log_bytes_min = if self.one_in(2) { 500 } else { 1 << 20 };
-        Member { config, data, database: Tally::default(), node: None, has_run: false, stored: Writes::new() }
+        Member {
+            config,
+            data,
+            database: Tally::default(),
+            node: None,
+            has_run: false,
+            is_corrupt: false,
+            stored: Writes::new(),
+        }
     }
 
     fn step(&mut self) {
@@ -257,7 +269,10 @@ impl<K: Kind> Run<K> {
     fn stop_leftover(&mut self) {
         let Some((_, node, sent)) = self.leftover.take() else { return };
         once_each(block_on(node.read_stale(K::counts)).unwrap_or_default(), &sent);
-        block_on(node.stop()).unwrap();
+
+        // Its database may be ahead of its WAL. If it has become the leader by now, it has noticed that.
+        let stopped = block_on(node.stop());
+        assert!(stopped.is_ok() || self.is_leftover_corrupt, "{stopped:?}");
     }
 
     /// Returns the ids of the nodes that have run.
@@ -294,7 +309,8 @@ impl<K: Kind> Run<K> {
         }
         let has_leftover = !self.one_in(3);
         if has_leftover {
-            let Member { config, database, .. } = &self.members[&ids[kept]];
+            let Member { config, database, is_corrupt, .. } = &self.members[&ids[kept]];
+            self.is_leftover_corrupt = *is_corrupt;
             self.leftover = Some((ids[kept], K::start(config.clone(), database).unwrap(), self.sent.clone()));
         }
         self.mark(has_leftover && keeps_name, "a leftover node ran under the same cluster name");
@@ -312,6 +328,7 @@ impl<K: Kind> Run<K> {
         let mut results = Vec::new();
         for id in survivors {
             let is_corrupt = self.one_in(6) && corrupt_tail(&self.members[id].data);
+            self.members.get_mut(id).unwrap().is_corrupt = is_corrupt;
             let Member { config, database, stored, .. } = &self.members[id];
             let rescued = K::rescue(config, database);
             let writes = self.inspect(&rescued.file);

@@ -52,6 +52,7 @@ fn failing_plan(has_lasting_faults: bool) -> Option<String> {
     let verdict = |seed| quorate_sim::run(&cluster, &plan(seed)).verdict;
     let (seed, invariant) = (0..seeds).find_map(|seed| Some((seed, verdict(seed).invariant()?)))?;
     plant("");
-    assert!(verdict(seed).is_passed(), "plan {seed} fails without a mutant");
+    let unmutated = verdict(seed);
+    assert!(unmutated.is_passed(), "plan {seed} fails without a mutant: {unmutated:?}");
     Some(format!("plan {seed}: {invariant}"))
 }
