@@ -109,10 +109,15 @@ impl Group {
         }
     }
 
-    /// Heartbeats and their responses do not wake a replica: [`Message::Rest`] may overtake the last ones.
+    /// Heartbeats and their responses do not wake a replica: [`Message::Rest`] may overtake the last ones. But a
+    /// replica that lacks entries needs its clock, because Raft waits a little before it reports that.
     pub(super) fn resume_for(&mut self, message: &quorate_raft::Message) {
-        let is_heartbeat = matches!(&message.body, Body::Append { entries, .. } if entries.is_empty());
-        if !is_heartbeat && !matches!(message.body, Body::Appended { .. }) {
+        let wakes = if let Body::Append { prev, entries, .. } = &message.body {
+            !entries.is_empty() || (self.is_quiescent() && prev.index > self.raft.status().last.index)
+        } else {
+            !matches!(message.body, Body::Appended { .. })
+        };
+        if wakes {
             self.clock.resume();
         }
     }

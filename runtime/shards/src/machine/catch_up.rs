@@ -2,7 +2,7 @@
 //!
 //! Raft limits the bytes in flight for each group. When a node returns, all groups would use their windows
 //! concurrently, overflow the connection's queue, and delay the heartbeats on it. So a group first reserves
-//! its window. If too much is reserved, its data is dropped here, and Raft retries at a later heartbeat.
+//! its window. If too much is reserved, its data is dropped here, and Raft retries later.
 
 use std::{collections::BTreeMap, time::Duration};
 
