@@ -53,7 +53,7 @@ pub const LESSONS: &[Lesson] = &[
         title: "Leader election",
         about: "Five followers start without a leader. The first whose random election timeout (the orange arc) expires holds a pre-vote, and then the election.",
         page: "raft-elections.md",
-        scene: "show=raft;nodes=5;seed=5;until=700",
+        scene: "show=raft;nodes=5;seed=174;until=700",
         stops: &[
             stop(
                 0,
@@ -97,7 +97,7 @@ pub const LESSONS: &[Lesson] = &[
         title: "Leader failure",
         about: "The leader’s heartbeats ♥ reset the followers’ election timers. When it crashes, a follower times out and is elected. No committed entry is lost.",
         page: "raft-elections.md",
-        scene: "show=raft;nodes=5;seed=5;until=2200;at=420;450:write=2;600:crash=1;1300:write=2;1500:restart=1",
+        scene: "show=raft;nodes=5;seed=174;until=2200;at=420;450:write=2;600:crash=1;1300:write=2;1500:restart=1",
         stops: &[
             stop(
                 0,
@@ -123,7 +123,7 @@ pub const LESSONS: &[Lesson] = &[
         title: "Network partition (CAP)",
         about: "During a partition, Raft stays consistent and the leaderless store stays available. No protocol can be both: that is the CAP theorem.",
         page: "cap-and-pacelc.md",
-        scene: "show=raft,store;nodes=5;seed=5;until=2500;at=420;450:write=2;600:cut=1.2-3.4.5;680:write=1;1200:write=4;1300:read=2;1750:heal=1.2-3.4.5;2300:read=2",
+        scene: "show=raft,store;nodes=5;seed=174;until=2500;at=420;450:write=2;600:cut=1.2-3.4.5;680:write=1;1200:write=4;1300:read=2;1750:heal=1.2-3.4.5;2300:read=2",
         stops: &[
             stop(
                 0,
@@ -163,7 +163,7 @@ pub const LESSONS: &[Lesson] = &[
         title: "Strong or eventual consistency",
         about: "n4 is briefly cut off and misses the write of B. After B is acknowledged, a client reads at n4. Raft makes it wait for B; the store returns the stale A.",
         page: "consistency.md",
-        scene: "show=raft,store;nodes=5;seed=5;until=1400;at=420;450:write=2;640:cut=4-1.2.3.5;650:write=2;760:read=4;790:heal=4-1.2.3.5;1250:read=4",
+        scene: "show=raft,store;nodes=5;seed=174;until=1400;at=420;450:write=2;640:cut=4-1.2.3.5;650:write=2;760:read=4;790:heal=4-1.2.3.5;1250:read=4",
         stops: &[
             stop(
                 0,
@@ -192,7 +192,7 @@ pub const LESSONS: &[Lesson] = &[
         title: "Paxos and Raft in a partial partition",
         about: "n1 crashes, and only n4 still reaches a majority. Its log lacks B, so Raft cannot elect it. Paxos can, because a new leader fetches the missing entries.",
         page: "paxos.md",
-        scene: "show=raft,paxos;nodes=5;seed=5;until=3200;at=420;500:write=2;600:cut=4.5-1.2.3;700:write=2;900:crash=1;950:heal=4-2.3;950:cut=2.3.5-2.3.5;2000:write=4;2600:read=4",
+        scene: "show=raft,paxos;nodes=5;seed=174;until=3200;at=420;500:write=2;600:cut=4.5-1.2.3;700:write=2;900:crash=1;950:heal=4-2.3;950:cut=2.3.5-2.3.5;2000:write=4;2600:read=4",
         stops: &[
             stop(0, "A majority has B", "Both protocols commit B without n4 and n5, whose logs fall behind."),
             stop(
