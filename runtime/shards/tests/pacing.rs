@@ -176,7 +176,7 @@ pub(crate) fn a_busy_shard_does_not_keep_the_others_from_catching_up() {
             lab.run(Duration::from_millis(5));
         }
     };
-    lab.delay(|_, to, _| Duration::from_millis(if to == NodeId(3) { 203 } else { 1 }));
+    lab.delay(|_, to, _| Duration::from_millis(if to == NodeId(3) { 303 } else { 1 }));
     load(&mut lab, 1_000);
 
     // A short loss of messages leaves node 3 behind in all shards.
