@@ -22,6 +22,10 @@ pub(crate) enum Notice {
     /// The sender reports which membership entries it supports. With `queries_back`, it asks its leader the
     /// same.
     ReportSupport { supports: Support, queries_back: bool },
+    /// The sender has lost its WAL, and asks the leader to commit a barrier (`rejoin.rs`).
+    RequestBarrier { nonce: u64 },
+    /// The barrier for the request with this nonce is committed. Its term is that of the message.
+    BarrierCommitted { nonce: u64, index: Index },
 }
 
 /// Batches of forwarded proposals, by their sequence numbers in one incarnation of their sender.
@@ -76,6 +80,9 @@ impl Support {
 /// No real incarnation reaches this value.
 const NO_INCARNATION: u64 = u64::MAX;
 
+/// No read request has this number, so older releases ignore a response to it.
+const NO_READ: u64 = u64::MAX;
+
 impl Notice {
     pub(crate) const fn into_body(self) -> Body {
         let incarnation = NO_INCARNATION;
@@ -93,6 +100,12 @@ impl Notice {
                 let sequence = if queries_back { 1 } else { 0 };
                 let index = Index(supports.level());
                 Body::AnsweredRead { incarnation, sequence, index }
+            }
+            Self::RequestBarrier { nonce } => {
+                Body::AnsweredRead { incarnation: nonce, sequence: NO_READ, index: Index::ZERO }
+            }
+            Self::BarrierCommitted { nonce, index } => {
+                Body::AnsweredRead { incarnation: nonce, sequence: NO_READ, index }
             }
         }
     }
@@ -113,6 +126,12 @@ impl Notice {
             }
             Body::AnsweredRead { incarnation: NO_INCARNATION, sequence, index } => {
                 Self::ReportSupport { supports: Support::of(index.0), queries_back: *sequence == 1 }
+            }
+            Body::AnsweredRead { incarnation, sequence: NO_READ, index: Index::ZERO } => {
+                Self::RequestBarrier { nonce: *incarnation }
+            }
+            Body::AnsweredRead { incarnation, sequence: NO_READ, index } => {
+                Self::BarrierCommitted { nonce: *incarnation, index: *index }
             }
             _ => return None,
         })

@@ -25,7 +25,8 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
-    /// The node has started for the n-th time.
+    /// The node has started for the n-th time. After a [rejoin](crate::rejoining), the number also holds the
+    /// state of the rejoin, so store all 64 bits.
     Incarnation(u64),
     /// The current term and the vote in it (Raft figure 2: `currentTerm`, `votedFor`). One record holds both,
     /// so that a crash cannot separate them.
@@ -42,7 +43,7 @@ pub enum Record {
         /// The entries.
         entries: Entries,
         /// The commit index when the record was issued. It lets a restarted node deliver entries before it
-        /// has contact with a leader.
+        /// has contact with a leader. On a node that [rejoins](crate::rejoining), it can be beyond the log.
         committed: Index,
     },
     /// A chunk of a snapshot that is not complete yet. Chunk 0 begins a new snapshot and discards the chunks
@@ -100,7 +101,7 @@ impl Record {
 #[doc(alias("Storage", "RaftState"))]
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct Image {
-    /// How many times the node has started.
+    /// The number in the latest [`Record::Incarnation`].
     pub incarnation: u64,
     /// The current term.
     pub term: Term,

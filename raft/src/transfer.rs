@@ -201,7 +201,7 @@ impl Raft {
     /// immediately.
     pub(crate) fn on_timeout_now(&mut self, now: Time, out: &mut impl Effects) {
         self.leadership.clear_contact();
-        if self.membership.may_campaign(self.config.id, self.committed) {
+        if self.may_campaign() {
             self.become_candidate(now, out);
             self.transfer_retry = TransferRetry { deadline: now + self.config.heartbeat, invitation: None };
         }
