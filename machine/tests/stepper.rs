@@ -72,6 +72,16 @@ fn poll_wakes_the_machine_at_its_deadline_and_not_before() {
 }
 
 #[test]
+fn poll_at_the_last_instant_wakes_the_machine_for_an_earlier_deadline_only() {
+    let mut node = Stepper::new(Batcher::default());
+    node.submit(NOW, 1);
+    assert_eq!(node.poll(Time::MAX), Some(Effect::Emit(vec![1])));
+
+    node.submit(Time::MAX, 2);
+    assert_eq!(node.poll(Time::MAX), None, "a timer that is set now would be due again and again");
+}
+
+#[test]
 fn the_timeout_is_always_valid_for_a_socket() {
     let mut node = Stepper::new(Batcher::default());
     assert_eq!(node.timeout(NOW), SECOND * 3600, "no deadline");

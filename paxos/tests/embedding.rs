@@ -7,8 +7,8 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use quorate_paxos::{
-    Durable, Lab, NodeId, Voters,
-    log::{Body, Command, Config, ConfigError, Index, Log, Progress, Role},
+    Durable, Lab, NodeId, Stepper, Time, Voters,
+    log::{Body, Command, Config, ConfigError, Image, Index, Log, Progress, Role},
     registers,
     synod::Ballot,
 };
@@ -141,4 +141,12 @@ fn indices_and_ballots_parse_what_they_display() {
     for text in ["", "7", "7.", ".2", "7.2.1", "-7.2"] {
         assert!(text.parse::<Ballot>().is_err(), "{text}");
     }
+}
+
+#[test]
+fn polling_at_the_last_instant_ends() {
+    let mut node = Stepper::new(Log::recover(config(IDS[0]), Image::default(), 7, Time::ZERO).unwrap());
+    node.submit(Time::ZERO, Command::Read);
+    let effects = core::iter::from_fn(|| node.poll(Time::MAX));
+    assert!((1..100).contains(&effects.take(100).count()));
 }
