@@ -3,7 +3,8 @@
 
 use core::time::Duration;
 
-use quorate_replication::store::{Copies, Event, Message, Refusal};
+use quorate_machine::{Durable, NodeId, Stepper, Time};
+use quorate_replication::store::{Config, Copies, Event, Image, Message, Refusal, Store};
 
 use crate::lab::{Lab, get, got, has_keys, nobody, put, refusal, stored};
 
@@ -219,4 +220,36 @@ pub(crate) fn a_write_is_seen_after_what_its_client_had_read() {
     assert_eq!(lab.values(3, "reply"), [""; 0], "its question is missing");
     lab.meet(&[1, 3]);
     assert_eq!([lab.values(3, "question"), lab.values(3, "reply")], [["why?"], ["because"]]);
+}
+
+#[test]
+fn nodes_with_one_seed_keep_all_concurrent_writes() {
+    let ids = [1, 2, 3].map(NodeId);
+    let mut lab = quorate_machine::Lab::<Store>::new();
+    for id in ids {
+        lab.start_with(id, |image, _, now| Store::recover(Config::new(id, ids), image, 7, now))
+            .expect("a valid node");
+    }
+    for (id, value) in ids.into_iter().zip(["a", "b", "c"]) {
+        lab.submit(id, put("key", Some(value), Copies::Majority, &nobody()));
+    }
+    lab.run(Duration::from_secs(5));
+    lab.take_events();
+
+    for id in ids {
+        lab.submit(id, get("key", Copies::One, &nobody()));
+        let (_, event) = lab.next_event(Duration::from_secs(1)).expect("a response");
+        assert_eq!(got(event).0, ["a", "b", "c"]);
+    }
+}
+
+#[test]
+fn polling_at_the_last_instant_ends() {
+    let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId));
+    let store = Store::recover(config, Image::default(), 7, Time::ZERO).expect("a valid node");
+    let mut node = Stepper::new(store);
+    node.submit(Time::ZERO, get("key", Copies::Majority, &nobody()));
+
+    let effects = core::iter::from_fn(|| node.poll(Time::MAX));
+    assert!((1..100).contains(&effects.take(100).count()));
 }

@@ -41,6 +41,7 @@ mod read_back;
 mod reader;
 mod ready;
 mod restarts;
+mod seeds;
 mod sessions;
 mod sim;
 mod snapshots;

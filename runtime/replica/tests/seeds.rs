@@ -1,0 +1,35 @@
+//! Nodes that are all given the same seed.
+
+use core::time::Duration;
+
+use quorate_machine::{Durable, NodeId};
+use quorate_quorum::Voters;
+use quorate_replica::{Command, Config, Event};
+
+use crate::lab::{Node, TextLab, Texts};
+
+/// Each reply is the number of writes so far.
+#[test]
+fn nodes_with_one_seed_reply_to_their_own_writes() {
+    let ids = [1, 2, 3].map(NodeId);
+    let mut lab = TextLab::new();
+    for id in ids {
+        let config = Config::new(quorate_raft::Config::new(id, Voters::majority(ids).unwrap()));
+        lab.start_with(id, |image, _, now| Node::recover((config, Texts::default()), image, 7, now)).unwrap();
+    }
+    lab.run(Duration::from_secs(2));
+
+    for id in ids {
+        lab.submit(id, Command::Write(id.to_string()));
+    }
+    lab.run(Duration::from_secs(1));
+
+    let mut replies = Vec::new();
+    for (_, event) in lab.take_events() {
+        if let Event::Applied { reply, .. } = event {
+            replies.push(reply);
+        }
+    }
+    replies.sort_unstable();
+    assert_eq!(replies, [1, 2, 3]);
+}
