@@ -5,6 +5,7 @@ mod embedding;
 mod large_commands;
 mod laws;
 mod log;
+mod log_limits;
 mod log_overload;
 mod log_repair;
 mod registers;
@@ -14,6 +15,7 @@ mod registers_scenarios;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 #[allow(deprecated, reason = "`Command::ChangeVoters` must keep working")]
 mod scenarios;
+mod seeds;
 mod star;
 mod synod;
 mod transports;

@@ -155,3 +155,56 @@ pub(crate) fn chunks_may_have_another_length() {
         assert_eq!(node.refuses_snapshot(), None);
     }
 }
+
+fn with_log_limit(id: NodeId, log_bytes_max: usize) -> Config {
+    Config { log_bytes_max, batch_entries_max: 4, ..config(&IDS, id) }
+}
+
+/// A leader appends 100 kB without a quorum. One follower returns with a limit of 10 kB, and is returned too.
+fn follower_behind_a_long_tail() -> (Lab<Raft>, NodeId) {
+    let mut lab = cluster(&IDS, |config| config.batch_entries_max = 4);
+    let leader = lab.node(IDS[0]).and_then(Raft::leader).expect("a leader");
+    let followers: Vec<_> = IDS.into_iter().filter(|id| *id != leader).collect();
+    for id in &followers {
+        lab.crash(*id);
+    }
+    for _ in 0..100 {
+        lab.submit(leader, Command::Propose(vec![7; 1_000].into()));
+    }
+    lab.run(Duration::from_secs(2));
+
+    lab.start(followers[0], with_log_limit(followers[0], 10_000)).expect("a valid configuration");
+    lab.run(Duration::from_secs(3));
+    (lab, followers[0])
+}
+
+#[test]
+pub(crate) fn a_new_leader_commits_a_tail_that_exceeds_its_followers_limit() {
+    let (mut lab, follower) = follower_behind_a_long_tail();
+    assert!(delivered(&lab, follower) < Index(10), "the limit holds while a compaction can free space");
+
+    assert!(lab.node(follower).is_some_and(Raft::should_compact));
+    compact(&mut lab, follower, 1);
+    lab.run(Duration::from_secs(3));
+    assert!(delivered(&lab, follower) > Index(100), "only {} is delivered", delivered(&lab, follower));
+}
+
+/// The leader can commit what the follower has, so the follower can wait for that.
+#[test]
+pub(crate) fn uncommitted_entries_of_the_current_term_do_not_exceed_a_followers_limit() {
+    let mut lab = cluster(&IDS, |config| config.batch_entries_max = 4);
+    let leader = lab.node(IDS[0]).and_then(Raft::leader).expect("a leader");
+    let short = if leader == IDS[0] { IDS[1] } else { IDS[0] };
+    lab.crash(short);
+    lab.start(short, with_log_limit(short, 10_000)).expect("a valid configuration");
+    lab.run(Duration::from_millis(200));
+    compact(&mut lab, short, 1);
+
+    lab.lose(move |_, to, _| to == leader);
+    for _ in 0..100 {
+        lab.submit(leader, Command::Propose(vec![7; 1_000].into()));
+    }
+    lab.run(Duration::from_millis(100));
+    let entries = lab.node(short).expect("it runs").entries().count();
+    assert!((10..25).contains(&entries), "{entries} entries");
+}

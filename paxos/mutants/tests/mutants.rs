@@ -10,6 +10,8 @@ mod log_scenarios;
 
 #[path = "../../tests/large_commands.rs"]
 mod large_commands;
+#[path = "../../tests/log_limits.rs"]
+mod log_limits;
 #[path = "../../tests/log_overload.rs"]
 mod log_overload;
 #[path = "../../tests/log_repair.rs"]

@@ -324,3 +324,33 @@ pub(crate) fn a_state_that_outgrows_the_log_names_the_limit_that_it_needs() {
         assert_eq!(lab.node(ID).unwrap().log_bytes_wanted(), wanted);
     }
 }
+
+/// The follower must compact all that is committed before Raft lets it exceed its limit.
+#[test]
+fn a_new_leader_commits_a_tail_that_exceeds_its_followers_limit() {
+    let ids = [1, 2, 3].map(NodeId);
+    let settings = |id, log_bytes_max| {
+        let defaults = quorate_raft::Config::new(id, Voters::majority(ids).unwrap());
+        let raft = quorate_raft::Config { log_bytes_max, batch_entries_max: 4, ..defaults };
+        (Config { snapshot_log_bytes_min: 5_000, ..Config::new(raft) }, Texts::default())
+    };
+    let mut lab = TextLab::new();
+    for id in ids {
+        lab.start(id, settings(id, 1_000_000)).unwrap();
+    }
+    lab.run(Duration::from_secs(2));
+
+    let leader = lab.node(ID).unwrap().raft().leader().unwrap();
+    let followers: Vec<_> = ids.into_iter().filter(|id| *id != leader).collect();
+    for id in &followers {
+        lab.crash(*id);
+    }
+    for _ in 0..100 {
+        lab.submit(leader, Command::Write("x".repeat(1_000)));
+    }
+    lab.run(Duration::from_secs(2));
+
+    lab.start(followers[0], settings(followers[0], 10_000)).unwrap();
+    lab.run(Duration::from_secs(5));
+    assert_eq!(lab.node(followers[0]).unwrap().state().count, 100);
+}
