@@ -310,3 +310,48 @@ fn an_invalid_list_of_initial_members_is_an_error() {
     assert_eq!(Builder::new(A, [(A, "a"), (A, "b")]), Err(QuorumError::Duplicate { node: A }.into()));
     assert_eq!(Builder::new::<&str>(A, []), Err(QuorumError::Empty.into()));
 }
+
+/// The proposals that a node has delivered, and where it has reported `D` as a learner.
+fn history(events: &[(NodeId, Event)], node: NodeId) -> Vec<Bytes> {
+    let mut history = Vec::new();
+    for (_, event) in events.iter().filter(|(id, _)| *id == node) {
+        if let Event::Committed { entries, .. } = event {
+            history.extend(entries.data().cloned());
+        }
+        if matches!(event, Event::Membership(members) if members.learners().contains(&D)) {
+            history.push("learner".into());
+        }
+    }
+    history
+}
+
+#[test]
+pub(crate) fn a_node_that_catches_up_or_restarts_reports_a_membership_at_its_place_in_the_log() {
+    let mut lab = cluster(|builder| builder);
+    lab.crash(C);
+    let learner = Command::ChangeMembership(vec![Change::AddLearner { id: D, address: "new".into() }]);
+    for command in [Command::Propose("before".into()), learner, Command::Propose("after".into())] {
+        lab.submit(A, command);
+        lab.run(SECOND);
+    }
+    assert_eq!(history(&lab.take_events(), A), ["before", "learner", "after"]);
+
+    lab.crash(B);
+    for id in [B, C] {
+        lab.start(id, builder(id)).unwrap();
+    }
+    lab.run(SECOND);
+
+    let events = lab.take_events();
+    for id in [B, C] {
+        assert_eq!(history(&events, id), ["before", "learner", "after"], "node {id}");
+    }
+}
+
+#[test]
+fn polling_at_the_last_instant_ends() {
+    let mut node = Stepper::new(builder(A).start(Image::default(), 7, Time::ZERO).unwrap());
+    node.submit(Time::ZERO, Command::Read);
+    let effects = std::iter::from_fn(|| node.poll(Time::MAX));
+    assert!((1..100).contains(&effects.take(100).count()));
+}
