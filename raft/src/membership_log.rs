@@ -129,6 +129,12 @@ impl MembershipLog {
         self.removed_at > committed
     }
 
+    /// Whether the latest membership is without this node, or another node has ever reported its removal.
+    #[inline]
+    pub(crate) fn may_be_removed(&self) -> bool {
+        self.own_slot == Self::NO_SLOT || self.removed_at > Index::ZERO
+    }
+
     /// Whether this voter was found to support such entries when the current or an earlier membership was
     /// accepted. A leader checks that for all voters that stay.
     pub(crate) fn was_found_to_support(&self, node: NodeId, needed: Support) -> bool {

@@ -3,7 +3,7 @@
 
 use quorate_raft::{
     Body, Index, Lab, NodeId, Refusal, Role,
-    node::{Change, Command, Event, RaftNode},
+    node::{Builder, Change, Command, Event, RaftNode},
 };
 
 use crate::node::{A, B, C, D, MILLI, SECOND, add, builder, cluster, node, outcome, rejection};
@@ -127,4 +127,68 @@ pub(crate) fn a_repeated_invitation_does_not_end_a_later_lease() {
 
     let Event::Readable { index, .. } = outcome(&mut lab, C, Command::Read) else { panic!("no lease") };
     assert!(node(&lab, B).status().committed <= index, "the read is stale");
+}
+
+fn without_trailing_log(builder: Builder) -> Builder {
+    builder.configure(|config| config.log_keep_entries = 0)
+}
+
+/// The nodes that have reported their removal since the events were last taken.
+fn removals(lab: &mut Lab<RaftNode>) -> Vec<NodeId> {
+    lab.take_events().into_iter().filter(|(_, event)| *event == Event::Removed).map(|(id, _)| id).collect()
+}
+
+#[test]
+pub(crate) fn a_node_that_removes_itself_reports_that_once_even_if_the_others_have_compacted() {
+    for leaving in [A, C, D] {
+        for others_compact in [true, false] {
+            let mut lab = cluster(without_trailing_log);
+            add_learner(&mut lab, D);
+            lab.submit(leaving, Command::ChangeMembership(vec![Change::Remove { id: leaving }]));
+            lab.run(100 * MILLI);
+
+            if others_compact {
+                for id in [A, B, C].into_iter().filter(|id| *id != leaving) {
+                    let upto = node(&lab, id).status().delivered;
+                    lab.submit(id, Command::Compact { upto, state: "state".into() });
+                }
+            }
+            lab.run(5 * SECOND);
+            assert_eq!(removals(&mut lab), [leaving], "compaction: {others_compact}");
+
+            lab.crash(leaving);
+            lab.start(leaving, without_trailing_log(builder(leaving))).unwrap();
+            lab.run(5 * SECOND);
+            assert_eq!(removals(&mut lab), [leaving], "after a restart; compaction: {others_compact}");
+        }
+    }
+}
+
+/// If its process exited earlier, the others would wait for an election timeout.
+#[test]
+pub(crate) fn a_leader_reports_its_removal_only_after_it_has_stepped_down() {
+    let mut lab = cluster(|builder| builder);
+    lab.submit(A, Command::ChangeMembership(vec![Change::Remove { id: A }]));
+
+    let end = lab.now() + SECOND;
+    while removals(&mut lab).is_empty() {
+        assert!(lab.next_step(end).is_some(), "no removal is reported");
+    }
+    assert_eq!(node(&lab, A).role(), Role::Follower);
+}
+
+/// The addition of `D` is lost with the leader, so the others respond to `D` as to a removed node.
+#[test]
+pub(crate) fn a_node_whose_addition_is_lost_reports_no_removal() {
+    let mut lab = cluster(|builder| builder);
+    lab.lose(|from, to, _| from == A && to != D);
+    add_learner(&mut lab, D);
+    assert!(node(&lab, D).members().learners().contains(&D));
+
+    lab.crash(A);
+    lab.run(SECOND);
+    lab.submit(B, Command::ChangeMembership(vec![Change::Remove { id: A }]));
+    lab.run(5 * SECOND);
+    assert_eq!(node(&lab, B).members().target(), [B, C]);
+    assert_eq!(removals(&mut lab), []);
 }

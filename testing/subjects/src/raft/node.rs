@@ -37,7 +37,10 @@ pub struct Recorder {
     state: Vec<u8>,
     applied: Index,
     requests: u64,
-    membership_at: Index,
+    /// Whether the latest delivery was a snapshot, whose membership may be older than its last entry.
+    is_restored: bool,
+    membership: Option<Members>,
+    is_removed: bool,
     submitted: LiteMap<Tag, Command>,
 }
 
@@ -54,9 +57,11 @@ impl App<RaftNode> for Recorder {
             Event::Committed { first, entries } => {
                 entries.data().for_each(|data| self.state.extend(data));
                 self.applied = first.plus(entries.len() as u64).previous();
+                self.is_restored = false;
             }
             Event::Restore { snapshot } => {
                 (self.state, self.applied) = (snapshot.parts().concat(), snapshot.last.index);
+                self.is_restored = true;
             }
             Event::SnapshotNeeded { upto } => {
                 assert_eq!(*upto, self.applied, "a snapshot is requested for what was delivered");
@@ -66,11 +71,14 @@ impl App<RaftNode> for Recorder {
                 }
             }
             Event::Membership(members) => {
-                assert!(
-                    (self.membership_at..=self.applied).contains(&members.at()),
-                    "{members:?} is out of order"
-                );
-                self.membership_at = members.at();
+                let previous = self.membership.as_ref().map_or(Index::ZERO, Members::at);
+                let earliest = if self.is_restored { previous } else { self.applied };
+                assert!((earliest..=self.applied).contains(&members.at()), "{members:?} is out of order");
+                self.membership = Some(members.clone());
+            }
+            Event::Removed => {
+                assert!(!self.is_removed, "a removal is reported twice");
+                self.is_removed = true;
             }
             Event::Rejected { error, .. } => {
                 assert!(submitted.is_none_or(|it| it == error.command), "{error:?} returns another command");
@@ -162,6 +170,19 @@ impl Subject for Cluster {
                 }
                 Ok(())
             }),
+            invariant("a member that learns of its removal reports it", |view: &View<'_, Self>, step| {
+                let Some(node) = view.node(step.node) else { return Ok(()) };
+                let Some(raft) = node.machine() else { return Ok(()) };
+                let Recorder { membership, applied, is_removed, .. } = node.app();
+
+                let was_member =
+                    membership.as_ref().is_some_and(|it| it.addresses().contains_key(&step.node));
+                let has_applied_all = *applied == raft.status().committed;
+                if was_member && has_applied_all && raft.knows_own_removal() && !is_removed {
+                    return Err(format!("{} has reported nothing", step.node));
+                }
+                Ok(())
+            }),
             invariant("a leader has the address of every follower", |view: &View<'_, Self>, step| {
                 let Some(node) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
                 let has_none = |id: &NodeId| node.address(*id).is_none();
@@ -177,6 +198,7 @@ impl Subject for Cluster {
         &[
             "a transfer succeeds",
             "a request is repeated",
+            "a node is removed without receiving the entry",
             "a snapshot has several chunks",
             "the leader rejects a forwarded change",
         ]
@@ -191,6 +213,14 @@ impl Subject for Cluster {
                     if view.node(step.node).is_some_and(|it| it.app().requests == 3) =>
                 {
                     marks.hit("a request is repeated");
+                }
+                Event::Removed
+                    if view
+                        .node(step.node)
+                        .and_then(|it| it.machine())
+                        .is_some_and(|raft| raft.members().addresses().contains_key(&step.node)) =>
+                {
+                    marks.hit("a node is removed without receiving the entry");
                 }
                 Event::Restore { snapshot } if snapshot.parts().len() > 1 => {
                     marks.hit("a snapshot has several chunks");
