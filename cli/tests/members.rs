@@ -281,7 +281,7 @@ fn a_member_is_added_and_removed() {
     assert!(removed.status.success(), "{}", stderr(&removed));
     assert_eq!(stdout(&removed).lines().count(), 4);
     // Both sides log why they are disconnected.
-    cluster.said(4, "this node is being removed from the cluster: when that is complete, stop it and delete its data directory");
+    cluster.said(4, "this node is being removed from the cluster: when that is complete, stop it");
     cluster.said(4, "refused: the connecting node is not a member");
     eventually("a member that has refused the removed one", || {
         cluster
