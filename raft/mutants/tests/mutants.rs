@@ -28,6 +28,7 @@ mod paper {
     pub(crate) mod early;
     pub(crate) mod lab;
     pub(crate) mod long_replay;
+    pub(crate) mod rejoin;
     pub(crate) mod scenarios;
     pub(crate) mod transfer;
 }
@@ -41,7 +42,7 @@ use quorate_raft::{
 use quorate_sim::{Plan, explore::explore, hunt::Seeded, laws, run, shrink};
 use quorate_subjects_mutants::{
     endurance,
-    raft::{Cluster, members, plans},
+    raft::{Cluster, lost_disks, members, plans},
 };
 
 use self::{paper::*, tests::*};
@@ -54,6 +55,9 @@ const AIMED_SEEDS: u64 = 1_200;
 /// How many plans with nodes that catch up it runs.
 const CATCH_UP_SEEDS: u64 = 400;
 
+/// How many plans with lost disks it runs.
+const REJOIN_SEEDS: u64 = 400;
+
 const SIMULATIONS: &[hunt::Simulation] = &[
     ("plans", plans::plan, |mutant| Seeded::in_plans(mutant, Cluster)),
     ("changes", members::plan, |mutant| Seeded::in_plans(mutant, members::Cluster)),
@@ -63,6 +67,11 @@ const SIMULATIONS: &[hunt::Simulation] = &[
         "catch-up",
         |seed| members::Cluster.catch_up_plan(seed),
         |mutant| Seeded::in_plans(mutant, members::Cluster).within(CATCH_UP_SEEDS),
+    ),
+    (
+        "rejoins",
+        |seed| members::Cluster.rejoin_plan(seed),
+        |mutant| Seeded::in_plans(mutant, members::Cluster).within(REJOIN_SEEDS),
     ),
     ("endurance", endurance::plan, |mutant| Seeded::in_plans(mutant, endurance::Cluster::<Raft>::default())),
     // Property tests ignore the fault schedules.
@@ -131,4 +140,15 @@ fn exploration_finds_the_shortest_counterexample() {
         let found = report.counterexample.as_ref().map(|found| (found.breach.invariant, found.actions));
         assert_eq!(found, Some((invariant, actions)), "{mutant}: {report}");
     }
+}
+
+#[test]
+fn exploration_finds_the_write_that_a_plain_empty_restart_loses() {
+    plant("RejoinIsIgnored");
+    let scope =
+        "nodes 3, commands 0, wakes 1, crashes 1, delays 0".parse().unwrap_or_else(|error| panic!("{error}"));
+    let report = explore(&lost_disks::Cluster, &scope);
+
+    let found = report.counterexample.as_ref().map(|found| (found.breach.invariant, found.actions));
+    assert_eq!(found, Some(("electable logs are complete", 14)), "{report}");
 }

@@ -63,7 +63,7 @@ fn recover_barrier(image: &Image) -> LogId {
 }
 
 /// The incarnation of a node that starts in this state.
-pub(crate) const fn next_incarnation(previous: u64, rejoin: Rejoin) -> u64 {
+pub(crate) fn next_incarnation(previous: u64, rejoin: Rejoin) -> u64 {
     match rejoin {
         Rejoin::Requesting => previous,
         Rejoin::Admitted(_) if previous & STATE_MASK == ADMITTED => previous + RESTART,

@@ -391,6 +391,17 @@ impl Lab {
     pub fn restart_from_checkpoint(&mut self, id: NodeId) {
         let mut image = Image::default();
         self.raft(id).checkpoint(&mut |record| Raft::absorb(&mut image, record).expect("a valid checkpoint"));
+        self.restart_from(id, image);
+    }
+
+    /// Erases the node's disk, and starts it again as `Builder::rejoin` does.
+    pub fn wipe(&mut self, id: NodeId, stamp: u64) {
+        let mut image = Image::default();
+        image.rejoin_if_empty(stamp);
+        self.restart_from(id, image);
+    }
+
+    pub fn restart_from(&mut self, id: NodeId, image: Image) {
         self.crash(id, 0);
         self.node_mut(id).disk = image;
         self.restart(id);

@@ -13,6 +13,7 @@ mod leases;
 mod long_replay;
 mod members;
 mod reads;
+mod rejoin;
 mod replication;
 mod scenarios;
 mod snapshots;

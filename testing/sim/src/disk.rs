@@ -208,10 +208,10 @@ where
         }
     }
 
-    /// Erases everything.
-    pub(crate) fn wipe(&mut self) {
+    /// Erases everything, and begins again with `image`.
+    pub(crate) fn wipe(&mut self, image: M::Image) {
         let wal_bytes = self.wal_bytes.take().map(WalBytes::blank);
-        *self = Self::new(wal_bytes);
+        *self = Self { image, ..Self::new(wal_bytes) };
     }
 }
 

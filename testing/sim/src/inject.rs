@@ -176,7 +176,9 @@ impl<S: Subject> World<'_, S> {
         self.counters.wipes += 1;
         self.lost = self.lost.with(self.nodes[at].id);
         if self.subject.survives_wipe() {
-            self.nodes[at].disk.wipe();
+            let node = &mut self.nodes[at];
+            let image = self.subject.on_wipe(&mut node.app, node.incarnation);
+            node.disk.wipe(image);
             self.restart_after(at, down);
         } else {
             self.destroy(at);

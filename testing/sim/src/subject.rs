@@ -149,6 +149,13 @@ pub trait Subject: Sync + Sized {
         false
     }
 
+    /// Resets the application of a node whose disk was wiped, and returns what its new disk holds. No two wipes of
+    /// a node have the same `incarnation`. For `quorate-subjects`; not part of the public API.
+    #[doc(hidden)]
+    fn on_wipe(&self, _app: &mut Self::App, _incarnation: u64) -> ImageOf<Self> {
+        Default::default()
+    }
+
     /// How many nodes may lose acknowledged records to disk loss or corruption, by default a minority. A plan
     /// that destroys more disks must expect to be [unrecoverable](crate::Expect::Unrecoverable).
     fn disks_lost_max(&self, plan: &Plan) -> usize {

@@ -7,6 +7,9 @@ pub mod draw;
 mod elections;
 pub mod explored;
 mod invariants;
+#[cfg(feature = "raft")]
+#[doc(hidden)]
+pub mod lost_disks;
 mod marks;
 #[cfg(feature = "raft")]
 pub mod members;

@@ -99,7 +99,7 @@ fn aimed(cluster: Cluster, plan: Plan) -> Plan {
     })
 }
 
-pub(super) fn write(aim: &mut Aim<'_, Cluster>, delay: Duration, node: NodeId, count: u64) {
+pub(crate) fn write(aim: &mut Aim<'_, Cluster>, delay: Duration, node: NodeId, count: u64) {
     for _ in 0..count {
         aim.command(delay, node, |command| matches!(command, Command::Propose(_)));
     }
@@ -113,17 +113,17 @@ fn cut_power(aim: &mut Aim<'_, Cluster>, delay: Duration, nodes: NodeSet) {
 }
 
 /// Asks the leader for a membership change or a leadership transfer soon.
-pub(super) fn change(aim: &mut Aim<'_, Cluster>, leader: NodeId) {
+pub(crate) fn change(aim: &mut Aim<'_, Cluster>, leader: NodeId) {
     let delay = within(aim, ELECTION_TIMEOUT);
     aim.command(delay, leader, |command| {
         !matches!(command, Command::Propose(_) | Command::ProposeAll(_) | Command::Read)
     });
 }
 
-pub(super) fn within(aim: &mut Aim<'_, Cluster>, max: Duration) -> Duration {
+pub(crate) fn within(aim: &mut Aim<'_, Cluster>, max: Duration) -> Duration {
     Duration::from_micros(aim.rng().below(u64::try_from(max.as_micros()).unwrap_or(1)))
 }
 
-pub(super) fn any(aim: &mut Aim<'_, Cluster>, nodes: NodeSet) -> NodeId {
+pub(crate) fn any(aim: &mut Aim<'_, Cluster>, nodes: NodeSet) -> NodeId {
     NodeId(1 + aim.rng().below(nodes.len() as u64))
 }

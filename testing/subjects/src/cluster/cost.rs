@@ -32,7 +32,9 @@ impl Invariant<Cluster> for ChangesEnd {
 
     fn at_rest(&mut self, view: &View<'_, Cluster>) -> Result<(), String> {
         let Self(cluster) = self;
-        let is_healthy = |id: NodeId| view.core().contains(id) && !cluster.may_lag(view, id);
+        let is_healthy = |id: NodeId| {
+            view.core().contains(id) && !cluster.may_lag(view, id) && !cluster.is_rejoining(view, id)
+        };
         let core = view.core().iter().filter_map(|id| Some((id, view.node(id)?.machine()?)));
         for (id, leader) in core.filter(|(_, log)| log.role() == Role::Leader) {
             let Some((voters, joining)) = cluster.unfinished_change(leader) else { continue };

@@ -78,6 +78,8 @@ pub struct Service {
     pub(super) knows_voters: bool,
     /// How many more commands its clients submit in reaction to events.
     reactions: u8,
+    /// How often the node has lost its disk.
+    pub(crate) disks_lost: u32,
 }
 
 pub(super) fn write(k: u64, part: u64) -> Bytes {
@@ -107,11 +109,17 @@ impl Service {
             has_disk,
             knows_voters: false,
             reactions: 0,
+            disks_lost: 0,
         }
     }
 
     pub(super) fn reacting(self, reactions: u8) -> Self {
         Self { reactions, ..self }
+    }
+
+    pub(super) fn on_wipe(&mut self) {
+        let empty = Self::new(self.snapshot_every, self.chunk_bytes, self.has_disk);
+        *self = Self { reactions: self.reactions, disks_lost: self.disks_lost + 1, ..empty };
     }
 
     fn react(&mut self, event: &Event, answers: &mut Answers<'_, Command, Op>) {
@@ -224,9 +232,13 @@ impl App<Log> for Service {
         if self.has_disk {
             self.asked.clear();
         } else {
-            let Self { knows_voters, reactions, .. } = *self;
-            *self =
-                Self { knows_voters, reactions, ..Self::new(self.snapshot_every, self.chunk_bytes, false) };
+            let Self { knows_voters, reactions, disks_lost, .. } = *self;
+            *self = Self {
+                knows_voters,
+                reactions,
+                disks_lost,
+                ..Self::new(self.snapshot_every, self.chunk_bytes, false)
+            };
         }
     }
 }

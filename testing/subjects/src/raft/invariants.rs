@@ -24,9 +24,10 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     ]
 }
 
-/// Whether the disks of a quorum of this leader's voters qualify.
+/// Whether the disks of a quorum of this leader's voters qualify. A lost disk may have, so only the specification
+/// checks what such a node has sent.
 fn quorum_of_disks(view: &View<'_, Cluster>, leader: NodeId, holds: impl Fn(&Image) -> bool) -> bool {
-    let qualifies = |id| view.node(id).is_some_and(|node| holds(node.image()));
+    let qualifies = |id| view.node(id).is_some_and(|node| holds(node.image()) || node.app().disks_lost > 0);
     view.node(leader).and_then(Node::machine).is_some_and(|leader| has_quorum(leader, view, qualifies))
 }
 
@@ -60,9 +61,9 @@ impl Invariant<Cluster> for OneLeaderPerTerm {
 }
 
 /// A node votes for at most one candidate per term, including after restarts, and only after the vote is on
-/// disk (Raft §5.2).
+/// disk (Raft §5.2). With a new disk, it may vote again.
 #[derive(Default)]
-struct OneVotePerTerm(LiteMap<(NodeId, Term), NodeId>);
+struct OneVotePerTerm(LiteMap<(NodeId, u32, Term), NodeId>);
 
 impl Invariant<Cluster> for OneVotePerTerm {
     fn name(&self) -> &'static str {
@@ -77,7 +78,8 @@ impl Invariant<Cluster> for OneVotePerTerm {
                 Body::Vote { .. } => step.node,
                 _ => continue,
             };
-            let first = *self.0.entry((step.node, *term)).or_insert(candidate);
+            let disk = view.node(step.node).map_or(0, |node| node.app().disks_lost);
+            let first = *self.0.entry((step.node, disk, *term)).or_insert(candidate);
             if first != candidate {
                 return Err(format!("{} votes for {first} and {candidate} in term {term}", step.node));
             }

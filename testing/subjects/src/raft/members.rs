@@ -14,12 +14,14 @@ mod marks;
 mod node;
 #[path = "reads.rs"]
 mod reads;
+mod rejoin;
 
 use quorate_machine::{NodeId, Rng};
 use quorate_quorum::Voters;
 use quorate_raft::Index;
 use quorate_sim::{Invariant, Plan, View};
 
+pub(super) use self::rejoin::image_after_loss;
 use self::{
     api::{Event, Image},
     cluster::{Protocol, adaptive::Stage},
@@ -105,6 +107,7 @@ const fn has_one_contact(id: NodeId, plan: &Plan) -> bool {
 fn informed<'a>(view: &View<'a, Cluster>) -> impl Iterator<Item = &'a Member> {
     let up = view.nodes().iter().filter_map(|node| Some((node.id(), node.machine()?)));
     up.filter(|(id, member)| id.0 <= INITIAL_MEMBERS || member.members().at() > Index::ZERO)
+        .filter(|(_, member)| !member.is_rejoining())
         .map(|(_, member)| member)
 }
 
@@ -142,8 +145,10 @@ impl Protocol for Cluster {
     fn deciding(&self, view: &View<'_, Self>) -> Option<Voters> {
         let core = view.core();
         let up = || informed(view);
-        let can_decide =
-            |voters: &Voters| voters.has_quorum(|id| core.contains(id) && !self.may_lag(view, id));
+        let can_decide = |voters: &Voters| {
+            voters
+                .has_quorum(|id| core.contains(id) && !self.may_lag(view, id) && !self.is_rejoining(view, id))
+        };
         // A removed leader may keep an uncommitted membership forever, at a higher index than the real one.
         let latest = up().max_by_key(|member| (member.status().last.term, member.members().at()))?;
         up().all(|member| can_decide(member.members().voters())).then(|| latest.members().voters().clone())
@@ -225,5 +230,13 @@ impl Protocol for Cluster {
 
     fn may_lag(&self, view: &View<'_, Self>, id: NodeId) -> bool {
         view.node(id).and_then(|node| node.machine()).is_some_and(Member::rejects_changes)
+    }
+
+    fn image_after_loss(&self, stamp: u64) -> Option<Image> {
+        Some(image_after_loss(stamp))
+    }
+
+    fn is_rejoining(&self, view: &View<'_, Self>, id: NodeId) -> bool {
+        view.node(id).and_then(|node| node.machine()).is_some_and(|member| member.is_rejoining())
     }
 }

@@ -1,0 +1,111 @@
+//! Nodes that return under their old id after they have lost their disk.
+
+use quorate_machine::NodeId;
+use quorate_raft::{Body, Index, LogId, Message, Record};
+use quorate_sim::StepKind;
+
+use super::{Checked, Node, Output, Spec, Step, rule};
+
+/// Requests for a barrier and their responses are encoded as responses to the read with this number.
+const BARRIER: u64 = u64::MAX;
+
+/// The latest loss of a node's disk.
+#[derive(Clone, Copy)]
+pub(super) struct DiskLoss {
+    /// The incarnation on the new disk.
+    nonce: u64,
+    /// The latest entry that any leader had appended by then.
+    latest: LogId,
+    /// The barrier that the node has accepted.
+    barrier: Option<LogId>,
+}
+
+impl Spec {
+    /// The loss that a starting node recovers from. `before` is the one from its previous process.
+    pub(super) fn loss_at_start(
+        &mut self,
+        before: Option<DiskLoss>,
+        step: &Step<'_>,
+    ) -> Result<Option<DiskLoss>, &'static str> {
+        let incarnation = step.disk.incarnation;
+        let is_requesting = incarnation >> 62 == 0b01;
+        if !is_requesting {
+            let barrier = before.and_then(|loss| loss.barrier).unwrap_or_default();
+            rule("a barrier's term is on disk before the barrier", step.disk.term >= barrier.term)?;
+            return Ok(before);
+        }
+
+        if let Some(loss) = before.filter(|loss| loss.nonce == incarnation) {
+            return Ok(Some(DiskLoss { barrier: None, ..loss }));
+        }
+
+        // The node may vote again in these terms, because no candidate can win with a forgotten vote.
+        self.votes.retain(|(_, voter), _| *voter != step.now.id);
+        let latest = self.logs.terms.keys().map(|term| self.logs.of_leader(*term)).max().unwrap_or_default();
+        Ok(Some(DiskLoss { nonce: incarnation, latest, barrier: None }))
+    }
+
+    /// A node that has no barrier begins a new incarnation when it accepts one.
+    pub(super) fn admit(&self, node: &mut Node, step: &Step<'_>) -> Checked {
+        let Some(loss) = &mut node.loss else { return Ok(()) };
+        if loss.barrier.is_some() || !step.begins_incarnation || step.kind == StepKind::Wake {
+            return Ok(());
+        }
+
+        let received = step.received.and_then(|(_, message)| committed_barrier(message));
+        let barrier = received.ok_or("a node is admitted by a barrier")?;
+        rule("a barrier is committed", self.is_committed(barrier))?;
+        rule("a barrier follows all entries from before the loss", barrier > loss.latest)?;
+        rule("a node enters the term of its barrier", step.now.term >= barrier.term)?;
+
+        loss.barrier = Some(barrier);
+        Ok(())
+    }
+
+    pub(super) fn check_rejoining(&self, node: &Node, step: &Step<'_>) -> Checked {
+        rule(
+            "a node rejoins until its log has the barrier",
+            step.raft.is_rejoining() == self.is_rejoining(node),
+        )
+    }
+
+    pub(super) fn rejoin_output(&self, node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
+        if !self.is_rejoining(node) {
+            return Ok(());
+        }
+
+        let barrier = node.loss.and_then(|loss| loss.barrier);
+        match (output, barrier) {
+            (Output::Send(_, message), None) => {
+                rule("a node without a barrier only requests one", requests_barrier(message))
+            }
+            (Output::Persist(Record::Vote { vote: Some(candidate), .. }), _) => {
+                rule("a node that rejoins does not campaign", *candidate != step.now.id)?;
+                let last =
+                    step.received.and_then(|(from, request)| last_of_candidate(from, request, *candidate));
+                let has_barrier = barrier.is_some_and(|barrier| last >= Some(barrier));
+                rule("a node that rejoins votes only for logs with its barrier", has_barrier)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn is_rejoining(&self, node: &Node) -> bool {
+        let Some(loss) = node.loss else { return false };
+        loss.barrier.is_none_or(|barrier| !self.logs.contains(node.log, barrier))
+    }
+}
+
+fn last_of_candidate(from: NodeId, request: &Message, candidate: NodeId) -> Option<LogId> {
+    let Body::Vote { last } = request.body else { return None };
+    (from == candidate).then_some(last)
+}
+
+const fn requests_barrier(message: &Message) -> bool {
+    matches!(message.body, Body::AnsweredRead { sequence: BARRIER, index: Index::ZERO, .. })
+}
+
+fn committed_barrier(message: &Message) -> Option<LogId> {
+    let Body::AnsweredRead { sequence: BARRIER, index, .. } = message.body else { return None };
+    (index > Index::ZERO).then_some(LogId { term: message.term, index })
+}
