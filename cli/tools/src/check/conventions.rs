@@ -13,6 +13,10 @@ pub(super) fn hint(model: ModelName, ended: &Entry) -> Option<&'static str> {
              the value: record these reads as :info, or leave them out",
             )
         }
+        (ModelName::Counter, "read", Value::Nil) => Some(
+            "here a read of nil means that the counter does not exist yet. If the client did not know the value, record \
+             the read as :info, or leave it out",
+        ),
         (ModelName::Kv, "get", Value::Text(text)) if text.is_empty() => Some(
             "here a missing key reads as nil. Porcupine's stores read it as \"\": use --init '\"\"', or --format porcupine-kv",
         ),

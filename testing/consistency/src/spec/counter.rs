@@ -64,7 +64,8 @@ impl Spec for Counter {
     }
 }
 
-/// `add N`, `read`; also `add-and-get N` that returns `[N SUM]` or the sum.
+/// `add N`, `read`; also `add-and-get N` that returns `[N SUM]` or the sum. For a counter that reads as
+/// `nil` before its first addition, use an [`Object`](crate::format::Object).
 #[cfg(feature = "formats")]
 impl Recorded for Counter {
     fn op(&self, entry: &Entry) -> Result<CounterOp, Mistake> {

@@ -83,7 +83,7 @@ fn a_first_value_fits_its_kind_or_is_refused() {
                 &[Value::Nil, Value::Int(1), text.clone(), Value::Map(Vec::new())]
             }
             ObjectKind::MultiRegister => &[Value::Map(Vec::new())],
-            ObjectKind::Counter => &[Value::Int(1)],
+            ObjectKind::Counter => &[Value::Nil, Value::Int(1)],
             ObjectKind::Kv => &[Value::Nil, text.clone()],
             _ => &[],
         };
