@@ -60,4 +60,19 @@ pub enum TlsError {
         /// The file.
         path: PathBuf,
     },
+    /// The first certificate of the chain is a CA certificate, for example because the chain is reversed.
+    #[error(
+        "{} begins with a CA certificate: put the node's own certificate (CA:FALSE) first, followed by any intermediate certificates",
+        path.display()
+    )]
+    AuthorityFirst {
+        /// The file.
+        path: PathBuf,
+    },
+}
+
+/// Whether a CA certificate was presented as the own one. rustls has no variant for this, and does not export
+/// the type of the inner error.
+pub(crate) fn is_authority_as_end_entity(reason: &CertificateError) -> bool {
+    matches!(reason, CertificateError::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity"))
 }

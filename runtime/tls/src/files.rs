@@ -9,8 +9,9 @@ use tokio_rustls::rustls::{
     self, CertificateError, RootCertStore,
     pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject as _},
 };
+use x509_parser::parse_x509_certificate;
 
-use crate::{TlsError, life::Life, text};
+use crate::{TlsError, life::Life, pem};
 
 /// The paths of certificates and their key. All files are in PEM format.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,9 +46,8 @@ pub(crate) struct Content {
 
 impl Content {
     pub(crate) fn read(path: &Path) -> Self {
-        // What cannot be decoded is rejected later, because it has no PEM section.
-        let decoded = |bytes: Vec<u8>| text::decode(&bytes).map(Vec::from).unwrap_or(bytes);
-        Self { path: path.to_owned(), bytes: fs::read(path).map(decoded).map_err(|error| error.kind()) }
+        let bytes = fs::read(path).map(|bytes| pem::normalize(&bytes));
+        Self { path: path.to_owned(), bytes: bytes.map_err(|error| error.kind()) }
     }
 
     pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
@@ -95,6 +95,20 @@ impl Content {
     pub(crate) fn lives(&self) -> Result<Vec<Life>, TlsError> {
         let lives = self.certificates()?;
         lives.iter().map(|certificate| Life::of(certificate).map_err(|source| self.invalid(source))).collect()
+    }
+
+    /// Whether the file begins with a CA certificate, and has an end-entity certificate after it.
+    pub(crate) fn is_reversed_chain(&self) -> bool {
+        let is_authority = |certificate: &CertificateDer<'_>| {
+            parse_x509_certificate(certificate).is_ok_and(|(_, parsed)| parsed.is_ca())
+        };
+        let chain = self.certificates().unwrap_or_default();
+        chain.first().is_some_and(is_authority) && !chain.iter().all(is_authority)
+    }
+
+    /// The error for a file whose first certificate is a CA's instead of the own one.
+    pub(crate) fn begins_with_authority(&self) -> TlsError {
+        TlsError::AuthorityFirst { path: self.path.clone() }
     }
 
     pub(crate) fn invalid(&self, source: rustls::Error) -> TlsError {

@@ -4,6 +4,7 @@
 #![allow(clippy::disallowed_types, reason = "connections share certificates that change")]
 #![allow(clippy::std_instead_of_core, clippy::std_instead_of_alloc, reason = "all of this crate needs std")]
 
+mod dial;
 mod error;
 mod files;
 #[cfg(feature = "issue")]
@@ -11,11 +12,14 @@ mod issue;
 mod life;
 mod mutual;
 mod one_sided;
+mod pem;
 mod renewed;
 mod stream;
 #[doc(hidden)]
 pub mod text;
 
+#[doc(hidden)]
+pub use crate::dial::dial;
 #[cfg(feature = "issue")]
 pub use crate::issue::{Authority, IssueError, new_key};
 pub use crate::{

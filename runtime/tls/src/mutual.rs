@@ -13,6 +13,7 @@ use tokio_rustls::{
 
 use crate::{
     Files, Stream, TlsError,
+    error::is_authority_as_end_entity,
     files::Content,
     life::Life,
     one_sided::{VERSIONS, explain, name, provider},
@@ -137,6 +138,11 @@ impl Configs {
 impl Own {
     /// Checks the certificate as others will at this time, and returns what they check it with.
     fn check(&self, at: UnixTime) -> Result<Checks, TlsError> {
+        // Otherwise the dates of the CA certificate would be reported as those of the own one.
+        if self.certificate.is_reversed_chain() {
+            return Err(self.certificate.begins_with_authority());
+        }
+
         let (chain, roots) = (self.certificate.certificates()?, self.authority.authorities(at)?);
         let no_roots = |_| self.authority.lacks("certificate");
         let clients = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider())
@@ -164,6 +170,10 @@ impl Own {
     /// Why a peer would reject the certificate.
     fn refused(&self, source: Error) -> TlsError {
         let Error::InvalidCertificate(reason) = source else { return self.certificate.invalid(source) };
+        if is_authority_as_end_entity(&reason) {
+            return self.certificate.begins_with_authority();
+        }
+
         let path = self.certificate.path.clone();
         if matches!(reason, CertificateError::UnknownIssuer | CertificateError::BadSignature) {
             return TlsError::Foreign { certificate: path, authority: self.authority.path.clone() };

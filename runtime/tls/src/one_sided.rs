@@ -1,6 +1,6 @@
 //! TLS where only the server presents a certificate.
 
-use std::{io, path::Path, sync::Arc};
+use std::{io, path::Path, sync::Arc, time::Duration};
 
 use tokio::net::TcpStream;
 use tokio_rustls::{
@@ -15,7 +15,9 @@ use tokio_rustls::{
 
 use crate::{
     Files, Stream, TlsError,
+    error::is_authority_as_end_entity,
     files::Content,
+    life::Life,
     renewed::{Renewed, Turn},
 };
 
@@ -43,6 +45,9 @@ pub fn explain(error: io::Error) -> io::Error {
         Some(Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature)) => {
             "no trusted certificate authority has signed the other side's certificate"
         }
+        Some(Error::InvalidCertificate(reason)) if is_authority_as_end_entity(reason) => {
+            "the other side presents a CA certificate as its own: it needs one with CA:FALSE, signed by that CA"
+        }
         Some(Error::AlertReceived(alert)) => {
             let plain = format!("the other side rejected this connection ({alert:?}), and its log says why");
             return io::Error::new(io::ErrorKind::InvalidData, plain);
@@ -57,7 +62,14 @@ pub fn explain(error: io::Error) -> io::Error {
 /// The files are reloaded for each new connection.
 #[derive(Debug)]
 pub struct Server {
-    config: Renewed<ServerConfig, 2>,
+    current: Renewed<Current, 2>,
+}
+
+/// What a server makes of its files.
+struct Current {
+    config: Arc<ServerConfig>,
+    /// The life of the certificate in the chain that expires first.
+    life: Option<Life>,
 }
 
 impl Server {
@@ -68,7 +80,24 @@ impl Server {
     /// [`TlsError`], for the first problem with the files.
     pub fn open(files: &Files) -> Result<Self, TlsError> {
         let paths = [files.certificate.clone(), files.key.clone()];
-        Ok(Self { config: Renewed::new(paths, Box::new(Self::read))? })
+        Ok(Self { current: Renewed::new(paths, Box::new(Self::read))? })
+    }
+
+    /// When the current certificate or one of its intermediate certificates expires, as the time since the
+    /// Unix epoch. The server does not know the CA certificate that its clients trust.
+    pub fn expiry(&self) -> Duration {
+        Duration::from_secs(self.current.get().life.map_or(0, |life| life.end))
+    }
+
+    /// The time until [the expiry](Self::expiry).
+    pub fn remaining(&self) -> Duration {
+        self.expiry().saturating_sub(Duration::from_secs(UnixTime::now().as_secs()))
+    }
+
+    /// Whether the certificate is due for renewal: a third of its lifetime is left, or two weeks if that is
+    /// less.
+    pub fn is_ending(&self) -> bool {
+        self.current.get().life.is_some_and(|life| life.is_ending(UnixTime::now().as_secs()))
     }
 
     /// Accepts a connection.
@@ -76,23 +105,36 @@ impl Server {
     /// # Errors
     /// If the client does not speak TLS or does not trust the certificate, or the connection breaks.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<Stream> {
-        let stream = TlsAcceptor::from(self.config.get()).accept(stream).await.map_err(explain)?;
+        let config = Arc::clone(&self.current.get().config);
+        let stream = TlsAcceptor::from(config).accept(stream).await.map_err(explain)?;
         Ok(Stream::Secured(Box::new(stream.into())))
     }
 
-    fn read([certificate, key]: &[Content; 2], turn: Turn) -> Result<ServerConfig, TlsError> {
+    fn read([certificate, key]: &[Content; 2], turn: Turn) -> Result<Current, TlsError> {
         match certificate.check_life(UnixTime::now()) {
             Err(error) if turn == Turn::First => {
                 tracing::warn!(%error, "clients that check the certificate will not connect");
             }
             checked => checked?,
         }
-        ServerConfig::builder_with_provider(provider())
+
+        let mismatch = |source| {
+            if certificate.is_reversed_chain() {
+                certificate.begins_with_authority()
+            } else {
+                key.invalid(source)
+            }
+        };
+        let config = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(VERSIONS)
             .map_err(|source| certificate.invalid(source))?
             .with_no_client_auth()
             .with_single_cert(certificate.certificates()?, key.key()?)
-            .map_err(|source| key.invalid(source))
+            .map_err(mismatch)?;
+
+        let chain = certificate.certificates()?;
+        let life = chain.iter().filter_map(|link| Life::of(link).ok()).min_by_key(|life| life.end);
+        Ok(Current { config: Arc::new(config), life })
     }
 }
 

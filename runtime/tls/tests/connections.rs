@@ -157,3 +157,20 @@ async fn a_certificate_that_is_not_valid_yet_does_not_replace_one_that_works() {
     let (called, accepted) = tokio::join!(client.connect(ONE, called), server.accept(accepted));
     greet(called, accepted).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_server_that_presents_a_ca_certificate_is_named_as_the_cause() {
+    let directory = tempfile::tempdir().unwrap();
+    let files = issue(&new_authority(), ONE, directory.path());
+    let key = rcgen::KeyPair::from_pem(&fs::read_to_string(&files.key).unwrap()).unwrap();
+    let mut own = rcgen::CertificateParams::new([ONE.to_owned()]).unwrap();
+    own.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    fs::write(&files.certificate, own.self_signed(&key).unwrap().pem()).unwrap();
+    let client = Client::open(&files.certificate).unwrap();
+    let server = Server::open(&files).unwrap();
+
+    let (called, accepted) = sockets().await;
+    let (called, _) = tokio::join!(client.connect(ONE, called), server.accept(accepted));
+    let error = called.unwrap_err().to_string();
+    assert!(error.contains("presents a CA certificate as its own"), "{error}");
+}

@@ -105,3 +105,71 @@ fn each_mistake_in_the_files_has_an_error_that_names_the_file() {
         matches!(Mutual::open(&files, "one.internal"), Err(TlsError::Unreadable { path, .. }) if path == files.authority)
     );
 }
+
+#[test]
+fn an_appended_certificate_is_used_however_the_files_were_joined() {
+    let directory = tempfile::tempdir().unwrap();
+    let files = issue(&new_authority(), "one.internal", directory.path());
+    let new = fs::read_to_string(&files.authority).unwrap();
+    let old = new_authority().certificate(SystemTime::now() + Duration::from_secs(3600)).unwrap();
+    let bare = old.trim_end();
+    let wide: Vec<u8> = format!("\u{feff}{new}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+
+    let joined = [
+        ("no final newline", format!("{bare}{new}").into_bytes()),
+        ("a space", format!("{bare} {new}").into_bytes()),
+        ("a byte order mark", format!("{old}\u{feff}{new}").into_bytes()),
+        ("indentation", format!("{old}  {}", new.replace('\n', "\n  ")).into_bytes()),
+        ("UTF-16 after UTF-8", [bare.as_bytes(), &wide].concat()),
+    ];
+    for (case, bytes) in joined {
+        fs::write(&files.authority, bytes).unwrap();
+        let opened = Mutual::open(&files, "one.internal");
+        assert!(opened.is_ok(), "{case}: {opened:?}");
+    }
+}
+
+#[test]
+fn a_certificate_that_is_commented_out_is_not_trusted() {
+    let directory = tempfile::tempdir().unwrap();
+    let files = issue(&new_authority(), "one.internal", directory.path());
+    let own = fs::read_to_string(&files.authority).unwrap();
+    let other = new_authority().certificate(SystemTime::now() + Duration::from_secs(3600)).unwrap();
+
+    fs::write(&files.authority, format!("{other}# {own}")).unwrap();
+    assert!(matches!(Mutual::open(&files, "one.internal"), Err(TlsError::Foreign { .. })));
+}
+
+#[test]
+fn the_error_for_a_reversed_chain_says_which_certificate_comes_first() {
+    const ADVICE: &str = "tls.crt begins with a CA certificate: put the node's own certificate";
+    let directory = tempfile::tempdir().unwrap();
+    let files = issue(&new_authority(), "one.internal", directory.path());
+    let authority = fs::read_to_string(&files.authority).unwrap();
+    let own = fs::read_to_string(&files.certificate).unwrap();
+
+    fs::write(&files.certificate, format!("{authority}{own}")).unwrap();
+    for error in [refused(&files, "one.internal"), Server::open(&files).unwrap_err().to_string()] {
+        assert!(error.contains(ADVICE), "{error}");
+    }
+
+    fs::write(&files.certificate, authority).unwrap();
+    let error = refused(&files, "one.internal");
+    assert!(error.contains(ADVICE), "{error}");
+}
+
+#[test]
+fn a_server_expires_with_the_earliest_certificate_of_its_current_chain() {
+    const DAY: Duration = Duration::from_secs(24 * 3600);
+    let directory = tempfile::tempdir().unwrap();
+    let authority = new_authority();
+    let files = issue_until(&authority, SystemTime::now() + 90 * DAY, "one.internal", directory.path());
+    let server = Server::open(&files).unwrap();
+    assert!(!server.is_ending() && server.remaining() > 89 * DAY);
+
+    let own = fs::read_to_string(&files.certificate).unwrap();
+    let expired = authority.certificate(SystemTime::UNIX_EPOCH + 10_000 * DAY).unwrap();
+    fs::write(&files.certificate, own + &expired).unwrap();
+    assert_eq!(server.expiry(), 10_000 * DAY);
+    assert!(server.is_ending() && server.remaining().is_zero());
+}
