@@ -8,11 +8,10 @@ use std::{
 };
 
 use clap::Args;
-use quorate_tls::{Client, Stream, text::Passwords};
+use quorate_tls::{Client, Stream, dial, text::Passwords};
 use respite::{RespConfig, RespError, RespReader, RespWriter};
 use tokio::{
     io::{BufWriter, ReadHalf, WriteHalf, split},
-    net::TcpStream,
     time::timeout,
 };
 
@@ -97,7 +96,7 @@ impl Display for CallError {
 impl Connection {
     /// Connects. This and each later call take at most `patience`.
     pub async fn open(address: &str, pass: &Pass, patience: Duration) -> Result<Self, CallError> {
-        let stream = match timeout(patience, connect(address, pass)).await {
+        let stream = match timeout(patience, dial(address, pass.tls.as_ref())).await {
             Ok(stream) => stream.map_err(CallError::Connect)?,
             Err(_) => return Err(CallError::Late),
         };
@@ -165,13 +164,6 @@ impl Connection {
         self.writer.flush().await?;
         Reply::read(&mut self.reader).await
     }
-}
-
-async fn connect(address: &str, pass: &Pass) -> io::Result<Stream> {
-    let socket = TcpStream::connect(address).await?;
-    socket.set_nodelay(true)?;
-    let Some(tls) = &pass.tls else { return Ok(Stream::Plain(socket)) };
-    tls.connect(quorate_tls::host(address), socket).await
 }
 
 async fn within<T>(

@@ -27,6 +27,14 @@ impl Resolver {
         Self { address, pending: None }
     }
 
+    /// A name whose next lookup finds these addresses.
+    #[cfg(all(test, target_os = "linux"))]
+    pub(super) fn resolved(addresses: Vec<SocketAddr>) -> Self {
+        let (result, lookup) = oneshot::channel();
+        result.send(Ok(addresses)).unwrap();
+        Self { address: "localhost:1".parse().unwrap(), pending: Some(lookup) }
+    }
+
     pub(super) const fn address(&self) -> &Address {
         &self.address
     }
