@@ -1,15 +1,13 @@
-//! Reports when the node's certificate expires, in the metrics and in the log.
+//! Reports when a node's certificates expire, in the metrics and in the log.
 
 use std::{sync::Arc, time::Duration};
 
 use quorate_machine::NodeId;
-use quorate_tls::Mutual;
+use quorate_tls::{Mutual, Server};
 use tokio::{
     task::spawn_blocking,
     time::{Instant, sleep},
 };
-
-use crate::Metrics;
 
 /// How often the files are read. Connections may last for months, so nothing else would notice a renewal.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
@@ -17,28 +15,79 @@ const CHECK_EVERY: Duration = Duration::from_secs(5);
 const WARNING_INTERVAL_MIN: Duration = Duration::from_secs(10 * 60);
 const WARNING_INTERVAL_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Checks the certificate for as long as it is polled.
-pub(crate) async fn watch(node: NodeId, tls: Arc<Mutual>, metrics: Arc<Metrics>) {
-    let mut next_warning: Option<Instant> = None;
-    loop {
-        // The files may be on a slow file system, which must not delay the event loop.
-        let tls = Arc::clone(&tls);
-        let reading = spawn_blocking(move || (tls.expiry(), tls.remaining(), tls.is_ending()));
-        let Ok((expiry, left, is_ending)) = reading.await else { return };
-        metrics.certificate_expiry.set(expiry.as_secs());
+/// A certificate that a node presents. The store uses this too. It is not part of the stable API.
+#[derive(Clone, Debug)]
+pub enum Certificate {
+    /// The one for the other nodes.
+    Peers(Arc<Mutual>),
+    /// The one for clients.
+    Clients(Arc<Server>),
+}
 
-        let now = Instant::now();
-        if is_ending && next_warning.is_none_or(|at| at <= now) {
-            tracing::warn!(
-                node = node.0,
-                "this node's certificate, or that of its CA, expires in {} hours: replace its files, or the other nodes will reject this one",
-                left.as_secs() / 3600
-            );
-            next_warning = Some(now + (left / 2).clamp(WARNING_INTERVAL_MIN, WARNING_INTERVAL_MAX));
-        } else if !is_ending && next_warning.is_some() {
-            tracing::warn!(node = node.0, "this node's certificate has been renewed");
-            next_warning = None;
+struct Status {
+    expiry: Duration,
+    left: Duration,
+    is_ending: bool,
+}
+
+impl Certificate {
+    /// Checks the certificate for as long as it is polled, and passes its expiry in Unix time to `report`.
+    pub async fn watch(self, node: NodeId, report: impl Fn(u64)) {
+        let mut next_warning: Option<Instant> = None;
+        loop {
+            // The files may be on a slow file system, which must not delay the event loop.
+            let certificate = self.clone();
+            let Ok(status) = spawn_blocking(move || certificate.status()).await else { return };
+            report(status.expiry.as_secs());
+
+            let now = Instant::now();
+            if status.is_ending && next_warning.is_none_or(|at| at <= now) {
+                self.warn(node, status.left);
+                next_warning = Some(now + warning_interval(status.left));
+            } else if !status.is_ending && next_warning.is_some() {
+                tracing::warn!(node = node.0, "{} has been renewed", self.name());
+                next_warning = None;
+            }
+            sleep(CHECK_EVERY).await;
         }
-        sleep(CHECK_EVERY).await;
     }
+
+    fn status(&self) -> Status {
+        match self {
+            Self::Peers(tls) => {
+                Status { expiry: tls.expiry(), left: tls.remaining(), is_ending: tls.is_ending() }
+            }
+            Self::Clients(tls) => {
+                Status { expiry: tls.expiry(), left: tls.remaining(), is_ending: tls.is_ending() }
+            }
+        }
+    }
+
+    const fn name(&self) -> &'static str {
+        match self {
+            Self::Peers(_) => "this node's certificate",
+            Self::Clients(_) => "this node's certificate for clients",
+        }
+    }
+
+    fn warn(&self, node: NodeId, left: Duration) {
+        let name = self.name();
+        let hours = left.as_secs() / 3600;
+        let when =
+            if left.is_zero() { "has expired".to_owned() } else { format!("expires in {hours} hours") };
+        let (issuer, others) = match self {
+            Self::Peers(_) => ("that of its CA", "the other nodes"),
+            Self::Clients(_) => ("an intermediate one", "clients"),
+        };
+        tracing::warn!(
+            node = node.0,
+            "{name}, or {issuer}, {when}: replace its files, or {others} will reject this one"
+        );
+    }
+}
+
+/// Warnings become more frequent towards the expiry, and one comes right after it.
+fn warning_interval(left: Duration) -> Duration {
+    let interval = (left / 2).clamp(WARNING_INTERVAL_MIN, WARNING_INTERVAL_MAX);
+    if left.is_zero() { interval } else { interval.min(left) }
 }
