@@ -1,11 +1,13 @@
 //! Tests that `quorate serve` starts, or explains why it cannot start.
 
+use core::time::Duration;
 use std::{
     fs,
     io::{self, Write as _},
     net::{TcpListener, TcpStream},
     path::Path,
     process::Output,
+    time::UNIX_EPOCH,
 };
 
 use crate::common::{
@@ -279,4 +281,49 @@ fn wrong_arguments_are_explained() {
     let data = tempfile::tempdir().unwrap();
     let output = refused(data.path(), free_ports(1), &limits);
     assert_explains(&output, "record_bytes_max", "--command-bytes-max must fit into --record-bytes-max");
+}
+
+#[test]
+fn the_expiry_of_the_certificate_for_clients_is_in_the_log_and_the_metrics() {
+    let directory = tempfile::tempdir().unwrap();
+    let port = free_ports(1);
+    let files = quorate_tls::Files::in_folder(directory.path());
+    let key = quorate_tls::new_key().unwrap();
+    let authority = quorate_tls::Authority::new(&key).unwrap();
+    let issue = |expiry: u64| {
+        let until = UNIX_EPOCH + Duration::from_secs(expiry);
+        fs::write(&files.certificate, authority.sign(&key, &["localhost".to_owned()], until).unwrap())
+            .unwrap();
+    };
+    let metric = |expiry: u64| format!("\nquorate_client_certificate_expiry_timestamp_seconds {expiry}\n");
+    fs::write(&files.key, &key).unwrap();
+    issue(1_000_000_000);
+
+    let metrics = (port + 200).to_string();
+    let options = ["--metrics", &metrics, "--client-certificates", directory.path().to_str().unwrap()];
+    let node = start_single(directory.path().join("n1"), port, &options);
+    assert_contains(&get(port + 200, "/metrics"), &metric(1_000_000_000));
+    node.wait_for("certificate for clients, or an intermediate one, has expired");
+
+    issue(9_000_000_000);
+    node.wait_for("certificate for clients has been renewed");
+    assert_contains(&get(port + 200, "/metrics"), &metric(9_000_000_000));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_node_listens_on_the_address_of_a_host_name() {
+    // The command takes this for a name, and the C library resolves it to 127.0.0.1 without asking DNS.
+    const NAME: &str = "0x7f000001";
+    let directory = tempfile::tempdir().unwrap();
+    let port = free_ports(1);
+    let [client, peer, metrics] = [port, port + 100, port + 200].map(|port| format!("{NAME}:{port}"));
+    let mut command = quorate(&["serve", "--id", "1", "--peer", &format!("1={peer}")]);
+    command.args(["--client", &client, "--listen", &peer, "--metrics", &metrics]);
+    command.arg("--data").arg(directory.path());
+
+    let node = Process::start(command);
+    node.wait_for(&format!("client=127.0.0.1:{port} peer=127.0.0.1:{} metrics=127.0.0.1:", port + 100));
+    node.wait_for("which other hosts cannot reach");
+    assert_eq!(Client::open(port).unwrap().call(&["PING"]).as_deref(), Some("PONG"));
 }

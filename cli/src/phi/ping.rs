@@ -37,8 +37,8 @@ pub(super) enum Target {
 
 pub(super) fn target(text: &str) -> Result<Target, String> {
     match text.split_once(':') {
-        Some(("tcp", address)) => units::address(address).map(Target::Tcp),
-        Some(("udp", address)) => units::address(address).map(Target::Udp),
+        Some(("tcp", address)) => units::resolved(address).map(Target::Tcp),
+        Some(("udp", address)) => units::resolved(address).map(Target::Udp),
         _ => Err("write an address as tcp:127.0.0.1:6379 or udp:127.0.0.1:9999".to_owned()),
     }
 }
@@ -206,7 +206,7 @@ mod tests {
     fn targets_say_how_they_are_asked() {
         assert_eq!(target("tcp:127.0.0.1:80"), Ok(Target::Tcp(([127, 0, 0, 1], 80).into())));
         assert_eq!(target("udp:localhost:9"), Ok(Target::Udp(([127, 0, 0, 1], 9).into())));
-        for wrong in ["", "127.0.0.1:80", "icmp:127.0.0.1", "tcp:", "tcp:example.org:80"] {
+        for wrong in ["", "127.0.0.1:80", "icmp:127.0.0.1", "tcp:", "tcp:a b:80"] {
             assert!(target(wrong).is_err(), "{wrong}");
         }
     }

@@ -17,7 +17,7 @@ pub(super) struct NetworkOptions {
     #[arg(long, value_name = "DIR")]
     certificates: Option<PathBuf>,
     /// Address to bind for peers, if the one in --peer is forwarded to it
-    #[arg(long, value_name = "ADDRESS", value_parser = units::address)]
+    #[arg(long, value_name = "ADDRESS", value_parser = units::local)]
     listen: Option<SocketAddr>,
     /// Require TLS from clients, with tls.crt and tls.key from this directory; it may be the same as
     /// --certificates

@@ -16,7 +16,7 @@ A cluster of three, each line in its own terminal:
 
 The node prints `ready …` when clients can connect, and `role …` when its role changes. After Ctrl-C, \
 SIGTERM or SIGHUP it transfers leadership, answers pending requests, syncs, and exits with code 0. An \
-address is 127.0.0.1:PORT or PORT. Sizes are in bytes, or have a suffix K, M or G. Durations look like \
+address is HOST:PORT or PORT. Sizes are in bytes, or have a suffix K, M or G. Durations look like \
 250ms, 2s or 1m.
 
 On three hosts, after `quorate certificate 1=10.0.0.1 2=10.0.0.2 3=10.0.0.3`; this is the first of them:
@@ -39,7 +39,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "DIR")]
     pub(crate) data: PathBuf,
     /// Address to listen on for clients
-    #[arg(long, value_name = "ADDRESS", value_parser = units::address)]
+    #[arg(long, value_name = "ADDRESS", value_parser = units::local)]
     pub(crate) client: SocketAddr,
     /// Id and peer address of a node; repeat it for each node, including this one. Only `quorate member` can
     /// change the set of ids
@@ -50,7 +50,7 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) join: bool,
     /// Address for Prometheus metrics (/metrics) and health checks (/ready, /health)
-    #[arg(long, value_name = "ADDRESS", value_parser = units::address)]
+    #[arg(long, value_name = "ADDRESS", value_parser = units::local)]
     pub(crate) metrics: Option<SocketAddr>,
     /// Cluster name; nodes of other clusters are rejected
     #[arg(long, value_name = "NAME", default_value = "quorate")]

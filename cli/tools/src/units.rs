@@ -1,9 +1,13 @@
 //! Parses sizes, times and addresses.
 
 use std::{
-    net::{Ipv4Addr, SocketAddr},
+    net::{Ipv4Addr, SocketAddr, ToSocketAddrs as _, UdpSocket},
     time::Duration,
 };
+
+use crate::terminal;
+
+const ADDRESS_FORM: &str = "write an address as 127.0.0.1:7001 or node-a:7001, or the port alone";
 
 /// Bytes, like `4096`, `64K`, `1MiB` or `2G`. Units are powers of 1024.
 pub fn bytes(text: &str) -> Result<u64, String> {
@@ -34,20 +38,18 @@ pub fn span(text: &str) -> Result<Duration, String> {
 }
 
 /// `127.0.0.1:7001`, `localhost:7001`, or the port alone.
-pub fn address(text: &str) -> Result<SocketAddr, String> {
+fn address(text: &str) -> Option<SocketAddr> {
     let port = text.split_once(':').filter(|(host, _)| host.eq_ignore_ascii_case("localhost"));
     let port = port.map_or(text, |(_, port)| port);
     match port.parse() {
-        Ok(port) => Ok(SocketAddr::from((Ipv4Addr::LOCALHOST, port))),
-        Err(_) => {
-            text.parse().map_err(|_| "write an address as 127.0.0.1:7001, or the port alone".to_owned())
-        }
+        Ok(port) => Some(SocketAddr::from((Ipv4Addr::LOCALHOST, port))),
+        Err(_) => text.parse().ok(),
     }
 }
 
-/// Like [`address`], or the name or address of another host, as in `node-a:7001`.
+/// `192.0.2.7:7001`, `node-a:7001`, or the port alone. A name is not resolved.
 pub fn reachable(text: &str) -> Result<String, String> {
-    if let Ok(address) = address(text) {
+    if let Some(address) = address(text) {
         return Ok(address.to_string());
     }
     let is_name = |host: &str| {
@@ -55,8 +57,53 @@ pub fn reachable(text: &str) -> Result<String, String> {
     };
     match text.rsplit_once(':') {
         Some((host, port)) if is_name(host) && port.parse::<u16>().is_ok() => Ok(text.to_owned()),
-        _ => Err("write an address as 127.0.0.1:7001 or node-a:7001, or the port alone".to_owned()),
+        _ => Err(ADDRESS_FORM.to_owned()),
     }
+}
+
+/// Like [`reachable`], but resolves a name to one address, preferably of IPv4.
+pub fn resolved(text: &str) -> Result<SocketAddr, String> {
+    look_up(text)?.into_iter().next().ok_or_else(|| "the name has no address".to_owned())
+}
+
+/// Like [`resolved`], for an address to listen on: a name must have an address on this host.
+pub fn local(text: &str) -> Result<SocketAddr, String> {
+    if let Some(address) = address(text) {
+        return Ok(address);
+    }
+
+    let is_own = |address: &SocketAddr| UdpSocket::bind((address.ip(), 0)).is_ok();
+    let Some(own) = choose_local(look_up(text)?, is_own) else {
+        return Err("the name has no address on this host; use 0.0.0.0:PORT for all interfaces".to_owned());
+    };
+    if own.ip().is_loopback() {
+        // Many systems map their own name to loopback, in /etc/hosts.
+        terminal::remark(format_args!("warning: {text} is {own} here, which other hosts cannot reach"));
+    }
+    Ok(own)
+}
+
+/// The first own address, preferably one that other hosts can reach.
+fn choose_local(found: Vec<SocketAddr>, is_own: impl Fn(&SocketAddr) -> bool) -> Option<SocketAddr> {
+    found.into_iter().filter(is_own).min_by_key(|address| address.ip().is_loopback())
+}
+
+/// All addresses, those of IPv4 first.
+fn look_up(text: &str) -> Result<Vec<SocketAddr>, String> {
+    if let Some(address) = address(text) {
+        return Ok(vec![address]);
+    }
+
+    // The resolver would read a mistyped `10.0.1:7001` as 10.0.0.1, and `0:7001` as all interfaces.
+    let name = reachable(text)?;
+    if name.bytes().all(|byte| byte.is_ascii_digit() || b".:".contains(&byte)) {
+        return Err(ADDRESS_FORM.to_owned());
+    }
+
+    let found = name.to_socket_addrs().map_err(|error| format!("the name cannot be resolved: {error}"))?;
+    let mut found: Vec<_> = found.collect();
+    found.sort_by_key(SocketAddr::is_ipv6);
+    Ok(found)
 }
 
 /// `1=127.0.0.1:7101`: a node's number and its address.
@@ -75,9 +122,9 @@ fn split(text: &str) -> (&str, &str) {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
+    use std::{net::SocketAddr, time::Duration};
 
-    use super::{address, bytes, numbered, reachable, span};
+    use super::{bytes, choose_local, local, numbered, reachable, span};
 
     #[test]
     fn sizes_have_binary_units() {
@@ -121,10 +168,20 @@ mod tests {
     #[test]
     fn addresses_may_be_short() {
         for written in ["7001", "localhost:7001", "LocalHost:7001", "127.0.0.1:7001"] {
-            assert_eq!(address(written), Ok(([127, 0, 0, 1], 7001).into()), "{written}");
+            assert_eq!(local(written), Ok(([127, 0, 0, 1], 7001).into()), "{written}");
         }
-        for wrong in ["", "70000", "example.org:7001", "127.0.0.1"] {
-            assert!(address(wrong).is_err(), "{wrong}");
+        for wrong in ["", "70000", "127.1:7001", "0:7001", "127.0.0.1"] {
+            assert!(local(wrong).is_err(), "{wrong}");
         }
+    }
+
+    #[test]
+    fn a_name_is_bound_at_an_own_address_and_preferably_not_on_loopback() {
+        let found: [SocketAddr; 3] =
+            ["127.0.1.1:1", "192.0.2.7:1", "192.0.2.8:1"].map(|text| text.parse().unwrap());
+        let [loopback, foreign, own] = found;
+        assert_eq!(choose_local(found.to_vec(), |address| *address != foreign), Some(own));
+        assert_eq!(choose_local(found.to_vec(), |address| *address == loopback), Some(loopback));
+        assert_eq!(choose_local(found.to_vec(), |_| false), None);
     }
 }
