@@ -110,3 +110,36 @@ fn logs_may_have_another_encoding_outside_their_operations() {
     let (_, code, told) = check("jepsen.log", value, &["--model", "register"]);
     assert!(code == Some(3) && told.contains("line 6: this is not UTF-8"), "{told}");
 }
+
+#[test]
+fn a_counter_may_read_as_nil_only_before_its_first_addition() {
+    let read = |value| format!("0 :invoke :read nil\n0 :ok :read {value}\n");
+    let add = |amount| format!("1 :invoke :add {amount}\n1 :ok :add {amount}\n");
+    let concurrent = format!("1 :invoke :add 4\n{}1 :ok :add 4\n", read("nil"));
+    for (history, init, expected) in [
+        (read("nil") + &read("0") + &add(4) + &read("4"), &[][..], "true"),
+        (read("nil") + &add(4) + &read("4"), &["--init", "nil"], "true"),
+        (concurrent, &[], "true"),
+        (add(4) + &read("nil"), &[], "false"),
+        (add(4) + &add(-4) + &read("nil"), &[], "false"),
+        (read("nil"), &["--init", "0"], "false"),
+    ] {
+        let (verdict, _, errors) = check("counter.txt", &history, &[&["--model", "counter"], init].concat());
+        assert_eq!(verdict, expected, "{init:?}\n{history}{errors}");
+    }
+}
+
+#[test]
+fn the_error_for_a_compressed_history_says_to_decompress_it() {
+    for (start, advice) in [
+        (&b"\x1f\x8b\x08\0\0\0\0\0\0\x03"[..], "decompress it first, with `gzip -d`"),
+        (b"\x28\xb5\x2f\xfd\x04", "`zstd -d`"),
+        (b"\xfd7zXZ\0", "`xz -d`"),
+        (b"BZh91AY&SY\xff", "`bzip2 -d`"),
+        (b"PK\x03\x04\xff", "ZIP archive"),
+    ] {
+        let (_, code, error) = check("history", start, &["--model", "register"]);
+        assert_eq!(code, Some(3));
+        assert!(error.contains(advice) && !error.contains("UTF-8"), "{error}");
+    }
+}

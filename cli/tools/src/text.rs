@@ -23,7 +23,27 @@ pub fn open(file: &Path) -> Result<String, Problem> {
 /// Like [`open`], but replaces bytes that are not UTF-8 with U+FFFD. Also returns the line of the first.
 pub fn open_lossy(file: &Path) -> Result<(String, Option<usize>), Problem> {
     let bytes = fs::read(file).map_err(|error| Problem::new(error).of(file))?;
+    if let Some(what) = packed(&bytes) {
+        return Err(Problem::new(what).of(file));
+    }
     decoded_lossy(&bytes).map_err(|mistake| mistake.of(file).hint(SAVE_AS_UTF8))
+}
+
+/// Says what to do with a file that begins like a compressed one or an archive.
+fn packed(start: &[u8]) -> Option<String> {
+    let program = match start {
+        [0x1f, 0x8b, ..] => "gzip",
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => "zstd",
+        [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => "xz",
+        [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A', b'Y', b'&', b'S', b'Y', ..] => "bzip2",
+        [b'P', b'K', 3, 4, ..] => {
+            return Some(
+                "this is a ZIP archive or a spreadsheet: extract the file, or export it as text".into(),
+            );
+        }
+        _ => return None,
+    };
+    Some(format!("this is compressed with {program}: decompress it first, with `{program} -d`"))
 }
 
 /// The problem of a file that is not UTF-8 in this line.
@@ -68,6 +88,9 @@ pub fn stream<'a>(mut source: impl BufRead + 'a) -> Result<Box<dyn BufRead + 'a>
     if start.is_empty() {
         // After Ctrl-D, a terminal would wait for more.
         return Ok(Box::new(io::empty()));
+    }
+    if let Some(what) = packed(start) {
+        return Err(Mistake { line: 1, what });
     }
     if is_utf16(start) || (start.contains(&b'\r') && !start.contains(&b'\n')) {
         let mut bytes = Vec::new();
