@@ -80,7 +80,7 @@ fn open(file: &Path) -> Result<Log, Problem> {
 
 fn draw(options: &DrawOptions) -> Result<ExitCode, Problem> {
     let log = open(&options.log)?;
-    let (name, held) = (options.log.display(), log.executions.len());
+    let (name, held) = (terminal::escaped(options.log.display()), log.executions.len());
     let nth = options.execution.checked_sub(1);
     let execution = nth.and_then(|nth| log.executions.get(nth)).ok_or_else(|| {
         Problem::new(format!("{name}: there is no execution {}", options.execution))
@@ -97,14 +97,14 @@ fn draw(options: &DrawOptions) -> Result<ExitCode, Problem> {
     let picture = picture::draw(&layout);
     match &options.out {
         Some(out) => fs::write(out, picture).map_err(|error| Problem::new(error).of(out))?,
-        None => terminal::say(picture.trim_end()),
+        None => terminal::say_data(picture.trim_end()),
     }
     Ok(ExitCode::SUCCESS)
 }
 
 /// Reports what the diagram omits or shows in red.
 fn remark_on(layout: &Layout<'_>, execution: &Execution, log: &Path) {
-    let name = log.display();
+    let name = terminal::escaped(log.display());
     let (shown, all) = (layout.rows.len(), execution.events.len());
     if shown < all {
         terminal::remark(format_args!("{name}: only the first {shown} of {all} events are drawn"));
@@ -112,6 +112,6 @@ fn remark_on(layout: &Layout<'_>, execution: &Execution, log: &Path) {
     if let Some(first) = layout.broken.values().next() {
         let count = layout.broken.len();
         terminal::remark(format_args!("{name}: invalid clocks, drawn in red: {count}"));
-        terminal::remark(format_args!("{name}: {first}"));
+        terminal::remark(format_args!("{name}: {}", terminal::escaped(first)));
     }
 }

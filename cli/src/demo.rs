@@ -95,7 +95,7 @@ async fn tour(clients: u64) -> Result<ExitCode, Problem> {
     match verdict.judgement {
         Judgement::Linearizable => {}
         Judgement::Wrong(why) => {
-            return Err(Problem::new(format!("the history is not linearizable: {why}")));
+            return Err(Problem::new("the history is not linearizable: ").details(why));
         }
         Judgement::Undecided => {
             return Err(Problem::new("the search for a linearization reached its limit")

@@ -109,8 +109,8 @@ fn tell(options: &StatsOptions) -> Result<ExitCode, Problem> {
                 terminal::say(serde_json::to_string(&line).map_err(Problem::new)?);
             }
             Ok(stats) => {
-                terminal::say(name);
-                stats.lines().iter().for_each(|line| terminal::say(format_args!("  {line}")));
+                terminal::say_line(name);
+                stats.lines().iter().for_each(|line| terminal::say_line(format_args!("  {line}")));
             }
             Err(problem) => {
                 code = ExitCode::from(3);
@@ -148,7 +148,7 @@ fn put(text: &str, out: Option<&Path>) -> Result<ExitCode, Problem> {
         Some(out) => {
             fs::write(out, text).map_err(|error| Problem::new(format!("{}: {error}", out.display())))?;
         }
-        None => terminal::say(text.trim_end()),
+        None => terminal::say_data(text.trim_end()),
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -76,7 +76,7 @@ fn check(file: &Path, json: bool) -> Result<bool, Problem> {
         terminal::say(serde_json::to_string(&line).map_err(Problem::new)?);
         return Ok(sound);
     }
-    terminal::say(format_args!("{name}\t{sound}"));
+    terminal::say_verdict(name, sound);
     for execution in &executions {
         execution.tell();
     }
@@ -100,9 +100,9 @@ impl<'a> Checked<'a> {
         let Self { label, hosts, events, messages, broken } = self;
         let of = if label.is_empty() { String::new() } else { format!("{label}: ") };
         let (events, hosts) = (counted(*events, "event"), counted(*hosts, "host"));
-        terminal::say(format_args!("  {of}{events} at {hosts}, {}", counted(*messages, "message")));
+        terminal::say_line(format_args!("  {of}{events} at {hosts}, {}", counted(*messages, "message")));
         for Told { line, rule } in broken.iter().take(TOLD_MAX) {
-            terminal::say(format_args!("  line {line}: {rule}"));
+            terminal::say_line(format_args!("  line {line}: {rule}"));
         }
         if let Some(more) = broken.len().checked_sub(TOLD_MAX).filter(|more| *more > 0) {
             terminal::say(format_args!("  and {more} more; --json has all of them"));

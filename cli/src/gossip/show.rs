@@ -1,6 +1,6 @@
 //! Prints events. Other members choose keys, values and messages, so control characters in them are escaped.
 
-use std::{fmt::Write as _, net::SocketAddr};
+use std::net::SocketAddr;
 
 use quorate_group::{Event, Why};
 use serde_json::{Value, json};
@@ -26,7 +26,7 @@ impl Show {
     pub(super) fn event(self, event: &Event) {
         terminal::say(match self {
             Self::Text => text(event),
-            Self::Json => escaped(&json(event)),
+            Self::Json => terminal::escaped(json(event)),
         });
     }
 }
@@ -69,31 +69,18 @@ fn json(event: &Event) -> Value {
     }
 }
 
-/// JSON escapes only some control characters, but terminals obey others, too.
-fn escaped(value: &Value) -> String {
-    let mut text = String::new();
-    for letter in value.to_string().chars() {
-        if letter.is_control() {
-            let _ = write!(text, "\\u{:04x}", u32::from(letter)); // cannot fail
-        } else {
-            text.push(letter);
-        }
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use quorate_group::{Event, NodeId};
 
-    use super::{escaped, json, text};
+    use super::{json, terminal, text};
 
     #[test]
     fn what_others_send_cannot_control_the_terminal() {
         let message = "\u{1b}[2J\u{9b}2J\u{7f}\"é";
         let told = Event::Told { id: NodeId(2), message: message.into() };
         assert_eq!(text(&told), r#"member 2 broadcasts "\x1b[2J\xc2\x9b2J\x7f\"é""#);
-        let line = escaped(&json(&told));
+        let line = terminal::escaped(json(&told));
         assert!(!line.contains(char::is_control), "{line}");
         let read: serde_json::Value = serde_json::from_str(&line).unwrap();
         assert_eq!(read["message"], message);

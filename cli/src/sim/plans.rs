@@ -118,7 +118,7 @@ fn write(file: &Path, text: &str) -> Result<(), Problem> {
 }
 
 fn problem(machine: &str, failure: &Failure, saved: Option<&Path>) -> Problem {
-    let problem = Problem::new(format!("seed {}: {}", failure.seed, failure.verdict()));
+    let problem = Problem::new(format!("seed {}: ", failure.seed)).details(failure.verdict());
     match saved {
         Some(file) => {
             problem.hint(format!("replay it with: quorate sim {machine} --plan {}", file.display()))

@@ -6,12 +6,13 @@ use crate::terminal;
 #[derive(Debug)]
 pub struct Problem {
     what: String,
+    details: String,
     hint: Option<String>,
 }
 
 impl Problem {
     pub fn new(what: impl fmt::Display) -> Self {
-        Self { what: what.to_string(), hint: None }
+        Self { what: what.to_string(), details: String::new(), hint: None }
     }
 
     /// The error without advice.
@@ -23,6 +24,12 @@ impl Problem {
     #[must_use]
     pub fn also(self, more: impl fmt::Display) -> Self {
         Self { what: format!("{}{more}", self.what), ..self }
+    }
+
+    /// Continues the error with a text that may have several lines. Elsewhere, newlines are escaped.
+    #[must_use]
+    pub fn details(self, details: impl fmt::Display) -> Self {
+        Self { details: details.to_string(), ..self }
     }
 
     /// Adds the name of the file.
@@ -40,9 +47,9 @@ impl Problem {
 /// Prints the error and then the advice, in the same form as clap.
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "error: {}", self.what)?;
+        write!(f, "error: {}{}", terminal::escaped(&self.what), self.details)?;
         match &self.hint {
-            Some(hint) => write!(f, "\nhint: {hint}"),
+            Some(hint) => write!(f, "\nhint: {}", terminal::escaped(hint)),
             None => Ok(()),
         }
     }

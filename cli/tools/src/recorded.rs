@@ -84,9 +84,8 @@ impl Source {
         };
         for (process, count) in reader.skipped() {
             let (name, entries) = (self.file.display(), if count == 1 { "entry" } else { "entries" });
-            terminal::remark(format_args!(
-                "note: {name}: skipped {count} {entries} of {process}, which is no client"
-            ));
+            let note = format!("note: {name}: skipped {count} {entries} of {process}, which is no client");
+            terminal::remark(terminal::escaped(note));
         }
         let Some(mut recording) = read else { return Ok(None) };
         // Different values could have become equal.

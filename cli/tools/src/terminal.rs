@@ -4,8 +4,8 @@
 mod detached;
 
 use std::{
-    fmt::Display,
-    io::{self, Write as _},
+    fmt::{Display, Write as _},
+    io::{self, IsTerminal as _, Write as _},
     sync::OnceLock,
     thread,
     time::Duration,
@@ -42,20 +42,78 @@ pub fn flush() {
     DETACHED.get().into_iter().flatten().for_each(Detached::flush);
 }
 
-/// Prints a line of the result on standard output.
-pub fn say(line: impl Display) {
-    match DETACHED.get() {
-        Some([out, _]) => out.push(format!("{line}\n").as_bytes()),
-        None => drop(writeln!(io::stdout(), "{line}")),
+/// Prints lines of the result on standard output. Control characters other than newlines and tabs are
+/// escaped. A name from a file may contain those two as well, so pass it through [`escaped`].
+pub fn say(lines: impl Display) {
+    print(&escape(lines.to_string(), is_layout));
+}
+
+/// Prints one line of the result, with all control characters escaped.
+pub fn say_line(line: impl Display) {
+    print(&escaped(line));
+}
+
+/// Prints the name of a file, a tab, and the result for it.
+pub fn say_verdict(file: impl Display, verdict: impl Display) {
+    print(&format!("{}\t{}", escaped(file), escaped(verdict)));
+}
+
+/// Prints data for other programs unchanged, unless standard output is a terminal.
+pub fn say_data(lines: impl Display) {
+    let text = lines.to_string();
+    let needs_escapes = text.contains(|letter: char| letter.is_control() && !is_layout(letter));
+    if needs_escapes && io::stdout().is_terminal() {
+        say(text);
+    } else {
+        print(&text);
     }
 }
 
-/// Prints a remark on standard error.
-pub fn remark(line: impl Display) {
+fn print(text: &str) {
     match DETACHED.get() {
-        Some([_, err]) => err.push(format!("{line}\n").as_bytes()),
-        None => drop(writeln!(io::stderr(), "{line}")),
+        Some([out, _]) => out.push(format!("{text}\n").as_bytes()),
+        None => drop(writeln!(io::stdout(), "{text}")),
     }
+}
+
+/// Prints a remark on standard error, escaped as by [`say`].
+pub fn remark(lines: impl Display) {
+    let text = escape(lines.to_string(), is_layout);
+    match DETACHED.get() {
+        Some([_, err]) => err.push(format!("{text}\n").as_bytes()),
+        None => drop(writeln!(io::stderr(), "{text}")),
+    }
+}
+
+/// Escapes all control characters, so that the text can neither control the terminal nor add a line.
+pub fn escaped(text: impl Display) -> String {
+    escape(text.to_string(), |_| false)
+}
+
+fn is_layout(letter: char) -> bool {
+    matches!(letter, '\n' | '\t')
+}
+
+/// Uses the escapes of JSON, so that a JSON text keeps its meaning.
+fn escape(text: String, is_kept: fn(char) -> bool) -> String {
+    let is_escaped = |letter: char| letter.is_control() && !is_kept(letter);
+    if !text.contains(is_escaped) {
+        return text;
+    }
+
+    let mut safe = String::new();
+    for letter in text.chars() {
+        match letter {
+            _ if !is_escaped(letter) => safe.push(letter),
+            '\n' => safe.push_str("\\n"),
+            '\r' => safe.push_str("\\r"),
+            '\t' => safe.push_str("\\t"),
+            _ => {
+                let _ = write!(safe, "\\u{:04x}", u32::from(letter)); // cannot fail
+            }
+        }
+    }
+    safe
 }
 
 /// A progress bar on standard error. It is hidden if that is not a terminal.
