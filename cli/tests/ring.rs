@@ -228,3 +228,36 @@ fn byte_order_marks_do_not_rename_nodes() {
     let glued = output(&["ring", "balance", &lists.write("glued.txt", "a\nb\u{feff}c\n")]);
     assert_contains(&stderr(&glued), "line 2: \"b\\u{feff}c\" contains an invisible");
 }
+
+#[test]
+fn servers_may_be_written_with_their_weights_as_twemproxy_and_libmemcached_do() {
+    let lists = Files::new();
+    let keys: Vec<_> = (0..50).map(|number| format!("user:{number}")).collect();
+    let keys: Vec<_> = keys.iter().map(String::as_str).collect();
+    let place =
+        |by, list: &str| said(&[&["place", "--by", by, &lists.write("list", list)], &keys[..]].concat());
+
+    let weighted = "10.0.0.1:11211:3\n10.0.0.1:11212:1\n";
+    for by in ["twemproxy", "libmemcached-weighted"] {
+        assert_eq!(place(by, weighted), place(by, "10.0.0.1:11211 weight=3\n10.0.0.1:11212\n"), "{by}");
+    }
+    assert_contains(&place("ring", weighted), "10.0.0.1:11211:3");
+
+    let pool = "  servers:\n   - 10.0.0.1:11211:3 one\n   - \"10.0.0.1:11212:1 two\" # small\n";
+    assert_eq!(place("twemproxy", pool), place("twemproxy", "one weight=3\ntwo\n"));
+}
+
+#[test]
+fn a_twemproxy_server_that_would_be_misread_is_rejected() {
+    let lists = Files::new();
+    for (name, list, error) in [
+        ("twice.txt", "a:11211:2 weight=3", "weight is given twice"),
+        ("pools.txt", "alpha:\n  servers:\n   - a:11211:1", "list only the servers of one pool"),
+        ("alias.txt", "a:11211:1 a:11211", "ends in :11211"),
+        ("list.toml", "[[node]]\nname = \"a:11211:2\"", "write name = \"a:11211\" and weight = 2"),
+    ] {
+        let rejected = output(&["ring", "place", "--by", "twemproxy", &lists.write(name, list), "key"]);
+        assert_eq!(rejected.status.code(), Some(3), "{name}");
+        assert_contains(&stderr(&rejected), error);
+    }
+}

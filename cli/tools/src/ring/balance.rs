@@ -49,7 +49,8 @@ struct Answer<'a> {
 }
 
 pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
-    let table = options.table.build(&nodes::read(&options.nodes)?, None)?;
+    let nodes = nodes::read(&options.nodes, options.table.naming())?;
+    let table = options.table.build(&nodes, None)?;
     if table.nodes().is_empty() {
         return Err(Problem::new("there are no nodes").of(&options.nodes));
     }

@@ -12,6 +12,7 @@ use super::{
     measure::{self, Balance, balance, minimum, moved, number, sampled},
     nodes,
     picture::percent,
+    servers::Naming,
 };
 use crate::{
     columns::{Align, aligned},
@@ -132,7 +133,7 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
 impl Options {
     fn lists(&self) -> Result<(Vec<Node>, Vec<Node>), Problem> {
         if let [before, after] = self.lists.as_slice() {
-            let (before, after) = (nodes::read(before)?, nodes::read(after)?);
+            let (before, after) = (nodes::read(before, Naming::Plain)?, nodes::read(after, Naming::Plain)?);
             if before.is_empty() || after.is_empty() {
                 return Err(Problem::new("a list is empty: there is nothing to compare"));
             }
