@@ -38,7 +38,8 @@ async fn dial_any(name: &str, addresses: Vec<SocketAddr>, tls: Option<&Client>) 
     Err(rejected.unwrap_or(unreachable))
 }
 
-#[cfg(all(test, feature = "issue"))]
+#[cfg(test)]
+#[cfg(feature = "issue")]
 mod tests {
     use std::{
         fs,

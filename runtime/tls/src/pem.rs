@@ -14,7 +14,7 @@ pub(crate) fn normalize(bytes: &[u8]) -> Vec<u8> {
     for line in text.split(['\r', '\n']).filter(|line| !line.is_empty()) {
         match line.split_once(BEGIN) {
             Some((before, label)) if ends_section(before) => {
-                normal.extend([before.trim(), "\n", BEGIN, label])
+                normal.extend([before.trim(), "\n", BEGIN, label]);
             }
             _ => normal.push_str(line.trim()),
         }

@@ -28,7 +28,8 @@ impl Resolver {
     }
 
     /// A name whose next lookup finds these addresses.
-    #[cfg(all(test, target_os = "linux"))]
+    #[cfg(test)]
+    #[cfg(target_os = "linux")]
     pub(super) fn resolved(addresses: Vec<SocketAddr>) -> Self {
         let (result, lookup) = oneshot::channel();
         result.send(Ok(addresses)).unwrap();
