@@ -91,7 +91,7 @@ impl Peer {
     /// Makes all tombstones expire.
     fn expire(&mut self) {
         let key = self.fill();
-        self.now = self.now + TTL;
+        self.now += TTL;
         self.set(&[&key], Some(0));
         self.set(&[&key], None);
     }
@@ -165,7 +165,7 @@ pub(crate) fn short_lived_keys_can_be_published_forever() {
             member.fetch_page(&mut publisher);
             assert_eq!(member.take_changes(), [format!("{sign}{key}")]);
         }
-        publisher.now = publisher.now + TTL / 4;
+        publisher.now += TTL / 4;
     }
     assert_eq!(member.keys(), ["url"]);
 }
@@ -174,9 +174,9 @@ pub(crate) fn short_lived_keys_can_be_published_forever() {
 pub(crate) fn a_tombstone_is_kept_for_its_ttl() {
     let mut publisher = Peer::new(1, 200);
     let key = publisher.fill();
-    publisher.now = publisher.now + TTL.saturating_sub(Duration::from_nanos(1));
+    publisher.now += TTL.saturating_sub(Duration::from_nanos(1));
     assert_eq!(publisher.try_set(&key, Some(0)), Err(Refusal::Full));
-    publisher.now = publisher.now + Duration::from_nanos(1);
+    publisher.now += Duration::from_nanos(1);
     assert_eq!(publisher.try_set(&key, Some(0)), Ok(()));
 }
 
@@ -184,7 +184,7 @@ pub(crate) fn a_tombstone_is_kept_for_its_ttl() {
 pub(crate) fn tombstones_do_not_expire_by_default() {
     let mut publisher = Peer::new(2, 200);
     let key = publisher.fill();
-    publisher.now = publisher.now + TTL * 1_000_000;
+    publisher.now += TTL * 1_000_000;
     assert_eq!(publisher.try_set(&key, Some(0)), Err(Refusal::Full));
 }
 
@@ -387,7 +387,7 @@ pub(crate) fn outdated_values_make_way_for_new_ones() {
 pub(crate) fn the_largest_value_fits_into_a_message_with_the_watermark() {
     let [mut publisher, mut member, _] = Peer::group(1_500);
     publisher.expire();
-    publisher.now = publisher.now + TTL;
+    publisher.now += TTL;
     assert!((1_200..1_350).rev().any(|bytes| publisher.try_set("large", Some(bytes)).is_ok()));
     publisher.set(&["a", "b", "c"], Some(0));
     member.receive(publisher.ping());
@@ -441,7 +441,7 @@ pub(crate) fn a_resync_keeps_the_values_of_a_later_expiry() {
     member.receive(publisher.ping());
     (0..2).for_each(|_| member.fetch_page(&mut publisher));
     let last = publisher.page_for(&member).expect("a page");
-    publisher.now = publisher.now + TTL;
+    publisher.now += TTL;
     publisher.fill();
     member.receive(publisher.ping());
     member.receive(last);
@@ -461,7 +461,7 @@ pub(crate) fn the_goal_of_a_resync_travels_with_the_watermark() {
     for peer in [&mut member, &mut third] {
         peer.receive(publisher.ping());
     }
-    publisher.now = publisher.now + TTL;
+    publisher.now += TTL;
     publisher.set(&[&key], Some(0));
     fourth.fetch_all(&mut publisher);
     for _ in 0..20 {
@@ -487,7 +487,7 @@ pub(crate) fn the_goal_of_a_resync_travels_with_the_largest_value() {
     for peer in [&mut member, &mut third] {
         peer.receive(publisher.ping());
     }
-    publisher.now = publisher.now + TTL;
+    publisher.now += TTL;
     publisher.set(&[&key], Some(0));
     fourth.fetch_all(&mut publisher);
     for _ in 0..20 {

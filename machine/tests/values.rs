@@ -108,3 +108,12 @@ fn a_node_id_parses_with_and_without_its_prefix() {
         assert!(error.to_string().starts_with("invalid node id"), "{error}");
     }
 }
+
+#[test]
+fn the_operators_of_time_saturate() {
+    let mut time = Time::from_nanos(7);
+    time += Duration::MAX;
+    assert_eq!(time, Time::MAX);
+    assert_eq!(time - Time::ZERO, Duration::from_nanos(u64::MAX));
+    assert_eq!(Time::ZERO - time, Duration::ZERO);
+}

@@ -85,7 +85,7 @@ fn a_monitor_reserves_nothing(reserved: usize) -> u64 {
     let steps = if depth::is_full() { 200_000 } else { 20_000 };
     let bytes = moved(|| {
         for _ in 0..steps {
-            now = now + rng.span(Duration::ZERO..SECOND / 500);
+            now += rng.span(Duration::ZERO..SECOND / 500);
             while monitor.deadline().is_some_and(|due| due <= now) {
                 monitor.step(now, Input::Wake, &mut out);
                 out.drain();

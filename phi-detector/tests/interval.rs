@@ -25,7 +25,7 @@ fn three_lost_heartbeats_are_tolerated_at_every_scale() {
         let mut peer = Detector::for_interval(interval).unwrap();
         let mut now = Time::ZERO;
         for beats in 1..=200 {
-            now = now + interval;
+            now += interval;
             peer.heartbeat(now);
             let is_available =
                 |intervals| peer.is_available(now + interval.mul_f64(intervals), &Threshold::default());

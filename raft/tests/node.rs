@@ -220,7 +220,7 @@ fn poll(
                 Effect::Persist { .. } | Effect::Send { .. } => {}
             }
         }
-        *now = *now + node.timeout(*now);
+        *now += node.timeout(*now);
     }
     events
 }

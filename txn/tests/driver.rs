@@ -81,7 +81,7 @@ impl Driver {
     }
 
     pub(crate) fn wait(&mut self, duration: Duration) {
-        self.now = self.now + duration;
+        self.now += duration;
         self.poll();
     }
 

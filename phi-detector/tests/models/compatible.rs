@@ -172,7 +172,7 @@ fn excuse_gives_akkas_timeouts() {
     let mut now = at(0);
     // The first three pauses are too long, and the last one is tolerated.
     for interval in [[1_000_u32; 300].as_slice(), &[5_000, 1_000, 4_800, 5_200, 1_000, 4_000]].concat() {
-        now = now + ms(interval.into());
+        now += ms(interval.into());
         if akkas_phi(&history, interval.into()) < 8.0 {
             history.push(interval.into());
         }

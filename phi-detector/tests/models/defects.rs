@@ -42,7 +42,7 @@ pub(crate) fn perfect_heartbeats_are_never_suspected() {
             let mut settled = None;
             for nth in 1..=heartbeats {
                 peer.heartbeat(now);
-                now = now + second;
+                now += second;
                 let deadline = peer.deadline(&level);
                 assert!(deadline > Some(now), "{model:?}: suspected after {nth} heartbeats");
                 assert!(peer.phi(now) <= 0.45, "{model:?}: suspected after {nth} heartbeats");
@@ -173,19 +173,19 @@ pub(crate) fn an_excuse_is_for_one_peer() {
     let mut other = Detector::new(normal());
     let mut now = Time::ZERO;
     for sequence in 1..=1_100 {
-        now = now + ms(1_000);
+        now += ms(1_000);
         for peer in [&mut one, &mut other] {
             peer.stamped(now, Stamp { generation: 1, sequence });
         }
     }
 
     let learned = *one.stats();
-    now = now + ms(7_000);
+    now += ms(7_000);
     one.excuse(now);
     assert!(one.phi(now) <= 1e-9);
     assert!(other.phi(now) >= 100.0);
 
-    now = now + ms(20);
+    now += ms(20);
     let beat = one.stamped(now, Stamp { generation: 1, sequence: 1_101 });
     assert!(matches!(beat, Beat::Next { .. }), "{beat:?} after an excuse");
     assert_eq!(*one.stats(), learned);

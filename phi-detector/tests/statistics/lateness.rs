@@ -46,7 +46,7 @@ pub(crate) fn heartbeats_are_late_where_the_horizon_was() {
             _ => 90_000_000 + rng.below(20_000_000),
         };
 
-        now = now + Duration::from_nanos(interval);
+        now += Duration::from_nanos(interval);
         if calibration.heartbeat(&mut detector, now) != Beat::First {
             trials += 1;
             for (counted, horizon) in counted.iter_mut().zip(&horizons) {

@@ -257,7 +257,7 @@ impl Cluster {
             }
             let Some(done) = (nth < 8).then(|| applier.work(*free_at)).flatten() else { break };
             self.results.insert(id, done);
-            *free_at = *free_at + applier.state().take_time_spent();
+            *free_at += applier.state().take_time_spent();
         }
     }
 

@@ -23,11 +23,11 @@ pub fn detector(data: &[u8]) {
         let Some(step) = script.byte() else { break };
         match step % 8 {
             0 | 1 => {
-                now = now + script.span();
+                now += script.span();
                 heard(&mut peer, now, None);
             }
             2 | 3 => {
-                now = now + script.span();
+                now += script.span();
                 let Stamp { generation, sequence } = peer.stamp().unwrap_or_default();
                 let sequence = sequence.saturating_add(script.number());
                 heard(&mut peer, now, Some(Stamp { generation, sequence }));

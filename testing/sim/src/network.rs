@@ -130,7 +130,7 @@ impl<M: Clone> Network<M> {
         let mut arrival = link.admit(arrival, plan.fifo);
         if hits(plan.spike, odds >> 20) {
             counters.spiked += 1;
-            arrival = arrival + rng.span(Duration::ZERO..plan.spike_span);
+            arrival += rng.span(Duration::ZERO..plan.spike_span);
         }
         if hits(plan.duplication, odds >> 40) {
             counters.duplicated += 1;

@@ -49,7 +49,7 @@ impl Clock {
     }
 
     pub(super) fn skip(&mut self, span: Duration) {
-        self.now = self.now + span;
+        self.now += span;
     }
 
     pub(super) const fn halt(&mut self) {

@@ -76,7 +76,7 @@ impl Nodes {
     }
 
     fn wake(&mut self) {
-        self.now = self.now + core::time::Duration::from_secs(1);
+        self.now += core::time::Duration::from_secs(1);
         for node in 0..self.stores.len() {
             self.step(node, Input::Wake);
             self.sync(node);

@@ -42,7 +42,7 @@ impl Watch {
                 let phi = monitor.phi(peer, *at).unwrap_or_default().min(PHI_MAX);
                 self.curves.entry(peer.0).or_default().push((micros(*at), (phi * 100.0).round() / 100.0));
             }
-            *at = *at + SAMPLE_EVERY;
+            *at += SAMPLE_EVERY;
         }
     }
 }

@@ -170,7 +170,7 @@ impl<W: Workload> Cluster<W> {
         while next < end {
             self.run_until(next);
             self.submit();
-            next = next + self.rng.span(gap / 2..gap * 3 / 2);
+            next += self.rng.span(gap / 2..gap * 3 / 2);
         }
         self.run_until(end);
     }

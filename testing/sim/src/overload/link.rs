@@ -74,7 +74,7 @@ impl<M: Clone> Link<M> {
             self.sequence += 1;
             self.streams.insert((self.served + takes, self.sequence), packet);
         } else {
-            self.free_at = self.free_at + takes;
+            self.free_at += takes;
             self.depart(packet);
         }
         self.update_deadline();
@@ -96,7 +96,7 @@ impl<M: Clone> Link<M> {
 
     pub(super) fn stall(&mut self, now: Time, duration: Duration) {
         self.serve(now);
-        self.free_at = self.free_at + duration;
+        self.free_at += duration;
         self.update_deadline();
     }
 

@@ -36,6 +36,6 @@ fn trained() -> (Detector<Normal>, Time) {
 
 /// Advances to the next heartbeat: a second, with jitter.
 fn next(now: &mut Time, nth: usize) -> Time {
-    *now = *now + Duration::from_millis(968 + (nth as u64 * 37) % 64);
+    *now += Duration::from_millis(968 + (nth as u64 * 37) % 64);
     black_box(*now)
 }
