@@ -10,10 +10,7 @@ use std::{
 };
 
 use quorate_machine::{NodeId, Tag};
-use quorate_raft::{
-    Message, Record,
-    node::{Command, Event, RaftNode},
-};
+use quorate_raft::node::{Command, Event, Message, RaftNode, Record};
 use tokio::sync::mpsc;
 
 use crate::{driver::App, wal::Wal};

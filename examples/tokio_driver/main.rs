@@ -24,10 +24,7 @@ use std::{
 };
 
 use quorate_machine::{Durable, NodeId, Time};
-use quorate_raft::{
-    Image,
-    node::{Builder, Command, Event, RaftNode},
-};
+use quorate_raft::node::{Builder, Command, Event, Image, RaftNode};
 use tokio::{sync::mpsc, task::JoinHandle};
 
 use crate::{

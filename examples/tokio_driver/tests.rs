@@ -47,10 +47,7 @@ fn runtime() -> tokio::runtime::Builder {
 mod sagas {
     use std::panic::{AssertUnwindSafe, catch_unwind};
 
-    use quorate_txn::saga::{
-        Config, Image, Plan, Report, Step,
-        executor::{Command, Event, Executor},
-    };
+    use quorate_txn::saga::executor::{Command, Config, Event, Executor, Image, Plan, Report, Step};
 
     use super::*;
 

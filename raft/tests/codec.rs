@@ -122,3 +122,10 @@ fn corruption_is_never_taken_for_the_original() {
     }
     check(holds as fn(SomeMessage, usize, u8));
 }
+
+#[test]
+fn debug_prints_a_notice_by_its_name_and_other_messages_with_their_fields() {
+    let forwarded = |incarnation| Body::Forwarded { incarnation, sequence: 0, first: None };
+    let printed = [forwarded(u64::MAX), forwarded(3), Body::Nudge].map(|body| format!("{body:?}"));
+    assert_eq!(printed, ["TimeoutNow", "Forwarded { incarnation: 3, sequence: 0, first: None }", "Nudge"]);
+}

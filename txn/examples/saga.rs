@@ -20,13 +20,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_txn::{
-    Lab, NodeId,
-    saga::{
-        Act, Config, Job, Key, NotDone, Script,
-        executor::{Event, Executor},
-    },
-};
+use quorate_txn::saga::executor::{Act, Config, Event, Executor, Job, Key, Lab, NodeId, NotDone, Script};
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]

@@ -10,7 +10,7 @@ use crate::id::{self, ParseIdError};
 /// The id of a saga.
 ///
 /// ```
-/// use quorate_txn::{NodeId, saga::Saga};
+/// use quorate_txn::saga::executor::{NodeId, Saga};
 ///
 /// assert_eq!("n1-7".parse(), Ok(Saga { node: NodeId(1), number: 7 }));
 /// ```
@@ -28,7 +28,7 @@ pub struct Saga {
 /// return the same response to retries.
 ///
 /// ```
-/// use quorate_txn::saga::Key;
+/// use quorate_txn::saga::executor::Key;
 ///
 /// let key: Key = "n1-7-2-undo".parse()?;
 /// assert_eq!((key.saga.number, key.step, key.undo), (7, 2, true));
