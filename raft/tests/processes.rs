@@ -1,29 +1,35 @@
-//! Runs the example `raft_udp` as processes, which are this program again.
+//! Runs the examples `raft_udp` and `raft_files` as processes, which are this program again.
 #![allow(clippy::unwrap_used, reason = "a test with processes")]
+#![allow(clippy::duplicate_mod, reason = "both examples include the WAL")]
 
+#[path = "../examples/raft_files/main.rs"]
+mod raft_files;
 #[path = "../examples/raft_udp.rs"]
 mod udp;
 
 use std::{
     fs,
-    net::UdpSocket,
+    io::{Read, Write},
+    net::{TcpListener, TcpStream, UdpSocket},
     path::Path,
     process::{Command, ExitCode, Output},
 };
 
 use quorate_raft::{Body, LogId, Message, NodeId, Term};
 use quorate_sim::{
-    harness::{Process, TIMEOUT, child, run_if_child, run_tests, test},
-    ports::free_udp_addresses,
+    harness::{Process, TIMEOUT, child, eventually, run_if_child, run_tests, test},
+    ports::{free_addresses, free_udp_addresses},
 };
 
 fn main() -> ExitCode {
     run_if_child("example", |_| udp::main());
+    run_if_child("files", |_| raft_files::main());
     run_tests!([
         test("the_sum_survives_kills_snapshots_and_a_replaced_member", the_sum_survives),
         test("a_cluster_recovers_from_bursts_on_all_nodes", bursts),
         test("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", corrupt_wals),
         test("a_message_for_another_id_is_dropped", reused_address),
+        test("a_follower_that_is_killed_while_it_fetches_files_resumes_from_another_node", interrupted_fetch),
     ])
 }
 
@@ -182,4 +188,64 @@ fn corrupt_wals() {
         assert!(!status.success() && String::from_utf8_lossy(&stderr).contains("is corrupt"));
         assert_eq!(fs::read(&path).unwrap(), corrupt, "the file stays as it is");
     }
+}
+
+/// Types a command until its outcome begins with `expected`, and returns that outcome.
+fn retry(node: &Process, command: &str, expected: &str) -> String {
+    eventually(expected, || Some(node.ask(command)).filter(|outcome| outcome.starts_with(expected)))
+}
+
+/// Waits until a node of `raft_files` requests a file. Returns the file's number, and the connection.
+fn next_request(listener: &TcpListener) -> (u64, TcpStream) {
+    listener.set_nonblocking(true).unwrap();
+    let (mut stream, _) = eventually("a request for a file", || listener.accept().ok());
+    stream.set_nonblocking(false).unwrap();
+
+    let mut number = [0; 8];
+    stream.read_exact(&mut number).unwrap();
+    (u64::from_be_bytes(number), stream)
+}
+
+/// At first, the test is the only file server that node 3 knows.
+fn interrupted_fetch() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let raft_addresses = free_udp_addresses::<3>().join(",");
+    let file_addresses = free_addresses::<3>();
+    let start = |id: &str, file_addresses: &[String]| {
+        let args = [id, &raft_addresses, &file_addresses.join(",")];
+        Process::interactive(child("files").args(args).current_dir(&directory))
+    };
+
+    let mut one = start("1", &file_addresses);
+    let two = start("2", &file_addresses);
+    for nth in 0..100 {
+        retry(&one, &format!("{nth:0>500}"), "appended");
+    }
+    let checksum = retry(&two, "read", "checksum");
+
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let proxy = listener.local_addr().unwrap().to_string();
+    let mut three = start("3", &[proxy.clone(), proxy, file_addresses[2].clone()]);
+
+    let first = fs::read(path("files-1/0")).unwrap();
+    let corrupt = vec![b'x'; first.len()];
+    for content in [corrupt, first] {
+        let (number, mut stream) = next_request(&listener);
+        assert_eq!(number, 0, "a corrupt file is fetched again");
+        stream.write_all(&content).unwrap();
+    }
+
+    let (number, mut stream) = next_request(&listener);
+    assert_eq!(number, 1);
+    stream.write_all(&fs::read(path("files-1/1")).unwrap()[..1_000]).unwrap();
+    eventually("a partial file", || fs::read(path("files-3/partial")).ok().filter(|it| it.len() == 1_000));
+    three.kill();
+
+    // Node 3 must fetch the rest from node 2, and keep the file that it has.
+    one.kill();
+    fs::remove_file(path("files-2/0")).unwrap();
+    let three = start("3", &file_addresses);
+    assert_eq!(retry(&three, "read", "checksum"), checksum);
+    retry(&three, "one more", "appended");
 }
