@@ -41,6 +41,11 @@ impl<R: Region> Change<R> {
         self.old != self.new && is_once(&self.old) && is_once(&self.new)
     }
 
+    /// Whether the region had a replica and gets none.
+    pub(crate) fn drops_last_replica(&self) -> bool {
+        self.new.is_empty() && !self.old.is_empty()
+    }
+
     /// The region.
     pub const fn region(&self) -> &R {
         &self.region

@@ -8,7 +8,7 @@ use alloc::{
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use super::{Version, Versioned};
-use crate::plan::{Change, Fingerprint, Fraction, Parts, Plan, Progress, Region, Stage};
+use crate::plan::{Change, Fingerprint, Fraction, Parts, Plan, PlanError, Progress, Region, Stage};
 
 impl<R> Versioned for Plan<R> {
     const VERSION: &'static str = "plan/1";
@@ -92,6 +92,10 @@ impl<'de, R: Region + Deserialize<'de>> Deserialize<'de> for Plan<R> {
         };
 
         let Stored { old, new, all, unavoidable, minimum, changes, .. } = stored;
+        if changes.iter().any(Change::drops_last_replica) {
+            return Err(D::Error::custom(PlanError::DropsLastReplica));
+        }
+
         let parts = Parts { old, new, all, unavoidable, minimum };
         Self::restored(parts, changes).ok_or(D::Error::custom("this plan is impossible for any two tables"))
     }

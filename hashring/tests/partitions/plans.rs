@@ -21,7 +21,7 @@ pub(crate) fn ring(rng: &mut Rng) -> Ring {
     table
 }
 
-/// Adds and removes some nodes, or changes their weights.
+/// Adds and removes some nodes, or changes their weights. At least one node remains.
 pub(crate) fn change_nodes(table: &mut Ring, rng: &mut Rng) {
     for _ in 0..=rng.below(5) {
         let name = format!("n{}", rng.below(10));
@@ -29,7 +29,7 @@ pub(crate) fn change_nodes(table: &mut Ring, rng: &mut Rng) {
         let zone = format!("z{}", rng.below(3));
         let is_there = table.nodes().find(&name).is_some();
         match rng.below(3) {
-            0 if is_there => _ = table.remove(&name).unwrap(),
+            0 if is_there && table.nodes().len() > 1 => _ = table.remove(&name).unwrap(),
             1 if is_there => _ = table.set_weight(&name, Weight::new(weight).unwrap()).unwrap(),
             _ if !is_there => _ = table.add(node(name, weight).within([zone])).unwrap(),
             _ => {}
@@ -150,9 +150,6 @@ fn arcs_of_plans_go_all_around() {
         let extents: u128 = plan.changes().iter().map(|change| change.region().extent()).sum();
         assert!(extents <= 1 << 64, "{extents} hashes move");
 
-        if new.nodes().is_empty() {
-            continue;
-        }
         assert_eq!(plan.moved(), Fraction::new(extents, 1 << 64), "{} of {extents}", plan.moved());
 
         // Compute the same by iterating over all borders.
@@ -208,7 +205,7 @@ fn what_moves_is_at_least_what_has_to() {
         (vec![1, 1], vec![1, 3], (1, 4)),
         (vec![3, 1], vec![1, 3], (1, 2)),
         (vec![], vec![1, 1], (1, 1)),
-        (vec![1, 1], vec![], (0, 1)),
+        (vec![], vec![], (0, 1)),
     ] {
         let spec = SlotSpec { count: 240, ..SlotSpec::default() };
         let slots = (table(spec, nodes(&old, &[])), table(spec, nodes(&new, &[])));
@@ -395,4 +392,45 @@ fn keys_are_counted_where_there_are_no_regions() {
     let born = moved_keys(&none, &hrw(&all), hashes.iter().copied());
     assert_eq!((born.moved, born.needless), (4_000, 0), "{born:?}");
     assert_eq!(moved_keys(&none, &none, []).part(), Fraction::ZERO, "nothing of nothing");
+}
+
+#[test]
+pub(crate) fn a_plan_that_drops_the_last_replica_of_a_key_is_rejected() {
+    let rejected = Some(PlanError::DropsLastReplica);
+
+    let ring = Ring::from_iter(["a", "b", "c"]);
+    assert_eq!(Plan::between(&ring, &Ring::default(), 2).err(), rejected);
+
+    let spec = SlotSpec { count: 16, copies: 2, ..SlotSpec::default() };
+    let slots = table(spec, nodes(&[1, 1], &[]));
+    assert_eq!(Plan::between(&slots, &Slots::new(spec).unwrap(), 2).err(), rejected);
+
+    let all_up = Spread::new(&ring, Rule::copies(2)).unwrap();
+    let mut all_down = all_up.clone();
+    all_down.set_down(ring.nodes().iter().map(|(index, _)| index)).unwrap();
+    assert_eq!(Plan::between_spreads(&all_up, &all_down).err(), rejected);
+
+    // Only one of two ranges loses its nodes.
+    let old: RangeMap<u8, Owners> = RangeMap::new(owners(&["a"]));
+    let mut new = old.clone();
+    let whole = old.locate(&7);
+    new.split(whole.id, 7, whole.epoch).unwrap();
+    let upper = new.locate(&7);
+    new.assign(upper.id, owners(&[]), upper.epoch).unwrap();
+    assert_eq!(Plan::between_ranges(&old, &new).err(), rejected);
+
+    // Keys that had no replica lose nothing.
+    assert!(Plan::between_ranges(&new, &new).unwrap().is_empty());
+    assert!(Plan::between_spreads(&all_down, &all_down).unwrap().is_empty());
+    assert_eq!(Plan::between_ranges(&new, &old).unwrap().move_count(), 1);
+}
+
+#[test]
+pub(crate) fn a_stored_plan_that_drops_the_last_replica_of_a_key_is_rejected() {
+    let plan = Plan::between(&Ring::from_iter(["a", "b"]), &Ring::from_iter(["a"]), 2).unwrap();
+    let mut stored = serde_json::to_value(&plan).unwrap();
+    stored["changes"][0]["new"] = serde_json::json!([]);
+
+    let error = serde_json::from_str::<Plan<HashSpan>>(&stored.to_string()).unwrap_err();
+    assert_eq!(error.to_string(), PlanError::DropsLastReplica.to_string());
 }

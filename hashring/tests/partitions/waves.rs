@@ -143,11 +143,10 @@ pub(crate) fn waves_keep_each_replica_until_it_is_replaced() {
         }
     }
 
-    // One of the tables is empty.
+    // The old table is empty.
     let none = ring_of(Hashing::default(), []);
     let some = ring_of(Hashing::default(), nodes(&[1, 2, 1], &[]));
     check_waves(&Plan::between(&none, &some, 2).unwrap(), &mut rng);
-    check_waves(&Plan::between(&some, &none, 2).unwrap(), &mut rng);
 }
 
 /// The executor fails or is killed, and another one continues with nothing but the stored progress.
