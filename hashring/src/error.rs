@@ -2,7 +2,7 @@
 
 pub use crate::{
     maglev::MaglevSizeError,
-    map::{InsertError, TableNotEmpty},
+    map::{InsertError, SetNodesError, TableNotEmpty},
     node::ZeroWeight,
     parse::ParseError,
     place::{AddError, AddReason, UnknownNode, WeightError, WeightReason},
