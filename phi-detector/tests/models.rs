@@ -7,6 +7,7 @@ mod defects;
 mod heartbeats;
 pub(crate) mod kinds;
 mod memories;
+mod pauses;
 mod properties;
 mod recovery;
 mod reference_values;

@@ -16,6 +16,7 @@ mod models {
     pub(crate) mod defects;
     pub(crate) mod heartbeats;
     pub(crate) mod kinds;
+    pub(crate) mod pauses;
     pub(crate) mod recovery;
     pub(crate) mod reference_values;
     pub(crate) mod requirements;

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use quorate_machine::{Rng, Time};
 use quorate_phi_detector::{
-    Detector, Learned, Model as _, Sample, Stamp, Threshold,
+    Detector, Model as _, Sample, Stamp, Threshold,
     model::{Chen, ChenStats},
 };
 use quorate_sim::depth;
@@ -27,20 +27,9 @@ impl Arrivals {
         *self.seen.back().expect("one is always there")
     }
 
-    fn arrive(&mut self, sample: Sample, learned: Learned) {
+    fn arrive(&mut self, sample: Sample) {
         let (at, number) = self.last();
-        let next = (at + i128::from(sample.interval), number + i128::from(sample.missed) + 1);
-        if learned == Learned::Dropped {
-            // The schedule has moved, so move all earlier arrivals with it.
-            let shift = next.0 - at - self.interval * (next.1 - number);
-            for (at, _) in &mut self.seen {
-                *at += shift;
-            }
-            let back = self.seen.back_mut().expect("one is always there");
-            *back = next;
-        } else {
-            self.seen.push_back(next);
-        }
+        self.seen.push_back((at + i128::from(sample.interval), number + i128::from(sample.missed) + 1));
         if self.seen.len() > self.samples {
             self.seen.pop_front();
         }
@@ -61,6 +50,13 @@ fn due_times_n(model: &Chen, stats: &ChenStats, interval: u64) -> i128 {
     n * i128::from(interval) - i128::from(stats.errors()) * i128::from(model.unit())
 }
 
+/// Limits a heartbeat's deviation to `shift` milliseconds, so that it never restarts the window.
+fn within_shift(sample: Sample, shift: u64) -> Sample {
+    let due = Trace::INTERVAL * (u64::from(sample.missed) + 1);
+    let shift = shift * 1_000_000;
+    Sample { interval: sample.interval.clamp(due.saturating_sub(shift), due + shift), ..sample }
+}
+
 #[test]
 pub(crate) fn expectations_are_those_of_all_arrivals() {
     for (samples, shift) in [(1, 1_600), (2, 1_600), (7, 2_000), (1_000, 1_600), (50, 3_600_000)] {
@@ -72,9 +68,9 @@ pub(crate) fn expectations_are_those_of_all_arrivals() {
             let mut stats = model.start(&mut ring);
             let mut arrivals = Arrivals::new(Trace::INTERVAL, usize::from(samples));
             for nth in 0..3_000 {
-                let sample = trace.sample(&mut chance, nth, 3_000);
-                let learned = model.observe(&mut stats, &mut ring, sample);
-                arrivals.arrive(sample, learned);
+                let sample = within_shift(trace.sample(&mut chance, nth, 3_000), shift);
+                model.observe(&mut stats, &mut ring, sample);
+                arrivals.arrive(sample);
                 let is = due_times_n(&model, &stats, Trace::INTERVAL);
                 let naive = arrivals.due_times_n();
                 let n = i128::from(stats.arrivals());
@@ -98,9 +94,9 @@ fn a_million_arrivals_do_not_drift() {
         let mut stats = model.start(&mut ring);
         let mut arrivals = Arrivals::new(Trace::INTERVAL, 100);
         for nth in 0..count {
-            let sample = Trace::Losses.sample(&mut chance, nth, count);
-            let learned = model.observe(&mut stats, &mut ring, sample);
-            arrivals.arrive(sample, learned);
+            let sample = within_shift(Trace::Losses.sample(&mut chance, nth, count), shift);
+            model.observe(&mut stats, &mut ring, sample);
+            arrivals.arrive(sample);
         }
         let is = due_times_n(&model, &stats, Trace::INTERVAL);
         let naive = arrivals.due_times_n();
@@ -260,7 +256,7 @@ fn regular_batches_do_not_move_the_schedule() {
 
 /// After a stall of 40 s, the queue drains in batches of six. The third batch is 6 s late.
 #[test]
-fn a_queue_that_pauses_while_it_drains_does_not_delay_detection() {
+pub(crate) fn a_queue_that_pauses_while_it_drains_does_not_delay_detection() {
     let mut peer = after_steady_heartbeats(2);
     for sent in 1_001..=1_200 {
         let batch = (sent - 1_001) / 6;
@@ -268,5 +264,24 @@ fn a_queue_that_pauses_while_it_drains_does_not_delay_detection() {
         let arrival = sent.max(1_040 + 2 * batch + pause);
         let deadline = receive(&mut peer, arrival, sent);
         assert!(deadline <= arrival + 3, "heartbeat {sent} is trusted until {deadline}");
+    }
+}
+
+/// Delays vary by 60 ms. After a pause of 5 s, one falls just below the delay at which the sender resumed.
+#[test]
+fn jitter_within_the_margin_causes_no_suspicion_after_a_pause() {
+    let mut peer = Detector::new(Chen::new(1_000, ms(100), ms(80)).unwrap());
+    let threshold = Threshold::new(1.0).unwrap();
+    for sequence in 1..=2_500_u64 {
+        let delay = match sequence {
+            1_001 | 1_003 => 60,
+            1_002 => 1,
+            1_004 => 0,
+            _ => [0, 20, 40, 60, 40, 20][usize::try_from(sequence % 6).unwrap()],
+        };
+        let pause = if sequence > 1_000 { 5_000 } else { 0 };
+        let now = Time::ZERO + ms(100 * sequence + pause + delay);
+        assert!(sequence <= 1_010 || peer.is_available(now, &threshold), "heartbeat {sequence}");
+        peer.stamped(now, Stamp { generation: 1, sequence });
     }
 }
