@@ -1,10 +1,11 @@
-//! Detectors from one interval, and `is_available`.
+//! Detectors and monitors from one interval, and `is_available`.
 
 use core::time::Duration;
 
 use quorate_phi_detector::{
-    Detector, Threshold, Time,
+    Detector, Lab, NodeId, Stamp, Threshold, Time,
     model::{Normal, compatible::Akka},
+    monitor::{Command, Config, Duty, Monitor},
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -42,6 +43,7 @@ fn intervals_out_of_range_are_named_in_the_error() {
     for interval in [Duration::ZERO, Duration::from_nanos(999), SECOND * 4 * 3600 + SECOND, Duration::MAX] {
         let error = Detector::for_interval(interval).unwrap_err();
         assert_eq!(error.interval, interval);
+        assert_eq!(Config::for_interval(NodeId(1), interval).unwrap_err().interval, interval);
         assert!(error.to_string().ends_with(&format!("not {interval:?}")), "{error}");
     }
 }
@@ -60,4 +62,33 @@ pub(crate) fn availability_ends_when_phi_reaches_the_threshold() {
         peer.heartbeat(deadline);
         assert!(peer.is_available(deadline, &threshold));
     }
+}
+
+#[test]
+fn monitors_for_an_interval_suspect_only_a_crashed_peer() {
+    for interval in [SECOND / 10, SECOND * 4 * 3600] {
+        let mut lab: Lab<Monitor<Normal>> = Lab::new();
+        for (id, peer) in [(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))] {
+            lab.start(id, Config::for_interval(id, interval).unwrap()).unwrap();
+            lab.submit(id, Command::Watch { peer, duty: Duty::Both });
+        }
+
+        lab.run(600 * interval);
+        assert_eq!(lab.node(NodeId(1)).unwrap().counts().reached, 0, "{interval:?}");
+
+        lab.crash(NodeId(2));
+        lab.run(5 * interval);
+        assert_eq!(lab.node(NodeId(1)).unwrap().counts().reached, 1, "{interval:?}");
+    }
+}
+
+#[test]
+fn an_excuse_neither_counts_as_a_heartbeat_nor_erases_one() {
+    let mut peer = Detector::for_interval(SECOND).unwrap();
+    peer.excuse(Time::ZERO);
+    assert!(!peer.has_heartbeat());
+
+    peer.stamped(Time::ZERO + SECOND, Stamp { generation: 1, sequence: 1 });
+    peer.excuse(Time::ZERO + 2 * SECOND);
+    assert!(peer.has_heartbeat());
 }

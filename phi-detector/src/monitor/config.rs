@@ -1,10 +1,13 @@
-use alloc::vec::Vec;
+use alloc::{vec, vec::Vec};
 use core::time::Duration;
 
 use quorate_machine::NodeId;
 use thiserror::Error;
 
-use crate::{Model, Threshold};
+use crate::{
+    Model, Threshold,
+    model::{IntervalError, Normal},
+};
 
 /// The configuration of a monitor. The defaults suit a hundred thousand peers on a local network.
 ///
@@ -67,7 +70,8 @@ impl<M> Config<M> {
     pub const SPAN_MAX: Duration = Duration::from_secs(24 * 3600);
 
     /// The default settings: a heartbeat per second in batches of 64, and a node counts as paused if a step
-    /// is a second late.
+    /// is a second late. If the model expects another interval, set `beat` and `stall` too, or use
+    /// [`Config::for_interval`].
     pub const fn new(id: NodeId, model: M, levels: Vec<Threshold>) -> Self {
         Self {
             id,
@@ -81,6 +85,32 @@ impl<M> Config<M> {
             peers_reserved: 0,
             fires_max: 256,
         }
+    }
+}
+
+impl Config<Normal> {
+    /// The settings for nodes that all send a heartbeat every `interval`. The model is
+    /// [`Normal::for_interval`], the only level is the default [`Threshold`], `beat` is the interval, and
+    /// `stall` is twice that.
+    ///
+    /// ```
+    /// use core::time::Duration;
+    /// use quorate_phi_detector::monitor::{Config, Monitor};
+    /// use quorate_phi_detector::{NodeId, Threshold, Time};
+    ///
+    /// let mut config = Config::for_interval(NodeId(1), Duration::from_millis(100))?;
+    /// config.levels = vec![Threshold::new(3.0)?, Threshold::new(8.0)?]; // optional
+    /// let monitor = Monitor::new(config, 1, Time::ZERO)?;
+    /// assert_eq!(monitor.config().beat, Some(Duration::from_millis(100)));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// The interval is below a microsecond or above four hours.
+    pub fn for_interval(id: NodeId, interval: Duration) -> Result<Self, IntervalError> {
+        let model = Normal::for_interval(interval)?;
+        let defaults = Self::new(id, model, vec![Threshold::default()]);
+        Ok(Self { beat: Some(interval), stall: Some(2 * interval), ..defaults })
     }
 }
 
