@@ -96,6 +96,18 @@ impl<A, V> Siblings<A, V> {
 
     /// The writes that have been seen. Return it with the values of a read; the client passes it back with
     /// its next write.
+    ///
+    /// ```
+    /// # use quorate_vclock::{Siblings, VClock};
+    /// let mut key = Siblings::new();
+    /// key.update(&VClock::new(), "server", "draft")?;
+    /// let read = key.context();
+    /// assert_eq!(read.to_string(), "{server:1}");
+    ///
+    /// key.update(&read, "server", "final")?; // overwrites what was read
+    /// assert!(key.values().eq([&"final"]));
+    /// # Ok::<(), quorate_vclock::UpdateError<&str>>(())
+    /// ```
     pub fn context(&self) -> VClock<A>
     where
         A: Ord + Clone,
@@ -110,6 +122,15 @@ impl<A, V> Siblings<A, V> {
     }
 
     /// The values, sorted by dot.
+    ///
+    /// ```
+    /// # use quorate_vclock::{Siblings, VClock};
+    /// let mut key = Siblings::new();
+    /// key.update(&VClock::new(), "b", "tea")?;
+    /// key.update(&VClock::new(), "a", "coffee")?; // a concurrent write
+    /// assert!(key.values().eq([&"coffee", &"tea"]));
+    /// # Ok::<(), quorate_vclock::UpdateError<&str>>(())
+    /// ```
     pub fn values(&self) -> impl Iterator<Item = &V> {
         self.entries.iter().flat_map(|entry| &entry.values)
     }
@@ -134,6 +155,16 @@ impl<A, V> Siblings<A, V> {
     ///
     /// This does not change the siblings. To discard the other values, write the result back, or use
     /// [`resolve`](Self::resolve).
+    ///
+    /// ```
+    /// # use quorate_vclock::{Siblings, VClock};
+    /// let mut key = Siblings::new();
+    /// key.update(&VClock::new(), "a", (1_700, "later"))?; // a timestamp and a value
+    /// key.update(&VClock::new(), "b", (1_200, "earlier"))?;
+    /// let (_, winner) = key.last_by(|left, right| left.0.cmp(&right.0)).unwrap();
+    /// assert_eq!(winner.1, "later");
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     #[doc(alias = "lww")]
     pub fn last_by(&self, mut order: impl FnMut(&V, &V) -> Ordering) -> Option<(Dot<&A>, &V)> {
         // The iterator is sorted by dot, and `max_by` returns the last of several equal maxima.

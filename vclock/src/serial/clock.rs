@@ -1,3 +1,6 @@
+use alloc::vec::Vec;
+use core::num::NonZeroU64;
+
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::map::{by_actor, write_by_actor};
@@ -15,10 +18,17 @@ impl<A: Serialize> Serialize for VClock<A> {
     }
 }
 
-/// Rejects zeros and duplicate actors. Binary formats must have the actors in order. Human-readable formats
-/// such as JSON may have any order, because their maps are unordered.
+/// Rejects duplicate actors. Human-readable formats such as JSON may have the actors in any order, and a
+/// counter of zero is the same as no entry. Binary formats must have the actors in order, and no zeros.
 impl<'de, A: Ord + Deserialize<'de>> Deserialize<'de> for VClock<A> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        by_actor(deserializer, "a counter that is not zero", |_| true).map(Self::from_sorted)
+        if !deserializer.is_human_readable() {
+            return by_actor(deserializer, "a counter that is not zero", |_| true).map(Self::from_sorted);
+        }
+
+        let entries: Vec<(A, u64)> = by_actor(deserializer, "counters", |_| true)?;
+        let nonzero =
+            entries.into_iter().filter_map(|(actor, counter)| Some((actor, NonZeroU64::new(counter)?)));
+        Ok(Self::from_sorted(nonzero.collect()))
     }
 }

@@ -8,6 +8,20 @@ use crate::{Causality, VClock};
 impl<A: Ord, V> Siblings<A, V> {
     /// Merges the siblings of another replica: its writes, what it has discarded, and its values (least upper
     /// bound).
+    ///
+    /// ```
+    /// # use quorate_vclock::{Siblings, VClock};
+    /// let mut here = Siblings::new();
+    /// let mut there = Siblings::new();
+    /// here.update(&VClock::new(), "here", "tea")?;
+    /// there.update(&VClock::new(), "there", "coffee")?;
+    ///
+    /// here.sync(&there);
+    /// there.sync(&here);
+    /// assert_eq!(here, there);
+    /// assert_eq!(here.len(), 2);
+    /// # Ok::<(), quorate_vclock::UpdateError<&str>>(())
+    /// ```
     #[doc(alias = "merge")]
     pub fn sync(&mut self, other: &Self)
     where
@@ -36,6 +50,18 @@ impl<A: Ord, V> Siblings<A, V> {
 
     /// Deletes the values that the context has seen, and records the context as seen. See
     /// [Deleting](Self#deleting).
+    ///
+    /// ```
+    /// # use quorate_vclock::{Siblings, VClock};
+    /// let mut key = Siblings::new();
+    /// key.update(&VClock::new(), "server", "old")?;
+    /// let read = key.context();
+    /// key.update(&VClock::new(), "server", "concurrent")?;
+    ///
+    /// key.discard(&read); // deletes only what was read
+    /// assert!(key.values().eq([&"concurrent"]));
+    /// # Ok::<(), quorate_vclock::UpdateError<&str>>(())
+    /// ```
     pub fn discard(&mut self, context: &VClock<A>)
     where
         A: Clone,

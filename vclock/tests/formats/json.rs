@@ -83,7 +83,7 @@ fn rejected<T: DeserializeOwned + Debug>(json: &str) -> String {
 
 #[test]
 fn inconsistent_input_is_rejected() {
-    assert!(rejected::<VClock<String>>(r#"{"a":0}"#).contains("nonzero"));
+    assert!(rejected::<VClock<String>>(r#"{"a":0,"a":1}"#).contains("duplicate actor"));
     assert!(rejected::<VClock<String>>(r#"{"a":1,"b":1,"a":2}"#).contains("duplicate actor"));
     assert!(rejected::<VClock<String>>(r#"{"a":-1}"#).contains("invalid value"));
     assert!(rejected::<VClock<u8>>(r#"{"256":1}"#).contains("expected u8"));
@@ -101,4 +101,13 @@ fn inconsistent_input_is_rejected() {
 fn json_has_no_order() {
     let clock: VClock<String> = serde_json::from_str(r#"{"b":2,"a":1}"#).unwrap();
     assert_eq!(clock.to_string(), "{a:1, b:2}");
+}
+
+#[test]
+fn a_zero_counter_is_no_entry_in_json_as_in_text() {
+    for (json, expected) in [(r#"{"phone":1,"laptop":0}"#, "{phone:1}"), (r#"{"laptop":0}"#, "{}")] {
+        let clock: VClock<String> = serde_json::from_str(json).unwrap();
+        assert_eq!(clock.to_string(), expected);
+        assert_eq!(json.parse(), Ok(clock));
+    }
 }

@@ -86,7 +86,7 @@ fn pairs_are_checked_like_objects() {
     let read = |text| serde_json::from_str::<VClock<(u8, u8)>>(text).map_err(|error| error.to_string());
     assert_eq!(read("[[[1,4],5],[[1,2],3]]"), Ok(clock));
     assert!(read("[[[1,2],3],[[1,2],4]]").unwrap_err().contains("duplicate actor"));
-    assert!(read("[[[1,2],0]]").unwrap_err().contains("nonzero"));
+    assert_eq!(read("[[[1,2],0]]"), Ok(VClock::new()));
     let list = serde_json::from_str::<Untagged<VClock<u8>, Vec<u8>>>("[]");
     assert_eq!(list.unwrap(), Untagged::Second(vec![]), "an empty list is no clock");
 }
