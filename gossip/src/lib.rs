@@ -25,7 +25,7 @@ mod leave;
 mod local_health;
 mod member_table;
 mod membership;
-mod message;
+pub mod message;
 mod node;
 mod probe;
 mod published;
@@ -44,18 +44,17 @@ pub use quorate_machine::{
     Stepper, Tag, Ticket, Time,
 };
 
-#[doc(no_inline)]
-pub use crate::error::*;
+#[doc(inline)]
+pub use crate::message::Message;
 pub use crate::{
-    broadcast::Errand,
     builder::Builder,
-    claim::{Claim, Status, Version},
     config::Config,
     event::{Command, Event, Member, Why},
-    message::{Body, Entry, Message},
     node::Gossip,
     summary::{Counters, Summary},
 };
+#[doc(no_inline)]
+pub use crate::{error::*, message::*};
 
 /// Why a configuration or a command is rejected.
 pub mod error {

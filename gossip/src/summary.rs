@@ -23,7 +23,7 @@ pub struct Summary {
     pub live: usize,
     /// The number of nodes that are dead or have left, and are not forgotten yet.
     pub gone: usize,
-    /// The number of suspected members.
+    /// The number of suspected members, which [`Gossip::suspects`] lists.
     pub suspects: usize,
     /// Lifeguard's local health multiplier, from 0 (healthy) to 7. It rises if this node's own network or CPU
     /// seems slow, and stretches its timeouts by a factor of `1 + trouble`.
@@ -97,6 +97,37 @@ impl Gossip {
     pub fn members(&self) -> impl Iterator<Item = Member> {
         let others = self.table.rows().iter().filter(|row| row.id != self.config.id && row.status.is_live());
         others.map(Row::member)
+    }
+
+    /// The members that this node suspects now, ordered by id. Each has failed a probe of this or another
+    /// node, and will be declared dead unless it refutes that in time. Until then, it is also one of the
+    /// [`members`](Self::members).
+    ///
+    /// No event reports a suspicion, so call this on a timer if you have a downing policy of your own.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_gossip::{Builder, Command, Event, Gossip, Lab, NodeId};
+    /// # let mut lab: Lab<Gossip> = Lab::new();
+    /// # lab.resolve(|event| match event {
+    /// #     Event::Contact { id, address } => Some((*id, String::from_utf8_lossy(address).parse().ok()?)),
+    /// #     _ => None,
+    /// # });
+    /// # let [one, two] = [1, 2].map(NodeId);
+    /// # for id in [one, two] {
+    /// #     lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).unwrap();
+    /// # }
+    /// lab.submit(two, Command::Join(vec!["n1".into()]));
+    /// lab.run(Duration::from_secs(1));
+    ///
+    /// lab.crash(two);
+    /// lab.run(Duration::from_secs(3));
+    /// let suspects: Vec<_> = lab.node(one).unwrap().suspects().map(|member| member.id).collect();
+    /// assert_eq!(suspects, [two]);
+    /// ```
+    #[doc(alias("iter_membership_state", "unreachable"))]
+    pub fn suspects(&self) -> impl Iterator<Item = Member> {
+        self.suspicions.keys().filter_map(|id| self.table.get(*id)).map(Row::member)
     }
 
     /// The keys and values of a live member or of this node, sorted by key.

@@ -429,3 +429,35 @@ fn few_broadcasts_are_resent_on_a_slow_link_to_many_members() {
     }
     assert!(link.len() < 600, "{} messages for 300 deliveries", link.len());
 }
+
+fn suspects(lab: &Lab<Gossip>, id: u64) -> Vec<NodeId> {
+    let node = lab.node(NodeId(id)).expect("a running node");
+    assert_eq!(node.suspects().count(), node.summary().suspects);
+    node.suspects().map(|member| member.id).collect()
+}
+
+#[test]
+fn a_crashed_member_is_a_suspect_until_it_is_declared_dead() {
+    let mut lab = lab(3, Builder::lan);
+    lab.run(10 * SECOND);
+    assert_eq!(suspects(&lab, 1), []);
+
+    lab.crash(NodeId(3));
+    lab.run(4 * SECOND);
+    assert_eq!(suspects(&lab, 1), [NodeId(3)]);
+    assert_eq!(suspects(&lab, 2), [NodeId(3)]);
+
+    lab.run(20 * SECOND);
+    assert_eq!(suspects(&lab, 1), []);
+}
+
+#[test]
+fn a_member_that_refutes_a_suspicion_is_no_suspect() {
+    let mut node = node_among(lan(), 3);
+    let suspicion = Claim { status: Status::Suspect, by: NodeId(2), ..claim(3, 0, "address") };
+    receive(&mut node, claim(2, 0, "address"), Body::News, vec![suspicion]);
+    assert!(node.machine().suspects().map(|member| member.id).eq([NodeId(3)]));
+
+    receive(&mut node, claim(3, 1, "address"), Body::News, Vec::new());
+    assert_eq!(node.machine().suspects().next(), None);
+}

@@ -46,12 +46,17 @@ impl Lab {
     }
 
     fn with(nodes: usize, adjust: impl Fn(&mut Config)) -> Self {
+        Self::seeded(nodes, None, adjust)
+    }
+
+    /// All nodes get `shared_seed`, if there is one.
+    fn seeded(nodes: usize, shared_seed: Option<u64>, adjust: impl Fn(&mut Config)) -> Self {
         let network =
             Network { loses: Box::new(|_, _| false), events: Vec::new(), tells: 0, claims: 0, largest: 0 };
         let latency = Duration::from_millis(1)..Duration::from_millis(10);
         let mut lab = Self(Crowd::new(1, latency, Chance::NEVER, network));
         for node in 0..nodes {
-            let process = lab.start(node as u64, &adjust);
+            let process = lab.start_seeded(node as u64, shared_seed, &adjust);
             lab.submit(process, Command::Join(vec!["0".into()]));
         }
         lab.0.run_for(20 * SECOND);
@@ -61,11 +66,15 @@ impl Lab {
     }
 
     fn start(&mut self, id: u64, adjust: impl Fn(&mut Config)) -> usize {
+        self.start_seeded(id, None, adjust)
+    }
+
+    fn start_seeded(&mut self, id: u64, seed: Option<u64>, adjust: impl Fn(&mut Config)) -> usize {
         let number = self.0.processes();
         let mut config = Config::new(NodeId(id), number.to_string());
         adjust(&mut config);
-        let machine =
-            Driven::recover(config, (), 100 + number as u64, self.0.now()).expect("a good configuration");
+        let seed = seed.unwrap_or(100 + number as u64);
+        let machine = Driven::recover(config, (), seed, self.0.now()).expect("a good configuration");
         self.0.start(NodeId(id), machine)
     }
 
@@ -119,6 +128,40 @@ pub(crate) fn all_detect_a_crash_without_false_positives() {
     lab.0.run_for(10 * SECOND);
     for process in [0, 1, 2, 4, 5, 6, 7] {
         assert!(matches!(lab.gone(process)[..], [(3, Why::Silent { .. })]), "{:?}", lab.gone(process));
+    }
+}
+
+/// The nodes start in the same instant, so that their random choices are as similar as they can be.
+#[test]
+fn a_group_works_although_all_nodes_have_the_same_seed() {
+    let nodes = if depth::is_full() { 70 } else { 8 }; // above 64 members, broadcasts use relays
+    for seed in 0..depth::scaled(6) {
+        let mut lab = Lab::seeded(nodes, Some(seed), |_| {});
+        for process in 0..nodes {
+            lab.submit(process, Command::Set { key: "key".into(), value: Some("value".into()) });
+            lab.submit(process, Command::Tell("message".into()));
+        }
+        lab.0.run_for(30 * SECOND);
+        let delivered = lab.0.around.events.iter().filter(|(_, event)| matches!(event, Event::Told { .. }));
+        assert_eq!(delivered.count(), nodes * (nodes - 1), "seed {seed}");
+        for process in 0..nodes {
+            assert!(lab.up(process).iter().all(|id| lab.gossip(process).published(*id).count() == 1));
+        }
+
+        lab.0.stop(3);
+        lab.0.run_for(60 * SECOND);
+        let survivors = || (0..nodes).filter(|process| *process != 3);
+        for process in survivors() {
+            assert!(matches!(lab.gone(process)[..], [(3, Why::Silent { .. })]), "seed {seed}, {process}");
+        }
+
+        lab.lose(|from, to| from % 2 != to % 2);
+        lab.0.run_for(120 * SECOND);
+        lab.lose(|_, _| false);
+        lab.0.run_for(60 * SECOND);
+        for process in survivors() {
+            assert_eq!(lab.up(process).len(), nodes - 2, "seed {seed}, {process}");
+        }
     }
 }
 
