@@ -1,11 +1,20 @@
 //! The properties of every table.
 
+use std::{fmt, rc::Rc};
+
+use quickcheck::Gen;
 use quorate_hashring::{
     AddReason, Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes,
     Place, PlaceExt as _, Weight, WeightReason,
 };
 use quorate_machine::Rng;
-use quorate_sim::depth;
+use quorate_sim::{
+    depth,
+    laws::{
+        below,
+        values::{Changing, Values},
+    },
+};
 
 use super::kinds::{KINDS, Kind, hashes, name, owners, preferences, tables};
 
@@ -35,11 +44,22 @@ pub(crate) fn preferences_are_all_nodes_once() {
 }
 
 /// The next change in a history.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 enum Change {
     Add(Node),
     Remove(String),
     Weigh(String, Weight),
+}
+
+impl Change {
+    /// Whether the change may move a key between these owners.
+    fn may_move(&self, from: Option<&str>, to: Option<&str>) -> bool {
+        match self {
+            Self::Add(node) => to == Some(node.name()),
+            Self::Remove(name) => from == Some(name),
+            Self::Weigh(name, _) => from == Some(name) || to == Some(name),
+        }
+    }
 }
 
 fn apply(table: &mut dyn Elastic, change: &Change) {
@@ -80,7 +100,100 @@ fn history(kind: &Kind, seed: u64, steps: u64, most: usize) -> Vec<Change> {
     (0..steps).map(change).collect()
 }
 
+/// A table of a kind that moves as few keys as possible, after a random history.
+#[derive(Clone)]
+struct Table {
+    kind: &'static Kind,
+    history: Vec<Change>,
+    built: Rc<dyn Elastic>,
+}
+
+impl Table {
+    fn new(kind: &'static Kind, history: Vec<Change>) -> Self {
+        let mut built = (kind.make)();
+        for change in &history {
+            apply(&mut *built, change);
+        }
+        Self { kind, history, built: built.into() }
+    }
+}
+
+impl PartialEq for Table {
+    fn eq(&self, other: &Self) -> bool {
+        self.kind.name == other.kind.name && self.history == other.history
+    }
+}
+
+impl fmt::Debug for Table {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} after {:?}", self.kind.name, self.history)
+    }
+}
+
+struct Tables;
+
+impl Values for Tables {
+    type Value = Table;
+
+    fn value(&self, g: &mut Gen) -> Table {
+        let kinds: Vec<_> = KINDS.iter().filter(|kind| kind.moves_least).collect();
+        let kind = *g.choose(&kinds).unwrap();
+        let mut table = Table::new(kind, Vec::new());
+        for _ in 0..below(g, 8) {
+            let change = self.change(g, &table);
+            table = self.changed(&table, &change);
+        }
+        table
+    }
+}
+
 /// Only keys of the node that is added, removed or changed move. There are no exceptions.
+impl Changing for Tables {
+    type Answer = Option<String>;
+    type Change = Change;
+    type Question = KeyHash;
+
+    fn change(&self, g: &mut Gen, table: &Table) -> Change {
+        let weights = if table.kind.weighs { &[1, 2, 3][..] } else { &[1] };
+        let weight = Weight::new(*g.choose(weights).unwrap()).unwrap();
+        let names: Vec<_> = table.built.nodes().iter().map(|(_, node)| node.name().to_owned()).collect();
+        match (below(g, 3), g.choose(&names)) {
+            (0, Some(name)) => Change::Remove(name.clone()),
+            (1, Some(name)) => Change::Weigh(name.clone(), weight),
+            _ => {
+                Change::Add(Node::new(format!("{}-{}", below(g, 100), table.history.len())).weighing(weight))
+            }
+        }
+    }
+
+    fn changed(&self, table: &Table, change: &Change) -> Table {
+        let mut history = table.history.clone();
+        history.push(change.clone());
+        Table::new(table.kind, history)
+    }
+
+    fn question(&self, g: &mut Gen, _: &Table) -> KeyHash {
+        KeyHash::mixed(below(g, u64::MAX))
+    }
+
+    fn answer(&self, table: &Table, hash: &KeyHash) -> Option<String> {
+        name(&*table.built, table.built.locate(*hash))
+    }
+
+    fn involves(
+        &self,
+        change: &Change,
+        _: &KeyHash,
+        before: &Option<String>,
+        after: &Option<String>,
+    ) -> bool {
+        change.may_move(before.as_deref(), after.as_deref())
+    }
+}
+
+quorate_sim::value_laws!(@scaled keyed_tables, Tables; stable);
+
+/// The same over long histories with very heavy nodes, which are too slow to build again for each case.
 #[test]
 fn only_keys_of_added_or_removed_nodes_move() {
     let hashes = hashes(7, depth::scaled(300));
@@ -92,11 +205,7 @@ fn only_keys_of_added_or_removed_nodes_move() {
                 apply(&mut *table, &change);
                 let after = owners(&table, &hashes);
                 for (was, is) in before.iter().zip(&after).filter(|(was, is)| was != is) {
-                    let may = match &change {
-                        Change::Add(node) => is.as_deref() == Some(node.name()),
-                        Change::Remove(name) => was.as_ref() == Some(name),
-                        Change::Weigh(name, _) => [was, is].contains(&&Some(name.clone())),
-                    };
+                    let may = change.may_move(was.as_deref(), is.as_deref());
                     assert!(may, "{} {seed}: {change:?} moves from {was:?} to {is:?}", kind.name);
                 }
                 before = after;

@@ -1,7 +1,12 @@
 //! Properties of every model, whatever it has learned.
 
-use quorate_machine::Rng;
-use quorate_phi_detector::{Model as _, grain};
+use quickcheck::Gen;
+use quorate_machine::{Rng, Time};
+use quorate_phi_detector::{Detector, Model as _, Stamp, grain, model::AnyModel};
+use quorate_sim::laws::{
+    below,
+    values::{Rising, Values},
+};
 
 use super::kinds::{self, Peer, Trace, all, thresholds};
 
@@ -24,6 +29,48 @@ fn peers(mut check: impl FnMut(&Peer, &mut Rng)) {
     }
 }
 
+/// Detectors with every kind of model, after a trace of any kind.
+struct Detectors;
+
+impl Values for Detectors {
+    type Value = Detector<AnyModel>;
+
+    fn value(&self, g: &mut Gen) -> Self::Value {
+        let (_, model) = *g.choose(&all()).unwrap();
+        let trace = *g.choose(&Trace::ALL).unwrap();
+        let mut rng = Rng::new(below(g, u64::MAX));
+
+        let mut peer = Detector::new(model);
+        let mut now = 0_u64;
+        let mut sequence = 0;
+        for nth in 0..g.size() {
+            let sample = trace.sample(&mut rng, nth, g.size());
+            now = now.saturating_add(sample.interval);
+            sequence += u64::from(sample.missed) + 1;
+            peer.stamped(Time::from_nanos(now), Stamp { generation: 1, sequence });
+        }
+        peer
+    }
+}
+
+/// φ never falls as time passes without a heartbeat.
+impl Rising for Detectors {
+    type Answer = f64;
+    type Argument = Time;
+
+    fn argument(&self, g: &mut Gen, peer: &Self::Value) -> Time {
+        let silence = below(g, u64::MAX) >> below(g, 64);
+        Time::from_nanos(peer.last().unwrap().as_nanos().saturating_add(silence))
+    }
+
+    fn at(&self, peer: &Self::Value, now: &Time) -> f64 {
+        peer.phi(*now)
+    }
+}
+
+quorate_sim::value_laws!(@scaled detectors, Detectors; monotone);
+
+/// Unlike the shared property, this compares neighbouring silences at the horizons and at powers of two.
 #[test]
 fn phi_is_finite_and_never_falls() {
     peers(|peer, rng| {

@@ -37,7 +37,7 @@
 //! the test prints "not claimed".
 //!
 //! [`values`] has property tests for plain values, such as clocks, hash rings and failure detectors.
-//!
+//! The [guide](crate::guide::properties) tests a ring, a clock and a state machine.
 
 mod claims;
 mod draw;
