@@ -58,13 +58,13 @@ impl Raft {
         self.members().joining().all(|id| id == self.config.id || (self.is_ready(id) && supports(id)))
     }
 
-    /// Whether a member is responsive, has the entry that began the change on disk, and lags by at most two
-    /// election timeouts.
+    /// Whether a member is responsive, has the entry that began the change on disk, does not rejoin, and lags
+    /// by at most two election timeouts.
     fn is_ready(&self, member: NodeId) -> bool {
         let Some(leading) = self.leading() else { return false };
         let Some(peer) = self.progress_of(member) else { return false };
 
-        let needed = self.members().at().max(leading.recent_commits.earlier);
+        let needed = self.members().at().max(leading.recent_commits.earlier).max(self.barrier_index(member));
         self.hears(member) && matches!(peer.flow, Flow::Replicate) && peer.matched >= needed
     }
 

@@ -4,7 +4,7 @@
 //! 1. The node neither votes nor acknowledges. It responds to each append with a request for a *barrier*.
 //! 2. The leader appends a new no-op as the barrier, and responds once the others have committed it.
 //! 3. The node records the barrier and its term, and follows normally.
-//! 4. Until its log has the barrier, it votes as if its log ended there, and does not campaign.
+//! 4. Until its disk has the barrier, it votes as if its log ended there, and does not campaign.
 //! 5. While its match index is below the barrier, a rejection that contradicts this index resets it.
 
 mod stored;
@@ -26,8 +26,10 @@ use crate::{
 pub(crate) enum Rejoin {
     /// The node only requests a barrier. Its incarnation is the nonce of that request.
     Requesting,
-    /// This barrier is committed. It is [`LogId::ZERO`] on a node that has lost nothing.
-    Admitted(LogId),
+    /// This barrier is committed, and not on the node's disk yet.
+    CatchingUp(LogId),
+    /// The node has caught up, or has lost nothing.
+    Done,
 }
 
 /// The latest barrier that a leader has appended for a member.
@@ -38,12 +40,17 @@ pub(crate) struct Barrier {
 }
 
 impl Raft {
-    /// Whether this node has lost its WAL, and does not yet have all entries that it may have acknowledged
-    /// before. Until then, count it as down. See [`Builder::rejoin`](crate::node::Builder::rejoin).
+    /// Whether this node has lost its WAL, and its disk does not yet have all entries that it may have
+    /// acknowledged before. Until then, count it as down. See [`Builder::rejoin`](crate::node::Builder::rejoin).
     pub fn is_rejoining(&self) -> bool {
-        match self.rejoin {
-            Rejoin::Requesting => true,
-            Rejoin::Admitted(barrier) => self.log.last_index() < barrier.index,
+        self.rejoin != Rejoin::Done
+    }
+
+    /// Ends the rejoin if the barrier is on disk.
+    #[inline]
+    pub(crate) fn complete_rejoin(&mut self) {
+        if matches!(self.rejoin, Rejoin::CatchingUp(barrier) if barrier.index <= self.disk.log) {
+            self.rejoin = Rejoin::Done;
         }
     }
 
@@ -59,7 +66,8 @@ impl Raft {
     pub(crate) fn lacks_barrier(&self, last: LogId) -> bool {
         match self.rejoin {
             Rejoin::Requesting => true,
-            Rejoin::Admitted(barrier) => self.is_rejoining() && last < barrier,
+            Rejoin::CatchingUp(barrier) => last < barrier,
+            Rejoin::Done => false,
         }
     }
 
@@ -94,7 +102,7 @@ impl Raft {
     fn admit(&mut self, now: Time, barrier: LogId, out: &mut impl Effects) {
         self.become_follower(now, barrier.term, out);
         self.persist_barrier(barrier, out);
-        self.rejoin = Rejoin::Admitted(barrier);
+        self.rejoin = Rejoin::CatchingUp(barrier);
     }
 
     /// Appends a barrier at the first request with this nonce, and responds to a later request once the barrier

@@ -2,7 +2,7 @@
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{
-    Body, Image, Index, Lab, NodeId, Refusal, Role,
+    Body, Index, Lab, NodeId, Refusal, Role,
     node::{Builder, Change, Command, Event, RaftNode},
 };
 
@@ -191,65 +191,4 @@ pub(crate) fn a_node_whose_addition_is_lost_reports_no_removal() {
     lab.run(5 * SECOND);
     assert_eq!(node(&lab, B).members().target(), [B, C]);
     assert_eq!(removals(&mut lab), []);
-}
-
-/// Node `C` forwards a write, is removed and wiped, starts with this builder, and is added again.
-fn add_again_without_wal(builder: Builder) -> Lab<RaftNode> {
-    let mut lab = cluster(|builder| builder);
-    assert!(matches!(outcome(&mut lab, C, write()), Event::Proposed { .. }));
-
-    lab.crash(C);
-    lab.submit(A, Command::ChangeMembership(vec![Change::Remove { id: C }]));
-    lab.run(SECOND);
-
-    lab.replace_disk(C, Image::default());
-    lab.start(C, builder).unwrap();
-    lab.submit(A, Command::ChangeMembership(vec![add(C)]));
-    lab.run(2 * SECOND);
-    assert!(node(&lab, C).members().voters().contains(C) && node(&lab, C).are_members_settled());
-    lab
-}
-
-fn writes_in_log(lab: &Lab<RaftNode>) -> usize {
-    node(lab, A).entries().filter(|(_, entry)| entry.payload.data().is_some()).count()
-}
-
-/// The node numbers its batches from 1 again, so the leader cannot tell them from retransmissions.
-#[test]
-pub(crate) fn a_wiped_node_that_is_added_again_gets_unknown_for_a_lost_write() {
-    let mut lab = add_again_without_wal(builder(C));
-    assert!(matches!(outcome(&mut lab, C, write()), Event::Unknown { .. }));
-    assert_eq!(writes_in_log(&lab), 1);
-
-    assert!(matches!(outcome(&mut lab, C, write()), Event::Proposed { .. }));
-    assert_eq!(writes_in_log(&lab), 2);
-}
-
-#[test]
-pub(crate) fn a_removed_node_that_rejoins_can_write_immediately() {
-    let mut lab = add_again_without_wal(builder(C).rejoin(1));
-    assert!(matches!(outcome(&mut lab, C, write()), Event::Proposed { .. }));
-    assert_eq!(writes_in_log(&lab), 2);
-}
-
-#[test]
-pub(crate) fn rejoin_affects_only_an_empty_image() {
-    let mut lab = cluster(|builder| builder);
-    lab.crash(C);
-    lab.start(C, builder(C).rejoin(1)).unwrap();
-    assert!(!node(&lab, C).is_rejoining());
-
-    lab.crash(C);
-    lab.replace_disk(C, Image::default());
-    lab.start(C, builder(C).rejoin(2)).unwrap();
-    assert_eq!(rejection(&mut lab, C, &Command::Campaign), Refusal::NotAVoter { node: C });
-
-    // The WAL remembers the rejoin, even if the next start omits the setting.
-    lab.crash(A);
-    lab.run(SECOND);
-    lab.crash(C);
-    lab.start(C, builder(C)).unwrap();
-    lab.run(2 * SECOND);
-    assert!(node(&lab, C).is_rejoining());
-    assert_eq!(node(&lab, B).status().leader, None);
 }

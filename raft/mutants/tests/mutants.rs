@@ -17,6 +17,7 @@ mod tests {
     pub(crate) mod liveness;
     pub(crate) mod node;
     pub(crate) mod overload;
+    pub(crate) mod rejoining;
     pub(crate) mod reordered;
     pub(crate) mod repair;
 }

@@ -8,7 +8,8 @@
 //! | `10` | has been admitted | the barrier's index (38 bits), the restarts since (16), the barrier's term (8) |
 //!
 //! Each barrier has a higher index than the one before it. So the incarnations in which a node forwards commands
-//! keep increasing, whatever its stamps are.
+//! increase whatever its stamps are, unless the index passes a multiple of 2³⁸ between two barriers. A carry from
+//! the restarts raises the index by one, which only makes the node wait for one more entry.
 //!
 //! Only the lowest bits of the index and the term fit. The whole index is also stored as a commit index beyond
 //! the end of the log. The whole term follows from the node's current term, which is at least as high.
@@ -47,14 +48,13 @@ impl Rejoin {
     pub(crate) fn recovered(image: &Image) -> Self {
         match image.incarnation & STATE_MASK {
             REQUESTING if image.last() == Index::ZERO => Self::Requesting,
-            ADMITTED => Self::Admitted(recover_barrier(image)),
-            _ => Self::Admitted(LogId::ZERO),
+            ADMITTED => Self::CatchingUp(recover_barrier(image)),
+            _ => Self::Done,
         }
     }
 }
 
-/// The result is never lower than the barrier. Its term is higher only if 256 terms have passed since, and its
-/// index only if the log has the barrier.
+/// The result is never lower than the barrier. Its term is higher only if 256 terms have passed since.
 fn recover_barrier(image: &Image) -> LogId {
     let low_index = Index((image.incarnation & !STATE_MASK) >> INDEX_SHIFT);
     let terms_since = image.term.0.wrapping_sub(image.incarnation) & TERM_MASK;
@@ -64,10 +64,12 @@ fn recover_barrier(image: &Image) -> LogId {
 
 /// The incarnation of a node that starts in this state.
 pub(crate) fn next_incarnation(previous: u64, rejoin: Rejoin) -> u64 {
-    match rejoin {
-        Rejoin::Requesting => previous,
-        Rejoin::Admitted(_) if previous & STATE_MASK == ADMITTED => previous + RESTART,
-        Rejoin::Admitted(_) => previous.saturating_add(1),
+    if rejoin == Rejoin::Requesting {
+        previous
+    } else if previous & STATE_MASK == ADMITTED {
+        previous + RESTART
+    } else {
+        previous.saturating_add(1)
     }
 }
 

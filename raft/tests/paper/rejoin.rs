@@ -279,3 +279,19 @@ pub(crate) fn a_node_forwards_nothing_before_its_admission_is_on_disk() {
     lab.beat(id(1), 3);
     assert_eq!(lab.applied(id(1)), ["a", "b"]);
 }
+
+#[test]
+pub(crate) fn a_node_rejoins_until_the_barrier_is_on_its_disk() {
+    let mut lab = cluster(3);
+    let response = request_barrier(&mut lab, 1);
+    lab.hold_disk(id(3), true);
+    lab.deliver(response);
+    lab.beat(id(1), 3);
+    assert_eq!(lab.log(id(3)), [1, 1, 1]);
+
+    lab.sync_first(id(3), 3);
+    assert!(lab.raft(id(3)).is_rejoining());
+
+    lab.sync(id(3));
+    assert!(!lab.raft(id(3)).is_rejoining());
+}

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use litemap::LiteMap;
 use quickcheck::Gen;
-use quorate_machine::{Effect, EffectOf, NodeId, Rng, Tag};
+use quorate_machine::{Effect, EffectOf, NodeId, Rng, Tag, Time};
 use quorate_raft::{
     Index, Members, Message, Refusal,
     node::{Builder, Change, Command, Event, RaftNode},
@@ -170,19 +170,7 @@ impl Subject for Cluster {
                 }
                 Ok(())
             }),
-            invariant("a member that learns of its removal reports it", |view: &View<'_, Self>, step| {
-                let Some(node) = view.node(step.node) else { return Ok(()) };
-                let Some(raft) = node.machine() else { return Ok(()) };
-                let Recorder { membership, applied, is_removed, .. } = node.app();
-
-                let was_member =
-                    membership.as_ref().is_some_and(|it| it.addresses().contains_key(&step.node));
-                let has_applied_all = *applied == raft.status().committed;
-                if was_member && has_applied_all && raft.knows_own_removal() && !is_removed {
-                    return Err(format!("{} has reported nothing", step.node));
-                }
-                Ok(())
-            }),
+            Box::new(RemovalsAreReported::default()),
             invariant("a leader has the address of every follower", |view: &View<'_, Self>, step| {
                 let Some(node) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
                 let has_none = |id: &NodeId| node.address(*id).is_none();
@@ -286,5 +274,45 @@ impl Scripted for Cluster {
             }
             Effect::Emit(_) | Effect::Persist { .. } => None,
         }
+    }
+}
+
+/// A member that has known of its removal for an election timeout, without a leader, has reported it.
+#[derive(Default)]
+struct RemovalsAreReported {
+    /// The latest time on each node's clock, and since when it has known.
+    clocks: LiteMap<NodeId, Time>,
+    known_since: LiteMap<NodeId, Time>,
+}
+
+impl Invariant<Cluster> for RemovalsAreReported {
+    fn name(&self) -> &'static str {
+        "a member that learns of its removal reports it"
+    }
+
+    fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        let Some(raft) = node.machine() else { return Ok(()) };
+        if step.kind == StepKind::Started {
+            self.clocks.remove(&step.node);
+            self.known_since.remove(&step.node);
+        }
+        let now = self.clocks.entry(step.node).or_default();
+        *now = step.local.max(*now);
+
+        let Recorder { membership, applied, is_removed, .. } = node.app();
+        let was_member =
+            membership.as_ref().is_some_and(|members| members.addresses().contains_key(&step.node));
+        let has_applied_all = *applied == raft.status().committed;
+        if !was_member || !has_applied_all || !raft.knows_own_removal() || raft.leader().is_some() {
+            self.known_since.remove(&step.node);
+            return Ok(());
+        }
+
+        let since = *self.known_since.entry(step.node).or_insert(*now);
+        if !is_removed && step.kind == StepKind::Wake && now.since(since) >= ELECTION_TIMEOUT {
+            return Err(format!("{} has reported nothing", step.node));
+        }
+        Ok(())
     }
 }

@@ -9,7 +9,7 @@ use super::{Checked, Node, Output, Spec, Step, rule};
 /// Requests for a barrier and their responses are encoded as responses to the read with this number.
 const BARRIER: u64 = u64::MAX;
 
-/// The latest loss of a node's disk.
+/// The loss of a disk, from which a node has not recovered yet.
 #[derive(Clone, Copy)]
 pub(super) struct DiskLoss {
     /// The incarnation on the new disk.
@@ -62,19 +62,19 @@ impl Spec {
         Ok(())
     }
 
-    pub(super) fn check_rejoining(&self, node: &Node, step: &Step<'_>) -> Checked {
-        rule(
-            "a node rejoins until its log has the barrier",
-            step.raft.is_rejoining() == self.is_rejoining(node),
-        )
+    /// A rejoin ends when the node knows that the barrier is on its disk.
+    pub(super) fn check_rejoining(&self, node: &mut Node, step: &Step<'_>) -> Checked {
+        let barrier = node.loss.and_then(|loss| loss.barrier);
+        if barrier
+            .is_some_and(|barrier| self.logs.contains(node.log, barrier) && barrier.index <= step.now.durable)
+        {
+            node.loss = None;
+        }
+        rule("a node rejoins until its disk has the barrier", step.raft.is_rejoining() == node.loss.is_some())
     }
 
-    pub(super) fn rejoin_output(&self, node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
-        if !self.is_rejoining(node) {
-            return Ok(());
-        }
-
-        let barrier = node.loss.and_then(|loss| loss.barrier);
+    pub(super) fn rejoin_output(node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
+        let Some(DiskLoss { barrier, .. }) = node.loss else { return Ok(()) };
         match (output, barrier) {
             (Output::Send(_, message), None) => {
                 rule("a node without a barrier only requests one", requests_barrier(message))
@@ -88,11 +88,6 @@ impl Spec {
             }
             _ => Ok(()),
         }
-    }
-
-    fn is_rejoining(&self, node: &Node) -> bool {
-        let Some(loss) = node.loss else { return false };
-        loss.barrier.is_none_or(|barrier| !self.logs.contains(node.log, barrier))
     }
 }
 
