@@ -110,6 +110,7 @@ fn settings(config: &Config) -> Settings {
         addresses: config.addresses(),
         rejoin_timeout: config.replica.give_up_after.max(reconnect),
         ready_timeout: NotReady::unresponsive_after(config.replica.raft.election_timeout),
+        outcome_timeout: config.replica.raft.outcome_timeout,
         space: Space::of(config),
     }
 }
