@@ -126,6 +126,22 @@ fn writes_that_wait_for_a_leader_are_not_rejected_as_busy() {
 }
 
 #[test]
+pub(crate) fn writes_that_have_waited_out_an_outage_are_not_overdue() {
+    let mut cluster = cluster(Clients::OnFollower);
+    cluster.loss = Chance::ppm(1_000_000);
+    cluster.run(SECOND);
+
+    // The links need two seconds for these writes, so the last are committed after `outcome_timeout`.
+    burst(&mut cluster, 250);
+    cluster.run(SECOND * 3 / 2);
+    cluster.loss = Chance::ppm(0);
+    cluster.run(4 * SECOND);
+
+    assert_eq!(cluster.workload.callers.failures, []);
+    assert_eq!(cluster.successes().count(), 250);
+}
+
+#[test]
 fn a_burst_during_an_election_waits_for_admission() {
     let mut cluster = cluster(Clients::OnAll);
     cluster.loss = Chance::ppm(1_000_000);
