@@ -1,11 +1,10 @@
 //! The content of a log entry: a command, and where its caller waits for the reply. It has the encoding of
 //! `(origin, number, command)` in postcard.
 
-use alloc::vec;
-
 use bytes::Bytes;
-use postcard::ser_flavors::Size;
 use serde::{Serialize, de::DeserializeOwned};
+
+use super::spill::SpillBuffer;
 
 /// The most bytes that a `u64` takes as a varint.
 const VARINT_BYTES_MAX: usize = 10;
@@ -38,31 +37,12 @@ impl Origin {
         &self.bytes[..self.len.into()]
     }
 
-    /// The entry for a command of this origin. It takes one allocation, without spare capacity that would
-    /// stay in the log.
+    /// The entry for a command of this origin. It has no spare capacity, which would stay in the log.
     pub(crate) fn encode_envelope(&self, number: u64, command: &impl Serialize) -> postcard::Result<Bytes> {
-        // Most commands are short, and need not be measured first.
-        let mut buffer = [0; 256];
-        let len = usize::from(self.len);
-        buffer[..VARINT_BYTES_MAX].copy_from_slice(&self.bytes);
-
-        let content = (number, command);
-        if let Ok(used) = postcard::to_slice(&content, &mut buffer[len..]) {
-            let end = len + used.len();
-            return Ok(Bytes::copy_from_slice(&buffer[..end]));
-        }
-
-        let content_len: usize = postcard::serialize_with_flavor(&content, Size::default())?;
-        let mut entry = vec![0; len + content_len];
-        entry[..len].copy_from_slice(self.encoded());
-        if let Ok(used) = postcard::to_slice(&content, &mut entry[len..]) {
-            let end = len + used.len();
-            entry.truncate(end);
-            return Ok(entry.into());
-        }
-
-        // The command shares data that has grown since it was measured.
-        postcard::to_allocvec(&(self.id, number, command)).map(Bytes::from)
+        let mut entry = SpillBuffer::default();
+        entry.put(self.encoded());
+        entry.encode(&(number, command))?;
+        Ok(entry.take().into())
     }
 }
 

@@ -1,7 +1,11 @@
 //! The encoding of a command in a log entry.
 
 #[path = "../src/envelope.rs"]
+#[allow(dead_code, reason = "the crate uses the rest")]
 mod source;
+#[path = "../src/spill.rs"]
+#[allow(dead_code, unreachable_pub, reason = "other crates use the rest")]
+mod spill;
 
 use std::cell::Cell;
 
@@ -22,6 +26,19 @@ fn an_entry_is_a_tuple_in_postcard() {
             let envelope = decode_envelope::<String>(&entry, reader.as_ref()).unwrap();
             assert_eq!((envelope.number, &envelope.command), (own, &command));
         }
+    }
+}
+
+#[test]
+fn a_long_entry_of_many_pieces_is_a_tuple_in_postcard() {
+    let mut rng = Rng::new(1);
+    for _ in 0..100 {
+        let mut length = || usize::try_from(rng.draw() % 600).unwrap();
+        let command: Vec<(String, Vec<u8>)> =
+            (0..3).map(|_| ("c".repeat(length()), vec![7; length()])).collect();
+
+        let entry = Origin::new(5).encode_envelope(1, &command).unwrap();
+        assert_eq!(entry, postcard::to_allocvec(&(5_u64, 1_u64, &command)).unwrap());
     }
 }
 

@@ -1,10 +1,12 @@
 //! Changes, queries and replies whose bytes decode as other values.
 
+use std::cell::Cell;
+
 use quorate_shards::{
     Error, Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
     machine::{Command, Config, NodeId},
 };
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::lab::Cluster;
 
@@ -12,10 +14,20 @@ use crate::lab::Cluster;
 #[derive(Serialize, Deserialize)]
 enum Payment {
     Open,
+    Note(#[serde(serialize_with = "counted")] String),
     #[serde(skip)]
     _LocalOnly,
     Deposit,
     Withdraw,
+}
+
+thread_local! {
+    static ENCODINGS: Cell<usize> = const { Cell::new(0) };
+}
+
+fn counted<S: Serializer>(text: &str, to: S) -> Result<S::Ok, S::Error> {
+    ENCODINGS.set(ENCODINGS.get() + 1);
+    to.serialize_str(text)
 }
 
 #[derive(Clone, Default)]
@@ -80,4 +92,16 @@ fn a_change_of_another_version_stops_the_node_with_advice() {
     assert_eq!(cluster.write(1, 1, 50), Err(Error::Stopped));
     let why = &cluster.broken[0];
     assert!(why.contains("a change in the log") && why.contains("Restart"), "{why}");
+}
+
+#[test]
+fn a_change_of_any_length_is_serialized_three_times() {
+    let mut cluster = start();
+    for length in [1, 1_000] {
+        ENCODINGS.set(0);
+        let result = cluster.call(1, Command::write::<Till>(1, Payment::Note("x".repeat(length))));
+
+        assert!(matches!(result, Err(Error::NoReply(_))), "it was applied: {result:?}");
+        assert_eq!(ENCODINGS.get(), 3, "with {length} bytes");
+    }
 }
