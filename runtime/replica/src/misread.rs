@@ -3,7 +3,7 @@
 //! postcard stores no names. If `skip_serializing_if` omits a field, the next bytes are read in its place. And
 //! serde counts a variant with `skip` when it writes, but not when it reads. Both change the value's [`Shape`].
 //! So can a conversion that the program intends, such as `serde(from)`; but further round trips then end at
-//! a stable value, whereas a misread variant moves on until it cannot be decoded.
+//! a stable value that omits the same fields, whereas a misread variant moves on until it cannot be decoded.
 
 use alloc::{format, string::String, vec::Vec};
 
@@ -25,21 +25,29 @@ pub(crate) fn is_accident(
     read: &Encoded,
     next_trip: &mut dyn FnMut() -> Option<Shape>,
 ) -> bool {
-    has_shifted_fields(written, read) || !becomes_stable(read.shape, next_trip)
+    if has_shifted_fields(written, read) {
+        return true;
+    }
+    let Some(stable) = stable_shape(read.shape, next_trip) else { return true };
+
+    // A field that is never read stays omitted, and a default for a missing last field makes the encoding
+    // longer. Any other omitted field that gets a value has taken it from the bytes of its neighbors.
+    written.shape.omits_other_fields_than(stable) && read.bytes.len() <= written.bytes.len()
 }
 
-/// It can take several trips, because a migration may advance by one version per decoding.
-fn becomes_stable(mut shape: Shape, next_trip: &mut dyn FnMut() -> Option<Shape>) -> bool {
+/// The shape that round trips no longer change. It can take several, because a migration may advance by one
+/// version per decoding.
+fn stable_shape(mut shape: Shape, next_trip: &mut dyn FnMut() -> Option<Shape>) -> Option<Shape> {
     const TRIPS_MAX: usize = 32;
 
     for _ in 0..TRIPS_MAX {
-        let Some(next) = next_trip() else { return false };
+        let next = next_trip()?;
         if next == shape {
-            return true;
+            return Some(shape);
         }
         shape = next;
     }
-    false
+    None
 }
 
 /// Whether the same bytes now fill other fields, because one was omitted.

@@ -12,6 +12,9 @@ use serde::{Serialize, Serializer, ser};
 
 use crate::applier::without_panic;
 
+/// How many bits a name sets in [`Shape::omitted_names`].
+const BITS_PER_NAME: usize = 4;
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Shape {
     /// The sum of a hash for each variant.
@@ -20,6 +23,8 @@ pub(crate) struct Shape {
     pub(crate) tuples: u64,
     /// How many named fields `skip_serializing_if` omits.
     pub(crate) omitted: usize,
+    /// Their names, as a Bloom filter.
+    omitted_names: u64,
     /// The encoded length of the values that omit fields. Their misread copies may omit the same fields.
     bytes: usize,
 }
@@ -47,6 +52,20 @@ impl Shape {
     #[inline]
     pub(crate) fn is_plain(self) -> bool {
         self == Self::default()
+    }
+
+    /// Whether this value omits a field that `other` omits nowhere.
+    pub(crate) const fn omits_other_fields_than(self, other: Self) -> bool {
+        self.omitted_names & !other.omitted_names != 0
+    }
+
+    fn add_omitted(&mut self, name: Name) {
+        self.omitted += 1;
+
+        let name_hash = name.bytes().fold(0, |earlier, byte| hash(earlier ^ u64::from(byte)));
+        for byte in &name_hash.to_be_bytes()[..BITS_PER_NAME] {
+            self.omitted_names |= 1 << (byte % 64);
+        }
     }
 
     #[inline]
@@ -216,8 +235,8 @@ macro_rules! named_fields {
             }
 
             #[inline]
-            fn skip_field(&mut self, _: Name) -> Result<()> {
-                self.omitted += 1;
+            fn skip_field(&mut self, name: Name) -> Result<()> {
+                self.add_omitted(name);
                 Ok(())
             }
 

@@ -3,7 +3,7 @@
 
 use quorate_replica::{
     Broken, Command, Event, Failure, Index, Request, Response, Sessions, SnapshotReader, SnapshotWriter,
-    StateMachine, Unreadable, read_back, read_state, write_state,
+    StateMachine, Unreadable, checks::is_misread, read_back, read_state, write_state,
 };
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 
@@ -61,6 +61,30 @@ enum Case {
         #[serde(skip_serializing_if = "is_default", deserialize_with = "seven_if_missing")]
         added: u32,
     },
+    Tipped {
+        #[serde(skip_serializing_if = "is_default")]
+        discount: u32,
+        #[serde(skip_serializing_if = "is_default")]
+        tip: u32,
+        quantities: Vec<u32>,
+    },
+    ExtendedTwice {
+        #[serde(deserialize_with = "deduplicated")]
+        colors: Vec<Color>,
+        #[serde(skip_serializing_if = "is_default", deserialize_with = "zero_if_missing")]
+        first: u32,
+        #[serde(skip_serializing_if = "is_default", deserialize_with = "zero_if_missing")]
+        second: u32,
+    },
+    /// Decoding removes some of the values that omit a field.
+    Unsaved(#[serde(deserialize_with = "deduplicated")] Vec<Draft>),
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Draft {
+    #[serde(skip_deserializing, skip_serializing_if = "is_default")]
+    id: u32,
+    color: Color,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -109,10 +133,17 @@ fn next_color<'de, D: Deserializer<'de>>(from: D) -> Result<Color, D::Error> {
     }
 }
 
-fn deduplicated<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Color>, D::Error> {
-    let mut colors = Vec::deserialize(from)?;
-    colors.dedup();
-    Ok(colors)
+fn deduplicated<'de, D: Deserializer<'de>, T: Deserialize<'de> + PartialEq>(
+    from: D,
+) -> Result<Vec<T>, D::Error> {
+    let mut items = Vec::deserialize(from)?;
+    items.dedup();
+    Ok(items)
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "serde needs this signature")]
+fn zero_if_missing<'de, D: Deserializer<'de>>(from: D) -> Result<u32, D::Error> {
+    Ok(u32::deserialize(from).unwrap_or(0))
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "serde needs this signature")]
@@ -127,6 +158,11 @@ fn misread() -> Vec<Case> {
         Case::Order { discount: 0, customer: 9, quantities: vec![1, 4] },
         // What is read omits its discount too.
         Case::Order { discount: 0, customer: 0, quantities: vec![1, 4] },
+        // Further round trips end at a value that omits nothing.
+        Case::Order { discount: 0, customer: 0, quantities: vec![2, 1, 4] },
+        Case::Tipped { discount: 0, tip: 0, quantities: vec![0, 3, 2, 4, 0] },
+        // What is read omits the other field.
+        Case::ExtendedTwice { colors: Vec::new(), first: 0, second: 5 },
         Case::Tuple(0, vec![1, 4]),
         Case::UnorderedTuple(0, vec![2, 4, 5]),
     ]
@@ -144,6 +180,9 @@ fn intact() -> Vec<Case> {
         Case::Parsed(Paint::Code(1)),
         Case::Cached { cache: Some(Color::Blue), unused: 0, color: Color::Red },
         Case::Extended { added: 0 },
+        Case::ExtendedTwice { colors: vec![Color::Red, Color::Red], first: 5, second: 0 },
+        Case::ExtendedTwice { colors: vec![Color::Red, Color::Red], first: 0, second: 0 },
+        Case::Unsaved(vec![Draft { id: 0, color: Color::Red }; 2]),
     ]
 }
 
@@ -180,6 +219,32 @@ pub(crate) fn only_a_command_that_would_be_applied_as_another_is_rejected() {
         let is_rejected = matches!(events[..], [Event::Failed { failure: Failure::NotReadable { .. }, .. }]);
         assert!(is_rejected, "{case:?}: {events:?}");
     }
+}
+
+#[test]
+fn every_small_order_that_is_decoded_as_another_is_detected() {
+    let mut misread_count = 0;
+    for length in 2..=7 {
+        for digits in 0..5_u32.pow(length) {
+            let numbers: Vec<u32> = (0..length).map(|place| digits / 5_u32.pow(place) % 5).collect();
+            let (discount, second, quantities) = (numbers[0], numbers[1], &numbers[2..]);
+            if discount > 1 || second > 1 {
+                continue;
+            }
+
+            let order = Case::Order { discount, customer: second, quantities: quantities.to_vec() };
+            let tipped = Case::Tipped { discount, tip: second, quantities: quantities.to_vec() };
+            for case in [order, tipped] {
+                let bytes = postcard::to_allocvec(&case).unwrap();
+                let Ok((read, [])) = postcard::take_from_bytes::<Case>(&bytes) else { continue };
+
+                let differs = format!("{read:?}") != format!("{case:?}");
+                assert_eq!(is_misread(&case, &read), differs, "{case:?} is read as {read:?}");
+                misread_count += u32::from(differs);
+            }
+        }
+    }
+    assert!(misread_count > 1_000, "{misread_count}");
 }
 
 #[test]
