@@ -42,6 +42,7 @@ mod reader;
 mod ready;
 mod restarts;
 mod seeds;
+mod serde_passes;
 mod sessions;
 mod sim;
 mod snapshots;

@@ -289,6 +289,47 @@ pub(crate) fn a_snapshot_leaves_out_only_the_replies_that_cannot_be_read_back() 
 }
 
 #[test]
+pub(crate) fn a_reply_is_judged_again_once_it_is_replaced() {
+    let readable = || Case::Floats(1.0, 2.0);
+    let unreadable = || Case::Tuple(0, Vec::new());
+    let mut state = Sessions::new(Echo(5));
+    let Response::Opened(session) = state.apply(Request::Open { sessions_max: 1 }) else { panic!() };
+
+    for (number, command) in (1..).zip([readable(), unreadable(), readable(), unreadable()]) {
+        let is_readable = matches!(command, Case::Floats(..));
+        let request = Request::Once { session, number, command };
+        state.apply(request.clone());
+
+        // The second snapshot relies on the checks of the first.
+        for _ in 0..2 {
+            let mut restored = Sessions::new(Echo(0));
+            read_state(&mut restored, &write_state(&mut state, 100).unwrap()).unwrap();
+            assert_eq!(
+                matches!(restored.apply(request.clone()), Response::Reply(_)),
+                is_readable,
+                "{number}"
+            );
+        }
+    }
+}
+
+#[test]
+pub(crate) fn a_restored_reply_is_not_judged_by_the_one_that_it_replaces() {
+    let after = |command| {
+        let mut state = Sessions::new(Echo(5));
+        let Response::Opened(session) = state.apply(Request::Open { sessions_max: 1 }) else { panic!() };
+        state.apply(Request::Once { session, number: 1, command });
+        let snapshot = write_state(&mut state, 100).unwrap();
+        (state, snapshot)
+    };
+    let (mut state, _) = after(Case::Tuple(0, Vec::new()));
+    let (_, snapshot) = after(Case::Floats(1.0, 2.0));
+
+    read_state(&mut state, &snapshot).unwrap();
+    assert_eq!(write_state(&mut state, 100).unwrap(), snapshot);
+}
+
+#[test]
 fn a_node_that_lacks_a_reply_does_not_diverge() {
     let start = || Sessions::new(Echo(5));
     let mut original = start();

@@ -1,0 +1,89 @@
+//! How often a program's serde code runs. It can be slow, for example if it converts to JSON or compresses.
+
+use std::cell::Cell;
+
+use quorate_replica::{
+    Command, Event, Request, Response, Sessions, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine,
+    write_state,
+};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::lab::{Lab, Sum, config};
+
+thread_local! {
+    static ENCODINGS: Cell<usize> = const { Cell::new(0) };
+    static DECODINGS: Cell<usize> = const { Cell::new(0) };
+}
+
+/// It is an enum, because plain data needs fewer checks.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+enum Counted {
+    Text(#[serde(serialize_with = "encode", deserialize_with = "decode")] String),
+}
+
+fn encode<S: Serializer>(text: &str, to: S) -> Result<S::Ok, S::Error> {
+    ENCODINGS.set(ENCODINGS.get() + 1);
+    to.serialize_str(text)
+}
+
+fn decode<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    DECODINGS.set(DECODINGS.get() + 1);
+    String::deserialize(from)
+}
+
+#[derive(Clone, Debug, PartialEq)]
+struct Echo;
+
+impl StateMachine for Echo {
+    type Command = Counted;
+    type Reply = Counted;
+
+    fn apply(&mut self, command: Counted) -> Counted {
+        command
+    }
+
+    fn snapshot(&mut self, _: &mut SnapshotWriter) {}
+
+    fn restore(&mut self, _: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
+        Ok(())
+    }
+}
+
+#[test]
+fn a_command_of_any_length_is_serialized_three_times() {
+    let mut node = Lab::start(config(), Sum(0, |_: Counted, count| count + 1));
+    for length in [1, 1_000, 100_000] {
+        ENCODINGS.set(0);
+        let events = node.submit(Command::Write(Counted::Text("x".repeat(length))));
+
+        assert!(matches!(events[..], [.., Event::Applied { .. }]), "{events:?}");
+        assert_eq!(ENCODINGS.get(), 3, "with {length} bytes");
+    }
+}
+
+#[test]
+fn a_snapshot_checks_only_the_replies_of_sessions_that_were_used_since_the_last() {
+    let write = |session, number| Request::Once { session, number, command: Counted::Text("paid".into()) };
+    let mut state = Sessions::new(Echo);
+    let mut sessions = Vec::new();
+    for _ in 0..100 {
+        let Response::Opened(session) = state.apply(Request::Open { sessions_max: 100 }) else { panic!() };
+        state.apply(write(session, 1));
+        sessions.push(session);
+    }
+
+    let unchecked = state.clone();
+    write_state(&mut state, 1 << 18).unwrap();
+    assert_eq!(state, unchecked, "nodes take their snapshots at different times");
+
+    for used in [0, 3, 0] {
+        for session in &sessions[..used] {
+            state.apply(write(*session, 2));
+        }
+
+        ENCODINGS.set(0);
+        DECODINGS.set(0);
+        write_state(&mut state, 1 << 18).unwrap();
+        assert_eq!((ENCODINGS.get(), DECODINGS.get()), (100 + 3 * used, used));
+    }
+}
