@@ -40,7 +40,7 @@ pub enum NotReady {
     /// Its log has uncommitted entries, and none was committed during the check.
     #[error("the cluster commits no writes; check the disks of the other nodes")]
     CommitStalled,
-    /// Its state machine lags behind its log, or is stuck in a query.
+    /// Its state machine lags behind its log, or hangs, for example in a query or a sync.
     #[error("this node's state machine is too slow, or hangs")]
     StateLagging,
     /// It has not taken the check in time, or too many commands are pending.

@@ -45,7 +45,7 @@ where
     let id = config.id;
     let cluster = config.cluster.as_str().into();
     let settings = Arc::new(settings(&config));
-    let local_reads = Arc::new(Semaphore::new(config.replica.commands_max.min(Semaphore::MAX_PERMITS)));
+    let permits = config.replica.commands_max.min(Semaphore::MAX_PERMITS);
 
     let raft = &config.replica.raft;
     let roster = Roster::new(raft.id, config.addresses(), raft.election_timeout.saturating_mul(30));
@@ -84,7 +84,8 @@ where
         view,
         ended,
         progress,
-        local_reads,
+        local_reads: Arc::new(Semaphore::new(permits)),
+        pings: Arc::new(Semaphore::new(permits)),
         timers: runtime.handle().clone(),
         host: host.metrics(),
         cluster,

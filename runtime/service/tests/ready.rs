@@ -1,6 +1,17 @@
 //! What a node reports to load balancers and alerts.
 
-use quorate_service::{Config, Ended, Error, Node, NotReady, Role, block_on};
+use std::{
+    collections::BTreeMap,
+    convert::Infallible,
+    iter,
+    sync::mpsc::{Receiver, Sender, channel},
+    thread,
+};
+
+use quorate_service::{
+    Batch, Config, Ended, Error, Metadata, Node, NotReady, Persistent, PersistentStateMachine, Replicated,
+    Replies, Role, Rows, block_on,
+};
 
 use crate::{common::cluster, kinds::Counter};
 
@@ -55,4 +66,121 @@ fn a_node_is_ready_from_its_quorum_until_its_stop() {
     assert_eq!(block_on(second.ready()), Err(NotReady::Stopped));
     assert!(block_on(first.ready()).is_err());
     block_on(first.stop()).unwrap();
+}
+
+/// Blocks the thread that passes it, until the sender of `released` is dropped.
+struct Gate {
+    reached: Sender<()>,
+    released: Receiver<()>,
+}
+
+impl Gate {
+    fn pass(&self) {
+        let _ = self.reached.send(());
+        let _ = self.released.recv();
+    }
+}
+
+/// A database without rows, which hangs in `sync` once it has applied a command.
+struct HangsInSync {
+    metadata: BTreeMap<u32, Vec<u8>>,
+    has_applied: bool,
+    gate: Gate,
+}
+
+impl HangsInSync {
+    fn store(&mut self, metadata: &Metadata) {
+        self.metadata.extend(metadata.iter().map(|(key, value)| (key, value.to_vec())));
+    }
+}
+
+impl PersistentStateMachine for HangsInSync {
+    type Command = ();
+    type Reply = ();
+    type Row = ();
+    type Staging = ();
+    type Error = Infallible;
+
+    fn metadata(&self, key: u32) -> Result<Option<Vec<u8>>, Infallible> {
+        Ok(self.metadata.get(&key).cloned())
+    }
+
+    fn apply(&mut self, batch: Batch<()>) -> Result<Replies<()>, Infallible> {
+        let replies = batch.try_map(|_, ()| {
+            self.has_applied = true;
+            Ok::<(), Infallible>(())
+        })?;
+        self.store(replies.metadata());
+        Ok(replies)
+    }
+
+    fn sync(&mut self) -> Result<(), Infallible> {
+        if self.has_applied {
+            self.gate.pass();
+        }
+        Ok(())
+    }
+
+    fn snapshot(&self) -> Result<Rows<(), Infallible>, Infallible> {
+        Ok(Box::new(iter::empty()))
+    }
+
+    fn begin_install(&mut self) -> Result<(), Infallible> {
+        Ok(())
+    }
+
+    fn write_chunk((): &mut (), _: Vec<()>) -> Result<(), Infallible> {
+        Ok(())
+    }
+
+    fn finish_install(&mut self, (): (), metadata: &Metadata) -> Result<(), Infallible> {
+        self.store(metadata);
+        Ok(())
+    }
+}
+
+/// A busy computer can fail a check for another reason, so each outcome gets several.
+fn assert_ready_only_after<S>(node: &Node<S>, release: Sender<()>)
+where
+    S: Replicated<Command: Send, Reply: Send> + 'static,
+{
+    let mut checks = (0..10).map(|_| block_on(node.ready()));
+    let outcome = checks.find(|outcome| matches!(outcome, Ok(()) | Err(NotReady::StateLagging)));
+    drop(release);
+    assert_eq!(outcome, Some(Err(NotReady::StateLagging)));
+
+    assert!((0..10).any(|_| block_on(node.ready()).is_ok()));
+}
+
+#[test]
+fn a_node_is_not_ready_while_its_database_hangs_in_sync() {
+    let folder = tempfile::tempdir().unwrap();
+    let (reached, hangs) = channel();
+    let (release, released) = channel();
+    let database =
+        HangsInSync { metadata: BTreeMap::new(), has_applied: false, gate: Gate { reached, released } };
+    let node =
+        Node::start_persistent(cluster(folder.path(), 1).remove(0), Persistent::new(database)).unwrap();
+
+    block_on(node.write(())).unwrap();
+    hangs.recv().unwrap();
+    assert_ready_only_after(&node, release);
+    block_on(node.stop()).unwrap();
+}
+
+#[test]
+fn a_node_is_not_ready_while_a_local_read_hangs() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = Node::start(cluster(folder.path(), 1).remove(0), Counter(0)).unwrap();
+    assert_eq!(block_on(node.write(1)), Ok(1));
+
+    let (reached, hangs) = channel();
+    let (release, released) = channel();
+    let gate = Gate { reached, released };
+    thread::scope(|scope| {
+        scope.spawn(|| block_on(node.read_stale(move |_| gate.pass())).unwrap());
+        hangs.recv().unwrap();
+        assert_ready_only_after(&node, release);
+    });
+    block_on(node.stop()).unwrap();
 }
