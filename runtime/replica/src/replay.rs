@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 use quorate_machine::Time;
-use quorate_raft::{Entries, Snapshot};
+use quorate_raft::{Entries, Index, Snapshot};
 
 use crate::{
     Broken, Query, StateMachine,
@@ -15,10 +15,15 @@ use crate::{
 };
 
 impl<S: StateMachine, Q: Query<S>> Protocol<S, Q> {
-    pub(crate) fn replay_long_log(&mut self, applier: &mut Applier<S, Q>) -> Result<(), Broken> {
+    pub(crate) fn replay_long_log(
+        &mut self,
+        applier: &mut Applier<S, Q>,
+        report: &mut dyn FnMut(Index, Index),
+    ) -> Result<(), Broken> {
+        let last = self.raft.status().committed;
         self.raft.compact_before_start(|snapshot, batches| {
             push_replay(applier, self.origin, snapshot, batches);
-            let (progress, parts) = finish_and_write_snapshot(applier)?;
+            let (progress, parts) = finish_and_write_snapshot(applier, &mut |applied| report(applied, last))?;
 
             let bytes = parts.iter().map(|part| part.len() as u64).sum();
             self.snapshots.set_latest(progress, bytes);
@@ -48,9 +53,12 @@ fn push_replay<S: StateMachine, Q: Query<S>>(
 
 fn finish_and_write_snapshot<S: StateMachine, Q: Query<S>>(
     applier: &mut Applier<S, Q>,
+    report: &mut dyn FnMut(Index),
 ) -> Result<(Progress, Vec<Bytes>), Broken> {
     applier.push(Job(Work::Write));
     loop {
+        report(applier.applied());
+
         // The applier's clock starts afterwards.
         match applier.work(Time::ZERO) {
             Some(Done(Outcome::Written { progress, parts })) => return Ok((progress, parts)),

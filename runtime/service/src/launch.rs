@@ -27,6 +27,7 @@ use crate::{
     mailbox::Mailbox,
     node::Settings,
     persistent::Space,
+    replay_monitor::ReplayMonitor,
     state, view,
 };
 
@@ -57,8 +58,10 @@ where
     // The state's thread also recovers the node. Allocators tend to keep freed memory for the thread that has
     // allocated it, and this one needs it again for snapshots.
     let (recovered_in, recovered) = mpsc::channel();
+    let replay = Arc::new(ReplayMonitor::new(id));
+    let monitor = Arc::clone(&replay);
     let state_thread = thread::Builder::new().name(format!("state-{id}")).spawn(move || {
-        let host = match recover(config, listening, machine, callers, &mut applier) {
+        let host = match recover(config, listening, machine, callers, &mut applier, &monitor) {
             Ok(host) => host,
             Err(error) => {
                 // The caller may open the database again as soon as it has the error.
@@ -73,7 +76,8 @@ where
         let _ = recovered_in.send(Ok((host, progress.clone())));
         state::run(id, applier, &tasks, &handle, &mailbox, &progress)
     })?;
-    let recovery = recovered.recv().map_err(|_| io::Error::other("the recovery has panicked"))?;
+    let recovery =
+        replay.wait_for(&recovered).ok_or_else(|| io::Error::other("the recovery has panicked"))?;
     let (host, progress) = recovery?;
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -122,6 +126,7 @@ fn recover<S: Replicated<Command: Send, Reply: Send> + 'static>(
     machine: S::Config,
     callers: Callers<S>,
     applier: &mut impl Applier<S>,
+    monitor: &ReplayMonitor,
 ) -> Result<Host<Callers<S>>, StartError> {
     let Listening { network, transport, listed } = listening;
     let host_config = quorate_host::Config {
@@ -148,7 +153,7 @@ fn recover<S: Replicated<Command: Send, Reply: Send> + 'static>(
         return Err(OpenError::Folder(error).into());
     }
 
-    applier.replay_long_log(host.machine_mut()).map_err(StartError::Replay)?;
+    applier.replay_long_log(host.machine_mut(), monitor).map_err(StartError::Replay)?;
 
     host.warn_of_syncs_above(raft.election_timeout / 3);
     if config.leases {

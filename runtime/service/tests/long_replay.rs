@@ -1,18 +1,29 @@
 //! A restart with a snapshot and a WAL that both exceed `log_bytes_max`.
 
-use std::{ops::Range, path::Path};
+use std::{
+    ops::Range,
+    path::Path,
+    sync::mpsc::{Receiver, channel},
+    thread,
+};
 
 use quorate_service::{
     Broken, Config, Error, Node, SnapshotError, SnapshotReader, SnapshotWriter, StartError, StateMachine,
     block_on,
 };
 
-use crate::{common::cluster, logged::logged};
+use crate::{
+    common::cluster,
+    logged::{logged, wait_for_line},
+};
 
 #[derive(Default)]
+#[expect(clippy::struct_field_names, reason = "the other fields only inject faults")]
 struct Lines {
     lines: Vec<String>,
     panics: bool,
+    /// `apply` waits until its sender is dropped.
+    gate: Option<Receiver<()>>,
 }
 
 impl StateMachine for Lines {
@@ -21,6 +32,9 @@ impl StateMachine for Lines {
 
     fn apply(&mut self, line: String) {
         assert!(!self.panics, "a bug");
+        if let Some(gate) = &self.gate {
+            let _ = gate.recv();
+        }
         self.lines.push(line);
     }
 
@@ -131,7 +145,10 @@ fn write(node: &Node<impl LineStore>, numbers: Range<usize>) {
 
 /// A stopped node with 30 lines in its checkpoint, and 30 more in its WAL.
 fn prepare(directory: &Path, state: impl LineStore) -> Config {
-    let mut config = cluster(directory, 1).remove(0);
+    prepare_with(cluster(directory, 1).remove(0), state)
+}
+
+fn prepare_with(mut config: Config, state: impl LineStore) -> Config {
     config.replica.raft.log_bytes_max = 100_000;
     config.replica.snapshot_log_bytes_min = 10_000;
 
@@ -199,5 +216,26 @@ fn unread_values_in_the_snapshot_of_the_replay_give_a_warning() {
     let node = Node::start(config, Forgetful::default()).unwrap();
     block_on(node.read_stale(|_| ())).unwrap();
     assert_eq!(warnings(), 1);
+    block_on(node.stop()).unwrap();
+}
+
+#[test]
+fn a_replay_logs_its_progress_and_warns_if_the_state_machine_waits() {
+    logged();
+    let directory = tempfile::tempdir().unwrap();
+    // No other test has a node with this id.
+    let config =
+        Config::new("replay", 7_001, directory.path().join("data"), [(7_001, "127.0.0.1:0")]).unwrap();
+    let config = prepare_with(config, Lines::default());
+
+    let (release, gate) = channel();
+    let starting = thread::spawn(|| Node::start(config, Lines { gate: Some(gate), ..Lines::default() }));
+    wait_for_line(&["node=7001", "INFO", "replaying the log before"]);
+    wait_for_line(&["node=7001", "INFO", "still replaying", "applied=", "last=61"]);
+    wait_for_line(&["node=7001", "WARN", "must not wait for `Node::start`"]);
+
+    drop(release);
+    let node = starting.join().unwrap().unwrap();
+    wait_for_line(&["node=7001", "INFO", "replayed the log", "applied=61"]);
     block_on(node.stop()).unwrap();
 }

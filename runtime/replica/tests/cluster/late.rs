@@ -45,7 +45,7 @@ impl Worker<Counters> for LateApplier {
     }
 
     fn replay_long_log(&mut self, node: &mut Detached<Counters, Look>) {
-        node.replay_long_log(&mut self.applier).unwrap();
+        node.replay_long_log(&mut self.applier, &mut |_, _| {}).unwrap();
     }
 
     fn push(&mut self, now: Time, job: Job<Look>) {
