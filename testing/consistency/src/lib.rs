@@ -13,6 +13,7 @@ pub mod format;
 #[cfg(feature = "generate")]
 pub mod generate;
 mod history;
+mod index;
 mod linear;
 #[cfg(feature = "pages")]
 mod markup;

@@ -12,12 +12,12 @@
 
 mod anomaly;
 mod append;
-mod bad_append;
-mod bad_register;
+mod append_anomalies;
 mod bank;
 mod builder;
 mod commit_order;
 mod cycle;
+mod cycle_search;
 mod explain;
 mod fan;
 mod graph;
@@ -29,14 +29,14 @@ mod model;
 mod order;
 #[cfg(feature = "pages")]
 mod page;
+mod reads_from;
 mod register;
+mod register_anomalies;
 mod report;
-mod search;
 mod solver;
-mod version;
+mod version_order;
 mod weak;
 mod weak_axiom;
-mod weak_input;
 
 pub use self::{
     anomaly::Anomaly,

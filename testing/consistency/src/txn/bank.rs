@@ -96,7 +96,7 @@ impl<A: fmt::Display> BankFinding<A> {
     /// The finding as text, with amounts scaled by `places`.
     pub fn shown(&self, places: Places) -> String {
         let Self { reader, op, fault } = self;
-        let (name, what) = match fault {
+        let (name, description) = match fault {
             BankFault::UnexpectedAccount(account) => {
                 ("unexpected-key", format!("{account}, which is not an account"))
             }
@@ -109,7 +109,7 @@ impl<A: fmt::Display> BankFinding<A> {
                 ("wrong-total", format!("a total of {total} instead of {expected}"))
             }
         };
-        format!("{name}: operation {op} of {reader} reads {what}")
+        format!("{name}: operation {op} of {reader} reads {description}")
     }
 }
 
@@ -145,6 +145,7 @@ impl Places {
         if places == 0 {
             return units.to_string();
         }
+
         let sign = if units < 0 { "-" } else { "" };
         let digits = format!("{:0>width$}", units.unsigned_abs(), width = places + 1);
         let (whole, fraction) = digits.split_at(digits.len() - places);
@@ -161,12 +162,16 @@ impl<A: Clone + Ord> Bank<A> {
     pub fn check(&self, history: &History<BankOp<A>>) -> Vec<BankFinding<A>> {
         let mut findings = Vec::new();
         let mut expected = self.total.map(i128::from);
-        let committed = (0..).zip(history.transactions());
-        for (txn, transaction) in committed.filter(|(_, txn)| txn.status == Status::Committed) {
+        for (reader, transaction) in history.enumerate() {
+            if transaction.status != Status::Committed {
+                continue;
+            }
+
             for (op, operation) in transaction.ops.iter().enumerate() {
                 let BankOp::Read(balances) = operation else { continue };
-                let finding = |fault| BankFinding { reader: TxnId(txn), op, fault };
-                findings.extend(self.balances(balances).map(finding));
+                let finding = |fault| BankFinding { reader, op, fault };
+                findings.extend(self.wrong_balances(balances).map(finding));
+
                 let Some(total) = self.total_of(balances) else { continue };
                 let expected = *expected.get_or_insert(total);
                 if total != expected {
@@ -181,7 +186,10 @@ impl<A: Clone + Ord> Bank<A> {
         self.accounts.as_ref().is_none_or(|accounts| accounts.contains(account))
     }
 
-    fn balances<'a>(&'a self, balances: &'a [(A, Option<i64>)]) -> impl Iterator<Item = BankFault<A>> + 'a {
+    fn wrong_balances<'a>(
+        &'a self,
+        balances: &'a [(A, Option<i64>)],
+    ) -> impl Iterator<Item = BankFault<A>> + 'a {
         balances.iter().filter_map(move |(account, balance)| match balance {
             _ if !self.is_account(account) => Some(BankFault::UnexpectedAccount(account.clone())),
             None => Some(BankFault::NilBalance(account.clone())),
@@ -192,9 +200,15 @@ impl<A: Clone + Ord> Bank<A> {
         })
     }
 
-    /// The total, if there is exactly one balance for each account.
+    /// The total of a read, unless it has an unexpected account or a missing balance.
     fn total_of(&self, balances: &[(A, Option<i64>)]) -> Option<i128> {
-        let of = |(account, balance): &(A, Option<i64>)| balance.filter(|_| self.is_account(account));
-        balances.iter().map(|balance| of(balance).map(i128::from)).sum()
+        let mut total = 0;
+        for (account, balance) in balances {
+            if !self.is_account(account) {
+                return None;
+            }
+            total += i128::from((*balance)?);
+        }
+        Some(total)
     }
 }

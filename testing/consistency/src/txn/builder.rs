@@ -1,3 +1,5 @@
+//! Builds a history of transactions from invocations and completions.
+
 use alloc::vec::Vec;
 
 use thiserror::Error;
@@ -73,12 +75,13 @@ impl<O: Operation> HistoryBuilder<O> {
     /// [unknown](Malformed::ProcessCrashed), or if there are too many transactions. The builder is then
     /// unchanged, and the error returns the operations.
     pub fn invoke(&mut self, process: u64, ops: Vec<O>) -> Result<TxnId, Refused<Vec<O>, Malformed>> {
-        let id = match self.idle(process) {
+        let id = match self.next_txn(process) {
             Ok(id) => id,
             Err(why) => return Err(Refused { payload: ops, why }),
         };
-        let (status, invoked) = (Status::Unknown, self.tick());
-        self.transactions.push(Transaction { process, ops, status, invoked, ended: NEVER });
+
+        let invoked = self.next_time();
+        self.transactions.push(Transaction { process, ops, status: Status::Unknown, invoked, ended: NEVER });
         self.processes.set(process, Process::Busy(id.0));
         Ok(id)
     }
@@ -89,7 +92,7 @@ impl<O: Operation> HistoryBuilder<O> {
     /// If the process has no open transaction. The builder is then unchanged, and the error returns the
     /// operation.
     pub fn also(&mut self, process: u64, op: O) -> Result<TxnId, Refused<O, Malformed>> {
-        let id = match self.busy(process) {
+        let id = match self.open_txn(process) {
             Ok(id) => id,
             Err(why) => return Err(Refused { payload: op, why }),
         };
@@ -104,7 +107,7 @@ impl<O: Operation> HistoryBuilder<O> {
     /// If the process has no open transaction, or one with other operations. The builder is then unchanged,
     /// and the error returns the operations.
     pub fn ok(&mut self, process: u64, ops: Vec<O>) -> Result<TxnId, Refused<Vec<O>, Malformed>> {
-        let id = match self.busy_with(process, &ops) {
+        let id = match self.open_txn_with_ops(process, &ops) {
             Ok(id) => id,
             Err(why) => return Err(Refused { payload: ops, why }),
         };
@@ -118,7 +121,7 @@ impl<O: Operation> HistoryBuilder<O> {
     /// # Errors
     /// If the process has no open transaction. The builder is then unchanged.
     pub fn fail(&mut self, process: u64) -> Result<TxnId, Malformed> {
-        let id = self.busy(process)?;
+        let id = self.open_txn(process)?;
         self.end(process, id, Status::Aborted);
         Ok(id)
     }
@@ -128,7 +131,7 @@ impl<O: Operation> HistoryBuilder<O> {
     /// # Errors
     /// If the process has no open transaction. The builder is then unchanged.
     pub fn info(&mut self, process: u64) -> Result<TxnId, Malformed> {
-        let id = self.busy(process)?;
+        let id = self.open_txn(process)?;
         self.processes.set(process, Process::Crashed(id.0));
         Ok(id)
     }
@@ -139,25 +142,27 @@ impl<O: Operation> HistoryBuilder<O> {
     }
 
     fn end(&mut self, process: u64, id: TxnId, status: Status) {
-        let ended = self.tick();
+        let ended = self.next_time();
         let transaction = &mut self.transactions[id.index()];
-        (transaction.status, transaction.ended) = (status, ended);
+        transaction.status = status;
+        transaction.ended = ended;
         self.processes.set(process, Process::Idle);
     }
 
-    fn tick(&mut self) -> u32 {
+    fn next_time(&mut self) -> u32 {
         let now = self.events;
         self.events += 1;
         now
     }
 
     /// The number of the next transaction, if this process may begin one.
-    fn idle(&self, process: u64) -> Result<TxnId, Malformed> {
+    fn next_txn(&self, process: u64) -> Result<TxnId, Malformed> {
         match self.processes.get(process) {
             Process::Busy(open) => return Err(Malformed::DoubleInvoke { process, open: TxnId(open) }),
             Process::Crashed(id) => return Err(Malformed::ProcessCrashed { process, crashed: TxnId(id) }),
             Process::Idle => {}
         }
+
         let id = u32::try_from(self.transactions.len()).unwrap_or(NEVER);
         if id as usize >= History::<O>::TRANSACTIONS_MAX {
             return Err(Malformed::TooLong);
@@ -166,17 +171,17 @@ impl<O: Operation> HistoryBuilder<O> {
     }
 
     /// The open transaction of this process, if it can have these operations.
-    fn busy_with(&self, process: u64, ops: &[O]) -> Result<TxnId, Malformed> {
-        let id = self.busy(process)?;
-        let asked = &self.transactions[id.index()].ops;
-        let is_same = asked.iter().zip(ops).all(|(asked, done)| asked.asks_the_same(done));
-        if !is_same || ops.len() < asked.len() {
+    fn open_txn_with_ops(&self, process: u64, ops: &[O]) -> Result<TxnId, Malformed> {
+        let id = self.open_txn(process)?;
+        let invoked = &self.transactions[id.index()].ops;
+        let is_same = invoked.iter().zip(ops).all(|(invoked, completed)| invoked.asks_the_same(completed));
+        if !is_same || ops.len() < invoked.len() {
             return Err(Malformed::OtherOperations { process, txn: id });
         }
         Ok(id)
     }
 
-    fn busy(&self, process: u64) -> Result<TxnId, Malformed> {
+    fn open_txn(&self, process: u64) -> Result<TxnId, Malformed> {
         match self.processes.get(process) {
             Process::Busy(open) => Ok(TxnId(open)),
             Process::Crashed(id) => Err(Malformed::ProcessCrashed { process, crashed: TxnId(id) }),

@@ -1,15 +1,20 @@
 //! Commit orders, and a check by definition whether they explain a history.
+//!
+//! The *rank* of a transaction is its position in the order. Its snapshot is a prefix of the order. The check
+//! takes the shortest snapshot that the level and the transaction's reads allow, and verifies that each read
+//! returns the latest write in it.
 
-use alloc::{collections::BTreeMap, vec, vec::Vec};
+use alloc::{collections::BTreeMap, vec::Vec};
 use core::hash::Hash;
 
 use thiserror::Error;
 
 use super::{
     history::{History, RegisterOp, Status, TxnId},
-    intern::{Interned, NONE, number},
+    intern::{Interner, KeyId, WriteId},
     isolation::Isolation,
 };
+use crate::index::IndexVec;
 
 /// An order in which transactions commit. It includes all that certainly committed, and some with an unknown
 /// outcome.
@@ -79,193 +84,243 @@ impl CommitOrder {
         isolation: Isolation,
     ) -> Result<(), CommitFlaw> {
         let ranks = self.ranks(history)?;
-        let sessions = self.sessions(history)?;
-        let ended = if isolation.is_real_time() && history.has_real_time {
-            ended_before(history, &ranks)
+        let session_prefixes = self.session_prefixes(history)?;
+        let real_time_prefixes = if isolation.is_real_time() && history.has_real_time {
+            real_time_prefixes(history, &ranks)
         } else {
-            vec![0; history.transactions.len()]
+            IndexVec::filled(0, ranks.len())
         };
-        let written = Written::new(history, &self.order);
-        for (rank, id) in (0..).zip(&self.order) {
-            let txn = &history.transactions[id.index()];
-            let ended = ended[id.index()];
-            // How many transactions from the beginning of the order must be in the snapshot.
-            let mut snapshot = sessions[rank as usize].max(ended);
-            if ended > rank {
-                return Err(CommitFlaw::RealTime { txn: *id });
+        let writes = RankedWrites::new(history, &self.order);
+
+        for (rank, &txn) in (0..).zip(&self.order) {
+            if real_time_prefixes[txn] > rank {
+                return Err(CommitFlaw::RealTime { txn });
             }
+
+            let mut snapshot_len = session_prefixes[txn].max(real_time_prefixes[txn]);
             if isolation.is_exclusive() {
-                snapshot = snapshot.max(written.last_conflict(id.0, rank));
+                snapshot_len = snapshot_len.max(writes.conflict_prefix(txn, rank));
             }
             if !isolation.has_snapshots() {
-                snapshot = rank;
+                snapshot_len = rank;
             }
-            if txn.status == Status::Committed {
-                written.check(history, *id, rank, snapshot)?;
+
+            let transaction = history.txn(txn);
+            if transaction.status == Status::Committed {
+                let reads = writes.external_reads(txn, &transaction.ops)?;
+                writes.check_reads(txn, rank, &reads, snapshot_len)?;
             }
         }
         Ok(())
     }
 
-    fn ranks<O>(&self, history: &History<O>) -> Result<Vec<u32>, CommitFlaw> {
-        let mut ranks = vec![NONE; history.transactions.len()];
-        for (rank, id) in (0..).zip(&self.order) {
-            let may_be = history.get(*id).is_some_and(|txn| txn.status != Status::Aborted);
-            if !may_be || ranks[id.index()] != NONE {
-                return Err(CommitFlaw::Superfluous { txn: *id });
+    /// The rank of each transaction that is in the order.
+    fn ranks<O>(&self, history: &History<O>) -> Result<IndexVec<TxnId, Option<u32>>, CommitFlaw> {
+        let mut ranks = IndexVec::filled(None, history.transactions.len());
+        for (rank, &txn) in (0..).zip(&self.order) {
+            let may_commit =
+                history.get(txn).is_some_and(|transaction| transaction.status != Status::Aborted);
+            if !may_commit || ranks[txn].is_some() {
+                return Err(CommitFlaw::Superfluous { txn });
             }
-            ranks[id.index()] = rank;
+            ranks[txn] = Some(rank);
         }
-        for (at, txn) in (0..).zip(&history.transactions) {
-            if txn.status == Status::Committed && ranks[at as usize] == NONE {
-                return Err(CommitFlaw::Missing { txn: TxnId(at) });
+
+        for (txn, transaction) in history.enumerate() {
+            if transaction.status == Status::Committed && ranks[txn].is_none() {
+                return Err(CommitFlaw::Missing { txn });
             }
         }
         Ok(ranks)
     }
 
-    /// For each rank, one more than the rank of the previous transaction in its session.
-    fn sessions<O>(&self, history: &History<O>) -> Result<Vec<u32>, CommitFlaw> {
-        let mut latest: BTreeMap<u64, (TxnId, u32)> = BTreeMap::new();
-        let mut before = Vec::with_capacity(self.order.len());
-        for (rank, id) in (0..).zip(&self.order) {
-            match latest.insert(history.transactions[id.index()].process, (*id, rank)) {
-                Some((earlier, _)) if earlier > *id => return Err(CommitFlaw::Session { txn: earlier }),
-                Some((_, rank)) => before.push(rank + 1),
-                None => before.push(0),
+    /// For each transaction, the length of the shortest prefix that has the earlier ones of its session.
+    fn session_prefixes<O>(&self, history: &History<O>) -> Result<IndexVec<TxnId, u32>, CommitFlaw> {
+        let mut prefixes = IndexVec::filled(0, history.transactions.len());
+        let mut last_of_process: BTreeMap<u64, (TxnId, u32)> = BTreeMap::new();
+        for (rank, &txn) in (0..).zip(&self.order) {
+            if let Some((previous, previous_rank)) =
+                last_of_process.insert(history.txn(txn).process, (txn, rank))
+            {
+                if previous > txn {
+                    return Err(CommitFlaw::Session { txn: previous });
+                }
+                prefixes[txn] = previous_rank + 1;
             }
         }
-        Ok(before)
+        Ok(prefixes)
     }
 }
 
-/// For each transaction, one more than the highest rank of those that had ended before it was invoked.
-fn ended_before<O>(history: &History<O>, ranks: &[u32]) -> Vec<u32> {
+/// For each transaction, the length of the shortest prefix that has all those that had ended before it was
+/// invoked.
+fn real_time_prefixes<O>(history: &History<O>, ranks: &IndexVec<TxnId, Option<u32>>) -> IndexVec<TxnId, u32> {
     let mut events = Vec::new();
-    for (at, txn) in history.transactions.iter().enumerate().filter(|(at, _)| ranks[*at] != NONE) {
-        events.push((txn.invoked, at, true));
-        if txn.status == Status::Committed {
-            events.push((txn.ended, at, false));
+    for (txn, transaction) in history.enumerate() {
+        let Some(rank) = ranks[txn] else { continue };
+        events.push((transaction.invoked, txn, rank));
+        if transaction.status == Status::Committed {
+            events.push((transaction.ended, txn, rank));
         }
     }
     events.sort_unstable();
-    let (mut highest, mut before) = (0, vec![0; ranks.len()]);
-    for (_, at, is_invocation) in events {
-        if is_invocation {
-            before[at] = highest;
+
+    let mut prefixes = IndexVec::filled(0, ranks.len());
+    let mut ended_prefix = 0;
+    for (time, txn, rank) in events {
+        if time == history.txn(txn).invoked {
+            prefixes[txn] = ended_prefix;
         } else {
-            highest = highest.max(ranks[at] + 1);
+            ended_prefix = ended_prefix.max(rank + 1);
         }
     }
-    before
+    prefixes
 }
 
-/// The writes of each transaction, with their positions in a commit order.
-struct Written<'a, K, V> {
-    interned: Interned<'a, K, V>,
-    /// For each write, the rank of its transaction, and whether it is that transaction's last write of the
-    /// key.
-    writes: Vec<(u32, bool)>,
-    /// For each key, the ranks of its writers, and their last writes.
-    ranks: Vec<Vec<(u32, u32)>>,
-    /// For each transaction, the keys that it writes.
-    keys: Vec<Vec<u32>>,
+/// The writes of the transactions in a commit order.
+struct RankedWrites<'a, K, V> {
+    interner: Interner<'a, K, V>,
+    writes: IndexVec<WriteId, Write>,
+    /// The versions of each key, in commit order.
+    versions: IndexVec<KeyId, Vec<Version>>,
+    written_keys: IndexVec<TxnId, Vec<KeyId>>,
 }
 
-impl<'a, K: Hash + Eq, V: Hash + Eq> Written<'a, K, V> {
+#[derive(Clone, Copy)]
+struct Write {
+    rank: u32,
+    /// Whether it is its transaction's last write of the key.
+    is_final: bool,
+}
+
+struct Version {
+    rank: u32,
+    final_write: WriteId,
+}
+
+/// A read of a key that its transaction has not written before.
+struct ExternalRead {
+    /// The index of the read in its transaction.
+    op: usize,
+    key: KeyId,
+    /// `None` stands for the initial value.
+    write: Option<WriteId>,
+}
+
+impl<'a, K: Hash + Eq, V: Hash + Eq> RankedWrites<'a, K, V> {
     fn new(history: &'a History<RegisterOp<K, V>>, order: &[TxnId]) -> Self {
-        let mut all = Self {
-            interned: Interned::new(),
-            writes: Vec::new(),
-            ranks: Vec::new(),
-            keys: vec![Vec::new(); history.transactions.len()],
+        let mut ranked = Self {
+            interner: Interner::new(),
+            writes: IndexVec::new(),
+            versions: IndexVec::new(),
+            written_keys: IndexVec::filled(Vec::new(), history.transactions.len()),
         };
-        for (rank, id) in (0..).zip(order) {
-            for op in &history.transactions[id.index()].ops {
-                let RegisterOp::Write(key, value) = op else { continue };
-                let key = all.interned.key(key);
-                let number = number(all.writes.len());
-                all.interned.write(key, value, number);
-                all.writes.push((rank, true));
-                all.ranks.resize_with(all.interned.keys.len(), Vec::new);
-                match all.ranks[key as usize].last_mut() {
-                    Some((at, last)) if *at == rank => {
-                        all.writes[*last as usize].1 = false;
-                        *last = number;
-                    }
-                    _ => {
-                        all.ranks[key as usize].push((rank, number));
-                        all.keys[id.index()].push(key);
-                    }
+        for (rank, &txn) in (0..).zip(order) {
+            for operation in &history.txn(txn).ops {
+                if let RegisterOp::Write(key, value) = operation {
+                    ranked.add_write(txn, rank, key, value);
                 }
             }
         }
-        all
+        ranked
     }
 
-    /// Of the writers of any key that this transaction writes, one more than the highest rank below this one.
-    fn last_conflict(&self, txn: u32, rank: u32) -> u32 {
-        let before = |key: &u32| {
-            let ranks = &self.ranks[*key as usize];
-            let at = ranks.partition_point(|(other, _)| *other < rank);
-            at.checked_sub(1).map_or(0, |at| ranks[at].0 + 1)
-        };
-        self.keys[txn as usize].iter().map(before).max().unwrap_or(0)
+    fn add_write(&mut self, txn: TxnId, rank: u32, key: &'a K, value: &'a V) {
+        let key = self.interner.intern_key(key);
+        if self.versions.get(key).is_none() {
+            self.versions.push(Vec::new());
+        }
+        let write = self.writes.push(Write { rank, is_final: true });
+        self.interner.insert_write(key, value, write);
+
+        match self.versions[key].last_mut() {
+            Some(version) if version.rank == rank => {
+                self.writes[version.final_write].is_final = false;
+                version.final_write = write;
+            }
+            _ => {
+                self.versions[key].push(Version { rank, final_write: write });
+                self.written_keys[txn].push(key);
+            }
+        }
     }
 
-    fn check(
+    /// The length of the shortest prefix that has all earlier writers of the keys that a transaction writes.
+    fn conflict_prefix(&self, txn: TxnId, rank: u32) -> u32 {
+        let mut prefix = 0;
+        for key in &self.written_keys[txn] {
+            let versions = &self.versions[*key];
+            let earlier_count = versions.partition_point(|version| version.rank < rank);
+            if let Some(previous) = versions[..earlier_count].last() {
+                prefix = prefix.max(previous.rank + 1);
+            }
+        }
+        prefix
+    }
+
+    /// Returns the external reads of the keys that are written at all, and checks all other reads.
+    fn external_reads(
         &self,
-        history: &'a History<RegisterOp<K, V>>,
-        id: TxnId,
-        rank: u32,
-        snapshot: u32,
-    ) -> Result<(), CommitFlaw> {
-        let ops = &history.transactions[id.index()].ops;
-        let mut own: BTreeMap<u32, u32> = BTreeMap::new();
-        let number = |key: u32, value: &'a V| self.interned.find(key, value);
-        // Values from other transactions must be in the snapshot in any case.
-        let mut outer: Vec<(usize, Option<u32>, Option<u32>)> = Vec::new();
+        txn: TxnId,
+        ops: &'a [RegisterOp<K, V>],
+    ) -> Result<Vec<ExternalRead>, CommitFlaw> {
+        let mut own_writes: BTreeMap<KeyId, WriteId> = BTreeMap::new();
+        let mut reads = Vec::new();
         for (op, operation) in ops.iter().enumerate() {
-            let wrong = CommitFlaw::Read { txn: id, op };
+            let flaw = CommitFlaw::Read { txn, op };
             match operation {
                 RegisterOp::Write(key, value) => {
-                    let key = self.interned.known(key).ok_or(wrong)?;
-                    own.insert(key, number(key, value).ok_or(wrong)?);
+                    let key = self.interner.find_key(key).ok_or(flaw)?;
+                    own_writes.insert(key, self.interner.find_write(key, value).ok_or(flaw)?);
                 }
                 RegisterOp::Read(key, value) => {
-                    let key = self.interned.known(key);
-                    let seen = value.as_ref().map(|value| number(key?, value).filter(|seen| *seen != NONE));
-                    match (key.and_then(|key| own.get(&key)), seen) {
-                        (Some(mine), Some(Some(seen))) if *mine == seen => {}
-                        (Some(_), _) | (None, Some(None)) => return Err(wrong),
-                        (None, None) => outer.push((op, key, None)),
-                        (None, Some(seen)) => outer.push((op, key, seen)),
+                    let (key, write) = match (self.interner.find_key(key), value) {
+                        (None, None) => continue,
+                        (None, Some(_)) => return Err(flaw),
+                        (Some(key), None) => (key, None),
+                        (Some(key), Some(value)) => {
+                            (key, Some(self.interner.find_write(key, value).ok_or(flaw)?))
+                        }
+                    };
+                    match own_writes.get(&key) {
+                        None => reads.push(ExternalRead { op, key, write }),
+                        Some(own_write) if write == Some(*own_write) => {}
+                        Some(_) => return Err(flaw),
                     }
                 }
             }
         }
-        let mut length = snapshot;
-        let mut sources = Vec::new();
-        for (op, key, seen) in outer {
-            let wrong = CommitFlaw::Read { txn: id, op };
-            let ranks = key.map_or(&[][..], |key| &self.ranks[key as usize]);
-            let source = match seen {
-                None => None,
-                Some(seen) => {
-                    let (from, is_last) = self.writes[seen as usize];
-                    if !is_last || from >= rank {
-                        return Err(wrong);
-                    }
-                    length = length.max(from + 1);
-                    Some(ranks.partition_point(|(other, _)| *other < from))
-                }
-            };
-            sources.push((op, ranks, source));
+        Ok(reads)
+    }
+
+    /// Checks that the reads return the latest versions in one snapshot with at least `snapshot_len`
+    /// transactions.
+    fn check_reads(
+        &self,
+        txn: TxnId,
+        rank: u32,
+        reads: &[ExternalRead],
+        mut snapshot_len: u32,
+    ) -> Result<(), CommitFlaw> {
+        for read in reads {
+            let Some(write) = read.write else { continue };
+            let write = self.writes[write];
+            if !write.is_final || write.rank >= rank {
+                return Err(CommitFlaw::Read { txn, op: read.op });
+            }
+            snapshot_len = snapshot_len.max(write.rank + 1);
         }
-        for (op, ranks, source) in sources {
-            let next = source.map_or(0, |at| at + 1);
-            if ranks.get(next).is_some_and(|(next, _)| *next < length && *next != rank) {
-                return Err(CommitFlaw::Read { txn: id, op });
+
+        for read in reads {
+            let versions = &self.versions[read.key];
+            let next_version = match read.write {
+                Some(write) => versions.partition_point(|version| version.rank <= self.writes[write].rank),
+                None => 0,
+            };
+            let is_stale =
+                versions.get(next_version).is_some_and(|next| next.rank < snapshot_len && next.rank != rank);
+            if is_stale {
+                return Err(CommitFlaw::Read { txn, op: read.op });
             }
         }
         Ok(())

@@ -1,48 +1,77 @@
 //! Finds cycles of dependencies, and classifies them by Adya's names: *Weak Consistency* (MIT, 1999), §3.2
 //! and §4.1 to §4.3.
+//!
+//! Each kind of cycle is a small automaton over the kinds of edges, for which [`CycleSearch`] finds a short
+//! example in each strongly connected component.
 
 use alloc::{vec, vec::Vec};
 
 use super::{
     anomaly::Anomaly,
-    graph::{Components, Edge, Graph, Part},
-    history::TxnId,
+    cycle_search::{Automaton, CycleSearch},
+    graph::{ALL_KINDS, Components, CyclicSubgraph, Edge, Graph},
+    history::{History, TxnId},
+    order::{process_edges, realtime_edges},
     report::{Dependency, Evidence, Finding, Options, Step},
-    search::{Rule, Search},
 };
+use crate::index::IndexVec;
 
+// The kinds of edges. The cause of a data dependency (ww, wr or rw) is the `WriteId` that explains it.
 pub(super) const WW: u8 = 1;
 pub(super) const WR: u8 = 2;
 pub(super) const RW: u8 = 4;
-pub(super) const PROCESS: u8 = 8;
-pub(super) const REALTIME: u8 = 16;
-/// Marks an edge from a node that represents several transactions. It has the same dependency as the edge
-/// before.
-pub(super) const SAME: u8 = 32;
+const PROCESS: u8 = 8;
+const REALTIME: u8 = 16;
+/// An edge from an [auxiliary node](super::fan). It continues the dependency of the edge before it.
+pub(super) const AUXILIARY: u8 = 32;
 
+/// The dependencies between transactions. The nodes from `txn_count` on are auxiliary.
+pub(super) struct DependencyGraph {
+    pub(super) edges: Vec<Edge>,
+    pub(super) txn_count: usize,
+    pub(super) node_count: usize,
+}
+
+impl DependencyGraph {
+    /// Adds the session order and the real-time order of the committed transactions.
+    pub(super) fn add_order_edges(&mut self, history: &History<()>, is_committed: &IndexVec<TxnId, bool>) {
+        process_edges(history, is_committed, PROCESS, &mut self.edges);
+        realtime_edges(history, is_committed, REALTIME, &mut self.edges);
+    }
+}
+
+/// The data dependencies of a cycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Class {
+    /// All are ww.
     G0,
+    /// At least one is wr, and none is rw.
     G1c,
+    /// Exactly one is rw.
     Single,
+    /// Several are rw, and no two of these are adjacent.
     Nonadjacent,
+    /// Two adjacent ones are rw.
     Item,
 }
 
-/// A kind of cycle: its class, and the additional edges (within a process or in real time) of which it needs
-/// one.
+/// A kind of cycle.
 #[derive(Clone, Copy, Debug)]
-struct Kind {
+struct CycleKind {
     anomaly: Anomaly,
     class: Class,
-    flavour: u8,
+    /// The cycle needs an edge of this kind, which is `PROCESS` or `REALTIME`. With 0, it may have neither.
+    order_edge: u8,
 }
 
-/// Ordered by severity.
-const KINDS: [Kind; 15] = {
+/// Each class has a plain, a process and a real-time variant.
+const VARIANTS_PER_CLASS: usize = 3;
+
+/// The variants of each class, with the most severe anomaly first.
+const KINDS: [CycleKind; 15] = {
     use Anomaly as A;
-    const fn kind(anomaly: Anomaly, class: Class, flavour: u8) -> Kind {
-        Kind { anomaly, class, flavour }
+    const fn kind(anomaly: Anomaly, class: Class, order_edge: u8) -> CycleKind {
+        CycleKind { anomaly, class, order_edge }
     }
     [
         kind(A::G0, Class::G0, 0),
@@ -63,9 +92,9 @@ const KINDS: [Kind; 15] = {
     ]
 };
 
-impl Kind {
-    /// The edge that every such cycle has. The search begins with it.
-    const fn needs(self) -> u8 {
+impl CycleKind {
+    /// The kind of edge that every such cycle has. The search begins with it.
+    const fn first_edge(self) -> u8 {
         match self.class {
             Class::G0 => WW,
             Class::G1c => WR,
@@ -73,107 +102,127 @@ impl Kind {
         }
     }
 
-    const fn edges(self) -> u8 {
+    /// The kinds of edges that such a cycle may have.
+    const fn allowed_edges(self) -> u8 {
         let data = match self.class {
             Class::G0 => WW,
             Class::G1c => WW | WR,
             Class::Single | Class::Nonadjacent | Class::Item => WW | WR | RW,
         };
-        let order = match self.flavour {
+        let order = match self.order_edge {
             REALTIME => PROCESS | REALTIME,
-            flavour => flavour,
+            order_edge => order_edge,
         };
-        data | order | SAME
+        data | order | AUXILIARY
     }
 }
 
+// The bits of the automaton's state.
 /// The last edge was rw.
 const AFTER_RW: u8 = 1;
-/// There was one of the additional edges.
-const FLAVOURED: u8 = 2;
-/// The class has everything that it needs besides the first edge: a second rw edge, or two adjacent ones.
-const COMPLETE: u8 = 4;
+/// The walk has its `order_edge`, or needs none.
+const HAS_ORDER_EDGE: u8 = 2;
+/// The walk has the data dependencies that its class requires.
+const HAS_DATA_EDGES: u8 = 4;
 
-impl Rule for Kind {
-    fn first(&self, kind: u8) -> Option<u8> {
-        let complete = match self.class {
-            Class::G0 | Class::G1c | Class::Single => COMPLETE,
+impl Automaton for CycleKind {
+    fn start(&self, kind: u8) -> Option<u8> {
+        if kind != self.first_edge() {
+            return None;
+        }
+
+        let mut state = match self.class {
+            Class::G0 | Class::G1c | Class::Single => HAS_DATA_EDGES,
             Class::Nonadjacent | Class::Item => 0,
         };
-        let after = if kind == RW { AFTER_RW } else { 0 };
-        (kind == self.needs()).then_some(complete | after | if self.flavour == 0 { FLAVOURED } else { 0 })
+        if kind == RW {
+            state |= AFTER_RW;
+        }
+        if self.order_edge == 0 {
+            state |= HAS_ORDER_EDGE;
+        }
+        Some(state)
     }
 
     fn next(&self, state: u8, kind: u8) -> Option<u8> {
-        if kind & self.edges() == 0 {
+        if kind & self.allowed_edges() == 0 {
             return None;
         }
-        if kind == SAME {
+        if kind == AUXILIARY {
             return Some(state);
         }
-        let flavoured = if kind == self.flavour { FLAVOURED } else { 0 };
-        let is_after_rw = state & AFTER_RW != 0;
-        let rest = state & !AFTER_RW | flavoured;
-        match (kind, self.class) {
-            (RW, Class::Single) => None,
-            (RW, Class::Nonadjacent) if is_after_rw => None,
-            (RW, Class::Nonadjacent) => Some(rest | AFTER_RW | COMPLETE),
-            (RW, Class::Item) if is_after_rw => Some(rest | AFTER_RW | COMPLETE),
-            (RW, _) => Some(rest | AFTER_RW),
-            _ => Some(rest),
+        if kind == self.order_edge {
+            return Some((state & !AFTER_RW) | HAS_ORDER_EDGE);
+        }
+        if kind != RW {
+            return Some(state & !AFTER_RW);
+        }
+
+        let is_adjacent = state & AFTER_RW != 0;
+        match (self.class, is_adjacent) {
+            (Class::G0 | Class::G1c | Class::Single, _) | (Class::Nonadjacent, true) => None,
+            (Class::Nonadjacent, false) | (Class::Item, true) => Some(state | AFTER_RW | HAS_DATA_EDGES),
+            (Class::Item, false) => Some(state | AFTER_RW),
         }
     }
 
-    fn closes(&self, state: u8) -> bool {
-        let is_flavoured = state & FLAVOURED != 0;
-        let is_complete = state & COMPLETE != 0;
-        let is_after_rw = state & AFTER_RW != 0;
-        // The first edge is rw, so another rw edge at the end is adjacent to it.
-        is_flavoured
-            && match self.class {
-                Class::G0 | Class::G1c | Class::Single => is_complete,
-                Class::Nonadjacent => is_complete && !is_after_rw,
-                Class::Item => is_complete || is_after_rw,
-            }
+    fn accepts(&self, state: u8) -> bool {
+        if state & HAS_ORDER_EDGE == 0 {
+            return false;
+        }
+
+        let has_data_edges = state & HAS_DATA_EDGES != 0;
+        // Where it matters, the first edge is rw, so another rw edge at the end is adjacent to it.
+        let ends_with_rw = state & AFTER_RW != 0;
+        match self.class {
+            Class::G0 | Class::G1c | Class::Single => has_data_edges,
+            Class::Nonadjacent => has_data_edges && !ends_with_rw,
+            Class::Item => has_data_edges || ends_with_rw,
+        }
     }
 }
 
-/// The cycles that were found, as edges.
+/// The cycles that were found.
 #[derive(Debug)]
 pub(super) struct Cycles {
+    /// The edges of each cycle, without auxiliary nodes.
     found: Vec<(Anomaly, Vec<Edge>)>,
     /// Whether the search stopped early.
     pub(super) is_truncated: bool,
 }
 
-/// Finds and classifies the cycles of these edges. Nodes from `txns` on represent several transactions.
-pub(super) fn find(edges: &[Edge], txns: usize, nodes: usize, options: Options) -> Cycles {
-    let graph = Graph::new(nodes, edges);
-    let components = Components::new(&graph, u8::MAX);
-    let part = Part::new(&graph, &components);
-    let mut search = Search::new(&part.graph, options.edges_max);
+/// Finds a cycle of each kind in each strongly connected component. It skips a variant if the component has a
+/// cycle of the same class that needs fewer kinds of edges.
+pub(super) fn find(dependencies: &DependencyGraph, options: Options) -> Cycles {
+    let txn_count = dependencies.txn_count;
+    let graph = Graph::new(dependencies.node_count, &dependencies.edges);
+    let subgraph = CyclicSubgraph::new(&graph, &Components::new(&graph, ALL_KINDS));
+    let mut search = CycleSearch::new(&subgraph.graph, options.edges_max);
+
     let mut cycles = Cycles { found: Vec::new(), is_truncated: false };
-    // The kinds that were already found in each component.
-    let mut shown: Vec<u16> = vec![0; part.names.len()];
-    for (nth, kind) in KINDS.into_iter().enumerate() {
-        // Each class has three variants. This selects the current one and those with fewer requirements.
-        let lesser = |class: Class| ((2 << (nth % 3)) - 1) << (class as usize * 3);
-        let components = Components::new(&part.graph, kind.edges());
+    // For each component, the kinds that were found there, with one bit per entry of `KINDS`.
+    let mut found_kinds: Vec<u16> = vec![0; subgraph.graph.node_count()];
+    for (index, kind) in KINDS.into_iter().enumerate() {
+        let variants_so_far = (2 << (index % VARIANTS_PER_CLASS)) - 1;
+        let components = Components::new(&subgraph.graph, kind.allowed_edges());
         for nodes in components.cyclic() {
-            let component = part.component[nodes[0] as usize] as usize;
-            if shown[component] & lesser(kind.class) != 0 {
+            let found = &mut found_kinds[subgraph.component_of[nodes[0] as usize] as usize];
+            let has_found =
+                |class: Class| (*found >> (class as usize * VARIANTS_PER_CLASS)) & variants_so_far != 0;
+            if has_found(kind.class) {
                 continue;
             }
+
             // Snapshot isolation also forbids closed walks that pass a transaction twice (Cerone and Gotsman,
             // JACM 2018, §4). But a walk that goes twice around a cycle with one rw edge adds no information.
-            let is_walk_enough =
-                kind.class == Class::Nonadjacent && shown[component] & lesser(Class::Single) == 0;
-            let is_wanted = |walk: &[usize]| is_walk_enough || is_simple(&part, txns, walk);
-            let walk = search.shortest(nodes, &components, &kind, is_wanted);
-            cycles.is_truncated |= walk.is_none() && search.edges_left == 0;
-            if let Some(walk) = walk {
-                shown[component] |= 1 << nth;
-                cycles.found.push((kind.anomaly, walk.iter().map(|place| part.outer(*place)).collect()));
+            let may_repeat_txns = kind.class == Class::Nonadjacent && !has_found(Class::Single);
+            let is_wanted = |walk: &[usize]| may_repeat_txns || is_simple(&subgraph, txn_count, walk);
+            match search.shortest(nodes, &components, &kind, is_wanted) {
+                Some(walk) => {
+                    *found |= 1 << index;
+                    cycles.found.push((kind.anomaly, without_auxiliary_nodes(&subgraph, txn_count, &walk)));
+                }
+                None => cycles.is_truncated |= search.edges_left == 0,
             }
         }
     }
@@ -181,48 +230,46 @@ pub(super) fn find(edges: &[Edge], txns: usize, nodes: usize, options: Options) 
 }
 
 impl Cycles {
-    /// Converts each cycle to steps between transactions. `txns` is the number of transactions, and `why`
-    /// explains an edge between operations.
-    pub(super) fn told<K, V>(
+    /// Converts the cycles to their public form. `explain` describes a data dependency.
+    pub(super) fn into_findings<K, V>(
         self,
-        txns: usize,
-        why: impl Fn(Edge) -> Dependency<K, V>,
+        explain: impl Fn(Edge) -> Dependency<K, V>,
     ) -> impl Iterator<Item = Finding<K, V>> {
-        self.found.into_iter().map(move |(anomaly, walk)| {
+        self.found.into_iter().map(move |(anomaly, edges)| {
             let step = |edge: Edge| Step {
                 from: TxnId(edge.from),
                 to: TxnId(edge.to),
                 why: match edge.kind {
                     PROCESS => Dependency::Process,
                     REALTIME => Dependency::Realtime,
-                    _ => why(edge),
+                    _ => explain(edge),
                 },
             };
-            let steps = between_transactions(txns, walk).into_iter().map(step).collect();
-            Finding { anomaly, evidence: Evidence::Cycle(steps) }
+            Finding { anomaly, evidence: Evidence::Cycle(edges.into_iter().map(step).collect()) }
         })
     }
 }
 
-/// The edges of a walk, without the nodes that represent several transactions.
-fn between_transactions(txns: usize, walk: Vec<Edge>) -> Vec<Edge> {
-    let mut whole = Vec::new();
-    let mut begun: Option<Edge> = None;
-    for edge in walk {
-        let first = begun.take().unwrap_or(edge);
-        if edge.to as usize >= txns {
-            begun = Some(first);
+/// The edges of a walk, with one edge in the place of each path through auxiliary nodes.
+fn without_auxiliary_nodes(subgraph: &CyclicSubgraph, txn_count: usize, walk: &[usize]) -> Vec<Edge> {
+    let mut edges = Vec::new();
+    let mut entering_edge: Option<Edge> = None;
+    for index in walk {
+        let edge = subgraph.original_edge(*index);
+        let first = entering_edge.take().unwrap_or(edge);
+        if edge.to as usize >= txn_count {
+            entering_edge = Some(first);
         } else {
-            whole.push(Edge { to: edge.to, cause: edge.cause, ..first });
+            edges.push(Edge { to: edge.to, cause: edge.cause, ..first });
         }
     }
-    whole
+    edges
 }
 
 /// Whether a walk passes no transaction twice.
-fn is_simple(part: &Part, txns: usize, walk: &[usize]) -> bool {
-    let mut nodes: Vec<u32> = walk.iter().map(|place| part.outer(*place).from).collect();
-    nodes.retain(|node| (*node as usize) < txns);
+fn is_simple(subgraph: &CyclicSubgraph, txn_count: usize, walk: &[usize]) -> bool {
+    let mut nodes: Vec<u32> = walk.iter().map(|index| subgraph.original_edge(*index).from).collect();
+    nodes.retain(|node| (*node as usize) < txn_count);
     nodes.sort_unstable();
     nodes.windows(2).all(|pair| pair[0] != pair[1])
 }

@@ -1,174 +1,237 @@
-use alloc::{vec, vec::Vec};
+//! Directed graphs, and their strongly connected components.
+//!
+//! Nodes are plain numbers, because the checkers use these graphs for transactions, versions and moments.
 
-use super::intern::{NONE, number};
+use alloc::{vec, vec::Vec};
+use core::ops::Range;
+
+use crate::index::to_u32;
+
+/// The set of all kinds of edges.
+pub(super) const ALL_KINDS: u8 = u8::MAX;
+
+/// Marks a table entry that has no value yet.
+const UNSET: u32 = u32::MAX;
 
 /// A dependency between two nodes, with its reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Edge {
     pub(super) from: u32,
     pub(super) to: u32,
-    /// What the creator of the edge needs to explain it.
+    /// What the creator of the edge needs to explain it, such as the index of a write.
     pub(super) cause: u32,
-    /// The kind, as a single bit.
+    /// The kind, as a single bit. A graph that does not distinguish kinds uses [`ALL_KINDS`].
     pub(super) kind: u8,
 }
 
-/// Edges grouped by their first node, otherwise in their original order.
+/// A graph in compressed sparse row (CSR) form.
 #[derive(Debug)]
 pub(super) struct Graph {
-    starts: Vec<u32>,
+    /// The edges, grouped by their source, and otherwise in their original order.
     pub(super) edges: Vec<Edge>,
+    /// The index of each node's first edge, followed by the number of edges.
+    starts: Vec<u32>,
 }
 
 impl Graph {
-    /// Drops edges from a node to itself, which have no meaning.
-    pub(super) fn new(nodes: usize, edges: &[Edge]) -> Self {
-        let mut starts = vec![0; nodes + 1];
-        let is_kept = |edge: &&Edge| edge.from != edge.to;
-        edges.iter().filter(is_kept).for_each(|edge| starts[edge.from as usize + 1] += 1);
-        for node in 0..nodes {
+    /// Builds a graph by a counting sort of the edges. It drops self-loops, which have no meaning here.
+    pub(super) fn new(node_count: usize, edges: &[Edge]) -> Self {
+        let kept_edges = edges.iter().filter(|edge| edge.from != edge.to);
+
+        let mut starts = vec![0; node_count + 1];
+        for edge in kept_edges.clone() {
+            starts[edge.from as usize + 1] += 1;
+        }
+        for node in 0..node_count {
             starts[node + 1] += starts[node];
         }
-        let mut free = starts.clone();
-        let mut sorted = vec![Edge { from: 0, to: 0, cause: 0, kind: 0 }; starts[nodes] as usize];
-        for edge in edges.iter().filter(is_kept) {
-            let place = &mut free[edge.from as usize];
-            sorted[*place as usize] = *edge;
-            *place += 1;
+
+        let mut next_free = starts.clone();
+        let mut sorted = vec![Edge { from: 0, to: 0, cause: 0, kind: 0 }; starts[node_count] as usize];
+        for edge in kept_edges {
+            let index = &mut next_free[edge.from as usize];
+            sorted[*index as usize] = *edge;
+            *index += 1;
         }
-        Self { starts, edges: sorted }
+        Self { edges: sorted, starts }
     }
 
-    pub(super) fn nodes(&self) -> usize {
+    pub(super) fn node_count(&self) -> usize {
         self.starts.len() - 1
     }
 
     /// The indexes of the edges that start at a node.
-    pub(super) fn out(&self, node: u32) -> core::ops::Range<usize> {
+    pub(super) fn edge_range(&self, node: u32) -> Range<usize> {
         self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize
+    }
+
+    pub(super) fn edges_from(&self, node: u32) -> &[Edge] {
+        &self.edges[self.edge_range(node)]
+    }
+
+    /// For each node, the number of edges that end there.
+    pub(super) fn in_degrees(&self) -> Vec<u32> {
+        let mut in_degrees = vec![0; self.node_count()];
+        for edge in &self.edges {
+            in_degrees[edge.to as usize] += 1;
+        }
+        in_degrees
     }
 }
 
-/// Strongly connected components. Each comes after all components that can be reached from it.
+/// The strongly connected components of a graph, in reverse topological order.
 #[derive(Debug)]
 pub(super) struct Components {
     /// The component of each node.
-    pub(super) of: Vec<u32>,
+    pub(super) component_of: Vec<u32>,
     /// The nodes, grouped by component.
-    pub(super) nodes: Vec<u32>,
+    nodes: Vec<u32>,
+    /// The offset of each component in `nodes`, followed by the number of nodes.
     starts: Vec<u32>,
 }
 
 impl Components {
-    /// Tarjan, *Depth-first search and linear graph algorithms*, SIAM J. Comput. 1972, without recursion.
-    ///
-    /// Ignores edges of other kinds.
+    /// Finds the components that the edges of these `kinds` form (Tarjan, *Depth-first search and linear
+    /// graph algorithms*, SIAM J. Comput. 1972). An explicit call stack takes the place of recursion.
     pub(super) fn new(graph: &Graph, kinds: u8) -> Self {
-        let count = graph.nodes();
-        let mut found = Self { of: vec![NONE; count], nodes: Vec::with_capacity(count), starts: vec![0] };
-        let mut index = vec![NONE; count];
-        let mut low = vec![0; count];
-        let (mut open, mut path): (Vec<u32>, Vec<(u32, usize)>) = (Vec::new(), Vec::new());
-        let mut next = 0;
-        for root in (0..).take(count) {
-            if index[root as usize] != NONE {
+        let node_count = graph.node_count();
+        let mut components = Self {
+            component_of: vec![UNSET; node_count],
+            nodes: Vec::with_capacity(node_count),
+            starts: vec![0],
+        };
+
+        let mut preorder = vec![UNSET; node_count];
+        let mut lowlink = vec![0; node_count];
+        let mut visited_count = 0;
+        // The visited nodes that have no component yet.
+        let mut stack: Vec<u32> = Vec::new();
+        // The nodes on the current path, each with the index of the edge at which it resumes.
+        let mut calls: Vec<(u32, usize)> = Vec::new();
+
+        for root in 0..to_u32(node_count) {
+            if preorder[root as usize] != UNSET {
                 continue;
             }
-            path.push((root, graph.out(root).start));
-            while let Some((node, place)) = path.pop() {
-                let at = node as usize;
-                if index[at] == NONE {
-                    (index[at], low[at]) = (next, next);
-                    next += 1;
-                    open.push(node);
+
+            calls.push((root, graph.edge_range(root).start));
+            'calls: while let Some((node, first_edge)) = calls.pop() {
+                let from = node as usize;
+                if preorder[from] == UNSET {
+                    preorder[from] = visited_count;
+                    lowlink[from] = visited_count;
+                    visited_count += 1;
+                    stack.push(node);
                 }
-                let end = graph.out(node).end;
-                let mut place = place;
-                let mut child = None;
-                while place < end && child.is_none() {
-                    let edge = &graph.edges[place];
+
+                for index in first_edge..graph.edge_range(node).end {
+                    let edge = &graph.edges[index];
                     let to = edge.to as usize;
-                    if edge.kind & kinds == 0 || found.of[to] != NONE {
-                        place += 1;
-                    } else if index[to] == NONE {
-                        child = Some(edge.to);
-                    } else {
-                        low[at] = low[at].min(low[to]);
-                        place += 1;
+                    if edge.kind & kinds == 0 || components.component_of[to] != UNSET {
+                        continue;
                     }
+                    if preorder[to] == UNSET {
+                        // Resume at this same edge, to take over the child's lowlink.
+                        calls.push((node, index));
+                        calls.push((edge.to, graph.edge_range(edge.to).start));
+                        continue 'calls;
+                    }
+                    lowlink[from] = lowlink[from].min(lowlink[to]);
                 }
-                if let Some(child) = child {
-                    path.push((node, place));
-                    path.push((child, graph.out(child).start));
-                } else if low[at] == index[at] {
-                    found.close(&mut open, node);
+
+                if lowlink[from] == preorder[from] {
+                    components.pop_component(&mut stack, node);
                 }
             }
         }
-        found
+        components
     }
 
-    fn close(&mut self, open: &mut Vec<u32>, root: u32) {
-        let name = number(self.starts.len() - 1);
-        while let Some(node) = open.pop() {
-            self.of[node as usize] = name;
+    /// Makes a component of `root` and of the nodes above it on the stack.
+    fn pop_component(&mut self, stack: &mut Vec<u32>, root: u32) {
+        let component = to_u32(self.starts.len() - 1);
+        while let Some(node) = stack.pop() {
+            self.component_of[node as usize] = component;
             self.nodes.push(node);
             if node == root {
                 break;
             }
         }
-        self.starts.push(number(self.nodes.len()));
+        self.starts.push(to_u32(self.nodes.len()));
+    }
+
+    /// Whether both ends of an edge are in one component, so that it lies on a cycle.
+    pub(super) fn is_on_cycle(&self, edge: &Edge) -> bool {
+        self.component_of[edge.from as usize] == self.component_of[edge.to as usize]
+    }
+
+    /// All nodes, with their components in topological order.
+    pub(super) fn topological_order(&self) -> impl Iterator<Item = u32> {
+        self.nodes.iter().rev().copied()
     }
 
     /// The components with more than one node, in topological order.
     pub(super) fn cyclic(&self) -> impl Iterator<Item = &[u32]> {
-        let nodes = |pair: &[u32]| &self.nodes[pair[0] as usize..pair[1] as usize];
+        let nodes = |bounds: &[u32]| &self.nodes[bounds[0] as usize..bounds[1] as usize];
         self.starts.windows(2).rev().map(nodes).filter(|nodes| nodes.len() > 1)
     }
 }
 
-/// The part of a graph that has cycles. Only this part is searched.
+/// The nodes and edges of a graph that lie on cycles. The nodes are renumbered, so that a search needs little
+/// memory.
 #[derive(Debug)]
-pub(super) struct Part {
+pub(super) struct CyclicSubgraph {
     pub(super) graph: Graph,
-    /// The numbers of its nodes in the complete graph.
-    pub(super) names: Vec<u32>,
-    /// The component of each node.
-    pub(super) component: Vec<u32>,
+    /// For each node, its number in the original graph.
+    original_nodes: Vec<u32>,
+    /// For each node, its component in the original graph. These are renumbered from 0 too.
+    pub(super) component_of: Vec<u32>,
 }
 
-impl Part {
-    pub(super) fn new(whole: &Graph, components: &Components) -> Self {
-        let mut names: Vec<u32> = components.cyclic().flatten().copied().collect();
-        names.sort_unstable();
-        let mut inner = vec![NONE; whole.nodes()];
-        (0..).zip(&names).for_each(|(at, name)| inner[*name as usize] = at);
+impl CyclicSubgraph {
+    pub(super) fn new(original: &Graph, components: &Components) -> Self {
+        let mut original_nodes: Vec<u32> = components.cyclic().flatten().copied().collect();
+        original_nodes.sort_unstable();
+        let mut new_nodes = vec![UNSET; original.node_count()];
+        for (new_node, node) in (0..).zip(&original_nodes) {
+            new_nodes[*node as usize] = new_node;
+        }
+
         let mut edges = Vec::new();
-        for name in &names {
-            for edge in &whole.edges[whole.out(*name)] {
-                if components.of[edge.from as usize] == components.of[edge.to as usize] {
-                    let (from, to) = (inner[edge.from as usize], inner[edge.to as usize]);
-                    edges.push(Edge { from, to, ..*edge });
+        for node in &original_nodes {
+            for edge in original.edges_from(*node) {
+                if components.is_on_cycle(edge) {
+                    edges.push(Edge {
+                        from: new_nodes[edge.from as usize],
+                        to: new_nodes[edge.to as usize],
+                        ..*edge
+                    });
                 }
             }
         }
-        let mut numbers = vec![NONE; whole.nodes()];
-        let mut count = 0;
-        let component = names.iter().map(|name| {
-            let number = &mut numbers[components.of[*name as usize] as usize];
-            if *number == NONE {
-                *number = count;
-                count += 1;
+
+        let mut new_components = vec![UNSET; original.node_count()];
+        let mut component_count = 0;
+        let mut component_of = Vec::with_capacity(original_nodes.len());
+        for node in &original_nodes {
+            let component = &mut new_components[components.component_of[*node as usize] as usize];
+            if *component == UNSET {
+                *component = component_count;
+                component_count += 1;
             }
-            *number
-        });
-        Self { component: component.collect(), graph: Graph::new(names.len(), &edges), names }
+            component_of.push(*component);
+        }
+
+        Self { graph: Graph::new(original_nodes.len(), &edges), original_nodes, component_of }
     }
 
-    /// The edge with the numbers of the complete graph.
-    pub(super) fn outer(&self, place: usize) -> Edge {
-        let edge = self.graph.edges[place];
-        let name = |node: u32| self.names[node as usize];
-        Edge { from: name(edge.from), to: name(edge.to), ..edge }
+    /// The edge at this index, with the nodes of the original graph.
+    pub(super) fn original_edge(&self, index: usize) -> Edge {
+        let edge = self.graph.edges[index];
+        Edge {
+            from: self.original_nodes[edge.from as usize],
+            to: self.original_nodes[edge.to as usize],
+            ..edge
+        }
     }
 }

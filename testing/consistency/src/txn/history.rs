@@ -1,7 +1,10 @@
+//! Transactions, their operations, and histories of them.
+
 use alloc::vec::Vec;
 use core::fmt;
 
 use super::builder::Malformed;
+use crate::index::{Idx, IndexVec, to_u32};
 
 /// The id of a transaction in a history. Transactions are numbered in invocation order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -10,6 +13,18 @@ pub struct TxnId(pub(crate) u32);
 impl TxnId {
     /// The index in [`History::transactions`].
     pub const fn index(self) -> usize {
+        self.0 as usize
+    }
+}
+
+impl Idx for TxnId {
+    #[inline]
+    fn from_u32(index: u32) -> Self {
+        Self(index)
+    }
+
+    #[inline]
+    fn index(self) -> usize {
         self.0 as usize
     }
 }
@@ -98,7 +113,7 @@ impl<K, V> OnKey<K> for RegisterOp<K, V> {
     }
 }
 
-/// Transactions that did not end count as ending after all others.
+/// The end of a transaction that did not end. It is later than all other events.
 pub(super) const NEVER: u32 = u32::MAX;
 
 /// A transaction: its process, its operations with their results, and its outcome.
@@ -168,8 +183,23 @@ impl<O> History<O> {
         History { transactions, events: self.events, has_real_time: self.has_real_time }
     }
 
-    pub(super) fn is_aborted(&self, txn: u32) -> bool {
-        self.transactions.get(txn as usize).is_some_and(|txn| txn.status == Status::Aborted)
+    /// The transaction with an id of this history.
+    pub(super) fn txn(&self, id: TxnId) -> &Transaction<O> {
+        &self.transactions[id.index()]
+    }
+
+    /// The transactions with their ids.
+    pub(super) fn enumerate(&self) -> impl Iterator<Item = (TxnId, &Transaction<O>)> {
+        (0..).map(TxnId).zip(&self.transactions)
+    }
+
+    pub(super) fn is_aborted(&self, id: TxnId) -> bool {
+        self.txn(id).status == Status::Aborted
+    }
+
+    /// For each transaction, whether the history records its commit.
+    pub(super) fn certainly_committed(&self) -> IndexVec<TxnId, bool> {
+        self.transactions.iter().map(|txn| txn.status == Status::Committed).collect()
     }
 
     /// Whether the history has a real-time order between transactions.
@@ -198,17 +228,19 @@ impl<O> History<O> {
                 if transactions.len() >= Self::TRANSACTIONS_MAX {
                     return Err(Malformed::TooLong);
                 }
-                let at = u32::try_from(transactions.len() * 2).unwrap_or(NEVER);
+
+                let time = to_u32(transactions.len() * 2);
                 transactions.push(Transaction {
                     process,
                     ops,
                     status: Status::Committed,
-                    invoked: at,
-                    ended: at + 1,
+                    invoked: time,
+                    ended: time + 1,
                 });
             }
         }
-        let events = u32::try_from(transactions.len() * 2).unwrap_or(NEVER);
+
+        let events = to_u32(transactions.len() * 2);
         Ok(Self { transactions, events, has_real_time: false })
     }
 }

@@ -1,4 +1,5 @@
-use alloc::vec::Vec;
+//! Replaces the caller's keys and values by indexes.
+
 use core::hash::{BuildHasherDefault, Hash};
 
 use hashbrown::HashMap;
@@ -6,6 +7,7 @@ use siphasher::sip::SipHasher13;
 use thiserror::Error;
 
 use super::history::TxnId;
+use crate::index::{IndexVec, index_type};
 
 type Table<K, V> = HashMap<K, V, BuildHasherDefault<SipHasher13>>;
 
@@ -20,52 +22,49 @@ pub struct Ambiguous {
     pub second: TxnId,
 }
 
-pub(super) const NONE: u32 = u32::MAX;
-
-/// An index as a 32-bit number; `NONE` if it is larger than any history allows.
-pub(super) fn number(place: usize) -> u32 {
-    u32::try_from(place).unwrap_or(NONE)
+index_type! {
+    /// A key. Keys are numbered in the order in which they first occur.
+    pub(super) struct KeyId;
 }
 
-/// Numbers keys and written values in the order in which they first occur.
+index_type! {
+    /// A write or an append. Its key and value identify it, because writes must be unique.
+    pub(super) struct WriteId;
+}
+
+/// Finds the ids of keys and of writes.
 #[derive(Debug)]
-pub(super) struct Interned<'a, K, V> {
-    numbers: Table<&'a K, u32>,
-    pub(super) keys: Vec<&'a K>,
-    written: Table<(u32, &'a V), u32>,
+pub(super) struct Interner<'a, K, V> {
+    pub(super) keys: IndexVec<KeyId, &'a K>,
+    key_ids: Table<&'a K, KeyId>,
+    write_ids: Table<(KeyId, &'a V), WriteId>,
 }
 
-impl<'a, K: Hash + Eq, V: Hash + Eq> Interned<'a, K, V> {
+impl<'a, K: Hash + Eq, V: Hash + Eq> Interner<'a, K, V> {
     pub(super) fn new() -> Self {
-        Self { numbers: Table::default(), keys: Vec::new(), written: Table::default() }
+        Self { keys: IndexVec::new(), key_ids: Table::default(), write_ids: Table::default() }
     }
 
-    /// Reserves memory for this many writes.
-    pub(super) fn reserve(&mut self, writes: usize) {
-        self.written.reserve(writes);
+    pub(super) fn reserve_writes(&mut self, count: usize) {
+        self.write_ids.reserve(count);
     }
 
-    pub(super) fn key(&mut self, key: &'a K) -> u32 {
-        let next = u32::try_from(self.keys.len()).unwrap_or(NONE);
-        let number = *self.numbers.entry(key).or_insert(next);
-        if number == next {
-            self.keys.push(key);
-        }
-        number
+    /// Returns the id of a key, and assigns one if the key is new.
+    pub(super) fn intern_key(&mut self, key: &'a K) -> KeyId {
+        *self.key_ids.entry(key).or_insert_with(|| self.keys.push(key))
     }
 
-    /// The number of a key, if it occurred before.
-    pub(super) fn known(&self, key: &K) -> Option<u32> {
-        self.numbers.get(key).copied()
+    pub(super) fn find_key(&self, key: &K) -> Option<KeyId> {
+        self.key_ids.get(key).copied()
     }
 
-    /// Stores a write with this number. Returns an earlier write of the same value, if there is one.
-    pub(super) fn write(&mut self, key: u32, value: &'a V, number: u32) -> Option<u32> {
-        let found = *self.written.entry((key, value)).or_insert(number);
-        (found != number).then_some(found)
+    /// Records a write. If the value was already written to the key, it keeps that write and returns it.
+    pub(super) fn insert_write(&mut self, key: KeyId, value: &'a V, write: WriteId) -> Option<WriteId> {
+        let stored = *self.write_ids.entry((key, value)).or_insert(write);
+        (stored != write).then_some(stored)
     }
 
-    pub(super) fn find(&self, key: u32, value: &'a V) -> Option<u32> {
-        self.written.get(&(key, value)).copied()
+    pub(super) fn find_write(&self, key: KeyId, value: &'a V) -> Option<WriteId> {
+        self.write_ids.get(&(key, value)).copied()
     }
 }

@@ -12,9 +12,10 @@ use thiserror::Error;
 
 use super::{
     history::{History, RegisterOp, Status, TxnId},
-    intern::{Interned, NONE, number},
+    intern::{Interner, KeyId},
     report::Options,
 };
+use crate::index::IndexVec;
 
 /// Why a history cannot be checked for long forks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
@@ -91,139 +92,149 @@ pub fn check_long_fork<K: Clone + Hash + Eq, V: Hash + Eq>(
     history: &History<RegisterOp<K, V>>,
     _: Options,
 ) -> Result<Vec<LongForkFinding<K>>, NoLongFork> {
-    let mut keys = Keys { interned: Interned::new(), writers: Vec::new() };
-    let sights = keys.gather(history)?;
-    let mut findings = keys.garbage(history, &sights);
-    let mut groups = by_group(sights, keys.writers.len())?;
-    for sights in &mut groups {
-        sights.sort_by_key(Sight::seen);
-        for pair in sights.windows(2) {
-            findings.extend(keys.fork(&pair[0], &pair[1]));
+    let mut keys = Keys { interner: Interner::new(), writes: IndexVec::new() };
+    let reads = keys.collect_operations(history)?;
+    let mut findings = keys.garbage_reads(history, &reads);
+
+    for mut group in by_group(reads, keys.writes.len())? {
+        group.sort_by_key(GroupRead::written_count);
+        for pair in group.windows(2) {
+            findings.extend(keys.find_fork(&pair[0], &pair[1]));
         }
     }
     Ok(findings)
 }
 
 struct Keys<'a, K, V> {
-    interned: Interned<'a, K, V>,
+    interner: Interner<'a, K, V>,
     /// The writer of each key, with the value.
-    writers: Vec<Option<(u32, &'a V)>>,
+    writes: IndexVec<KeyId, Option<(TxnId, &'a V)>>,
 }
 
-/// What a transaction read of a group, sorted by key.
-struct Sight<'a, V> {
-    txn: u32,
-    values: Vec<(u32, Option<&'a V>)>,
+/// A committed transaction that reads a group of keys.
+struct GroupRead<'a, V> {
+    txn: TxnId,
+    /// The value of each key, sorted by key. This is never empty.
+    values: Vec<(KeyId, Option<&'a V>)>,
 }
 
-impl<V> Sight<'_, V> {
-    fn seen(&self) -> usize {
+impl<V> GroupRead<'_, V> {
+    fn keys(&self) -> impl Iterator<Item = KeyId> {
+        self.values.iter().map(|(key, _)| *key)
+    }
+
+    /// How many of the keys it sees as written.
+    fn written_count(&self) -> usize {
         self.values.iter().filter(|(_, value)| value.is_some()).count()
+    }
+
+    /// The first key that it sees as written, and that another read of the same group does not.
+    fn key_missed_by(&self, other: &Self) -> Option<KeyId> {
+        for ((key, value), (_, other_value)) in self.values.iter().zip(&other.values) {
+            if value.is_some() && other_value.is_none() {
+                return Some(*key);
+            }
+        }
+        None
     }
 }
 
 impl<'a, K: Clone + Hash + Eq, V: Hash + Eq> Keys<'a, K, V> {
-    fn gather(&mut self, history: &'a History<RegisterOp<K, V>>) -> Result<Vec<Sight<'a, V>>, NoLongFork> {
-        let mut sights = Vec::new();
-        for (txn, transaction) in (0..).zip(history.transactions()) {
+    /// Records the writes, and returns the reads.
+    fn collect_operations(
+        &mut self,
+        history: &'a History<RegisterOp<K, V>>,
+    ) -> Result<Vec<GroupRead<'a, V>>, NoLongFork> {
+        let mut reads = Vec::new();
+        for (txn, transaction) in history.enumerate() {
             if let [RegisterOp::Write(key, value)] = &transaction.ops[..] {
-                let writer = self.writer(key);
-                if let Some((first, _)) = *writer {
-                    return Err(NoLongFork::WrittenTwice { first: TxnId(first), second: TxnId(txn) });
+                let key = self.intern(key);
+                if let Some((first, _)) = self.writes[key] {
+                    return Err(NoLongFork::WrittenTwice { first, second: txn });
                 }
-                *writer = Some((txn, value));
+                self.writes[key] = Some((txn, value));
                 continue;
             }
+
             let mut values = Vec::with_capacity(transaction.ops.len());
             for operation in &transaction.ops {
-                let RegisterOp::Read(key, value) = operation else {
-                    return Err(NoLongFork::Shape(TxnId(txn)));
-                };
-                self.writer(key);
-                values.push((self.interned.key(key), value.as_ref()));
+                let RegisterOp::Read(key, value) = operation else { return Err(NoLongFork::Shape(txn)) };
+                values.push((self.intern(key), value.as_ref()));
             }
             values.sort_unstable_by_key(|(key, _)| *key);
-            if values.windows(2).any(|pair| pair[0].0 == pair[1].0) {
-                return Err(NoLongFork::Shape(TxnId(txn)));
+
+            let has_duplicate_key = values.windows(2).any(|pair| pair[0].0 == pair[1].0);
+            if has_duplicate_key {
+                return Err(NoLongFork::Shape(txn));
             }
             if transaction.status == Status::Committed && !values.is_empty() {
-                sights.push(Sight { txn, values });
+                reads.push(GroupRead { txn, values });
             }
         }
-        Ok(sights)
+        Ok(reads)
     }
 
-    fn writer(&mut self, key: &'a K) -> &mut Option<(u32, &'a V)> {
-        let key = self.interned.key(key) as usize;
-        if self.writers.len() <= key {
-            self.writers.push(None);
+    fn intern(&mut self, key: &'a K) -> KeyId {
+        let key = self.interner.intern_key(key);
+        if self.writes.get(key).is_none() {
+            self.writes.push(None);
         }
-        &mut self.writers[key]
+        key
     }
 
-    fn name(&self, key: u32) -> K {
-        self.interned.keys[key as usize].clone()
+    fn key(&self, key: KeyId) -> K {
+        self.interner.keys[key].clone()
     }
 
-    fn garbage(
+    fn garbage_reads(
         &self,
         history: &History<RegisterOp<K, V>>,
-        sights: &[Sight<'a, V>],
+        reads: &[GroupRead<'a, V>],
     ) -> Vec<LongForkFinding<K>> {
-        let is_written = |key: u32, value: &V| {
-            let writer = self.writers[key as usize];
-            writer.is_some_and(|(txn, written)| written == value && !history.is_aborted(txn))
+        let was_written = |key: KeyId, value: &V| {
+            self.writes[key].is_some_and(|(writer, written)| written == value && !history.is_aborted(writer))
         };
+
         let mut findings = Vec::new();
-        for sight in sights {
-            for (key, value) in &sight.values {
-                if value.is_some_and(|value| !is_written(*key, value)) {
-                    findings
-                        .push(LongForkFinding::Garbage { reader: TxnId(sight.txn), key: self.name(*key) });
+        for read in reads {
+            for &(key, value) in &read.values {
+                if value.is_some_and(|value| !was_written(key, value)) {
+                    findings.push(LongForkFinding::Garbage { reader: read.txn, key: self.key(key) });
                 }
             }
         }
         findings
     }
 
-    /// Whether each of two reads saw a key that the other did not.
-    fn fork(&self, one: &Sight<'_, V>, other: &Sight<'_, V>) -> Option<LongForkFinding<K>> {
-        let alone = |one: &Sight<'_, V>, other: &Sight<'_, V>| {
-            let pairs = one.values.iter().zip(&other.values);
-            let mut alone = pairs.filter(|((_, one), (_, other))| one.is_some() && other.is_none());
-            alone.next().map(|((key, _), _)| *key)
-        };
-        let (first, second) = (self.name(alone(one, other)?), self.name(alone(other, one)?));
-        Some(LongForkFinding::Fork { one: TxnId(one.txn), other: TxnId(other.txn), first, second })
+    /// Two reads of a group form a fork if each saw a write that the other did not.
+    fn find_fork(&self, one: &GroupRead<'a, V>, other: &GroupRead<'a, V>) -> Option<LongForkFinding<K>> {
+        let first = self.key(one.key_missed_by(other)?);
+        let second = self.key(other.key_missed_by(one)?);
+        Some(LongForkFinding::Fork { one: one.txn, other: other.txn, first, second })
     }
 }
 
 /// The reads of each group. A group consists of the keys that are read together.
-fn by_group<V>(sights: Vec<Sight<'_, V>>, keys: usize) -> Result<Vec<Vec<Sight<'_, V>>>, NoLongFork> {
-    let mut groups: Vec<Vec<Sight<'_, V>>> = Vec::new();
-    let mut group_of = vec![NONE; keys];
-    for sight in sights {
-        let group = group_of[sight.values[0].0 as usize];
-        let own: &[Sight<'_, V>] = groups.get(group as usize).map_or(&[], Vec::as_slice);
-        let is_same = |first: &Sight<'_, V>| {
-            first.values.len() == sight.values.len()
-                && first.values.iter().zip(&sight.values).all(|((one, _), (other, _))| one == other)
-        };
-        if let Some(first) = own.first().filter(|first| !is_same(first)) {
-            return Err(NoLongFork::OtherKeys { one: TxnId(first.txn), other: TxnId(sight.txn) });
-        }
-        if !own.is_empty() {
-            groups[group as usize].push(sight);
-            continue;
-        }
-        for (key, _) in &sight.values {
-            let other = groups.get(group_of[*key as usize] as usize).and_then(|group| group.first());
-            if let Some(other) = other {
-                return Err(NoLongFork::OtherKeys { one: TxnId(other.txn), other: TxnId(sight.txn) });
+fn by_group<V>(
+    reads: Vec<GroupRead<'_, V>>,
+    key_count: usize,
+) -> Result<Vec<Vec<GroupRead<'_, V>>>, NoLongFork> {
+    let mut groups: Vec<Vec<GroupRead<'_, V>>> = Vec::new();
+    let mut group_of: IndexVec<KeyId, Option<usize>> = IndexVec::filled(None, key_count);
+    for read in reads {
+        let overlapping_group = read.keys().find_map(|key| group_of[key]);
+        if let Some(group) = overlapping_group {
+            let first = &groups[group][0];
+            if !first.keys().eq(read.keys()) {
+                return Err(NoLongFork::OtherKeys { one: first.txn, other: read.txn });
             }
-            group_of[*key as usize] = number(groups.len());
+            groups[group].push(read);
+        } else {
+            for key in read.keys() {
+                group_of[key] = Some(groups.len());
+            }
+            groups.push(vec![read]);
         }
-        groups.push(vec![sight]);
     }
     Ok(groups)
 }

@@ -1,229 +1,264 @@
 //! Infers the order of writes from reads of registers to which each value is written only once: Kingsbury and
 //! Alvaro, *Elle: Inferring Isolation Anomalies from Experimental Observations*, VLDB 2020, §5.2.
+//!
+//! Unlike a list, a register does not show its earlier versions. So [`VersionOrder`] is only a partial order,
+//! and the dependency graph has only the edges that follow from it.
 
 use alloc::vec::Vec;
 use core::hash::Hash;
 
 use super::{
-    bad_register,
-    cycle::{PROCESS, REALTIME, RW, WR, WW},
-    fan::Fans,
+    cycle::{DependencyGraph, RW, WR, WW},
+    fan::{Fans, Member},
     graph::Edge,
-    history::{History, RegisterOp, Status, TxnId},
-    intern::{Ambiguous, Interned, NONE, number},
-    order::{process_edges, realtime_edges},
+    history::{History, OnKey as _, RegisterOp, Status, TxnId},
+    intern::{Ambiguous, Interner, KeyId, WriteId},
+    register_anomalies,
     report::{Dependency, Findings, Options, Report},
-    version::VersionOrder,
+    version_order::VersionOrder,
 };
+use crate::index::{Idx as _, IndexVec, index_type};
 
-/// A written value. Each occurs only once in a history.
+index_type! {
+    /// A [`CommittedRead`].
+    pub(super) struct ReadId;
+}
+
+index_type! {
+    /// A version of a register. The written versions come first, and then the initial version of each key.
+    pub(super) struct VersionId;
+}
+
 #[derive(Debug)]
 pub(super) struct Write<'a, V> {
+    pub(super) txn: TxnId,
+    key: KeyId,
     pub(super) value: &'a V,
-    pub(super) key: u32,
-    pub(super) txn: u32,
-    /// The version that its transaction creates.
-    pub(super) version: u32,
+    /// The version of the key that its transaction creates.
+    pub(super) version: VersionId,
 }
 
-/// The last value that a transaction writes to a key. Earlier writes of the same transaction create no
-/// version.
+/// The last value that a transaction writes to a key. Its earlier writes of the key create no version.
 #[derive(Debug)]
 pub(super) struct Version {
-    pub(super) key: u32,
-    pub(super) txn: u32,
-    /// The last write.
-    pub(super) last: u32,
-    /// The version that the transaction read before its first write of the key; `NONE` if there is none, or
-    /// if it did not commit.
-    pub(super) base: u32,
+    pub(super) txn: TxnId,
+    pub(super) key: KeyId,
+    pub(super) final_write: WriteId,
+    /// The transaction's external read of the key, if it has one and committed.
+    pub(super) base_read: Option<ReadId>,
 }
 
-/// A read of a committed transaction.
+/// A read by a committed transaction.
 #[derive(Debug)]
-pub(super) struct Sight<'a, V> {
-    pub(super) txn: u32,
+pub(super) struct CommittedRead<'a, V> {
+    pub(super) txn: TxnId,
+    /// The index of the read in its transaction.
     pub(super) op: u32,
-    pub(super) key: u32,
+    pub(super) key: KeyId,
     pub(super) value: Option<&'a V>,
-    /// The write of the value; `NONE` for the initial value, and for one that was never written.
-    pub(super) write: u32,
-    /// The previous operation of the transaction on this key; `NONE` if there is none.
-    pub(super) previous: u32,
+    /// The write of the value. It is `None` for the initial value, and for one that was never written.
+    pub(super) write: Option<WriteId>,
+    /// The index of the transaction's previous operation on this key.
+    pub(super) previous_op: Option<u32>,
 }
 
-impl<V> Sight<'_, V> {
+impl<V> CommittedRead<'_, V> {
     /// Whether the transaction had neither read nor written the key before.
     pub(super) const fn is_external(&self) -> bool {
-        self.previous == NONE
+        self.previous_op.is_none()
     }
 }
 
-/// Everything that is known about the registers.
+/// The writes, reads and versions of all registers.
 #[derive(Debug)]
 pub(super) struct Registers<'a, K, V> {
-    pub(super) interned: Interned<'a, K, V>,
-    /// Sorted by transaction.
-    pub(super) writes: Vec<Write<'a, V>>,
-    /// Sorted by transaction. The numbers after these are the initial versions, by key.
-    pub(super) versions: Vec<Version>,
-    pub(super) sights: Vec<Sight<'a, V>>,
-    /// Whether a transaction has committed, as far as the history shows.
-    pub(super) is_live: Vec<bool>,
+    pub(super) interner: Interner<'a, K, V>,
+    /// All writes, sorted by transaction.
+    pub(super) writes: IndexVec<WriteId, Write<'a, V>>,
+    /// The written versions. An initial version has no entry.
+    pub(super) versions: IndexVec<VersionId, Version>,
+    pub(super) reads: IndexVec<ReadId, CommittedRead<'a, V>>,
+    /// Whether each transaction has committed. One of unknown outcome has, if its writes were read.
+    pub(super) is_committed: IndexVec<TxnId, bool>,
 }
 
-/// What a transaction has done to a key so far.
-#[derive(Clone, Copy)]
-struct Touch {
-    txn: u32,
-    op: u32,
-    version: u32,
-    sight: u32,
+/// What the latest transaction to use a key has done to it.
+#[derive(Clone, Copy, Default)]
+struct KeyUse {
+    txn: Option<TxnId>,
+    last_op: Option<u32>,
+    version: Option<VersionId>,
+    external_read: Option<ReadId>,
 }
-
-const UNTOUCHED: Touch = Touch { txn: NONE, op: NONE, version: NONE, sight: NONE };
 
 impl<'a, K: Hash + Eq, V: Hash + Eq> Registers<'a, K, V> {
     fn new(history: &'a History<RegisterOp<K, V>>) -> Result<Self, Ambiguous> {
         let mut registers = Self {
-            interned: Interned::new(),
-            writes: Vec::new(),
-            versions: Vec::new(),
-            sights: Vec::new(),
-            is_live: history.transactions().iter().map(|txn| txn.status == Status::Committed).collect(),
+            interner: Interner::new(),
+            writes: IndexVec::new(),
+            versions: IndexVec::new(),
+            reads: IndexVec::new(),
+            is_committed: history.certainly_committed(),
         };
-        registers.gather(history)?;
-        registers.resolve(history);
+        registers.collect_operations(history)?;
+        registers.resolve_reads(history);
         Ok(registers)
     }
 
-    fn gather(&mut self, history: &'a History<RegisterOp<K, V>>) -> Result<(), Ambiguous> {
+    fn collect_operations(&mut self, history: &'a History<RegisterOp<K, V>>) -> Result<(), Ambiguous> {
         let operations = history.transactions().iter().flat_map(|txn| &txn.ops);
-        self.interned.reserve(operations.filter(|op| matches!(op, RegisterOp::Write(..))).count());
-        let mut touched: Vec<Touch> = Vec::new();
-        for (txn, transaction) in (0..).zip(history.transactions()) {
+        self.interner.reserve_writes(operations.filter(|op| matches!(op, RegisterOp::Write(..))).count());
+
+        let mut key_uses: IndexVec<KeyId, KeyUse> = IndexVec::new();
+        for (txn, transaction) in history.enumerate() {
             for (op, operation) in (0..).zip(&transaction.ops) {
-                let (RegisterOp::Write(name, _) | RegisterOp::Read(name, _)) = operation;
-                let key = self.interned.key(name);
-                if touched.len() <= key as usize {
-                    touched.push(UNTOUCHED);
+                let key = self.interner.intern_key(operation.key());
+                if key.index() == key_uses.len() {
+                    key_uses.push(KeyUse::default());
                 }
-                let touch = &mut touched[key as usize];
-                if touch.txn != txn {
-                    *touch = Touch { txn, ..UNTOUCHED };
+
+                let key_use = &mut key_uses[key];
+                if key_use.txn != Some(txn) {
+                    *key_use = KeyUse { txn: Some(txn), ..KeyUse::default() };
                 }
+
                 match operation {
-                    RegisterOp::Write(_, value) => {
-                        let write = number(self.writes.len());
-                        if let Some(first) = self.interned.write(key, value, write) {
-                            let first = TxnId(self.writes[first as usize].txn);
-                            return Err(Ambiguous { first, second: TxnId(txn) });
-                        }
-                        if touch.version == NONE {
-                            touch.version = number(self.versions.len());
-                            self.versions.push(Version { key, txn, last: write, base: touch.sight });
-                        }
-                        self.versions[touch.version as usize].last = write;
-                        self.writes.push(Write { value, key, txn, version: touch.version });
-                    }
+                    RegisterOp::Write(_, value) => self.add_write(txn, key, value, key_use)?,
                     RegisterOp::Read(..) if transaction.status != Status::Committed => continue,
                     RegisterOp::Read(_, value) => {
-                        let (value, previous) = (value.as_ref(), touch.op);
-                        if previous == NONE {
-                            touch.sight = number(self.sights.len());
+                        let previous_op = key_use.last_op;
+                        let read = self.reads.push(CommittedRead {
+                            txn,
+                            op,
+                            key,
+                            value: value.as_ref(),
+                            write: None,
+                            previous_op,
+                        });
+                        if previous_op.is_none() {
+                            key_use.external_read = Some(read);
                         }
-                        self.sights.push(Sight { txn, op, key, value, write: NONE, previous });
                     }
                 }
-                touch.op = op;
+                key_use.last_op = Some(op);
             }
         }
         Ok(())
     }
 
-    /// Finds the write of each value that was read. A transaction whose value was read has committed.
-    fn resolve(&mut self, history: &History<RegisterOp<K, V>>) {
-        for sight in &mut self.sights {
-            let found = sight.value.and_then(|value| self.interned.find(sight.key, value));
-            sight.write = found.unwrap_or(NONE);
-            let Some(write) = self.writes.get(sight.write as usize) else { continue };
-            if history.transactions()[write.txn as usize].status == Status::Unknown {
-                self.is_live[write.txn as usize] = true;
+    fn add_write(
+        &mut self,
+        txn: TxnId,
+        key: KeyId,
+        value: &'a V,
+        key_use: &mut KeyUse,
+    ) -> Result<(), Ambiguous> {
+        let write = WriteId::new(self.writes.len());
+        if let Some(duplicate) = self.interner.insert_write(key, value, write) {
+            return Err(Ambiguous { first: self.writes[duplicate].txn, second: txn });
+        }
+
+        let version = match key_use.version {
+            Some(version) => version,
+            None => {
+                self.versions.push(Version { txn, key, final_write: write, base_read: key_use.external_read })
+            }
+        };
+        key_use.version = Some(version);
+        self.versions[version].final_write = write;
+        self.writes.push(Write { txn, key, value, version });
+        Ok(())
+    }
+
+    /// Finds the write of each value that was read.
+    fn resolve_reads(&mut self, history: &History<RegisterOp<K, V>>) {
+        for id in self.reads.indexes() {
+            let read = &mut self.reads[id];
+            read.write = read.value.and_then(|value| self.interner.find_write(read.key, value));
+
+            let Some(write) = read.write else { continue };
+            let writer = self.writes[write].txn;
+            if history.txn(writer).status == Status::Unknown {
+                self.is_committed[writer] = true;
             }
         }
     }
 }
 
 impl<K, V> Registers<'_, K, V> {
-    pub(super) fn keys(&self) -> usize {
-        self.interned.keys.len()
+    /// The number of versions, including the initial ones.
+    pub(super) fn version_count(&self) -> usize {
+        self.versions.len() + self.interner.keys.len()
     }
 
-    /// The initial version of a key.
-    pub(super) fn initial(&self, key: u32) -> u32 {
-        number(self.versions.len()) + key
+    pub(super) fn initial_version(&self, key: KeyId) -> VersionId {
+        VersionId::new(self.versions.len() + key.index())
     }
 
-    /// The version that was read; `NONE` if it was never written, or only by the reader itself.
-    pub(super) fn seen(&self, sight: &Sight<'_, V>) -> u32 {
-        match (sight.value, self.writes.get(sight.write as usize)) {
-            (None, _) => self.initial(sight.key),
-            (Some(_), Some(write)) if write.txn != sight.txn => write.version,
-            (Some(_), _) => NONE,
+    /// The version that a read returned. It is `None` if the value was never written, or only by the reader.
+    pub(super) fn version_of(&self, read: &CommittedRead<'_, V>) -> Option<VersionId> {
+        if read.value.is_none() {
+            return Some(self.initial_version(read.key));
         }
+
+        let write = &self.writes[read.write?];
+        (write.txn != read.txn).then_some(write.version)
     }
 
-    /// The version that this one replaced; `NONE` if that is unknown.
-    pub(super) fn base(&self, version: &Version) -> u32 {
-        self.sights.get(version.base as usize).map_or(NONE, |sight| self.seen(sight))
+    /// The version that the writer of this one read before it wrote, if there is one.
+    pub(super) fn base_of(&self, version: &Version) -> Option<VersionId> {
+        self.version_of(&self.reads[version.base_read?])
     }
 
-    fn edges<O>(&self, history: &History<O>, order: &VersionOrder) -> (Vec<Edge>, usize) {
-        let mut edges = Vec::with_capacity(self.versions.len() + self.sights.len() * 2);
-        let next = order.next.iter().filter_map(|(version, next)| {
-            let next = self.versions.get(*next as usize)?;
-            Some((*version, next.txn, next.last))
-        });
-        let groups = self.versions.len() + self.keys();
-        let fans = Fans::new(groups, next.collect(), history.transactions().len());
-        for (at, version) in self.versions.iter().enumerate() {
-            if self.is_live[version.txn as usize] {
-                fans.follow(at, version.txn, WW, &mut edges);
+    fn dependency_graph<O>(&self, history: &History<O>, order: &VersionOrder) -> DependencyGraph {
+        let txn_count = history.transactions().len();
+        let mut members = Vec::with_capacity(order.successors.len());
+        for &(version, successor) in &order.successors {
+            if let Some(successor) = self.versions.get(successor) {
+                members.push((version, Member { txn: successor.txn, write: successor.final_write }));
             }
         }
-        for sight in self.sights.iter().filter(|sight| sight.is_external()) {
-            let seen = self.seen(sight);
-            if seen == NONE {
-                continue;
+        let overwriters = Fans::new(self.version_count(), members, txn_count);
+
+        let mut edges = Vec::with_capacity(self.versions.len() + self.reads.len() * 2);
+        for (id, version) in self.versions.enumerate() {
+            if self.is_committed[version.txn] {
+                overwriters.precede(version.txn, id, WW, &mut edges);
             }
-            if let Some(write) = self.writes.get(sight.write as usize) {
-                if !history.is_aborted(write.txn) {
-                    edges.push(Edge { from: write.txn, to: sight.txn, cause: sight.write, kind: WR });
+        }
+
+        for read in self.reads.iter().filter(|read| read.is_external()) {
+            let Some(version) = self.version_of(read) else { continue };
+            if let Some(write) = read.write {
+                let writer = self.writes[write].txn;
+                if !history.is_aborted(writer) {
+                    edges.push(Edge { from: writer.0, to: read.txn.0, cause: write.0, kind: WR });
                 }
             }
-            fans.follow(seen as usize, sight.txn, RW, &mut edges);
+            overwriters.precede(read.txn, version, RW, &mut edges);
         }
-        let nodes = fans.finish(&mut edges);
-        let outline = history.outline();
-        process_edges(&outline, &self.is_live, PROCESS, &mut edges);
-        realtime_edges(&outline, &self.is_live, REALTIME, &mut edges);
-        (edges, nodes)
+
+        let mut graph = overwriters.into_graph(edges, txn_count);
+        graph.add_order_edges(&history.outline(), &self.is_committed);
+        graph
     }
 }
 
 impl<K: Clone, V: Clone> Registers<'_, K, V> {
-    fn why(&self, edge: Edge) -> Dependency<K, V> {
-        let write = &self.writes[edge.cause as usize];
-        let key = self.interned.keys[write.key as usize].clone();
+    /// Describes a data dependency.
+    fn explain(&self, edge: Edge) -> Dependency<K, V> {
+        let write = &self.writes[WriteId(edge.cause)];
+        let key = self.interner.keys[write.key].clone();
         let value = write.value.clone();
         match edge.kind {
             WW => {
-                // Writes are sorted by transaction, so this finds the last write of the earlier one.
-                let from = self.writes.partition_point(|other| other.txn < edge.from);
-                let own = self.writes[from..].iter().take_while(|other| other.txn == edge.from);
-                let before = own.filter(|other| other.key == write.key).last();
-                let before = before.map_or_else(|| value.clone(), |other| other.value.clone());
-                Dependency::Ww { key, before, after: value }
+                // Find the last write of the earlier transaction to this key.
+                let earlier_txn = TxnId(edge.from);
+                let start = self.writes.partition_point(|other| other.txn < earlier_txn);
+                let earlier_writes =
+                    self.writes.iter().skip(start).take_while(|other| other.txn == earlier_txn);
+                let last = earlier_writes.filter(|other| other.key == write.key).last();
+                Dependency::Ww { key, before: last.unwrap_or(write).value.clone(), after: value }
             }
             WR => Dependency::Wr { key, value },
             _ => Dependency::Rw { key, value },
@@ -251,8 +286,9 @@ pub fn check_rw_register<K: Clone + Hash + Eq, V: Clone + Hash + Eq>(
 ) -> Result<Report<K, V>, Ambiguous> {
     let registers = Registers::new(history)?;
     let order = VersionOrder::new(&registers, history, options);
-    let mut findings = Findings { keys: &registers.interned.keys, all: Vec::new() };
-    bad_register::find(&registers, &order, history, &mut findings);
-    let txns = history.transactions().len();
-    Ok(findings.report(registers.edges(history, &order), txns, options, |edge| registers.why(edge)))
+
+    let mut findings = Findings::new(&registers.interner.keys);
+    register_anomalies::find(&registers, &order, history, &mut findings);
+    Ok(findings
+        .into_report(&registers.dependency_graph(history, &order), options, |edge| registers.explain(edge)))
 }

@@ -1,12 +1,16 @@
+//! The report of the anomaly checkers, and the evidence for each anomaly.
+
 use alloc::vec::Vec;
 
 use super::{
     anomaly::Anomaly,
-    cycle,
+    cycle::{self, DependencyGraph},
     graph::Edge,
     history::TxnId,
+    intern::KeyId,
     model::{Model, Models},
 };
+use crate::index::IndexVec;
 
 /// Options for a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,53 +91,41 @@ pub struct Finding<K, V> {
     pub evidence: Evidence<K, V>,
 }
 
-/// The anomalies found so far. Keys and transactions are numbers, which are replaced by their names here.
+/// The anomalies found so far.
 pub(super) struct Findings<'a, K, V> {
-    pub(super) keys: &'a [&'a K],
-    pub(super) all: Vec<Finding<K, V>>,
+    keys: &'a IndexVec<KeyId, &'a K>,
+    findings: Vec<Finding<K, V>>,
 }
 
-impl<K: Clone, V: Clone> Findings<'_, K, V> {
-    pub(super) fn key(&self, key: u32) -> K {
-        self.keys[key as usize].clone()
+impl<'a, K: Clone, V: Clone> Findings<'a, K, V> {
+    pub(super) const fn new(keys: &'a IndexVec<KeyId, &'a K>) -> Self {
+        Self { keys, findings: Vec::new() }
+    }
+
+    pub(super) fn key(&self, key: KeyId) -> K {
+        self.keys[key].clone()
     }
 
     pub(super) fn add(&mut self, anomaly: Anomaly, evidence: Evidence<K, V>) {
-        self.all.push(Finding { anomaly, evidence });
+        self.findings.push(Finding { anomaly, evidence });
     }
 
-    /// The evidence for a read, given by its transaction, its index there, and its key.
-    pub(super) fn read(
-        &mut self,
-        anomaly: Anomaly,
-        (txn, op, key): (u32, u32, u32),
-        value: Option<&V>,
-        writer: Option<u32>,
-    ) {
-        let (reader, op, key) = (TxnId(txn), op as usize, self.key(key));
-        self.add(
-            anomaly,
-            Evidence::Read { reader, op, key, value: value.cloned(), writer: writer.map(TxnId) },
-        );
+    /// Adds an anomaly whose evidence is that two transactions update a key.
+    pub(super) fn add_updates(&mut self, anomaly: Anomaly, key: KeyId, one: TxnId, other: TxnId) {
+        self.add(anomaly, Evidence::Updates { key: self.key(key), one, other });
     }
 
-    /// Finishes the report with the cycles of these edges. `why` explains an edge between operations.
-    pub(super) fn report(
+    /// Finishes the report with the cycles of a graph. `explain` describes a data dependency.
+    pub(super) fn into_report(
         mut self,
-        (edges, nodes): (Vec<Edge>, usize),
-        txns: usize,
+        graph: &DependencyGraph,
         options: Options,
-        why: impl Fn(Edge) -> Dependency<K, V>,
+        explain: impl Fn(Edge) -> Dependency<K, V>,
     ) -> Report<K, V> {
-        let cycles = cycle::find(&edges, txns, nodes, options);
+        let cycles = cycle::find(graph, options);
         let is_truncated = cycles.is_truncated;
-        self.all.extend(cycles.told(txns, why));
-        Report { findings: self.all, is_truncated }
-    }
-
-    pub(super) fn updates(&mut self, anomaly: Anomaly, key: u32, one: u32, other: u32) {
-        let key = self.key(key);
-        self.add(anomaly, Evidence::Updates { key, one: TxnId(one), other: TxnId(other) });
+        self.findings.extend(cycles.into_findings(explain));
+        Report { findings: self.findings, is_truncated }
     }
 }
 

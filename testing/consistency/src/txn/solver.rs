@@ -1,25 +1,38 @@
 //! Checks registers for the levels that need a search: prefix consistency, snapshot isolation and
 //! serializability.
 //!
-//! This is not a general SAT solver: recorded transactions leave few orders open, and each conclusion here
-//! can be explained in steps that can be checked.
+//! A history satisfies a level if the writers of each key can be ordered so that the dependency graph has no
+//! cycle. This is not a general SAT solver: recorded transactions leave few orders open, and each inference
+//! here can be explained in steps that can be checked.
 //!
-//! [`polygraph`] collects what the history says about the order of all [`moments`]. [`conclude`] and
-//! [`reach`] derive what follows from that. If some pairs of writers still have no order ([`agenda`]),
-//! [`suppose`] tries both orders, starting with those of a [`guess`]. If the order of all versions is known,
-//! no search is necessary ([`revealed`]).
+//! [`run`] goes through these phases, and stops at the first one that decides:
+//!
+//! 1. [`polygraph`] collects the [`edges`] that the history shows directly. They connect [`moments`], which
+//!    are the starts and commits of transactions.
+//! 2. If the reads show the order of all versions, [`known_version_order`] decides in linear time.
+//! 3. [`greedy`] tries to find a valid order without backtracking.
+//! 4. [`propagate`] derives the edges that follow from the known ones. [`reachability`] keeps their
+//!    transitive closure, which [`chains`] make compact.
+//! 5. [`open_pairs`] lists the pairs of writers that still have no order, and [`backjumping`] tries both
+//!    orders of each.
+//!
+//! [`explain`] turns a cycle into a [`proof`].
 
-mod agenda;
-mod conclude;
+mod backjumping;
+mod chains;
+mod edges;
 mod explain;
-mod guess;
+mod greedy;
+mod known_graph;
+mod known_version_order;
 mod moments;
+mod open_pairs;
 mod polygraph;
 mod proof;
-mod reach;
-mod revealed;
+mod propagate;
+mod reachability;
 mod run;
-mod suppose;
+mod writers;
 
 pub use self::{
     proof::{Lemma, Moment, Point, Proof, ProofStep, Reason, Refutation, Solution, Unresolved},

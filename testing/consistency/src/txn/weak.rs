@@ -1,14 +1,18 @@
+//! Checks registers for the levels that need no search. The [axiom](super::weak_axiom) of a level adds edges
+//! to the session order and the reads-from relation, and the level holds if they form no cycle.
+
 use alloc::vec::Vec;
-use core::{fmt, hash::Hash};
+use core::{fmt, hash::Hash, mem};
 
 use super::{
-    graph::{Components, Edge, Graph},
+    cycle_search::CycleSearch,
+    graph::{ALL_KINDS, Components, Edge, Graph},
     history::{History, RegisterOp, TxnId},
-    intern::{Ambiguous, NONE},
-    search::{Rule, Search},
-    weak_axiom::{FORCED, READ, SESSION, causal_edges, read_atomic_edges, read_committed_edges},
-    weak_input::WeakInput,
+    intern::{Ambiguous, KeyId},
+    reads_from::{ReadId, ResolvedHistory},
+    weak_axiom::{INFERRED, Inference, READS_FROM, SESSION},
 };
+use crate::index::Idx as _;
 
 /// An isolation level that is weaker than serializability and can be checked in polynomial time: Biswas and
 /// Enea, *On the Complexity of Checking Transactional Consistency*, OOPSLA 2019, §2.
@@ -117,9 +121,9 @@ pub enum WeakViolation<K> {
 /// One transaction commits before another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WeakStep<K> {
-    /// The earlier one.
+    /// The earlier transaction.
     pub from: TxnId,
-    /// The later one.
+    /// The later transaction.
     pub to: TxnId,
     /// The reason.
     pub why: Why<K>,
@@ -167,131 +171,107 @@ pub fn check_weak<K: Clone + Hash + Eq, V: Hash + Eq>(
     level: Level,
     options: WeakOptions,
 ) -> Result<WeakReport<K>, Ambiguous> {
-    let (mut input, keys) = WeakInput::new(history, &history.outline())?;
-    let (order, violations) = weigh(&mut input, level, options);
-    let violations = violations.into_iter().map(|violation| violation.named(&keys)).collect();
-    Ok(WeakReport { level, order, violations })
+    let (mut resolved, keys) = ResolvedHistory::new(history, &history.outline())?;
+    let report = check_resolved(&mut resolved, level, options);
+    let violations = report.violations.into_iter().map(|violation| violation.with_keys(&keys)).collect();
+    Ok(WeakReport { level, order: report.order, violations })
 }
 
-/// Returns a commit order, if there is one, and all violations.
-pub(super) fn weigh(
-    input: &mut WeakInput,
+/// Checks a level. It moves the wrong reads from `history` into the report.
+pub(super) fn check_resolved(
+    history: &mut ResolvedHistory,
     level: Level,
     options: WeakOptions,
-) -> (Option<Vec<TxnId>>, Vec<WeakViolation<u32>>) {
-    let mut violations = core::mem::take(&mut input.violations);
-    let input = &*input;
-    let mut edges = input.observed();
+) -> WeakReport<KeyId> {
+    let mut violations = mem::take(&mut history.violations);
+    let mut edges = causal_order_edges(history);
+
+    let mut inference = Inference { history, edges: &mut edges, violations: &mut violations };
     match level {
-        Level::ReadCommitted => read_committed_edges(input, &mut edges, &mut violations),
-        Level::ReadAtomic => read_atomic_edges(input, &mut edges, &mut violations),
+        Level::ReadCommitted => inference.read_committed(),
+        Level::ReadAtomic => inference.read_atomic(),
         Level::Causal => {
-            let graph = Graph::new(input.is_live.len(), &edges);
-            let components = Components::new(&graph, u8::MAX);
-            // The past of a transaction exists only if there are no cycles.
+            let causal_order = Graph::new(history.txn_count(), inference.edges);
+            let components = Components::new(&causal_order, ALL_KINDS);
+            // The axiom needs a causal order without cycles. A cycle is reported below.
             if components.cyclic().next().is_none() {
-                causal_edges(input, &graph, &components, &mut edges, &mut violations);
+                inference.causal(&causal_order, &components);
             }
         }
     }
-    let graph = Graph::new(input.is_live.len(), &edges);
-    let components = Components::new(&graph, u8::MAX);
+
+    let graph = Graph::new(history.txn_count(), &edges);
+    let components = Components::new(&graph, ALL_KINDS);
     let mut search = None;
     for nodes in components.cyclic() {
-        let search = search.get_or_insert_with(|| Search::new(&graph, options.edges_max));
-        let walk = search.shortest(nodes, &components, &Any, |_| true);
-        let walk = walk.unwrap_or_else(|| some_cycle(&graph, &components, nodes));
-        let steps = walk.iter().map(|place| input.explain(graph.edges[*place]));
+        let search = search.get_or_insert_with(|| CycleSearch::new(&graph, options.edges_max));
+        let cycle = search.short_cycle(nodes, &components);
+        let steps = cycle.iter().map(|edge| explain_edge(history, graph.edges[*edge]));
         violations.push(WeakViolation::Cycle(steps.collect()));
     }
-    let order = violations.is_empty().then(|| {
-        let live = components.nodes.iter().rev().filter(|txn| input.is_live[**txn as usize]);
-        live.map(|txn| TxnId(*txn)).collect()
-    });
-    (order, violations)
+
+    let mut order = None;
+    if violations.is_empty() {
+        let txns = components.topological_order().map(TxnId);
+        order = Some(txns.filter(|txn| history.is_committed[*txn]).collect());
+    }
+    WeakReport { level, order, violations }
 }
 
-/// Allows every closed walk.
-pub(super) struct Any;
-
-impl Rule for Any {
-    fn first(&self, _: u8) -> Option<u8> {
-        Some(0)
-    }
-
-    fn next(&self, state: u8, _: u8) -> Option<u8> {
-        Some(state)
-    }
-
-    fn closes(&self, _: u8) -> bool {
-        true
-    }
-}
-
-/// Follows edges within a component until a node occurs again.
-pub(super) fn some_cycle(graph: &Graph, components: &Components, nodes: &[u32]) -> Vec<usize> {
-    let mut walk: Vec<usize> = Vec::new();
-    let mut at = nodes.first().copied().unwrap_or(NONE);
-    let home = components.of.get(at as usize).copied();
-    loop {
-        if let Some(begin) = walk.iter().position(|place| graph.edges[*place].from == at) {
-            return walk.split_off(begin);
+/// The edges that every level requires: the session order, and each writer before its readers.
+fn causal_order_edges(history: &ResolvedHistory) -> Vec<Edge> {
+    let mut edges = Vec::with_capacity(history.reads.items.len() + history.txn_count());
+    for (txn, previous) in history.previous_in_session.enumerate() {
+        if let Some(previous) = previous {
+            edges.push(Edge { from: previous.0, to: txn.0, cause: 0, kind: SESSION });
         }
-        let onward = |place: &usize| components.of.get(graph.edges[*place].to as usize).copied() == home;
-        let Some(place) = graph.out(at).find(onward) else { return walk };
-        at = graph.edges[place].to;
-        walk.push(place);
     }
+    for (cause, read) in (0..).zip(&history.reads.items) {
+        if let Some(writer) = read.writer {
+            edges.push(Edge { from: writer.0, to: read.reader.0, cause, kind: READS_FROM });
+        }
+    }
+    edges
 }
 
-impl WeakInput {
-    /// The order that every level demands: sessions, and writers before their readers.
-    fn observed(&self) -> Vec<Edge> {
-        let mut edges = Vec::with_capacity(self.seen.all.len() + self.before.len());
-        for (txn, before) in (0..).zip(&self.before).filter(|(_, before)| **before != NONE) {
-            edges.push(Edge { from: *before, to: txn, cause: 0, kind: SESSION });
+fn explain_edge(history: &ResolvedHistory, edge: Edge) -> WeakStep<KeyId> {
+    let why = match edge.kind {
+        READS_FROM => Why::Read(history.read(ReadId(edge.cause)).key),
+        INFERRED => {
+            let read = history.read(ReadId(edge.cause));
+            Why::Overwritten { key: read.key, reader: read.reader }
         }
-        for (cause, seen) in (0..).zip(&self.seen.all).filter(|(_, seen)| seen.writer != NONE) {
-            edges.push(Edge { from: seen.writer, to: seen.reader, cause, kind: READ });
-        }
-        edges
-    }
-
-    fn explain(&self, edge: Edge) -> WeakStep<u32> {
-        let seen = self.seen.all.get(edge.cause as usize);
-        let why = match (edge.kind, seen) {
-            (READ, Some(seen)) => Why::Read(seen.key),
-            (FORCED, Some(seen)) => Why::Overwritten { key: seen.key, reader: TxnId(seen.reader) },
-            _ => Why::Session,
-        };
-        WeakStep { from: TxnId(edge.from), to: TxnId(edge.to), why }
-    }
+        _ => Why::Session,
+    };
+    WeakStep { from: TxnId(edge.from), to: TxnId(edge.to), why }
 }
 
-impl WeakViolation<u32> {
-    /// Replaces numbers of keys by the keys.
-    pub(super) fn named<K: Clone>(self, keys: &[&K]) -> WeakViolation<K> {
-        let name = |key: u32| keys[key as usize].clone();
+impl WeakViolation<KeyId> {
+    /// Replaces the ids of keys by the keys.
+    pub(super) fn with_keys<K: Clone>(self, keys: &[&K]) -> WeakViolation<K> {
+        let key_of = |key: KeyId| keys[key.index()].clone();
         match self {
-            Self::ThinAir { reader, op, key } => WeakViolation::ThinAir { reader, op, key: name(key) },
+            Self::ThinAir { reader, op, key } => WeakViolation::ThinAir { reader, op, key: key_of(key) },
             Self::AbortedRead { reader, op, key, writer } => {
-                WeakViolation::AbortedRead { reader, op, key: name(key), writer }
+                WeakViolation::AbortedRead { reader, op, key: key_of(key), writer }
             }
             Self::IntermediateRead { reader, op, key, writer } => {
-                WeakViolation::IntermediateRead { reader, op, key: name(key), writer }
+                WeakViolation::IntermediateRead { reader, op, key: key_of(key), writer }
             }
-            Self::FutureRead { reader, op, key } => WeakViolation::FutureRead { reader, op, key: name(key) },
+            Self::FutureRead { reader, op, key } => {
+                WeakViolation::FutureRead { reader, op, key: key_of(key) }
+            }
             Self::OwnWriteMissed { reader, op, key } => {
-                WeakViolation::OwnWriteMissed { reader, op, key: name(key) }
+                WeakViolation::OwnWriteMissed { reader, op, key: key_of(key) }
             }
             Self::InitialOverwritten { reader, op, key, writer } => {
-                WeakViolation::InitialOverwritten { reader, op, key: name(key), writer }
+                WeakViolation::InitialOverwritten { reader, op, key: key_of(key), writer }
             }
             Self::Cycle(steps) => {
                 let why = |why| match why {
                     Why::Session => Why::Session,
-                    Why::Read(key) => Why::Read(name(key)),
-                    Why::Overwritten { key, reader } => Why::Overwritten { key: name(key), reader },
+                    Why::Read(key) => Why::Read(key_of(key)),
+                    Why::Overwritten { key, reader } => Why::Overwritten { key: key_of(key), reader },
                 };
                 let step = |WeakStep { from, to, why: reason }| WeakStep { from, to, why: why(reason) };
                 WeakViolation::Cycle(steps.into_iter().map(step).collect())

@@ -1,342 +1,375 @@
-//! The commit order that each level demands. For each read, it adds only as many edges as are needed to imply
-//! the others.
+//! The axioms of read committed, read atomic and causal consistency (Biswas and Enea, §2.2).
+//!
+//! All three have one form. If a transaction reads a key from t₁, and another writer t₂ of this key is
+//! *visible* to that read, then t₂ commits before t₁. The levels differ in which writers are visible. For each
+//! read, the functions here infer only as many of these edges as are needed to imply the others.
 
 use alloc::{vec, vec::Vec};
+use core::ops::Range;
 
 use super::{
     graph::{Components, Edge, Graph},
     history::TxnId,
-    intern::{NONE, number},
+    intern::KeyId,
+    reads_from::{ExternalRead, ReadId, ResolvedHistory, SessionId},
     weak::WeakViolation,
-    weak_input::{Seen, WeakInput},
 };
+use crate::index::{Groups, Idx as _, IndexVec, indexes};
+
+/// The kind of an edge of the session order.
 pub(super) const SESSION: u8 = 1;
-pub(super) const READ: u8 = 2;
-pub(super) const FORCED: u8 = 4;
+/// The kind of an edge from a writer to its reader. Its cause is the [`ReadId`].
+pub(super) const READS_FROM: u8 = 2;
+/// The kind of an edge that an axiom requires. Its cause is the [`ReadId`].
+pub(super) const INFERRED: u8 = 4;
 
-/// The reader sees `earlier`, which writes the same key as the transaction from which it reads. So `earlier`
-/// commits before that one.
-fn force(
-    input: &WeakInput,
-    earlier: u32,
-    place: usize,
-    edges: &mut Vec<Edge>,
-    violations: &mut Vec<WeakViolation<u32>>,
-) {
-    let Seen { reader, op, key, writer } = input.seen.all[place];
-    if writer == NONE {
-        violations.push(WeakViolation::InitialOverwritten {
-            reader: TxnId(reader),
-            op: op as usize,
-            key,
-            writer: TxnId(earlier),
-        });
-    } else if earlier != writer {
-        let cause = number(place);
-        edges.push(Edge { from: earlier, to: writer, cause, kind: FORCED });
-    }
+/// Collects what the axiom of a level requires of the commit order.
+pub(super) struct Inference<'a> {
+    pub(super) history: &'a ResolvedHistory,
+    pub(super) edges: &'a mut Vec<Edge>,
+    pub(super) violations: &'a mut Vec<WeakViolation<KeyId>>,
 }
 
-/// For each key, the nearest later read, and the nearest later one from another writer.
+/// The nearest later reads of one key in one transaction, during a backward pass over its reads.
 #[derive(Clone, Copy)]
-struct Nearest {
-    txn: u32,
-    one: u32,
-    other: u32,
+struct LaterReads {
+    reader: TxnId,
+    nearest: ReadId,
+    /// The nearest read whose writer is not that of `nearest`.
+    nearest_of_other_writer: Option<ReadId>,
 }
 
-/// Read committed (Biswas and Enea, §2.2): if a transaction reads from t₂ and then a key that t₂ writes from
-/// t₁, t₂ commits before t₁.
-///
-/// This goes backwards through the reads of a transaction. At the first read from t₂, it adds an edge for
-/// each key that t₂ writes, to the writer of the nearest later read from another transaction. That writer's
-/// own edge leads to the next one, so one edge per key is enough. It iterates over the keys that t₂ writes or
-/// over those that the transaction reads, whichever are fewer. This gives O(n^1.5).
-pub(super) fn read_committed_edges(
-    input: &WeakInput,
-    edges: &mut Vec<Edge>,
-    violations: &mut Vec<WeakViolation<u32>>,
-) {
-    let mut nearest = vec![Nearest { txn: NONE, one: NONE, other: NONE }; input.keys];
-    let mut first_read = vec![(NONE, 0); input.is_live.len()];
-    let sorted = SortedWrites::new(input);
-    let mut keys: Vec<u32> = Vec::new();
-    for txn in (0..).take(input.is_live.len()) {
-        keys.clear();
-        for place in input.seen.range(txn).rev() {
-            let seen = input.seen.all[place];
-            if let Some(first) = first_read.get_mut(seen.writer as usize) {
-                *first = (txn, place);
+impl Inference<'_> {
+    /// Applies the axiom to a read, and to a writer of its key that is `visible` to it.
+    fn infer(&mut self, visible: TxnId, read: ReadId) {
+        let ExternalRead { reader, op, key, writer } = *self.history.read(read);
+        match writer {
+            None => self.violations.push(WeakViolation::InitialOverwritten {
+                reader,
+                op: op as usize,
+                key,
+                writer: visible,
+            }),
+            Some(writer) if writer == visible => {}
+            Some(writer) => {
+                self.edges.push(Edge { from: visible.0, to: writer.0, cause: read.0, kind: INFERRED });
             }
         }
-        for place in input.seen.range(txn).rev() {
-            let seen = input.seen.all[place];
-            if first_read.get(seen.writer as usize) == Some(&(txn, place)) {
-                sorted.each_common(seen.writer, &keys, |key| {
-                    let at = nearest[key as usize];
-                    if at.txn != txn {
-                        return;
+    }
+
+    /// Under read committed, a read sees the transactions from which its own transaction has read before.
+    ///
+    /// This goes backwards through the reads of a transaction. At the first read from t₂, it adds an edge for
+    /// each key that t₂ writes, to the writer of the nearest later read from another transaction. That writer's
+    /// own edge leads to the next one, so one edge per key is enough. It iterates over the keys that t₂ writes or
+    /// over those that the transaction reads, whichever are fewer. This gives O(n^1.5).
+    pub(super) fn read_committed(&mut self) {
+        let history = self.history;
+        let writes = SortedWrites::new(history);
+        // These tables are not cleared between transactions, so their entries may be those of an earlier one.
+        let mut later_reads: IndexVec<KeyId, Option<LaterReads>> = IndexVec::filled(None, history.key_count);
+        let mut first_read_from = IndexVec::filled(ReadId(0), history.txn_count());
+
+        let mut later_keys = Vec::new();
+        for reader in indexes(history.txn_count()) {
+            for id in history.read_ids(reader).rev() {
+                if let Some(writer) = history.read(id).writer {
+                    first_read_from[writer] = id;
+                }
+            }
+
+            later_keys.clear();
+            for id in history.read_ids(reader).rev() {
+                let read = history.read(id);
+                if let Some(writer) = read.writer.filter(|writer| first_read_from[*writer] == id) {
+                    writes.for_each_candidate(writer, &later_keys, |key| {
+                        let Some(later) = later_reads[key].filter(|later| later.reader == reader) else {
+                            return;
+                        };
+                        if history.read(later.nearest).writer != read.writer {
+                            self.infer(writer, later.nearest);
+                        } else if let Some(other) = later.nearest_of_other_writer {
+                            self.infer(writer, other);
+                        }
+                    });
+                }
+
+                match &mut later_reads[read.key] {
+                    Some(later) if later.reader == reader => {
+                        if history.read(later.nearest).writer != read.writer {
+                            later.nearest_of_other_writer = Some(later.nearest);
+                        }
+                        later.nearest = id;
                     }
-                    let later = [at.one, at.other].into_iter().filter(|later| *later != NONE);
-                    let mut later = later.map(|later| later as usize);
-                    if let Some(later) = later.find(|later| input.seen.all[*later].writer != seen.writer) {
-                        force(input, seen.writer, later, edges, violations);
+                    stale => {
+                        *stale = Some(LaterReads { reader, nearest: id, nearest_of_other_writer: None });
+                        later_keys.push(read.key);
                     }
+                }
+            }
+        }
+    }
+
+    /// Under read atomic, a read sees all transactions from which its own transaction reads, and the earlier
+    /// ones of its session.
+    pub(super) fn read_atomic(&mut self) {
+        self.infer_from_sessions();
+
+        let history = self.history;
+        let writes = SortedWrites::new(history);
+        // These tables are not cleared between transactions, so each entry names its reader.
+        let mut first_reads: IndexVec<KeyId, Option<(TxnId, ReadId)>> =
+            IndexVec::filled(None, history.key_count);
+        let mut last_reader_of = IndexVec::filled(None, history.txn_count());
+
+        let mut read_keys = Vec::new();
+        for reader in indexes(history.txn_count()) {
+            read_keys.clear();
+            for id in history.read_ids(reader) {
+                let key = history.read(id).key;
+                match first_reads[key] {
+                    Some((txn, first)) if txn == reader => self.infer_from_repeated_read(first, id),
+                    _ => {
+                        first_reads[key] = Some((reader, id));
+                        read_keys.push(key);
+                    }
+                }
+            }
+
+            for writer in history.reads.of(reader).iter().filter_map(|read| read.writer) {
+                if last_reader_of[writer] == Some(reader) {
+                    continue;
+                }
+                last_reader_of[writer] = Some(reader);
+
+                writes.for_each_candidate(writer, &read_keys, |key| match first_reads[key] {
+                    Some((txn, first)) if txn == reader => self.infer(writer, first),
+                    _ => {}
                 });
             }
-            let at = &mut nearest[seen.key as usize];
-            let here = number(place);
-            if at.txn != txn {
-                *at = Nearest { txn, one: here, other: NONE };
-                keys.push(seen.key);
-            } else if input.seen.all[at.one as usize].writer == seen.writer {
-                at.one = here;
-            } else {
-                *at = Nearest { txn, one: here, other: at.one };
+        }
+    }
+
+    /// If a transaction reads a key from two writers, each of them would have to commit before the other.
+    fn infer_from_repeated_read(&mut self, first: ReadId, repeated: ReadId) {
+        if let Some(writer) = self.history.read(first).writer {
+            self.infer(writer, repeated);
+        }
+        if let Some(writer) = self.history.read(repeated).writer {
+            self.infer(writer, first);
+        }
+    }
+
+    /// Applies the axiom to each read and the latest earlier writer of its key in the same session.
+    fn infer_from_sessions(&mut self) {
+        let history = self.history;
+        let mut sessions = IndexVec::filled(Vec::new(), history.session_count);
+        for txn in history.committed_txns() {
+            sessions[history.session_of[txn]].push(txn);
+        }
+
+        let mut latest_writers: IndexVec<KeyId, Option<(SessionId, TxnId)>> =
+            IndexVec::filled(None, history.key_count);
+        for (session, txns) in sessions.enumerate() {
+            for &txn in txns {
+                for id in history.read_ids(txn) {
+                    match latest_writers[history.read(id).key] {
+                        Some((writer_session, writer)) if writer_session == session => self.infer(writer, id),
+                        _ => {}
+                    }
+                }
+                for key in history.writes.of(txn) {
+                    latest_writers[*key] = Some((session, txn));
+                }
             }
+        }
+    }
+
+    /// Under causal consistency, a read sees all transactions that precede its own in `causal_order`, which
+    /// must have no cycle. Of each session, the latest writer among them is enough.
+    pub(super) fn causal(&mut self, causal_order: &Graph, components: &Components) {
+        let history = self.history;
+        let positions = positions_in_sessions(history);
+        let writers = SessionWriters::new(history, &positions);
+        let mut clocks = VectorClocks::new(history);
+
+        for txn in components.topological_order().map(TxnId) {
+            clocks.allocate(txn, causal_order.edge_range(txn.0).len());
+            let read_writers = history.reads.of(txn).iter().filter_map(|read| read.writer);
+            for predecessor in history.previous_in_session[txn].into_iter().chain(read_writers) {
+                clocks.merge(predecessor, txn, history.session_of[predecessor], positions[predecessor]);
+            }
+
+            let clock = clocks.of(txn);
+            for id in history.read_ids(txn) {
+                for session_writers in writers.by_session(history.read(id).key) {
+                    let visible_len = clock[session_writers[0].session.index()];
+                    let visible_count =
+                        session_writers.partition_point(|writer| writer.position < visible_len);
+                    if let Some(latest) = session_writers[..visible_count].last() {
+                        self.infer(latest.txn, id);
+                    }
+                }
+            }
+            clocks.free_if_unused(txn);
         }
     }
 }
 
-/// The keys that transactions write, sorted for look-ups.
-struct SortedWrites {
-    ranges: Vec<core::ops::Range<usize>>,
-    all: Vec<u32>,
-}
+/// The keys that each transaction writes, sorted for binary search.
+struct SortedWrites(Groups<TxnId, KeyId>);
 
 impl SortedWrites {
-    fn new(input: &WeakInput) -> Self {
-        let mut all = input.writes.all.clone();
-        let ranges: Vec<_> = (0..).zip(&input.is_live).map(|(txn, _)| input.writes.range(txn)).collect();
-        for range in &ranges {
-            all[range.clone()].sort_unstable();
+    fn new(history: &ResolvedHistory) -> Self {
+        let mut writes = history.writes.clone();
+        for txn in indexes(history.txn_count()) {
+            let range = writes.range(txn);
+            writes.items[range].sort_unstable();
         }
-        Self { ranges, all }
+        Self(writes)
     }
 
-    /// Calls `each` for each key that this transaction writes and that is in `others`, and perhaps for more
-    /// of its keys.
-    fn each_common(&self, txn: u32, others: &[u32], mut each: impl FnMut(u32)) {
-        let Some(range) = self.ranges.get(txn as usize) else { return };
-        let own = &self.all[range.clone()];
-        if own.len() <= others.len() {
-            own.iter().copied().for_each(each);
+    /// Visits each of `keys` that `writer` writes. It iterates over the shorter of the two lists, so it may
+    /// also visit keys of `writer` that are not in `keys`.
+    fn for_each_candidate(&self, writer: TxnId, keys: &[KeyId], mut visit: impl FnMut(KeyId)) {
+        let written = self.0.of(writer);
+        if written.len() <= keys.len() {
+            for key in written {
+                visit(*key);
+            }
         } else {
-            others.iter().filter(|key| own.binary_search(key).is_ok()).for_each(|key| each(*key));
+            for key in keys {
+                if written.binary_search(key).is_ok() {
+                    visit(*key);
+                }
+            }
         }
     }
 }
 
-/// Read atomic (Biswas and Enea, §2.2): if a transaction reads a key from t₁, then every other writer of the
-/// key that comes before it in its session, or from which it reads, commits before t₁. Of the session, the
-/// latest writer is enough.
-pub(super) fn read_atomic_edges(
-    input: &WeakInput,
-    edges: &mut Vec<Edge>,
-    violations: &mut Vec<WeakViolation<u32>>,
-) {
-    session_edges(input, edges, violations);
-    let sorted = SortedWrites::new(input);
-    let mut by_key: Vec<(u32, u32)> = vec![(NONE, NONE); input.keys];
-    let mut is_done = vec![NONE; input.is_live.len()];
-    let (mut keys, mut again): (Vec<u32>, Vec<usize>) = (Vec::new(), Vec::new());
-    for txn in (0..).take(input.is_live.len()) {
-        keys.clear();
-        again.clear();
-        for place in input.seen.range(txn) {
-            let key = input.seen.all[place].key;
-            let at = &mut by_key[key as usize];
-            if at.0 == txn {
-                again.push(place);
-            } else {
-                *at = (txn, number(place));
-                keys.push(key);
-            }
+/// For each committed transaction, the number of earlier ones in its session.
+fn positions_in_sessions(history: &ResolvedHistory) -> IndexVec<TxnId, u32> {
+    let mut positions = IndexVec::filled(0, history.txn_count());
+    let mut session_lens = IndexVec::filled(0, history.session_count);
+    for txn in history.committed_txns() {
+        let session = history.session_of[txn];
+        positions[txn] = session_lens[session];
+        session_lens[session] += 1;
+    }
+    positions
+}
+
+/// For each transaction, how many transactions of each session causally precede it. The memory of a clock is
+/// reused after it has been merged into all its successors.
+struct VectorClocks {
+    session_count: usize,
+    entries: Vec<u32>,
+    /// The offset of each transaction's clock in `entries`.
+    offsets: IndexVec<TxnId, usize>,
+    /// How many more times each clock will be merged into another.
+    remaining_uses: IndexVec<TxnId, usize>,
+    free_offsets: Vec<usize>,
+}
+
+impl VectorClocks {
+    fn new(history: &ResolvedHistory) -> Self {
+        Self {
+            session_count: history.session_count,
+            entries: Vec::new(),
+            offsets: IndexVec::filled(0, history.txn_count()),
+            remaining_uses: IndexVec::filled(0, history.txn_count()),
+            free_offsets: Vec::new(),
         }
-        // If a transaction reads a key from two others, each of these would have to come before the other.
-        for place in again.drain(..) {
-            let first = by_key[input.seen.all[place].key as usize].1 as usize;
-            let (one, other) = (input.seen.all[first].writer, input.seen.all[place].writer);
-            if one != other {
-                let pairs = [(one, place), (other, first)];
-                pairs
-                    .into_iter()
-                    .filter(|(writer, _)| *writer != NONE)
-                    .for_each(|(writer, place)| force(input, writer, place, edges, violations));
-            }
+    }
+
+    fn of(&self, txn: TxnId) -> &[u32] {
+        &self.entries[self.offsets[txn]..][..self.session_count]
+    }
+
+    /// Gives a transaction a clock of zeros.
+    fn allocate(&mut self, txn: TxnId, successor_count: usize) {
+        self.remaining_uses[txn] = successor_count;
+        if let Some(offset) = self.free_offsets.pop() {
+            self.offsets[txn] = offset;
+            self.entries[offset..][..self.session_count].fill(0);
+        } else {
+            self.offsets[txn] = self.entries.len();
+            self.entries.extend(vec![0; self.session_count]);
         }
-        for place in input.seen.range(txn) {
-            let writer = input.seen.all[place].writer;
-            if let Some(done) = is_done.get_mut(writer as usize).filter(|done| **done != txn) {
-                *done = txn;
-                sorted.each_common(writer, &keys, |key| {
-                    let (reader, read) = by_key[key as usize];
-                    if reader == txn && input.seen.all[read as usize].writer != writer {
-                        force(input, writer, read as usize, edges, violations);
-                    }
+    }
+
+    /// Records that `from`, which has this `position` in this `session`, and all its predecessors precede
+    /// `to`.
+    fn merge(&mut self, from: TxnId, to: TxnId, session: SessionId, position: u32) {
+        let from_offset = self.offsets[from];
+        let to_offset = self.offsets[to];
+        for column in 0..self.session_count {
+            let incoming = self.entries[from_offset + column];
+            let entry = &mut self.entries[to_offset + column];
+            *entry = incoming.max(*entry);
+        }
+        let entry = &mut self.entries[to_offset + session.index()];
+        *entry = (position + 1).max(*entry);
+
+        self.remaining_uses[from] -= 1;
+        self.free_if_unused(from);
+    }
+
+    fn free_if_unused(&mut self, txn: TxnId) {
+        if self.remaining_uses[txn] == 0 {
+            self.free_offsets.push(self.offsets[txn]);
+        }
+    }
+}
+
+/// A committed transaction that writes a key. The order of the fields is the sort order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SessionWriter {
+    key: KeyId,
+    session: SessionId,
+    /// The position of the transaction in its session.
+    position: u32,
+    txn: TxnId,
+}
+
+/// All writers, grouped by key and session.
+struct SessionWriters {
+    sorted: Vec<SessionWriter>,
+    /// For each key, the part of `sorted` for each session that writes it.
+    ranges: Groups<KeyId, Range<usize>>,
+}
+
+impl SessionWriters {
+    fn new(history: &ResolvedHistory, positions: &IndexVec<TxnId, u32>) -> Self {
+        let mut sorted = Vec::with_capacity(history.writes.items.len());
+        for txn in history.committed_txns() {
+            for &key in history.writes.of(txn) {
+                sorted.push(SessionWriter {
+                    key,
+                    session: history.session_of[txn],
+                    position: positions[txn],
+                    txn,
                 });
             }
         }
-    }
-}
+        sorted.sort_unstable();
 
-/// Adds edges from the latest writer of each key in the reader's own session.
-fn session_edges(input: &WeakInput, edges: &mut Vec<Edge>, violations: &mut Vec<WeakViolation<u32>>) {
-    let mut by_session: Vec<Vec<u32>> = vec![Vec::new(); input.sessions];
-    for txn in (0..).take(input.is_live.len()).filter(|txn: &u32| input.is_live[*txn as usize]) {
-        by_session[input.session[txn as usize] as usize].push(txn);
-    }
-    let mut latest = vec![(NONE, NONE); input.keys];
-    for (session, txns) in (0..).zip(&by_session) {
-        for txn in txns {
-            if input.before[*txn as usize] != NONE {
-                for place in input.seen.range(*txn) {
-                    let (owner, writer) = latest[input.seen.all[place].key as usize];
-                    if owner == session {
-                        force(input, writer, place, edges, violations);
-                    }
-                }
+        let mut chunks =
+            sorted.chunk_by(|one, other| one.key == other.key && one.session == other.session).peekable();
+        let mut ranges = Groups::new();
+        let mut start = 0;
+        for key in indexes::<KeyId>(history.key_count) {
+            while let Some(chunk) = chunks.next_if(|chunk| chunk[0].key == key) {
+                ranges.items.push(start..start + chunk.len());
+                start += chunk.len();
             }
-            for key in input.writes.of(*txn) {
-                latest[*key as usize] = (session, *txn);
-            }
+            ranges.end_group();
         }
-    }
-}
-
-/// For each transaction, how many transactions of each session lead to it. A row is freed after its last use.
-struct Pasts {
-    width: usize,
-    cells: Vec<u32>,
-    row: Vec<u32>,
-    needed_by: Vec<u32>,
-    free: Vec<u32>,
-}
-
-impl Pasts {
-    fn range(&self, txn: u32) -> core::ops::Range<usize> {
-        let row = self.row[txn as usize] as usize;
-        row * self.width..(row + 1) * self.width
+        Self { sorted, ranges }
     }
 
-    fn take_row(&mut self, txn: u32) {
-        let row = self.free.pop().unwrap_or_else(|| {
-            self.cells.resize(self.cells.len() + self.width, 0);
-            number(self.cells.len() / self.width - 1)
-        });
-        self.row[txn as usize] = row;
-        let range = self.range(txn);
-        self.cells[range].fill(0);
-    }
-
-    fn give_up(&mut self, txn: u32) {
-        self.free.push(self.row[txn as usize]);
-    }
-
-    /// Everything that leads to `from` also leads to `to`, and so does `from` itself. It is the `nth` of its
-    /// session.
-    fn join(&mut self, from: u32, to: u32, session: usize, nth: u32) {
-        let (from_at, to_at) = (self.range(from).start, self.range(to).start);
-        for at in 0..self.width {
-            let past = self.cells[from_at + at];
-            let own = &mut self.cells[to_at + at];
-            *own = past.max(*own);
-        }
-        let own = &mut self.cells[to_at + session];
-        *own = (nth + 1).max(*own);
-    }
-}
-
-/// Causal consistency (Biswas and Enea, §2.2): if a transaction reads a key from t₁, then every other writer
-/// of the key that leads to the reader commits before t₁. Of each session, the latest such writer is enough.
-pub(super) fn causal_edges(
-    input: &WeakInput,
-    graph: &Graph,
-    components: &Components,
-    edges: &mut Vec<Edge>,
-    violations: &mut Vec<WeakViolation<u32>>,
-) {
-    let count = input.is_live.len();
-    let mut nth = vec![0; count];
-    let mut lengths = vec![0; input.sessions];
-    // For each key, its writers with their sessions and their positions there.
-    let mut writers: Vec<(u32, u32, u32, u32)> = Vec::new();
-    for txn in (0..).take(count).filter(|txn: &u32| input.is_live[*txn as usize]) {
-        let session = input.session[txn as usize];
-        nth[txn as usize] = lengths[session as usize];
-        lengths[session as usize] += 1;
-        writers.extend(input.writes.of(txn).iter().map(|key| (*key, session, nth[txn as usize], txn)));
-    }
-    writers.sort_unstable();
-    let runs = Runs::new(&writers, input.keys);
-    let mut needed_by = vec![0; count];
-    graph.edges.iter().for_each(|edge| needed_by[edge.from as usize] += 1);
-    let mut pasts = Pasts {
-        width: input.sessions,
-        cells: Vec::new(),
-        row: vec![NONE; count],
-        needed_by,
-        free: Vec::new(),
-    };
-    let incoming = |txn: u32| {
-        let before = Some(input.before[txn as usize]).filter(|before| *before != NONE);
-        before
-            .into_iter()
-            .chain(input.seen.of(txn).iter().map(|seen| seen.writer).filter(|from| *from != NONE))
-    };
-    for txn in components.nodes.iter().rev().copied() {
-        pasts.take_row(txn);
-        for from in incoming(txn) {
-            let session = input.session[from as usize] as usize;
-            pasts.join(from, txn, session, nth[from as usize]);
-            pasts.needed_by[from as usize] -= 1;
-            if pasts.needed_by[from as usize] == 0 {
-                pasts.give_up(from);
-            }
-        }
-        let past = &pasts.cells[pasts.range(txn)];
-        for place in input.seen.range(txn) {
-            let seen = input.seen.all[place];
-            for run in runs.of(seen.key) {
-                let writers = &writers[run];
-                let session = writers[0].1;
-                let before = writers.partition_point(|writer| writer.2 < past[session as usize]);
-                if let Some(latest) = before.checked_sub(1) {
-                    force(input, writers[latest].3, place, edges, violations);
-                }
-            }
-        }
-        if pasts.needed_by[txn as usize] == 0 {
-            pasts.give_up(txn);
-        }
-    }
-}
-
-/// The ranges of writers for each key and session.
-struct Runs {
-    starts: Vec<u32>,
-    runs: Vec<(u32, u32)>,
-}
-
-impl Runs {
-    fn new(writers: &[(u32, u32, u32, u32)], keys: usize) -> Self {
-        let mut starts = vec![0; keys + 1];
-        let mut runs: Vec<(u32, u32)> = Vec::new();
-        let mut at = 0;
-        for run in writers.chunk_by(|one, other| (one.0, one.1) == (other.0, other.1)) {
-            let end = at + number(run.len());
-            runs.push((at, end));
-            starts[run[0].0 as usize + 1] += 1;
-            at = end;
-        }
-        for key in 0..keys {
-            starts[key + 1] += starts[key];
-        }
-        Self { starts, runs }
-    }
-
-    fn of(&self, key: u32) -> impl Iterator<Item = core::ops::Range<usize>> {
-        let range = self.starts[key as usize] as usize..self.starts[key as usize + 1] as usize;
-        self.runs[range].iter().map(|(from, to)| *from as usize..*to as usize)
+    /// The writers of a key, as one slice for each session that has any.
+    fn by_session(&self, key: KeyId) -> impl Iterator<Item = &[SessionWriter]> {
+        self.ranges.of(key).iter().map(|range| &self.sorted[range.clone()])
     }
 }

@@ -1,187 +1,178 @@
-//! Explains a contradiction by a cycle and its reasons. Looks for short ones as far as that is fast.
+//! Turns a cycle into a [`Proof`].
+//!
+//! An initial edge can be checked against the history. A derived edge has a *premise*, which is a path that
+//! existed when the edge was derived. So each derived edge of the cycle gets a lemma with a shortest such
+//! path, and so does each derived edge on those paths.
 
 use alloc::{
-    collections::{BTreeMap, BinaryHeap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     vec::Vec,
 };
 
 use super::{
-    polygraph::{Cause, Polygraph},
-    proof::{Lemma, Moment, Proof, ProofStep, Reason, points},
-    reach::Reach,
+    edges::{Cause, Edge},
+    moments::{MomentId, TxnIndex},
+    polygraph::Polygraph,
+    proof::{Lemma, Moment, Point, Proof, ProofStep, Reason},
+    reachability::{AddedEdgeId, Conflict, Reachability},
 };
-use crate::txn::{
-    graph::{Components, Edge},
-    intern::NONE,
-    search::Search,
-    weak::{Any, some_cycle},
-};
+use crate::txn::intern::KeyId;
 
-/// How many edges to visit for a short cycle of the initial edges.
+/// How many edges to visit in search of a short cycle of initial edges.
 const EDGES_MAX: u64 = 1 << 24;
 
-/// An edge: an initial one by its index, a later one by its number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
-    Known(usize),
-    Added(u32),
+#[derive(Clone, Copy, Debug)]
+struct PathEdge {
+    edge: Edge,
+    /// This is `None` for an initial edge.
+    id: Option<AddedEdgeId>,
 }
 
-/// A cycle of the initial edges, if there is one.
-pub(super) fn known_circle(polygraph: &Polygraph) -> Option<Proof<u32>> {
-    let components = Components::new(&polygraph.graph, u8::MAX);
-    let nodes = components.cyclic().next()?;
-    let mut search = Search::new(&polygraph.graph, EDGES_MAX);
-    let walk = search.shortest(nodes, &components, &Any, |_| true);
-    let walk = walk.unwrap_or_else(|| some_cycle(&polygraph.graph, &components, nodes));
-    let steps = walk.iter().map(|place| step(polygraph, known(polygraph, *place)));
-    Some(Proof { lemmas: Vec::new(), cycle: merged(steps.collect()) })
+/// Proves that the initial edges have a cycle, if they do.
+pub(super) fn prove_initial_cycle(polygraph: &Polygraph) -> Option<Proof<KeyId>> {
+    let cycle = polygraph.graph.sort(EDGES_MAX).err()?;
+    Some(Proof { lemmas: Vec::new(), cycle: proof_steps(polygraph, cycle) })
 }
 
-/// A cycle through this moment, with all its reasons.
-pub(super) fn prove(polygraph: &Polygraph, reach: &Reach, moment: u32) -> Proof<u32> {
-    let circle = path(polygraph, reach, moment, moment, NONE);
+/// Proves that there is a cycle through the moment of a conflict.
+pub(super) fn prove_conflict(
+    polygraph: &Polygraph,
+    closure: &Reachability,
+    conflict: Conflict,
+) -> Proof<KeyId> {
+    let steps = |path: &[PathEdge]| proof_steps(polygraph, path.iter().map(|step| step.edge));
+    let cycle = shortest_path(polygraph, closure, conflict.moment, conflict.moment, None);
+
+    // A premise uses only earlier edges. So if the latest edge is proved first, none is proved twice.
+    let mut unproved: BTreeSet<AddedEdgeId> = cycle.iter().filter_map(|step| step.id).collect();
     let mut lemmas = Vec::new();
-    let mut open = BinaryHeap::new();
-    let rests_on = |places: &[Place], open: &mut BinaryHeap<u32>| {
-        open.extend(places.iter().filter_map(|place| match place {
-            Place::Added(number) => Some(*number),
-            Place::Known(_) => None,
-        }));
-    };
-    rests_on(&circle, &mut open);
-    // The premises of an edge were added before it, so handle the latest edge first.
-    while let Some(number) = open.pop() {
-        if open.peek() == Some(&number) {
-            continue;
-        }
-        let edge = reach.added[number as usize];
-        let Some((from, to)) = premise(polygraph, edge.from, edge.to, edge.cause) else { continue };
-        let since = path(polygraph, reach, from, to, number);
-        rests_on(&since, &mut open);
-        let conclusion = step(polygraph, (edge.from, edge.to, edge.cause));
-        lemmas.push(Lemma { step: conclusion, since: steps(polygraph, reach, &since) });
+    while let Some(id) = unproved.pop_last() {
+        let edge = closure.added_edge(id);
+        let Some((from, to)) = premise(polygraph, edge) else { continue };
+
+        let path = shortest_path(polygraph, closure, from, to, Some(id));
+        unproved.extend(path.iter().filter_map(|step| step.id));
+        lemmas.push(Lemma { step: proof_step(polygraph, edge), since: steps(&path) });
     }
     lemmas.reverse();
-    Proof { lemmas, cycle: steps(polygraph, reach, &circle) }
+
+    Proof { lemmas, cycle: steps(&cycle) }
 }
 
-/// The premise of a derived edge, as the moments between which there must be a path.
-pub(super) fn premise(polygraph: &Polygraph, from: u32, to: u32, cause: Cause) -> Option<(u32, u32)> {
-    let moments = &polygraph.moments;
-    match cause {
-        Cause::Version { reader, .. } => Some((from, moments.start(reader))),
-        Cause::Unseen { writer, .. } => Some((moments.commit(writer), to)),
-        Cause::Conflict { .. } => Some((moments.start(moments.txn(from)), moments.commit(moments.txn(to)))),
-        Cause::Within
+/// The ends of the path from which an edge was derived. An initial or assumed edge has none.
+fn premise(polygraph: &Polygraph, edge: Edge) -> Option<(MomentId, MomentId)> {
+    let moments = polygraph.moments;
+    match edge.cause {
+        Cause::VersionOrder { reader, .. } => Some((edge.from, moments.start(reader))),
+        Cause::AntiDependency { writer, .. } => Some((moments.commit(writer), edge.to)),
+        Cause::WriteConflict { .. } => {
+            Some((moments.start(moments.txn(edge.from)), moments.commit(moments.txn(edge.to))))
+        }
+        Cause::StartBeforeCommit
         | Cause::Session
         | Cause::RealTime
-        | Cause::Read { .. }
-        | Cause::Initial { .. }
-        | Cause::Supposed => None,
+        | Cause::ReadsFrom { .. }
+        | Cause::InitialRead { .. }
+        | Cause::Assumed => None,
     }
 }
 
-/// A shortest path between two moments. It uses only edges that were added before this one.
-fn path(polygraph: &Polygraph, reach: &Reach, from: u32, to: u32, before: u32) -> Vec<Place> {
-    let moments = &polygraph.moments;
-    let mut came: BTreeMap<u32, (Place, u32)> = BTreeMap::new();
-    let mut next = VecDeque::from([from]);
-    while let Some(at) = next.pop_front() {
-        let known =
-            polygraph.graph.out(at).map(|place| (Place::Known(place), polygraph.graph.edges[place].to));
-        let added = reach.out(at).filter(|number| *number < before);
-        let added = added.map(|number| (Place::Added(number), reach.added[number as usize].to));
-        for (place, after) in known.chain(added) {
-            let leads_on = after == to || reach.is_before(moments, after, to);
-            if !leads_on || came.contains_key(&after) {
+/// Finds a shortest path by breadth-first search. With a `limit`, it uses only edges that were added before
+/// that one.
+fn shortest_path(
+    polygraph: &Polygraph,
+    closure: &Reachability,
+    from: MomentId,
+    to: MomentId,
+    limit: Option<AddedEdgeId>,
+) -> Vec<PathEdge> {
+    let mut reached_by: BTreeMap<MomentId, PathEdge> = BTreeMap::new();
+    let mut queue = VecDeque::from([from]);
+    while let Some(moment) = queue.pop_front() {
+        let initial = polygraph.graph.edges_from(moment).map(|edge| PathEdge { edge, id: None });
+        let added = closure
+            .added_from(moment)
+            .filter(|id| limit.is_none_or(|limit| *id < limit))
+            .map(|id| PathEdge { edge: closure.added_edge(id), id: Some(id) });
+
+        for step in initial.chain(added) {
+            let next = step.edge.to;
+            let leads_to_target = next == to || closure.precedes(next, to);
+            if !leads_to_target || reached_by.contains_key(&next) {
                 continue;
             }
-            came.insert(after, (place, at));
-            if after == to {
-                return back(&came, from, to);
+
+            reached_by.insert(next, step);
+            if next == to {
+                return trace_back(&reached_by, from, to);
             }
-            next.push_back(after);
+            queue.push_back(next);
         }
     }
     Vec::new()
 }
 
-fn back(came: &BTreeMap<u32, (Place, u32)>, from: u32, to: u32) -> Vec<Place> {
-    let (mut places, mut at) = (Vec::new(), to);
-    while let Some((place, before)) = came.get(&at) {
-        places.push(*place);
-        at = *before;
-        if at == from {
+fn trace_back(reached_by: &BTreeMap<MomentId, PathEdge>, from: MomentId, to: MomentId) -> Vec<PathEdge> {
+    let mut path = Vec::new();
+    let mut moment = to;
+    while let Some(step) = reached_by.get(&moment) {
+        path.push(*step);
+        moment = step.edge.from;
+        if moment == from {
             break;
         }
     }
-    places.reverse();
-    places
+    path.reverse();
+    path
 }
 
-fn known(polygraph: &Polygraph, place: usize) -> (u32, u32, Cause) {
-    let Edge { from, to, cause, .. } = polygraph.graph.edges[place];
-    (from, to, polygraph.causes[cause as usize])
-}
-
-fn steps(polygraph: &Polygraph, reach: &Reach, places: &[Place]) -> Vec<ProofStep<u32>> {
-    let one = |place: &Place| match place {
-        Place::Known(place) => step(polygraph, known(polygraph, *place)),
-        Place::Added(number) => {
-            let edge = reach.added[*number as usize];
-            step(polygraph, (edge.from, edge.to, edge.cause))
-        }
-    };
-    merged(places.iter().map(one).collect())
-}
-
-pub(super) fn step(polygraph: &Polygraph, (from, to, cause): (u32, u32, Cause)) -> ProofStep<u32> {
-    let moments = &polygraph.moments;
-    let moment = |at: u32| Moment {
-        txn: polygraph.txns[moments.txn(at) as usize],
-        point: points(polygraph.isolation, moments.is_start(at)),
-    };
-    let name = |txn: u32| polygraph.txns[txn as usize];
-    let reason = match cause {
-        Cause::Within => Reason::Within,
+/// Converts an edge to its public form.
+pub(super) fn proof_step(polygraph: &Polygraph, edge: Edge) -> ProofStep<KeyId> {
+    let id = |txn: TxnIndex| polygraph.txns[txn].id;
+    let reason = match edge.cause {
+        Cause::StartBeforeCommit => Reason::Within,
         Cause::Session => Reason::Session,
         Cause::RealTime => Reason::RealTime,
-        Cause::Read { key } => Reason::Read(key),
-        Cause::Initial { key } => Reason::Initial(key),
-        Cause::Version { key, reader } => Reason::Version { key, reader: name(reader) },
-        Cause::Unseen { key, writer } => Reason::Unseen { key, writer: name(writer) },
-        Cause::Conflict { key } => Reason::Conflict(key),
-        Cause::Supposed => Reason::Supposed,
+        Cause::ReadsFrom { key } => Reason::Read(key),
+        Cause::InitialRead { key } => Reason::Initial(key),
+        Cause::VersionOrder { key, reader } => Reason::Version { key, reader: id(reader) },
+        Cause::AntiDependency { key, writer } => Reason::Unseen { key, writer: id(writer) },
+        Cause::WriteConflict { key } => Reason::Conflict(key),
+        Cause::Assumed => Reason::Supposed,
     };
-    ProofStep { from: moment(from), to: moment(to), reason }
+    ProofStep { from: public_moment(polygraph, edge.from), to: public_moment(polygraph, edge.to), reason }
 }
 
-/// Sessions and real time are transitive, so this merges successive steps of the same kind.
-pub(super) fn merged(steps: Vec<ProofStep<u32>>) -> Vec<ProofStep<u32>> {
-    let mut all: Vec<ProofStep<u32>> = Vec::new();
-    for step in steps {
-        let order = |reason: &Reason<u32>| match reason {
-            Reason::Session => 1,
-            Reason::RealTime => 2,
-            Reason::Within
-            | Reason::Read(_)
-            | Reason::Initial(_)
-            | Reason::Version { .. }
-            | Reason::Unseen { .. }
-            | Reason::Conflict(_)
-            | Reason::Supposed => 0,
-        };
-        let kind = order(&step.reason);
-        let is_within = all.last().is_some_and(|last| matches!(last.reason, Reason::Within));
-        let at = all.len().checked_sub(if is_within { 2 } else { 1 });
-        match at.filter(|at| kind > 0 && order(&all[*at].reason) == kind) {
-            Some(at) => {
-                all[at].to = step.to;
-                all.truncate(at + 1);
+fn public_moment(polygraph: &Polygraph, moment: MomentId) -> Moment {
+    let moments = polygraph.moments;
+    let point = if !moments.is_split {
+        Point::Whole
+    } else if moments.is_start(moment) {
+        Point::Start
+    } else {
+        Point::Commit
+    };
+    Moment { txn: polygraph.txns[moments.txn(moment)].id, point }
+}
+
+/// Converts a path to its public form. The session order and real time are transitive, so successive edges
+/// of either become one step, even if the edge from a start to its commit lies between them.
+pub(super) fn proof_steps(
+    polygraph: &Polygraph,
+    path: impl IntoIterator<Item = Edge>,
+) -> Vec<ProofStep<KeyId>> {
+    let mut steps: Vec<ProofStep<KeyId>> = Vec::new();
+    for edge in path {
+        let step = proof_step(polygraph, edge);
+        let is_transitive = matches!(step.reason, Reason::Session | Reason::RealTime);
+        let previous = steps.iter().rposition(|earlier| earlier.reason != Reason::Within);
+        match previous {
+            Some(previous) if is_transitive && steps[previous].reason == step.reason => {
+                steps[previous].to = step.to;
+                steps.truncate(previous + 1);
             }
-            None => all.push(step),
+            _ => steps.push(step),
         }
     }
-    all
+    steps
 }

@@ -1,341 +1,323 @@
-//! The order of moments that the history shows directly, and the questions that it leaves open.
+//! The solver's input: the edges that the history shows directly, and the reads and writes that constrain the
+//! remaining ones.
+//!
+//! This is a *polygraph* (Papadimitriou, *The Serializability of Concurrent Database Updates*, JACM 1979): a
+//! graph with choices. For each read and each other writer of its key, that writer either precedes the
+//! version that is read, or follows the read. The choices are not stored, because there are quadratically
+//! many. [`propagate`](super::propagate) finds them from the tables here.
 
-use alloc::{vec, vec::Vec};
+use alloc::vec::Vec;
 
-use super::moments::Moments;
-use crate::txn::{
-    graph::{Edge, Graph},
-    history::{History, TxnId},
-    intern::{NONE, number},
-    isolation::Isolation,
-    order::realtime_edges,
-    weak_input::{ByTxn, WeakInput},
+use super::{
+    chains::{ChainId, Chains, Sessions},
+    edges::{Cause, Edge, EdgeList, MomentGraph},
+    moments::{MomentId, Moments, TxnIndex},
+    writers::Writers,
+};
+use crate::{
+    index::{Groups, Idx, IndexVec, index_type, indexes, indexes_in},
+    txn::{
+        graph::ALL_KINDS,
+        history::{History, Status, TxnId},
+        intern::KeyId,
+        isolation::Isolation,
+        order::realtime_edges,
+        reads_from::ResolvedHistory,
+    },
 };
 
-/// Why one moment comes before another. Keys and transactions are numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cause {
-    /// A transaction starts before it commits.
-    Within,
-    Session,
-    RealTime,
-    /// The later one reads the key from the earlier one.
-    Read {
-        key: u32,
-    },
-    /// The earlier one reads the initial value of the key, and the later one writes it.
-    Initial {
-        key: u32,
-    },
-    /// Both write the key. The reader comes after the earlier one and reads the key from the later one.
-    Version {
-        key: u32,
-        reader: u32,
-    },
-    /// The earlier one reads the key from the writer. The later one comes after the writer and also writes
-    /// it.
-    Unseen {
-        key: u32,
-        writer: u32,
-    },
-    /// Both write the key, and the earlier one has started when the later one commits.
-    Conflict {
-        key: u32,
-    },
-    Supposed,
+index_type! {
+    /// A version of a key. It is the offset of its write in [`Polygraph::writes`].
+    pub(super) struct VersionId;
 }
 
-/// A read of another transaction's value, or of the initial one.
+/// The last value that a transaction writes to a key.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Version {
+    pub(super) key: KeyId,
+    pub(super) writer: TxnIndex,
+    pub(super) reader_count: u32,
+}
+
+/// A read of another transaction's version, or of the initial value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Read {
-    pub(super) key: u32,
-    /// The index of the version in [`Polygraph::writes`]; `NONE` for the initial value.
-    pub(super) version: u32,
+    pub(super) key: KeyId,
+    /// `None` stands for the initial value.
+    pub(super) version: Option<VersionId>,
 }
 
-/// The moments, their known order, and all reads and writes. This is a *polygraph* (Papadimitriou, *The
-/// Serializability of Concurrent Database Updates*, JACM 1979).
-///
-/// It contains only transactions that have committed, as far as the history shows, and numbers them.
+/// A transaction that committed, or whose outcome is unknown but whose writes were read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Txn {
+    pub(super) id: TxnId,
+    /// Whether the history has the results of its reads, which it lacks if the outcome is unknown.
+    pub(super) has_known_reads: bool,
+    /// When it probably committed, as a position in the history. It is 0 in a history without real time.
+    pub(super) commit_time_hint: u32,
+}
+
 #[derive(Debug)]
 pub(super) struct Polygraph {
-    /// The number of keys.
-    pub(super) keys: usize,
     pub(super) isolation: Isolation,
-    pub(super) txns: Vec<TxnId>,
-    /// The reads of each transaction, one per key.
-    pub(super) reads: ByTxn<Read>,
-    /// The keys that each transaction writes, sorted. The index of such an entry identifies a version.
-    pub(super) writes: ByTxn<u32>,
-    /// The writer of each version.
-    pub(super) author: Vec<u32>,
-    /// How many transactions read each version.
-    pub(super) readings: Vec<u32>,
-    /// For each version and chain, the last moment that reads it.
-    pub(super) readers: ByTxn<u32>,
+    pub(super) key_count: usize,
+    pub(super) txns: IndexVec<TxnIndex, Txn>,
     pub(super) moments: Moments,
+    pub(super) chains: Chains,
+    /// The *initial edges*, which the history shows directly.
+    pub(super) graph: MomentGraph,
+    /// The reads of each transaction, one per key, sorted by key.
+    pub(super) reads: Groups<TxnIndex, Read>,
+    /// The keys that each transaction writes, sorted.
+    pub(super) writes: Groups<TxnIndex, KeyId>,
+    pub(super) versions: IndexVec<VersionId, Version>,
+    /// For each version, the start of its last reader in each chain. An edge from the last reader implies one
+    /// from each earlier reader.
+    pub(super) last_readers: Groups<VersionId, MomentId>,
     pub(super) writers: Writers,
-    /// The initial edges.
-    pub(super) graph: Graph,
-    pub(super) causes: Vec<Cause>,
-    /// The probable commit time of each transaction.
-    pub(super) hint: Vec<u32>,
-    /// Whether the reads of each transaction are known.
-    pub(super) is_committed: Vec<bool>,
 }
 
 impl Polygraph {
-    pub(super) fn new(history: &History<()>, input: &WeakInput, isolation: Isolation) -> Self {
-        let live: Vec<u32> =
-            (0..).take(input.is_live.len()).filter(|at| input.is_live[*at as usize]).collect();
-        let mut number = vec![NONE; input.is_live.len()];
-        (0..).zip(&live).for_each(|(at, txn)| number[*txn as usize] = at);
-        let (writes, author) = all_writes(input, &live);
-        let reads = all_reads(input, &live, &number, &writes);
-        let mut sessions: Vec<Vec<u32>> = vec![Vec::new(); input.sessions];
-        (0..).zip(&live).for_each(|(at, txn)| sessions[input.session[*txn as usize] as usize].push(at));
-        let mut known = Known { is_split: isolation.has_snapshots(), edges: Vec::new(), causes: Vec::new() };
-        known.observe(&sessions, &reads, &author);
+    pub(super) fn new(history: &History<()>, resolved: &ResolvedHistory, isolation: Isolation) -> Self {
+        let key_count = resolved.key_count;
+        let txns = committed_txns(history, resolved);
+        let moments = Moments { is_split: isolation.has_snapshots(), txn_count: txns.len() };
+
+        // Only the entries of committed transactions are used.
+        let mut index_of = IndexVec::filled(TxnIndex(0), resolved.txn_count());
+        let mut sessions = Sessions::filled(Vec::new(), resolved.session_count);
+        for (index, txn) in txns.enumerate() {
+            index_of[txn.id] = index;
+            sessions[resolved.session_of[txn.id]].push(index);
+        }
+
+        let (writes, mut versions) = collect_writes(resolved, &txns);
+        let reads = collect_reads(resolved, &txns, &index_of, &writes);
+        for version in reads.items.iter().filter_map(|read| read.version) {
+            versions[version].reader_count += 1;
+        }
+
+        let mut edges = session_and_read_edges(moments, &sessions, &reads, &versions);
         if isolation.is_real_time() {
-            let mut edges = Vec::new();
-            realtime_edges(history, &input.is_live, 1, &mut edges);
-            for edge in edges {
-                known.after(number[edge.from as usize], number[edge.to as usize], Cause::RealTime);
+            let mut real_time = Vec::new();
+            realtime_edges(history, &resolved.is_committed, ALL_KINDS, &mut real_time);
+            for edge in real_time {
+                let from = moments.commit(index_of[TxnId(edge.from)]);
+                let to = moments.start(index_of[TxnId(edge.to)]);
+                edges.push(Edge { from, to, cause: Cause::RealTime });
             }
         }
-        let moments = Moments::new(known.is_split, &sessions, live.len(), &known.edges);
-        let lines = Writers::new(input.keys, &writes, &author, &moments);
-        let (readings, readers, firsts) = all_readers(&reads, &author, input.keys, &moments);
-        for key in (0..).take(input.keys) {
-            for run in lines.of(key) {
-                let next = lines.all[run.start as usize].txn;
-                for reader in firsts.of(key).iter().copied().filter(|at| moments.txn(*at) != next) {
-                    known.add(reader, moments.commit(next), Cause::Initial { key });
-                }
-            }
-        }
-        let all = &history.transactions;
-        let time = |txn: u32| {
-            let txn = &all[txn as usize];
-            if txn.ended().is_some() { txn.ended } else { txn.invoked }
-        };
-        let hint = live.iter().map(|txn| if history.has_real_time { time(*txn) } else { 0 }).collect();
-        let is_committed = |txn: &u32| all[*txn as usize].status == crate::txn::history::Status::Committed;
+
+        let chains = Chains::new(moments, &sessions, &edges.to_adjacency(moments.count()));
+        let writer_index = Writers::new(key_count, &versions, moments, &chains);
+        let (of_versions, of_initial_values) = collect_readers(&reads, moments, &chains);
+        let last_readers = last_in_each_chain(of_versions, versions.len());
+        let initial_readers = last_in_each_chain(of_initial_values, key_count);
+        add_initial_read_edges(key_count, &initial_readers, &writer_index, moments, &mut edges);
+
+        let graph = edges.into_graph(moments.count());
         Self {
-            keys: input.keys,
             isolation,
-            is_committed: live.iter().map(is_committed).collect(),
-            txns: live.iter().map(|txn| TxnId(*txn)).collect(),
+            key_count,
+            txns,
+            moments,
+            chains,
+            graph,
             reads,
             writes,
-            author,
-            readings,
-            readers,
-            graph: Graph::new(moments.len(), &known.edges),
-            causes: known.causes,
-            moments,
-            writers: lines,
-            hint,
+            versions,
+            last_readers,
+            writers: writer_index,
         }
     }
 
-    /// The version of a key that a transaction writes.
-    pub(super) fn version(&self, txn: u32, key: u32) -> Option<u32> {
-        version(&self.writes, txn, key)
+    /// The versions that a transaction writes, sorted by key.
+    pub(super) fn versions_of(&self, txn: TxnIndex) -> impl Iterator<Item = VersionId> + use<> {
+        indexes_in(self.writes.range(txn))
     }
 
-    /// The version of a key that a transaction reads, if it does.
-    pub(super) fn read(&self, txn: u32, key: u32) -> Option<Read> {
+    /// A transaction's read of a key, if it has one.
+    pub(super) fn read_of(&self, txn: TxnIndex, key: KeyId) -> Option<Read> {
         let reads = self.reads.of(txn);
-        reads.binary_search_by_key(&key, |read| read.key).ok().map(|at| reads[at])
+        let index = reads.binary_search_by_key(&key, |read| read.key).ok()?;
+        Some(reads[index])
     }
 
-    /// The edge that puts one writer of a key before another, as a pair of moments.
-    pub(super) const fn in_order(&self, one: u32, other: u32) -> (u32, u32) {
-        let to = if self.isolation.is_exclusive() {
-            self.moments.start(other)
-        } else {
-            self.moments.commit(other)
-        };
-        (self.moments.commit(one), to)
+    /// The moment of a writer by which all earlier writers of its keys must have committed. That is its start
+    /// if the level forbids concurrent writers of a key, and otherwise its commit.
+    pub(super) const fn write_barrier(&self, txn: TxnIndex) -> MomentId {
+        if self.isolation.is_exclusive() { self.moments.start(txn) } else { self.moments.commit(txn) }
+    }
+
+    /// The edge that orders two writers of a key.
+    pub(super) const fn write_order_edge(&self, first: TxnIndex, second: TxnIndex, cause: Cause) -> Edge {
+        Edge { from: self.moments.commit(first), to: self.write_barrier(second), cause }
     }
 }
 
-fn version(writes: &ByTxn<u32>, txn: u32, key: u32) -> Option<u32> {
-    let range = writes.range(txn);
-    let at = writes.all[range.clone()].binary_search(&key).ok()?;
-    u32::try_from(range.start + at).ok()
-}
-
-fn all_writes(input: &WeakInput, live: &[u32]) -> (ByTxn<u32>, Vec<u32>) {
-    let (mut writes, mut author) = (ByTxn::new(), Vec::new());
-    for (at, txn) in (0..).zip(live) {
-        let from = writes.all.len();
-        writes.all.extend_from_slice(input.writes.of(*txn));
-        writes.all[from..].sort_unstable();
-        author.resize(writes.all.len(), at);
-        writes.close();
-    }
-    (writes, author)
-}
-
-fn all_reads(input: &WeakInput, live: &[u32], number: &[u32], writes: &ByTxn<u32>) -> ByTxn<Read> {
-    let mut reads = ByTxn::new();
-    let mut own = Vec::new();
-    for txn in live {
-        own.clear();
-        for seen in input.seen.of(*txn) {
-            let from = number.get(seen.writer as usize);
-            let version = from.and_then(|from| version(writes, *from, seen.key)).unwrap_or(NONE);
-            own.push(Read { key: seen.key, version });
+fn committed_txns(history: &History<()>, resolved: &ResolvedHistory) -> IndexVec<TxnIndex, Txn> {
+    let mut txns = IndexVec::new();
+    for (id, transaction) in history.enumerate() {
+        if !resolved.is_committed[id] {
+            continue;
         }
-        own.sort_unstable();
-        own.dedup();
-        reads.all.extend_from_slice(&own);
-        reads.close();
+
+        let last_event = if transaction.ended().is_some() { transaction.ended } else { transaction.invoked };
+        txns.push(Txn {
+            id,
+            has_known_reads: transaction.status == Status::Committed,
+            commit_time_hint: if history.has_real_time { last_event } else { 0 },
+        });
+    }
+    txns
+}
+
+/// Returns the keys that each transaction writes, and a version for each of these writes.
+fn collect_writes(
+    resolved: &ResolvedHistory,
+    txns: &IndexVec<TxnIndex, Txn>,
+) -> (Groups<TxnIndex, KeyId>, IndexVec<VersionId, Version>) {
+    let mut writes = Groups::new();
+    let mut versions = IndexVec::with_capacity(resolved.writes.items.len());
+    for (writer, txn) in txns.enumerate() {
+        let start = writes.items.len();
+        writes.items.extend_from_slice(resolved.writes.of(txn.id));
+        writes.items[start..].sort_unstable();
+        writes.end_group();
+
+        for key in &writes.items[start..] {
+            versions.push(Version { key: *key, writer, reader_count: 0 });
+        }
+    }
+    (writes, versions)
+}
+
+fn collect_reads(
+    resolved: &ResolvedHistory,
+    txns: &[Txn],
+    index_of: &IndexVec<TxnId, TxnIndex>,
+    writes: &Groups<TxnIndex, KeyId>,
+) -> Groups<TxnIndex, Read> {
+    let find_version = |writer: TxnIndex, key: KeyId| {
+        let offset = writes.of(writer).binary_search(&key).ok()?;
+        Some(VersionId::new(writes.range(writer).start + offset))
+    };
+
+    let mut reads = Groups::new();
+    let mut txn_reads = Vec::new();
+    for txn in txns {
+        txn_reads.clear();
+        for read in resolved.reads.of(txn.id) {
+            let version = read.writer.and_then(|writer| find_version(index_of[writer], read.key));
+            txn_reads.push(Read { key: read.key, version });
+        }
+        txn_reads.sort_unstable();
+        txn_reads.dedup();
+
+        reads.items.extend_from_slice(&txn_reads);
+        reads.end_group();
     }
     reads
 }
 
-/// Counts the readers of each version. For each version, and each key's initial value, also finds the last
-/// readers per chain.
-fn all_readers(
-    reads: &ByTxn<Read>,
-    author: &[u32],
-    keys: usize,
-    moments: &Moments,
-) -> (Vec<u32>, ByTxn<u32>, ByTxn<u32>) {
-    let mut readings = vec![0; author.len()];
-    let mut all: Vec<(u32, u32, u32, u32)> = Vec::new();
-    let mut first: Vec<(u32, u32, u32, u32)> = Vec::new();
-    for txn in (0..).take(Moments::count(false, moments.len() / if moments.is_split() { 2 } else { 1 })) {
+/// The edges of the session order and of the reads-from relation, and those from each start to its commit.
+fn session_and_read_edges(
+    moments: Moments,
+    sessions: &Sessions,
+    reads: &Groups<TxnIndex, Read>,
+    versions: &IndexVec<VersionId, Version>,
+) -> EdgeList {
+    let mut edges = EdgeList::default();
+    for session in sessions.iter() {
+        for pair in session.windows(2) {
+            edges.push(Edge {
+                from: moments.commit(pair[0]),
+                to: moments.start(pair[1]),
+                cause: Cause::Session,
+            });
+        }
+
+        for txn in session {
+            let start = moments.start(*txn);
+            if moments.is_split {
+                edges.push(Edge { from: start, to: moments.commit(*txn), cause: Cause::StartBeforeCommit });
+            }
+            for read in reads.of(*txn) {
+                if let Some(version) = read.version {
+                    let from = moments.commit(versions[version].writer);
+                    edges.push(Edge { from, to: start, cause: Cause::ReadsFrom { key: read.key } });
+                }
+            }
+        }
+    }
+    edges
+}
+
+/// Orders the readers of each key's initial value before the key's first writer in each chain.
+fn add_initial_read_edges(
+    key_count: usize,
+    initial_readers: &Groups<KeyId, MomentId>,
+    writers: &Writers,
+    moments: Moments,
+    edges: &mut EdgeList,
+) {
+    for key in indexes(key_count) {
+        for chain_writers in writers.by_chain(key) {
+            let first_writer = chain_writers[0].txn;
+            for reader in initial_readers.of(key) {
+                if moments.txn(*reader) != first_writer {
+                    let to = moments.commit(first_writer);
+                    edges.push(Edge { from: *reader, to, cause: Cause::InitialRead { key } });
+                }
+            }
+        }
+    }
+}
+
+/// A transaction that reads `source`, which is a version or the initial value of a key. The order of the
+/// fields is the sort order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Reader<I> {
+    source: I,
+    chain: ChainId,
+    position: u32,
+    start: MomentId,
+}
+
+/// Returns the readers of versions, and the readers of initial values.
+fn collect_readers(
+    reads: &Groups<TxnIndex, Read>,
+    moments: Moments,
+    chains: &Chains,
+) -> (Vec<Reader<VersionId>>, Vec<Reader<KeyId>>) {
+    let mut of_versions = Vec::new();
+    let mut of_initial_values = Vec::new();
+    for txn in indexes(moments.txn_count) {
         let start = moments.start(txn);
-        let (chain, nth) = (moments.chain[start as usize], moments.nth[start as usize]);
+        let chain = chains.chain_of[start];
+        let position = chains.position_of[start];
         for read in reads.of(txn) {
-            if let Some(readings) = readings.get_mut(read.version as usize) {
-                *readings += 1;
-                all.push((read.version, chain, nth, start));
-            } else {
-                first.push((read.key, chain, nth, start));
+            match read.version {
+                Some(version) => of_versions.push(Reader { source: version, chain, position, start }),
+                None => of_initial_values.push(Reader { source: read.key, chain, position, start }),
             }
         }
     }
-    (readings, lasts(all, author.len()), lasts(first, keys))
+    (of_versions, of_initial_values)
 }
 
-/// The last moment for each item and chain.
-fn lasts(mut all: Vec<(u32, u32, u32, u32)>, items: usize) -> ByTxn<u32> {
-    all.sort_unstable();
-    let mut runs = all.chunk_by(|one, other| (one.0, one.1) == (other.0, other.1)).peekable();
-    let mut lasts = ByTxn::new();
-    for item in (0..).take(items) {
-        while let Some(run) = runs.next_if(|run| run[0].0 == item) {
-            lasts.all.extend(run.last().map(|last| last.3));
+/// For each source, the start of its last reader in each chain.
+fn last_in_each_chain<I: Idx + Ord>(mut readers: Vec<Reader<I>>, source_count: usize) -> Groups<I, MomentId> {
+    readers.sort_unstable();
+    let mut chunks =
+        readers.chunk_by(|one, other| one.source == other.source && one.chain == other.chain).peekable();
+
+    let mut last_readers = Groups::new();
+    for source in indexes::<I>(source_count) {
+        while let Some([.., last]) = chunks.next_if(|chunk| chunk[0].source == source) {
+            last_readers.items.push(last.start);
         }
-        lasts.close();
+        last_readers.end_group();
     }
-    lasts
-}
-
-/// Collects edges between moments.
-struct Known {
-    is_split: bool,
-    edges: Vec<Edge>,
-    causes: Vec<Cause>,
-}
-
-impl Known {
-    fn add(&mut self, from: u32, to: u32, cause: Cause) {
-        let place = number(self.causes.len());
-        self.edges.push(Edge { from, to, cause: place, kind: 1 });
-        self.causes.push(cause);
-    }
-
-    /// The first transaction has committed before the second one starts.
-    fn after(&mut self, one: u32, other: u32, cause: Cause) {
-        let (one, other) = if self.is_split { (one * 2 + 1, other * 2) } else { (one, other) };
-        self.add(one, other, cause);
-    }
-
-    fn observe(&mut self, sessions: &[Vec<u32>], reads: &ByTxn<Read>, author: &[u32]) {
-        for session in sessions {
-            for pair in session.windows(2) {
-                self.after(pair[0], pair[1], Cause::Session);
-            }
-            for txn in session {
-                if self.is_split {
-                    self.add(txn * 2, txn * 2 + 1, Cause::Within);
-                }
-                for read in reads.of(*txn) {
-                    if let Some(author) = author.get(read.version as usize) {
-                        self.after(*author, *txn, Cause::Read { key: read.key });
-                    }
-                }
-            }
-        }
-    }
-}
-
-/// A writer of a key in one chain.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Writer {
-    key: u32,
-    pub(super) chain: u32,
-    /// The position of its commit in the chain.
-    pub(super) nth: u32,
-    pub(super) txn: u32,
-    pub(super) version: u32,
-}
-
-/// Writers, grouped by key and chain.
-#[derive(Debug)]
-pub(super) struct Writers {
-    pub(super) all: Vec<Writer>,
-    runs: ByTxn<(u32, u32, u32)>,
-}
-
-impl Writers {
-    fn new(keys: usize, writes: &ByTxn<u32>, author: &[u32], moments: &Moments) -> Self {
-        let mut all: Vec<_> = (0..)
-            .zip(writes.all.iter().zip(author))
-            .map(|(version, (key, txn))| {
-                let commit = moments.commit(*txn) as usize;
-                Writer {
-                    key: *key,
-                    chain: moments.chain[commit],
-                    nth: moments.nth[commit],
-                    txn: *txn,
-                    version,
-                }
-            })
-            .collect();
-        all.sort_unstable();
-        let mut runs = ByTxn::new();
-        let mut at = 0;
-        for key in (0..).take(keys) {
-            while let Some(first) = all.get(at as usize).filter(|writer| writer.key == key) {
-                let is_same = |writer: &Writer| (writer.key, writer.chain) == (key, first.chain);
-                let length = all[at as usize..].iter().take_while(|writer| is_same(writer)).count();
-                let end = at + number(length);
-                runs.all.push((first.chain, at, end));
-                at = end;
-            }
-            runs.close();
-        }
-        Self { all, runs }
-    }
-
-    /// The ranges of a key's writers, one for each chain.
-    pub(super) fn of(&self, key: u32) -> impl Iterator<Item = core::ops::Range<u32>> {
-        self.runs.of(key).iter().map(|(_, from, to)| *from..*to)
-    }
-
-    /// The writers of a key in a chain, in order.
-    pub(super) fn of_chain(&self, key: u32, chain: u32) -> &[Writer] {
-        let runs = self.runs.of(key);
-        match runs.binary_search_by_key(&chain, |run| run.0) {
-            Ok(at) => &self.all[runs[at].1 as usize..runs[at].2 as usize],
-            Err(_) => &[],
-        }
-    }
+    last_readers
 }

@@ -1,7 +1,12 @@
+//! The solver's results, and the proofs by which it refutes a history.
+
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::txn::{history::TxnId, isolation::Isolation, weak::WeakViolation};
+use crate::{
+    index::Idx as _,
+    txn::{history::TxnId, intern::KeyId, weak::WeakViolation},
+};
 
 /// A point in a transaction's execution: its start or its commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,9 +31,9 @@ pub enum Point {
 /// An edge in a proof: one moment must come before another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProofStep<K> {
-    /// The earlier one.
+    /// The earlier moment.
     pub from: Moment,
-    /// The later one.
+    /// The later moment.
     pub to: Moment,
     /// The reason.
     pub reason: Reason<K>,
@@ -129,51 +134,59 @@ pub enum Solution<K> {
     Unknown(Unresolved),
 }
 
-impl Reason<u32> {
-    fn named<K: Clone>(self, keys: &[&K]) -> Reason<K> {
-        let name = |key: u32| keys[key as usize].clone();
+impl Reason<KeyId> {
+    fn with_keys<K: Clone>(self, keys: &[&K]) -> Reason<K> {
+        let key_of = |key: KeyId| keys[key.index()].clone();
         match self {
             Self::Within => Reason::Within,
             Self::Session => Reason::Session,
             Self::RealTime => Reason::RealTime,
-            Self::Read(key) => Reason::Read(name(key)),
-            Self::Initial(key) => Reason::Initial(name(key)),
-            Self::Version { key, reader } => Reason::Version { key: name(key), reader },
-            Self::Unseen { key, writer } => Reason::Unseen { key: name(key), writer },
-            Self::Conflict(key) => Reason::Conflict(name(key)),
+            Self::Read(key) => Reason::Read(key_of(key)),
+            Self::Initial(key) => Reason::Initial(key_of(key)),
+            Self::Version { key, reader } => Reason::Version { key: key_of(key), reader },
+            Self::Unseen { key, writer } => Reason::Unseen { key: key_of(key), writer },
+            Self::Conflict(key) => Reason::Conflict(key_of(key)),
             Self::Supposed => Reason::Supposed,
         }
     }
 }
 
-impl Proof<u32> {
-    fn named<K: Clone>(self, keys: &[&K]) -> Proof<K> {
+impl Proof<KeyId> {
+    fn with_keys<K: Clone>(self, keys: &[&K]) -> Proof<K> {
         let step =
-            |ProofStep { from, to, reason }| ProofStep { from, to, reason: Reason::named(reason, keys) };
-        let steps = |steps: Vec<ProofStep<u32>>| steps.into_iter().map(step).collect();
-        let lemma = |lemma: Lemma<u32>| Lemma { step: step(lemma.step), since: steps(lemma.since) };
+            |ProofStep { from, to, reason }| ProofStep { from, to, reason: Reason::with_keys(reason, keys) };
+        let steps = |steps: Vec<ProofStep<KeyId>>| steps.into_iter().map(step).collect();
+        let lemma = |lemma: Lemma<KeyId>| Lemma { step: step(lemma.step), since: steps(lemma.since) };
         Proof { lemmas: self.lemmas.into_iter().map(lemma).collect(), cycle: steps(self.cycle) }
     }
 }
 
-impl Solution<u32> {
-    /// Replaces numbers of keys by the keys.
-    pub(super) fn named<K: Clone>(self, keys: &[&K]) -> Solution<K> {
-        Solution::Violated(match self {
-            Self::Holds(order) => return Solution::Holds(order),
-            Self::Unknown(why) => return Solution::Unknown(why),
-            Self::Violated(Refutation::NotCausal(violations)) => {
-                Refutation::NotCausal(violations.into_iter().map(|one| one.named(keys)).collect())
-            }
-            Self::Violated(Refutation::Forced(proof)) => Refutation::Forced(proof.named(keys)),
-            Self::Violated(Refutation::EitherWay { one, other, forwards, backwards }) => {
-                let (forwards, backwards) = (forwards.named(keys), backwards.named(keys));
-                Refutation::EitherWay { one, other, forwards, backwards }
-            }
-            Self::Violated(Refutation::Exhausted { txns, circles }) => {
-                Refutation::Exhausted { txns, circles }
-            }
-        })
+impl Solution<KeyId> {
+    /// Replaces the ids of keys by the keys.
+    pub(super) fn with_keys<K: Clone>(self, keys: &[&K]) -> Solution<K> {
+        match self {
+            Self::Holds(order) => Solution::Holds(order),
+            Self::Violated(refutation) => Solution::Violated(refutation.with_keys(keys)),
+            Self::Unknown(why) => Solution::Unknown(why),
+        }
+    }
+}
+
+impl Refutation<KeyId> {
+    fn with_keys<K: Clone>(self, keys: &[&K]) -> Refutation<K> {
+        match self {
+            Self::NotCausal(violations) => Refutation::NotCausal(
+                violations.into_iter().map(|violation| violation.with_keys(keys)).collect(),
+            ),
+            Self::Forced(proof) => Refutation::Forced(proof.with_keys(keys)),
+            Self::EitherWay { one, other, forwards, backwards } => Refutation::EitherWay {
+                one,
+                other,
+                forwards: forwards.with_keys(keys),
+                backwards: backwards.with_keys(keys),
+            },
+            Self::Exhausted { txns, circles } => Refutation::Exhausted { txns, circles },
+        }
     }
 }
 
@@ -214,16 +227,19 @@ impl fmt::Display for Unresolved {
 
 impl<K: fmt::Display> fmt::Display for ProofStep<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (from, to) = (self.from.txn, self.to.txn);
+        let from = self.from.txn;
+        let to = self.to.txn;
         let verb = |point: Point| if point == Point::Start { "starts" } else { "commits" };
         if let Reason::Within = self.reason {
             return write!(f, "{from} starts before it commits");
         }
+
         if self.to.point == Point::Whole {
             write!(f, "{from} comes before {to}, since ")?;
         } else {
             write!(f, "{from} {} before {to} {}, since ", verb(self.from.point), verb(self.to.point))?;
         }
+
         match &self.reason {
             Reason::Within => Ok(()),
             Reason::Session => f.write_str("it comes first in their session"),
@@ -248,16 +264,22 @@ impl<K: fmt::Display> fmt::Display for Proof<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for lemma in &self.lemmas {
             writeln!(f, "  {}:", lemma.step)?;
-            lemma.since.iter().try_for_each(|step| writeln!(f, "    {step}"))?;
+            for step in &lemma.since {
+                writeln!(f, "    {step}")?;
+            }
         }
-        let indent = if self.lemmas.is_empty() { "  " } else { "    " };
+
+        let mut indent = "  ";
         if !self.lemmas.is_empty() {
             f.write_str("  which gives a cycle:\n")?;
+            indent = "    ";
         }
-        self.cycle
-            .iter()
-            .enumerate()
-            .try_for_each(|(at, step)| write!(f, "{}{indent}{step}", if at == 0 { "" } else { "\n" }))
+
+        for (index, step) in self.cycle.iter().enumerate() {
+            let separator = if index == 0 { "" } else { "\n" };
+            write!(f, "{separator}{indent}{step}")?;
+        }
+        Ok(())
     }
 }
 
@@ -276,20 +298,12 @@ impl<K: fmt::Display> fmt::Display for Refutation<K> {
             ),
             Self::Exhausted { txns, circles } => {
                 write!(f, "no order is possible: all orders of ")?;
-                for (at, txn) in txns.iter().enumerate() {
-                    write!(f, "{}{txn}", if at == 0 { "" } else { ", " })?;
+                for (index, txn) in txns.iter().enumerate() {
+                    let separator = if index == 0 { "" } else { ", " };
+                    write!(f, "{separator}{txn}")?;
                 }
                 write!(f, " were tried, and led to {circles} cycles")
             }
         }
-    }
-}
-
-/// The kind of a moment at this level.
-pub(super) const fn points(isolation: Isolation, is_start: bool) -> Point {
-    match (isolation.has_snapshots(), is_start) {
-        (false, _) => Point::Whole,
-        (true, true) => Point::Start,
-        (true, false) => Point::Commit,
     }
 }

@@ -1,24 +1,29 @@
-use alloc::{boxed::Box, vec, vec::Vec};
-use core::{fmt, hash::Hash};
+//! The public solver, and the phases that it goes through.
+
+use alloc::{boxed::Box, vec::Vec};
+use core::{fmt, hash::Hash, mem};
 
 use super::{
-    agenda::Agenda,
-    conclude,
-    explain::{known_circle, prove},
-    guess::{Guess, guess},
+    backjumping::{Backjumping, Progress},
+    explain::{prove_conflict, prove_initial_cycle},
+    greedy,
+    known_graph::KnownGraph,
+    known_version_order,
+    moments::MomentId,
+    open_pairs::subproblems,
     polygraph::Polygraph,
     proof::{Refutation, Solution, Unresolved},
-    reach::Reach,
-    revealed::revealed,
-    suppose::{Progress, Suppose},
+    propagate,
+    reachability::Reachability,
 };
+use crate::index::IndexVec;
 use crate::txn::{
     commit_order::CommitOrder,
     history::{History, RegisterOp},
-    intern::Ambiguous,
+    intern::{Ambiguous, KeyId},
     isolation::Isolation,
-    weak::{Level, WeakOptions, weigh},
-    weak_input::WeakInput,
+    reads_from::ResolvedHistory,
+    weak::{Level, WeakOptions, check_resolved},
 };
 
 /// Options for the search.
@@ -64,36 +69,46 @@ pub fn solve<K: Clone + Hash + Eq, V: Hash + Eq>(
 /// A step is a bounded but variable amount of work: one inference, or the update of one row of the
 /// reachability table. Work that exceeds the remaining steps is charged to the next call.
 pub struct Solver<'a, K> {
-    keys: Vec<&'a K>,
-    run: Run,
+    keys: IndexVec<KeyId, &'a K>,
+    engine: Engine,
     solution: Solution<K>,
 }
 
-/// The search itself. Keys are numbers here, so it is compiled only once.
-struct Run {
+/// The part of the solver that does not depend on the type of the keys, and is therefore compiled only once.
+struct Engine {
     polygraph: Polygraph,
     options: SolverOptions,
-    work: Work,
-    given: u64,
-    spent: u64,
-    /// The result, until `run` returns it.
-    solution: Option<Solution<u32>>,
+    phase: Phase,
+    /// The sum of all budgets so far.
+    steps_granted: u64,
+    steps_spent: u64,
+    /// The result, until the [`Solver`] takes it.
+    solution: Option<Solution<KeyId>>,
 }
 
-enum Work {
-    /// Guess an order from the initial edges.
+/// What the solver does in its next step.
+enum Phase {
+    /// It guesses an order from the initial edges.
     Guess,
-    /// Derive more edges.
-    Conclude(Box<Reach>, Vec<u32>),
-    /// Find the pairs that are still open.
-    Plan(Box<Reach>),
-    Suppose(Box<Reach>, Suppose),
+    /// It derives edges. `inactive` has the moments that it has not visited yet, with the next one last.
+    Propagate {
+        closure: Box<Reachability>,
+        inactive: Vec<MomentId>,
+    },
+    /// It guesses again, and then lists the pairs of writers that are still open.
+    PrepareSearch {
+        closure: Box<Reachability>,
+    },
+    Search {
+        closure: Box<Reachability>,
+        search: Backjumping,
+    },
     Done,
 }
 
 impl<K> fmt::Debug for Solver<'_, K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Solver").field("spent", &self.run.spent).finish_non_exhaustive()
+        f.debug_struct("Solver").field("spent", &self.engine.steps_spent).finish_non_exhaustive()
     }
 }
 
@@ -111,18 +126,19 @@ impl<'a, K: Clone + Hash + Eq> Solver<'a, K> {
         options: SolverOptions,
     ) -> Result<Self, Ambiguous> {
         let outline = history.outline();
-        let (input, keys) = WeakInput::new(history, &outline)?;
-        let run = Run::new(&outline, input, isolation, options);
-        let mut solver = Self { keys, run, solution: Solution::Unknown(Unresolved::Steps) };
-        solver.tell();
+        let (resolved, keys) = ResolvedHistory::new(history, &outline)?;
+        let engine = Engine::new(&outline, resolved, isolation, options);
+
+        let mut solver = Self { keys, engine, solution: Solution::Unknown(Unresolved::Steps) };
+        solver.take_solution();
         Ok(solver)
     }
 
     /// Searches for at most this many more steps. The verdict does not depend on how you divide the steps
     /// among calls. After [`Solution::Holds`] or [`Solution::Violated`] it no longer changes.
     pub fn run(&mut self, steps: u64) -> &Solution<K> {
-        self.run.go_on(steps);
-        self.tell();
+        self.engine.run(steps);
+        self.take_solution();
         &self.solution
     }
 
@@ -133,176 +149,169 @@ impl<'a, K: Clone + Hash + Eq> Solver<'a, K> {
 
     /// How many steps the search has done.
     pub const fn steps(&self) -> u64 {
-        self.run.spent
+        self.engine.steps_spent
     }
 
-    fn tell(&mut self) {
-        if let Some(solution) = self.run.solution.take() {
-            self.solution = solution.named(&self.keys);
+    fn take_solution(&mut self) {
+        if let Some(solution) = self.engine.solution.take() {
+            self.solution = solution.with_keys(&self.keys);
         }
     }
 }
 
-impl Run {
+impl Engine {
     fn new(
         history: &History<()>,
-        mut input: WeakInput,
+        mut resolved: ResolvedHistory,
         isolation: Isolation,
         options: SolverOptions,
     ) -> Self {
-        let (_, violations) = weigh(&mut input, Level::Causal, WeakOptions::default());
-        let polygraph = Polygraph::new(history, &input, isolation);
-        let mut run = Self { polygraph, options, work: Work::Guess, given: 0, spent: 0, solution: None };
-        if !violations.is_empty() {
-            run.end(Solution::Violated(Refutation::NotCausal(violations)));
-        } else if let Some(circle) = known_circle(&run.polygraph) {
-            run.end(Solution::Violated(Refutation::Forced(circle)));
+        let causal = check_resolved(&mut resolved, Level::Causal, WeakOptions::default());
+        let polygraph = Polygraph::new(history, &resolved, isolation);
+        let mut engine = Self {
+            polygraph,
+            options,
+            phase: Phase::Guess,
+            steps_granted: 0,
+            steps_spent: 0,
+            solution: None,
+        };
+
+        if !causal.violations.is_empty() {
+            engine.finish(Solution::Violated(Refutation::NotCausal(causal.violations)));
+        } else if let Some(proof) = prove_initial_cycle(&engine.polygraph) {
+            engine.finish(Solution::Violated(Refutation::Forced(proof)));
         } else if options.shortcuts {
-            match revealed(&run.polygraph) {
-                Some(Ok(order)) => run.end_in(&order),
-                Some(Err(proof)) => run.end(Solution::Violated(Refutation::Forced(proof))),
+            match known_version_order::decide(&engine.polygraph) {
+                Some(Ok(order)) => engine.finish_with_order(&order),
+                Some(Err(proof)) => engine.finish(Solution::Violated(Refutation::Forced(proof))),
                 None => {}
             }
         }
-        run
+        engine
     }
 
-    fn go_on(&mut self, steps: u64) {
-        self.given = self.given.saturating_add(steps);
-        while self.spent < self.given && !matches!(self.work, Work::Done) {
+    fn run(&mut self, steps: u64) {
+        self.steps_granted = self.steps_granted.saturating_add(steps);
+        while self.steps_spent < self.steps_granted && !matches!(self.phase, Phase::Done) {
             let cost = self.step();
-            self.spent = self.spent.saturating_add(cost);
+            self.steps_spent = self.steps_spent.saturating_add(cost);
         }
     }
 
-    fn end(&mut self, solution: Solution<u32>) {
-        (self.solution, self.work) = (Some(solution), Work::Done);
-    }
-
-    /// The history satisfies the level, because all moments can have this order.
-    fn end_in(&mut self, order: &[u32]) {
-        let (moments, txns) = (&self.polygraph.moments, &self.polygraph.txns);
-        let commits = order.iter().filter(|moment| moments.is_commit(**moment));
-        let order = commits.map(|moment| txns[moments.txn(*moment) as usize]).collect();
-        self.end(Solution::Holds(CommitOrder { order }));
-    }
-
+    /// Does the next piece of work, and returns its cost in steps. Each phase sets the next one.
     fn step(&mut self) -> u64 {
-        let whole = 1 + self.polygraph.moments.len() as u64;
-        match core::mem::replace(&mut self.work, Work::Done) {
-            Work::Guess => {
-                self.begin();
-                whole
+        let cost_of_guess = 1 + self.polygraph.moments.count() as u64;
+        match mem::replace(&mut self.phase, Phase::Done) {
+            Phase::Guess => {
+                self.guess();
+                cost_of_guess
             }
-            Work::Conclude(reach, order) => self.conclude(reach, order),
-            Work::Plan(reach) => {
-                let before = reach.added.len() as u64;
-                whole + before + self.plan(reach)
+            Phase::Propagate { closure, inactive } => self.propagate(closure, inactive),
+            Phase::PrepareSearch { closure } => {
+                let derived_edges = closure.added_edges().len() as u64;
+                cost_of_guess + derived_edges + self.prepare_search(closure)
             }
-            Work::Suppose(reach, search) => self.suppose(reach, search),
-            Work::Done => 1,
+            Phase::Search { closure, search } => self.search(closure, search),
+            Phase::Done => 1,
         }
     }
 
-    fn begin(&mut self) {
+    fn guess(&mut self) {
+        let graph = KnownGraph { polygraph: &self.polygraph, closure: None };
         if self.options.shortcuts {
-            let Guess { order, is_right } = guess(&self.polygraph, None);
-            if is_right {
-                return self.end_in(&order);
+            let guess = greedy::guess(graph);
+            if guess.is_valid {
+                self.finish_with_order(&guess.order);
+                return;
             }
         }
-        let moments = &self.polygraph.moments;
-        if moments.len().saturating_mul(moments.chains) > self.options.cells_max {
-            return self.end(Solution::Unknown(Unresolved::Cells));
+
+        let cell_count = self.polygraph.moments.count().saturating_mul(self.polygraph.chains.count);
+        if cell_count > self.options.cells_max {
+            self.finish(Solution::Unknown(Unresolved::Cells));
+            return;
         }
-        let mut order = sorted(&self.polygraph, None);
-        order.reverse();
-        self.work = Work::Conclude(Box::new(Reach::new(moments)), order);
+
+        let mut inactive = graph.topological_order();
+        inactive.reverse();
+        self.phase = Phase::Propagate { closure: Box::new(Reachability::new(&self.polygraph)), inactive };
     }
 
-    fn conclude(&mut self, mut reach: Box<Reach>, mut asleep: Vec<u32>) -> u64 {
-        match conclude::step(&self.polygraph, &mut reach) {
-            Err(conflict) => {
-                let proof = prove(&self.polygraph, &reach, conflict.moment);
-                self.end(Solution::Violated(Refutation::Forced(proof)));
-                1
-            }
-            Ok(cost) => {
-                let is_over = cost.is_none() && asleep.is_empty();
-                if let Some(moment) = cost.is_none().then(|| asleep.pop()).flatten() {
-                    reach.wake(moment);
-                }
-                self.work = if is_over { Work::Plan(reach) } else { Work::Conclude(reach, asleep) };
-                cost.unwrap_or(1)
-            }
-        }
-    }
-
-    fn plan(&mut self, mut reach: Box<Reach>) -> u64 {
-        let options = self.options;
-        let found = guess(&self.polygraph, Some(&reach));
-        if options.shortcuts && found.is_right {
-            self.end_in(&found.order);
-            return 0;
-        }
-        match Agenda::new(&self.polygraph, &reach, &found, options) {
-            Err(_) => {
-                self.end(Solution::Unknown(Unresolved::Pairs));
-                options.pairs_max as u64
-            }
-            Ok(agenda) => {
-                let pairs: usize = agenda.parts.iter().map(Vec::len).sum();
-                let search = Suppose::new(agenda, &mut reach);
-                self.work = Work::Suppose(reach, search);
-                pairs as u64
-            }
-        }
-    }
-
-    fn suppose(&mut self, mut reach: Box<Reach>, mut search: Suppose) -> u64 {
-        let (progress, cost) = search.step(&self.polygraph, &mut reach);
-        match progress {
-            Progress::More => {
-                self.work = Work::Suppose(reach, search);
+    fn propagate(&mut self, mut closure: Box<Reachability>, mut inactive: Vec<MomentId>) -> u64 {
+        match propagate::step(&self.polygraph, &mut closure) {
+            Ok(Some(cost)) => {
+                self.phase = Phase::Propagate { closure, inactive };
                 cost
             }
-            Progress::Ordered => {
-                let order = sorted(&self.polygraph, Some(&reach));
-                self.end_in(&order);
+            Ok(None) => {
+                if let Some(moment) = inactive.pop() {
+                    closure.activate(moment);
+                    self.phase = Phase::Propagate { closure, inactive };
+                } else {
+                    self.phase = Phase::PrepareSearch { closure };
+                }
+                1
+            }
+            Err(conflict) => {
+                let proof = prove_conflict(&self.polygraph, &closure, conflict);
+                self.finish(Solution::Violated(Refutation::Forced(proof)));
+                1
+            }
+        }
+    }
+
+    /// Returns the number of pairs that it has listed, as their cost.
+    fn prepare_search(&mut self, mut closure: Box<Reachability>) -> u64 {
+        let guess = greedy::guess(KnownGraph { polygraph: &self.polygraph, closure: Some(&closure) });
+        if self.options.shortcuts && guess.is_valid {
+            self.finish_with_order(&guess.order);
+            return 0;
+        }
+
+        let Ok(subproblems) = subproblems(&self.polygraph, &closure, &guess.order, self.options.pairs_max)
+        else {
+            self.finish(Solution::Unknown(Unresolved::Pairs));
+            return self.options.pairs_max as u64;
+        };
+
+        let pair_count: usize = subproblems.iter().map(Vec::len).sum();
+        let search = Backjumping::new(subproblems, &mut closure);
+        self.phase = Phase::Search { closure, search };
+        pair_count as u64
+    }
+
+    fn search(&mut self, mut closure: Box<Reachability>, mut search: Backjumping) -> u64 {
+        let (progress, cost) = search.step(&self.polygraph, &mut closure);
+        match progress {
+            Progress::Searching => {
+                self.phase = Phase::Search { closure, search };
+                cost
+            }
+            Progress::Solved => {
+                let order =
+                    KnownGraph { polygraph: &self.polygraph, closure: Some(&closure) }.topological_order();
+                self.finish_with_order(&order);
                 cost
             }
             Progress::Exhausted => {
-                let (refutation, more) = search.refute(&self.polygraph, &mut reach);
-                self.end(Solution::Violated(refutation));
-                cost + more
+                let (refutation, cost_of_refutation) = search.refute(&self.polygraph, &mut closure);
+                self.finish(Solution::Violated(refutation));
+                cost + cost_of_refutation
             }
         }
     }
-}
 
-/// All moments, in an order that agrees with the known edges.
-fn sorted(polygraph: &Polygraph, reach: Option<&Reach>) -> Vec<u32> {
-    let (graph, count) = (&polygraph.graph, polygraph.moments.len());
-    let added = reach.map_or(&[][..], |reach| &reach.added[..]);
-    let mut missing = vec![0_u32; count];
-    graph.edges.iter().for_each(|edge| missing[edge.to as usize] += 1);
-    for edge in added {
-        missing[edge.to as usize] += 1;
+    /// Reports that the history satisfies the level, with the commits in this order of all moments.
+    fn finish_with_order(&mut self, order: &[MomentId]) {
+        let moments = self.polygraph.moments;
+        let commits = order.iter().filter(|moment| moments.is_commit(**moment));
+        let order = commits.map(|commit| self.polygraph.txns[moments.txn(*commit)].id).collect();
+        self.finish(Solution::Holds(CommitOrder { order }));
     }
-    let mut order: Vec<u32> = (0..).take(count).filter(|at| missing[*at as usize] == 0).collect();
-    let mut at = 0;
-    while let Some(moment) = order.get(at).copied() {
-        at += 1;
-        let known = graph.edges[graph.out(moment)].iter().map(|edge| edge.to);
-        let added = reach
-            .into_iter()
-            .flat_map(|reach| reach.out(moment).map(|number| reach.added[number as usize].to));
-        for to in known.chain(added) {
-            missing[to as usize] -= 1;
-            if missing[to as usize] == 0 {
-                order.push(to);
-            }
-        }
+
+    fn finish(&mut self, solution: Solution<KeyId>) {
+        self.solution = Some(solution);
+        self.phase = Phase::Done;
     }
-    order
 }
