@@ -10,7 +10,7 @@ mod search;
 pub(crate) mod shortcut;
 mod verdict;
 
-pub(crate) use self::search::{Bits, Memo, Remembered};
+pub(crate) use self::search::{Insertion, Memo, SlotSet};
 pub use self::{
     linearizer::{Linearizer, OPEN_MAX, check},
     minimize::{Keep, Minimized, Minimizer},

@@ -1,3 +1,6 @@
+//! Shrinks a history that is not linearizable, by delta debugging: it removes ever smaller groups of
+//! operations, and keeps each removal after which a search still finds a violation.
+
 use alloc::{vec, vec::Vec};
 
 use super::{
@@ -7,6 +10,7 @@ use super::{
 };
 use crate::{
     history::{Event, History, NEVER, OpId, Operation, Outcome},
+    index::to_u32,
     spec::Nondeterministic,
 };
 
@@ -58,9 +62,8 @@ pub struct Minimized<O, R> {
 }
 
 impl Minimizer {
-    /// A single search gets at most this part of the remaining steps, so that a hard one does not use them
-    /// up.
-    const SHARE: u64 = 16;
+    /// A single search gets only the remaining steps divided by this, so that a hard one does not use them up.
+    const BUDGET_DIVISOR: u64 = 16;
 
     /// Shrinks a violation. `found` must come from a search of this history.
     pub fn minimize<S: Nondeterministic<Op: Clone, Ret: Clone>>(
@@ -69,45 +72,47 @@ impl Minimizer {
         history: &History<S::Op, S::Ret>,
         found: &Counterexample<S::Key, S::State>,
     ) -> Minimized<S::Op, S::Ret> {
-        let mut work = Work::new(self, spec, history, found);
+        let mut shrinker = Shrinker::new(self, spec, history, found);
+
         // Remove reads first, while all writes are still there. So each value that was read can be related to
         // its write.
-        work.reduce(Part::Readers);
-        let is_minimal = work.reduce(Part::All);
-        let (history, kept) = work.left();
-        let steps = self.steps_max - work.left;
+        shrinker.reduce(Scope::Reads);
+        let is_minimal = shrinker.reduce(Scope::All);
+
+        let (history, kept) = shrinker.remaining_history();
+        let steps = self.steps_max - shrinker.steps_left;
         Minimized { history, kept, is_minimal, steps }
     }
 }
 
-/// The part of an operation in a reduced history.
+/// The role of an operation in the shrunk history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fate {
+enum Role {
     Kept,
-    /// Removed. For [`Keep::Evidence`], it may have taken effect or not.
-    LeftOut,
-    /// Irrelevant, because it failed, was invoked too late, or has another key.
-    Gone,
+    /// It was removed. For [`Keep::Evidence`], it may have taken effect or not.
+    Removed,
+    /// It failed, was invoked too late, or has another key.
+    Irrelevant,
 }
 
-/// The operations to remove.
+/// The operations that a pass tries to remove.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Part {
-    Readers,
+enum Scope {
+    Reads,
     All,
 }
 
-struct Work<'a, S: Nondeterministic> {
+struct Shrinker<'a, S: Nondeterministic> {
     minimizer: &'a Minimizer,
     spec: &'a S,
     history: &'a History<S::Op, S::Ret>,
-    fates: Vec<Fate>,
-    /// The index of the unexplained return.
-    end: u32,
-    left: u64,
+    roles: Vec<Role>,
+    /// The position of the unexplained return among the events.
+    violation_time: u32,
+    steps_left: u64,
 }
 
-impl<'a, S: Nondeterministic<Op: Clone, Ret: Clone>> Work<'a, S> {
+impl<'a, S: Nondeterministic<Op: Clone, Ret: Clone>> Shrinker<'a, S> {
     /// Immediately removes operations on other keys (linearizability is local), and those invoked after the
     /// unexplained return. The returns of operations that were open then remain: they may be the reason why
     /// these operations explain nothing.
@@ -117,152 +122,172 @@ impl<'a, S: Nondeterministic<Op: Clone, Ret: Clone>> Work<'a, S> {
         history: &'a History<S::Op, S::Ret>,
         found: &Counterexample<S::Key, S::State>,
     ) -> Self {
-        let end = history.get(found.op).map_or(NEVER, |culprit| culprit.returned);
-        let fates = history.operations.iter().map(|operation| {
-            let matters = !matches!(operation.outcome, Outcome::Failed)
-                && operation.called < end
+        let violation_time = history.get(found.op).map_or(NEVER, |culprit| culprit.returned);
+        let roles = history.operations.iter().map(|operation| {
+            let is_relevant = !matches!(operation.outcome, Outcome::Failed)
+                && operation.called < violation_time
                 && spec.key(&operation.op) == found.key;
-            if matters { Fate::Kept } else { Fate::Gone }
+            if is_relevant { Role::Kept } else { Role::Irrelevant }
         });
-        Self { minimizer, spec, history, fates: fates.collect(), end, left: minimizer.steps_max }
-    }
-
-    fn kept(&self, part: Part) -> Vec<usize> {
-        let is_in = |at: &usize| {
-            let operation = &self.history.operations[*at];
-            self.fates[*at] == Fate::Kept
-                && (part == Part::All || self.spec.is_read_only(&operation.op, operation.ret()))
-        };
-        (0..self.fates.len()).filter(is_in).collect()
-    }
-
-    /// Removes ever smaller groups, and finally single operations until none can be removed. Returns whether
-    /// that is certain.
-    fn reduce(&mut self, part: Part) -> bool {
-        let mut size = self.kept(part).len().div_ceil(2).max(1);
-        loop {
-            let (mut is_changed, mut is_known) = (false, true);
-            for piece in self.kept(part).chunks(size) {
-                let found = self.is_violation_without(piece);
-                is_changed |= found == Some(true);
-                is_known &= found.is_some();
-            }
-            if size == 1 && (!is_changed || self.left == 0) {
-                return is_known && !is_changed;
-            }
-            size = size.div_ceil(2).min(self.kept(part).len().max(1));
+        Self {
+            minimizer,
+            spec,
+            history,
+            roles: roles.collect(),
+            violation_time,
+            steps_left: minimizer.steps_max,
         }
     }
 
-    /// Removes these operations if the rest is still a violation.
-    fn is_violation_without(&mut self, piece: &[usize]) -> Option<bool> {
-        self.mark(piece, Fate::LeftOut);
+    fn kept(&self, scope: Scope) -> Vec<usize> {
+        let is_selected = |index: &usize| {
+            let operation = &self.history.operations[*index];
+            self.roles[*index] == Role::Kept
+                && (scope == Scope::All || self.spec.is_read_only(&operation.op, operation.ret()))
+        };
+        (0..self.roles.len()).filter(is_selected).collect()
+    }
+
+    /// Removes ever smaller groups, and finally single operations until none can be removed. Returns `false`
+    /// if the budget did not suffice to show that.
+    fn reduce(&mut self, scope: Scope) -> bool {
+        let mut size = self.kept(scope).len().div_ceil(2).max(1);
+        loop {
+            let mut has_removed = false;
+            let mut is_conclusive = true;
+            for group in self.kept(scope).chunks(size) {
+                let found = self.try_removing(group);
+                has_removed |= found == Some(true);
+                is_conclusive &= found.is_some();
+            }
+
+            if size == 1 && (!has_removed || self.steps_left == 0) {
+                return is_conclusive && !has_removed;
+            }
+            size = size.div_ceil(2).min(self.kept(scope).len().max(1));
+        }
+    }
+
+    /// Removes these operations if the rest is still a violation. Returns whether it is, or `None` if the
+    /// search ran out of steps.
+    fn try_removing(&mut self, group: &[usize]) -> Option<bool> {
+        self.set_roles(group, Role::Removed);
         let found = self.is_violation();
         if found != Some(true) {
-            self.mark(piece, Fate::Kept);
+            self.set_roles(group, Role::Kept);
         }
         found
     }
 
-    fn mark(&mut self, piece: &[usize], fate: Fate) {
-        for at in piece {
-            self.fates[*at] = fate;
+    fn set_roles(&mut self, group: &[usize], role: Role) {
+        for index in group {
+            self.roles[*index] = role;
         }
     }
 
     fn is_violation(&mut self) -> Option<bool> {
         match self.minimizer.keep {
             Keep::Violation => {
-                let (history, _) = self.left();
+                let (history, _) = self.remaining_history();
                 self.search(self.spec, &history, |_| true)
             }
             Keep::Evidence => {
-                let (history, names) = self.assemble(|operation, fate| match fate {
-                    Fate::Kept => Some(Maybe { op: operation.op.clone(), is_certain: true }),
-                    Fate::LeftOut if !self.spec.is_read_only(&operation.op, operation.ret()) => {
-                        Some(Maybe { op: operation.op.clone(), is_certain: false })
+                let (history, original_ids) = self.assemble(|operation, role| match role {
+                    Role::Kept => Some(OptionalOp { op: operation.op.clone(), is_certain: true }),
+                    Role::Removed if !self.spec.is_read_only(&operation.op, operation.ret()) => {
+                        Some(OptionalOp { op: operation.op.clone(), is_certain: false })
                     }
-                    Fate::LeftOut | Fate::Gone => None,
+                    Role::Removed | Role::Irrelevant => None,
                 });
+
                 // A later return may be unexplained only because operations that were invoked too late are
-                // gone.
-                let end = self.end;
-                let whole = self.history;
+                // missing.
+                let violation_time = self.violation_time;
+                let original = self.history;
                 let is_early = |id: OpId| {
-                    let op = names.get(id.index()).and_then(|name| whole.get(*name));
-                    op.is_some_and(|op| op.returned <= end)
+                    let op = original_ids.get(id.index()).and_then(|original_id| original.get(*original_id));
+                    op.is_some_and(|op| op.returned <= violation_time)
                 };
-                self.search(&Evidence(self.spec), &history, is_early)
+                self.search(&WithOptionalOps(self.spec), &history, is_early)
             }
         }
     }
 
-    /// Whether there is a violation, and its unexplained return is one that counts.
+    /// Whether there is a violation, and its unexplained return `is_relevant`.
     fn search<M: Nondeterministic>(
         &mut self,
         spec: &M,
         history: &History<M::Op, M::Ret>,
-        counts: impl FnOnce(OpId) -> bool,
+        is_relevant: impl FnOnce(OpId) -> bool,
     ) -> Option<bool> {
-        if self.left == 0 {
+        if self.steps_left == 0 {
             return None;
         }
-        self.left = self.left.saturating_sub(history.operations.len() as u64);
+
+        self.steps_left = self.steps_left.saturating_sub(history.operations.len() as u64);
         let mut linearizer = Linearizer::new(spec, history, self.minimizer.options);
-        let verdict = linearizer.run(self.left.div_ceil(Minimizer::SHARE));
-        self.left = self.left.saturating_sub(linearizer.steps());
+        let verdict = linearizer.run(self.steps_left.div_ceil(Minimizer::BUDGET_DIVISOR));
+        self.steps_left = self.steps_left.saturating_sub(linearizer.steps());
+
         match verdict {
             Verdict::Ok(_) => Some(false),
-            Verdict::Violation(found) => Some(counts(found.op)),
+            Verdict::Violation(found) => Some(is_relevant(found.op)),
             Verdict::Unknown(_) => None,
         }
     }
 
     /// The remaining history.
-    fn left(&self) -> (History<S::Op, S::Ret>, Vec<OpId>) {
-        self.assemble(|operation, fate| (fate == Fate::Kept).then(|| operation.op.clone()))
+    fn remaining_history(&self) -> (History<S::Op, S::Ret>, Vec<OpId>) {
+        self.assemble(|operation, role| (role == Role::Kept).then(|| operation.op.clone()))
     }
 
-    /// Makes a history of the relevant operations, with their original numbers.
+    /// Builds a history of the operations for which `convert` returns one. Also returns their original ids.
     fn assemble<O>(
         &self,
-        keep: impl Fn(&Operation<S::Op, S::Ret>, Fate) -> Option<O>,
+        convert: impl Fn(&Operation<S::Op, S::Ret>, Role) -> Option<O>,
     ) -> (History<O, S::Ret>, Vec<OpId>) {
-        let mut names = vec![None; self.fates.len()];
-        let (mut operations, mut events, mut kept) = (Vec::new(), Vec::new(), Vec::new());
+        let mut operations = Vec::new();
+        let mut events = Vec::new();
+        let mut original_ids = Vec::new();
+        let mut new_ids = vec![None; self.roles.len()];
         for event in &self.history.events {
             match *event {
                 Event::Call(id) => {
-                    let Operation { process, outcome, .. } = &self.history.operations[id.index()];
-                    let Some(op) = keep(&self.history.operations[id.index()], self.fates[id.index()]) else {
-                        continue;
-                    };
-                    let name = OpId(u32::try_from(operations.len()).unwrap_or(NEVER));
-                    let (process, outcome) = (*process, outcome.clone());
-                    operations.push(Operation { process, op, outcome, called: 0, returned: NEVER });
-                    events.push(Event::Call(name));
-                    kept.push(id);
-                    names[id.index()] = Some(name);
+                    let original = &self.history.operations[id.index()];
+                    let Some(op) = convert(original, self.roles[id.index()]) else { continue };
+
+                    let new_id = OpId(to_u32(operations.len()));
+                    let outcome = original.outcome.clone();
+                    operations.push(Operation {
+                        process: original.process,
+                        op,
+                        outcome,
+                        called: 0,
+                        returned: NEVER,
+                    });
+                    events.push(Event::Call(new_id));
+                    original_ids.push(id);
+                    new_ids[id.index()] = Some(new_id);
                 }
-                Event::Return(id) => events.extend(names[id.index()].map(Event::Return)),
+                Event::Return(id) => events.extend(new_ids[id.index()].map(Event::Return)),
             }
         }
-        (History::assemble(operations, events), kept)
+        (History::assemble(operations, events), original_ids)
     }
 }
 
 /// An operation that took effect, or may have.
 #[derive(Clone)]
-struct Maybe<O> {
+struct OptionalOp<O> {
     op: O,
     is_certain: bool,
 }
 
 /// An object on which the uncertain operations may have no effect.
-struct Evidence<'a, S>(&'a S);
+struct WithOptionalOps<'a, S>(&'a S);
 
-impl<S: Nondeterministic> Nondeterministic for Evidence<'_, S> {
-    type Op = Maybe<S::Op>;
+impl<S: Nondeterministic> Nondeterministic for WithOptionalOps<'_, S> {
+    type Op = OptionalOp<S::Op>;
     type Ret = S::Ret;
     type State = S::State;
     type Key = S::Key;

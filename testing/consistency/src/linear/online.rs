@@ -1,9 +1,11 @@
-mod lane;
+//! Checks linearizability while a history is being recorded.
+
+mod key_checker;
 
 use alloc::{collections::BTreeMap, vec};
 use core::fmt;
 
-use self::lane::{Ending, Lane};
+use self::key_checker::{Completion, KeyChecker};
 use super::options::Options;
 use crate::{
     history::{Malformed, OpId, Processes, Refused},
@@ -39,7 +41,7 @@ pub struct Online<'a, S: Nondeterministic> {
     processes: Processes,
     /// The key of each open operation.
     open: BTreeMap<OpId, S::Key>,
-    lanes: BTreeMap<S::Key, Lane<S>>,
+    checkers: BTreeMap<S::Key, KeyChecker<S>>,
     /// How many operations were invoked.
     count: usize,
     standing: Standing,
@@ -59,7 +61,7 @@ impl<S: Nondeterministic<Op: Clone, Ret: Clone>> Clone for Online<'_, S> {
         Self {
             processes: self.processes.clone(),
             open: self.open.clone(),
-            lanes: self.lanes.clone(),
+            checkers: self.checkers.clone(),
             ..*self
         }
     }
@@ -77,7 +79,7 @@ impl<'a, S: Nondeterministic> Online<'a, S> {
             configurations_max: Self::CONFIGURATIONS_MAX,
             processes: Processes::default(),
             open: BTreeMap::new(),
-            lanes: BTreeMap::new(),
+            checkers: BTreeMap::new(),
             count: 0,
             standing: Standing::Linearizable,
         }
@@ -99,10 +101,12 @@ impl<'a, S: Nondeterministic> Online<'a, S> {
             Err(why) => return Err(Refused { payload: op, why }),
         };
         self.count += 1;
+
         let key = self.spec.key(&op);
         self.open.insert(id, key.clone());
-        let lane = self.lanes.entry(key).or_insert_with_key(|key| Lane::new(vec![self.spec.init(key)]));
-        lane.invoke(self.spec, id, op);
+        let checker =
+            self.checkers.entry(key).or_insert_with_key(|key| KeyChecker::new(vec![self.spec.init(key)]));
+        checker.invoke(self.spec, id, op);
         Ok(id)
     }
 
@@ -115,7 +119,7 @@ impl<'a, S: Nondeterministic> Online<'a, S> {
             Ok(id) => id,
             Err(why) => return Err(Refused { payload: ret, why }),
         };
-        self.end(id, Ending::Returned(ret));
+        self.complete(id, Completion::Returned(ret));
         Ok(id)
     }
 
@@ -125,7 +129,7 @@ impl<'a, S: Nondeterministic> Online<'a, S> {
     /// As [`HistoryBuilder::fail`](crate::HistoryBuilder::fail). The checker is then unchanged.
     pub fn fail(&mut self, process: u64) -> Result<OpId, Malformed> {
         let id = self.processes.end(process)?;
-        self.end(id, Ending::Failed);
+        self.complete(id, Completion::Failed);
         Ok(id)
     }
 
@@ -135,7 +139,7 @@ impl<'a, S: Nondeterministic> Online<'a, S> {
     /// As [`HistoryBuilder::info`](crate::HistoryBuilder::info). The checker is then unchanged.
     pub fn info(&mut self, process: u64) -> Result<OpId, Malformed> {
         let id = self.processes.crash(process)?;
-        self.end(id, Ending::Unknown);
+        self.complete(id, Completion::Unknown);
         Ok(id)
     }
 
@@ -144,10 +148,11 @@ impl<'a, S: Nondeterministic> Online<'a, S> {
         self.standing
     }
 
-    fn end(&mut self, id: OpId, ending: Ending<S::Ret>) {
-        let lane = self.open.remove(&id).and_then(|key| self.lanes.get_mut(&key));
-        let Some(lane) = lane else { return };
-        let standing = lane.end(self.spec, &self.options, self.configurations_max, id, ending);
+    fn complete(&mut self, id: OpId, completion: Completion<S::Ret>) {
+        let checker = self.open.remove(&id).and_then(|key| self.checkers.get_mut(&key));
+        let Some(checker) = checker else { return };
+        let standing = checker.complete(self.spec, &self.options, self.configurations_max, id, completion);
+
         self.standing = match (self.standing, standing) {
             (Standing::Violation { op }, _) | (_, Standing::Violation { op }) => Standing::Violation { op },
             (Standing::Unknown, _) | (_, Standing::Unknown) => Standing::Unknown,

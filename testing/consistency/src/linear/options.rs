@@ -1,3 +1,5 @@
+//! The options of the search, and the reductions that prune it.
+
 /// An optimization that prunes the search. All are on by default. They never change a verdict, so turn them
 /// off only for measurements and tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,341 +1,293 @@
-mod bits;
+//! The depth-first search for a linearization of one key's calls (Wing and Gong, JPDC 1993).
+//!
+//! The search goes from return to return, and linearizes calls as late as possible (Lowe, *Testing for
+//! linearizability*, 2017). If a returning call is already linearized, it goes on. Otherwise it must choose an
+//! open call to linearize next, and again, until it has chosen the returning one. If no choice is legal, it
+//! backtracks.
+//!
+//! All calls that have returned are linearized. So the position and the set of linearized *open* calls
+//! identify all linearized calls, and that set is small ([`slots`]). With the state of the object, they form a
+//! *configuration*, and the [`memo`] ensures that the search explores each configuration only once.
+
+mod bisection;
+mod events;
+mod furthest;
 mod layout;
+mod lookahead;
 mod memo;
-mod track;
+mod slots;
+mod subhistory;
 
 use alloc::vec::Vec;
 
-use self::layout::Candidate;
+use self::{
+    bisection::Round,
+    events::{CallId, ReturnId},
+    furthest::Furthest,
+    layout::Candidate,
+};
 pub(crate) use self::{
-    bits::Bits,
-    memo::{Memo, Remembered},
-    track::Track,
+    memo::{Insertion, Memo},
+    slots::SlotSet,
+    subhistory::Subhistory,
 };
 use super::{
     options::{Options, Reduction},
-    verdict::Configuration,
+    verdict::{Configuration, Counterexample},
 };
 use crate::{history::OpId, spec::Nondeterministic};
 
-/// The result of a search.
+/// The state of a search after some steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Status {
-    Going,
+    Searching,
+    /// There is a linearization.
     Found,
+    /// There is no linearization.
     Exhausted,
-    Full,
+    /// The search has exceeded a limit on memory.
+    OverLimit,
 }
 
-/// The depth-first search for one key.
-///
-/// The search goes from return to return, and tracks which open calls are already ordered. The position and
-/// that set identify all ordered calls. This *window key* is as long as the number of open calls, not as the
-/// history (Wing and Gong, JPDC 1993; Lowe, *Testing for linearizability*, 2017, for the memo and for
-/// ordering calls as late as possible). When a call returns that is not ordered yet, some sequence of open
-/// calls must be ordered, with this one at the end.
+/// The search for one key. Its slot sets have `N` words.
 pub(crate) struct Search<'a, S: Nondeterministic, const N: usize> {
-    track: Track<'a, S::Op, S::Ret>,
+    subhistory: Subhistory<'a, S::Op, S::Ret>,
     options: Options,
+    initial_state: S::State,
+    round: Round,
+    /// The current configuration while the search advances, and `None` while it chooses or backtracks.
+    current: Option<SearchState<S::State, N>>,
+    /// The linearized calls, in their order.
+    order: Vec<CallId>,
+    choice_points: Vec<ChoicePoint<S::State, N>>,
     memo: Memo<S::State, N>,
-    /// The current configuration, while the search goes forward.
-    here: Option<Here<S::State, N>>,
-    /// The returns at which there was a choice.
-    frames: Vec<Frame<S::State, N>>,
-    /// The ordered calls.
-    trail: Vec<u32>,
     furthest: Furthest<S::State, N>,
-    /// The initial state.
-    init: S::State,
-    hunt: Hunt,
-    /// A buffer for the states after a step.
-    next: Vec<S::State>,
+    /// A buffer for the states to which a call may lead.
+    next_states: Vec<S::State>,
 }
 
-struct Here<T, const N: usize> {
-    place: u32,
-    mask: Bits<N>,
+/// A configuration of the search.
+struct SearchState<T, const N: usize> {
+    /// The next return to pass.
+    position: ReturnId,
+    /// The open calls that are already linearized.
+    linearized: SlotSet<N>,
     state: T,
-    /// Whether an unseen call produced the state.
-    is_unseen: bool,
+    /// Whether the last chosen call was [unseen](Reduction::UnseenPending).
+    follows_unseen: bool,
 }
 
-/// A return that needs a choice, with the choices tried so far.
-struct Frame<T, const N: usize> {
-    place: u32,
-    returning: u32,
-    mask: Bits<N>,
-    state: T,
-    is_unseen: bool,
-    /// The next call to try, and which of the states after it.
-    candidate: u32,
-    branch: usize,
-    /// The length of the order at this return.
-    trail: usize,
-}
-
-/// First the search looks for an order of all calls. If there is none, it looks for the first unexplained
-/// return. Later returns could rule out states that explain everything before it, so this second search only
-/// looks at returns before the `horizon`.
-#[derive(Clone, Copy, Debug)]
-struct Hunt {
-    horizon: u32,
-    /// The return at which the search may end.
-    goal: u32,
-    /// Whether [looking ahead](Reduction::LookAhead) has skipped a configuration.
-    is_cut: bool,
-    /// Once it is known that no order explains all returns: a number of returns that some order explains, and
-    /// a number that none explains.
-    bounds: Option<(u32, u32)>,
-}
-
-impl Hunt {
-    const fn new() -> Self {
-        Self { horizon: u32::MAX, goal: u32::MAX, is_cut: false, bounds: None }
-    }
-
-    /// The next search for the first unexplained return; `None` if it has been found.
-    const fn narrowed(self, explained: u32, unexplained: u32) -> Option<Self> {
-        if self.bounds.is_some() && self.goal == u32::MAX {
-            return None;
-        }
-        let (horizon, goal) = if unexplained - explained > 1 {
-            let middle = explained + (unexplained - explained) / 2;
-            (middle, middle)
-        } else {
-            (explained, u32::MAX)
-        };
-        Some(Self { horizon, goal, is_cut: false, bounds: Some((explained, unexplained)) })
+impl<T, const N: usize> SearchState<T, N> {
+    const fn initial(state: T) -> Self {
+        Self { position: ReturnId(0), linearized: SlotSet::EMPTY, state, follows_unseen: false }
     }
 }
 
-/// The configurations at the latest return that was reached and needed a choice.
-struct Furthest<T, const N: usize> {
-    place: u32,
-    returning: u32,
-    seen: Vec<(Bits<N>, T)>,
-    order: Kept,
+/// A configuration whose returning call is not linearized, with the next choice to try there.
+struct ChoicePoint<T, const N: usize> {
+    from: SearchState<T, N>,
+    /// The length of the order in that configuration.
+    order_len: usize,
+    /// The index of the call among the [choices](layout::Layout::choices).
+    next_choice: usize,
+    /// The index of the state among those to which that call may lead.
+    next_outcome: usize,
 }
-
-impl<T, const N: usize> Default for Furthest<T, N> {
-    fn default() -> Self {
-        Self { place: 0, returning: 0, seen: Vec::new(), order: Kept::default() }
-    }
-}
-
-/// The order that led to the first configuration there. To copy it at each return would take quadratic time.
-/// So the common beginning stays in the trail, and only what the trail removes is copied.
-#[derive(Default)]
-struct Kept {
-    /// The length of the common beginning.
-    shared: usize,
-    /// The rest, in reverse order.
-    rest: Vec<u32>,
-}
-
-impl Kept {
-    fn begin(&mut self, trail: &[u32]) {
-        self.shared = trail.len();
-        self.rest.clear();
-    }
-
-    /// Copies what is lost when the trail is cut to this length.
-    fn take_over(&mut self, trail: &[u32], length: usize) {
-        if let Some(lost) = trail.get(length..self.shared) {
-            self.rest.extend(lost.iter().rev());
-            self.shared = length;
-        }
-    }
-}
-
-/// The largest number of configurations in a counterexample.
-const SHOWN_MAX: usize = crate::Counterexample::<(), ()>::SHOWN_MAX;
 
 impl<'a, S: Nondeterministic, const N: usize> Search<'a, S, N> {
-    pub(crate) fn new(mut track: Track<'a, S::Op, S::Ret>, init: S::State, options: Options) -> Self {
-        track.layout.place_pending(Bits::<N>::LEN);
-        let mut pending = Bits::NONE;
+    pub(crate) fn new(
+        spec: &S,
+        mut subhistory: Subhistory<'a, S::Op, S::Ret>,
+        initial_state: S::State,
+        options: Options,
+    ) -> Self {
+        subhistory.prepare_pending(spec, &options, SlotSet::<N>::CAPACITY);
+
+        let mut pending_slots = SlotSet::EMPTY;
         if options.reductions.has(Reduction::Domination) {
-            track.layout.pending().iter().for_each(|candidate| pending.set(candidate.slot));
+            for pending in &subhistory.layout.pending {
+                pending_slots.insert(pending.candidate.slot);
+            }
         }
+
         Self {
-            track,
+            round: Round::first(subhistory.layout.end()),
+            subhistory,
             options,
-            memo: Memo::new(pending, options),
-            here: Some(Here { place: 0, mask: Bits::NONE, state: init.clone(), is_unseen: false }),
-            frames: Vec::new(),
-            trail: Vec::new(),
-            furthest: Furthest::default(),
-            init,
-            hunt: Hunt::new(),
-            next: Vec::new(),
+            current: Some(SearchState::initial(initial_state.clone())),
+            initial_state,
+            order: Vec::new(),
+            choice_points: Vec::new(),
+            memo: Memo::new(pending_slots, options),
+            furthest: Furthest::new(),
+            next_states: Vec::new(),
         }
     }
 
-    /// Continues for at most this many steps, and returns how many are left.
+    /// Continues for at most this many steps. Also returns how many of them are left.
     pub(crate) fn run(&mut self, spec: &S, mut steps: u64) -> (Status, u64) {
         while steps > 0 {
             steps -= 1;
-            let status = if self.here.is_some() { self.go_on(spec) } else { self.choose(spec) };
-            let status = self.narrow(status);
-            if status != Status::Going {
-                return (status, steps);
+            let status = if self.current.is_some() { self.advance(spec) } else { self.choose(spec) };
+
+            let next_round = match status {
+                Status::Searching => continue,
+                Status::Found => self.round.after_success(self.subhistory.layout.end()),
+                Status::Exhausted => {
+                    self.round.after_failure(self.furthest.position, self.subhistory.layout.end())
+                }
+                Status::OverLimit => None,
+            };
+            match next_round {
+                Some(round) => self.restart(round),
+                None => return (status, steps),
             }
         }
-        (Status::Going, 0)
+        (Status::Searching, 0)
     }
 
-    /// After a search has ended, starts the next one for the unexplained return.
-    fn narrow(&mut self, status: Status) -> Status {
-        let reached = self.furthest.place;
-        let (explained, unexplained) = match (status, self.hunt.bounds) {
-            (Status::Going | Status::Full, _) | (Status::Found, None) => return status,
-            (Status::Exhausted, None) if !self.hunt.is_cut => return status,
-            (Status::Found, Some((_, unexplained))) => (self.hunt.goal, unexplained),
-            (Status::Exhausted, None) => (reached, self.track.layout.returns()),
-            (Status::Exhausted, Some((explained, unexplained))) => {
-                (explained.max(reached), unexplained.min(self.hunt.goal))
-            }
-        };
-        let Some(hunt) = self.hunt.narrowed(explained, unexplained) else { return status };
-        self.hunt = hunt;
+    fn restart(&mut self, round: Round) {
+        self.round = round;
+        self.current = Some(SearchState::initial(self.initial_state.clone()));
+        self.order.clear();
+        self.choice_points.clear();
         self.memo.clear();
-        self.here = Some(Here { place: 0, mask: Bits::NONE, state: self.init.clone(), is_unseen: false });
-        self.frames.clear();
-        self.trail.clear();
-        self.furthest = Furthest::default();
-        Status::Going
+        self.furthest = Furthest::new();
     }
 
-    /// Passes one return, or stops there if it needs a choice.
-    fn go_on(&mut self, spec: &S) -> Status {
-        let Some(here) = &mut self.here else { return Status::Going };
-        let returning = self.track.layout.returning(here.place).filter(|_| here.place != self.hunt.goal);
-        let Some(returning) = returning else { return Status::Found };
-        let slot = self.track.layout.slot(returning);
-        if !here.mask.has(slot) {
-            self.commit_reads(spec, returning);
+    /// Passes one return, or stops there if its call is not linearized.
+    fn advance(&mut self, spec: &S) -> Status {
+        let Some(current) = &mut self.current else { return Status::Searching };
+        if current.position == self.round.goal {
+            return Status::Found;
         }
-        let Some(here) = &mut self.here else { return Status::Going };
-        if here.mask.has(slot) {
-            here.mask.clear(slot);
-            here.place += 1;
-            return Status::Going;
-        }
-        self.stop(spec, returning)
-    }
 
-    /// Orders read-only calls that are legal now: see [`Reduction::ReadsAtOnce`].
-    fn commit_reads(&mut self, spec: &S, returning: u32) {
-        let Some(here) = &mut self.here else { return };
-        for Candidate { at, slot, .. } in self.track.layout.readers(returning) {
-            if here.mask.has(slot) {
-                continue;
-            }
-            self.next.clear();
-            self.track.step_all(spec, &here.state, at, &mut self.next);
-            if !self.next.is_empty() {
-                here.mask.set(slot);
-                self.trail.push(at);
+        let returning = self.subhistory.layout.returning_call(current.position);
+        if !current.linearized.contains(returning.slot) {
+            // Linearize the reads that are legal now: see `Reduction::ReadsAtOnce`.
+            for read in self.subhistory.layout.eager_reads(current.position) {
+                if current.linearized.contains(read.slot) {
+                    continue;
+                }
+                self.next_states.clear();
+                self.subhistory.step_all(spec, &current.state, read.call, &mut self.next_states);
+                if !self.next_states.is_empty() {
+                    current.linearized.insert(read.slot);
+                    self.order.push(read.call);
+                }
             }
         }
+
+        if !current.linearized.contains(returning.slot) {
+            return self.push_choice_point(spec);
+        }
+        current.linearized.remove(returning.slot);
+        current.position.0 += 1;
+        Status::Searching
     }
 
-    fn stop(&mut self, spec: &S, returning: u32) -> Status {
-        let Some(here) = self.here.take() else { return Status::Going };
-        let Here { place, mask, state, is_unseen } = here;
-        let is_taken = |slot| mask.has(slot);
-        if self.track.is_hopeless(spec, (returning, &is_taken, &state), self.hunt.horizon) {
-            self.hunt.is_cut = true;
-            return Status::Going;
+    /// Makes the current configuration a choice point, unless lookahead or the memo rules it out.
+    fn push_choice_point(&mut self, spec: &S) -> Status {
+        let Some(from) = self.current.take() else { return Status::Searching };
+
+        let is_linearized = |slot| from.linearized.contains(slot);
+        if self.subhistory.is_dead_end(spec, &from.state, from.position, &is_linearized, self.round.horizon) {
+            self.round.has_pruned = true;
+            return Status::Searching;
         }
-        match self.memo.insert(place, &mask, &state) {
-            Remembered::Full => return Status::Full,
-            Remembered::Known => return Status::Going,
-            Remembered::New => {}
+
+        match self.memo.insert(from.position.0, &from.linearized, &from.state) {
+            Insertion::Full => return Status::OverLimit,
+            Insertion::Visited => return Status::Searching,
+            Insertion::New => {}
         }
-        if place > self.furthest.place || self.furthest.seen.is_empty() {
-            self.furthest.seen.clear();
-            self.furthest.order.begin(&self.trail);
-            (self.furthest.place, self.furthest.returning) = (place, returning);
-        }
-        if place == self.furthest.place && self.furthest.seen.len() < SHOWN_MAX {
-            self.furthest.seen.push((mask, state.clone()));
-        }
-        let trail = self.trail.len();
-        self.frames.push(Frame { place, returning, mask, state, is_unseen, candidate: 0, branch: 0, trail });
-        Status::Going
+
+        self.furthest.record(from.position, &from.linearized, &from.state, &self.order);
+        self.choice_points.push(ChoicePoint {
+            from,
+            order_len: self.order.len(),
+            next_choice: 0,
+            next_outcome: 0,
+        });
+        Status::Searching
     }
 
-    /// Tries the next choice at the latest frame, or removes the frame.
+    /// Takes the next legal choice of the latest choice point, or removes that point if it has none.
     fn choose(&mut self, spec: &S) -> Status {
-        let Some(frame) = self.frames.last_mut() else { return Status::Exhausted };
-        let candidates = self.track.layout.candidates(frame.returning);
-        while let Some(candidate) = candidates.get(frame.candidate) {
-            let Candidate { at, slot, .. } = candidate;
-            if frame.mask.has(slot) || candidate.twin().is_some_and(|twin| !frame.mask.has(twin)) {
-                frame.candidate += 1;
+        let Some(point) = self.choice_points.last_mut() else { return Status::Exhausted };
+        let from = &point.from;
+        let layout = &self.subhistory.layout;
+
+        let choices = layout.choices(from.position);
+        while let Some((Candidate { call, slot }, prerequisite)) = choices.get(point.next_choice) {
+            let must_wait = prerequisite.is_some_and(|slot| !from.linearized.contains(slot));
+            if must_wait || from.linearized.contains(slot) {
+                point.next_choice += 1;
                 continue;
             }
-            self.next.clear();
-            self.track.step_all(spec, &frame.state, at, &mut self.next);
-            let states = self.next.len();
-            let branch = frame.branch;
-            frame.branch += 1;
-            if frame.branch >= states {
-                (frame.branch, frame.candidate) = (0, frame.candidate + 1);
+
+            self.next_states.clear();
+            self.subhistory.step_all(spec, &from.state, call, &mut self.next_states);
+            let outcome_count = self.next_states.len();
+            let outcome = point.next_outcome;
+            point.next_outcome += 1;
+            if point.next_outcome >= outcome_count {
+                point.next_choice += 1;
+                point.next_outcome = 0;
             }
-            if branch >= states {
+            if outcome >= outcome_count {
                 continue;
             }
-            let state = self.next.swap_remove(branch);
-            let is_unseen = self.track.layout.is_unseen(at);
-            let idles = self.track.layout.is_pending(at)
-                && (self.options.reductions.has(Reduction::IdlePending) && state == frame.state
-                    || is_unseen && frame.is_unseen);
-            if idles {
-                continue;
+
+            let state = self.next_states.swap_remove(outcome);
+            let is_unseen = layout.calls[call].is_unseen;
+            if layout.calls[call].is_pending {
+                let is_idle = self.options.reductions.has(Reduction::IdlePending) && state == from.state;
+                if is_idle || (is_unseen && from.follows_unseen) {
+                    continue;
+                }
             }
-            let mut mask = frame.mask;
-            mask.set(slot);
-            self.furthest.order.take_over(&self.trail, frame.trail);
-            self.trail.truncate(frame.trail);
-            self.trail.push(at);
-            self.here = Some(Here { place: frame.place, mask, state, is_unseen });
-            return Status::Going;
+
+            self.furthest.before_truncating(&self.order, point.order_len);
+            self.order.truncate(point.order_len);
+            self.order.push(call);
+
+            let mut linearized = from.linearized;
+            linearized.insert(slot);
+            self.current =
+                Some(SearchState { position: from.position, linearized, state, follows_unseen: is_unseen });
+            return Status::Searching;
         }
-        self.frames.pop();
-        Status::Going
+
+        self.choice_points.pop();
+        Status::Searching
     }
 
-    /// The order that was found.
-    pub(crate) fn order(&self) -> impl Iterator<Item = OpId> + '_ {
-        self.trail.iter().map(|at| self.track.layout.id(*at))
+    /// The linearization, after [`Status::Found`].
+    pub(crate) fn linearization(&self) -> Vec<OpId> {
+        self.order.iter().map(|call| self.op_id(*call)).collect()
     }
 
-    /// The call with the unexplained return, the configurations there, and the order that leads to the first
-    /// of them.
-    pub(crate) fn failure(&self) -> (OpId, Vec<Configuration<S::State>>, Vec<OpId>) {
-        (self.track.layout.id(self.furthest.returning), self.configurations(), self.furthest_order())
+    /// The violation, after [`Status::Exhausted`].
+    pub(crate) fn counterexample(&self, key: S::Key) -> Counterexample<S::Key, S::State> {
+        let layout = &self.subhistory.layout;
+        let returning = layout.returning_call(self.furthest.position);
+        let mut open: Vec<Candidate> =
+            layout.other_open_calls(self.furthest.position).chain([returning]).collect();
+        open.sort_unstable_by_key(|candidate| candidate.call);
+
+        let mut configurations = Vec::new();
+        for (linearized, state) in &self.furthest.configurations {
+            let unlinearized = open.iter().filter(|candidate| !linearized.contains(candidate.slot));
+            let waiting = unlinearized.map(|candidate| self.op_id(candidate.call)).collect();
+            configurations.push(Configuration { state: state.clone(), waiting });
+        }
+
+        let order = self.furthest.order(&self.order).map(|call| self.op_id(call)).collect();
+        Counterexample { key, op: self.op_id(returning.call), configurations, order }
     }
 
-    fn furthest_order(&self) -> Vec<OpId> {
-        let Kept { shared, rest } = &self.furthest.order;
-        let shared = self.trail.iter().take(*shared);
-        shared.chain(rest.iter().rev()).map(|at| self.track.layout.id(*at)).collect()
-    }
-
-    fn configurations(&self) -> Vec<Configuration<S::State>> {
-        let open = self.track.layout.open_at(self.furthest.returning);
-        let waiting = |mask: &Bits<N>| {
-            open.iter()
-                .filter(|at| !mask.has(self.track.layout.slot(**at)))
-                .map(|at| self.track.layout.id(*at))
-                .collect()
-        };
-        let shown = |(mask, state): &(Bits<N>, S::State)| Configuration {
-            state: state.clone(),
-            waiting: waiting(mask),
-        };
-        self.furthest.seen.iter().map(shown).collect()
+    fn op_id(&self, call: CallId) -> OpId {
+        self.subhistory.layout.calls[call].id
     }
 }

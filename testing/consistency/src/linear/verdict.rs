@@ -1,3 +1,5 @@
+//! The results of a search, and a check of a witness that does not depend on the search.
+
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use thiserror::Error;
@@ -141,7 +143,7 @@ impl Witness {
         history: &History<S::Op, S::Ret>,
     ) -> Result<(), Flaw> {
         let mut latest_call = 0;
-        self.explain(spec, history, |id, operation| {
+        self.replay(spec, history, |id, operation| {
             latest_call = latest_call.max(operation.called);
             if operation.returned < latest_call { Err(Flaw::RealTime { op: id }) } else { Ok(()) }
         })
@@ -158,42 +160,43 @@ impl Witness {
         history: &History<S::Op, S::Ret>,
     ) -> Result<(), Flaw> {
         let mut latest: BTreeMap<u64, OpId> = BTreeMap::new();
-        self.explain(spec, history, |id, operation| match latest.insert(operation.process, id) {
-            Some(before) if before > id => Err(Flaw::ProgramOrder { op: id }),
+        self.replay(spec, history, |id, operation| match latest.insert(operation.process, id) {
+            Some(previous) if previous > id => Err(Flaw::ProgramOrder { op: id }),
             Some(_) | None => Ok(()),
         })
     }
 
-    fn explain<S: Nondeterministic>(
+    /// Executes the operations in their order. `check_order` checks the position of each one.
+    fn replay<S: Nondeterministic>(
         &self,
         spec: &S,
         history: &History<S::Op, S::Ret>,
-        mut fits: impl FnMut(OpId, &Operation<S::Op, S::Ret>) -> Result<(), Flaw>,
+        mut check_order: impl FnMut(OpId, &Operation<S::Op, S::Ret>) -> Result<(), Flaw>,
     ) -> Result<(), Flaw> {
-        let mut seen = vec![false; history.operations.len()];
-        let mut keys: BTreeMap<S::Key, usize> = BTreeMap::new();
-        let mut states: Vec<Vec<S::State>> = Vec::new();
-        for id in self.order.iter().copied() {
-            let known =
-                history.get(id).filter(|op| !matches!(op.outcome, Outcome::Failed) && !seen[id.index()]);
-            let Some(operation) = known else { return Err(Flaw::Superfluous { op: id }) };
-            seen[id.index()] = true;
-            fits(id, operation)?;
-            let key = spec.key(&operation.op);
-            let at = *keys.entry(key.clone()).or_insert(states.len());
-            if at == states.len() {
-                states.push(vec![spec.init(&key)]);
+        let mut is_ordered = vec![false; history.operations.len()];
+        let mut states_by_key: BTreeMap<S::Key, Vec<S::State>> = BTreeMap::new();
+        for &id in &self.order {
+            let Some(operation) = history.get(id) else { return Err(Flaw::Superfluous { op: id }) };
+            if matches!(operation.outcome, Outcome::Failed) || is_ordered[id.index()] {
+                return Err(Flaw::Superfluous { op: id });
             }
-            states[at] = step_each(spec, &states[at], operation);
-            if states[at].is_empty() {
+            is_ordered[id.index()] = true;
+            check_order(id, operation)?;
+
+            let states =
+                states_by_key.entry(spec.key(&operation.op)).or_insert_with_key(|key| vec![spec.init(key)]);
+            *states = step_each(spec, states, operation);
+            if states.is_empty() {
                 return Err(Flaw::Illegal { op: id });
             }
         }
-        let missing = |(at, seen): (usize, &bool)| !seen && history.operations[at].returned != NEVER;
-        match seen.iter().enumerate().position(missing) {
-            Some(at) => Err(Flaw::Missing { op: OpId(u32::try_from(at).unwrap_or(NEVER)) }),
-            None => Ok(()),
+
+        for (id, operation) in (0..).map(OpId).zip(&history.operations) {
+            if operation.returned != NEVER && !is_ordered[id.index()] {
+                return Err(Flaw::Missing { op: id });
+            }
         }
+        Ok(())
     }
 }
 
@@ -203,15 +206,15 @@ pub(super) fn step_each<S: Nondeterministic>(
     states: &[S::State],
     operation: &Operation<S::Op, S::Ret>,
 ) -> Vec<S::State> {
-    let mut after: Vec<S::State> = Vec::new();
+    let mut next_states: Vec<S::State> = Vec::new();
     for state in states {
-        let from = after.len();
-        spec.step_all(state, &operation.op, operation.ret(), &mut after);
-        for at in (from..after.len()).rev() {
-            if after[..at].contains(&after[at]) {
-                after.swap_remove(at);
+        let first_new = next_states.len();
+        spec.step_all(state, &operation.op, operation.ret(), &mut next_states);
+        for index in (first_new..next_states.len()).rev() {
+            if next_states[..index].contains(&next_states[index]) {
+                next_states.swap_remove(index);
             }
         }
     }
-    after
+    next_states
 }

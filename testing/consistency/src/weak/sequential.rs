@@ -4,7 +4,7 @@ use core::fmt;
 use super::program::{Unsuitable, program_order};
 use crate::{
     history::{History, OpId},
-    linear::{Bits, Memo, Options, Reduction, Remembered, Unknown, Witness},
+    linear::{Insertion, Memo, Options, Reduction, SlotSet, Unknown, Witness},
     spec::Nondeterministic,
 };
 
@@ -135,7 +135,7 @@ impl<'a, S: Nondeterministic> Sequencer<'a, S> {
             missing,
             order: Vec::new(),
             frames: Vec::new(),
-            memo: Memo::new(Bits::NONE, options),
+            memo: Memo::new(SlotSet::EMPTY, options),
             stuck: Stuck::default(),
             steps: 0,
             verdict: None,
@@ -211,10 +211,10 @@ impl<'a, S: Nondeterministic> Sequencer<'a, S> {
         self.here.places[process] += 1;
         self.order.push(id);
         self.missing -= usize::from(self.history.get(id).is_some_and(|operation| operation.ret().is_some()));
-        match self.memo.insert(0, &Bits::NONE, &self.here) {
-            Remembered::New => self.open(Some((process, key, before))),
-            Remembered::Known => self.undo(process, key, before),
-            Remembered::Full => self.verdict = Some(SequentialVerdict::Unknown(Unknown::Memo)),
+        match self.memo.insert(0, &SlotSet::EMPTY, &self.here) {
+            Insertion::New => self.open(Some((process, key, before))),
+            Insertion::Visited => self.undo(process, key, before),
+            Insertion::Full => self.verdict = Some(SequentialVerdict::Unknown(Unknown::Memo)),
         }
     }
 

@@ -1,348 +1,248 @@
-//! Determines when each call is open, and assigns its slot. Nothing here depends on the object, so it is
-//! compiled only once.
+//! Precomputes which calls are open at each return, and assigns each call its [slot](super::slots). Nothing
+//! here depends on the specification, so it is compiled only once.
 //!
-//! Pending operations have slots of their own, because they are compared by inclusion, which would be wrong
-//! for a slot that a returned operation has used.
+//! A call that returns takes the lowest free slot, and releases it again. A pending call stays open forever,
+//! and takes a slot from the top. So no slot belongs to calls of both kinds. The [memo](super::memo) needs
+//! that, because it compares the sets of pending calls by inclusion, and the others by equality.
 
-use alloc::{vec, vec::Vec};
+use alloc::vec::Vec;
 use core::ops::Range;
 
+use super::{
+    events::{CallId, Event, ReturnId},
+    slots::{Slot, SlotAllocator},
+};
 use crate::{
-    history::{NEVER, OpId},
-    spec::Growth,
+    history::OpId,
+    index::{IndexVec, to_u32},
 };
 
-/// Marks a return in the list of events.
-const RETURN: u32 = 1 << 31;
-const ALONE: u16 = u16::MAX;
+/// What the search needs to know about a call, besides its operation and result.
+pub(super) struct PreparedCall {
+    pub(super) id: OpId,
+    pub(super) is_pending: bool,
+    /// Whether it is linearized as soon as it is legal: see
+    /// [`Reduction::ReadsAtOnce`](crate::Reduction::ReadsAtOnce).
+    pub(super) is_eager_read: bool,
+    /// Whether no call can observe its effect: see
+    /// [`Reduction::UnseenPending`](crate::Reduction::UnseenPending).
+    pub(super) is_unseen: bool,
+    /// [`Layout`] assigns this.
+    pub(super) slot: Slot,
+}
+
+/// An open call, which the search may linearize next.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Candidate {
+    pub(super) call: CallId,
+    pub(super) slot: Slot,
+}
+
+/// A call that never returns.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PendingCall {
+    pub(super) candidate: Candidate,
+    /// The slot of the previous pending call that is interchangeable with this one. To break the symmetry,
+    /// that call must be linearized first.
+    pub(super) previous_equal: Option<Slot>,
+}
+
+/// A return, with the other calls that are open at that time.
+#[derive(Clone, Debug)]
+struct Return {
+    call: CallId,
+    /// The eager reads, as a range of [`Layout::open_calls`].
+    eager_reads: Range<u32>,
+    /// The other calls that return later, as a range of [`Layout::open_calls`].
+    updates: Range<u32>,
+    /// How many pending calls were invoked before it.
+    pending_count: u32,
+}
 
 /// The calls of one key, prepared for the search.
-///
-/// Every open call has a slot. Calls that return take the lowest free one, and free it again. Pending calls
-/// keep theirs, which are counted from the top. So a slot never belongs to calls of both kinds.
-#[derive(Default)]
-pub(crate) struct Layout {
-    pub(super) calls: Vec<Laid>,
-    /// The calls that return, in the order of their returns.
-    returns: Vec<u32>,
-    /// For each call that returns: the other calls that are open then, ordered by their returns.
-    open: Vec<Candidate>,
-    /// The pending calls, ordered by invocation.
-    pending: Vec<Candidate>,
-    /// For each return: of the calls that are invoked later and [show](Growth::Shows) the state, the one that
-    /// returns first. Empty if there is none.
-    next_shows: Vec<u32>,
-    /// The calls that do [something other](Growth::Other) than add to the state, ordered by invocation.
-    others: Vec<u32>,
-    /// The number of slots.
-    pub(crate) slots: usize,
-}
-
-/// One call.
-pub(super) struct Laid {
-    pub(super) id: OpId,
-    /// Whether it only reads, and is ordered as soon as it is legal.
-    pub(super) is_read_only: bool,
-    pub(super) is_pending: bool,
-    /// See [`Reduction::UnseenPending`](crate::Reduction::UnseenPending).
-    pub(super) is_unseen: bool,
-    /// See [`Reduction::LookAhead`](crate::Reduction::LookAhead).
-    pub(super) growth: Growth,
-    slot: u16,
-    /// How many calls return before it, and how many of [`Layout::others`] are invoked before it returns.
-    pub(super) place: u32,
-    others_before: u32,
-    stop: Stop,
-}
-
-/// An open call, with what the search needs to know to skip it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Candidate {
-    pub(crate) at: u32,
-    pub(crate) slot: u16,
-    /// For exchangeable pending calls: the slot of the previous one.
-    twin: u16,
-}
-
-impl Candidate {
-    /// The previous one of several exchangeable calls.
-    pub(crate) fn twin(self) -> Option<u16> {
-        (self.twin != ALONE).then_some(self.twin)
-    }
-}
-
-/// The calls that may be ordered when a call returns: parts of `open` and of `pending`.
-#[derive(Clone, Copy, Debug, Default)]
-struct Stop {
-    readers: (u32, u32),
-    writers: (u32, u32),
-    pending: u32,
-}
-
-impl Laid {
-    pub(super) fn new(id: OpId, is_pending: bool) -> Self {
-        Self {
-            id,
-            is_read_only: false,
-            is_pending,
-            is_unseen: false,
-            growth: Growth::Other,
-            slot: 0,
-            place: NEVER,
-            others_before: 0,
-            stop: Stop::default(),
-        }
-    }
+pub(super) struct Layout {
+    pub(super) calls: IndexVec<CallId, PreparedCall>,
+    returns: IndexVec<ReturnId, Return>,
+    /// The lists of open calls of all returns. Each list is in the order in which its calls return.
+    open_calls: Vec<Candidate>,
+    /// The pending calls, in the order of their invocations.
+    pub(super) pending: Vec<PendingCall>,
+    /// How many slots the calls need.
+    pub(super) slot_count: usize,
 }
 
 impl Layout {
-    /// Prepares calls that begin and return at these positions. Returns `None` if too many are open at once.
-    pub(super) fn new(calls: Vec<Laid>, ends: &[(usize, Option<usize>)], slots_max: usize) -> Option<Self> {
-        let mut events: Vec<(usize, u32)> = Vec::with_capacity(ends.len() * 2);
-        for (at, (called, returned)) in (0..).zip(ends) {
-            events.push((*called, at));
-            events.extend(returned.map(|place| (place, at | RETURN)));
-        }
-        sort(&mut events);
-        let returns =
-            events.iter().filter(|(_, event)| event & RETURN != 0).map(|(_, event)| event & !RETURN);
-        let mut layout = Self { calls, returns: returns.collect(), ..Self::default() };
-        layout.lay(&events, slots_max)?;
-        layout.look_ahead(&events);
-        Some(layout)
-    }
-
-    /// Assigns the slots, and finds the calls that are open at every return.
-    fn lay(&mut self, events: &[(usize, u32)], slots_max: usize) -> Option<()> {
-        let mut places = vec![NEVER; self.calls.len()];
-        for (place, at) in (0..).zip(&self.returns) {
-            places[*at as usize] = place;
-        }
-        let mut free = Slots::default();
-        // The open calls that will return, sorted by their return. The next one is last.
-        let mut open: Vec<u32> = Vec::new();
-        for (_, event) in events {
-            let at = event & !RETURN;
-            if event & RETURN == 0 {
-                if places[at as usize] == NEVER {
-                    self.pending.push(Candidate { at, slot: 0, twin: ALONE });
-                } else {
-                    self.calls[at as usize].slot = free.take();
-                    // Keep the list sorted, with the next return at the end.
-                    let after = open.partition_point(|other| places[*other as usize] > places[at as usize]);
-                    open.insert(after, at);
-                }
-            } else {
-                open.pop();
-                free.give(self.calls[at as usize].slot);
-                let readers = self.push_open(&open, true)?;
-                let writers = self.push_open(&open, false)?;
-                let pending = u32::try_from(self.pending.len()).ok()?;
-                self.calls[at as usize].stop = Stop { readers, writers, pending };
+    /// Returns `None` if the calls need more than `slots_max` slots. The pending calls get theirs only in
+    /// [`assign_pending_slots`](Self::assign_pending_slots).
+    pub(super) fn new(
+        calls: IndexVec<CallId, PreparedCall>,
+        events: &[Event],
+        slots_max: usize,
+    ) -> Option<Self> {
+        let mut return_times = IndexVec::filled(0, calls.len());
+        for (time, event) in (0_u32..).zip(events) {
+            if let Event::Return(call) = event {
+                return_times[*call] = time;
             }
-            if free.count + self.pending.len() > slots_max {
+        }
+
+        let returns = IndexVec::with_capacity(calls.len());
+        let mut layout = Self { calls, returns, open_calls: Vec::new(), pending: Vec::new(), slot_count: 0 };
+        let mut slots = SlotAllocator::default();
+        // The open calls that will return. The one that returns next is last.
+        let mut open: Vec<CallId> = Vec::new();
+        for event in events {
+            match *event {
+                Event::Invoke(call) if layout.calls[call].is_pending => {
+                    layout
+                        .pending
+                        .push(PendingCall { candidate: layout.candidate(call), previous_equal: None });
+                }
+                Event::Invoke(call) => {
+                    layout.calls[call].slot = slots.allocate();
+                    let index = open.partition_point(|other| return_times[*other] > return_times[call]);
+                    open.insert(index, call);
+                }
+                Event::Return(call) => {
+                    open.pop();
+                    slots.release(layout.calls[call].slot);
+                    layout.add_return(call, &open)?;
+                }
+            }
+
+            layout.slot_count = slots.used_count + layout.pending.len();
+            if layout.slot_count > slots_max {
                 return None;
             }
         }
-        self.slots = free.count + self.pending.len();
+        Some(layout)
+    }
+
+    fn add_return(&mut self, call: CallId, open: &[CallId]) -> Option<()> {
+        let eager_reads = self.add_open_calls(open, |call| call.is_eager_read)?;
+        let updates = self.add_open_calls(open, |call| !call.is_eager_read)?;
+        self.returns.push(Return { call, eager_reads, updates, pending_count: to_u32(self.pending.len()) });
         Some(())
     }
 
-    fn push_open(&mut self, open: &[u32], readers: bool) -> Option<(u32, u32)> {
-        let from = u32::try_from(self.open.len()).ok()?;
-        let wanted = open.iter().rev().filter(|at| self.calls[**at as usize].is_read_only == readers);
-        let calls = &self.calls;
-        self.open.extend(wanted.map(|at| Candidate { at: *at, slot: calls[*at as usize].slot, twin: ALONE }));
-        Some((from, u32::try_from(self.open.len()).ok()?))
-    }
-
-    /// For every return, finds the next call that shows the state, and the calls that may come between.
-    fn look_ahead(&mut self, events: &[(usize, u32)]) {
-        let shows = |call: &Laid| call.growth == Growth::Shows && !call.is_pending;
-        if !self.calls.iter().any(shows) {
-            return;
-        }
-        let mut place = 0;
-        for (_, event) in events {
-            let at = event & !RETURN;
-            let call = &mut self.calls[at as usize];
-            if event & RETURN != 0 {
-                (call.place, call.others_before) = (place, number(self.others.len()));
-                place += 1;
-            } else if call.growth == Growth::Other {
-                self.others.push(at);
+    /// Appends a list to `open_calls`, and returns its range. Returns `None` if that needs more than 32 bits.
+    fn add_open_calls(
+        &mut self,
+        open: &[CallId],
+        is_wanted: impl Fn(&PreparedCall) -> bool,
+    ) -> Option<Range<u32>> {
+        let start = u32::try_from(self.open_calls.len()).ok()?;
+        for call in open.iter().rev() {
+            if is_wanted(&self.calls[*call]) {
+                self.open_calls.push(self.candidate(*call));
             }
         }
-        self.next_shows = vec![NEVER; self.returns.len()];
-        let (mut first, mut first_place) = (NEVER, NEVER);
-        for (_, event) in events.iter().rev() {
-            let at = event & !RETURN;
-            let call = &self.calls[at as usize];
-            if event & RETURN != 0 {
-                self.next_shows[call.place as usize] = first;
-            } else if shows(call) && call.place < first_place {
-                (first, first_place) = (at, call.place);
-            }
+        let end = u32::try_from(self.open_calls.len()).ok()?;
+        Some(start..end)
+    }
+
+    /// Gives the pending calls the highest of `capacity` slots.
+    pub(super) fn assign_pending_slots(&mut self, capacity: usize) {
+        for (index, pending) in self.pending.iter_mut().enumerate() {
+            let slot = Slot::new(capacity - 1 - index);
+            pending.candidate.slot = slot;
+            self.calls[pending.candidate.call].slot = slot;
         }
     }
 
-    /// The first call that shows the state and is invoked after this return. `None` if there is none.
-    pub(super) fn next_shows(&self, at: u32) -> Option<u32> {
-        self.next_shows.get(self.calls[at as usize].place as usize).copied()
-    }
-
-    /// The calls that do something other than add, and are invoked between these two returns.
-    pub(super) fn others_between(&self, at: u32, shown: u32) -> &[u32] {
-        let (from, to) = (&self.calls[at as usize], &self.calls[shown as usize]);
-        &self.others[from.others_before as usize..to.others_before as usize]
-    }
-
-    /// Assigns slots from the top to the pending calls, once the number of slots is known.
-    pub(super) fn place_pending(&mut self, slots: usize) {
-        let slot = |nth: usize| u16::try_from(slots - 1 - nth).unwrap_or(0);
-        for (nth, candidate) in self.pending.iter_mut().enumerate() {
-            candidate.slot = slot(nth);
-            candidate.twin = candidate.twin().map_or(ALONE, |nth| slot(nth.into()));
-            self.calls[candidate.at as usize].slot = candidate.slot;
-        }
-    }
-
-    /// Finds pending calls that can be exchanged. `is_same` compares two calls.
-    pub(super) fn find_twins(&mut self, is_same: &dyn Fn(u32, u32) -> bool) {
-        // The latest call of each kind.
-        let mut kinds: Vec<usize> = Vec::new();
-        for nth in 0..self.pending.len() {
-            let call = |nth: usize| self.pending[nth].at;
-            let Some(latest) = kinds.iter_mut().find(|other| is_same(call(**other), call(nth))) else {
-                kinds.push(nth);
-                continue;
+    /// Links each pending call to the previous one that is interchangeable with it. They must have their
+    /// slots.
+    pub(super) fn link_equal_pending(&mut self, are_equal: &dyn Fn(CallId, CallId) -> bool) {
+        // The latest call of each equivalence class.
+        let mut classes: Vec<Candidate> = Vec::new();
+        for pending in &mut self.pending {
+            let candidate = pending.candidate;
+            let is_unseen = self.calls[candidate.call].is_unseen;
+            let is_interchangeable = |other: CallId| {
+                (is_unseen && self.calls[other].is_unseen) || are_equal(other, candidate.call)
             };
-            let twin = core::mem::replace(latest, nth);
-            self.pending[nth].twin = u16::try_from(twin).unwrap_or(ALONE);
+
+            match classes.iter_mut().find(|latest| is_interchangeable(latest.call)) {
+                Some(latest) => {
+                    pending.previous_equal = Some(latest.slot);
+                    *latest = candidate;
+                }
+                None => classes.push(candidate),
+            }
         }
     }
 
-    /// The call with this index among all returns.
-    pub(crate) fn returning(&self, place: u32) -> Option<u32> {
-        self.returns.get(place as usize).copied()
+    /// The position after the last return.
+    pub(super) fn end(&self) -> ReturnId {
+        ReturnId(to_u32(self.returns.len()))
     }
 
-    /// The read-only calls that are open when this one returns, including itself.
-    pub(crate) fn readers(&self, at: u32) -> impl Iterator<Item = Candidate> + '_ {
-        let call = &self.calls[at as usize];
-        let itself = call.is_read_only.then_some(Candidate { at, slot: call.slot, twin: ALONE });
-        itself.into_iter().chain(self.open[range(call.stop.readers)].iter().copied())
+    /// The call that makes this return.
+    #[inline]
+    pub(super) fn returning_call(&self, position: ReturnId) -> Candidate {
+        self.candidate(self.returns[position].call)
     }
 
-    /// The calls to try when this one must return: first itself, then the others by their return, then
-    /// pending ones.
-    pub(crate) fn candidates(&self, at: u32) -> Candidates<'_> {
-        let call = &self.calls[at as usize];
-        let itself = (!call.is_read_only).then_some(Candidate { at, slot: call.slot, twin: ALONE });
-        let pending = &self.pending[..call.stop.pending as usize];
-        Candidates { itself, others: &self.open[range(call.stop.writers)], pending }
+    /// The eager reads that are open at a return, beginning with the returning call if it is one.
+    #[inline]
+    pub(super) fn eager_reads(&self, position: ReturnId) -> impl Iterator<Item = Candidate> {
+        let returning = self.returning_call(position);
+        let first = self.calls[returning.call].is_eager_read.then_some(returning);
+        first.into_iter().chain(self.open_calls_in(&self.returns[position].eager_reads).iter().copied())
     }
 
-    /// The other calls that are open when this one returns.
-    pub(super) fn others_open(&self, at: u32) -> impl Iterator<Item = Candidate> + Clone + '_ {
-        let Stop { readers, writers, pending } = self.calls[at as usize].stop;
-        let returning = self.open[range(readers)].iter().chain(&self.open[range(writers)]);
-        returning.chain(&self.pending[..pending as usize]).copied()
+    /// The calls among which the search must choose at a return.
+    #[inline]
+    pub(super) fn choices(&self, position: ReturnId) -> Choices<'_> {
+        let Return { call, updates, pending_count, .. } = &self.returns[position];
+        Choices {
+            returning: (!self.calls[*call].is_eager_read).then_some(self.candidate(*call)),
+            updates: self.open_calls_in(updates),
+            pending: &self.pending[..*pending_count as usize],
+        }
     }
 
-    /// All calls that are open when this one returns, including itself, ordered by invocation.
-    pub(crate) fn open_at(&self, at: u32) -> Vec<u32> {
-        let mut all: Vec<_> = self.others_open(at).map(|candidate| candidate.at).chain([at]).collect();
-        all.sort_unstable();
-        all
+    /// The calls that are open at a return, except the returning one.
+    pub(super) fn other_open_calls(&self, position: ReturnId) -> impl Iterator<Item = Candidate> + Clone {
+        let Return { eager_reads, updates, pending_count, .. } = &self.returns[position];
+        let returning_later = self.open_calls_in(&(eager_reads.start..updates.end)).iter().copied();
+        returning_later.chain(self.pending[..*pending_count as usize].iter().map(|pending| pending.candidate))
     }
 
-    /// The number of calls that return.
-    pub(crate) fn returns(&self) -> u32 {
-        number(self.returns.len())
+    #[inline]
+    fn candidate(&self, call: CallId) -> Candidate {
+        Candidate { call, slot: self.calls[call].slot }
     }
 
-    pub(crate) fn is_pending(&self, at: u32) -> bool {
-        self.calls[at as usize].is_pending
-    }
-
-    pub(crate) fn slot(&self, at: u32) -> u16 {
-        self.calls[at as usize].slot
-    }
-
-    pub(crate) fn is_unseen(&self, at: u32) -> bool {
-        self.calls[at as usize].is_unseen
-    }
-
-    pub(crate) fn id(&self, at: u32) -> OpId {
-        self.calls[at as usize].id
-    }
-
-    pub(crate) fn pending(&self) -> &[Candidate] {
-        &self.pending
+    #[inline]
+    fn open_calls_in(&self, range: &Range<u32>) -> &[Candidate] {
+        &self.open_calls[range.start as usize..range.end as usize]
     }
 }
 
-/// Sorts events by their positions, which are all different.
-fn sort(events: &mut [(usize, u32)]) {
-    const NONE: u32 = u32::MAX;
-    let places = events.iter().map(|(place, _)| *place);
-    let (Some(first), Some(last)) = (places.clone().min(), places.max()) else { return };
-    // With a single key, there are few gaps between the positions, so a table is faster.
-    if last - first >= events.len() * 4 {
-        return events.sort_unstable();
-    }
-    let mut row = vec![NONE; last - first + 1];
-    for (place, event) in events.iter() {
-        row[place - first] = *event;
-    }
-    let sorted = (first..).zip(row).filter(|(_, event)| *event != NONE);
-    for (end, next) in events.iter_mut().zip(sorted) {
-        *end = next;
-    }
-}
-
-/// The calls to try when one must return.
+/// The open calls at a return, without the eager reads, in the order in which the search tries them.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Candidates<'a> {
-    itself: Option<Candidate>,
-    others: &'a [Candidate],
-    pending: &'a [Candidate],
+pub(super) struct Choices<'a> {
+    returning: Option<Candidate>,
+    updates: &'a [Candidate],
+    pending: &'a [PendingCall],
 }
 
-impl Candidates<'_> {
-    pub(crate) fn get(&self, nth: u32) -> Option<Candidate> {
-        let nth = nth as usize;
-        let Some(nth) = nth.checked_sub(self.itself.is_some().into()) else { return self.itself };
-        self.others.get(nth).or_else(|| self.pending.get(nth - self.others.len())).copied()
-    }
-}
+impl Choices<'_> {
+    /// The choice at this index, and the slot of a call that must be linearized before it, if there is one.
+    #[inline]
+    pub(super) fn get(&self, mut index: usize) -> Option<(Candidate, Option<Slot>)> {
+        if let Some(returning) = self.returning {
+            if index == 0 {
+                return Some((returning, None));
+            }
+            index -= 1;
+        }
+        if let Some(update) = self.updates.get(index) {
+            return Some((*update, None));
+        }
 
-fn number(count: usize) -> u32 {
-    u32::try_from(count).unwrap_or(NEVER)
-}
-
-const fn range((from, to): (u32, u32)) -> Range<usize> {
-    from as usize..to as usize
-}
-
-/// The free slots. The lowest is last.
-#[derive(Default)]
-struct Slots {
-    free: Vec<u16>,
-    count: usize,
-}
-
-impl Slots {
-    fn take(&mut self) -> u16 {
-        self.free.pop().unwrap_or_else(|| {
-            self.count += 1;
-            u16::try_from(self.count - 1).unwrap_or(u16::MAX)
-        })
-    }
-
-    fn give(&mut self, slot: u16) {
-        let after = self.free.partition_point(|other| *other > slot);
-        self.free.insert(after, slot);
+        let pending = self.pending.get(index - self.updates.len())?;
+        Some((pending.candidate, pending.previous_equal))
     }
 }

@@ -1,133 +1,182 @@
+//! The cache of visited configurations (Lowe, *Testing for linearizability*, 2017).
+//!
+//! A configuration consists of a position, the open calls that are linearized, and the state. The memo stores
+//! a 128-bit fingerprint of all that, except for the pending calls. For each fingerprint, it lists the sets
+//! of linearized pending calls. A new configuration is *dominated* if one of these sets is a subset of its
+//! own: see [`Reduction::Domination`](crate::Reduction::Domination).
+
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher as _};
 
 use hashbrown::HashTable;
 use siphasher::sip128::{Hasher128 as _, SipHasher13};
 
-use super::bits::Bits;
-use crate::linear::Options;
+use super::slots::SlotSet;
+use crate::{
+    index::{Idx, IndexVec, index_type},
+    linear::Options,
+};
 
-/// The configurations that were tried: a position, the open calls that are ordered, and the state. For each
-/// of them, the memo stores which sets of pending calls were ordered.
+/// How many consecutive positions share a hash table.
+const POSITIONS_PER_TABLE: usize = 64;
+
+index_type! {
+    /// An [`Entry`]. The entries are numbered in the order of their insertion.
+    struct EntryId;
+}
+
+index_type! {
+    /// A [`PendingSet`].
+    struct PendingSetId;
+}
+
+/// Ends a list of pending sets. An `Option` would make each entry larger.
+const END_OF_LIST: PendingSetId = PendingSetId(u32::MAX);
+
 pub(crate) struct Memo<T, const N: usize> {
-    prints: Prints<N>,
-    /// In exact mode, the configurations behind the fingerprints.
-    keys: Option<Vec<(u32, Bits<N>, T)>>,
+    fingerprints: Fingerprints<N>,
+    /// In exact mode, this has what each fingerprint was computed from.
+    exact_keys: Option<IndexVec<EntryId, ExactKey<T, N>>>,
     options: Options,
 }
 
-/// The memo's answer about a configuration.
+struct ExactKey<T, const N: usize> {
+    position: u32,
+    returning_later: SlotSet<N>,
+    state: T,
+}
+
+/// The result of an insertion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Remembered {
+pub(crate) enum Insertion {
     New,
-    Known,
+    /// An earlier configuration is equal to this one, or dominates it.
+    Visited,
+    /// The configuration is new, but the memo has reached its limit.
     Full,
 }
 
 impl<T: Clone + Eq + Hash, const N: usize> Memo<T, N> {
-    /// Creates a memo that compares the pending calls in these slots by inclusion.
-    pub(crate) fn new(pending: Bits<N>, options: Options) -> Self {
-        let entries_max = options.memo_entries_max;
-        let prints = Prints { tables: Vec::new(), len: 0, sets: Vec::new(), pending, entries_max };
-        Self { prints, keys: options.exact.then(Vec::new), options }
-    }
-
-    /// Removes everything.
-    pub(crate) fn clear(&mut self) {
-        *self = Self::new(self.prints.pending, self.options);
-    }
-
-    /// Adds a configuration. Says whether an earlier one makes it superfluous.
-    pub(crate) fn insert(&mut self, place: u32, mask: &Bits<N>, state: &T) -> Remembered {
-        let rest = mask.without(&self.prints.pending);
-        let mut hasher = SipHasher13::new();
-        rest.hash(&mut hasher);
-        hasher.write_u32(place);
-        state.hash(&mut hasher);
-        let print = hasher.finish128();
-        let keys = self.keys.as_ref();
-        let is_same = |key: u32| {
-            let key = keys.map(|keys| &keys[key as usize]);
-            key.is_none_or(|key| key.0 == place && key.1 == rest && key.2 == *state)
+    /// Creates a memo that compares the calls in `pending_slots` by inclusion.
+    pub(crate) fn new(pending_slots: SlotSet<N>, options: Options) -> Self {
+        let fingerprints = Fingerprints {
+            tables: Vec::new(),
+            entry_count: 0,
+            entries_max: options.memo_entries_max,
+            pending_slots,
+            pending_sets: IndexVec::new(),
         };
-        let known = self.prints.len;
-        let remembered = self.prints.insert([print.h1, print.h2], place, mask, &is_same);
-        if let Some(keys) = self.keys.as_mut().filter(|_| self.prints.len > known) {
-            keys.push((place, rest, state.clone()));
+        Self { fingerprints, exact_keys: options.exact.then(IndexVec::new), options }
+    }
+
+    pub(crate) fn clear(&mut self) {
+        *self = Self::new(self.fingerprints.pending_slots, self.options);
+    }
+
+    pub(crate) fn insert(&mut self, position: u32, linearized: &SlotSet<N>, state: &T) -> Insertion {
+        let returning_later = linearized.difference(&self.fingerprints.pending_slots);
+        let mut hasher = SipHasher13::new();
+        returning_later.hash(&mut hasher);
+        hasher.write_u32(position);
+        state.hash(&mut hasher);
+        let hash = hasher.finish128();
+
+        let has_same_key = |entry: EntryId| {
+            let Some(keys) = &self.exact_keys else { return true };
+            let key = &keys[entry];
+            key.position == position && key.returning_later == returning_later && key.state == *state
+        };
+        let insertion = self.fingerprints.insert([hash.h1, hash.h2], position, linearized, &has_same_key);
+
+        if let Some(keys) = &mut self.exact_keys {
+            if keys.len() < self.fingerprints.entry_count {
+                keys.push(ExactKey { position, returning_later, state: state.clone() });
+            }
         }
-        remembered
+        insertion
     }
 }
 
-/// The fingerprints of configurations. They don't depend on the type of the state, so this is compiled only
-/// once.
-struct Prints<const N: usize> {
-    /// One table for every [`PLACES`] positions. The search goes back by few positions at a time, so it uses
-    /// tables that are still in the processor's caches.
+/// The part of the memo that does not depend on the type of the state, and is therefore compiled only once.
+struct Fingerprints<const N: usize> {
+    /// The search goes back by few positions at a time. With a table for each range of positions, it uses
+    /// memory that is still in the processor's caches.
     tables: Vec<HashTable<Entry>>,
-    /// The number of entries in all tables.
-    len: usize,
-    /// Linked lists of sets, each with the index of the next.
-    sets: Vec<(Bits<N>, u32)>,
-    /// The slots of pending calls that are compared by inclusion.
-    pending: Bits<N>,
+    entry_count: usize,
+    /// This limits both the entries and the pending sets.
     entries_max: usize,
+    pending_slots: SlotSet<N>,
+    pending_sets: IndexVec<PendingSetId, PendingSet<N>>,
 }
 
 struct Entry {
-    print: [u64; 2],
-    key: u32,
-    sets: u32,
+    fingerprint: [u64; 2],
+    id: EntryId,
+    /// The head of the list of its pending sets. The list is empty if there are no pending slots.
+    pending_sets: PendingSetId,
 }
 
-const NONE: u32 = u32::MAX;
-const PLACES: usize = 64;
+/// The pending calls that were linearized in a visited configuration.
+struct PendingSet<const N: usize> {
+    slots: SlotSet<N>,
+    next: PendingSetId,
+}
 
-impl<const N: usize> Prints<N> {
-    /// `is_same` compares the configuration with that of an entry, which is given by its number.
+impl<const N: usize> Fingerprints<N> {
+    /// `has_same_key` decides whether an entry with an equal fingerprint belongs to this configuration.
     fn insert(
         &mut self,
-        print: [u64; 2],
-        place: u32,
-        mask: &Bits<N>,
-        is_same: &dyn Fn(u32) -> bool,
-    ) -> Remembered {
-        let taken = mask.and(&self.pending);
-        let table = place as usize / PLACES;
-        if table >= self.tables.len() {
-            self.tables.resize_with(table + 1, HashTable::new);
+        fingerprint: [u64; 2],
+        position: u32,
+        linearized: &SlotSet<N>,
+        has_same_key: &dyn Fn(EntryId) -> bool,
+    ) -> Insertion {
+        let has_pending_slots = self.pending_slots != SlotSet::EMPTY;
+        let linearized_pending = linearized.intersection(&self.pending_slots);
+
+        let table_index = position as usize / POSITIONS_PER_TABLE;
+        if table_index >= self.tables.len() {
+            self.tables.resize_with(table_index + 1, HashTable::new);
         }
-        let is_same = |entry: &Entry| entry.print == print && is_same(entry.key);
-        if let Some(entry) = self.tables[table].find_mut(print[0], is_same) {
-            let mut next = entry.sets;
-            while let Some((set, after)) = self.sets.get(next as usize) {
-                if set.is_subset(&taken) {
-                    return Remembered::Known;
+        let table = &mut self.tables[table_index];
+
+        let is_match = |entry: &Entry| entry.fingerprint == fingerprint && has_same_key(entry.id);
+        if let Some(entry) = table.find_mut(fingerprint[0], is_match) {
+            if !has_pending_slots {
+                return Insertion::Visited;
+            }
+
+            let mut next = entry.pending_sets;
+            while let Some(visited) = self.pending_sets.get(next) {
+                if visited.slots.is_subset(&linearized_pending) {
+                    return Insertion::Visited;
                 }
-                next = *after;
+                next = visited.next;
             }
-            if self.pending == Bits::NONE {
-                return Remembered::Known;
+
+            if is_full(self.pending_sets.len(), self.entries_max) {
+                return Insertion::Full;
             }
-            let Some(at) = room(self.sets.len(), self.entries_max) else { return Remembered::Full };
-            self.sets.push((taken, entry.sets));
-            entry.sets = at;
-            return Remembered::New;
+            entry.pending_sets =
+                self.pending_sets.push(PendingSet { slots: linearized_pending, next: entry.pending_sets });
+            return Insertion::New;
         }
-        let Some(key) = room(self.len, self.entries_max) else { return Remembered::Full };
-        let mut sets = NONE;
-        if self.pending != Bits::NONE {
-            let Some(at) = room(self.sets.len(), self.entries_max) else { return Remembered::Full };
-            self.sets.push((taken, NONE));
-            sets = at;
+
+        if is_full(self.entry_count, self.entries_max) || is_full(self.pending_sets.len(), self.entries_max) {
+            return Insertion::Full;
         }
-        self.len += 1;
-        self.tables[table].insert_unique(print[0], Entry { print, key, sets }, |entry| entry.print[0]);
-        Remembered::New
+        let mut entry = Entry { fingerprint, id: EntryId::new(self.entry_count), pending_sets: END_OF_LIST };
+        if has_pending_slots {
+            entry.pending_sets =
+                self.pending_sets.push(PendingSet { slots: linearized_pending, next: END_OF_LIST });
+        }
+        table.insert_unique(fingerprint[0], entry, |entry| entry.fingerprint[0]);
+        self.entry_count += 1;
+        Insertion::New
     }
 }
 
-/// The index for a new entry, if the limit allows one.
-fn room(len: usize, entries_max: usize) -> Option<u32> {
-    u32::try_from(len).ok().filter(|at| *at != NONE && len < entries_max)
+/// Whether a table with `len` items has reached the limit, or has run out of 32-bit indexes.
+const fn is_full(len: usize, limit: usize) -> bool {
+    len >= limit || len >= u32::MAX as usize
 }
