@@ -1,3 +1,5 @@
+//! Prints operations and anomalies as sentences.
+
 use core::fmt::{Display, Formatter, Result};
 
 use super::{
@@ -12,10 +14,10 @@ impl<K: Display, V: Display> Display for ListOp<K, V> {
             Self::Append(key, value) => write!(f, "append {key} {value}"),
             Self::Read(key, values) => {
                 write!(f, "read {key} [")?;
-                values.iter().enumerate().try_for_each(|(nth, value)| {
-                    f.write_str(if nth == 0 { "" } else { " " })?;
-                    write!(f, "{value}")
-                })?;
+                for (index, value) in values.iter().enumerate() {
+                    let separator = if index == 0 { "" } else { " " };
+                    write!(f, "{separator}{value}")?;
+                }
                 f.write_str("]")
             }
         }
@@ -72,13 +74,14 @@ impl<K: Display, V: Display> Display for Finding<K, V> {
             }
             Evidence::Versions { key, versions } => {
                 write!(f, ": the versions of {key} form a cycle:")?;
-                versions.iter().chain(versions.first()).enumerate().try_for_each(|(nth, version)| {
-                    f.write_str(if nth == 0 { " " } else { ", " })?;
+                for (index, version) in versions.iter().chain(versions.first()).enumerate() {
+                    let separator = if index == 0 { " " } else { ", " };
                     match version {
-                        Some(value) => write!(f, "{value}"),
-                        None => f.write_str("the initial one"),
+                        Some(value) => write!(f, "{separator}{value}")?,
+                        None => write!(f, "{separator}the initial one")?,
                     }
-                })
+                }
+                Ok(())
             }
             Evidence::Cycle(steps) => steps.iter().try_for_each(|step| write!(f, "\n  {step}")),
         }

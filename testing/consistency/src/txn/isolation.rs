@@ -1,3 +1,5 @@
+//! The isolation levels that the solver checks.
+
 use core::fmt;
 
 /// An isolation level for which checking a history of registers is NP-complete: Biswas and Enea, *On the

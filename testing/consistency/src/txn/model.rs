@@ -1,3 +1,5 @@
+//! The consistency models for transactions, and the partial order of their strength.
+
 use core::fmt;
 
 /// A consistency model for transactions.
@@ -112,19 +114,19 @@ const TABLE: [(Model, &str, &[Model]); 21] = {
     ]
 };
 
-/// For each model, all weaker ones.
+/// For each model, itself and all weaker ones. This is the transitive closure of `TABLE`.
 const WEAKER: [Models; TABLE.len()] = {
     let mut weaker = [Models::NONE; TABLE.len()];
-    let mut at = 0;
-    while at < TABLE.len() {
-        let mut set = Models::NONE.with(TABLE[at].0);
-        let mut nth = 0;
-        while nth < TABLE[at].2.len() {
-            set = set.union(weaker[TABLE[at].2[nth] as usize]);
-            nth += 1;
+    let mut row = 0;
+    while row < TABLE.len() {
+        let mut set = Models::NONE.with(TABLE[row].0);
+        let mut column = 0;
+        while column < TABLE[row].2.len() {
+            set = set.union(weaker[TABLE[row].2[column] as usize]);
+            column += 1;
         }
-        weaker[at] = set;
-        at += 1;
+        weaker[row] = set;
+        row += 1;
     }
     weaker
 };

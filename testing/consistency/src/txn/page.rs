@@ -19,11 +19,12 @@ use crate::{
 const BODY: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
 
-/// The largest number of findings, the largest number of operations per transaction, and their largest
-/// length.
+/// How many findings a page shows.
 const FINDINGS_MAX: usize = 100;
+/// How many operations it shows of each transaction.
 const OPERATIONS_MAX: usize = 24;
-const OPERATION_MAX: usize = 60;
+/// How many characters it shows of each operation.
+const OPERATION_LEN_MAX: usize = 60;
 
 impl<K: Display + PartialEq, V: Display> Report<K, V> {
     /// Draws the findings as a self-contained HTML page that opens offline. `title` describes the history,
@@ -41,17 +42,19 @@ impl<K: Display + PartialEq, V: Display> Report<K, V> {
         let models: Vec<_> = self.weakest_violated().iter().map(Model::name).collect();
         let ruled_out =
             if models.is_empty() { String::new() } else { format!(" · not {}", models.join(", not ")) };
+
         let mut findings = Markup(String::new());
         for finding in self.findings.iter().take(FINDINGS_MAX) {
-            draw(finding, history, &whence, &mut findings);
+            draw_finding(finding, history, &whence, &mut findings);
         }
-        let more = self.findings.len().saturating_sub(FINDINGS_MAX);
-        if more > 0 {
-            findings.put(format_args!("<p>{more} more are not shown.</p>"));
+        let omitted = self.findings.len().saturating_sub(FINDINGS_MAX);
+        if omitted > 0 {
+            findings.put(format_args!("<p>{omitted} more are not shown.</p>"));
         }
         if self.is_truncated {
             findings.put(format_args!("<p>The search for cycles ended early: there may be more.</p>"));
         }
+
         let page = Page {
             title: &format!("{}: {}", shorten(title, TEXT_MAX), shorten(&headline, TEXT_MAX)),
             style: STYLE,
@@ -67,35 +70,38 @@ impl<K: Display + PartialEq, V: Display> Report<K, V> {
     }
 }
 
-fn draw<K: Display + PartialEq, V: Display, O: Display + OnKey<K>>(
+fn draw_finding<K: Display + PartialEq, V: Display, O: Display + OnKey<K>>(
     finding: &Finding<K, V>,
     history: &History<O>,
     whence: &impl Fn(TxnId) -> Option<String>,
     html: &mut Markup,
 ) {
     let text = format!("{finding}");
-    // The text before this is the name, which the heading shows.
-    let told = text
-        .split_once(": ")
-        .filter(|(name, _)| !name.contains('\n'))
-        .map_or_else(|| text.lines().skip(1).collect::<Vec<_>>(), |(_, told)| told.lines().collect());
+    // The heading shows the name of the anomaly, which ends at a colon or at the end of the first line.
+    let description: Vec<&str> = match text.split_once(": ") {
+        Some((name, rest)) if !name.contains('\n') => rest.lines().collect(),
+        _ => text.lines().skip(1).collect(),
+    };
     html.put(format_args!("<section><h2>{}</h2><ul>", escaped(&format!("{}", finding.anomaly))));
-    for line in told {
+    for line in description {
         html.put(format_args!("<li>{}</li>", escaped(line.trim())));
     }
     html.put(format_args!("</ul><div class=\"sheet\"><div class=\"row\">"));
+
     let steps = if let Evidence::Cycle(steps) = &finding.evidence { &steps[..] } else { &[] };
     let involved = involved(&finding.evidence);
-    for (nth, (txn, keys)) in involved.iter().enumerate() {
+    for (index, (txn, keys)) in involved.iter().enumerate() {
         if let Some(transaction) = history.get(*txn) {
-            card(*txn, transaction, keys, whence(*txn), html);
+            draw_transaction(*txn, transaction, keys, whence(*txn), html);
         }
-        if let Some(step) = steps.get(nth).filter(|_| nth + 1 < involved.len()) {
-            arrow("forth", step, html);
+        if index + 1 < steps.len() {
+            draw_arrow("forth", &steps[index], html);
         }
     }
     html.put(format_args!("</div>"));
-    steps.iter().skip(involved.len() - 1).for_each(|step| arrow("back", step, html));
+    for step in steps.iter().skip(involved.len() - 1) {
+        draw_arrow("back", step, html);
+    }
     html.put(format_args!("</div></section>"));
 }
 
@@ -103,12 +109,13 @@ fn draw<K: Display + PartialEq, V: Display, O: Display + OnKey<K>>(
 fn involved<K, V>(evidence: &Evidence<K, V>) -> Vec<(TxnId, Vec<&K>)> {
     match evidence {
         Evidence::Cycle(steps) => {
-            let before = steps.iter().cycle().skip(steps.len().saturating_sub(1));
-            let both = steps.iter().zip(before);
-            both.map(|(step, before)| {
-                (step.from, before.why.key().into_iter().chain(step.why.key()).collect())
-            })
-            .collect()
+            let previous = steps.iter().cycle().skip(steps.len().saturating_sub(1));
+            let with_previous = steps.iter().zip(previous);
+            with_previous
+                .map(|(step, previous)| {
+                    (step.from, previous.why.key().into_iter().chain(step.why.key()).collect())
+                })
+                .collect()
         }
         Evidence::Read { reader, key, writer, .. } => {
             writer.iter().chain([reader]).map(|txn| (*txn, vec![key])).collect()
@@ -120,8 +127,8 @@ fn involved<K, V>(evidence: &Evidence<K, V>) -> Vec<(TxnId, Vec<&K>)> {
     }
 }
 
-/// The operations of a transaction. Those on these keys are highlighted.
-fn card<K: PartialEq, O: Display + OnKey<K>>(
+/// Draws the operations of a transaction. Those on these keys are highlighted.
+fn draw_transaction<K: PartialEq, O: Display + OnKey<K>>(
     txn: TxnId,
     transaction: &Transaction<O>,
     keys: &[&K],
@@ -139,20 +146,21 @@ fn card<K: PartialEq, O: Display + OnKey<K>>(
         transaction.process,
         escaped(&whence)
     ));
+
     for op in transaction.ops.iter().take(OPERATIONS_MAX) {
         let class = if keys.contains(&op.key()) { "named" } else { "other" };
         let text = format!("{op}");
-        html.put(format_args!("<li class=\"{class}\">{}</li>", escaped(&shorten(&text, OPERATION_MAX))));
+        html.put(format_args!("<li class=\"{class}\">{}</li>", escaped(&shorten(&text, OPERATION_LEN_MAX))));
     }
-    let more = transaction.ops.len().saturating_sub(OPERATIONS_MAX);
-    if more > 0 {
-        html.put(format_args!("<li class=\"other\">… and {more} more</li>"));
+    let omitted = transaction.ops.len().saturating_sub(OPERATIONS_MAX);
+    if omitted > 0 {
+        html.put(format_args!("<li class=\"other\">… and {omitted} more</li>"));
     }
     html.put(format_args!("</ul></article>"));
 }
 
-fn arrow<K: Display, V: Display>(class: &str, step: &Step<K, V>, html: &mut Markup) {
-    let (kind, what) = match &step.why {
+fn draw_arrow<K: Display, V: Display>(class: &str, step: &Step<K, V>, html: &mut Markup) {
+    let (kind, label) = match &step.why {
         Dependency::Ww { key, after, .. } => ("ww", format!("{key}: {after}")),
         Dependency::Wr { key, value } => ("wr", format!("{key}: {value}")),
         Dependency::Rw { key, value } => ("rw", format!("{key}: {value}")),
@@ -162,6 +170,6 @@ fn arrow<K: Display, V: Display>(class: &str, step: &Step<K, V>, html: &mut Mark
     html.put(format_args!(
         "<div class=\"arrow {class} {kind}\" title=\"{}\"><b>{kind}</b><span>{}</span></div>",
         escaped(&format!("{step}")),
-        escaped(&shorten(&what, OPERATION_MAX))
+        escaped(&shorten(&label, OPERATION_LEN_MAX))
     ));
 }
