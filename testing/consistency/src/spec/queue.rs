@@ -11,8 +11,9 @@ use crate::format::{
     need::{optional, unknown},
 };
 use crate::linear::shortcut::{
-    contents::{self, Access, Span},
-    fifo, pool, spans,
+    Span,
+    container::{self, Access},
+    fifo, spans, unordered_queue,
 };
 
 /// A FIFO queue, initially empty.
@@ -85,7 +86,7 @@ impl<V: Clone + Ord + Hash> Spec for FifoQueue<V> {
     }
 
     fn decide(&self, (): &(), calls: &[Call<'_, QueueOp<V>, QueueRet<V>>]) -> Option<Decision> {
-        contents::judge(&accesses(calls)?, fifo::order)
+        container::decide(&accesses(calls)?, fifo::linearize)
     }
 }
 
@@ -166,7 +167,7 @@ impl<V: Clone + Ord + Hash> Nondeterministic for UnorderedQueue<V> {
     }
 
     fn decide(&self, (): &(), calls: &[Call<'_, QueueOp<V>, QueueRet<V>>]) -> Option<Decision> {
-        contents::judge(&accesses(calls)?, |contents| Some(pool::order(contents)))
+        container::decide(&accesses(calls)?, |contents| Some(unordered_queue::linearize(contents)))
     }
 }
 
@@ -183,7 +184,7 @@ fn less<V: Clone + Ord>(state: &BTreeMap<V, usize>, value: &V) -> Option<BTreeMa
 }
 
 /// The puts and takes of the calls; `None` if a result is not one of a queue.
-fn accesses<'a, V>(calls: &[Call<'a, QueueOp<V>, QueueRet<V>>]) -> Option<Vec<Span<'a, V>>> {
+fn accesses<'a, V>(calls: &[Call<'a, QueueOp<V>, QueueRet<V>>]) -> Option<Vec<Span<Access<'a, V>>>> {
     spans(calls, |op, ret| match (op, ret) {
         (QueueOp::Enqueue(value), None | Some(QueueRet::Enqueued)) => Some(Access::Put(value)),
         (QueueOp::Dequeue, Some(QueueRet::Dequeued(Some(value)))) => Some(Access::Take(value)),

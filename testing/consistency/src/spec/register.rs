@@ -67,7 +67,7 @@ impl<V: Clone + Ord + Hash> Spec for Register<V> {
     }
 
     fn decide(&self, (): &(), calls: &[Call<'_, RegisterOp<V>, RegisterRet<V>>]) -> Option<Decision> {
-        zones::judge(&self.initial, &spans(calls, |op, ret| access(op.written(), ret))?)
+        zones::decide(&self.initial, &spans(calls, |op, ret| access(op.written(), ret))?)
     }
 }
 
@@ -121,7 +121,7 @@ impl<K: Clone + Ord + Hash, V: Clone + Ord + Hash> Spec for Registers<K, V> {
     }
 
     fn decide(&self, _: &K, calls: &[Call<'_, Access<K, V>, RegisterRet<V>>]) -> Option<Decision> {
-        zones::judge(&self.initial, &spans(calls, |op, ret| access(op.written(), ret))?)
+        zones::decide(&self.initial, &spans(calls, |op, ret| access(op.written(), ret))?)
     }
 }
 

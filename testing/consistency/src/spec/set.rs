@@ -8,7 +8,7 @@ use crate::format::{
     need::{list, truth, unknown},
 };
 use crate::linear::shortcut::{
-    chain::{self, Access},
+    growing_set::{self, Access},
     spans,
 };
 
@@ -119,7 +119,7 @@ impl<V: Clone + Ord + Hash> Spec for Set<V> {
             (SetOp::Read | SetOp::Contains(_), None) => Some(Access::Nothing),
             (SetOp::Add(_) | SetOp::Remove(_) | SetOp::Contains(_) | SetOp::Read, _) => None,
         });
-        chain::judge(&accesses?)
+        growing_set::decide(&accesses?)
     }
 }
 

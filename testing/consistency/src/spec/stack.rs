@@ -8,8 +8,8 @@ use crate::format::{
     need::{optional, unknown},
 };
 use crate::linear::shortcut::{
-    contents::{self, Access},
-    nested, spans,
+    container::{self, Access},
+    spans, stack,
 };
 
 /// A LIFO stack, initially empty.
@@ -88,7 +88,7 @@ impl<V: Clone + Ord + Hash> Spec for Stack<V> {
             (StackOp::Pop, None) => Some(Access::Unknown),
             (StackOp::Push(_), Some(StackRet::Popped(_))) | (StackOp::Pop, Some(StackRet::Pushed)) => None,
         });
-        contents::judge(&accesses?, nested::order)
+        container::decide(&accesses?, stack::linearize)
     }
 }
 

@@ -14,115 +14,139 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::contents::{Contents, Instant, OPEN};
+use super::container::{Contents, Interval, OPEN};
 
 /// A value, or a take that found nothing.
 #[derive(Clone, Copy, Debug)]
 struct Item {
     put: Option<usize>,
-    put_span: (Instant, Instant),
+    put_interval: Interval,
     take: Option<usize>,
-    take_span: (Instant, Instant),
+    take_interval: Interval,
 }
 
 /// Values that are never taken count as taken after all others.
-const NEVER: (Instant, Instant) = (OPEN, OPEN);
+const NEVER: Interval = Interval { start: OPEN, end: OPEN };
 
-/// An order of the calls.
-pub(crate) fn order(contents: &Contents) -> Option<Vec<usize>> {
+/// Returns a linearization, if there is one.
+pub(crate) fn linearize(contents: &Contents) -> Option<Vec<usize>> {
     let items = items(contents);
-    let puts: Vec<_> = items.iter().map(|item| item.put_span).collect();
-    let takes: Vec<_> = items.iter().map(|item| item.take_span).collect();
-    let sorted = sort(&puts, &takes)?;
+    let queue_order = sort_topologically(&items)?;
+
+    // Each call takes effect as early as its interval and the earlier items allow. At the same instant, the
+    // calls have the order of their items, and a put precedes its take.
     let mut points = Vec::with_capacity(items.len() * 2);
-    let (mut put_at, mut take_at) = (0, 0);
-    for (nth, item) in sorted.into_iter().map(|at| items[at]).enumerate() {
-        put_at = item.put_span.0.max(put_at);
-        points.extend(item.put.map(|call| (put_at, nth, false, call)));
+    let mut put_instant = 0;
+    let mut take_instant = 0;
+    for (rank, item) in queue_order.into_iter().map(|index| items[index]).enumerate() {
+        put_instant = item.put_interval.start.max(put_instant);
+        if let Some(call) = item.put {
+            points.push((put_instant, rank, false, call));
+        }
         if let Some(call) = item.take {
-            take_at = item.take_span.0.max(take_at).max(put_at);
-            points.push((take_at, nth, true, call));
+            take_instant = item.take_interval.start.max(take_instant).max(put_instant);
+            points.push((take_instant, rank, true, call));
         }
     }
+
     points.sort_unstable();
     Some(points.into_iter().map(|(.., call)| call).collect())
 }
 
 fn items(contents: &Contents) -> Vec<Item> {
-    // An open take is optional. It takes its value, unless a value that stays was certainly put before.
-    let stays = contents.values.iter().filter(|value| value.take.is_none()).map(|value| value.put_to);
-    let first_to_stay = stays.min().unwrap_or(OPEN);
-    let value = |value: &super::contents::Value| {
-        // It must be taken before a value that is never taken, even if the take returns later.
-        let taken = value.take.filter(|take| take.to != OPEN || value.put_from < first_to_stay);
-        Item {
-            put: Some(value.put),
-            put_span: (value.put_from, value.put_to),
-            take: taken.map(|take| take.call),
-            take_span: taken.map_or(NEVER, |take| (take.from, take.to.min(OPEN - 1))),
-        }
-    };
-    let nothing = |(take, at): &(usize, Instant)| Item {
-        put: None,
-        put_span: (*at, *at),
-        take: Some(*take),
-        take_span: (*at, *at),
-    };
-    contents.values.iter().map(value).chain(contents.empty.iter().map(nothing)).collect()
+    // A value that is never taken blocks all values behind it.
+    let untaken = contents.values.iter().filter(|value| value.take.is_none());
+    let blocked_from = untaken.map(|value| value.put.end).min().unwrap_or(OPEN);
+
+    let mut items = Vec::with_capacity(contents.values.len() + contents.empty_takes.len());
+    for value in &contents.values {
+        // An open take is optional. It takes its value, unless that value is certainly blocked.
+        let take = value.take.filter(|take| take.end != OPEN || value.put.start < blocked_from);
+        items.push(Item {
+            put: Some(value.put.call),
+            put_interval: Interval { start: value.put.start, end: value.put.end },
+            take: take.map(|take| take.call),
+            // Even an open take ends before `NEVER`.
+            take_interval: take
+                .map_or(NEVER, |take| Interval { start: take.start, end: take.end.min(OPEN - 1) }),
+        });
+    }
+    for take in &contents.empty_takes {
+        let interval = Interval { start: take.instant, end: take.instant };
+        items.push(Item {
+            put: None,
+            put_interval: interval,
+            take: Some(take.call),
+            take_interval: interval,
+        });
+    }
+    items
 }
 
-/// Sorts the indexes of two lists of spans. No index comes after one whose span, in either list, begins after
-/// its own has ended.
-fn sort(puts: &[(Instant, Instant)], takes: &[(Instant, Instant)]) -> Option<Vec<usize>> {
+/// Sorts the indexes of the items so that the order respects the real-time order of the puts, and that of
+/// the takes. Returns `None` if the two contradict each other.
+fn sort_topologically(items: &[Item]) -> Option<Vec<usize>> {
+    let mut interval_orders = [
+        IntervalOrder::new(items.iter().map(|item| item.put_interval).collect()),
+        IntervalOrder::new(items.iter().map(|item| item.take_interval).collect()),
+    ];
+    // An item is ready when it is minimal in both orders.
+    let mut minimal_in = vec![0_u8; items.len()];
     let mut ready = Vec::new();
-    // How many of the two lists allow each value to be next.
-    let mut allowed = vec![0_u8; puts.len()];
-    let mut is_out = vec![false; puts.len()];
-    let mut fronts = [Front::new(puts), Front::new(takes)];
-    let mut order = Vec::with_capacity(puts.len());
-    while order.len() < puts.len() {
-        for front in &mut fronts {
-            front.advance(&is_out, |at| {
-                allowed[at] += 1;
-                if allowed[at] == 2 {
-                    ready.push(at);
+
+    let mut is_sorted = vec![false; items.len()];
+    let mut sorted = Vec::with_capacity(items.len());
+    while sorted.len() < items.len() {
+        for order in &mut interval_orders {
+            order.for_each_new_minimum(&is_sorted, |item| {
+                minimal_in[item] += 1;
+                if minimal_in[item] == 2 {
+                    ready.push(item);
                 }
             });
         }
+
         let next = ready.pop()?;
-        is_out[next] = true;
-        order.push(next);
+        is_sorted[next] = true;
+        sorted.push(next);
     }
-    Some(order)
+    Some(sorted)
 }
 
-/// Spans sorted by their beginning and by their end, with the positions reached so far.
-struct Front<'a> {
-    spans: &'a [(Instant, Instant)],
-    by_begin: Vec<usize>,
+/// The partial order in which an interval precedes those that start after its end.
+struct IntervalOrder {
+    intervals: Vec<Interval>,
+    by_start: Vec<usize>,
     by_end: Vec<usize>,
-    begun: usize,
-    ended: usize,
+    /// How many of `by_start` have been reported as minimal.
+    reported_count: usize,
+    /// How many of `by_end` are known to be removed.
+    removed_count: usize,
 }
 
-impl<'a> Front<'a> {
-    fn new(spans: &'a [(Instant, Instant)]) -> Self {
-        let (mut by_begin, mut by_end): (Vec<_>, Vec<_>) =
-            ((0..spans.len()).collect(), (0..spans.len()).collect());
-        by_begin.sort_unstable_by_key(|at| spans[*at].0);
-        by_end.sort_unstable_by_key(|at| spans[*at].1);
-        Self { spans, by_begin, by_end, begun: 0, ended: 0 }
+impl IntervalOrder {
+    fn new(intervals: Vec<Interval>) -> Self {
+        let mut by_start: Vec<usize> = (0..intervals.len()).collect();
+        let mut by_end = by_start.clone();
+        by_start.sort_unstable_by_key(|index| intervals[*index].start);
+        by_end.sort_unstable_by_key(|index| intervals[*index].end);
+        Self { intervals, by_start, by_end, reported_count: 0, removed_count: 0 }
     }
 
-    /// Reports the spans that begin before all other remaining ones have ended.
-    fn advance(&mut self, is_out: &[bool], mut allow: impl FnMut(usize)) {
-        while self.by_end.get(self.ended).is_some_and(|at| is_out[*at]) {
-            self.ended += 1;
+    /// Reports each interval once, as soon as no remaining interval precedes it.
+    fn for_each_new_minimum(&mut self, is_removed: &[bool], mut report: impl FnMut(usize)) {
+        while self.by_end.get(self.removed_count).is_some_and(|index| is_removed[*index]) {
+            self.removed_count += 1;
         }
-        let Some(end) = self.by_end.get(self.ended).map(|at| self.spans[*at].1) else { return };
-        while let Some(at) = self.by_begin.get(self.begun).copied().filter(|at| self.spans[*at].0 <= end) {
-            self.begun += 1;
-            allow(at);
+        let Some(first_to_end) = self.by_end.get(self.removed_count) else { return };
+        let earliest_end = self.intervals[*first_to_end].end;
+
+        while let Some(&index) = self.by_start.get(self.reported_count) {
+            if self.intervals[index].start > earliest_end {
+                break;
+            }
+            self.reported_count += 1;
+            report(index);
         }
     }
 }

@@ -6,8 +6,13 @@
 //! order is valid. So the calls are linearizable if and only if no call of a later group returns before one
 //! of an earlier group begins.
 
-use alloc::{collections::BTreeMap, collections::BTreeSet, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec,
+    vec::Vec,
+};
 
+use super::{Span, decide_by_prefixes};
 use crate::spec::Decision;
 
 /// The kind of a call.
@@ -19,78 +24,83 @@ pub(crate) enum Access<'a, V> {
     Nothing,
 }
 
-/// A call with the indexes of its beginning and return.
-type Span<'a, V> = (Access<'a, V>, usize, Option<usize>);
-
 /// Checks the calls, which are ordered by invocation. Returns `None` if a value is added twice.
-pub(crate) fn judge<V: Ord>(calls: &[Span<'_, V>]) -> Option<Decision> {
-    let mut adds: BTreeMap<&V, usize> = BTreeMap::new();
-    for (at, (access, ..)) in calls.iter().enumerate() {
-        if let Access::Add(value) = access {
-            if adds.insert(value, at).is_some() {
-                return None;
+pub(crate) fn decide<V: Ord>(calls: &[Span<Access<'_, V>>]) -> Option<Decision> {
+    let mut adds = BTreeMap::new();
+    let mut reads = Vec::new();
+    for (call, span) in calls.iter().enumerate() {
+        match span.access {
+            Access::Add(value) => {
+                if adds.insert(value, call).is_some() {
+                    return None;
+                }
             }
+            Access::Read(elements) if span.returned.is_some() => reads.push((call, elements)),
+            Access::Read(_) | Access::Nothing => {}
         }
     }
-    let mut reads: Vec<(usize, &BTreeSet<V>)> = Vec::new();
-    for (at, (access, _, returned)) in calls.iter().enumerate() {
-        if let (Access::Read(seen), Some(_)) = (access, returned) {
-            reads.push((at, seen));
-        }
-    }
-    reads.sort_by_key(|(_, seen)| seen.len());
-    let returns = calls.iter().enumerate().filter_map(|(at, call)| Some((call.2?, at)));
-    super::decide(returns, |until| order(calls, &adds, &reads, until))
+    reads.sort_by_key(|(_, elements)| elements.len());
+
+    decide_by_prefixes(calls, |until| linearize(calls, &adds, &reads, until))
 }
 
-/// Orders the calls up to this index.
-fn order<V: Ord>(
-    calls: &[Span<'_, V>],
+/// Linearizes the events up to `until`. `adds` has the call that adds each value. `reads` has the calls that
+/// read, with their results, sorted by size.
+fn linearize<V: Ord>(
+    calls: &[Span<Access<'_, V>>],
     adds: &BTreeMap<&V, usize>,
     reads: &[(usize, &BTreeSet<V>)],
     until: usize,
 ) -> Option<Vec<usize>> {
-    let returned = |at: usize| calls[at].2.filter(|place| *place <= until);
     let mut order = Vec::with_capacity(calls.len());
-    let mut is_seen = alloc::vec![false; calls.len()];
-    let nothing = BTreeSet::new();
-    let mut before = &nothing;
-    for (at, seen) in reads.iter().copied().filter(|(at, _)| returned(*at).is_some()) {
-        if !before.is_subset(seen) {
+    let mut is_observed = vec![false; calls.len()];
+    let mut previous_elements = &BTreeSet::new();
+    for &(read, elements) in reads {
+        if calls[read].returned_by(until).is_none() {
+            continue;
+        }
+        if !previous_elements.is_subset(elements) {
             return None;
         }
-        for value in seen.difference(before) {
-            let add = *adds.get(value).filter(|add| calls[**add].1 <= until)?;
-            is_seen[add] = true;
+
+        for value in elements.difference(previous_elements) {
+            let add = *adds.get(value)?;
+            if calls[add].invoked > until {
+                return None;
+            }
+            is_observed[add] = true;
             order.push(add);
         }
-        before = seen;
-        order.push(at);
+        order.push(read);
+        previous_elements = elements;
     }
-    let unseen =
-        |at: &usize| matches!(calls[*at].0, Access::Add(_)) && !is_seen[*at] && returned(*at).is_some();
-    order.extend((0..calls.len()).filter(unseen));
-    keep_time(calls, &mut order, returned).then_some(order)
+
+    for (call, span) in calls.iter().enumerate() {
+        if matches!(span.access, Access::Add(_)) && !is_observed[call] && span.returned_by(until).is_some() {
+            order.push(call);
+        }
+    }
+
+    let respects_real_time = sort_groups(calls, &mut order, until);
+    respects_real_time.then_some(order)
 }
 
-/// Sorts each group by invocation. Returns whether the groups respect real time.
-fn keep_time<V>(
-    calls: &[Span<'_, V>],
-    order: &mut [usize],
-    returned: impl Fn(usize) -> Option<usize>,
-) -> bool {
-    let same_group = |one: &usize, other: &usize| match (&calls[*one].0, &calls[*other].0) {
-        // Two reads follow one another only if there are no new elements between them.
-        (Access::Add(_), Access::Add(_)) | (Access::Read(_), Access::Read(_)) => true,
-        _ => false,
-    };
-    let mut latest_call = 0;
-    for group in order.chunk_by_mut(same_group) {
-        if group.iter().any(|at| returned(*at).is_some_and(|place| place < latest_call)) {
+/// Sorts each group by invocation. Returns whether the order of the groups respects real time.
+fn sort_groups<V>(calls: &[Span<Access<'_, V>>], order: &mut [usize], until: usize) -> bool {
+    // Two reads follow one another only if they return the same elements.
+    let is_add = |call: &usize| matches!(calls[*call].access, Access::Add(_));
+
+    let mut latest_invocation = 0;
+    for group in order.chunk_by_mut(|one, other| is_add(one) == is_add(other)) {
+        let mut returns = group.iter().filter_map(|call| calls[*call].returned_by(until));
+        if returns.any(|time| time < latest_invocation) {
             return false;
         }
+
         group.sort_unstable();
-        latest_call = group.iter().map(|at| calls[*at].1).max().unwrap_or(0).max(latest_call);
+        for call in group {
+            latest_invocation = latest_invocation.max(calls[*call].invoked);
+        }
     }
     true
 }

@@ -1,32 +1,39 @@
-//! Two trees over a fixed number of positions.
+//! Two segment trees over a fixed number of positions. Each is a complete binary tree in an array: the root is
+//! node 1, the children of node `n` are `2n` and `2n + 1`, and the second half of the array has the leaves.
 
 use alloc::{vec, vec::Vec};
+use core::ops::Range;
 
-/// Finds the largest value in a range in O(log n). All values are 0 at first.
-pub(crate) struct Tournament {
-    /// The second half has the leaves.
+/// Finds the highest score in a range in O(log n). A position without a score has the score 0.
+pub(super) struct MaxTree {
+    /// The highest score below each node, with its position.
     best: Vec<(u64, usize)>,
-    leaves: usize,
+    leaf_count: usize,
 }
 
-impl Tournament {
-    pub(crate) fn new(len: usize) -> Self {
-        let leaves = len.next_power_of_two();
-        Self { best: vec![(0, 0); leaves * 2], leaves }
+impl MaxTree {
+    pub(super) fn new(len: usize) -> Self {
+        let leaf_count = len.next_power_of_two();
+        Self { best: vec![(0, 0); leaf_count * 2], leaf_count }
     }
 
-    pub(crate) fn set(&mut self, at: usize, value: u64) {
-        let mut node = self.leaves + at;
-        self.best[node] = (value, at);
+    pub(super) fn set(&mut self, position: usize, score: u64) {
+        let mut node = self.leaf_count + position;
+        self.best[node] = (score, position);
         while node > 1 {
             node /= 2;
             self.best[node] = self.best[node * 2].max(self.best[node * 2 + 1]);
         }
     }
 
-    /// The largest value in this range with its position; `None` if all are 0.
-    pub(crate) fn best(&self, from: usize, to: usize) -> Option<(u64, usize)> {
-        let (mut from, mut to) = (self.leaves + from, self.leaves + to);
+    pub(super) fn clear(&mut self, position: usize) {
+        self.set(position, 0);
+    }
+
+    /// The highest score in a range with its position, or `None` if there is no score.
+    pub(super) fn max_in(&self, range: &Range<usize>) -> Option<(u64, usize)> {
+        let mut from = self.leaf_count + range.start;
+        let mut to = self.leaf_count + range.end;
         let mut best = (0, 0);
         while from < to {
             if from % 2 == 1 {
@@ -37,7 +44,8 @@ impl Tournament {
                 to -= 1;
                 best = best.max(self.best[to]);
             }
-            (from, to) = (from / 2, to / 2);
+            from /= 2;
+            to /= 2;
         }
         (best.0 > 0).then_some(best)
     }
@@ -45,30 +53,30 @@ impl Tournament {
 
 /// Counts how many spans cover each position. Finds the next position that is covered, or is not, in O(log
 /// n).
-pub(crate) struct Cover {
-    /// For each node: how many spans cover all of it, and the smallest and largest additional count in its
-    /// halves.
+pub(super) struct CoverageTree {
     nodes: Vec<Node>,
-    leaves: usize,
+    leaf_count: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Node {
+    /// How many spans are stored at this node. They cover its whole range.
     whole: i32,
-    least: i32,
-    most: i32,
+    /// The smallest and the largest count that the spans stored below this node give a position.
+    min_below: i32,
+    max_below: i32,
 }
 
-impl Cover {
-    pub(crate) fn new(len: usize) -> Self {
-        let leaves = len.next_power_of_two();
-        Self { nodes: vec![Node::default(); leaves * 2], leaves }
+impl CoverageTree {
+    pub(super) fn new(len: usize) -> Self {
+        let leaf_count = len.next_power_of_two();
+        Self { nodes: vec![Node::default(); leaf_count * 2], leaf_count }
     }
 
-    /// Adds spans to this range, or removes them.
-    pub(crate) fn add(&mut self, from: usize, to: usize, count: i32) {
-        let (mut left, mut right) = (self.leaves + from, self.leaves + to);
-        let (first, last) = (left, right - 1);
+    /// Adds `count` spans that cover this range. A negative count removes them.
+    pub(super) fn add(&mut self, range: &Range<usize>, count: i32) {
+        let mut left = self.leaf_count + range.start;
+        let mut right = self.leaf_count + range.end;
         while left < right {
             if left % 2 == 1 {
                 self.nodes[left].whole += count;
@@ -78,31 +86,43 @@ impl Cover {
                 right -= 1;
                 self.nodes[right].whole += count;
             }
-            (left, right) = (left / 2, right / 2);
+            left /= 2;
+            right /= 2;
         }
-        self.update(first);
-        self.update(last);
+
+        self.update_ancestors(self.leaf_count + range.start);
+        self.update_ancestors(self.leaf_count + range.end - 1);
     }
 
     /// Updates the nodes above this one.
-    fn update(&mut self, mut node: usize) {
+    fn update_ancestors(&mut self, mut node: usize) {
         while node > 1 {
             node /= 2;
-            let (left, right) = (self.nodes[node * 2], self.nodes[node * 2 + 1]);
-            self.nodes[node].least = (left.whole + left.least).min(right.whole + right.least);
-            self.nodes[node].most = (left.whole + left.most).max(right.whole + right.most);
+            let left = self.nodes[node * 2];
+            let right = self.nodes[node * 2 + 1];
+            self.nodes[node].min_below = (left.whole + left.min_below).min(right.whole + right.min_below);
+            self.nodes[node].max_below = (left.whole + left.max_below).max(right.whole + right.max_below);
         }
     }
 
+    pub(super) fn next_covered(&self, from: usize) -> Option<usize> {
+        self.next(from, true)
+    }
+
+    pub(super) fn next_uncovered(&self, from: usize) -> Option<usize> {
+        self.next(from, false)
+    }
+
     /// The first position from here on that is covered, or that is not.
-    pub(crate) fn first(&self, from: usize, covered: bool) -> Option<usize> {
-        if from >= self.leaves {
+    fn next(&self, from: usize, is_covered: bool) -> Option<usize> {
+        if from >= self.leaf_count {
             return None;
         }
+
         // Go up and to the right until there is such a position, then down to it.
-        let mut node = self.leaves + from;
-        let mut above: i32 = self.above(node);
-        while !self.has(node, above, covered) {
+        let mut node = self.leaf_count + from;
+        let mut above: i32 = self.count_above(node);
+        while !self.has_match(node, above, is_covered) {
             while node % 2 == 1 {
                 node /= 2;
                 above -= self.nodes[node].whole;
@@ -112,16 +132,19 @@ impl Cover {
             }
             node += 1;
         }
-        while node < self.leaves {
+
+        while node < self.leaf_count {
             above += self.nodes[node].whole;
             node *= 2;
-            node += usize::from(!self.has(node, above, covered));
+            if !self.has_match(node, above, is_covered) {
+                node += 1;
+            }
         }
-        Some(node - self.leaves)
+        Some(node - self.leaf_count)
     }
 
     /// How many spans cover the whole range of some node above this one.
-    fn above(&self, mut node: usize) -> i32 {
+    fn count_above(&self, mut node: usize) -> i32 {
         let mut count = 0;
         while node > 1 {
             node /= 2;
@@ -130,8 +153,9 @@ impl Cover {
         count
     }
 
-    fn has(&self, node: usize, above: i32, covered: bool) -> bool {
-        let Node { whole, least, most } = self.nodes[node];
-        if covered { above + whole + most > 0 } else { above + whole + least == 0 }
+    /// Whether a position below this node is covered, or is not. `above` is its [`count_above`](Self::count_above).
+    fn has_match(&self, node: usize, above: i32, is_covered: bool) -> bool {
+        let Node { whole, min_below, max_below } = self.nodes[node];
+        if is_covered { above + whole + max_below > 0 } else { above + whole + min_below == 0 }
     }
 }

@@ -5,18 +5,24 @@
 
 use alloc::vec::Vec;
 
-use super::contents::Contents;
+use super::container::Contents;
 
-/// An order of the calls.
-pub(crate) fn order(contents: &Contents) -> Vec<usize> {
-    let mut points = Vec::with_capacity(contents.values.len() * 2 + contents.empty.len());
+/// Returns a linearization. [`Contents`] has already ruled out all violations.
+pub(crate) fn linearize(contents: &Contents) -> Vec<usize> {
+    // The instant of each call, whether it must follow a put at the same instant, and the call.
+    let mut points = Vec::with_capacity(contents.values.len() * 2 + contents.empty_takes.len());
     for value in &contents.values {
-        // If the value need not stay, take it right after the put.
-        let put_at = value.take.map_or(value.put_to, |take| value.put_to.min(take.from));
-        points.push((put_at, false, value.put));
-        points.extend(value.take.map(|take| (take.from, true, take.call)));
+        if let Some(take) = value.take {
+            points.push((value.put.end.min(take.start), false, value.put.call));
+            points.push((take.start, true, take.call));
+        } else {
+            points.push((value.put.end, false, value.put.call));
+        }
     }
-    points.extend(contents.empty.iter().map(|(take, at)| (*at, false, *take)));
+    for take in &contents.empty_takes {
+        points.push((take.instant, false, take.call));
+    }
+
     points.sort_unstable();
     points.into_iter().map(|(.., call)| call).collect()
 }

@@ -2,13 +2,14 @@
 //! memories*, SIAM J. Comput. 1997, §4.
 //!
 //! The *cluster* of a value is its write with the reads that returned it. The zone of a cluster is between
-//! its first return and its last call. If the return comes first, the zone is *forward*: the register must
-//! have had the value all that time. If the call comes first, the zone is *backward*: a single moment is
+//! its first return and its last invocation. If the return comes first, the zone is *forward*: the register must
+//! have had the value all that time. If the invocation comes first, the zone is *backward*: a single moment is
 //! enough. The calls are linearizable if and only if no read precedes its write, no two forward zones
 //! overlap, and no backward zone is inside a forward one.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
+use super::{Span, decide_by_prefixes};
 use crate::spec::Decision;
 
 /// The kind of a call.
@@ -20,119 +21,128 @@ pub(crate) enum Access<'a, V> {
     Nothing,
 }
 
-/// A call with the indexes of its beginning and return.
-type Span<'a, V> = (Access<'a, V>, usize, Option<usize>);
+/// The index of the initial value's cluster.
+const INITIAL_CLUSTER: usize = 0;
+
+/// The initial value is written from time 0 to time 1, so all events are shifted by this much.
+const TIME_SHIFT: usize = 2;
+
+/// The return of a call that is still open.
+const OPEN: usize = usize::MAX;
 
 /// Checks the calls, which are ordered by invocation. Returns `None` if a value is written twice, or the
 /// initial value again.
-pub(crate) fn judge<V: Ord>(initial: &V, calls: &[Span<'_, V>]) -> Option<Decision> {
-    let values = number(initial, calls)?;
-    let returns = calls.iter().enumerate().filter_map(|(at, call)| Some((call.2?, at)));
-    super::decide(returns, |until| Zones::new(&values, calls, until).order())
+pub(crate) fn decide<V: Ord>(initial: &V, calls: &[Span<Access<'_, V>>]) -> Option<Decision> {
+    let cluster_of = assign_clusters(initial, calls)?;
+    decide_by_prefixes(calls, |until| linearize(clusters(calls, &cluster_of, until)))
 }
 
-/// The cluster of each call. Number 0 belongs to the initial value. Reads of a value that was never written
-/// have their own cluster.
-fn number<V: Ord>(initial: &V, calls: &[Span<'_, V>]) -> Option<Vec<usize>> {
-    let mut clusters: BTreeMap<&V, usize> = BTreeMap::new();
-    clusters.insert(initial, 0);
-    for (access, ..) in calls {
-        if let Access::Write(value) = access {
-            let next = clusters.len();
-            if clusters.insert(value, next).is_some() {
+/// The index of each call's cluster. A value that is read but never written has a cluster too.
+fn assign_clusters<V: Ord>(initial: &V, calls: &[Span<Access<'_, V>>]) -> Option<Vec<Option<usize>>> {
+    let mut clusters = BTreeMap::from([(initial, INITIAL_CLUSTER)]);
+    for span in calls {
+        if let Access::Write(value) = span.access {
+            if clusters.insert(value, clusters.len()).is_some() {
                 return None;
             }
         }
     }
-    let mut numbers = Vec::with_capacity(calls.len());
-    for (access, ..) in calls {
-        numbers.push(match access {
+
+    let mut cluster_of = Vec::with_capacity(calls.len());
+    for span in calls {
+        let next_cluster = clusters.len();
+        cluster_of.push(match span.access {
             Access::Write(value) | Access::Read(value) => {
-                let next = clusters.len();
-                *clusters.entry(value).or_insert(next)
+                Some(*clusters.entry(value).or_insert(next_cluster))
             }
-            Access::Nothing => usize::MAX,
+            Access::Nothing => None,
         });
     }
-    Some(numbers)
+    Some(cluster_of)
 }
 
-/// The cluster of a value.
+/// The calls of one value. Its times are shifted.
 #[derive(Clone, Debug)]
 struct Cluster {
-    /// The call that writes it, and where this call begins. The initial value has no such call, and begins
-    /// before all others.
+    /// The call that writes the value. The initial value has none.
     write: Option<usize>,
-    written: Option<usize>,
-    first_return: usize,
-    last_call: usize,
+    /// When the write was invoked. This is `None` if the value was not written.
+    write_invoked: Option<usize>,
     reads: Vec<usize>,
+    first_return: usize,
+    last_invocation: usize,
 }
 
-struct Zones(Vec<Cluster>);
-
-/// Indexes are increased by two, to leave space for the write of the initial value.
-const INITIAL_RETURN: usize = 1;
-const SHIFT: usize = 2;
-
-impl Zones {
-    /// The clusters of the calls up to this index, inclusive.
-    fn new<V>(values: &[usize], calls: &[Span<'_, V>], until: usize) -> Self {
-        let count = values.iter().filter(|value| **value != usize::MAX).max().map_or(1, |max| max + 1);
-        let none =
-            Cluster { write: None, written: None, first_return: usize::MAX, last_call: 0, reads: Vec::new() };
-        let mut clusters = vec![none; count];
-        (clusters[0].written, clusters[0].first_return) = (Some(0), INITIAL_RETURN);
-        for (at, ((access, called, returned), value)) in calls.iter().zip(values).enumerate() {
-            let (called, returned) = (called.saturating_add(SHIFT), returned.filter(|place| *place <= until));
-            let is_kept = called <= until.saturating_add(SHIFT) && *value != usize::MAX;
-            let is_read = matches!(access, Access::Read(_));
-            if !is_kept || is_read && returned.is_none() {
-                continue;
-            }
-            let cluster = &mut clusters[*value];
-            cluster.last_call = cluster.last_call.max(called);
-            cluster.first_return =
-                cluster.first_return.min(returned.map_or(usize::MAX, |place| place.saturating_add(SHIFT)));
-            if is_read {
-                cluster.reads.push(at);
-            } else {
-                (cluster.write, cluster.written) = (Some(at), Some(called));
-            }
-        }
-        Self(clusters)
+impl Cluster {
+    const fn is_forward(&self) -> bool {
+        self.first_return < self.last_invocation
     }
 
-    /// An order of the calls: clusters by the beginning of their zones, each with its write first.
-    fn order(self) -> Option<Vec<usize>> {
-        let mut zones: Vec<(usize, usize, bool, Cluster)> = Vec::with_capacity(self.0.len());
-        for cluster in self.0 {
-            let (from, to) = (cluster.first_return, cluster.last_call);
-            match cluster.written {
-                // A write without a return that was never read may have had no effect.
-                Some(_) if from == usize::MAX => {}
-                Some(written) if written < from => {
-                    zones.push((from.min(to), from.max(to), from < to, cluster));
-                }
-                None if cluster.reads.is_empty() => {}
-                Some(_) | None => return None,
-            }
-        }
-        zones.sort_unstable_by_key(|(from, ..)| *from);
-        // The end of the last forward zone.
-        let mut forward_end = 0;
-        for (from, to, is_forward, _) in &zones {
-            let clashes_until = if *is_forward { from } else { to };
-            if *clashes_until < forward_end {
-                return None;
-            }
-            if *is_forward {
-                // Zones that touch do not overlap, because there is a moment between any two events.
-                forward_end = *to;
-            }
-        }
-        let calls =
-            zones.into_iter().flat_map(|(.., cluster)| cluster.write.into_iter().chain(cluster.reads));
-        Some(calls.collect())
+    fn zone_start(&self) -> usize {
+        self.first_return.min(self.last_invocation)
     }
+}
+
+/// The clusters of the events up to and including `until`.
+fn clusters<V>(calls: &[Span<Access<'_, V>>], cluster_of: &[Option<usize>], until: usize) -> Vec<Cluster> {
+    let count = cluster_of.iter().flatten().max().map_or(1, |max| max + 1);
+    let empty = Cluster {
+        write: None,
+        write_invoked: None,
+        reads: Vec::new(),
+        first_return: OPEN,
+        last_invocation: 0,
+    };
+    let mut clusters = vec![empty; count];
+    clusters[INITIAL_CLUSTER].write_invoked = Some(0);
+    clusters[INITIAL_CLUSTER].first_return = 1;
+
+    for (call, (span, cluster)) in calls.iter().zip(cluster_of).enumerate() {
+        let Some(cluster) = *cluster else { continue };
+        let invoked = span.invoked.saturating_add(TIME_SHIFT);
+        let returned = span.returned_by(until).map_or(OPEN, |time| time.saturating_add(TIME_SHIFT));
+        let is_read = matches!(span.access, Access::Read(_));
+        if span.invoked > until || (is_read && returned == OPEN) {
+            continue;
+        }
+
+        let cluster = &mut clusters[cluster];
+        cluster.last_invocation = cluster.last_invocation.max(invoked);
+        cluster.first_return = cluster.first_return.min(returned);
+        if is_read {
+            cluster.reads.push(call);
+        } else {
+            cluster.write = Some(call);
+            cluster.write_invoked = Some(invoked);
+        }
+    }
+    clusters
+}
+
+/// Returns a linearization, if there is one. It has the clusters in the order in which their zones start,
+/// each with its write first.
+fn linearize(mut clusters: Vec<Cluster>) -> Option<Vec<usize>> {
+    // An open write that was never read may have had no effect.
+    clusters.retain(|cluster| cluster.first_return != OPEN);
+
+    let is_written_in_time =
+        |cluster: &Cluster| cluster.write_invoked.is_some_and(|invoked| invoked < cluster.first_return);
+    if !clusters.iter().all(is_written_in_time) {
+        return None;
+    }
+
+    clusters.sort_unstable_by_key(Cluster::zone_start);
+    let mut forward_zone_end = 0;
+    for cluster in &clusters {
+        // The first return is the start of a forward zone, and the end of a backward zone. Zones that touch do
+        // not overlap, because there is a moment between any two events.
+        if cluster.first_return < forward_zone_end {
+            return None;
+        }
+        if cluster.is_forward() {
+            forward_zone_end = cluster.last_invocation;
+        }
+    }
+
+    Some(clusters.into_iter().flat_map(|cluster| cluster.write.into_iter().chain(cluster.reads)).collect())
 }
