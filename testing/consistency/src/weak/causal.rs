@@ -1,8 +1,11 @@
+//! Checks causal consistency by looking for the *bad patterns* of Bouajjani et al. (POPL 2017, §5). A history
+//! satisfies a model if and only if it has none of that model's patterns.
+
 use alloc::{vec, vec::Vec};
 
 use super::{
-    accesses::{Kind, RegisterHistory, Writes},
-    clocks::Clocks,
+    accesses::{Kind, Node, ProcessWrites, RegisterHistory},
+    clocks::VectorClocks,
     graph::Graph,
     pattern::BadPattern,
 };
@@ -41,119 +44,132 @@ impl RegisterHistory {
         self.check_thin_air()?;
         match model {
             CausalModel::Pram => self.check_pram(),
-            CausalModel::Causal => self.check_co().map(drop),
+            CausalModel::Causal => self.check_causal_order().map(drop),
             CausalModel::CausalConvergent => {
-                let (_, conflicts) = self.check_co()?;
-                self.check_cf(conflicts)
+                let conflicts = self.check_causal_order()?;
+                self.check_conflict_order(conflicts)
             }
             CausalModel::CausalMemory => {
-                self.check_co()?;
-                self.check_hb()
+                self.check_causal_order()?;
+                self.check_causal_memory()
             }
         }
     }
 
     pub(super) fn check_thin_air(&self) -> Result<(), BadPattern> {
-        match self.ops.iter().find(|op| op.kind == Kind::ReadNothing) {
+        match self.ops.iter().find(|op| op.kind == Kind::ReadThinAir) {
             Some(op) => Err(BadPattern::ThinAirRead { read: op.id }),
             None => Ok(()),
         }
     }
 
     /// Computes the causal order (Bouajjani et al., §2.3).
-    fn causal_order(&self) -> Result<Clocks, BadPattern> {
-        let graph = Graph::new(self.ops.len(), &self.edges());
+    fn causal_order(&self) -> Result<VectorClocks, BadPattern> {
+        let graph = Graph::new(self.ops.len(), &self.causal_edges());
         let order = graph.sort().map_err(|cycle| BadPattern::CyclicCo { cycle: self.ids(&cycle) })?;
-        Ok(self.clocks(&graph, &order))
+        Ok(self.vector_clocks(&graph, &order))
     }
 
-    /// Computes what comes before each operation. `order` must agree with the graph.
-    pub(super) fn clocks(&self, graph: &Graph, order: &[u32]) -> Clocks {
-        let mut clocks = Clocks::new(self.ops.len(), self.processes.len());
-        for at in order.iter().copied() {
-            let op = self.op(at);
-            clocks.raise(at, op.process, op.place + 1);
-            for to in graph.after(at) {
-                clocks.join(at, *to);
+    /// Computes the transitive closure of a graph from its topological `order`.
+    pub(super) fn vector_clocks(&self, graph: &Graph, order: &[Node]) -> VectorClocks {
+        let mut clocks = VectorClocks::new(self.ops.len(), self.processes.len());
+        for &node in order {
+            let op = &self.ops[node];
+            clocks.raise(node, op.process, op.position + 1);
+            for successor in graph.successors(node) {
+                clocks.merge(node, *successor);
             }
         }
         clocks
     }
 
-    /// Checks CC (§5, table 3). Also returns the conflicts: pairs of writes of which the first is causally
-    /// before a read from the second.
+    /// Checks CC (§5, table 3). Returns the conflicts: pairs of writes of which the first is causally before a
+    /// read from the second.
     ///
     /// For each process, only its latest write before a read matters, because the earlier ones are before the
     /// latest. Along the reads of one process, this latest write only moves forward. So finding it takes
     /// linear time in the number of writes, once per process.
-    fn check_co(&self) -> Result<(Clocks, Vec<(u32, u32)>), BadPattern> {
+    fn check_causal_order(&self) -> Result<Vec<(Node, Node)>, BadPattern> {
         let clocks = self.causal_order()?;
         let mut conflicts = Vec::new();
-        let mut cursors: Vec<Vec<usize>> = self.writers.iter().map(|lists| vec![0; lists.len()]).collect();
-        for (_, range) in &self.processes {
-            for cursors in &mut cursors {
-                cursors.fill(0);
+
+        // For each key and writing process, how many of its writes precede the current read.
+        let mut visible_counts: Vec<Vec<usize>> =
+            self.writers.iter().map(|of_key| vec![0; of_key.len()]).collect();
+        for process in &self.processes {
+            for counts in &mut visible_counts {
+                counts.fill(0);
             }
-            for read in range.clone() {
-                let op = self.op(read);
-                if op.kind == Kind::Write {
-                    continue;
-                }
-                let lists = &self.writers[op.key as usize];
-                for (list, cursor) in lists.iter().zip(&mut cursors[op.key as usize]) {
-                    let before = clocks.of(read)[list.process as usize];
-                    while list.ops.get(*cursor).is_some_and(|write| self.op(*write).place < before) {
-                        *cursor += 1;
+
+            for read in process.ops().filter(|node| !self.is_write(*node)) {
+                let op = &self.ops[read];
+                let key = op.key as usize;
+                for (writes, visible_count) in self.writers[key].iter().zip(&mut visible_counts[key]) {
+                    let visible_len = clocks.get(read, writes.process);
+                    while writes
+                        .ops
+                        .get(*visible_count)
+                        .is_some_and(|write| self.ops[*write].position < visible_len)
+                    {
+                        *visible_count += 1;
                     }
-                    let Some(latest) = cursor.checked_sub(1).map(|at| list.ops[at]) else { continue };
-                    self.check_latest(&clocks, latest, read)?;
-                    if let Kind::ReadFrom(write) = op.kind {
-                        if latest != write {
-                            conflicts.push((latest, write));
+                    let Some(&latest) = writes.ops[..*visible_count].last() else { continue };
+
+                    self.check_visible_write(&clocks, latest, read)?;
+                    if let Kind::ReadFrom(source) = op.kind {
+                        if latest != source {
+                            conflicts.push((latest, source));
                         }
                     }
                 }
             }
         }
-        Ok((clocks, conflicts))
+        Ok(conflicts)
     }
 
-    /// Checks `latest`, which is causally before the read of the same key.
-    fn check_latest(&self, clocks: &Clocks, latest: u32, read: u32) -> Result<(), BadPattern> {
-        match self.op(read).kind {
+    /// Checks that a `write` that causally precedes a `read` of its key has not overwritten the value read.
+    fn check_visible_write(&self, clocks: &VectorClocks, write: Node, read: Node) -> Result<(), BadPattern> {
+        match self.ops[read].kind {
             Kind::ReadInitial => {
-                Err(BadPattern::WriteCoInitRead { write: self.id(latest), read: self.id(read) })
+                Err(BadPattern::WriteCoInitRead { write: self.id(write), read: self.id(read) })
             }
-            Kind::ReadFrom(write) if write != latest && self.is_before(clocks, write, latest) => {
+            Kind::ReadFrom(source) if source != write && self.precedes_or_is(clocks, source, write) => {
                 Err(BadPattern::WriteCoRead {
-                    overwritten: self.id(write),
-                    write: self.id(latest),
+                    overwritten: self.id(source),
+                    write: self.id(write),
                     read: self.id(read),
                 })
             }
-            Kind::ReadFrom(_) | Kind::ReadNothing | Kind::Write => Ok(()),
+            Kind::ReadFrom(_) | Kind::ReadThinAir | Kind::Write => Ok(()),
         }
     }
 
-    /// Whether `one` is before `other`, or equal to it.
-    pub(super) fn is_before(&self, clocks: &Clocks, one: u32, other: u32) -> bool {
-        let op = self.op(one);
-        clocks.of(other)[op.process as usize] > op.place
+    pub(super) fn precedes_or_is(&self, clocks: &VectorClocks, one: Node, other: Node) -> bool {
+        let op = &self.ops[one];
+        clocks.get(other, op.process) > op.position
     }
 
     /// Checks CCv: the causal order and the conflicts must not form a cycle (§5, table 3, `CyclicCF`).
-    fn check_cf(&self, mut conflicts: Vec<(u32, u32)>) -> Result<(), BadPattern> {
+    fn check_conflict_order(&self, mut conflicts: Vec<(Node, Node)>) -> Result<(), BadPattern> {
         conflicts.sort_unstable();
         conflicts.dedup();
-        conflicts.extend(self.edges());
-        let sorted = Graph::new(self.ops.len(), &conflicts).sort();
-        sorted.map(drop).map_err(|cycle| BadPattern::CyclicCf { cycle: self.ids(&cycle) })
+        conflicts.extend(self.causal_edges());
+
+        match Graph::new(self.ops.len(), &conflicts).sort() {
+            Ok(_) => Ok(()),
+            Err(cycle) => Err(BadPattern::CyclicCf { cycle: self.ids(&cycle) }),
+        }
     }
 
-    /// The latest of these writes that is in an operation's past.
-    pub(super) fn latest(&self, list: &Writes, clock: &[u32]) -> Option<u32> {
-        let before = clock[list.process as usize];
-        let count = list.ops.partition_point(|write| self.op(*write).place < before);
-        count.checked_sub(1).map(|at| list.ops[at])
+    /// The latest of these writes that precedes a read.
+    pub(super) fn latest_visible(
+        &self,
+        clocks: &VectorClocks,
+        writes: &ProcessWrites,
+        read: Node,
+    ) -> Option<Node> {
+        let visible_len = clocks.get(read, writes.process);
+        let visible_count = writes.ops.partition_point(|write| self.ops[*write].position < visible_len);
+        writes.ops[..visible_count].last().copied()
     }
 }

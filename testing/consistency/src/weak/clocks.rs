@@ -1,33 +1,46 @@
+//! Vector clocks, which represent a partial order of operations.
+//!
+//! Every order here contains the program order. So the predecessors of an operation are a prefix of each
+//! process, and one number per process describes them completely.
+
 use alloc::{vec, vec::Vec};
 
-/// For each operation, how many operations of each process come before it, including itself. Every relation
-/// here contains the order within each process. So these numbers describe completely what comes before.
-pub(crate) struct Clocks {
-    width: usize,
-    cells: Vec<u32>,
+use super::accesses::Node;
+use crate::index::Idx as _;
+
+/// For each operation, how many operations of each process precede it, including itself.
+pub(super) struct VectorClocks {
+    process_count: usize,
+    entries: Vec<u32>,
 }
 
-impl Clocks {
-    pub(crate) fn new(operations: usize, processes: usize) -> Self {
-        Self { width: processes, cells: vec![0; operations * processes] }
+impl VectorClocks {
+    pub(super) fn new(op_count: usize, process_count: usize) -> Self {
+        Self { process_count, entries: vec![0; op_count * process_count] }
     }
 
-    pub(crate) fn of(&self, op: u32) -> &[u32] {
-        let at = op as usize * self.width;
-        &self.cells[at..at + self.width]
+    fn offset(&self, op: Node) -> usize {
+        op.index() * self.process_count
     }
 
-    /// At least this many operations of the process come before it.
-    pub(crate) fn raise(&mut self, op: u32, process: u32, count: u32) {
-        let cell = &mut self.cells[op as usize * self.width + process as usize];
-        *cell = (*cell).max(count);
+    /// How many operations of a process precede this one.
+    pub(super) fn get(&self, op: Node, process: u32) -> u32 {
+        self.entries[self.offset(op) + process as usize]
     }
 
-    /// Everything that comes before `from` also comes before `to`.
-    pub(crate) fn join(&mut self, from: u32, to: u32) {
-        let (source, target) = (from as usize * self.width, to as usize * self.width);
-        for at in 0..self.width {
-            self.cells[target + at] = self.cells[target + at].max(self.cells[source + at]);
+    /// Records that at least `count` operations of a process precede this one.
+    pub(super) fn raise(&mut self, op: Node, process: u32, count: u32) {
+        let index = self.offset(op) + process as usize;
+        self.entries[index] = self.entries[index].max(count);
+    }
+
+    /// Records that everything that precedes `from` also precedes `to`.
+    pub(super) fn merge(&mut self, from: Node, to: Node) {
+        let source = self.offset(from);
+        let target = self.offset(to);
+        for process in 0..self.process_count {
+            self.entries[target + process] =
+                self.entries[target + process].max(self.entries[source + process]);
         }
     }
 }

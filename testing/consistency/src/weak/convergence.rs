@@ -1,3 +1,5 @@
+//! Checks that all processes read the same values after the last write.
+
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use thiserror::Error;
@@ -28,11 +30,18 @@ pub struct Convergence {
     pub unsettled: usize,
 }
 
-/// What is known about a key.
-struct Known<V> {
-    /// When the last write returned; `None` if it never did.
-    quiet: Option<usize>,
-    reads: BTreeMap<u64, (OpId, usize, V)>,
+/// What the check needs to know about one key.
+struct KeySummary<'a, V> {
+    /// When the last write returned, or `None` if some write never did.
+    quiescent_since: Option<usize>,
+    /// The last read of each process.
+    last_reads: BTreeMap<u64, Read<'a, V>>,
+}
+
+struct Read<'a, V> {
+    id: OpId,
+    invoked: usize,
+    value: &'a V,
 }
 
 /// Checks eventual convergence, as far as a finite history can show it (Vogels, *Eventually Consistent*, CACM
@@ -47,36 +56,40 @@ struct Known<V> {
 pub fn check_convergence<K: Ord, V: Eq>(
     history: &History<Access<K, V>, RegisterRet<V>>,
 ) -> Result<Convergence, Divergence> {
-    let mut keys: BTreeMap<&K, Known<&V>> = BTreeMap::new();
+    let mut keys: BTreeMap<&K, KeySummary<'_, V>> = BTreeMap::new();
     for (id, operation) in (0..).map(OpId).zip(history.operations()) {
         let (Access::Read(key) | Access::Write(key, _)) = &operation.op;
-        let known = keys.entry(key).or_insert_with(|| Known { quiet: Some(0), reads: BTreeMap::new() });
+        let summary = keys
+            .entry(key)
+            .or_insert_with(|| KeySummary { quiescent_since: Some(0), last_reads: BTreeMap::new() });
         match (&operation.op, &operation.outcome) {
             (Access::Write(..), Outcome::Returned(_) | Outcome::Unknown) => {
-                known.quiet = known.quiet.and_then(|quiet| Some(quiet.max(operation.returned()?)));
+                summary.quiescent_since =
+                    summary.quiescent_since.and_then(|since| Some(since.max(operation.returned()?)));
             }
-            (Access::Read(_), Outcome::Returned(RegisterRet::Value(seen))) => {
-                known.reads.insert(operation.process, (id, operation.called(), seen));
+            (Access::Read(_), Outcome::Returned(RegisterRet::Value(value))) => {
+                summary.last_reads.insert(operation.process, Read { id, invoked: operation.called(), value });
             }
             (Access::Write(..), Outcome::Failed) | (Access::Read(_), _) => {}
         }
     }
-    let mut found = Convergence::default();
-    for Known { quiet, reads } in keys.into_values() {
-        let Some(quiet) = quiet else {
-            found.unsettled += 1;
+
+    let mut convergence = Convergence::default();
+    for summary in keys.into_values() {
+        let Some(quiescent_since) = summary.quiescent_since else {
+            convergence.unsettled += 1;
             continue;
         };
-        let last: Vec<_> = reads.into_values().filter(|(_, called, _)| *called >= quiet).collect();
-        let [(one, _, value), rest @ ..] = last.as_slice() else {
-            found.unread += 1;
-            continue;
-        };
-        if let Some((other, ..)) = rest.iter().find(|(_, _, seen)| seen != value) {
-            return Err(Divergence { one: *one, other: *other });
+
+        let reads: Vec<_> =
+            summary.last_reads.into_values().filter(|read| read.invoked >= quiescent_since).collect();
+        if reads.len() < 2 {
+            convergence.unread += 1;
+        } else if let Some(other) = reads[1..].iter().find(|read| read.value != reads[0].value) {
+            return Err(Divergence { one: reads[0].id, other: other.id });
+        } else {
+            convergence.agreed += 1;
         }
-        let counted = if rest.is_empty() { &mut found.unread } else { &mut found.agreed };
-        *counted += 1;
     }
-    Ok(found)
+    Ok(convergence)
 }

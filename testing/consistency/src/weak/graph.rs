@@ -1,101 +1,124 @@
+//! A directed graph of operations, with a topological sort.
+
 use alloc::{collections::VecDeque, vec, vec::Vec};
 
-/// A directed graph. An edge means that one node must come before another.
-pub(crate) struct Graph {
+use super::accesses::Node;
+use crate::index::{Idx as _, IndexVec};
+
+/// A graph in compressed sparse row (CSR) form. An edge means that one node must precede another.
+pub(super) struct Graph {
+    /// The targets of all edges, grouped by their source.
+    targets: Vec<Node>,
+    /// The offset of each node's group in `targets`, followed by the number of edges.
     starts: Vec<u32>,
-    targets: Vec<u32>,
 }
 
-const NONE: u32 = u32::MAX;
-
 impl Graph {
-    pub(crate) fn new(nodes: usize, edges: &[(u32, u32)]) -> Self {
-        let mut starts = vec![0_u32; nodes + 1];
+    pub(super) fn new(node_count: usize, edges: &[(Node, Node)]) -> Self {
+        let mut starts = vec![0_u32; node_count + 1];
         for (from, _) in edges {
-            starts[*from as usize + 1] += 1;
+            starts[from.index() + 1] += 1;
         }
-        for at in 0..nodes {
-            starts[at + 1] += starts[at];
+        for node in 0..node_count {
+            starts[node + 1] += starts[node];
         }
-        let mut free = starts.clone();
-        let mut targets = vec![0; edges.len()];
+
+        let mut next_free = starts.clone();
+        let mut targets = vec![Node(0); edges.len()];
         for (from, to) in edges {
-            let at = &mut free[*from as usize];
-            targets[*at as usize] = *to;
-            *at += 1;
+            let offset = &mut next_free[from.index()];
+            targets[*offset as usize] = *to;
+            *offset += 1;
         }
-        Self { starts, targets }
+        Self { targets, starts }
     }
 
-    pub(crate) fn after(&self, node: u32) -> &[u32] {
-        let at = node as usize;
-        &self.targets[self.starts[at] as usize..self.starts[at + 1] as usize]
+    pub(super) fn successors(&self, node: Node) -> &[Node] {
+        &self.targets[self.starts[node.index()] as usize..self.starts[node.index() + 1] as usize]
     }
 
-    pub(crate) fn len(&self) -> usize {
+    fn node_count(&self) -> usize {
         self.starts.len() - 1
     }
 
-    /// Returns all nodes in an order that agrees with the edges, or else a short cycle.
-    pub(crate) fn sort(&self) -> Result<Vec<u32>, Vec<u32>> {
-        let mut missing = vec![0_u32; self.len()];
-        self.targets.iter().for_each(|to| missing[*to as usize] += 1);
-        let mut order: Vec<u32> = (0..).zip(&missing).filter(|(_, m)| **m == 0).map(|(at, _)| at).collect();
-        let mut at = 0;
-        while let Some(node) = order.get(at).copied() {
-            at += 1;
-            for to in self.after(node) {
-                missing[*to as usize] -= 1;
-                if missing[*to as usize] == 0 {
-                    order.push(*to);
+    /// Returns all nodes in topological order, or else a short cycle.
+    pub(super) fn sort(&self) -> Result<Vec<Node>, Vec<Node>> {
+        let mut in_degrees = IndexVec::filled(0, self.node_count());
+        for target in &self.targets {
+            in_degrees[*target] += 1;
+        }
+
+        let mut order: Vec<Node> = in_degrees.indexes().filter(|node| in_degrees[*node] == 0).collect();
+        let mut visited = 0;
+        while let Some(node) = order.get(visited).copied() {
+            visited += 1;
+            for &successor in self.successors(node) {
+                in_degrees[successor] -= 1;
+                if in_degrees[successor] == 0 {
+                    order.push(successor);
                 }
             }
         }
-        if order.len() == self.len() { Ok(order) } else { Err(self.cycle(&missing)) }
+
+        if order.len() < self.node_count() {
+            return Err(self.shortest_cycle(self.node_on_cycle(&in_degrees)));
+        }
+        Ok(order)
     }
 
-    /// Every node with a missing predecessor has one that is also missing a predecessor. So going back must
-    /// lead to a cycle.
-    fn cycle(&self, missing: &[u32]) -> Vec<u32> {
-        let is_left = |node: u32| missing[node as usize] > 0;
-        let mut before = vec![NONE; self.len()];
-        for from in (0..).zip(missing).filter(|(_, missing)| **missing > 0).map(|(from, _)| from) {
-            for to in self.after(from).iter().filter(|to| is_left(**to)) {
-                before[*to as usize] = from;
+    /// Each node that the sort has left over has a predecessor that is left over too. So a long enough walk
+    /// backwards ends on a cycle.
+    fn node_on_cycle(&self, in_degrees: &IndexVec<Node, u32>) -> Node {
+        let mut left_over = in_degrees.indexes().filter(|node| in_degrees[*node] > 0);
+        let mut predecessors = IndexVec::filled(Node(0), self.node_count());
+        for node in left_over.clone() {
+            for successor in self.successors(node) {
+                predecessors[*successor] = node;
             }
         }
-        let mut node = (0..).zip(&before).find(|(_, before)| **before != NONE).map_or(0, |(at, _)| at);
-        for _ in 0..self.len() {
-            node = before[node as usize];
+
+        let mut node = left_over.next().unwrap_or(Node(0));
+        for _ in 0..self.node_count() {
+            node = predecessors[node];
         }
-        self.shortest_cycle(node)
+        node
     }
 
-    fn shortest_cycle(&self, through: u32) -> Vec<u32> {
-        let mut before = vec![NONE; self.len()];
-        let mut work = VecDeque::from([through]);
-        while let Some(node) = work.pop_front() {
-            for after in self.after(node).iter().copied() {
-                if after == through {
-                    return Self::way(&before, through, node);
+    /// Finds a shortest cycle through a node by breadth-first search.
+    fn shortest_cycle(&self, start: Node) -> Vec<Node> {
+        let mut parents = IndexVec::filled(None, self.node_count());
+        let mut queue = VecDeque::from([start]);
+        while let Some(node) = queue.pop_front() {
+            for &successor in self.successors(node) {
+                if successor == start {
+                    let mut cycle: Vec<Node> =
+                        core::iter::successors(Some(node), |node| parents[*node]).collect();
+                    cycle.reverse();
+                    return cycle;
                 }
-                if before[after as usize] == NONE {
-                    before[after as usize] = node;
-                    work.push_back(after);
+                if parents[successor].is_none() {
+                    parents[successor] = Some(node);
+                    queue.push_back(successor);
                 }
             }
         }
         Vec::new()
     }
 
-    fn way(before: &[u32], from: u32, to: u32) -> Vec<u32> {
-        let mut way = vec![to];
-        let mut node = to;
-        while node != from {
-            node = before[node as usize];
-            way.push(node);
+    /// The nodes to which a path of at least one edge leads from `start`.
+    pub(super) fn reachable_from(&self, start: Node) -> Vec<Node> {
+        let mut is_reached = IndexVec::filled(false, self.node_count());
+        let mut reached = Vec::new();
+        let mut stack = vec![start];
+        while let Some(node) = stack.pop() {
+            for &successor in self.successors(node) {
+                if !is_reached[successor] {
+                    is_reached[successor] = true;
+                    reached.push(successor);
+                    stack.push(successor);
+                }
+            }
         }
-        way.reverse();
-        way
+        reached
     }
 }

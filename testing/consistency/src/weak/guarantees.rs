@@ -1,3 +1,5 @@
+//! The four session guarantees, and sets of them.
+
 /// A session guarantee (Terry, Demers, Petersen, Spreitzer, Theimer and Welch, *Session Guarantees for Weakly
 /// Consistent Replicated Data*, PDIS 1994, §3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,3 +1,5 @@
+//! The bad patterns, which explain why a history violates a causal model or a session guarantee.
+
 use alloc::vec::Vec;
 
 use thiserror::Error;

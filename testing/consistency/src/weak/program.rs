@@ -1,3 +1,5 @@
+//! The program order, which is the order of the operations within each process.
+
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use thiserror::Error;
@@ -47,14 +49,15 @@ pub(crate) fn program_order<O, R>(history: &History<O, R>) -> Result<Vec<Vec<OpI
         if matches!(operation.outcome, Outcome::Failed) {
             continue;
         }
-        let done = processes.entry(operation.process).or_default();
-        if let Some(first) = done.last().copied() {
+
+        let ids = processes.entry(operation.process).or_default();
+        if let Some(first) = ids.last().copied() {
             let returned = history.get(first).and_then(Operation::returned);
             if returned.is_none_or(|returned| returned > operation.called()) {
                 return Err(Unsuitable::Overlapping { process: operation.process, first, second: id });
             }
         }
-        done.push(id);
+        ids.push(id);
     }
     Ok(processes.into_values().collect())
 }

@@ -1,4 +1,7 @@
-use alloc::{collections::BTreeMap, vec::Vec};
+//! The depth-first search for a sequentially consistent order. Each step appends the next operation of some
+//! process, and a memo ensures that no configuration is explored twice.
+
+use alloc::{collections::BTreeMap, vec, vec::Vec};
 use core::fmt;
 
 use super::program::{Unsuitable, program_order};
@@ -61,35 +64,52 @@ pub struct Stuck {
 pub struct Sequencer<'a, S: Nondeterministic> {
     spec: &'a S,
     history: &'a History<S::Op, S::Ret>,
-    /// The operations of each process.
-    lanes: Vec<Vec<(OpId, usize)>>,
-    here: Here<S::State>,
+    /// The operations of each process, in their order.
+    programs: Vec<Vec<ProgramOp>>,
+    current: Configuration<S::State>,
     /// How many operations that returned are not in the order yet.
-    missing: usize,
+    unordered_count: usize,
     order: Vec<OpId>,
     frames: Vec<Frame<S::State>>,
-    memo: Memo<Here<S::State>, 1>,
+    memo: Memo<Configuration<S::State>, 1>,
     stuck: Stuck,
     steps: u64,
     verdict: Option<SequentialVerdict>,
     options: Options,
 }
 
-/// A configuration: how many operations of each process are ordered, and the state of each key.
+#[derive(Clone, Copy)]
+struct ProgramOp {
+    id: OpId,
+    /// The index of its key in [`Configuration::states`].
+    key: usize,
+}
+
 #[derive(Clone, PartialEq, Eq, Hash)]
-struct Here<T> {
-    places: Vec<u32>,
+struct Configuration<T> {
+    /// How many operations of each process are ordered.
+    positions: Vec<u32>,
+    /// The state of each key.
     states: Vec<T>,
 }
 
-/// A configuration, how the search reached it, and what to try next.
+/// A configuration on the search's current path, with what to try next there.
 struct Frame<T> {
-    undo: Option<(usize, usize, T)>,
+    /// How to return to the previous configuration. The initial one has none.
+    undo: Option<Undo<T>>,
     /// The processes to try. The next one is last.
     candidates: Vec<usize>,
-    /// The current process, and the states to which its operation may lead.
-    trying: usize,
-    states: Vec<T>,
+    /// The process that is being tried.
+    process: usize,
+    /// The untried states to which its next operation may lead. The next one is last.
+    next_states: Vec<T>,
+}
+
+/// What is needed to remove the last operation from the order.
+struct Undo<T> {
+    process: usize,
+    key: usize,
+    old_state: T,
 }
 
 impl<S: Nondeterministic> fmt::Debug for Sequencer<'_, S> {
@@ -109,30 +129,29 @@ impl<'a, S: Nondeterministic> Sequencer<'a, S> {
         options: Options,
     ) -> Result<Self, Unsuitable> {
         let mut keys: BTreeMap<S::Key, usize> = BTreeMap::new();
-        let mut lanes: Vec<Vec<(OpId, usize)>> = Vec::new();
-        let mut missing = 0;
+        let mut states = Vec::new();
+        let mut programs = Vec::new();
+        let mut unordered_count = 0;
         for ids in program_order(history)? {
-            let mut lane = Vec::with_capacity(ids.len());
+            let mut program = Vec::with_capacity(ids.len());
             for id in ids {
-                let Some(operation) = history.get(id) else { continue };
-                let next = keys.len();
-                let key = *keys.entry(spec.key(&operation.op)).or_insert(next);
-                lane.push((id, key));
-                missing += usize::from(operation.ret().is_some());
+                let operation = &history.operations[id.index()];
+                let key = *keys.entry(spec.key(&operation.op)).or_insert_with_key(|key| {
+                    states.push(spec.init(key));
+                    states.len() - 1
+                });
+                program.push(ProgramOp { id, key });
+                unordered_count += usize::from(operation.ret().is_some());
             }
-            lanes.push(lane);
+            programs.push(program);
         }
-        let mut states: Vec<_> = keys.into_iter().map(|(key, at)| (at, spec.init(&key))).collect();
-        states.sort_unstable_by_key(|(at, _)| *at);
+
         let mut search = Self {
             spec,
             history,
-            here: Here {
-                places: lanes.iter().map(|_| 0).collect(),
-                states: states.into_iter().map(|(_, state)| state).collect(),
-            },
-            lanes,
-            missing,
+            current: Configuration { positions: vec![0; programs.len()], states },
+            programs,
+            unordered_count,
             order: Vec::new(),
             frames: Vec::new(),
             memo: Memo::new(SlotSet::EMPTY, options),
@@ -141,7 +160,7 @@ impl<'a, S: Nondeterministic> Sequencer<'a, S> {
             verdict: None,
             options,
         };
-        search.open(None);
+        search.push_frame(None);
         Ok(search)
     }
 
@@ -163,7 +182,7 @@ impl<'a, S: Nondeterministic> Sequencer<'a, S> {
     }
 
     fn step(&mut self) {
-        if self.missing == 0 {
+        if self.unordered_count == 0 {
             self.verdict = Some(SequentialVerdict::Ok(Witness { order: self.order.clone() }));
             return;
         }
@@ -171,93 +190,99 @@ impl<'a, S: Nondeterministic> Sequencer<'a, S> {
             self.verdict = Some(SequentialVerdict::Violation(core::mem::take(&mut self.stuck)));
             return;
         };
-        if let Some(state) = frame.states.pop() {
-            let process = frame.trying;
-            self.put(process, state);
+
+        if let Some(state) = frame.next_states.pop() {
+            let process = frame.process;
+            self.order_next_op(process, state);
         } else if let Some(process) = frame.candidates.pop() {
-            frame.trying = process;
-            let mut states = core::mem::take(&mut frame.states);
-            self.step_all(process, &mut states);
-            states.reverse();
+            let mut next_states = core::mem::take(&mut frame.next_states);
+            self.step_all(process, &mut next_states);
+            next_states.reverse();
             if let Some(frame) = self.frames.last_mut() {
-                frame.states = states;
+                frame.process = process;
+                frame.next_states = next_states;
             }
-        } else {
-            self.back();
+        } else if let Some(Frame { undo: Some(undo), .. }) = self.frames.pop() {
+            self.undo(undo);
         }
     }
 
-    /// The next operation of a process.
-    fn next(&self, process: usize) -> Option<(OpId, usize)> {
-        self.lanes[process].get(self.here.places[process] as usize).copied()
+    fn next_op(&self, process: usize) -> Option<ProgramOp> {
+        self.programs[process].get(self.current.positions[process] as usize).copied()
     }
 
-    /// The states after the next operation of a process. For a pending operation, only those that differ from
-    /// the current state.
-    fn step_all(&self, process: usize, states: &mut Vec<S::State>) {
-        let Some((id, key)) = self.next(process) else { return };
-        let Some(operation) = self.history.get(id) else { return };
-        let state = &self.here.states[key];
-        self.spec.step_all(state, &operation.op, operation.ret(), states);
+    fn has_returned(&self, id: OpId) -> bool {
+        self.history.operations[id.index()].ret().is_some()
+    }
+
+    /// Appends the states after the next operation of a process. For a pending operation, it omits the current
+    /// state.
+    fn step_all(&self, process: usize, next_states: &mut Vec<S::State>) {
+        let Some(op) = self.next_op(process) else { return };
+        let operation = &self.history.operations[op.id.index()];
+        let state = &self.current.states[op.key];
+
+        self.spec.step_all(state, &operation.op, operation.ret(), next_states);
         if operation.ret().is_none() {
-            states.retain(|next| next != state);
+            next_states.retain(|next| next != state);
         }
     }
 
-    /// Adds the next operation of a process to the order.
-    fn put(&mut self, process: usize, state: S::State) {
-        let Some((id, key)) = self.next(process) else { return };
-        let before = core::mem::replace(&mut self.here.states[key], state);
-        self.here.places[process] += 1;
-        self.order.push(id);
-        self.missing -= usize::from(self.history.get(id).is_some_and(|operation| operation.ret().is_some()));
-        match self.memo.insert(0, &SlotSet::EMPTY, &self.here) {
-            Insertion::New => self.open(Some((process, key, before))),
-            Insertion::Visited => self.undo(process, key, before),
+    /// Appends the next operation of a process to the order. It leads to this state.
+    fn order_next_op(&mut self, process: usize, state: S::State) {
+        let Some(op) = self.next_op(process) else { return };
+        let old_state = core::mem::replace(&mut self.current.states[op.key], state);
+        self.current.positions[process] += 1;
+        self.order.push(op.id);
+        self.unordered_count -= usize::from(self.has_returned(op.id));
+
+        let undo = Undo { process, key: op.key, old_state };
+        match self.memo.insert(0, &SlotSet::EMPTY, &self.current) {
+            Insertion::New => self.push_frame(Some(undo)),
+            Insertion::Visited => self.undo(undo),
             Insertion::Full => self.verdict = Some(SequentialVerdict::Unknown(Unknown::Memo)),
         }
     }
 
-    fn back(&mut self) {
-        if let Some(Frame { undo: Some((process, key, before)), .. }) = self.frames.pop() {
-            self.undo(process, key, before);
-        }
-    }
-
-    fn undo(&mut self, process: usize, key: usize, before: S::State) {
-        self.here.states[key] = before;
-        self.here.places[process] -= 1;
+    fn undo(&mut self, undo: Undo<S::State>) {
+        self.current.states[undo.key] = undo.old_state;
+        self.current.positions[undo.process] -= 1;
         if let Some(id) = self.order.pop() {
-            self.missing +=
-                usize::from(self.history.get(id).is_some_and(|operation| operation.ret().is_some()));
+            self.unordered_count += usize::from(self.has_returned(id));
         }
     }
 
-    /// What to try from here: a single read if one is legal (see [`Reduction::ReadsAtOnce`]), otherwise each
-    /// process's next operation, in the order of invocations.
-    fn open(&mut self, undo: Option<(usize, usize, S::State)>) {
-        let mut next: Vec<_> = (0..self.lanes.len()).filter_map(|at| Some((self.next(at)?.0, at))).collect();
+    /// Lists what to try in the current configuration: a single read if one is legal (see
+    /// [`Reduction::ReadsAtOnce`]), and otherwise each process's next operation, in the order of invocations.
+    fn push_frame(&mut self, undo: Option<Undo<S::State>>) {
+        let mut next_ops: Vec<(OpId, usize)> = (0..self.programs.len())
+            .filter_map(|process| Some((self.next_op(process)?.id, process)))
+            .collect();
         if self.order.len() >= self.stuck.order.len() {
             self.stuck.order.clone_from(&self.order);
-            self.stuck.waiting = next.iter().map(|(id, _)| *id).collect();
+            self.stuck.waiting = next_ops.iter().map(|(id, _)| *id).collect();
         }
-        let mut states = Vec::new();
-        let is_ready = |(id, at): &(OpId, usize)| {
-            states.clear();
-            let Some(operation) = self.history.get(*id) else { return false };
-            if operation.ret().is_none() || !self.spec.is_read_only(&operation.op, operation.ret()) {
-                return false;
+
+        if self.options.reductions.has(Reduction::ReadsAtOnce) {
+            if let Some(read) = next_ops.iter().find(|(id, process)| self.is_legal_read(*id, *process)) {
+                next_ops = vec![*read];
             }
-            self.step_all(*at, &mut states);
-            !states.is_empty()
-        };
-        let reads_at_once = self.options.reductions.has(Reduction::ReadsAtOnce);
-        let ready = next.iter().copied().find(is_ready).filter(|_| reads_at_once);
-        if let Some(ready) = ready {
-            next = [ready].into();
         }
-        next.sort_unstable_by(|one, other| other.cmp(one));
-        let candidates = next.into_iter().map(|(_, at)| at).collect();
-        self.frames.push(Frame { undo, candidates, trying: 0, states: Vec::new() });
+
+        next_ops.sort_unstable_by(|one, other| other.cmp(one));
+        let candidates = next_ops.into_iter().map(|(_, process)| process).collect();
+        self.frames.push(Frame { undo, candidates, process: 0, next_states: Vec::new() });
+    }
+
+    /// Whether `id`, the next operation of `process`, only reads, and can return its result now.
+    fn is_legal_read(&self, id: OpId, process: usize) -> bool {
+        let operation = &self.history.operations[id.index()];
+        if operation.ret().is_none() || !self.spec.is_read_only(&operation.op, operation.ret()) {
+            return false;
+        }
+
+        let mut next_states = Vec::new();
+        self.step_all(process, &mut next_states);
+        !next_states.is_empty()
     }
 }

@@ -6,22 +6,29 @@
 //! uses the closure that `view.rs` describes. Here it works on any partial order, because without monotonic
 //! writes, not even the writes of one process form a chain.
 
-use alloc::{collections::BTreeSet, vec, vec::Vec};
-use core::ops::Range;
+use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::{
-    accesses::{Kind, RegisterHistory},
+    accesses::{Kind, Node, Process, RegisterHistory},
     graph::Graph,
     guarantees::{Guarantee, Guarantees},
     pattern::BadPattern,
 };
+use crate::index::{Idx as _, to_u32};
 
-/// Each operation has four nodes: itself, and one in each of three chains along its process. The chains
-/// contain earlier writes, later writes and earlier reads. So "all of those before" takes only one edge per
-/// operation.
-const WRITTEN: u32 = 1;
-const TO_WRITE: u32 = 2;
-const WAS_READ: u32 = 3;
+/// Besides its own node, each operation has an auxiliary node in each of three chains along its process. With
+/// these, one edge orders an operation after all earlier writes, for example.
+#[derive(Clone, Copy)]
+enum Chain {
+    /// The node follows the writes of the process so far.
+    EarlierWrites = 1,
+    /// The node precedes the remaining writes of the process.
+    LaterWrites,
+    /// The node follows the writes that the process has read so far.
+    Observed,
+}
+
+const NODES_PER_OP: usize = 4;
 
 impl RegisterHistory {
     /// Checks several session guarantees together, which is stronger than checking each separately. With any
@@ -36,17 +43,23 @@ impl RegisterHistory {
     /// Returns the contradiction: `ThinAirRead`, `WriteHbInitRead` or `CyclicHb`.
     pub fn check_sessions(&self, guarantees: Guarantees) -> Result<(), BadPattern> {
         self.check_thin_air()?;
-        let writes = self.writes_in_order(guarantees);
-        for (session, (_, range)) in self.processes.iter().enumerate() {
-            let mut edges = writes.clone();
-            self.add_session(guarantees, range.clone(), &mut edges);
-            let reads: Vec<u32> = range.clone().filter(|at| self.op(*at).kind != Kind::Write).collect();
+
+        let shared_edges = self.write_order_edges(guarantees);
+        for session in &self.processes {
+            let mut edges = shared_edges.clone();
+            self.add_session_edges(guarantees, session, &mut edges);
+
+            let reads: Vec<Node> = session.ops().filter(|node| !self.is_write(*node)).collect();
             if guarantees.has(Guarantee::MonotonicReads) {
-                self.close_over(session, &reads, edges)?;
-            } else {
-                for read in reads {
-                    self.close_over(session, &[read], edges.clone())?;
-                }
+                self.close_session_view(session, &reads, edges)?;
+                continue;
+            }
+
+            // Each read has a view of its own, to which the other reads of the session do not belong.
+            for read in &reads {
+                let is_other_read = |node: &Node| node != read && reads.binary_search(node).is_ok();
+                let own_edges = edges.iter().filter(|(from, to)| !is_other_read(from) && !is_other_read(to));
+                self.close_session_view(session, &[*read], own_edges.copied().collect())?;
             }
         }
         Ok(())
@@ -57,125 +70,121 @@ impl RegisterHistory {
         Guarantees::choices().find_map(|choice| Some((choice, self.check_sessions(choice).err()?)))
     }
 
-    fn node(&self, chain: u32, at: u32) -> u32 {
-        chain * self.len() + at
+    fn auxiliary(&self, chain: Chain, op: Node) -> Node {
+        Node(chain as u32 * to_u32(self.ops.len()) + op.0)
     }
 
-    /// The order that every session must see.
-    fn writes_in_order(&self, guarantees: Guarantees) -> Vec<(u32, u32)> {
+    fn is_auxiliary(&self, node: Node) -> bool {
+        node.index() >= self.ops.len()
+    }
+
+    /// The order of writes that every session must see.
+    fn write_order_edges(&self, guarantees: Guarantees) -> Vec<(Node, Node)> {
         let mut edges = Vec::new();
-        for (_, range) in &self.processes {
-            let (mut last_write, mut last_read) = (None, None);
-            for at in range.clone() {
-                match self.op(at).kind {
+        for process in &self.processes {
+            let mut last_write = None;
+            let mut last_observed = None;
+            for op in process.ops() {
+                match self.ops[op].kind {
                     Kind::Write => {
                         if guarantees.has(Guarantee::MonotonicWrites) {
-                            edges.extend(last_write.map(|before| (before, at)));
+                            edges.extend(last_write.map(|previous| (previous, op)));
                         }
-                        edges.extend(last_read.map(|before| (before, at)));
-                        last_write = Some(at);
+                        edges.extend(last_observed.map(|previous| (previous, op)));
+                        last_write = Some(op);
                     }
                     Kind::ReadFrom(write) if guarantees.has(Guarantee::WritesFollowReads) => {
-                        let read = self.node(WAS_READ, at);
-                        edges.push((write, read));
-                        edges.extend(last_read.map(|before| (before, read)));
-                        last_read = Some(read);
+                        let observed = self.auxiliary(Chain::Observed, op);
+                        edges.push((write, observed));
+                        edges.extend(last_observed.map(|previous| (previous, observed)));
+                        last_observed = Some(observed);
                     }
-                    Kind::ReadFrom(_) | Kind::ReadInitial | Kind::ReadNothing => {}
+                    Kind::ReadFrom(_) | Kind::ReadInitial | Kind::ReadThinAir => {}
                 }
             }
         }
         edges
     }
 
-    /// The additional order that one session must see.
-    fn add_session(&self, guarantees: Guarantees, range: Range<u32>, edges: &mut Vec<(u32, u32)>) {
+    /// Adds the order that only this session must see.
+    fn add_session_edges(&self, guarantees: Guarantees, session: &Process, edges: &mut Vec<(Node, Node)>) {
+        let mut last_op = None;
         let mut last_read = None;
-        for at in range.clone() {
-            if at > range.start {
-                edges.push((self.node(WRITTEN, at - 1), self.node(WRITTEN, at)));
-                edges.push((self.node(TO_WRITE, at - 1), self.node(TO_WRITE, at)));
+        for op in session.ops() {
+            let earlier_writes = self.auxiliary(Chain::EarlierWrites, op);
+            let later_writes = self.auxiliary(Chain::LaterWrites, op);
+            if let Some(previous) = last_op {
+                edges.push((self.auxiliary(Chain::EarlierWrites, previous), earlier_writes));
+                edges.push((self.auxiliary(Chain::LaterWrites, previous), later_writes));
             }
-            if self.op(at).kind == Kind::Write {
-                edges.extend([(at, self.node(WRITTEN, at)), (self.node(TO_WRITE, at), at)]);
+            last_op = Some(op);
+
+            if self.is_write(op) {
+                edges.push((op, earlier_writes));
+                edges.push((later_writes, op));
                 continue;
             }
-            edges.push((at, self.node(TO_WRITE, at)));
+
+            edges.push((op, later_writes));
             if guarantees.has(Guarantee::ReadYourWrites) {
-                edges.push((self.node(WRITTEN, at), at));
+                edges.push((earlier_writes, op));
             }
             if guarantees.has(Guarantee::MonotonicReads) {
-                edges.extend(last_read.map(|before| (before, at)));
+                edges.extend(last_read.map(|previous| (previous, op)));
             }
-            if let Kind::ReadFrom(write) = self.op(at).kind {
-                edges.push((write, at));
+            if let Kind::ReadFrom(write) = self.ops[op].kind {
+                edges.push((write, op));
             }
-            last_read = Some(at);
+            last_read = Some(op);
         }
     }
 
     /// Closes a view that contains these reads.
-    fn close_over(
+    fn close_session_view(
         &self,
-        session: usize,
-        reads: &[u32],
-        mut edges: Vec<(u32, u32)>,
+        session: &Process,
+        reads: &[Node],
+        mut edges: Vec<(Node, Node)>,
     ) -> Result<(), BadPattern> {
-        let (process, range) = &self.processes[session];
-        // The other reads do not belong to the view.
-        let is_away =
-            |at: &u32| range.contains(at) && self.op(*at).kind != Kind::Write && !reads.contains(at);
-        if reads.len() == 1 {
-            edges.retain(|(from, to)| !is_away(from) && !is_away(to));
-        }
-        let mut known: BTreeSet<(u32, u32)> = BTreeSet::new();
+        let process = session.id;
+        let mut derived: BTreeSet<(Node, Node)> = BTreeSet::new();
         loop {
-            let backward: Vec<_> = edges.iter().map(|(from, to)| (*to, *from)).collect();
-            let graph = Graph::new(self.ops.len() * 4, &backward);
-            if let Err(cycle) = graph.sort() {
-                let mut cycle = cycle;
+            let reversed_edges: Vec<_> = edges.iter().map(|(from, to)| (*to, *from)).collect();
+            let reversed = Graph::new(self.ops.len() * NODES_PER_OP, &reversed_edges);
+            if let Err(mut cycle) = reversed.sort() {
                 cycle.reverse();
-                cycle.retain(|node| *node < self.len());
-                return Err(BadPattern::CyclicHb { process: *process, cycle: self.ids(&cycle) });
+                cycle.retain(|node| !self.is_auxiliary(*node));
+                return Err(BadPattern::CyclicHb { process, cycle: self.ids(&cycle) });
             }
-            let found = edges.len();
-            for read in reads {
-                let op = self.op(*read);
-                let before = reachable(&graph, *read).into_iter().filter(|at| *at < self.len());
-                for write in
-                    before.filter(|at| self.op(*at).kind == Kind::Write && self.op(*at).key == op.key)
-                {
+
+            let old_edge_count = edges.len();
+            for &read in reads {
+                let op = &self.ops[read];
+                let writes_the_key = |node: &Node| {
+                    !self.is_auxiliary(*node) && self.is_write(*node) && self.ops[*node].key == op.key
+                };
+                for write in reversed.reachable_from(read).into_iter().filter(writes_the_key) {
                     match op.kind {
                         Kind::ReadInitial => {
-                            let (write, read) = (self.id(write), op.id);
-                            return Err(BadPattern::WriteHbInitRead { process: *process, write, read });
+                            return Err(BadPattern::WriteHbInitRead {
+                                process,
+                                write: self.id(write),
+                                read: op.id,
+                            });
                         }
-                        Kind::ReadFrom(source) if source != write && known.insert((write, source)) => {
-                            edges.push((write, source));
+                        Kind::ReadFrom(source) if source != write => {
+                            if derived.insert((write, source)) {
+                                edges.push((write, source));
+                            }
                         }
-                        Kind::ReadFrom(_) | Kind::ReadNothing | Kind::Write => {}
+                        Kind::ReadFrom(_) | Kind::ReadThinAir | Kind::Write => {}
                     }
                 }
             }
-            if edges.len() == found {
+
+            if edges.len() == old_edge_count {
                 return Ok(());
             }
         }
     }
-}
-
-/// All nodes that can be reached from this one, without the node itself.
-fn reachable(graph: &Graph, from: u32) -> Vec<u32> {
-    let mut seen = vec![false; graph.len()];
-    let mut found: Vec<u32> = Vec::new();
-    let mut work = vec![from];
-    while let Some(node) = work.pop() {
-        for next in graph.after(node).iter().copied() {
-            if !core::mem::replace(&mut seen[next as usize], true) {
-                found.push(next);
-                work.push(next);
-            }
-        }
-    }
-    found
 }

@@ -7,12 +7,12 @@
 //! 1-atomic, and Δ-atomic for Δ = 0.
 
 mod backward;
-mod row;
+mod dancing_links;
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::{fmt, hash::Hash};
 
-use self::backward::Backward;
+use self::backward::BackwardSearch;
 use super::Unsuitable;
 use crate::{
     history::{History, OpId, Outcome},
@@ -52,17 +52,17 @@ impl Staleness {
         }
     }
 
-    fn or_worse(self, other: Self) -> Self {
+    fn max(self, other: Self) -> Self {
         match (self, other) {
             (Self::Unbounded { .. }, _) => self,
             (_, Self::Unbounded { .. }) => other,
             (
                 Self::Bounded { at_least, at_most, events },
-                Self::Bounded { at_least: least, at_most: most, events: more },
+                Self::Bounded { at_least: other_at_least, at_most: other_at_most, events: other_events },
             ) => Self::Bounded {
-                at_least: at_least.max(least),
-                at_most: at_most.max(most),
-                events: events.max(more),
+                at_least: at_least.max(other_at_least),
+                at_most: at_most.max(other_at_most),
+                events: events.max(other_events),
             },
         }
     }
@@ -105,7 +105,7 @@ pub fn measure_staleness<K: Ord + Hash, V: Ord + Hash>(
 ) -> Result<Staleness, Unsuitable> {
     let mut worst = Staleness::NONE;
     for clusters in clusters(spec, history)?.into_values() {
-        worst = worst.or_worse(of_key(clusters, &mut steps));
+        worst = worst.max(staleness_of_key(clusters, &mut steps));
     }
     Ok(worst)
 }
@@ -113,28 +113,28 @@ pub fn measure_staleness<K: Ord + Hash, V: Ord + Hash>(
 /// A point in time. Events have even numbers, and come after the write of the initial value.
 type Instant = u64;
 
-const fn instant(place: usize) -> Instant {
-    place as Instant * 2 + 2
+const fn instant(time: usize) -> Instant {
+    time as Instant * 2 + 2
 }
 
 /// A write with the reads that returned its value.
 #[derive(Clone, Debug)]
 struct Cluster {
-    id: Option<OpId>,
-    /// `None` if the value is never written.
+    write: Option<OpId>,
+    /// When the write began, or `None` if the value is never written.
     begin: Option<Instant>,
     /// The latest time at which the write took effect: its own return, or that of a read that returned its
     /// value.
     end: Instant,
     /// When the reads began.
-    reads: Vec<Instant>,
-    /// The read that returned first.
-    first: Option<(Instant, OpId)>,
+    read_begins: Vec<Instant>,
+    /// The read that returned first, with that time.
+    first_read: Option<(Instant, OpId)>,
 }
 
 impl Cluster {
-    const fn nobody() -> Self {
-        Self { id: None, begin: None, end: Instant::MAX, reads: Vec::new(), first: None }
+    const fn empty() -> Self {
+        Self { write: None, begin: None, end: Instant::MAX, read_begins: Vec::new(), first_read: None }
     }
 }
 
@@ -148,62 +148,73 @@ fn clusters<'a, K: Ord, V: Ord>(
         if matches!(operation.outcome, Outcome::Failed) {
             continue;
         }
+
         let (Access::Read(key) | Access::Write(key, _)) = &operation.op;
-        let (begin, end) = (instant(operation.called()), operation.returned().map_or(Instant::MAX, instant));
+        let begin = instant(operation.called());
+        let end = operation.returned().map_or(Instant::MAX, instant);
         let values = keys.entry(key).or_default();
         let value = match (&operation.op, operation.ret()) {
             (Access::Write(_, value), None | Some(RegisterRet::Written)) if *value == spec.initial => {
                 return Err(Unsuitable::InitialValue { op });
             }
-            (Access::Write(_, value), None | Some(RegisterRet::Written)) => value,
-            (Access::Read(_), Some(RegisterRet::Value(seen))) => seen,
+            (Access::Write(_, value), None | Some(RegisterRet::Written))
+            | (Access::Read(_), Some(RegisterRet::Value(value))) => value,
             (Access::Read(_), None) => continue,
             (Access::Read(_), Some(RegisterRet::Written))
             | (Access::Write(..), Some(RegisterRet::Value(_))) => return Err(Unsuitable::WrongReturn { op }),
         };
-        let cluster = values.entry(value).or_insert_with(Cluster::nobody);
+
+        let cluster = values.entry(value).or_insert_with(Cluster::empty);
         cluster.end = cluster.end.min(end);
         if matches!(operation.op, Access::Read(_)) {
-            cluster.reads.push(begin);
-            cluster.first = Some(cluster.first.map_or((end, op), |first| first.min((end, op))));
-        } else if let Some(first) = cluster.id.replace(op) {
+            cluster.read_begins.push(begin);
+            cluster.first_read = Some(cluster.first_read.map_or((end, op), |first| first.min((end, op))));
+        } else if let Some(first) = cluster.write.replace(op) {
             return Err(Unsuitable::SameValue { first, second: op });
         } else {
             cluster.begin = Some(begin);
         }
     }
+
     for values in keys.values_mut() {
-        if let Some(first) = values.get_mut(&spec.initial) {
-            (first.begin, first.end) = (Some(0), 1);
+        if let Some(initial) = values.get_mut(&spec.initial) {
+            initial.begin = Some(0);
+            initial.end = 1;
         }
     }
     Ok(keys)
 }
 
-fn of_key<V>(values: BTreeMap<&V, Cluster>, steps: &mut u64) -> Staleness {
+fn staleness_of_key<V>(values: BTreeMap<&V, Cluster>, steps: &mut u64) -> Staleness {
     let mut clusters: Vec<Cluster> = values.into_values().collect();
-    let is_early = |cluster: &&Cluster| {
+    let is_read_before_write = |cluster: &&Cluster| {
         let begin = cluster.begin.unwrap_or(Instant::MAX);
-        cluster.first.is_some_and(|(end, _)| end < begin)
+        cluster.first_read.is_some_and(|(end, _)| end < begin)
     };
-    if let Some(read) = clusters.iter().filter(is_early).filter_map(|cluster| cluster.first).min() {
-        return Staleness::Unbounded { read: read.1 };
+    if let Some((_, read)) =
+        clusters.iter().filter(is_read_before_write).filter_map(|cluster| cluster.first_read).min()
+    {
+        return Staleness::Unbounded { read };
     }
+
     // Remove writes that were not read and may have had no effect. They would only increase the distance
     // between others.
     clusters.retain(|cluster| cluster.end != Instant::MAX);
-    let events = lateness(&clusters);
+    let events = smallest_delta(&clusters);
     if events == 0 {
         return Staleness::NONE;
     }
-    let (at_least, at_most) = Backward::bounds(&clusters, steps);
+
+    let (at_least, at_most) = BackwardSearch::bounds(&clusters, steps);
     Staleness::Bounded { at_least, at_most, events }
 }
 
-/// By how many events the reads must begin earlier.
-fn lateness(clusters: &[Cluster]) -> u64 {
-    let begins = clusters.iter().flat_map(|cluster| cluster.reads.iter().copied());
-    let (mut low, mut high) = (0, begins.max().unwrap_or(0) / 2 + 1);
+/// Finds by binary search the smallest number of events by which the reads must begin earlier.
+fn smallest_delta(clusters: &[Cluster]) -> u64 {
+    let begins = clusters.iter().flat_map(|cluster| cluster.read_begins.iter().copied());
+    let mut low = 0;
+    let mut high = begins.max().unwrap_or(0) / 2 + 1;
+
     // With `high`, the history is linearizable, because all reads then begin before everything else.
     while low < high {
         let middle = u64::midpoint(low, high);
@@ -218,19 +229,37 @@ fn lateness(clusters: &[Cluster]) -> u64 {
 
 /// Whether the clusters are linearizable if reads begin earlier by this many events. This checks their zones,
 /// as in [`zones`](crate::linear::shortcut::zones).
-fn is_atomic(clusters: &[Cluster], earlier: u64) -> bool {
-    let earlier = if earlier == 0 { 0 } else { earlier * 2 + 1 };
-    let zone = |cluster: &Cluster| {
-        let begins = cluster.reads.iter().map(|begin| begin.saturating_sub(earlier));
-        let last = begins.chain(cluster.begin).max().unwrap_or(0);
-        (last.min(cluster.end), last.max(cluster.end), cluster.end < last)
+fn is_atomic(clusters: &[Cluster], delta: u64) -> bool {
+    // A read that moves begins just before an event.
+    let shift = if delta == 0 { 0 } else { delta * 2 + 1 };
+    let zone_of = |cluster: &Cluster| {
+        let read_begins = cluster.read_begins.iter().map(|begin| begin.saturating_sub(shift));
+        let last_begin = read_begins.chain(cluster.begin).max().unwrap_or(0);
+        Zone {
+            start: last_begin.min(cluster.end),
+            end: last_begin.max(cluster.end),
+            is_forward: cluster.end < last_begin,
+        }
     };
-    let mut zones: Vec<_> = clusters.iter().map(zone).collect();
+    let mut zones: Vec<Zone> = clusters.iter().map(zone_of).collect();
     zones.sort_unstable();
-    let mut forward_end = 0;
-    zones.into_iter().all(|(from, to, is_forward)| {
-        let fits = if is_forward { from >= forward_end } else { to >= forward_end };
-        forward_end = if is_forward { to } else { forward_end };
-        fits
-    })
+
+    let mut forward_zone_end = 0;
+    for zone in zones {
+        let first_return = if zone.is_forward { zone.start } else { zone.end };
+        if first_return < forward_zone_end {
+            return false;
+        }
+        if zone.is_forward {
+            forward_zone_end = zone.end;
+        }
+    }
+    true
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Zone {
+    start: Instant,
+    end: Instant,
+    is_forward: bool,
 }

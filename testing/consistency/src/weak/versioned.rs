@@ -1,12 +1,15 @@
+//! Checks session guarantees when each response says which versions it covers. Each guarantee then says that
+//! a read must cover certain writes, so no search is needed.
+
 use alloc::{
     collections::{BTreeMap, BTreeSet},
-    vec,
     vec::Vec,
 };
 
 use thiserror::Error;
 
 use super::guarantees::{Guarantee, Guarantees};
+use crate::index::{Idx as _, IndexVec, index_type, indexes};
 
 /// An operation of a session, in a store whose responses report the versions that they cover.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,28 +75,47 @@ pub struct SessionViolation {
 /// A history of sessions with versions.
 #[derive(Clone, Debug)]
 pub struct VersionedHistory {
-    /// The operations of each session on each key, in order.
-    lanes: Vec<Lane>,
-    /// For each read, the writes of the versions that it covers. Empty for a write.
-    covers: Vec<Vec<u32>>,
-    /// For each write, its lane, and how many writes and read versions come before it there.
-    writes: Vec<Option<Place>>,
+    programs: IndexVec<ProgramId, Program>,
+    /// For each read, the writes of the versions that it covers. This is empty for a write.
+    covered_writes: IndexVec<OpIndex, Vec<OpIndex>>,
+    /// This is `None` for a read.
+    write_contexts: IndexVec<OpIndex, Option<WriteContext>>,
 }
 
+index_type! {
+    /// The index of an operation in the caller's list.
+    struct OpIndex;
+}
+
+index_type! {
+    /// A [`Program`].
+    struct ProgramId;
+}
+
+/// The operations of one session on one key, in their order.
 #[derive(Clone, Debug, Default)]
-struct Lane {
-    ops: Vec<u32>,
-    written: Vec<u32>,
-    /// The versions that were read, without duplicates.
-    read: Vec<u32>,
-    is_read: BTreeSet<u32>,
+struct Program {
+    ops: Vec<OpIndex>,
+    writes: Vec<OpIndex>,
+    /// The writes that its reads cover, in the order in which it first saw them.
+    observed: Vec<OpIndex>,
+    observed_set: BTreeSet<OpIndex>,
 }
 
+/// What came before a write in its program.
 #[derive(Clone, Copy, Debug)]
-struct Place {
-    lane: u32,
-    written: u32,
-    read: u32,
+struct WriteContext {
+    program: ProgramId,
+    /// The length of [`Program::writes`] at that time.
+    write_count: usize,
+    /// The length of [`Program::observed`] at that time.
+    observed_count: usize,
+}
+
+/// A write that a read should cover, and the operation that requires it.
+struct MissingWrite {
+    write: OpIndex,
+    because: OpIndex,
 }
 
 impl VersionedHistory {
@@ -102,52 +124,65 @@ impl VersionedHistory {
     /// # Errors
     /// If versions are not unique, or if no write installs a version that was read.
     pub fn new<K: Ord, V: Ord>(ops: &[SessionOp<K, V>]) -> Result<Self, VersionError> {
-        let count = u32::try_from(ops.len()).map_err(|_| VersionError::TooLong)?;
-        let mut installed: BTreeMap<(&K, &V), u32> = BTreeMap::new();
-        for (at, op) in (0..count).zip(ops) {
+        if u32::try_from(ops.len()).is_err() {
+            return Err(VersionError::TooLong);
+        }
+
+        let mut write_of_version: BTreeMap<(&K, &V), OpIndex> = BTreeMap::new();
+        for (index, op) in indexes(ops.len()).zip(ops) {
             if let SessionAction::Wrote(version) = &op.action {
-                if let Some(first) = installed.insert((&op.key, version), at) {
-                    let (first, second) = (first as usize, at as usize);
-                    return Err(VersionError::InstalledTwice { first, second });
+                if let Some(first) = write_of_version.insert((&op.key, version), index) {
+                    return Err(VersionError::InstalledTwice { first: first.index(), second: index.index() });
                 }
             }
         }
-        let mut found =
-            Self { lanes: Vec::new(), covers: vec![Vec::new(); ops.len()], writes: vec![None; ops.len()] };
-        let mut lanes: BTreeMap<(u64, &K), u32> = BTreeMap::new();
-        for (at, op) in (0..count).zip(ops) {
-            let next = u32::try_from(found.lanes.len()).map_err(|_| VersionError::TooLong)?;
-            let lane = *lanes.entry((op.session, &op.key)).or_insert(next);
-            if lane == next {
-                found.lanes.push(Lane::default());
-            }
+
+        let mut history = Self {
+            programs: IndexVec::new(),
+            covered_writes: IndexVec::filled(Vec::new(), ops.len()),
+            write_contexts: IndexVec::filled(None, ops.len()),
+        };
+        let mut program_ids: BTreeMap<(u64, &K), ProgramId> = BTreeMap::new();
+        for (index, op) in indexes(ops.len()).zip(ops) {
+            let program = *program_ids
+                .entry((op.session, &op.key))
+                .or_insert_with(|| history.programs.push(Program::default()));
             match &op.action {
-                SessionAction::Wrote(_) => found.add_write(at, lane),
+                SessionAction::Wrote(_) => history.add_write(index, program),
                 SessionAction::Saw(versions) => {
-                    let writes = versions.iter().map(|version| installed.get(&(&op.key, version)).copied());
-                    let writes: Option<Vec<u32>> = writes.collect();
-                    let writes = writes.ok_or(VersionError::NeverInstalled { read: at as usize })?;
-                    found.add_read(at, lane, writes);
+                    let writes =
+                        versions.iter().map(|version| write_of_version.get(&(&op.key, version)).copied());
+                    let Some(writes) = writes.collect() else {
+                        return Err(VersionError::NeverInstalled { read: index.index() });
+                    };
+                    history.add_read(index, program, writes);
                 }
             }
         }
-        Ok(found)
+        Ok(history)
     }
 
-    fn add_write(&mut self, at: u32, number: u32) {
-        let lane = &mut self.lanes[number as usize];
-        let count = |list: &Vec<u32>| u32::try_from(list.len()).unwrap_or(u32::MAX);
-        let place = Place { lane: number, written: count(&lane.written), read: count(&lane.read) };
-        self.writes[at as usize] = Some(place);
-        lane.written.push(at);
-        lane.ops.push(at);
+    fn add_write(&mut self, write: OpIndex, id: ProgramId) {
+        let program = &mut self.programs[id];
+        let context = WriteContext {
+            program: id,
+            write_count: program.writes.len(),
+            observed_count: program.observed.len(),
+        };
+        self.write_contexts[write] = Some(context);
+        program.writes.push(write);
+        program.ops.push(write);
     }
 
-    fn add_read(&mut self, at: u32, lane: u32, writes: Vec<u32>) {
-        let lane = &mut self.lanes[lane as usize];
-        lane.read.extend(writes.iter().filter(|write| lane.is_read.insert(**write)));
-        lane.ops.push(at);
-        self.covers[at as usize] = writes;
+    fn add_read(&mut self, read: OpIndex, id: ProgramId, covered_writes: Vec<OpIndex>) {
+        let program = &mut self.programs[id];
+        for write in &covered_writes {
+            if program.observed_set.insert(*write) {
+                program.observed.push(*write);
+            }
+        }
+        program.ops.push(read);
+        self.covered_writes[read] = covered_writes;
     }
 
     /// Checks these guarantees exactly. The time for a read is proportional to the versions that it and the
@@ -157,64 +192,78 @@ impl VersionedHistory {
     /// Returns the first missing write for each read and each guarantee that it violates.
     pub fn check(&self, guarantees: Guarantees) -> Result<(), Vec<SessionViolation>> {
         let mut violations = Vec::new();
-        let mut covered = vec![u32::MAX; self.covers.len()];
-        for lane in &self.lanes {
-            let (mut written, mut before) = (0, None);
-            for at in lane.ops.iter().copied() {
-                if self.writes[at as usize].is_some() {
-                    written += 1;
+        let mut last_covered_by = IndexVec::filled(None, self.covered_writes.len());
+        for program in self.programs.iter() {
+            let mut own_write_count = 0;
+            let mut previous_read = None;
+            for &op in &program.ops {
+                if self.write_contexts[op].is_some() {
+                    own_write_count += 1;
                     continue;
                 }
-                self.covers[at as usize].iter().for_each(|write| covered[*write as usize] = at);
-                let is_missing = |write: &u32| covered[*write as usize] != at;
-                let found = guarantees.iter().filter_map(|guarantee| {
-                    let (write, because) = match guarantee {
-                        Guarantee::ReadYourWrites => {
-                            let write = lane.written[..written].iter().copied().find(is_missing)?;
-                            (write, write)
-                        }
-                        Guarantee::MonotonicReads => {
-                            let before: u32 = before?;
-                            let seen = &self.covers[before as usize];
-                            (seen.iter().copied().find(is_missing)?, before)
-                        }
+
+                for write in &self.covered_writes[op] {
+                    last_covered_by[*write] = Some(op);
+                }
+                let first_uncovered = |writes: &[OpIndex]| {
+                    writes.iter().copied().find(|write| last_covered_by[*write] != Some(op))
+                };
+
+                for guarantee in guarantees.iter() {
+                    let missing = match guarantee {
+                        Guarantee::ReadYourWrites => first_uncovered(&program.writes[..own_write_count])
+                            .map(|write| MissingWrite { write, because: write }),
+                        Guarantee::MonotonicReads => previous_read.and_then(|because| {
+                            Some(MissingWrite {
+                                write: first_uncovered(&self.covered_writes[because])?,
+                                because,
+                            })
+                        }),
                         Guarantee::MonotonicWrites | Guarantee::WritesFollowReads => {
-                            self.missing_before(guarantee, at, is_missing)?
+                            self.missing_dependency(guarantee, op, first_uncovered)
                         }
                     };
-                    let (read, write, because) = (at as usize, write as usize, because as usize);
-                    Some(SessionViolation { guarantee, read, write, because })
-                });
-                violations.extend(found);
-                before = Some(at);
+                    if let Some(MissingWrite { write, because }) = missing {
+                        violations.push(SessionViolation {
+                            guarantee,
+                            read: op.index(),
+                            write: write.index(),
+                            because: because.index(),
+                        });
+                    }
+                }
+                previous_read = Some(op);
             }
         }
+
         violations.sort_unstable_by_key(|violation| (violation.read, violation.guarantee));
         if violations.is_empty() { Ok(()) } else { Err(violations) }
     }
 
-    /// Finds a missing write that must be covered because the read covers another one, and returns both. Of
-    /// each session, the latest covered write demands everything that the earlier ones do.
-    fn missing_before(
+    /// Finds a write that a read must cover because it covers another one. Of each session, the latest covered
+    /// write requires everything that the earlier ones do.
+    fn missing_dependency(
         &self,
         guarantee: Guarantee,
-        read: u32,
-        is_missing: impl Fn(&u32) -> bool,
-    ) -> Option<(u32, u32)> {
-        let mut latest: BTreeMap<u32, u32> = BTreeMap::new();
-        for write in self.covers[read as usize].iter().copied() {
-            let Some(place) = self.writes[write as usize] else { continue };
-            let known = latest.entry(place.lane).or_insert(write);
-            *known = (*known).max(write);
+        read: OpIndex,
+        first_uncovered: impl Fn(&[OpIndex]) -> Option<OpIndex>,
+    ) -> Option<MissingWrite> {
+        let mut latest_covered: BTreeMap<ProgramId, OpIndex> = BTreeMap::new();
+        for &write in &self.covered_writes[read] {
+            let Some(context) = self.write_contexts[write] else { continue };
+            let latest = latest_covered.entry(context.program).or_insert(write);
+            *latest = write.max(*latest);
         }
-        latest.into_iter().find_map(|(lane, because)| {
-            let (place, lane) = (self.writes[because as usize]?, &self.lanes[lane as usize]);
-            let asked = if guarantee == Guarantee::MonotonicWrites {
-                &lane.written[..place.written as usize]
+
+        latest_covered.into_values().find_map(|because| {
+            let context = self.write_contexts[because]?;
+            let program = &self.programs[context.program];
+            let dependencies = if guarantee == Guarantee::MonotonicWrites {
+                &program.writes[..context.write_count]
             } else {
-                &lane.read[..place.read as usize]
+                &program.observed[..context.observed_count]
             };
-            Some((asked.iter().copied().find(&is_missing)?, because))
+            Some(MissingWrite { write: first_uncovered(dependencies)?, because })
         })
     }
 }

@@ -13,65 +13,73 @@
 use alloc::vec::Vec;
 
 use super::{
-    accesses::{Kind, RegisterHistory},
+    accesses::{Kind, Node, Process, RegisterHistory},
     graph::Graph,
     pattern::BadPattern,
 };
 
 impl RegisterHistory {
     /// Checks CM: the views start with the causal order.
-    pub(super) fn check_hb(&self) -> Result<(), BadPattern> {
-        (0..self.processes.len()).try_for_each(|process| self.close(process, self.edges()))
+    pub(super) fn check_causal_memory(&self) -> Result<(), BadPattern> {
+        for process in &self.processes {
+            self.close_view(process, self.causal_edges())?;
+        }
+        Ok(())
     }
 
-    /// Checks PRAM: the views start with the order within each process, and with edges from writes to the
-    /// reads of this one.
+    /// Checks PRAM: the view of a process starts with the order within each process, and with the edges from
+    /// writes to its own reads.
     pub(super) fn check_pram(&self) -> Result<(), BadPattern> {
-        (0..self.processes.len()).try_for_each(|process| {
-            let mut edges = self.edges();
+        for (index, process) in (0..).zip(&self.processes) {
+            let mut edges = self.causal_edges();
             edges.retain(|(from, to)| {
-                let reader = self.op(*to).process;
-                self.op(*from).process == reader || reader as usize == process
+                let target_process = self.ops[*to].process;
+                self.ops[*from].process == target_process || target_process == index
             });
-            self.close(process, edges)
-        })
+            self.close_view(process, edges)?;
+        }
+        Ok(())
     }
 
     /// Closes the view of a process that starts with these edges.
     ///
     /// Each round adds the consequences of all reads before it sorts again. So the number of rounds is the
     /// length of the longest series of consequences, which is short, and not their total number.
-    fn close(&self, process: usize, mut edges: Vec<(u32, u32)>) -> Result<(), BadPattern> {
-        let (name, range) = &self.processes[process];
-        if range.clone().all(|at| self.op(at).kind == Kind::Write) {
+    fn close_view(&self, process: &Process, mut edges: Vec<(Node, Node)>) -> Result<(), BadPattern> {
+        let reads: Vec<Node> = process.ops().filter(|node| !self.is_write(*node)).collect();
+        if reads.is_empty() {
             return Ok(());
         }
+
         loop {
             let graph = Graph::new(self.ops.len(), &edges);
             let order = graph
                 .sort()
-                .map_err(|cycle| BadPattern::CyclicHb { process: *name, cycle: self.ids(&cycle) })?;
-            let clocks = self.clocks(&graph, &order);
-            let found = edges.len();
-            for read in range.clone().filter(|at| self.op(*at).kind != Kind::Write) {
-                let op = self.op(read);
-                for list in &self.writers[op.key as usize] {
-                    let Some(latest) = self.latest(list, clocks.of(read)) else { continue };
+                .map_err(|cycle| BadPattern::CyclicHb { process: process.id, cycle: self.ids(&cycle) })?;
+            let clocks = self.vector_clocks(&graph, &order);
+
+            let old_edge_count = edges.len();
+            for &read in &reads {
+                let op = &self.ops[read];
+                for writes in &self.writers[op.key as usize] {
+                    let Some(latest) = self.latest_visible(&clocks, writes, read) else { continue };
                     match op.kind {
                         Kind::ReadInitial => {
-                            let (write, read) = (self.id(latest), op.id);
-                            return Err(BadPattern::WriteHbInitRead { process: *name, write, read });
+                            return Err(BadPattern::WriteHbInitRead {
+                                process: process.id,
+                                write: self.id(latest),
+                                read: op.id,
+                            });
                         }
-                        Kind::ReadFrom(source)
-                            if source != latest && !self.is_before(&clocks, latest, source) =>
-                        {
+                        Kind::ReadFrom(source) if !self.precedes_or_is(&clocks, latest, source) => {
                             edges.push((latest, source));
                         }
-                        Kind::ReadFrom(_) | Kind::ReadNothing | Kind::Write => {}
+                        Kind::ReadFrom(_) | Kind::ReadThinAir | Kind::Write => {}
                     }
                 }
             }
-            if edges.len() == found {
+
+            if edges.len() == old_edge_count {
                 return Ok(());
             }
         }
