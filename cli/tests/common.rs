@@ -159,14 +159,20 @@ pub struct Nodes {
     pub folder: TempDir,
     pub port: u16,
     count: u16,
+    /// More options of `quorate serve`.
+    options: &'static [&'static str],
     running: Vec<Option<Process>>,
 }
 
 impl Nodes {
     pub fn start(count: u16) -> Self {
+        Self::start_with(count, &[])
+    }
+
+    pub fn start_with(count: u16, options: &'static [&'static str]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let port = free_ports(count);
-        let mut nodes = Self { folder, port, count, running: (0..count).map(|_| None).collect() };
+        let mut nodes = Self { folder, port, count, options, running: (0..count).map(|_| None).collect() };
         nodes.ids().for_each(|id| nodes.restart(id));
         nodes.leader();
         nodes
@@ -200,16 +206,32 @@ impl Nodes {
 
     /// `call` makes the command from its arguments.
     pub fn restart_with(&mut self, id: u16, call: impl FnOnce(&[&str]) -> Command) {
-        let (id_text, data) = (id.to_string(), self.data(id));
-        let address = self.address(id);
-        let mut command =
-            call(&["serve", "--id", &id_text, "--data", data.to_str().unwrap(), "--client", &address]);
-        for other in self.ids() {
-            command.args(["--peer".to_owned(), format!("{other}=127.0.0.1:{}", self.port + 100 + other - 1)]);
-        }
-        let running = Process::start(command);
+        let arguments = self.arguments(id);
+        let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+        let running = Process::start(call(&arguments));
         running.wait_for("ready node=");
         *self.slot(id) = Some(running);
+    }
+
+    /// The arguments of `quorate` that run a node.
+    pub fn arguments(&self, id: u16) -> Vec<String> {
+        let data = self.data(id);
+        let own = [
+            "serve",
+            "--id",
+            &id.to_string(),
+            "--data",
+            data.to_str().unwrap(),
+            "--client",
+            &self.address(id),
+        ];
+        let mut arguments: Vec<String> =
+            own.iter().chain(self.options).map(|word| (*word).to_owned()).collect();
+        for other in self.ids() {
+            arguments
+                .extend(["--peer".to_owned(), format!("{other}=127.0.0.1:{}", self.port + 100 + other - 1)]);
+        }
+        arguments
     }
 
     pub fn running(&mut self, id: u16) -> &mut Process {

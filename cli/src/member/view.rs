@@ -35,6 +35,9 @@ struct Member {
     /// `None` as well if it has never responded to this leader.
     last_contact_ms: Option<u64>,
     receiving_snapshot: Option<bool>,
+    /// Whether it has lost its data directory and has not caught up.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    rejoining: bool,
 }
 
 impl View {
@@ -56,6 +59,7 @@ impl View {
                 lag: number(line, "lag"),
                 last_contact_ms: number(line, "contact-ms"),
                 receiving_snapshot: number(line, "snapshot").map(|flag| flag == 1),
+                rejoining: number(line, "rejoining") == Some(1),
             })
         };
         Some(Self {
@@ -109,7 +113,7 @@ impl View {
     }
 
     fn row(&self, member: &Member) -> [String; 5] {
-        let Member { id, state, address, log, lag, last_contact_ms, receiving_snapshot } = member;
+        let Member { id, state, address, log, lag, last_contact_ms, receiving_snapshot, rejoining } = member;
         let unknown = || "-".to_owned();
         let more = match log {
             _ if self.leader == Some(*id) => ", leader".to_owned(),
@@ -119,13 +123,20 @@ impl View {
             }
             _ => String::new(),
         };
+        let rejoining = if *rejoining { ", rejoining" } else { "" };
         let contact = match (last_contact_ms, lag) {
             (Some(ms), _) => format!("{} ms", count(*ms)),
             (None, Some(_)) => "never".to_owned(),
             (None, None) => unknown(),
         };
         let address = if address.is_empty() { unknown() } else { address.clone() };
-        [id.to_string(), address, format!("{state}{more}"), lag.map_or_else(unknown, count), contact]
+        [
+            id.to_string(),
+            address,
+            format!("{state}{rejoining}{more}"),
+            lag.map_or_else(unknown, count),
+            contact,
+        ]
     }
 }
 
@@ -158,6 +169,8 @@ node  address         state                                    lag  last contact
         assert!(
             view("id=4 state=joining address=d:1 lag=5000 snapshot=0\n").table().ends_with("5,000  never")
         );
+        let table = view("id=4 state=member address=d:1 lag=5000 snapshot=0 rejoining=1\n").table();
+        assert!(table.contains("member, rejoining"), "{table}");
         assert_eq!(View::parse("# Server\nnode=1"), None);
     }
 }

@@ -49,6 +49,10 @@ pub(crate) struct Options {
     /// `quorate member add` or `replace`
     #[arg(long)]
     pub(crate) join: bool,
+    /// Return under the same id if the data directory is lost; needs at least three --peer, all of which must be
+    /// up to bootstrap a cluster. If all lose their directories together, they start a new, empty cluster
+    #[arg(long)]
+    pub(crate) rejoin: bool,
     /// Address for Prometheus metrics (/metrics) and health checks (/ready, /health)
     #[arg(long, value_name = "ADDRESS", value_parser = units::local)]
     pub(crate) metrics: Option<SocketAddr>,
@@ -130,7 +134,10 @@ impl Options {
                 .joining()
                 .map_err(|_| Problem::new("--join needs a --peer for a member of the running cluster"))?;
         }
-        Ok((self.network.network(self.id, peers)?, config))
+
+        let mut network = self.network.network(self.id, peers)?;
+        network.rejoin = self.rejoin;
+        Ok((network, config))
     }
 
     fn address_book(&self) -> Result<BTreeMap<NodeId, Address>, Problem> {

@@ -7,7 +7,10 @@ use std::{
     hash::{BuildHasher as _, Hasher as _, RandomState},
     io,
     path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use quorate_journal::FolderId;
@@ -15,7 +18,7 @@ use quorate_machine::NodeId;
 use siphasher::sip::SipHasher24;
 use tokio::sync::watch;
 
-use crate::{Folder, FolderError, peer_folders};
+use crate::{Folder, FolderError, peer_folders, rejoin};
 
 const CLUSTER: &str = "CLUSTER";
 /// The file with the directory's own id.
@@ -34,7 +37,9 @@ pub(crate) struct Cluster {
     /// Whether this node adopts the first id that a member reports.
     is_joining: bool,
     /// Whether this node is an initial member of a cluster that began [from data](begin_from).
-    is_restored: bool,
+    is_restored: AtomicBool,
+    /// The id of a cluster with the same initial members that began without data.
+    plain_id: ClusterId,
     /// Peers that belong to another cluster.
     foreign: watch::Sender<BTreeSet<NodeId>>,
     node: NodeId,
@@ -61,20 +66,36 @@ impl Cluster {
             None => None,
         };
 
-        let is_restored = !is_joining && id.is_some_and(|id| id != derive_id(founders, []));
+        let plain_id = derive_id(founders, []);
+        let is_restored = !is_joining && id.is_some_and(|id| id != plain_id);
         Ok(Self {
             folder: Arc::downgrade(folder),
             id: Mutex::new(id),
             is_joining,
-            is_restored,
+            is_restored: AtomicBool::new(is_restored),
+            plain_id,
             foreign: watch::Sender::default(),
             node: folder.identity().node,
             reported: Mutex::default(),
         })
     }
 
-    pub(crate) const fn is_restored(&self) -> bool {
-        self.is_restored
+    pub(crate) fn is_restored(&self) -> bool {
+        self.is_restored.load(Ordering::SeqCst)
+    }
+
+    /// Gives a node with an empty directory the id of its cluster. This blocks if the id changes.
+    pub(crate) fn adopt(&self, adopted: ClusterId) -> io::Result<()> {
+        let mut id = self.lock_id();
+        if *id == Some(adopted) {
+            return Ok(());
+        }
+
+        let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
+        store(&folder, adopted)?;
+        *id = Some(adopted);
+        self.is_restored.store(!self.is_joining && adopted != self.plain_id, Ordering::SeqCst);
+        Ok(())
     }
 
     pub(crate) fn id(&self) -> Option<ClusterId> {
@@ -189,10 +210,14 @@ pub fn begin_apart<'a>(
     let id = FolderId::from_bytes(id.to_le_bytes()).ok_or(io::ErrorKind::InvalidData)?;
     folder.write_text(ID, &format!("{id}\n"))?;
     begin_from(folder, founders, data)?;
+    rejoin::forget(folder)?;
     folder.write_text(peer_folders::PEERS, "")
 }
 
-fn derive_id<'a>(founders: &BTreeSet<NodeId>, data: impl IntoIterator<Item = &'a [u8]>) -> ClusterId {
+pub(crate) fn derive_id<'a>(
+    founders: &BTreeSet<NodeId>,
+    data: impl IntoIterator<Item = &'a [u8]>,
+) -> ClusterId {
     let mut hasher = SipHasher24::new_with_key(b"quorate cluster\0");
     for node in founders {
         hasher.write(&node.0.to_le_bytes());

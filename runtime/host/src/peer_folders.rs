@@ -2,7 +2,7 @@
 //!
 //! A member that returns with an empty directory has forgotten its votes and the records that it has
 //! acknowledged. Together with a lagging node, it could elect a leader that lacks acknowledged writes. So the
-//! other members reject it.
+//! other members reject it, unless it [rejoins](crate::rejoin).
 //!
 //! Two restores from one backup have the same cluster id, so only these ids distinguish their nodes. Restored
 //! nodes therefore share the ids of all initial members. Otherwise a node that has contacted neither cluster
@@ -44,7 +44,7 @@ pub(crate) struct PeerFolders {
     /// Upgraded to write the file. The WAL thread keeps the directory open and locked while the host runs.
     folder: Weak<Folder>,
     known: Mutex<FolderIds>,
-    /// The nodes whose ids are shared with peers: the initial members of a restored cluster, otherwise none.
+    /// The initial members. A restored cluster shares their ids.
     shared: BTreeSet<NodeId>,
     /// The latest directory of each peer that turned out to belong to another restore. Not stored: such a
     /// peer keeps connecting while it runs.
@@ -79,7 +79,7 @@ impl PeerFolders {
         lock(&self.known).get(&peer).copied()
     }
 
-    /// The known ids that are shared with peers. They only grow.
+    /// The known ids that a restored node shares with its peers.
     pub(crate) fn shared(&self) -> FolderIds {
         let with_id = |node: &NodeId| self.of(*node).map(|id| (*node, id));
         self.shared.iter().filter_map(with_id).collect()
@@ -93,6 +93,11 @@ impl PeerFolders {
     /// Makes the peer report its id again, because it may have been downgraded to a version without ids.
     pub(crate) fn on_connection(&self, peer: NodeId) {
         lock(&self.unreported).insert(peer);
+    }
+
+    /// The peer has sent a notice, so it is of a version with ids.
+    pub(crate) fn on_notice(&self, peer: NodeId) {
+        lock(&self.unreported).remove(&peer);
     }
 
     /// Whether the peer has reported its directory id, now or when it was last connected.
@@ -119,7 +124,6 @@ impl PeerFolders {
     /// Accepts a peer's directory id if it matches the stored one. The id of a new peer is stored first,
     /// which blocks, but only once for each peer.
     pub(crate) fn on_report(&self, peer: NodeId, found: FolderId) -> io::Result<Verdict> {
-        lock(&self.unreported).remove(&peer);
         let mut known = lock(&self.known);
         match known.get(&peer) {
             Some(stored) if *stored == found => Ok(Verdict::Accepted),
@@ -134,13 +138,39 @@ impl PeerFolders {
         }
     }
 
+    /// Stores the id of a directory that has replaced a lost one. This blocks if the id is new.
+    pub(crate) fn replace(&self, peer: NodeId, found: FolderId) -> io::Result<()> {
+        let mut known = lock(&self.known);
+        let mut changed = known.clone();
+        if changed.insert(peer, found) != Some(found) {
+            self.store(&changed)?;
+            *known = changed;
+        }
+        Ok(())
+    }
+
+    /// Forgets all ids, which blocks.
+    pub(crate) fn clear(&self) -> io::Result<()> {
+        let mut known = lock(&self.known);
+        self.store(&FolderIds::new())?;
+        known.clear();
+        Ok(())
+    }
+
     /// Accepts a peer if it is of the same restore as this node: it knows no node, this one included, by
     /// another directory, and neither of the two has accepted a directory that the other has rejected. If so,
     /// its ids are stored, so the verdict on a node of another restore is final.
-    pub(crate) fn on_restored_report(&self, peer: NodeId, notice: &Notice) -> io::Result<Verdict> {
+    ///
+    /// The `stamped` nodes have rejoined, so peers may know them by different directories.
+    pub(crate) fn on_restored_report(
+        &self,
+        peer: NodeId,
+        notice: &Notice,
+        stamped: &BTreeSet<NodeId>,
+    ) -> io::Result<Verdict> {
         let mut known = lock(&self.known);
         let mut merged = known.clone();
-        let agrees = self.merge_claims(&mut merged, peer, notice);
+        let agrees = self.merge_claims(&mut merged, peer, notice, stamped);
 
         let mut rejected = lock(&self.rejected);
         let is_disputed = contains_any(&merged, &rejected) || contains_any(&merged, &notice.rejected);
@@ -161,19 +191,25 @@ impl PeerFolders {
     }
 
     /// Adds the ids in a peer's notice to `merged`. Returns `false` at the first one that conflicts.
-    fn merge_claims(&self, merged: &mut FolderIds, peer: NodeId, notice: &Notice) -> bool {
+    fn merge_claims(
+        &self,
+        merged: &mut FolderIds,
+        peer: NodeId,
+        notice: &Notice,
+        stamped: &BTreeSet<NodeId>,
+    ) -> bool {
         for (node, id) in &notice.shared {
-            let is_initial_member = self.shared.contains(node);
-            if is_initial_member && !self.merge_claim(merged, *node, *id) {
+            let is_compared = self.shared.contains(node) && !stamped.contains(node);
+            if is_compared && !self.merge_claim(merged, *node, *id) {
                 return false;
             }
         }
-        if !self.merge_claim(merged, peer, notice.folder) {
+        if !stamped.contains(&peer) && !self.merge_claim(merged, peer, notice.folder) {
             return false;
         }
 
         // The directory by which the peer knows this node.
-        notice.known.is_none_or(|id| id == self.own)
+        stamped.contains(&self.node) || notice.known.is_none_or(|id| id == self.own)
     }
 
     /// Adds the id of another node to `merged`. Returns `false` if the node is known by a different one.

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, future::Future, net::SocketAddr, path::PathBuf,
 use bytes::Bytes;
 use quorate_host::{
     Address, Application, Commands, Config, Handle, Host, Identity, Limits, Listener, Metrics, Network,
-    Recovery, RunError,
+    Recovery, RunError, Standing,
 };
 use quorate_machine::{NodeId, Tag, Time};
 use quorate_wire::Codec;
@@ -66,6 +66,17 @@ pub struct Recorder {
     pub received: usize,
     pub pending: bool,
     known_at_start: BTreeMap<NodeId, Address>,
+    pub standing: Standing,
+    pub start: Start,
+}
+
+/// What the host has done with the machine at its start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Start {
+    NotHeld,
+    Held,
+    New,
+    Rejoining(u64),
 }
 
 impl Application for Recorder {
@@ -87,6 +98,18 @@ impl Application for Recorder {
     fn has_pending(&self) -> bool {
         self.pending
     }
+
+    fn standing(&self, _: &Register) -> Standing {
+        self.standing
+    }
+
+    fn hold(&mut self, _: &mut Register) {
+        self.start = Start::Held;
+    }
+
+    fn release(&mut self, _: &mut Register, _: Time, stamp: Option<u64>) {
+        self.start = stamp.map_or(Start::New, Start::Rejoining);
+    }
 }
 
 /// The addresses and data directories of the nodes, which stay the same over restarts.
@@ -96,6 +119,8 @@ pub struct Cluster {
     pub limits: Limits,
     /// The members that the nodes' applications know from the start.
     pub known_at_start: BTreeMap<NodeId, Address>,
+    /// What the applications of nodes that start from now on say about their logs.
+    pub standing: Standing,
     listeners: BTreeMap<NodeId, Listener>,
 }
 
@@ -111,7 +136,14 @@ impl Cluster {
             (1..=nodes).map(|node| (NodeId(node), Listener::bind(loopback()).unwrap())).collect();
         let addresses = listeners.iter().map(|(node, listener)| (*node, listener.address())).collect();
         let folder = tempfile::tempdir().unwrap();
-        Self { folder, addresses, limits: Limits::default(), known_at_start: BTreeMap::new(), listeners }
+        Self {
+            folder,
+            addresses,
+            limits: Limits::default(),
+            known_at_start: BTreeMap::new(),
+            standing: Standing::Following,
+            listeners,
+        }
     }
 
     pub fn data(&self, node: u64) -> PathBuf {
@@ -168,7 +200,15 @@ impl Cluster {
     fn recorder(&self) -> (Recorder, mpsc::UnboundedReceiver<Event>) {
         let (events_in, events) = mpsc::unbounded_channel();
         let known_at_start = self.known_at_start.clone();
-        (Recorder { events: events_in, received: 0, pending: false, known_at_start }, events)
+        let recorder = Recorder {
+            events: events_in,
+            received: 0,
+            pending: false,
+            known_at_start,
+            standing: self.standing,
+            start: Start::NotHeld,
+        };
+        (recorder, events)
     }
 
     pub fn start(&mut self, node: u64) -> Node {

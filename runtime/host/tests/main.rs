@@ -19,6 +19,7 @@ mod network;
 mod peers;
 mod reconnect;
 mod recovery;
+mod rejoin;
 mod replaced;
 mod restored;
 mod secured;

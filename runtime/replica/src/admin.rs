@@ -68,6 +68,10 @@ impl StopCheck {
             if id == status.id {
                 return status.durable >= self.last;
             }
+            // The match index of a rejoining node may be that of its lost WAL.
+            if raft.rejoining_members().any(|member| member == id) {
+                return false;
+            }
             let mut fresh = raft.progress().filter(|peer| peer.last_contact >= Some(self.since));
             fresh.any(|peer| peer.id == id && peer.matched >= self.last)
         };

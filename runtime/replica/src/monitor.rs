@@ -20,6 +20,10 @@ pub struct Member {
     pub role: MemberRole,
     /// Its replication progress. Only the leader knows this, so it is `None` on all other nodes.
     pub progress: Option<MemberProgress>,
+    /// Whether it has lost its WAL and has not caught up. Only the leader and the member itself know this. For
+    /// `quorate-service` and `quorate-kv`; not part of the public API.
+    #[doc(hidden)]
+    pub is_rejoining: bool,
 }
 
 /// The role of a [`Member`] in the membership.
@@ -89,6 +93,14 @@ impl Member {
             let _ = writeln!(page, "quorate_member_info{{member=\"{id}\",role=\"{}\"}} 1", role.as_str());
         }
 
+        page.push_str(
+            "# HELP quorate_member_rejoining 1 while the member rejoins with a new data directory.\n",
+        );
+        page.push_str("# TYPE quorate_member_rejoining gauge\n");
+        for Self { id, is_rejoining, .. } in members {
+            let _ = writeln!(page, "quorate_member_rejoining{{member=\"{id}\"}} {}", u8::from(*is_rejoining));
+        }
+
         let mut gauge = |name: &str, help: &str, value: fn(MemberProgress) -> f64| {
             let _ = writeln!(page, "# HELP {name} {help}\n# TYPE {name} gauge");
             for Self { id, progress, .. } in members {
@@ -123,8 +135,16 @@ impl<S, Q> Protocol<S, Q> {
             address: String::from_utf8_lossy(address).into_owned(),
             role: MemberRole::of(*id, members),
             progress: self.progress_of(now, *id),
+            is_rejoining: self.is_rejoining(*id),
         };
         members.addresses().iter().map(member).collect()
+    }
+
+    fn is_rejoining(&self, id: NodeId) -> bool {
+        if id == self.config.raft.id {
+            return self.raft.is_rejoining();
+        }
+        self.raft.rejoining_members().any(|member| member == id)
     }
 
     fn progress_of(&self, now: Time, id: NodeId) -> Option<MemberProgress> {

@@ -46,6 +46,14 @@ pub enum NotReady {
     /// It has not taken the check in time, or too many commands are pending.
     #[error("this node does not answer in time; it is overloaded, or waits for its disk")]
     Unresponsive,
+    /// It has started with an empty data directory, and does not take part in its cluster yet. For
+    /// `quorate-service`; not part of the public API.
+    #[doc(hidden)]
+    #[error("{why}")]
+    Rejoining {
+        /// What it waits for.
+        why: &'static str,
+    },
 }
 
 impl NotReady {

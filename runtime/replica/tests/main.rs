@@ -40,6 +40,7 @@ mod persistent_streams;
 mod read_back;
 mod reader;
 mod ready;
+mod rejoin;
 mod restarts;
 mod seeds;
 mod serde_passes;

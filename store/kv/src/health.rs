@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_host::Handle;
+use quorate_machine::NodeId;
 use quorate_replica::NotReady;
 use tokio::{
     sync::{oneshot, watch},
@@ -33,6 +34,8 @@ impl Health {
             Err("this node is stopping".to_owned())
         } else if broken {
             Err("this node cannot read a snapshot, and has to be replaced".to_owned())
+        } else if let Some(why) = self.handle.why_rejoining() {
+            Err(why.to_owned())
         } else if leader.is_none() {
             Err(self.leaderless())
         } else {
@@ -60,12 +63,19 @@ impl Health {
     }
 
     fn leaderless(&self) -> String {
-        let missing: Vec<String> =
-            self.handle.unreachable().iter().map(|node| format!("node {}", node.0)).collect();
+        let empty = self.handle.empty_peers();
+        if !empty.is_empty() {
+            return format!(
+                "this node has no leader, and these wait with an empty data directory: {}",
+                names(&empty)
+            );
+        }
+
+        let missing = self.handle.unreachable();
         if missing.is_empty() {
             return "this node has no leader, and has not yet found a broken connection".to_owned();
         }
-        format!("this node has no leader, and cannot connect to {}", missing.join(", "))
+        format!("this node has no leader, and cannot connect to {}", names(&missing))
     }
 
     /// Logs once that there is no leader, and once that there is one again, until the node ends.
@@ -75,11 +85,19 @@ impl Health {
             if timeout(LEADERLESS_MAX, role.wait_for(|view| view.leader.is_some())).await.is_ok() {
                 continue;
             }
-            tracing::warn!("{}", self.leaderless());
+            // The host logs why a node with an empty directory waits.
+            if self.handle.why_rejoining().is_none() {
+                tracing::warn!("{}", self.leaderless());
+            }
             let Ok(leader) = role.wait_for(|view| view.leader.is_some()).await.map(|view| view.leader) else {
                 return;
             };
             tracing::warn!(leader = leader.map(|leader| leader.0), "this node has a leader again");
         }
     }
+}
+
+fn names(nodes: &[NodeId]) -> String {
+    let names: Vec<String> = nodes.iter().map(|node| format!("node {}", node.0)).collect();
+    names.join(", ")
 }

@@ -14,6 +14,7 @@ mod tests {
     pub(crate) mod common;
     pub(crate) mod dialer;
     pub(crate) mod network;
+    pub(crate) mod rejoin;
     pub(crate) mod replaced;
     pub(crate) mod restored;
     pub(crate) mod secured;

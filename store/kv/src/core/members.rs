@@ -39,6 +39,16 @@ impl Core {
         self.submit(now, tag, Command::HandOver, out);
     }
 
+    /// Keeps Raft from starting until the host knows whether this node is new.
+    pub(crate) const fn hold(&mut self) {
+        self.replica.hold();
+    }
+
+    /// Ends [`hold`](Self::hold). With a stamp, the node rejoins.
+    pub(crate) fn release(&mut self, now: Time, stamp: Option<u64>) {
+        self.replica.release(now, stamp);
+    }
+
     /// Ends like [`change`](Self::change), or with an error as its only reply.
     pub(crate) fn administer(&mut self, now: Time, tag: Tag, admin: Admin, out: &mut OutboxOf<Self>) {
         let command = match admin {

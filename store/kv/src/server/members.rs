@@ -136,7 +136,7 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
         u8::from(raft.are_members_settled()),
         status.last.index.0
     );
-    for Member { id, role, progress, .. } in core.members() {
+    for Member { id, role, progress, is_rejoining, .. } in core.members() {
         let state = if role == MemberRole::Voter { "member" } else { role.as_str() };
         let _ = write!(text, "id={id} state={state} address={}", address_of(NodeId(id), members, known));
         if let Some(copied) = raft.copied_by(NodeId(id)) {
@@ -148,6 +148,9 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
             if let Some(since) = progress.last_contact {
                 let _ = write!(text, " contact-ms={}", since.as_millis());
             }
+        }
+        if is_rejoining {
+            text.push_str(" rejoining=1");
         }
         text.push('\n');
     }

@@ -1,0 +1,234 @@
+//! Nodes that lose their data directories, and return with the same command line.
+
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "clients of their own threads, against real processes"
+)]
+
+use std::{
+    fs,
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, AtomicU32, Ordering},
+    },
+    thread,
+};
+
+use quorate_consistency::{
+    HistoryBuilder, check,
+    spec::{CasOp, CasRegister, CasRet},
+};
+
+use crate::common::{
+    Client, Nodes, assert_contains, eventually, free_ports, output, output_of, serve_single, stderr,
+};
+
+/// Clients that write and read one register, and set keys that nothing overwrites.
+#[derive(Default)]
+struct Load {
+    history: Mutex<HistoryBuilder<CasOp<u32>, CasRet<u32>>>,
+    /// The source of values, and of process numbers for the history.
+    next: AtomicU32,
+    acknowledged: Mutex<Vec<u32>>,
+    is_over: AtomicBool,
+}
+
+impl Load {
+    fn run(&self, port: u16) {
+        while !self.is_over.load(Ordering::Relaxed) {
+            let is_over = || self.is_over.load(Ordering::Relaxed);
+            let connect = || if is_over() { Some(None) } else { Client::open(port).map(Some) };
+            let Some(mut client) = eventually("a connection", connect) else { return };
+
+            let process = self.next.fetch_add(1, Ordering::Relaxed);
+            while !is_over() && self.round(&mut client, process).is_some() {}
+        }
+    }
+
+    /// Returns `None` after an unknown outcome, which ends the process.
+    fn round(&self, client: &mut Client, process: u32) -> Option<()> {
+        let value = self.next.fetch_add(1, Ordering::Relaxed) + 1;
+        self.call(client, process, CasOp::Read, &["GET", "register"])?;
+        self.call(client, process, CasOp::Write(value), &["SET", "register", &value.to_string()])?;
+
+        if client.call(&["SET", &value.to_string(), "kept"])? == "OK" {
+            self.acknowledged.lock().unwrap().push(value);
+        }
+        Some(())
+    }
+
+    fn call(&self, client: &mut Client, process: u32, op: CasOp<u32>, words: &[&str]) -> Option<()> {
+        let process = process.into();
+        self.history.lock().unwrap().invoke(process, op).unwrap();
+        let returned = match client.call(words).as_deref() {
+            Some("OK") => Some(CasRet::Written),
+            Some("(nil)") => Some(CasRet::Value(0)),
+            Some(reply) => reply.parse().ok().map(CasRet::Value),
+            None => None,
+        };
+
+        let mut history = self.history.lock().unwrap();
+        let Some(returned) = returned else {
+            history.info(process).unwrap();
+            return None;
+        };
+        history.ok(process, returned).unwrap();
+        Some(())
+    }
+
+    fn wait_for_more_writes(&self) {
+        let before = self.acknowledged.lock().unwrap().len();
+        eventually("more writes", || (self.acknowledged.lock().unwrap().len() >= before + 20).then_some(()));
+    }
+}
+
+/// Ends the clients even if the test fails.
+struct Ending<'a>(&'a Load);
+
+impl Drop for Ending<'_> {
+    fn drop(&mut self) {
+        self.0.is_over.store(true, Ordering::Relaxed);
+    }
+}
+
+fn start() -> Nodes {
+    Nodes::start_with(3, &["--rejoin", "--snapshot-log-bytes-min=4K", "--checkpoint-bytes-min=16K"])
+}
+
+fn wipe(nodes: &mut Nodes, id: u16) {
+    nodes.kill(id);
+    fs::remove_dir_all(nodes.data(id)).unwrap();
+}
+
+/// Only a node with all entries, and the others' votes, can lead.
+fn make_leader(nodes: &mut Nodes, id: u16) {
+    eventually("a leadership transfer", || {
+        let leader = nodes.leader();
+        if leader != id {
+            nodes.client(leader).call(&["QUORATE", "TRANSFER", &id.to_string()]);
+        }
+        (leader == id).then_some(())
+    });
+}
+
+fn set(nodes: &Nodes, id: u16, key: &str) {
+    eventually("a write", || (nodes.client(id).call(&["SET", key, "kept"])? == "OK").then_some(()));
+}
+
+fn assert_kept(client: &mut Client, key: &str) {
+    let value = eventually("a read", || client.call(&["GET", key]).filter(|reply| !reply.starts_with('-')));
+    assert_eq!(value, "kept", "key {key}");
+}
+
+#[test]
+fn each_node_is_wiped_in_turn_under_load_and_the_history_is_linearizable() {
+    let mut nodes = start();
+    let load = Load::default();
+
+    thread::scope(|scope| {
+        let _ending = Ending(&load);
+        for port in nodes.ids().map(|id| nodes.client_port(id)) {
+            let load = &load;
+            scope.spawn(move || load.run(port));
+        }
+
+        // Node 1 is lost twice in a row, the second time as the leader, and so is node 3 in the end.
+        for (id, as_leader) in [(1, false), (1, true), (2, false), (3, true)] {
+            make_leader(&mut nodes, if as_leader { id } else { id % 3 + 1 });
+            load.wait_for_more_writes();
+            wipe(&mut nodes, id);
+            load.wait_for_more_writes();
+
+            nodes.restart(id);
+            nodes.running(id).wait_for("this node has rejoined the cluster");
+        }
+
+        // Each election and each commit needs both remaining nodes.
+        for id in nodes.ids() {
+            make_leader(&mut nodes, id);
+            nodes.kill(id);
+            nodes.leader();
+            load.wait_for_more_writes();
+            nodes.restart(id);
+        }
+    });
+
+    let mut client = nodes.client(1);
+    for key in load.acknowledged.into_inner().unwrap() {
+        assert_kept(&mut client, &key.to_string());
+    }
+    let verdict = check(&CasRegister { initial: 0 }, &load.history.into_inner().unwrap().finish());
+    assert!(verdict.is_ok(), "{verdict:?}");
+}
+
+#[test]
+fn with_two_of_three_directories_lost_the_cluster_stays_down_and_says_why() {
+    let mut nodes = start();
+    set(&nodes, 3, "before");
+    make_leader(&mut nodes, 3);
+
+    let aside = |id: u16| nodes.folder.path().join(format!("aside-{id}"));
+    let lost = [1, 2].map(|id| (id, aside(id)));
+    for (id, aside) in &lost {
+        nodes.kill(*id);
+        fs::rename(nodes.data(*id), aside).unwrap();
+    }
+
+    for id in [1, 2] {
+        nodes.restart(id);
+    }
+    for id in [1, 2] {
+        nodes.running(id).wait_for("If a majority has lost its data, the cluster stays down");
+        assert_eq!(nodes.info(id, "raft_term").as_deref(), Some("0"));
+    }
+    nodes.running(3).wait_for("peer has an empty data directory");
+    for id in [1, 3] {
+        let reply = nodes.client(id).call(&["GET", "before"]).unwrap();
+        assert!(reply.starts_with("-CLUSTERDOWN"), "{reply}");
+    }
+
+    // With one directory back, the other node can rejoin.
+    wipe(&mut nodes, 1);
+    fs::rename(&lost[0].1, nodes.data(1)).unwrap();
+    nodes.restart(1);
+    nodes.running(2).wait_for("this node has rejoined the cluster");
+    assert_kept(&mut nodes.client(2), "before");
+}
+
+#[test]
+fn a_corrupt_directory_stops_its_node_which_rejoins_once_it_is_set_aside() {
+    let mut nodes = start();
+    set(&nodes, 3, "before");
+    nodes.kill(3);
+
+    let marker = fs::read(nodes.data(3).join("CURRENT")).unwrap();
+    fs::write(nodes.data(3).join("CURRENT"), "damaged").unwrap();
+    let failed = output(&nodes.arguments(3));
+    assert!(!failed.status.success());
+    assert_contains(&stderr(&failed), "set the whole data directory aside");
+
+    let aside = nodes.folder.path().join("aside");
+    fs::rename(nodes.data(3), &aside).unwrap();
+    nodes.restart(3);
+    nodes.running(3).wait_for("this node has rejoined the cluster");
+    assert_kept(&mut nodes.client(3), "before");
+
+    // The old directory must never be used again, even if it is repaired.
+    wipe(&mut nodes, 3);
+    fs::write(aside.join("CURRENT"), marker).unwrap();
+    fs::rename(aside, nodes.data(3)).unwrap();
+    let stopped = output(&nodes.arguments(3));
+    assert!(!stopped.status.success());
+    assert_contains(&stderr(&stopped), "is not the data directory that node");
+}
+
+#[test]
+fn a_single_node_is_told_why_it_cannot_rejoin() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let failed = output_of(serve_single(&data, free_ports(1), &["--rejoin"]));
+
+    assert_contains(&stderr(&failed), "rejoin needs a list of at least three nodes");
+    assert!(!failed.status.success() && !data.exists());
+}

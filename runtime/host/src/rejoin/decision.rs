@@ -1,0 +1,191 @@
+//! Whether an empty data directory is that of a new cluster, or replaces a lost one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_journal::FolderId;
+use quorate_machine::NodeId;
+
+use super::Stamps;
+use crate::cluster::ClusterId;
+
+/// The part of a notice that is about lost directories.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "these are independent flags of a message")]
+pub(crate) struct Status {
+    /// Whether the sender has an empty directory, and has neither bootstrapped nor begun to rejoin.
+    pub(crate) is_undecided: bool,
+    /// Whether the sender knows that a node of the cluster has had a log entry.
+    pub(crate) has_started: bool,
+    pub(crate) is_leader: bool,
+    /// Whether the sender is connected to no peer but undecided ones.
+    pub(crate) is_alone: bool,
+    /// Whether the sender is connected to a peer that sends no status.
+    pub(crate) has_old_peer: bool,
+    /// A hash of the initial members, if the sender is one of them and they are still the members.
+    pub(crate) founders: Option<ClusterId>,
+    /// The stamp of the sender's directory, if it has replaced a lost one.
+    pub(crate) stamp: Option<u64>,
+    /// The highest stamp that the sender knows of each node, including itself.
+    pub(crate) stamps: Stamps,
+}
+
+/// What a peer has said in its latest notice.
+#[derive(Clone, Debug)]
+pub(super) struct Report {
+    /// The directory by which the peer knows this node.
+    pub(super) known: Option<FolderId>,
+    pub(super) cluster: Option<ClusterId>,
+    /// `None` if the peer runs version 0.1.3 or earlier.
+    pub(super) status: Option<Status>,
+}
+
+impl Report {
+    pub(super) fn is_undecided(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| status.is_undecided)
+    }
+
+    pub(super) fn is_leader(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| status.is_leader)
+    }
+}
+
+/// The node that decides.
+#[derive(Debug)]
+pub(super) struct Observer {
+    pub(super) node: NodeId,
+    pub(super) folder: FolderId,
+    pub(super) founders: BTreeSet<NodeId>,
+    /// The hash of `founders`, which is the cluster id unless the cluster began from data.
+    pub(super) founders_id: ClusterId,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Decision {
+    Wait(Reason),
+    Bootstrap,
+    /// With the leader's cluster id, and the highest stamp that it knows of this node.
+    Rejoin {
+        cluster: Option<ClusterId>,
+        highest: Option<u64>,
+    },
+}
+
+/// Why a node does not take part in its cluster yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reason {
+    MissingMembers,
+    NotAdded,
+    NoLeader,
+    OldRelease,
+    OtherList,
+    Unwritable,
+    Rejoining,
+    RejoiningWithoutLeader,
+}
+
+impl Reason {
+    pub(crate) const fn text(self) -> &'static str {
+        match self {
+            Self::MissingMembers => {
+                "this node has an empty data directory, and waits for a leader, or for all other initial members to confirm that the \
+                 cluster is new"
+            }
+            Self::NotAdded => "this node has an empty data directory, and waits to be added to the cluster",
+            Self::NoLeader => {
+                "this node has lost its data directory, and cannot rejoin until the other members have elected a leader without it. \
+                 If a majority has lost its data, the cluster stays down: put the lost directories back, or restore it as a new cluster"
+            }
+            Self::OldRelease => {
+                "this node has an empty data directory, and cannot rejoin until all members run quorate 0.1.4 or later"
+            }
+            Self::OtherList => {
+                "this node has an empty data directory, and lists other nodes than the members of its cluster: correct the list, and \
+                 empty the directory again"
+            }
+            Self::Unwritable => "this node has an empty data directory, and cannot write to it",
+            Self::Rejoining => {
+                "this node is rejoining with a new data directory: it counts as down until the other members have committed an entry \
+                 without it, and it has caught up"
+            }
+            Self::RejoiningWithoutLeader => {
+                "this node is rejoining with a new data directory, and waits until the other members have elected a leader without it. \
+                 If a majority has lost its data, the cluster stays down: restore it as a new cluster"
+            }
+        }
+    }
+}
+
+impl Observer {
+    /// `is_lost` says whether any report so far has [shown a start](Self::shows_start).
+    pub(super) fn decide(&self, is_lost: bool, reports: &BTreeMap<NodeId, Report>) -> Decision {
+        // Such a peer stores no stamps, so it would accept the lost directory if that came back.
+        let is_old = |report: &Report| report.status.as_ref().is_none_or(|status| status.has_old_peer);
+        if reports.values().any(is_old) {
+            return Decision::Wait(Reason::OldRelease);
+        }
+
+        for report in reports.values().filter(|report| self.has_same_list(report)) {
+            let Some(status) = &report.status else { continue };
+
+            // A leader that has just lost all its followers can admit none of them, and is about to step down.
+            let can_commit = !status.is_alone || self.is_joining();
+            if status.is_leader && can_commit {
+                let highest = status.stamps.get(&self.node).copied();
+                return Decision::Rejoin { cluster: report.cluster, highest };
+            }
+        }
+
+        if !is_lost && self.is_confirmed_as_new(reports) {
+            return Decision::Bootstrap;
+        }
+        Decision::Wait(self.reason_to_wait(is_lost, reports))
+    }
+
+    /// Whether the report shows that this node's cluster has had a leader.
+    pub(super) fn shows_start(&self, report: &Report) -> bool {
+        self.has_same_list(report) && report.status.as_ref().is_some_and(|status| status.has_started)
+    }
+
+    /// Whether the peer is an initial member of a cluster with the same initial members.
+    pub(super) fn is_fellow_founder(&self, report: &Report) -> bool {
+        report.status.as_ref().is_some_and(|status| status.founders == Some(self.founders_id))
+    }
+
+    /// All must answer, because a majority may never have met this node's lost directory. And each must have
+    /// stored this directory's id, so that it confirms no other.
+    fn is_confirmed_as_new(&self, reports: &BTreeMap<NodeId, Report>) -> bool {
+        let confirms = |peer: &NodeId| {
+            let Some(report) = reports.get(peer) else { return false };
+            self.is_fellow_founder(report) && report.known == Some(self.folder)
+        };
+
+        let mut others = self.founders.iter().filter(|founder| **founder != self.node);
+        !self.is_joining() && others.all(confirms)
+    }
+
+    /// Until the membership has changed, the log need not contain it. A node with another list would then count
+    /// the votes of other nodes than its cluster does.
+    fn has_same_list(&self, report: &Report) -> bool {
+        let listed = report.status.as_ref().and_then(|status| status.founders);
+        let is_same = listed.is_none_or(|listed| listed == self.founders_id);
+        is_same || self.is_joining() || report.cluster == Some(self.founders_id)
+    }
+
+    fn is_joining(&self) -> bool {
+        !self.founders.contains(&self.node)
+    }
+
+    fn reason_to_wait(&self, is_lost: bool, reports: &BTreeMap<NodeId, Report>) -> Reason {
+        let knows_other = |report: &Report| report.known.is_some_and(|known| known != self.folder);
+
+        if !reports.values().all(|report| self.has_same_list(report)) {
+            Reason::OtherList
+        } else if is_lost || reports.values().any(knows_other) {
+            Reason::NoLeader
+        } else if self.is_joining() {
+            Reason::NotAdded
+        } else {
+            Reason::MissingMembers
+        }
+    }
+}

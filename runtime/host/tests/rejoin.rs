@@ -1,0 +1,365 @@
+//! Whether a node with an empty directory bootstraps, rejoins or waits. The tests say who leads, and the register
+//! only supplies messages.
+
+use std::{fs, path::PathBuf, time::Duration};
+
+use quorate_host::{Listener, Network, RunError, Standing};
+use quorate_machine::{NodeId, Tag};
+use quorate_wire::frame;
+use tokio::{io::AsyncWriteExt as _, time::interval};
+
+use crate::{
+    common::{Cluster, Node, Start, loopback, soon},
+    network::{capture_introduction, connect},
+};
+
+const ALL: [u64; 3] = [1, 2, 3];
+
+/// How a node is started.
+struct Plan {
+    node: u64,
+    standing: Standing,
+    rejoin: bool,
+    founders: Vec<u64>,
+    /// The peers that this node cannot connect to.
+    cut: Vec<u64>,
+    /// A directory and an address of its own, for a process that should have been stopped.
+    zombie: Option<PathBuf>,
+}
+
+fn plan(node: u64, standing: Standing) -> Plan {
+    Plan { node, standing, rejoin: true, founders: ALL.to_vec(), cut: Vec::new(), zombie: None }
+}
+
+struct Site {
+    cluster: Cluster,
+    /// Never accepts a connection.
+    silent: Listener,
+}
+
+impl Site {
+    fn new(nodes: u64) -> Self {
+        Self { cluster: Cluster::new(nodes), silent: Listener::bind(loopback()).unwrap() }
+    }
+
+    /// Three nodes that have bootstrapped and stopped.
+    async fn bootstrapped() -> Self {
+        let mut site = Self::new(3);
+        let mut nodes = ALL.map(|node| site.start(plan(node, Standing::Blank)));
+        for node in &nodes {
+            assert_eq!(decision(node).await, Start::New);
+        }
+
+        nodes[0].write(1).await;
+        for node in nodes {
+            node.handle.checkpoint().await.unwrap(); // so that each has a record
+            node.stop().await;
+        }
+        site
+    }
+
+    fn start(&mut self, plan: Plan) -> Node {
+        let mut config = self.cluster.config(plan.node);
+        config.peers.retain(|peer, _| plan.founders.contains(&peer.0));
+        for peer in plan.cut {
+            config.peers.insert(NodeId(peer), self.silent.address());
+        }
+
+        let mut network = Network::default().with_founders(plan.founders.iter().copied().map(NodeId));
+        if plan.rejoin {
+            network = network.with_rejoin(plan.founders.len()).unwrap();
+        }
+
+        let listener = match plan.zombie {
+            Some(data) => {
+                config.data = data;
+                Listener::bind(loopback()).unwrap()
+            }
+            None => self.cluster.listener(plan.node),
+        };
+        self.cluster.standing = plan.standing;
+        self.cluster.open_on(&network, config, listener).unwrap().start()
+    }
+
+    fn start_leader_and_follower(&mut self) -> [Node; 2] {
+        [self.start(plan(1, Standing::Leading)), self.start(plan(2, Standing::Following))]
+    }
+
+    /// Returns where the directory is now.
+    fn set_aside(&self, node: u64) -> PathBuf {
+        let kept = tempfile::tempdir_in(self.cluster.folder.path()).unwrap().keep().join("data");
+        fs::rename(self.cluster.data(node), &kept).unwrap();
+        kept
+    }
+
+    fn put_back(&self, node: u64, kept: PathBuf) {
+        fs::remove_dir_all(self.cluster.data(node)).unwrap();
+        fs::rename(kept, self.cluster.data(node)).unwrap();
+    }
+
+    async fn until_stored(&self, by: u64, stamp: u64) {
+        let file = self.cluster.data(by).join("REJOIN");
+        let has_stamp = || fs::read_to_string(&file).is_ok_and(|text| text.contains(&stamp.to_string()));
+        poll("the stamp", async || has_stamp()).await;
+    }
+}
+
+/// Notices come once a second, so this does not spin while it waits for them.
+async fn poll(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    let mut ticks = interval(Duration::from_millis(5));
+    let polling = async {
+        while !holds().await {
+            ticks.tick().await;
+        }
+    };
+    soon(what, polling).await;
+}
+
+async fn start_of(node: &Node) -> Start {
+    node.handle.inspect(|_, recorder| recorder.start).await.unwrap()
+}
+
+async fn decision(node: &Node) -> Start {
+    poll("a decision", async || start_of(node).await != Start::Held).await;
+    start_of(node).await
+}
+
+async fn stamp(node: &Node) -> u64 {
+    let start = decision(node).await;
+    let Start::Rejoining(stamp) = start else { panic!("{start:?}") };
+    stamp
+}
+
+/// Waits until the node gives this reason, and checks that it has not decided.
+async fn assert_waits(node: &Node, reason: &str) {
+    let is_given = || node.handle.why_rejoining().is_some_and(|why| why.contains(reason));
+    poll(reason, async || is_given() || start_of(node).await != Start::Held).await;
+    assert_eq!(start_of(node).await, Start::Held);
+}
+
+async fn receive_more_notices(node: &Node) {
+    for _ in 0..2 {
+        let before = node.metrics.bytes_received();
+        poll("a notice", async || node.metrics.bytes_received() > before).await;
+    }
+}
+
+async fn assert_stops(node: Node) {
+    let accepted = || node.handle.has_met(NodeId(2)) && node.metrics.bytes_received() > 1_000;
+    poll("the end", async || node.running.is_finished() || accepted()).await;
+    assert!(node.running.is_finished());
+
+    let error = node.running.await.unwrap().unwrap_err();
+    assert!(matches!(error, RunError::OtherFolder { .. }), "{error}");
+}
+
+async fn stop_all(nodes: impl IntoIterator<Item = Node>) {
+    for node in nodes {
+        node.stop().await;
+    }
+}
+
+#[tokio::test]
+pub(crate) async fn a_cluster_bootstraps_only_once_all_initial_members_are_up() {
+    let mut site = Site::new(3);
+    let [first, second] = [1, 2].map(|node| site.start(plan(node, Standing::Blank)));
+    poll("the first contact", async || first.handle.has_met(NodeId(2))).await;
+    receive_more_notices(&first).await;
+    assert_waits(&first, "all other initial members").await;
+
+    let third = site.start(plan(3, Standing::Blank));
+    for node in [&first, &second, &third] {
+        assert_eq!(decision(node).await, Start::New);
+    }
+    stop_all([first, second, third]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_node_that_stops_before_its_decision_decides_at_its_next_start() {
+    let mut site = Site::new(3);
+    let first = site.start(plan(1, Standing::Blank));
+    let handle = first.handle.clone();
+    let checkpoint = tokio::spawn(async move { handle.checkpoint().await });
+    let second = site.start(plan(2, Standing::Blank));
+    poll("the first contact", async || first.handle.has_met(NodeId(2))).await;
+    first.stop().await;
+    assert!(checkpoint.await.unwrap().is_err());
+
+    let first = site.start(plan(1, Standing::Blank));
+    assert_eq!(start_of(&first).await, Start::Held);
+    let third = site.start(plan(3, Standing::Blank));
+    assert_eq!(decision(&first).await, Start::New);
+    stop_all([first, second, third]).await;
+}
+
+/// The lost directory may have voted in the first election.
+#[tokio::test]
+pub(crate) async fn a_node_that_is_known_by_another_directory_does_not_bootstrap() {
+    let mut site = Site::bootstrapped().await;
+    site.set_aside(3);
+    let [first, second] = [1, 2].map(|node| site.start(plan(node, Standing::Empty)));
+    let third = site.start(plan(3, Standing::Blank));
+
+    poll("both peers", async || third.handle.has_met(NodeId(1)) && third.handle.has_met(NodeId(2))).await;
+    assert_waits(&third, "has lost its data directory").await;
+    stop_all([first, second, third]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_directory_that_has_lost_only_its_log_rejoins() {
+    let mut site = Site::bootstrapped().await;
+    for file in fs::read_dir(site.cluster.data(3)).unwrap().map(Result::unwrap) {
+        let name = file.file_name().into_string().unwrap();
+        if name == "CURRENT" || name.starts_with("journal-") || name.starts_with("checkpoint-") {
+            fs::remove_file(file.path()).unwrap();
+        }
+    }
+
+    let [first, second] = [1, 2].map(|node| site.start(plan(node, Standing::Following)));
+    let third = site.start(plan(3, Standing::Blank));
+    poll("both peers", async || third.metrics.connections_accepted() >= 2).await;
+    receive_more_notices(&third).await;
+    assert_waits(&third, "has lost its data directory").await;
+
+    first.handle.enter(|recorder, _| recorder.standing = Standing::Leading).await.unwrap();
+    stamp(&third).await;
+    stop_all([first, second, third]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_node_that_restarts_before_its_barrier_rejoins_again_even_without_the_setting() {
+    let mut site = Site::bootstrapped().await;
+    site.set_aside(3);
+    let [leader, second] = site.start_leader_and_follower();
+    let third = site.start(plan(3, Standing::Blank));
+    let earlier = stamp(&third).await;
+    third.stop().await;
+
+    let third = site.start(Plan { rejoin: false, ..plan(3, Standing::Blank) });
+    assert!(stamp(&third).await > earlier);
+    stop_all([leader, second, third]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_stamp_exceeds_that_of_a_directory_whose_clock_was_ahead() {
+    const AHEAD: u64 = 8_000_000_000_000_000_000;
+
+    let mut site = Site::bootstrapped().await;
+    site.set_aside(3);
+    fs::write(site.cluster.data(1).join("REJOIN"), format!("node 3 {AHEAD}\n")).unwrap();
+
+    let [leader, second] = site.start_leader_and_follower();
+    let third = site.start(plan(3, Standing::Blank));
+    assert!(stamp(&third).await > AHEAD);
+    stop_all([leader, second, third]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_node_with_another_list_of_members_does_not_rejoin() {
+    let mut site = Site::new(4);
+    let [leader, fourth] = [(1, Standing::Leading), (4, Standing::Following)].map(|(node, standing)| {
+        site.start(Plan { rejoin: false, founders: vec![1, 2, 3, 4], ..plan(node, standing) })
+    });
+    let third = site.start(plan(3, Standing::Blank));
+
+    assert_waits(&third, "lists other nodes").await;
+    stop_all([leader, third, fourth]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_node_does_not_rejoin_while_the_leader_has_a_peer_of_an_earlier_version() {
+    let mut site = Site::new(3);
+    let leader = site.start(Plan { rejoin: false, ..plan(1, Standing::Leading) });
+
+    // The shortest notice of a release: a directory id, no known one, and a clock.
+    let body = [&[0xff; 20][..], b"host", &[7; 8], &[0; 16]].concat();
+    let mut notice = Vec::new();
+    let fill = |buffer: &mut Vec<u8>| {
+        buffer.extend_from_slice(&body);
+        Ok::<_, std::io::Error>(())
+    };
+    frame::encode(1 << 10, &mut notice, fill).unwrap();
+
+    let introduction = capture_introduction(&site.cluster).await;
+    let mut old = connect(site.cluster.addresses[&NodeId(1)], &introduction).await;
+    old.write_all(&notice).await.unwrap();
+    poll("the notice", async || leader.handle.has_met(NodeId(2))).await;
+
+    let third = site.start(plan(3, Standing::Blank));
+    assert_waits(&third, "0.1.4 or later").await;
+    stop_all([leader, third]).await;
+}
+
+/// Their disks may only be unmounted.
+#[tokio::test]
+pub(crate) async fn a_majority_that_has_waited_with_empty_directories_can_return_with_the_old_ones() {
+    let mut site = Site::bootstrapped().await;
+    let kept = [1, 2].map(|node| (node, site.set_aside(node)));
+    let third = site.start(plan(3, Standing::Leading));
+    let empty = [1, 2].map(|node| site.start(plan(node, Standing::Blank)));
+    for node in &empty {
+        assert_waits(node, "If a majority has lost its data").await;
+    }
+    poll("both peers", async || third.handle.empty_peers().len() == 2).await;
+    stop_all(empty).await;
+
+    for (node, kept) in kept {
+        site.put_back(node, kept);
+    }
+    let mut writer = site.start(plan(1, Standing::Following));
+    assert_eq!(writer.write(2).await.number, 2);
+    stop_all([writer, third]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn lost_directories_stop_at_a_member_that_has_never_met_the_latest_one() {
+    let mut site = Site::bootstrapped().await;
+    let [leader, second] = site.start_leader_and_follower();
+    let mut lost = Vec::new();
+    for _ in 0..2 {
+        lost.push(site.set_aside(3));
+        let third = site.start(Plan { cut: vec![2], ..plan(3, Standing::Blank) });
+        let stamp = stamp(&third).await;
+        site.until_stored(1, stamp).await;
+        third.handle.checkpoint().await.unwrap();
+        third.stop().await;
+        receive_more_notices(&second).await;
+    }
+    stop_all([leader, second]).await;
+
+    let second = site.start(plan(2, Standing::Following));
+    for kept in lost {
+        site.put_back(3, kept);
+        assert_stops(site.start(plan(3, Standing::Following))).await;
+    }
+    second.stop().await;
+}
+
+/// The old process cannot be told to stop, because the others dial the address of the new one.
+#[tokio::test]
+pub(crate) async fn messages_of_a_process_that_still_runs_with_the_lost_directory_are_rejected() {
+    let mut site = Site::bootstrapped().await;
+    let lost = site.set_aside(1);
+    let second = site.start(plan(2, Standing::Following));
+    let leader = site.start(plan(3, Standing::Leading));
+    let mut zombie = site.start(Plan { cut: vec![3], zombie: Some(lost), ..plan(1, Standing::Following) });
+    poll("the old process", async || second.metrics.connections_accepted() == 2).await;
+
+    let first = site.start(Plan { cut: vec![2], ..plan(1, Standing::Blank) });
+    site.until_stored(2, stamp(&first).await).await;
+    zombie.handle.submit(Tag(2), 2).await.unwrap();
+
+    // Enough for the writer's retransmissions to outlast one of its notices.
+    let received = second.metrics.messages_received();
+    let is_received = || second.metrics.messages_received() > received;
+    poll("the messages", async || second.metrics.dropped_other_folder() > 60 || is_received()).await;
+    assert!(!is_received());
+    assert!(zombie.events.try_recv().is_err());
+    stop_all([first, second, leader, zombie]).await;
+}
+
+#[test]
+fn a_list_of_two_nodes_is_rejected_with_the_reason() {
+    let error = Network::default().with_rejoin(2).unwrap_err().to_string();
+    assert!(error.contains("at least three nodes") && error.contains("majority"), "{error}");
+}
