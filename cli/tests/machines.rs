@@ -11,16 +11,16 @@ use tempfile::TempDir;
 use crate::common::{Process, eventually, output_of, stderr, stdout};
 
 /// Three machines, which are removed with this value.
-struct Machines {
+pub(crate) struct Machines {
     /// What the names of all namespaces begin with.
     name: String,
-    folder: TempDir,
+    pub(crate) folder: TempDir,
     nodes: Vec<Process>,
 }
 
-const IDS: [u8; 3] = [1, 2, 3];
+pub(crate) const IDS: [u8; 3] = [1, 2, 3];
 
-fn machines(test: &str) -> Machines {
+pub(crate) fn machines(test: &str) -> Machines {
     let name = format!("quorate-{}-{test}", std::process::id());
     run("nft", "-V").expect("this test needs nftables");
     run("ip", &format!("netns add {name}-0")).expect("this test needs root and iproute2");
@@ -55,7 +55,7 @@ impl Machines {
     }
 
     /// Gives a machine the address 10.99.0.`last`.
-    fn set_address(&self, id: u8, last: u8) {
+    pub(crate) fn set_address(&self, id: u8, last: u8) {
         ip(&format!("-n {}-{id} address flush dev eth0", self.name));
         ip(&format!("-n {}-{id} address add 10.99.0.{last}/24 dev eth0", self.name));
     }
@@ -63,11 +63,15 @@ impl Machines {
     /// Sets what the machines know as node-1, node-2 and node-3.
     fn set_names(&self, addresses: [String; 3]) {
         let lines = IDS.iter().zip(addresses).map(|(id, address)| format!("{address} node-{id}\n"));
-        let hosts = lines.collect::<String>();
+        self.set_hosts(&lines.collect::<String>());
+    }
+
+    /// Sets the file `/etc/hosts` of all machines.
+    pub(crate) fn set_hosts(&self, hosts: &str) {
         for id in IDS {
             let folder = self.settings(id);
             fs::create_dir_all(&folder).unwrap();
-            fs::write(folder.join("hosts"), &hosts).unwrap();
+            fs::write(folder.join("hosts"), hosts).unwrap();
         }
     }
 
@@ -92,14 +96,14 @@ impl Machines {
     }
 
     /// A command on a machine, in the directory that all share.
-    fn command(&self, id: u8, program: &str) -> Command {
+    pub(crate) fn command(&self, id: u8, program: &str) -> Command {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &format!("{}-{id}", self.name), program]);
         command.current_dir(self.folder.path()).stdin(Stdio::null());
         command
     }
 
-    fn quorate(&self, id: u8, arguments: &str) -> Command {
+    pub(crate) fn quorate(&self, id: u8, arguments: &str) -> Command {
         let mut command = self.command(id, env!("CARGO_BIN_EXE_quorate"));
         command.args(arguments.split_whitespace());
         command
@@ -137,7 +141,7 @@ impl Machines {
     }
 
     /// Waits until a command gets this answer.
-    fn expect(&self, from: u8, to: &str, command: &str, answer: &str) {
+    pub(crate) fn expect(&self, from: u8, to: &str, command: &str, answer: &str) {
         eventually(&format!("{command}: {answer}"), || {
             (stdout(&self.ask(from, to, command)).trim_end() == answer).then_some(())
         });
