@@ -30,17 +30,21 @@ use crate::{
 /// Maps keys to shards. Stored data depends on it, so it must never change.
 pub(crate) const HASHING: Hashing = Hashing::Sip13 { key: [0, 0] };
 
+/// One version of the directory.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Table {
     /// The number of edits so far.
     pub(crate) version: u64,
     /// `None` until the cluster is bootstrapped.
     pub(crate) layout: Option<Layout>,
+    /// The replication factor.
     copies: u32,
+    /// How many shards may move concurrently.
     moves_max: u32,
-    pub(crate) nodes: BTreeMap<NodeId, Listed>,
+    pub(crate) nodes: BTreeMap<NodeId, NodeRecord>,
     /// The ids of removed nodes. They are never reused, since a node may have voted under them.
     pub(crate) removed: BTreeSet<NodeId>,
+    /// The placement of each shard.
     pub(crate) parts: ShardMap<Placement>,
     /// The shards that have loaded their keys, by first key. Empty if keys are hashed.
     pub(crate) ranges: Arc<BTreeMap<Bytes, GroupId>>,
@@ -55,7 +59,7 @@ pub(crate) struct Table {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Listed {
+pub(crate) struct NodeRecord {
     pub(crate) address: String,
     pub(crate) stage: Stage,
 }
@@ -98,7 +102,7 @@ impl Table {
     }
 
     pub(crate) fn nodes_in(&self, stage: Stage) -> impl Iterator<Item = NodeId> {
-        self.nodes.iter().filter(move |(_, listed)| listed.stage == stage).map(|(id, _)| *id)
+        self.nodes.iter().filter(move |(_, record)| record.stage == stage).map(|(id, _)| *id)
     }
 
     fn is_leaving(&self, node: NodeId) -> bool {
@@ -113,7 +117,8 @@ impl Table {
     /// Whether more moves will follow, and only placements have changed since `old`.
     pub(crate) fn continues_rebalancing(&self, old: &Self) -> bool {
         !self.planned.is_empty()
-            && (&self.nodes, &self.removed) == (&old.nodes, &old.removed)
+            && self.nodes == old.nodes
+            && self.removed == old.removed
             && self.ranges.len() == old.ranges.len()
     }
 
@@ -151,17 +156,20 @@ impl Placement {
         self.target.len() == nodes.len() && self.nodes().all(|node| nodes.contains(&node))
     }
 
-    /// Whether a move is in progress that can complete without the `silent` nodes. It needs all its new
-    /// replicas, a majority of the old ones, and a majority of the target.
-    fn is_advancing(&self, silent: &BTreeSet<NodeId>) -> bool {
-        self.outgoing.is_some() && {
-            let (new, old): (Vec<_>, _) =
-                self.replicas().partition(|replica| replica.generation == self.generation);
-            let live = |replicas: &[Member]| {
-                replicas.iter().filter(|replica| !silent.contains(&replica.node)).count()
-            };
-            live(&new) == new.len() && [&old, &self.target].iter().all(|it| 2 * live(it) > it.len())
+    /// Whether a move is in progress that can complete without the `unreachable` nodes. It needs all its
+    /// new replicas, a majority of the old ones, and a majority of the target.
+    fn is_advancing(&self, unreachable: &BTreeSet<NodeId>) -> bool {
+        if self.outgoing.is_none() {
+            return false;
         }
+
+        let (new, old): (Vec<_>, _) =
+            self.replicas().partition(|replica| replica.generation == self.generation);
+        let live = |replicas: &[Member]| {
+            replicas.iter().filter(|replica| !unreachable.contains(&replica.node)).count()
+        };
+        let has_majority = |replicas: &[Member]| 2 * live(replicas) > replicas.len();
+        live(&new) == new.len() && has_majority(&old) && has_majority(&self.target)
     }
 
     /// The nodes of the target, with outgoing replicas in place of those on unhealthy nodes. `None` if that
@@ -183,7 +191,7 @@ impl Placement {
 
     /// Starts a move, or redirects the one in progress. Reordering the same nodes only changes the preferred
     /// leader.
-    fn aim(&mut self, nodes: &[NodeId]) {
+    fn retarget(&mut self, nodes: &[NodeId]) {
         let generation = self.generation + 1;
         let replica = |node: &NodeId| self.replica_on(*node).unwrap_or(Member { node: *node, generation });
         let target: Vec<_> = nodes.iter().map(replica).collect();

@@ -22,11 +22,11 @@ use serde::{Deserialize, Serialize};
 
 use self::{leader::Leader, quiesce::Clock};
 use crate::{
-    content::{Content, Entry},
     directory::{Directory, Table},
     export::Export,
     id::{CallId, DIRECTORY, GroupId, Member},
     machine::view::View,
+    replicated_state::{Entry, ReplicatedState},
     request::{Answer, Request},
     state,
 };
@@ -38,19 +38,19 @@ pub(crate) struct Group {
     pub(crate) founders: Vec<NodeId>,
     // Boxed, because the nodes of the fleet's B-tree are half empty.
     pub(crate) raft: Box<Raft>,
-    pub(crate) content: Box<Content>,
+    pub(crate) replicated: Box<ReplicatedState>,
     pub(crate) applied: Index,
     /// The size in bytes of the entries since the latest snapshot, and of that snapshot.
     log_bytes: usize,
     snapshot_bytes: usize,
-    /// Whether it waits for [`Command::Snapshot`].
+    /// Whether the group waits for [`Command::Snapshot`].
     wants_snapshot: bool,
     /// Set once this replica leads and has applied all entries of earlier terms.
     leader: Option<Box<Leader>>,
     /// Numbers the reads across terms, since Raft may still confirm a read of an earlier term.
-    reads: u64,
+    last_read_tag: u64,
     clock: Clock,
-    /// The placements of other shards in it may be older than on the node.
+    /// The node's view of the cluster. The placements of other shards may be older here than on the node.
     view: Arc<View>,
 }
 
@@ -66,7 +66,7 @@ pub(crate) enum Command {
     Request(Request),
     /// The table or the health of the nodes has changed.
     View(Arc<View>),
-    /// The response to [`Event::Untidy`]: the oldest pending request of each node.
+    /// The response to [`Event::WantsForget`]: the oldest pending request of each node.
     Forget(Vec<CallId>),
     /// The response to [`Event::WantsSnapshot`]: it is this group's turn.
     Snapshot,
@@ -76,7 +76,7 @@ pub(crate) enum Event {
     Request(GroupId, Request),
     Answer(CallId, Answer),
     /// The group is about to quiesce, and first wants to drop the replies to old requests.
-    Untidy,
+    WantsForget,
     /// A quorum has confirmed that this replica leads.
     Export(Export),
     WantsSnapshot,
@@ -90,38 +90,41 @@ impl Group {
         let member = Member::from_raft(raft.status().id);
         let state = if id == DIRECTORY { state::empty::<Directory>() } else { (view.config.empty)() };
         let mut clock = Clock::new(now);
+
         // The preferred leader times out first, but not after a restart: in a crash loop, it would win every
         // election.
         if founders.first() == Some(&member.in_raft()) && !view.has_restarted(member.node) {
             clock.skip(view.config.settings.election_timeout);
         }
-        let (raft, content) = (Box::new(raft), Box::new(Content::new(state)));
+
+        let raft = Box::new(raft);
+        let replicated = Box::new(ReplicatedState::new(state));
         let applied = Index::ZERO;
         Self {
             id,
             member,
             founders,
             raft,
-            content,
+            replicated,
             applied,
             log_bytes: 0,
             snapshot_bytes: 0,
             wants_snapshot: false,
             leader: None,
-            reads: 0,
+            last_read_tag: 0,
             clock,
             view,
         }
     }
 
     /// The leader's node, as far as this replica knows.
-    pub(crate) fn led_by(&self) -> Option<NodeId> {
+    pub(crate) fn leader_node(&self) -> Option<NodeId> {
         self.raft.status().leader.map(|leader| Member::from_raft(leader).node)
     }
 
     /// The table, if this is the directory.
     pub(crate) fn table(&self) -> Option<&Arc<Table>> {
-        self.content.state.as_any().downcast_ref().map(|Directory(table)| table)
+        self.replicated.state.as_any().downcast_ref().map(|Directory(table)| table)
     }
 
     /// All other replicas that Raft knows.
@@ -134,10 +137,10 @@ impl Group {
         match input {
             Input::Receive { from, message: Message::Raft(message) } => {
                 self.resume_for(&message);
-                self.feed(Input::Receive { from, message }, out)?;
+                self.step_raft(Input::Receive { from, message }, out)?;
             }
             Input::Receive { message: Message::Rest(last), .. } => self.on_quiesce(last),
-            Input::Persisted(ticket) => self.feed(Input::Persisted(ticket), out)?,
+            Input::Persisted(ticket) => self.step_raft(Input::Persisted(ticket), out)?,
             Input::Submit { command: Command::Request(request), .. } => self.on_request(request, out)?,
             Input::Submit { command: Command::View(view), .. } => self.on_view(view),
             Input::Submit { command: Command::Forget(oldest), .. } => self.propose(&Entry::Forget(oldest)),
@@ -145,9 +148,10 @@ impl Group {
             Input::Wake => {
                 self.wake_leader(out)?;
                 self.append_proposed();
-                self.feed(Input::Wake, out)?;
+                self.step_raft(Input::Wake, out)?;
             }
         }
+
         self.compact_if_due(out)?;
         self.append_proposed();
         Ok(())

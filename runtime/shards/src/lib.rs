@@ -4,7 +4,6 @@
 #![doc = include_str!("../README.md")]
 
 mod backup;
-mod content;
 mod directory;
 mod error;
 mod export;
@@ -14,6 +13,7 @@ pub mod machine;
 pub mod operations;
 mod part;
 mod queue_map;
+mod replicated_state;
 mod request;
 mod running;
 mod settings;

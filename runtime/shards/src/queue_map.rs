@@ -13,39 +13,39 @@ const KEPT_CAPACITY: usize = 512;
 pub(crate) struct QueueMap<K, V> {
     /// In ascending order. A removed value leaves a gap, but never at either end.
     queue: VecDeque<(K, Option<V>)>,
-    /// At most half of the queue.
+    /// The number of gaps, which is at most half of the queue's length.
     gaps: usize,
     /// The entries that were added out of order. None of their keys is in the queue.
-    late: BTreeMap<K, V>,
+    out_of_order: BTreeMap<K, V>,
 }
 
 impl<K, V> Default for QueueMap<K, V> {
     fn default() -> Self {
-        Self { queue: VecDeque::new(), gaps: 0, late: BTreeMap::new() }
+        Self { queue: VecDeque::new(), gaps: 0, out_of_order: BTreeMap::new() }
     }
 }
 
 impl<K: Ord + Copy, V> QueueMap<K, V> {
     pub(crate) fn len(&self) -> usize {
-        self.queue.len() - self.gaps + self.late.len()
+        self.queue.len() - self.gaps + self.out_of_order.len()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.queue.is_empty() && self.late.is_empty()
+        self.queue.is_empty() && self.out_of_order.is_empty()
     }
 
     #[inline]
     pub(crate) fn first_key(&self) -> Option<K> {
         let queued = self.queue.front().map(|(key, _)| *key);
-        let Some((late, _)) = self.late.first_key_value() else { return queued };
-        queued.filter(|queued| queued < late).or(Some(*late))
+        let Some((out_of_order, _)) = self.out_of_order.first_key_value() else { return queued };
+        queued.filter(|queued| queued < out_of_order).or(Some(*out_of_order))
     }
 
     #[inline]
     pub(crate) fn get(&self, key: K) -> Option<&V> {
         match self.position(key) {
             Some(at) => self.queue[at].1.as_ref(),
-            None => self.late.get(&key),
+            None => self.out_of_order.get(&key),
         }
     }
 
@@ -53,18 +53,18 @@ impl<K: Ord + Copy, V> QueueMap<K, V> {
     pub(crate) fn get_mut(&mut self, key: K) -> Option<&mut V> {
         match self.position(key) {
             Some(at) => self.queue[at].1.as_mut(),
-            None => self.late.get_mut(&key),
+            None => self.out_of_order.get_mut(&key),
         }
     }
 
     /// Returns whether the key is new. Otherwise its value is replaced.
     #[inline]
     pub(crate) fn insert(&mut self, key: K, value: V) -> bool {
-        if self.queue.back().is_none_or(|(last, _)| *last < key) && !self.late.contains_key(&key) {
+        if self.queue.back().is_none_or(|(last, _)| *last < key) && !self.out_of_order.contains_key(&key) {
             self.queue.push_back((key, Some(value)));
             return true;
         }
-        let Some(at) = self.position(key) else { return self.late.insert(key, value).is_none() };
+        let Some(at) = self.position(key) else { return self.out_of_order.insert(key, value).is_none() };
         let was_gap = self.queue[at].1.replace(value).is_none();
         self.gaps -= usize::from(was_gap);
         was_gap
@@ -72,14 +72,14 @@ impl<K: Ord + Copy, V> QueueMap<K, V> {
 
     #[inline]
     pub(crate) fn remove(&mut self, key: K) -> Option<V> {
-        let Some(at) = self.position(key) else { return self.late.remove(&key) };
+        let Some(at) = self.position(key) else { return self.out_of_order.remove(&key) };
         let value = if at == 0 {
             self.queue.pop_front()?.1
         } else {
             self.gaps += usize::from(self.queue[at].1.is_some());
             self.queue[at].1.take()
         };
-        self.tidy();
+        self.compact();
         value
     }
 
@@ -92,26 +92,28 @@ impl<K: Ord + Copy, V> QueueMap<K, V> {
             }
             self.queue.pop_front();
         }
-        while let Some(first) = self.late.first_entry().filter(|first| *first.key() < end) {
+
+        while let Some(first) = self.out_of_order.first_entry().filter(|first| *first.key() < end) {
             removed(&first.remove());
         }
-        self.tidy();
+        self.compact();
     }
 
     /// The entries in the order of their keys.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         let mut queued = self.queue.iter().filter_map(|(key, value)| Some((key, value.as_ref()?))).peekable();
-        let mut late = self.late.iter().peekable();
+        let mut out_of_order = self.out_of_order.iter().peekable();
         iter::from_fn(move || {
-            let is_next = |(key, _): &(&K, &V)| late.peek().is_none_or(|(late, _)| key < late);
-            queued.next_if(is_next).or_else(|| late.next())
+            let is_next =
+                |(key, _): &(&K, &V)| out_of_order.peek().is_none_or(|(out_of_order, _)| key < out_of_order);
+            queued.next_if(is_next).or_else(|| out_of_order.next())
         })
     }
 
     pub(crate) fn shrink_to_fit(&mut self) {
         self.queue.shrink_to_fit();
-        if self.late.is_empty() {
-            self.late = BTreeMap::new(); // an emptied map keeps a node
+        if self.out_of_order.is_empty() {
+            self.out_of_order = BTreeMap::new(); // an emptied map keeps a node
         }
     }
 
@@ -128,7 +130,7 @@ impl<K: Ord + Copy, V> QueueMap<K, V> {
     }
 
     #[inline]
-    fn tidy(&mut self) {
+    fn compact(&mut self) {
         if self.gaps > 0 {
             self.close_gaps();
         }
@@ -142,10 +144,12 @@ impl<K: Ord + Copy, V> QueueMap<K, V> {
             self.queue.pop_front();
             self.gaps -= 1;
         }
+
         while self.queue.back().is_some_and(|(_, value)| value.is_none()) {
             self.queue.pop_back();
             self.gaps -= 1;
         }
+
         if 2 * self.gaps > self.queue.len() {
             self.queue.retain(|(_, value)| value.is_some());
             self.gaps = 0;
@@ -160,9 +164,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_behaves_like_a_b_tree() {
+    fn a_queue_map_behaves_like_a_b_tree() {
         for seed in 0..40 {
-            let (mut rng, mut map, mut model) = (Rng::new(seed), QueueMap::default(), BTreeMap::new());
+            let mut rng = Rng::new(seed);
+            let mut map = QueueMap::default();
+            let mut model = BTreeMap::new();
             for step in 0..500 {
                 let key = step / 4 + rng.below(1 + seed);
                 match rng.below(5) {
@@ -173,7 +179,8 @@ mod tests {
                         assert_eq!(first, model.pop_first());
                     }
                     _ if step % 16 == 0 => {
-                        let (kept, mut sum) = (model.split_off(&key), 0);
+                        let kept = model.split_off(&key);
+                        let mut sum = 0;
                         map.remove_below(key, |value| sum += value);
                         assert_eq!(sum, std::mem::replace(&mut model, kept).values().sum::<u64>());
                     }

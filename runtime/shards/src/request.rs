@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Error,
-    content::{Fetch, Piece},
     export::Export,
     id::{CallId, GroupId},
+    replicated_state::{Fetch, Piece},
     small_bytes::SmallBytes,
 };
 

@@ -68,7 +68,8 @@ impl<S: Part> Shards<S> {
         config: &Config,
         prepare: impl FnOnce(&Config, &machine::Config) -> Result<(), BackupError>,
     ) -> Result<Self, StartError> {
-        let (id, cluster) = (config.id, config.cluster.as_str().into());
+        let id = config.id;
+        let cluster = config.cluster.as_str().into();
         let start::Started { handle, host, ended } =
             start::start(config, machine::Config::new::<S>(id, []), Box::new(prepare))?;
         // `start` has returned any error.
@@ -83,7 +84,7 @@ impl<S: Part> Shards<S> {
     /// # Errors
     /// After [`Error::Unknown`] the change may have been applied, or may still be.
     pub async fn write(&self, key: S::Key, change: S::Change) -> Result<S::Reply, Error> {
-        only(&self.call(Command::write::<S>(key, change), Error::Unknown).await?)
+        decode_single_reply(&self.call(Command::write::<S>(key, change), Error::Unknown).await?)
     }
 
     /// A linearizable read: the query sees every write and transaction that returned before this call, on any
@@ -92,7 +93,7 @@ impl<S: Part> Shards<S> {
     /// # Errors
     /// [`Error`], but never [`Error::Unknown`].
     pub async fn read(&self, key: S::Key, query: S::Query) -> Result<S::Answer, Error> {
-        only(&self.call(Command::read::<S>(&key, &query), Error::Stopped).await?)
+        decode_single_reply(&self.call(Command::read::<S>(&key, &query), Error::Stopped).await?)
     }
 
     /// Applies all of these changes atomically, or none if [`Part::check`] rejects one. Returns their replies
@@ -128,7 +129,7 @@ impl<S: Part> Shards<S> {
             return Err(Error::Invalid("a node cannot remove itself; call this on another node".to_owned()));
         }
         self.call(Command::remove(NodeId(id)), Error::Unknown).await?;
-        self.until(move |node| node.is_gone(NodeId(id))).await.map_err(|_| Error::Unknown)
+        self.wait_until(move |node| node.is_gone(NodeId(id))).await.map_err(|_| Error::Unknown)
     }
 
     /// Splits a range, so that a new one starts at this key. Waits without a timeout. Requests for the new
@@ -140,7 +141,7 @@ impl<S: Part> Shards<S> {
     pub async fn split(&self, at: S::Key) -> Result<(), Error> {
         let first = at.to_bytes();
         self.call(Command::split::<S>(&at), Error::Unknown).await?;
-        self.until(move |node| node.has_range_at(&first)).await.map_err(|_| Error::Unknown)
+        self.wait_until(move |node| node.has_range_at(&first)).await.map_err(|_| Error::Unknown)
     }
 
     /// Waits until no node is being added or removed, and no shard has to move or split. That takes forever
@@ -154,7 +155,7 @@ impl<S: Part> Shards<S> {
         self.call(Command::refresh(), Error::Stopped).await?;
         tokio::select! {
             biased;
-            settled = self.until(Node::is_settled) => settled,
+            settled = self.wait_until(Node::is_settled) => settled,
             error = self.other_cluster().await? => Err(error),
         }
     }
@@ -174,11 +175,18 @@ impl<S: Part> Shards<S> {
     /// [`Error::Unavailable`] if the shard has no leader, and [`Error::Invalid`] if there is no such shard.
     #[doc(alias = "shard_status")]
     pub async fn part_status(&self, part: u32) -> Result<PartStatus, Error> {
-        let seen = self.describe(part, Query::Status).await?;
-        let local =
-            self.status().await?.parts.into_iter().find(|it| it.id == part).ok_or(Error::Unavailable)?;
-        let (leader, applied, bytes) = (Some(seen.leader.0), Some(seen.applied), Some(seen.bytes));
-        Ok(PartStatus { leader, applied, bytes, has_locks: seen.has_locks, is_resting: false, ..local })
+        let on_leader = self.describe(part, Query::Status).await?;
+        let local = self
+            .status()
+            .await?
+            .parts
+            .into_iter()
+            .find(|shard| shard.id == part)
+            .ok_or(Error::Unavailable)?;
+        let leader = Some(on_leader.leader.0);
+        let applied = Some(on_leader.applied);
+        let bytes = Some(on_leader.bytes);
+        Ok(PartStatus { leader, applied, bytes, has_locks: on_leader.has_locks, is_resting: false, ..local })
     }
 
     /// The node's metrics in the Prometheus text format, including those of `quorate-host`. The
@@ -188,8 +196,8 @@ impl<S: Part> Shards<S> {
     /// [`Error::Stopped`]
     #[doc(alias = "prometheus")]
     pub async fn metrics(&self) -> Result<String, Error> {
-        let seen = self.handle.inspect(|node, callers| (node.status(), callers.failures)).await;
-        let (status, failures) = seen.map_err(|_| Error::Stopped)?;
+        let inspected = self.handle.inspect(|node, callers| (node.status(), callers.failures)).await;
+        let (status, failures) = inspected.map_err(|_| Error::Stopped)?;
         Ok(metrics::page(self.id, &status, &failures) + &self.host.prometheus())
     }
 
@@ -218,7 +226,7 @@ impl<S: Part> Shards<S> {
     #[doc(alias = "shutdown")]
     pub async fn stop(&self) -> Result<(), Ended> {
         // This fails if the node has stopped, which `ended` reports below.
-        let _ = self.handle.enter(|callers, _| callers.leave()).await;
+        let _ = self.handle.enter(|callers, _| callers.begin_leadership_transfer()).await;
         self.handle.stop();
         let ended = self.ended().await;
         if matches!(ended, Ended::Stopped) { Ok(()) } else { Err(ended) }
@@ -239,7 +247,8 @@ impl<S: Part> Shards<S> {
 
     async fn submit(&self, command: Command) -> oneshot::Receiver<Result<Vec<Reply>, Error>> {
         let (caller, result) = oneshot::channel();
-        let entered = self.handle.enter(|callers, commands| commands.submit(callers.expect(caller), command));
+        let entered =
+            self.handle.enter(|callers, commands| commands.submit(callers.register(caller), command));
         if entered.await.is_ok() {
             return result;
         }
@@ -250,7 +259,7 @@ impl<S: Part> Shards<S> {
 
     /// A status that lists this shard. Asks the directory only if this node does not know the shard yet.
     async fn status_with(&self, part: u32) -> Result<Status, Error> {
-        let has_part = |status: &Status| status.parts.iter().any(|it| it.id == part);
+        let has_part = |status: &Status| status.parts.iter().any(|shard| shard.id == part);
         let mut status = self.status().await?;
         if !has_part(&status) {
             self.call(Command::refresh(), Error::Stopped).await?;
@@ -265,7 +274,7 @@ impl<S: Part> Shards<S> {
         Ok(async move { Error::OtherCluster(self.handle.stranger_among(&nodes).await.0) })
     }
 
-    async fn until(&self, holds: impl Fn(&Node) -> bool + Send + 'static) -> Result<(), Error> {
+    async fn wait_until(&self, holds: impl Fn(&Node) -> bool + Send + 'static) -> Result<(), Error> {
         let (caller, result) = oneshot::channel();
         // If this fails, it drops `caller`.
         let _ = self.handle.enter(|callers, _| callers.watch(Box::new(holds), caller)).await;
@@ -277,7 +286,7 @@ pub(crate) fn random() -> u64 {
     RandomState::new().hash_one(0)
 }
 
-fn only<T: DeserializeOwned>(replies: &[Reply]) -> Result<T, Error> {
+fn decode_single_reply<T: DeserializeOwned>(replies: &[Reply]) -> Result<T, Error> {
     replies.first().map_or_else(|| unreachable!("each change and query has a reply"), Reply::decode)
 }
 

@@ -159,10 +159,11 @@ mod tests {
     use crate::state::{decode, encode};
 
     #[test]
-    fn it_behaves_like_bytes_at_every_length() {
+    fn small_bytes_behave_like_bytes_at_every_length() {
         for len in 0..=u8::MAX {
             let bytes: Bytes = (1..=len).collect();
-            let (small, encoded) = (SmallBytes::from(&bytes[..]), encode(&bytes));
+            let small = SmallBytes::from(&bytes[..]);
+            let encoded = encode(&bytes);
             assert_eq!((&*small, encode(&small)), (&*bytes, encoded.clone()));
             assert_eq!(format!("{small:?}"), format!("{bytes:?}"));
             assert_eq!(decode(&encoded).ok(), Some(SmallBytes::from(bytes.clone())));

@@ -16,6 +16,7 @@ use crate::{
 
 const ACCOUNTS: u64 = 24;
 const FUNDS: i64 = 1_000;
+const BACKUP_ID: u64 = 7;
 /// The number of the batch of commands that follows the start of the pause, if there are few shards.
 const SECOND_ROUND: usize = 3;
 
@@ -26,8 +27,11 @@ const fn ms(millis: u64) -> Duration {
 }
 
 /// Five nodes with four shards, uneven latencies and disks, and states that take several chunks.
-fn bank(layout: Layout, seed: u64) -> Cluster {
-    let mut cluster = Cluster::with(5, |settings| (settings.layout, settings.piece_bytes) = (layout, 48));
+fn funded_cluster(layout: Layout, seed: u64) -> Cluster {
+    let mut cluster = Cluster::with(5, |settings| {
+        settings.layout = layout;
+        settings.piece_bytes = 48;
+    });
     cluster.call(1, Command::transact::<Bank>((0..ACCOUNTS).map(|account| (account, FUNDS)))).unwrap();
     if layout == Layout::Ranges {
         for at in [6, 12, 18] {
@@ -35,8 +39,11 @@ fn bank(layout: Layout, seed: u64) -> Cluster {
         }
         cluster.settle(1);
     }
+
     let mut rng = Rng::new(seed);
-    (1..=5).for_each(|id| cluster.lab.delay_disk(NodeId(id), rng.span(ms(1)..ms(8))));
+    for id in 1..=5 {
+        cluster.lab.delay_disk(NodeId(id), rng.span(ms(1)..ms(8)));
+    }
     cluster.lab.delay(move |_, _, _| rng.span(ms(1)..ms(12)));
     cluster
 }
@@ -56,8 +63,10 @@ fn schedule_transfers(cluster: &mut Cluster, seed: u64, millis: u64) {
 /// Schedules splits, and the moves that the removal of node 5 causes.
 fn schedule_changes(cluster: &mut Cluster, layout: Layout, seed: u64) {
     let mut rng = Rng::new(seed);
-    for at in [3, 9, 15, 21].into_iter().filter(|_| layout == Layout::Ranges) {
-        cluster.lab.submit_after(rng.span(ms(0)..ms(1_000)), NodeId(2), Command::split::<Bank>(&at));
+    if layout == Layout::Ranges {
+        for at in [3, 9, 15, 21] {
+            cluster.lab.submit_after(rng.span(ms(0)..ms(1_000)), NodeId(2), Command::split::<Bank>(&at));
+        }
     }
     cluster.lab.submit_after(rng.span(ms(0)..ms(1_000)), NodeId(3), Command::remove(NodeId(5)));
 }
@@ -68,7 +77,8 @@ fn backup_with(
     on: u64,
     mut before_batch: impl FnMut(&mut Cluster, &[Command]),
 ) -> Result<Vec<u8>, BackupError> {
-    let (status, mut file) = (cluster.status(on), Vec::new());
+    let status = cluster.status(on);
+    let mut file = Vec::new();
     let execute = |commands: Vec<Command>| {
         before_batch(cluster, &commands);
         let tags: Vec<_> = commands.into_iter().map(|command| cluster.submit(on, command)).collect();
@@ -76,11 +86,13 @@ fn backup_with(
         while results.len() < tags.len() {
             let (_, event) = cluster.lab.next_event(ms(30_000)).expect("every call ends");
             let Event::Done { tag, result } = event else { panic!("{event:?}") };
-            results.extend(tags.contains(&tag).then_some((tag, result)));
+            if tags.contains(&tag) {
+                results.insert(tag, result);
+            }
         }
         ready(results.into_values().collect())
     };
-    block_on(machine::backup("bank", 7, &status, execute, &mut file))?;
+    block_on(machine::backup("bank", BACKUP_ID, &status, execute, &mut file))?;
     Ok(file)
 }
 
@@ -90,7 +102,8 @@ fn backup(cluster: &mut Cluster, on: u64) -> Result<Vec<u8>, BackupError> {
 
 fn rescue(cluster: &Cluster, nodes: impl IntoIterator<Item = u64>) -> (Rescue, Vec<u8>) {
     let disks = nodes.into_iter().map(|id| (NodeId(id), cluster.lab.disk(NodeId(id)).unwrap().clone()));
-    let (rescue, mut file) = (Rescue::from_images::<Bank>("bank", disks).unwrap(), Vec::new());
+    let rescue = Rescue::from_images::<Bank>("bank", disks).unwrap();
+    let mut file = Vec::new();
     rescue.write_to(&mut file).unwrap();
     (rescue, file)
 }
@@ -100,7 +113,7 @@ fn shards_of(file: &[u8]) -> Result<Vec<Bank>, BackupError> {
     std::iter::from_fn(|| backup.next_part().transpose()).collect()
 }
 
-/// Fails if an account is in two shards.
+/// The balances in a backup. Panics if an account is in two shards.
 fn balances(file: &[u8]) -> Balances {
     let mut all = Balances::new();
     for (account, balance) in shards_of(file).unwrap().into_iter().flat_map(|shard| shard.0) {
@@ -109,8 +122,9 @@ fn balances(file: &[u8]) -> Balances {
     all
 }
 
+/// Asserts that a backup has all accounts and all the money, and returns its balances.
 #[track_caller]
-fn assert_whole(file: &[u8]) -> Balances {
+fn assert_consistent(file: &[u8]) -> Balances {
     let all = balances(file);
     assert!(all.keys().copied().eq(0..ACCOUNTS), "an account is missing: {all:?}");
     assert_eq!(all.values().sum::<i64>(), FUNDS * i64::try_from(ACCOUNTS).unwrap(), "{all:?}");
@@ -121,7 +135,8 @@ fn assert_whole(file: &[u8]) -> Balances {
 fn restored(file: &[u8], nodes: u64) -> Cluster {
     let mut cluster = Cluster::unstarted(nodes, |_| {});
     for id in 1..=nodes {
-        let (config, mut disk) = (Config::new::<Bank>(NodeId(id), (1..=nodes).map(NodeId)), Image::default());
+        let config = Config::new::<Bank>(NodeId(id), (1..=nodes).map(NodeId));
+        let mut disk = Image::default();
         let write = |record| Node::absorb(&mut disk, record).map_err(std::io::Error::other);
         machine::restore::<Bank>(Backup::read_from(file).unwrap(), &config, write).unwrap();
         cluster.lab.replace_disk(NodeId(id), disk);
@@ -131,6 +146,7 @@ fn restored(file: &[u8], nodes: u64) -> Cluster {
     cluster
 }
 
+/// The layout and the seed of each randomized run.
 fn cases() -> impl Iterator<Item = (Layout, u64)> {
     let seeds: Range<u64> = if is_full() { 0..24 } else { 0..2 };
     seeds.map(|seed| (if seed % 3 == 1 { Layout::Hash(4) } else { Layout::Ranges }, seed))
@@ -140,14 +156,14 @@ fn cases() -> impl Iterator<Item = (Layout, u64)> {
 pub(crate) fn backups_during_transfers_splits_and_moves_keep_the_total() {
     let mut unsettled = 0;
     for (layout, seed) in cases() {
-        let mut cluster = bank(layout, seed);
+        let mut cluster = funded_cluster(layout, seed);
         schedule_transfers(&mut cluster, seed, 4_000);
         schedule_changes(&mut cluster, layout, seed);
         let mut states = Vec::new();
         for on in 1..=3 {
             cluster.run(300);
             unsettled += usize::from(!cluster.status(on).is_settled);
-            states.push(assert_whole(&backup(&mut cluster, on).unwrap()));
+            states.push(assert_consistent(&backup(&mut cluster, on).unwrap()));
         }
         assert_ne!(states[0], states[2], "nothing was transferred");
     }
@@ -168,19 +184,22 @@ pub(crate) fn a_backup_that_outlasts_its_pause_fails() {
         }
     });
     assert!(matches!(result, Err(BackupError::Changing { .. })), "{result:?}");
-    assert_eq!(assert_whole(&backup(&mut cluster, 1).unwrap())[&1], FUNDS + 1);
+    assert_eq!(assert_consistent(&backup(&mut cluster, 1).unwrap())[&1], FUNDS + 1);
 }
 
 /// The transaction is applied in one shard and locked in the other, and neither log grows for a while.
 #[test]
 pub(crate) fn a_backup_waits_for_a_transaction_that_is_partly_applied() {
-    let mut cluster = bank(Layout::Hash(4), 0);
+    let mut cluster = funded_cluster(Layout::Hash(4), 0);
     let leader = |cluster: &Cluster, key: &u64| {
         let part = cluster.node(1).part_of(key).unwrap();
-        (1..=5).find(|id| cluster.status(*id).parts.iter().any(|it| (it.id, it.leader) == (part, Some(*id))))
+        (1..=5).find(|id| {
+            cluster.status(*id).parts.iter().any(|shard| shard.id == part && shard.leader == Some(*id))
+        })
     };
     let to = (1..ACCOUNTS).find(|key| leader(&cluster, key) != leader(&cluster, &0)).unwrap();
-    let (coordinator, participant) = (leader(&cluster, &0).unwrap(), leader(&cluster, &to).unwrap());
+    let coordinator = leader(&cluster, &0).unwrap();
+    let participant = leader(&cluster, &to).unwrap();
     cluster.lab.lose(move |from, to, message| {
         (from.0, to.0) == (coordinator, participant) && format!("{message:?}").contains("Finish(Commit)")
     });
@@ -190,7 +209,7 @@ pub(crate) fn a_backup_waits_for_a_transaction_that_is_partly_applied() {
     let result = backup(&mut cluster, on).map(|file| balances(&file));
     assert!(matches!(result, Err(BackupError::Node { source: Error::Unavailable, .. })), "{result:?}");
     cluster.lab.lose(|_, _, _| false);
-    assert_eq!(assert_whole(&backup(&mut cluster, on).unwrap())[&to], FUNDS + 5);
+    assert_eq!(assert_consistent(&backup(&mut cluster, on).unwrap())[&to], FUNDS + 5);
 }
 
 #[test]
@@ -200,6 +219,7 @@ pub(crate) fn a_deposed_leader_gives_no_stale_backup() {
     cluster.lab.pause(NodeId(old));
     cluster.lab.lose(move |from, to, _| from.0 == old || to.0 == old);
     assert_eq!(cluster.write(old % 3 + 1, 0, 5), Ok(5));
+
     cluster.lab.resume(NodeId(old));
     let result = backup(&mut cluster, old);
     assert!(
@@ -210,7 +230,7 @@ pub(crate) fn a_deposed_leader_gives_no_stale_backup() {
 
 #[test]
 fn writes_continue_while_a_backup_is_fetched_even_if_leaders_change() {
-    let mut cluster = bank(Layout::Hash(4), 0);
+    let mut cluster = funded_cluster(Layout::Hash(4), 0);
     let mut fetches = 0;
     let file = backup_with(&mut cluster, 1, |cluster, batch| {
         fetches += usize::from(batch.len() == 1);
@@ -218,13 +238,15 @@ fn writes_continue_while_a_backup_is_fetched_even_if_leaders_change() {
             let start = cluster.lab.now();
             cluster.call(2, Command::transact::<Bank>((0..ACCOUNTS).map(|account| (account, 1)))).unwrap();
             assert!(cluster.lab.now().since(start) < ms(1_000));
-            (2..=3).for_each(|id| cluster.lab.node_mut(NodeId(id)).unwrap().hand_over());
+            for id in 2..=3 {
+                cluster.lab.node_mut(NodeId(id)).unwrap().hand_over();
+            }
             cluster.run(2_000);
-            assert_eq!(cluster.led_by(2) + cluster.led_by(3), 0);
+            assert_eq!(cluster.shards_led_by(2) + cluster.shards_led_by(3), 0);
         }
     });
     assert!(fetches >= 4);
-    assert_whole(&file.unwrap());
+    assert_consistent(&file.unwrap());
 }
 
 #[test]
@@ -232,7 +254,7 @@ fn writes_resume_if_the_node_that_takes_a_backup_crashes() {
     writes_resume_after(|cluster| cluster.lab.crash(NodeId(1)));
 }
 
-/// Its peers never see it as unreachable.
+/// The node restarts so quickly that its peers never see it as unreachable.
 #[test]
 fn writes_resume_if_the_node_that_takes_a_backup_restarts() {
     writes_resume_after(|cluster| {
@@ -241,23 +263,31 @@ fn writes_resume_if_the_node_that_takes_a_backup_restarts() {
     });
 }
 
+/// Node 1 abandons a backup while writes are paused. They must resume soon after the `fault` of that node.
 fn writes_resume_after(fault: fn(&mut Cluster)) {
-    let (mut cluster, mut batches) = (bank(Layout::Hash(4), 0), 0);
+    let mut cluster = funded_cluster(Layout::Hash(4), 0);
+    let mut batches = 0;
     let status = cluster.status(1);
     let execute = |commands: Vec<Command>| {
         batches += 1;
-        let tags =
-            commands.into_iter().filter(|_| batches < SECOND_ROUND).map(|command| cluster.submit(1, command));
-        let count = tags.count();
+        // From the second round on, the commands get no results, so the backup fails in mid-pause.
+        let mut count = 0;
+        if batches < SECOND_ROUND {
+            for command in commands {
+                cluster.submit(1, command);
+                count += 1;
+            }
+        }
         let mut next = || match cluster.lab.next_event(ms(10_000)) {
             Some((_, Event::Done { result, .. })) => result,
             other => panic!("{other:?}"),
         };
         ready((0..count).map(|_| next()).collect())
     };
-    block_on(machine::backup("bank", 7, &status, execute, Vec::new())).unwrap_err();
+    block_on(machine::backup("bank", BACKUP_ID, &status, execute, Vec::new())).unwrap_err();
     let tag = cluster.submit(2, Command::transact::<Bank>((0..ACCOUNTS).map(|account| (account, 1))));
     assert_eq!(cluster.lab.next_event(ms(1_000)), None, "writes are not paused");
+
     fault(&mut cluster);
     let start = cluster.lab.now();
     cluster.result(tag).unwrap();
@@ -266,20 +296,22 @@ fn writes_resume_after(fault: fn(&mut Cluster)) {
 
 #[test]
 fn writes_resume_on_a_node_that_led_only_during_a_part_of_the_backup() {
-    let (mut cluster, mut batches) = (Cluster::new(3, Layout::Hash(3)), 0);
+    let mut cluster = Cluster::new(3, Layout::Hash(3));
+    let mut batches = 0;
     cluster.lab.lose(|from, to, _| from.0 == 2 || to.0 == 2);
     cluster.run(3_000);
     assert_eq!(cluster.status(1).unreachable, [2]);
+
     let file = backup_with(&mut cluster, 1, |cluster, _| {
         batches += 1;
         if batches == 1 {
             cluster.lab.lose(|_, _, _| false);
             cluster.run(8_000);
-            assert_eq!(cluster.led_by(2), 1);
+            assert_eq!(cluster.shards_led_by(2), 1);
         } else if batches == SECOND_ROUND {
             cluster.lab.node_mut(NodeId(2)).unwrap().hand_over();
             cluster.run(1_500);
-            assert_eq!(cluster.led_by(2), 0);
+            assert_eq!(cluster.shards_led_by(2), 0);
         }
     });
     file.unwrap();
@@ -290,7 +322,10 @@ fn writes_resume_on_a_node_that_led_only_during_a_part_of_the_backup() {
 
 #[test]
 fn many_small_shards_are_captured_within_the_pause() {
-    let mut cluster = Cluster::with(3, |it| (it.layout, it.call_timeout) = (Layout::Hash(128), ms(4_000)));
+    let mut cluster = Cluster::with(3, |settings| {
+        settings.layout = Layout::Hash(128);
+        settings.call_timeout = ms(4_000);
+    });
     cluster.lab.delay(|_, _, _| ms(40));
     for account in 0..40 {
         cluster.lab.submit_after(ms(100 * account), NodeId(2), Command::write::<Bank>(account, 1));
@@ -302,11 +337,12 @@ fn many_small_shards_are_captured_within_the_pause() {
 fn a_restore_rejects_an_invalid_configuration() {
     let file = backup(&mut Cluster::new(1, Layout::Hash(1)), 1).unwrap();
     let edits: [fn(&mut Config); 4] = [
-        |it| it.id = NodeId(2),
-        |it| it.nodes.clear(),
-        |it| it.settings.copies = 0,
-        |it| it.settings.piece_bytes = 0,
+        |config| config.id = NodeId(2),
+        |config| config.nodes.clear(),
+        |config| config.settings.copies = 0,
+        |config| config.settings.piece_bytes = 0,
     ];
+
     for edit in edits {
         let mut config = Config::new::<Bank>(NodeId(1), [NodeId(1)]);
         edit(&mut config);
@@ -322,7 +358,7 @@ fn a_restore_rejects_an_invalid_configuration() {
 
 #[test]
 fn an_unavailable_shard_fails_the_backup_and_pauses_nothing() {
-    let mut cluster = bank(Layout::Hash(4), 0);
+    let mut cluster = funded_cluster(Layout::Hash(4), 0);
     let lost = cluster.status(1).parts[0].nodes[..2].to_vec();
     let on = (1..=5).find(|id| !lost.contains(id)).unwrap();
     for id in &lost {
@@ -337,20 +373,22 @@ fn an_unavailable_shard_fails_the_backup_and_pauses_nothing() {
 #[test]
 pub(crate) fn a_restored_cluster_serves_splits_and_grows() {
     for (layout, nodes) in [(Layout::Ranges, 4), (Layout::Hash(4), 1)] {
-        let mut old = bank(layout, 0);
+        let mut old = funded_cluster(layout, 0);
         old.call(1, transfer(0, 23, 7)).unwrap();
         let file = backup(&mut old, 2).unwrap();
         let mut new = restored(&file, nodes);
         assert_eq!((new.status(1).layout, new.status(1).parts.len()), (Some(layout), 4));
         assert_eq!(shards_of(&backup(&mut new, 1).unwrap()).unwrap(), shards_of(&file).unwrap());
         assert_eq!(shards_of(&rescue(&new, 1..=nodes).1).unwrap(), shards_of(&file).unwrap());
+
         new.add(1, 9);
         if layout == Layout::Ranges {
             new.call(1, Command::split::<Bank>(&9)).unwrap();
         }
+
         new.settle(1);
         assert_eq!(new.call(9, transfer(0, 23, 1)), Ok(vec![FUNDS - 8, FUNDS + 8]));
-        for (account, balance) in assert_whole(&backup(&mut new, 9).unwrap()) {
+        for (account, balance) in assert_consistent(&backup(&mut new, 9).unwrap()) {
             assert_eq!(new.read(1, account), Ok(balance));
         }
     }
@@ -358,32 +396,39 @@ pub(crate) fn a_restored_cluster_serves_splits_and_grows() {
 
 #[test]
 pub(crate) fn a_rescue_at_any_moment_keeps_the_total_if_it_reports_no_loss() {
-    let (mut with_locks, mut with_splits, mut without_one) = (0, 0, 0);
+    let mut steps_with_locks = 0;
+    let mut steps_with_splits = 0;
+    let mut complete_rescues_without_a_node = 0;
     for (layout, seed) in cases().step_by(2) {
-        let mut cluster = bank(layout, seed);
+        let mut cluster = funded_cluster(layout, seed);
         schedule_transfers(&mut cluster, seed, 2_000);
         schedule_changes(&mut cluster, layout, seed);
         for step in 0..if is_full() { 100 } else { 25 } {
             cluster.run(if is_full() { 20 } else { 60 });
             let parts = cluster.status(1).parts;
-            with_locks += usize::from(parts.iter().any(|part| part.has_locks));
-            with_splits += usize::from(layout == Layout::Ranges && parts.iter().any(|it| it.first.is_none()));
+            steps_with_locks += usize::from(parts.iter().any(|part| part.has_locks));
+            steps_with_splits +=
+                usize::from(layout == Layout::Ranges && parts.iter().any(|shard| shard.first.is_none()));
             let (all, file) = rescue(&cluster, 1..=5);
             assert_eq!(all.losses(), []);
-            assert_whole(&file);
+            assert_consistent(&file);
+
             let (most, file) = rescue(&cluster, (1..=5).filter(|id| *id != 1 + step % 5));
             if most.losses().is_empty() {
-                without_one += 1;
-                assert_whole(&file);
+                complete_rescues_without_a_node += 1;
+                assert_consistent(&file);
             }
         }
     }
-    assert!(with_locks > 0 && with_splits > 0 && without_one > 0, "{with_locks} {with_splits} {without_one}");
+    assert!(
+        steps_with_locks > 0 && steps_with_splits > 0 && complete_rescues_without_a_node > 0,
+        "{steps_with_locks} {steps_with_splits} {complete_rescues_without_a_node}"
+    );
 }
 
 #[test]
 pub(crate) fn a_rescue_names_the_shards_that_have_lost_their_majority() {
-    let mut cluster = bank(Layout::Hash(4), 0);
+    let mut cluster = funded_cluster(Layout::Hash(4), 0);
     let nodes = cluster.status(1).parts[0].nodes.clone();
     let account = (0..ACCOUNTS).find(|key| cluster.node(1).part_of(key) == Some(1)).unwrap();
     let others = || (1..=5).filter(|id| !nodes.contains(id));
@@ -396,10 +441,12 @@ pub(crate) fn a_rescue_names_the_shards_that_have_lost_their_majority() {
         let (two, file) = rescue(&cluster, others().chain(survivors));
         assert_eq!((two.losses(), balances(&file)[&account]), (&[][..], FUNDS + 5));
     }
+
     let (one, file) = rescue(&cluster, others().chain([nodes[2]]));
     let expected = "shard 1 may lack acknowledged writes: too few of its replicas were found";
     assert_eq!(one.losses()[0].to_string(), expected);
     assert_eq!(restored(&file, 3).read(1, account), Ok(FUNDS));
+
     let (none, file) = rescue(&cluster, others());
     assert_eq!(none.losses()[0].to_string(), "shard 1 is empty: none of its replicas was found");
     assert_eq!(balances(&file).get(&account), None);
@@ -413,20 +460,30 @@ pub(crate) fn a_rescue_from_any_two_nodes_has_no_key_twice_and_reports_each_miss
     cluster.run(1_000);
     let stale = cluster.status(1).parts[0].nodes[2];
     let old_disk = cluster.lab.disk(NodeId(stale)).unwrap().clone();
+
     for at in [6, 12, 18] {
         cluster.call(1, Command::split::<Bank>(&at)).unwrap();
     }
+
     cluster.settle(1);
     cluster.run(1_000);
     cluster.lab.replace_disk(NodeId(stale), old_disk);
     let mut stale_parents = 0;
-    for pair in (1..=5).flat_map(|one| (one..=5).map(move |other| [one, other])) {
+    let pairs = (1..=5).flat_map(|one| (one..=5).map(move |other| [one, other]));
+    for pair in pairs {
         let (rescue, file) = rescue(&cluster, pair);
         let is_total = rescue.losses().iter().any(|loss| loss.is_total);
-        assert_eq!(balances(&file).len() < 24, is_total, "{pair:?}: {rescue:?}");
-        let has_first = |id: &u64| cluster.status(stale % 5 + 1).parts[0].nodes.contains(id);
-        stale_parents +=
-            usize::from(pair.contains(&stale) && pair.iter().all(|id| *id == stale || !has_first(id)));
+        assert_eq!(
+            balances(&file).len() < usize::try_from(ACCOUNTS).unwrap(),
+            is_total,
+            "{pair:?}: {rescue:?}"
+        );
+
+        // Count the rescues in which the stale replica is the only one of shard 1.
+        let has_shard_1 = |id: &u64| cluster.status(stale % 5 + 1).parts[0].nodes.contains(id);
+        if pair.contains(&stale) && pair.iter().all(|id| *id == stale || !has_shard_1(id)) {
+            stale_parents += 1;
+        }
     }
     assert!(stale_parents > 1);
 }

@@ -13,7 +13,7 @@ use crate::{
     lab::{Cluster, transfer},
 };
 
-/// Accounts below 100 and those from there on are in different parts.
+/// Accounts below 100 and those from there on are in different shards.
 fn two_shards(nodes: u64) -> Cluster {
     let mut cluster = Cluster::new(nodes, Layout::Ranges);
     cluster.call(1, Command::split::<Bank>(&100)).unwrap();
@@ -23,7 +23,7 @@ fn two_shards(nodes: u64) -> Cluster {
 }
 
 #[test]
-fn any_node_takes_any_key() {
+fn any_node_serves_any_key() {
     for nodes in [1, 2, 3, 7] {
         let mut cluster = Cluster::new(nodes, Layout::Hash(16));
         for account in 0..if is_full() { 50 } else { 10 } {
@@ -45,7 +45,7 @@ fn a_rejected_transaction_changes_nothing() {
 }
 
 #[test]
-fn transactions_that_want_the_same_keys_all_succeed() {
+fn conflicting_transactions_all_succeed() {
     let mut cluster = two_shards(3);
     cluster.call(1, Command::transact::<Bank>([(1, 1_000), (200, 1_000)])).unwrap();
     let command = |nth| if nth % 2 == 0 { transfer(1, 200, 2) } else { transfer(200, 1, 1) };
@@ -60,9 +60,9 @@ fn transactions_that_want_the_same_keys_all_succeed() {
 
 #[test]
 fn a_transaction_survives_the_loss_of_either_leader_at_any_moment() {
-    for (part, micros) in
-        (0..60).step_by(if is_full() { 1 } else { 7 }).map(|nth| (usize::from(nth % 2 == 0), nth * 400))
-    {
+    for nth in (0..60).step_by(if is_full() { 1 } else { 7 }) {
+        let part = usize::from(nth % 2 == 0);
+        let micros = nth * 400;
         let mut cluster = two_shards(3);
         cluster.write(1, 1, 10).unwrap();
         let leader = cluster.status(1).parts[part].leader.unwrap();
@@ -75,7 +75,7 @@ fn a_transaction_survives_the_loss_of_either_leader_at_any_moment() {
 }
 
 #[test]
-fn hundreds_of_transactions_on_three_keys_take_turns() {
+fn hundreds_of_transactions_on_three_keys_all_succeed() {
     let mut cluster = Cluster::new(3, Layout::Hash(64));
     let count = if is_full() { 400 } else { 60 };
     let tags: Vec<_> =

@@ -26,7 +26,9 @@ impl Cluster {
     /// Nodes 1 to `founders`, after their elections.
     pub(crate) fn with(founders: u64, edit: impl FnOnce(&mut Settings)) -> Self {
         let mut cluster = Self::unstarted(founders, edit);
-        (1..=founders).for_each(|id| cluster.start(id));
+        for id in 1..=founders {
+            cluster.start(id);
+        }
         cluster.run(8_000);
         cluster
     }
@@ -55,8 +57,8 @@ impl Cluster {
         self.node(id).status()
     }
 
-    /// How many parts a node leads.
-    pub(crate) fn led_by(&self, id: u64) -> usize {
+    /// How many shards a node leads.
+    pub(crate) fn shards_led_by(&self, id: u64) -> usize {
         self.status(id).parts.iter().filter(|part| part.leader == Some(id)).count()
     }
 

@@ -31,6 +31,7 @@ fn an_idle_group_takes_less_than_10_kb_also_after_a_burst() {
         for tag in (0..calls).map(submit).collect::<Vec<_>>() {
             cluster.result(tag).unwrap();
         }
+
         cluster.run(5_000);
         // Another node takes its place, so that only the machine is freed, and nothing of its driver.
         let other = cluster.node(1).clone();
@@ -51,7 +52,9 @@ fn allocated_per_move(parts: u32) -> usize {
     while arrived(&cluster) == 0 {
         cluster.run(100);
     }
-    let (before, region) = (arrived(&cluster), Region::new(ALLOCATOR));
+
+    let before = arrived(&cluster);
+    let region = Region::new(ALLOCATOR);
     while arrived(&cluster) < before + MOVES {
         cluster.run(100);
     }

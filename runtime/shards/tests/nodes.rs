@@ -14,7 +14,8 @@ pub(crate) fn quiescent_shards_replace_a_leader_in_a_crash_loop() {
     cluster.settle(1);
     cluster.run(10_000);
     let led = cluster.status(4).parts.into_iter().find(|shard| shard.leader == Some(4) && shard.is_resting);
-    let key = (0..1_000).find(|key| cluster.node(4).part_of(key) == led.as_ref().map(|it| it.id)).unwrap();
+    let key =
+        (0..1_000).find(|key| cluster.node(4).part_of(key) == led.as_ref().map(|shard| shard.id)).unwrap();
     let mut writes = Vec::new();
     for round in 0..40 {
         cluster.lab.crash(NodeId(4));
@@ -25,6 +26,7 @@ pub(crate) fn quiescent_shards_replace_a_leader_in_a_crash_loop() {
             writes.push(cluster.submit(1, Command::write::<Bank>(key, 1)));
         }
     }
+
     for write in writes {
         cluster.result(write).unwrap();
     }
@@ -38,9 +40,9 @@ pub(crate) fn the_first_founder_of_a_shard_stops_winning_elections_in_a_crash_lo
         cluster.run(20);
         cluster.start(3);
         cluster.run(780);
-        assert!(round < 4 || cluster.led_by(3) == 0, "it leads after {round} restarts");
+        assert!(round < 4 || cluster.shards_led_by(3) == 0, "it leads after {round} restarts");
     }
-    assert_eq!(cluster.led_by(1) + cluster.led_by(2), 24);
+    assert_eq!(cluster.shards_led_by(1) + cluster.shards_led_by(2), 24);
 }
 
 #[test]
@@ -57,6 +59,7 @@ pub(crate) fn a_new_shard_is_found_although_its_preferred_leader_does_not_know_i
     let new = cluster.status(directory).parts.remove(1);
     assert!(new.first.is_some() && cluster.status(lagging).parts.len() == 1, "{new:?}");
     assert_eq!(new.nodes[0], lagging, "it is the preferred leader");
+
     for caller in (1..=5).filter(|node| !new.nodes.contains(node)) {
         cluster.write(caller, 100, 1).unwrap();
     }
@@ -73,9 +76,10 @@ fn splits_complete_with_a_crash_after(millis: u64) {
         cluster.call(1, Command::split::<Bank>(&at)).unwrap();
         cluster.run(8_000);
         let shards = cluster.status(1).parts;
-        let is_split = shards.iter().any(|it| it.first.as_deref() == Some(&at.to_be_bytes()));
+        let is_split = shards.iter().any(|shard| shard.first.as_deref() == Some(&at.to_be_bytes()));
         assert!(is_split, "no split at {at}, with a crash after {millis} ms: {shards:#?}");
     }
+
     cluster.start(5);
     cluster.settle(1);
     assert!(cluster.status(1).parts.iter().any(|shard| shard.nodes.contains(&5)));

@@ -48,7 +48,9 @@ fn start_from(file: &[u8], config: Config) -> Result<Shards<Bank>, StartError> {
 }
 
 fn stop<'a>(nodes: impl IntoIterator<Item = &'a Shards<Bank>>) {
-    nodes.into_iter().for_each(|node| block_on(node.stop()).unwrap());
+    for node in nodes {
+        block_on(node.stop()).unwrap();
+    }
 }
 
 fn backup(node: &Shards<Bank>) -> Vec<u8> {
@@ -61,11 +63,13 @@ fn backup(node: &Shards<Bank>) -> Vec<u8> {
 }
 
 fn scan(node: &Shards<Bank>) -> Vec<(u64, i64)> {
-    let (mut all, mut next) = (Vec::new(), Some(1));
+    let mut all = Vec::new();
+    let mut next = Some(1);
     while let Some(part) = next {
         let copy = block_on(node.read_part(part)).unwrap();
         let after_last = copy.state.0.keys().last().map(|last| (last + 1).to_be_bytes().to_vec());
-        assert_eq!(copy.end, after_last.filter(|_| copy.next.is_some()));
+        let expected_end = if copy.next.is_some() { after_last } else { None };
+        assert_eq!(copy.end, expected_end);
         all.extend(copy.state.0);
         next = copy.next;
     }
@@ -73,7 +77,7 @@ fn scan(node: &Shards<Bank>) -> Vec<(u64, i64)> {
 }
 
 #[track_caller]
-fn assert_whole(accounts: &[(u64, i64)]) {
+fn assert_consistent(accounts: &[(u64, i64)]) {
     assert!(accounts.iter().map(|(account, _)| *account).eq(0..40), "{accounts:?}");
     assert_eq!(accounts.iter().map(|(_, balance)| balance).sum::<i64>(), 40_000);
 }
@@ -85,7 +89,7 @@ fn a_busy_cluster_is_scanned_backed_up_and_rescued() {
     block_on(old[0].transact((0..40).map(|account| (account, 1_000)))).unwrap();
     block_on(old[0].split(20)).unwrap();
     let is_done = AtomicBool::new(false);
-    let file = std::thread::scope(|scope| {
+    let backups = std::thread::scope(|scope| {
         let splits = scope.spawn(|| [10, 30].map(|at| block_on(old[2].split(at))));
         scope.spawn(|| {
             for from in (0..40).cycle().take(10_000).take_while(|_| !is_done.load(Ordering::Relaxed)) {
@@ -101,24 +105,28 @@ fn a_busy_cluster_is_scanned_backed_up_and_rescued() {
         files
     });
     let last = scan(&old[1]);
-    assert_whole(&last);
+    assert_consistent(&last);
+
     let directory = |id: u64| data.path().join("old").join(id.to_string());
     assert!(matches!(Rescue::from_directories::<Bank>([directory(1)]), Err(BackupError::Folder(_))));
     stop(&old);
 
-    for (nth, file) in file.iter().enumerate() {
-        let new = configs::<2>(&data.path().join(nth.to_string())).map(|it| start_from(file, it).unwrap());
-        assert_whole(&scan(&new[1]));
+    for (nth, file) in backups.iter().enumerate() {
+        let new =
+            configs::<2>(&data.path().join(nth.to_string())).map(|config| start_from(file, config).unwrap());
+        assert_consistent(&scan(&new[1]));
         block_on(new[0].transact([(0, -1), (39, 1)])).unwrap();
         stop(&new);
     }
+
     let mixed = Rescue::from_directories::<Bank>([directory(1), data.path().join("0/2")]);
     assert!(matches!(mixed, Err(BackupError::OtherCluster { .. })), "{mixed:?}");
     let missing = Rescue::from_directories::<Bank>([directory(1), directory(4)]);
     assert!(matches!(missing, Err(BackupError::NoNode { .. })), "{missing:?}");
     assert_eq!(Rescue::from_directories::<Bank>([directory(2)]).unwrap().losses().len(), 4);
 
-    let (rescue, mut file) = (Rescue::from_directories::<Bank>([1, 3].map(directory)).unwrap(), Vec::new());
+    let rescue = Rescue::from_directories::<Bank>([1, 3].map(directory)).unwrap();
+    let mut file = Vec::new();
     assert_eq!(rescue.losses(), []);
     rescue.write_to(&mut file).unwrap();
     let [config] = configs(&data.path().join("rescued"));
@@ -138,8 +146,10 @@ fn a_rescue_rejects_a_directory_that_has_replaced_a_lost_one() {
     block_on(old[0].write(0, 1)).unwrap();
     stop(&old);
     stop([&start(config("new", 2))]);
-    let rescue = |names: [&str; 2]| Rescue::from_directories::<Bank>(names.map(|it| data.path().join(it)));
+    let rescue =
+        |names: [&str; 2]| Rescue::from_directories::<Bank>(names.map(|name| data.path().join(name)));
     assert_eq!(rescue(["old/1", "old/2"]).unwrap().losses(), []);
+
     for names in [["old/1", "new/2"], ["new/2", "old/1"]] {
         let error = rescue(names).unwrap_err().to_string();
         assert!(error.starts_with(data.path().join("new/2").to_str().unwrap()), "{error}");
@@ -195,6 +205,7 @@ fn a_backup_ends_when_its_future_is_dropped() {
     };
     assert!((0..100).any(|_| drop_midway()), "every backup completed");
     assert!((0..1_000).any(|_| block_on(node.read(0, ())).is_ok() && !has_clones()), "the clone was kept");
+
     block_on(node.write(0, ())).unwrap();
     block_on(node.backup(std::io::sink())).unwrap();
     block_on(node.stop()).unwrap();
@@ -233,7 +244,8 @@ fn files_in(directory: &Path) -> BTreeMap<std::ffi::OsString, Vec<u8>> {
 #[test]
 fn a_restore_overwrites_nothing_and_a_failed_one_starts_no_node() {
     let data = tempfile::tempdir().unwrap();
-    let ([old], [new]) = (configs(&data.path().join("old")), configs(&data.path().join("new")));
+    let [old] = configs(&data.path().join("old"));
+    let [new] = configs(&data.path().join("new"));
     let node = start(old.clone());
     block_on(node.write(100, 7)).unwrap();
     let file = backup(&node);
@@ -248,6 +260,7 @@ fn a_restore_overwrites_nothing_and_a_failed_one_starts_no_node() {
     let nodes = [(1, member.as_str()), (2, "127.0.0.1:0")];
     let joining = Config::joining("bank", 2, data.path().join("joining"), nodes).unwrap();
     assert!(error(start_from(&file, joining)).starts_with("only an initial member"));
+
     let mut partly_read = Backup::read_from(&file[..]).unwrap();
     partly_read.next_part::<Bank>().unwrap();
     assert!(error(Shards::start_from(partly_read, new.clone())).contains("read already"));
@@ -275,6 +288,7 @@ fn nodes_of_the_old_cluster_or_of_another_backup_are_rejected() {
     let mut impatient = config("new", 1);
     impatient.settings.call_timeout = Duration::from_millis(200);
     let new = start_from(&files[0], impatient).unwrap();
+
     for stranger in [start(config("old", 2)), start_from(&files[1], config("other", 3)).unwrap()] {
         let mut results = (0..300).map(|_| block_on(new.read(0, ())));
         let result = results.find(|result| *result != Err(Error::Unavailable));
@@ -288,9 +302,16 @@ fn nodes_of_the_old_cluster_or_of_another_backup_are_rejected() {
 fn the_status_names_the_node_that_a_change_waits_for() {
     let mut cluster = Cluster::new(4, Layout::Hash(8));
     let pending = |cluster: &Cluster, operation: Operation| {
-        cluster.status(1).pending.into_iter().find(|it| it.operation == operation).unwrap().to_string()
+        cluster
+            .status(1)
+            .pending
+            .into_iter()
+            .find(|change| change.operation == operation)
+            .unwrap()
+            .to_string()
     };
     assert_eq!(cluster.status(1).pending, []);
+
     cluster.lab.crash(NodeId(4));
     cluster.call(1, Command::remove(NodeId(3))).unwrap();
     cluster.call(1, Command::add(NodeId(9), "")).unwrap();
@@ -303,13 +324,14 @@ fn the_status_names_the_node_that_a_change_waits_for() {
         pending(&cluster, Operation::Add(9)),
         "the addition of node 9 waits for the unreachable nodes [9]"
     );
+
     cluster.start(4);
     cluster.start(9);
     let mut was_receiving = false;
     cluster.settle_with(1, |cluster| {
         let pending = cluster.status(1).pending;
         assert_ne!(pending, [], "it is not settled");
-        was_receiving |= pending.iter().any(|it| !it.is_blocked && it.waits_for == [9]);
+        was_receiving |= pending.iter().any(|change| !change.is_blocked && change.waits_for == [9]);
     });
     assert!(was_receiving);
     assert_eq!(cluster.status(1).pending, []);
@@ -318,17 +340,24 @@ fn the_status_names_the_node_that_a_change_waits_for() {
 #[test]
 fn the_status_names_the_nodes_that_a_split_or_the_bootstrap_waits_for() {
     let mut cluster = Cluster::unstarted(5, |settings| settings.layout = Layout::Ranges);
-    (1..=2).for_each(|id| cluster.start(id));
+    for id in 1..=2 {
+        cluster.start(id);
+    }
+
     cluster.run(2_000);
     let expected = "the bootstrap of the cluster waits for the unreachable nodes [3, 4, 5]";
     assert_eq!(cluster.status(1).pending[0].to_string(), expected);
-    (3..=5).for_each(|id| cluster.start(id));
+    for id in 3..=5 {
+        cluster.start(id);
+    }
+
     cluster.settle(1);
     let mut lost = cluster.status(1).parts[0].nodes[..2].to_vec();
     lost.sort_unstable();
     for id in &lost {
         cluster.lab.crash(NodeId(*id));
     }
+
     let on = (1..=5).find(|id| !lost.contains(id)).unwrap();
     cluster.call(on, Command::split::<Bank>(&7)).unwrap();
     cluster.run(3_000);
@@ -366,17 +395,19 @@ fn every_node_reports_sizes_leaders_metrics_and_blocked_changes() {
     assert_eq!(block_on(nodes[0].part_status(2)), Err(Error::Invalid("there is no shard 2".into())));
 
     let leader = &nodes[usize::from(one.leader == Some(2))];
-    let mute = TcpListener::bind("127.0.0.1:0").unwrap();
-    block_on(leader.add(4_711, mute.local_addr().unwrap().to_string().parse().unwrap())).unwrap();
+    let unresponsive = TcpListener::bind("127.0.0.1:0").unwrap();
+    block_on(leader.add(4_711, unresponsive.local_addr().unwrap().to_string().parse().unwrap())).unwrap();
     let mut lines = std::iter::from_fn(|| lines.recv_timeout(Duration::from_secs(120)).ok());
     assert!(
         lines.any(|line| line.contains("the addition of node 4711 waits for the unreachable nodes [4711]"))
     );
+
     let page = block_on(leader.metrics()).unwrap();
     let leads = format!("quorate_shard_leader{{shard=\"1\"}} {}", one.nodes[0]);
     for line in ["quorate_replicas_leading 1", "quorate_changes_blocked 1", "quorate_nodes 3", &leads] {
-        assert!(page.lines().any(|it| it == line), "{line} is not in {page}");
+        assert!(page.lines().any(|sample| sample == line), "{line} is not in {page}");
     }
+
     let (own, host) = page.split_once("# HELP quorate_messages_total").unwrap();
     assert!(host.contains("quorate_journal_syncs_total"));
     for family in own.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()) {

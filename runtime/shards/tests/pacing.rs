@@ -54,13 +54,16 @@ const CHUNK_BYTES: usize = 4_096;
 
 fn start(lab: &mut Lab<Node>, id: u64) {
     let mut config = Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId));
-    (config.settings.layout, config.settings.piece_bytes) = (Layout::Hash(SHARDS), CHUNK_BYTES);
+    config.settings.layout = Layout::Hash(SHARDS);
+    config.settings.piece_bytes = CHUNK_BYTES;
     lab.start(NodeId(id), config).unwrap();
 }
 
 fn cluster() -> Lab<Node> {
     let mut lab = Lab::new();
-    (1..=3).for_each(|id| start(&mut lab, id));
+    for id in 1..=3 {
+        start(&mut lab, id);
+    }
     lab.run(Duration::from_secs(6));
     lab
 }
@@ -78,12 +81,17 @@ fn wait_for_write(lab: &mut Lab<Node>) {
 pub(crate) fn a_node_stays_responsive_while_all_its_shards_take_snapshots() {
     const SNAPSHOT_TAKES: Duration = Duration::from_millis(100);
     let mut lab = cluster();
-    (0..300).for_each(|key| put(&mut lab, key, 100));
-    (0..300).for_each(|_| wait_for_write(&mut lab));
+    for key in 0..300 {
+        put(&mut lab, key, 100);
+    }
+    for _ in 0..300 {
+        wait_for_write(&mut lab);
+    }
     SNAPSHOTS.take();
 
     // A node does nothing else while it writes the snapshots of a step.
-    let (mut busy_until, mut total) = (BTreeMap::<NodeId, Time>::new(), 0);
+    let mut busy_until = BTreeMap::<NodeId, Time>::new();
+    let mut total = 0;
     for _ in 0..1_000 {
         let end = lab.now() + Duration::from_millis(10);
         while let Some(node) = lab.next_step(end) {
@@ -95,7 +103,12 @@ pub(crate) fn a_node_stays_responsive_while_all_its_shards_take_snapshots() {
                 busy_until.insert(node, lab.now() + SNAPSHOT_TAKES * snapshots);
             }
         }
-        busy_until.iter().filter(|(_, until)| **until <= end).for_each(|(node, _)| lab.resume(*node));
+
+        for (node, until) in &busy_until {
+            if *until <= end {
+                lab.resume(*node);
+            }
+        }
         busy_until.retain(|_, until| *until > end);
         assert!((1..=3).all(|id| lab.node(NodeId(id)).unwrap().status().unreachable.is_empty()));
     }
@@ -114,9 +127,12 @@ fn catch_up(lab: &mut Lab<Node>, keys: std::ops::Range<u64>) {
     }
     lab.run(Duration::from_secs(2));
 
-    let (now, sent) = (Rc::new(Cell::new(lab.now())), Rc::new(Cell::new(0)));
+    let now = Rc::new(Cell::new(lab.now()));
+    let sent = Rc::new(Cell::new(0));
     let free_at = Rc::new(RefCell::new(BTreeMap::<NodeId, Time>::new()));
-    let (clock, count, links) = (Rc::clone(&now), Rc::clone(&sent), Rc::clone(&free_at));
+    let clock = Rc::clone(&now);
+    let count = Rc::clone(&sent);
+    let links = Rc::clone(&free_at);
     lab.delay(move |from, to, message| {
         if to != NodeId(3) {
             return Duration::from_millis(1);
@@ -133,14 +149,17 @@ fn catch_up(lab: &mut Lab<Node>, keys: std::ops::Range<u64>) {
         let states = (1..=SHARDS).filter_map(|shard| lab.node(NodeId(3)).unwrap().state::<Blobs>(shard));
         states.map(|state| state.0.len()).sum()
     };
-    let (began, mut queue_max) = (lab.now(), Duration::ZERO);
+    let began = lab.now();
+    let mut queue_max = Duration::ZERO;
     while (held(lab) as u64) < keys.end {
         assert!(lab.now().since(began) < Duration::from_secs(15), "it has only {} values", held(lab));
         now.set(lab.now());
         lab.run(Duration::from_millis(2));
         queue_max = free_at.borrow().values().map(|at| at.since(lab.now())).fold(queue_max, Duration::max);
     }
-    let (sent, all) = (sent.get(), held(lab) * VALUE_BYTES);
+
+    let sent = sent.get();
+    let all = held(lab) * VALUE_BYTES;
     assert!(queue_max < Duration::from_millis(500), "messages were queued for {queue_max:?}");
     assert!(sent < all * 3 / 2, "{sent} bytes were sent for {all}");
     lab.delay(|_, _, _| Duration::from_millis(1));
@@ -161,11 +180,16 @@ pub(crate) fn a_busy_shard_does_not_keep_the_others_from_catching_up() {
     let mut lab = Lab::new();
     let start = |lab: &mut Lab<Node>, id| {
         let mut config = Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId));
-        (config.settings.layout, config.settings.piece_bytes) = (Layout::Hash(9), 256);
+        config.settings.layout = Layout::Hash(9);
+        config.settings.piece_bytes = 256;
         config.settings.snapshot_log_bytes_min = 64 << 20;
         lab.start(NodeId(id), config).unwrap();
     };
-    (1..=3).for_each(|id| start(&mut lab, id));
+
+    for id in 1..=3 {
+        start(&mut lab, id);
+    }
+
     lab.run(Duration::from_secs(6));
     let shards = lab.node(NodeId(1)).unwrap().status().parts;
     let led = shards.iter().find(|shard| shard.nodes[0] == 1).map(|shard| shard.id);
@@ -181,10 +205,16 @@ pub(crate) fn a_busy_shard_does_not_keep_the_others_from_catching_up() {
 
     // A short loss of messages leaves node 3 behind in all shards.
     lab.lose(|_, to, _| to == NodeId(3));
-    (0..KEYS).for_each(|key| put(&mut lab, key, 100));
+    for key in 0..KEYS {
+        put(&mut lab, key, 100);
+    }
+
     load(&mut lab, 100);
     lab.lose(|_, _, _| false);
-    (0..KEYS).for_each(|key| put(&mut lab, key, 100));
+    for key in 0..KEYS {
+        put(&mut lab, key, 100);
+    }
+
     load(&mut lab, 5_000);
     let states = (1..=9).filter_map(|shard| lab.node(NodeId(3)).unwrap().state::<Blobs>(shard));
     assert_eq!(states.map(|state| state.0.len() as u64).sum::<u64>(), KEYS);

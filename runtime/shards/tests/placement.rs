@@ -14,13 +14,13 @@ use crate::{
 #[test]
 fn leaders_spread_again_when_a_node_is_lost_and_when_it_returns() {
     let mut cluster = Cluster::new(3, Layout::Hash(60));
-    assert_eq!([1, 2, 3].map(|id| cluster.led_by(id)), [20; 3]);
+    assert_eq!([1, 2, 3].map(|id| cluster.shards_led_by(id)), [20; 3]);
     cluster.lab.crash(NodeId(1));
     cluster.run(6_000);
-    assert_eq!([2, 3].map(|id| cluster.led_by(id)), [30; 2]);
+    assert_eq!([2, 3].map(|id| cluster.shards_led_by(id)), [30; 2]);
     cluster.start(1);
     cluster.run(6_000);
-    assert_eq!([1, 2, 3].map(|id| cluster.led_by(id)), [20; 3]);
+    assert_eq!([1, 2, 3].map(|id| cluster.shards_led_by(id)), [20; 3]);
 }
 
 #[test]
@@ -30,11 +30,11 @@ fn a_node_that_stops_transfers_leadership_within_an_election_timeout() {
     assert!(!cluster.node(1).has_handed_over());
     cluster.run(500);
     assert!(cluster.node(1).has_handed_over());
-    assert_eq!([2, 3].map(|id| cluster.led_by(id)), [30; 2]);
+    assert_eq!([2, 3].map(|id| cluster.shards_led_by(id)), [30; 2]);
 }
 
 #[test]
-fn a_node_that_stops_gets_nothing_back_across_a_broken_link() {
+fn a_stopping_node_regains_no_leadership_across_a_broken_link() {
     let mut cluster = Cluster::new(3, Layout::Hash(6));
     cluster.lab.lose(|from, to, _| (from.0, to.0) == (1, 2));
     cluster.run(3_000);
@@ -46,7 +46,9 @@ fn a_node_that_stops_gets_nothing_back_across_a_broken_link() {
 #[test]
 fn a_shard_works_after_a_restart_although_most_other_nodes_stay_down() {
     let splits = (0..8).step_by(if is_full() { 1 } else { 5 });
-    for (layout, splits) in [(Layout::Hash(2), 0)].into_iter().chain(splits.map(|it| (Layout::Ranges, it))) {
+    for (layout, splits) in
+        [(Layout::Hash(2), 0)].into_iter().chain(splits.map(|count| (Layout::Ranges, count)))
+    {
         let mut cluster = Cluster::new(5, layout);
         for at in 1..=splits {
             cluster.call(1, Command::split::<Bank>(&at)).unwrap();
@@ -56,7 +58,9 @@ fn a_shard_works_after_a_restart_although_most_other_nodes_stay_down() {
         cluster.run(5_000);
         let part = cluster.node(1).part_of(&100_u64).unwrap();
         let nodes = cluster.status(1).parts.remove(part as usize - 1).nodes;
-        (1..=5).for_each(|id| cluster.lab.crash(NodeId(id)));
+        for id in 1..=5 {
+            cluster.lab.crash(NodeId(id));
+        }
         cluster.start(nodes[0]);
         cluster.start(nodes[1]);
         assert_eq!(cluster.read(nodes[0], 100), Ok(5), "{layout:?} after {splits} splits");
@@ -68,7 +72,8 @@ fn a_new_node_gets_its_share_with_the_fewest_moves_few_at_a_time() {
     let mut cluster = Cluster::new(4, Layout::Hash(40));
     let before = cluster.status(1).parts;
     cluster.add(1, 5);
-    let (mut written, mut moving_max) = (0, 0);
+    let mut written = 0;
+    let mut moving_max = 0;
     cluster.settle_with(1, |cluster| {
         moving_max = moving_max.max(cluster.status(1).parts.iter().filter(|part| part.is_moving).count());
         assert_eq!(cluster.write(2, written, 1), Ok(1));
@@ -80,9 +85,10 @@ fn a_new_node_gets_its_share_with_the_fewest_moves_few_at_a_time() {
         arrivals.extend(new.nodes.into_iter().filter(|node| !old.nodes.contains(node)));
     }
     assert_eq!((arrivals, moving_max), (vec![5; 24], 4));
+
     for id in 1..=5 {
         let copies = cluster.status(id).parts.iter().filter(|part| part.applied.is_some()).count();
-        assert_eq!((copies, cluster.led_by(id)), (24, 8));
+        assert_eq!((copies, cluster.shards_led_by(id)), (24, 8));
     }
     assert!((0..written).all(|account| cluster.read(5, account) == Ok(1)));
 }
@@ -120,22 +126,29 @@ fn a_node_that_is_lost_while_shards_move_to_it_can_be_removed() {
 
 #[test]
 fn ranges_split_under_transfers() {
-    let mut cluster =
-        Cluster::with(5, |settings| (settings.layout, settings.piece_bytes) = (Layout::Ranges, 16));
+    let mut cluster = Cluster::with(5, |settings| {
+        settings.layout = Layout::Ranges;
+        settings.piece_bytes = 16;
+    });
     let all = |amount| Command::transact::<Bank>((0..100).map(|account| (account, amount)));
     cluster.call(1, all(100)).unwrap();
     for at in [50, 20, 80, 50, 21] {
         cluster.call(1, Command::split::<Bank>(&at)).unwrap();
     }
-    let (mut expected, mut from) = (vec![100; 100], 0);
+
+    let mut expected = vec![100; 100];
+    let mut from = 0;
     cluster.settle_with(1, |cluster| {
         let to = (from + 37) % 100;
         cluster.call(3, transfer(from as u64, to as u64, 1)).unwrap();
-        (expected[from], expected[to], from) = (expected[from] - 1, expected[to] + 1, (from + 13) % 100);
+        expected[from] -= 1;
+        expected[to] += 1;
+        from = (from + 13) % 100;
     });
     assert_eq!(cluster.call(4, all(0)), Ok(expected));
+
     cluster.run(5_000);
-    assert_eq!([1, 2, 3, 4, 5].map(|id| cluster.led_by(id)), [1; 5]);
+    assert_eq!([1, 2, 3, 4, 5].map(|id| cluster.shards_led_by(id)), [1; 5]);
     let parts = cluster.status(1).parts;
     let keys = parts.iter().map(|part| cluster.node(part.nodes[0]).state::<Bank>(part.id).unwrap().0.len());
     assert_eq!(keys.sum::<usize>(), 100);
@@ -147,6 +160,7 @@ fn impossible_changes_are_rejected_with_their_cause() {
     cluster.call(1, Command::remove(NodeId(2))).unwrap();
     cluster.settle(1);
     assert_eq!(cluster.write(2, 1, 1), Err(Error::Removed));
+
     for (command, cause) in [
         (Command::remove(NodeId(1)), "the last node"),
         (Command::remove(NodeId(9)), "no node 9"),
@@ -167,6 +181,7 @@ fn shards_without_a_majority_do_not_hold_up_the_repair_of_others() {
         cluster.lab.crash(lost);
         cluster.submit(1, Command::remove(lost));
     }
+
     cluster.run(30_000);
     for (old, new) in before.iter().zip(cluster.status(1).parts) {
         let is_repaired = !new.is_moving && new.nodes.iter().all(|node| *node <= 3);
@@ -175,7 +190,7 @@ fn shards_without_a_majority_do_not_hold_up_the_repair_of_others() {
 }
 
 #[test]
-fn many_splits_of_one_range_run_side_by_side() {
+fn many_splits_of_one_range_run_concurrently() {
     let mut cluster = Cluster::new(3, Layout::Ranges);
     let parts = if is_full() { 200 } else { 40 };
     for at in 1..parts {

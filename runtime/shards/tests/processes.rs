@@ -30,29 +30,33 @@ fn main() -> ExitCode {
     #[cfg(unix)]
     run_if_child("one of five", minority::node);
     run_tests!([
-        test("kills_lose_no_transfer_and_split_none", kills_lose_no_transfer_and_split_none),
+        test(
+            "transfers_stay_durable_and_atomic_when_nodes_are_killed",
+            transfers_stay_durable_and_atomic_when_nodes_are_killed
+        ),
         #[cfg(unix)]
         test("a_broken_minority_stops_no_healthy_shard", minority::a_broken_minority_stops_no_healthy_shard),
     ])
 }
 
-fn start_node(role: &str, id: u64, folder: &Path, addresses: &[String]) -> Process {
-    Process::interactive(child(role).arg(id.to_string()).arg(folder.join(id.to_string())).args(addresses))
+fn start_node(role: &str, id: u64, directory: &Path, addresses: &[String]) -> Process {
+    Process::interactive(child(role).arg(id.to_string()).arg(directory.join(id.to_string())).args(addresses))
 }
 
 /// The id and the configuration of a node, from the arguments that [`start_node`] gave it.
 fn config(arguments: &[&str], shards: u32) -> (u64, Config) {
-    let (id, nodes) = (arguments[0].parse().unwrap(), (1..).zip(arguments[2..].iter().copied()));
+    let id = arguments[0].parse().unwrap();
+    let nodes = (1..).zip(arguments[2..].iter().copied());
     let mut config = Config::new("bank", id, arguments[1], nodes).unwrap();
     config.settings.layout = Layout::Hash(shards);
     config.settings.call_timeout = Duration::from_secs(120);
     (id, config)
 }
 
-fn kills_lose_no_transfer_and_split_none() {
-    let folder = tempfile::tempdir().unwrap();
+fn transfers_stay_durable_and_atomic_when_nodes_are_killed() {
+    let directory = tempfile::tempdir().unwrap();
     let addresses = free_addresses::<3>();
-    let start = |slot: usize| start_node("one of three", slot as u64 + 1, folder.path(), &addresses);
+    let start = |slot: usize| start_node("one of three", slot as u64 + 1, directory.path(), &addresses);
     let mut nodes = [0, 1, 2].map(start);
     let mut seen = ask(&nodes[0], FUNDS);
     let mut check = |node: &Process| {
@@ -65,6 +69,7 @@ fn kills_lose_no_transfer_and_split_none() {
     };
     let rounds: &[&[usize]] =
         if is_full() { &[&[0], &[1], &[0, 1, 2], &[2, 0]] } else { &[&[0], &[0, 1, 2]] };
+
     for &victims in rounds {
         for slot in victims {
             nodes[*slot].kill();
@@ -77,6 +82,7 @@ fn kills_lose_no_transfer_and_split_none() {
         }
         nodes.iter().for_each(&mut check);
     }
+
     let has_moved = seen[0] > FUNDS || (0..100).any(|_| ask(&nodes[0], 0)[0] > FUNDS);
     assert!(has_moved, "nothing was transferred");
     for node in nodes {

@@ -22,7 +22,7 @@ fn traffic(cluster: &mut Cluster) -> (usize, usize) {
 }
 
 #[test]
-fn a_thousand_idle_groups_send_no_more_than_ten() {
+fn a_thousand_idle_groups_send_as_much_as_ten_groups() {
     let [ten, thousand] = [10, if is_full() { 1_000 } else { 40 }].map(|parts| {
         let mut cluster = Cluster::new(3, Layout::Hash(parts));
         for account in 0..50 {
@@ -44,7 +44,7 @@ fn a_leader_that_restarts_unnoticed_is_elected_again() {
     cluster.lab.crash(NodeId(2));
     cluster.start(2);
     cluster.run(5_000);
-    assert_eq!(cluster.led_by(2), 3);
+    assert_eq!(cluster.shards_led_by(2), 3);
     assert!((1..=3).all(|id| cluster.status(id).parts.iter().all(|part| part.is_resting)));
 }
 
@@ -53,7 +53,9 @@ fn thousands_of_groups_that_cannot_quiesce_send_no_more_than_two_thousand() {
     let most = if is_full() { 6_000 } else { 4_000 };
     let [few, many] = [2_000, most].map(|parts| {
         let mut cluster = Cluster::unstarted(2, |settings| settings.layout = Layout::Hash(parts));
-        (1..=2).for_each(|id| cluster.start(id));
+        for id in 1..=2 {
+            cluster.start(id);
+        }
         // Thousands of elections are slow, so the quick tier only waits until the groups exist.
         for _ in 0..800 {
             if !is_full() && cluster.status(1).parts.len() >= parts as usize {

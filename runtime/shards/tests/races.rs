@@ -1,4 +1,5 @@
-//! Orders of events that random plans rarely reach. Messages are opaque, so these tests choose them by their `Debug` text.
+//! Orders of events that random fault schedules rarely reach. Messages are opaque, so these tests choose them
+//! by their `Debug` text.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ pub(crate) fn a_replaced_leader_answers_no_read() {
 }
 
 #[test]
-pub(crate) fn a_start_that_the_disk_has_lost_shares_no_ids_with_the_next() {
+pub(crate) fn call_ids_are_not_reused_after_the_disk_loses_a_start_record() {
     let (mut cluster, _, follower) = one_range();
     cluster.lab.delay_disk(NodeId(follower), Duration::MAX);
     cluster.start(follower);
@@ -35,7 +36,7 @@ pub(crate) fn a_start_that_the_disk_has_lost_shares_no_ids_with_the_next() {
 }
 
 #[test]
-pub(crate) fn a_rejected_write_stays_rejected_when_it_is_repeated() {
+pub(crate) fn a_rejected_write_stays_rejected_when_it_is_retried() {
     let (mut cluster, leader, follower) = one_range();
     delay(&mut cluster, "Answer(", 1_000);
     let tag = cluster.submit(follower, Command::write::<Bank>(1, -5));
@@ -58,9 +59,9 @@ pub(crate) fn no_read_sees_half_of_a_transaction() {
 }
 
 #[test]
-pub(crate) fn a_write_that_is_repeated_after_a_split_is_applied_once() {
+pub(crate) fn a_write_that_is_retried_after_a_split_is_applied_once() {
     let (mut cluster, leader, follower) = one_range();
-    cluster.lab.lose(move |_, to, message| to.0 == follower && has(message, "Answer("));
+    cluster.lab.lose(move |_, to, message| to.0 == follower && mentions(message, "Answer("));
     let tag = cluster.submit(follower, Command::write::<Bank>(200, 5));
     split(&mut cluster, leader);
     cluster.lab.lose(|_, _, _| false);
@@ -68,13 +69,15 @@ pub(crate) fn a_write_that_is_repeated_after_a_split_is_applied_once() {
 }
 
 #[test]
-pub(crate) fn a_split_goes_on_from_a_replica_that_writes_other_bytes() {
+pub(crate) fn a_split_continues_from_a_replica_with_a_different_encoding() {
     let mut cluster = Cluster::new(0, Layout::Ranges);
     for id in (1..=3).map(NodeId) {
         let mut config = Config::new::<Lists>(id, (1..=3).map(NodeId));
-        (config.settings.layout, config.settings.piece_bytes) = (Layout::Ranges, 4);
+        config.settings.layout = Layout::Ranges;
+        config.settings.piece_bytes = 4;
         cluster.lab.start(id, config).unwrap();
     }
+
     cluster.submit(1, Command::transact::<Lists>((1..50).map(|key| (key, Change::Append(7)))));
     cluster.run(8_000);
     let (leader, follower) = roles(&cluster);
@@ -84,6 +87,7 @@ pub(crate) fn a_split_goes_on_from_a_replica_that_writes_other_bytes() {
         cluster.run(1);
         cluster.status(follower).parts.get(1).is_some_and(|new| new.applied > Some(10))
     }));
+
     cluster.lab.crash(NodeId(leader));
     cluster.settle(follower);
     cluster.run(1_000);
@@ -93,17 +97,23 @@ pub(crate) fn a_split_goes_on_from_a_replica_that_writes_other_bytes() {
 
 #[test]
 pub(crate) fn a_leader_with_an_old_table_does_not_resume_an_abandoned_move() {
-    let mut cluster = Cluster::with(5, |it| (it.layout, it.moves_max) = (Layout::Hash(12), 12));
+    let mut cluster = Cluster::with(5, |settings| {
+        settings.layout = Layout::Hash(12);
+        settings.moves_max = 12;
+    });
     cluster.add(1, 6);
-    let has_begun = |cluster: &Cluster, id| cluster.status(id).parts.iter().any(|part| part.is_moving);
-    cluster.lab.lose(|_, to, message| to.0 == 6 && has(message, "Group {") && !has(message, "group: 0,"));
+    let has_moving_shard = |cluster: &Cluster, id| cluster.status(id).parts.iter().any(|part| part.is_moving);
+    cluster
+        .lab
+        .lose(|_, to, message| to.0 == 6 && mentions(message, "Group {") && !mentions(message, "group: 0,"));
     cluster.run(3_000);
-    assert!(has_begun(&cluster, 2) && has_begun(&cluster, 6));
+    assert!(has_moving_shard(&cluster, 2) && has_moving_shard(&cluster, 6));
+
     // Nodes 2 and 6 miss that the moves to 6 are given up. Then 2 leads again.
     cluster.lab.lose(|from, to, _| matches!((from.0, to.0), (2 | 6, _) | (_, 2 | 6)));
     cluster.call(1, Command::remove(NodeId(6))).unwrap();
     cluster.settle(1);
-    cluster.lab.lose(|_, to, message| matches!(to.0, 2 | 6) && has(message, "group: 0,"));
+    cluster.lab.lose(|_, to, message| matches!(to.0, 2 | 6) && mentions(message, "group: 0,"));
     cluster.run(10_000);
     cluster.lab.lose(|_, _, _| false);
     cluster.lab.crash(NodeId(6));
@@ -125,14 +135,14 @@ pub(crate) fn a_follower_that_has_missed_a_commit_does_not_quiesce() {
     let (mut cluster, leader, follower) = one_range();
     cluster.submit(leader, Command::write::<Bank>(1, 5));
     cluster.run(1);
-    cluster.lab.lose(move |_, to, message| to.0 == follower && has(message, "Raft("));
+    cluster.lab.lose(move |_, to, message| to.0 == follower && mentions(message, "Raft("));
     cluster.run(800);
     cluster.lab.lose(|_, _, _| false);
     cluster.run(5_000);
     assert_eq!(cluster.node(follower).state::<Bank>(1).unwrap().0.get(&1), Some(&5));
 }
 
-/// Three nodes with one part, its leader, and a follower.
+/// Three nodes with one shard, its leader, and a follower.
 fn one_range() -> (Cluster, u64, u64) {
     let cluster = Cluster::new(3, Layout::Ranges);
     let (leader, follower) = roles(&cluster);
@@ -153,9 +163,9 @@ fn split(cluster: &mut Cluster, on: u64) {
 fn delay(cluster: &mut Cluster, text: &'static str, millis: u64) {
     cluster
         .lab
-        .delay(move |_, _, message| Duration::from_millis(if has(message, text) { millis } else { 1 }));
+        .delay(move |_, _, message| Duration::from_millis(if mentions(message, text) { millis } else { 1 }));
 }
 
-fn has(message: &Message, text: &str) -> bool {
+fn mentions(message: &Message, text: &str) -> bool {
     format!("{message:?}").contains(text)
 }

@@ -15,9 +15,10 @@ fn start(mut config: Config) -> Shards<Bank> {
 
 #[test]
 fn a_cluster_grows_from_one_node_and_outlives_it() {
-    let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses::<3>());
+    let directory = tempfile::tempdir().unwrap();
+    let addresses = free_addresses::<3>();
     let listed = |id: u8| (u64::from(id), addresses[usize::from(id) - 1].as_str());
-    let data = |id: u8| folder.path().join(id.to_string());
+    let data = |id: u8| directory.path().join(id.to_string());
     let join = |id: u8| start(Config::joining("bank", id.into(), data(id), [listed(1), listed(id)]).unwrap());
     block_on(async {
         let first = start(Config::new("bank", 1, data(1), [listed(1)]).unwrap());
@@ -47,19 +48,20 @@ fn a_cluster_grows_from_one_node_and_outlives_it() {
 
 #[test]
 fn a_panic_ends_the_node_with_its_message() {
-    let (folder, [address]) = (tempfile::tempdir().unwrap(), free_addresses());
-    let node = start(Config::new("bank", 1, folder.path(), [(1, address.as_str())]).unwrap());
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_addresses();
+    let node = start(Config::new("bank", 1, directory.path(), [(1, address.as_str())]).unwrap());
     assert_eq!(block_on(node.write(POISON, 1)), Err(Error::Unknown));
     assert!(matches!(block_on(node.ended()), Ended::Broken(why) if why.to_string().contains("poison")));
 }
 
 #[test]
 fn invalid_settings_are_rejected_before_the_directory_is_created() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut config = Config::new("bank", 1, folder.path().join("data"), [(1, "127.0.0.1:0")]).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let mut config = Config::new("bank", 1, directory.path().join("data"), [(1, "127.0.0.1:0")]).unwrap();
     config.settings.layout = Layout::Hash(0);
     assert_eq!(Shards::<Bank>::start(config).unwrap_err().to_string(), "layout must have 1 to 16384 shards");
-    assert!(!folder.path().join("data").exists());
+    assert!(!directory.path().join("data").exists());
 }
 
 #[test]
@@ -69,14 +71,16 @@ fn the_readme_shows_the_example() {
 }
 
 #[test]
-fn a_new_node_that_is_started_as_a_founder_is_named() {
-    let (folder, [one, two]) = (tempfile::tempdir().unwrap(), free_addresses());
+fn a_joining_node_that_is_configured_as_an_initial_member_is_reported() {
+    let directory = tempfile::tempdir().unwrap();
+    let [one, two] = free_addresses();
     let nodes = [(1, one.as_str()), (2, two.as_str())];
-    let first = start(Config::new("bank", 1, folder.path().join("1"), [nodes[0]]).unwrap());
-    let second = start(Config::new("bank", 2, folder.path().join("2"), nodes).unwrap());
+    let first = start(Config::new("bank", 1, directory.path().join("1"), [nodes[0]]).unwrap());
+    let second = start(Config::new("bank", 2, directory.path().join("2"), nodes).unwrap());
     block_on(first.add(2, two.parse().unwrap())).unwrap();
     assert_eq!(block_on(sendable(first.settled())), Err(Error::OtherCluster(2)));
     assert_eq!(block_on(sendable(first.transact([(1, 1)]))), Ok(vec![1]));
+
     for node in [first, second] {
         block_on(node.stop()).unwrap();
     }

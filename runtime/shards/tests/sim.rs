@@ -15,7 +15,8 @@ fn halves(count: u64) -> [(Range<u64>, bool); 2] {
     #[expect(clippy::disallowed_methods, reason = "it only chooses the plans")]
     let seeds = std::env::var("SHARDS_SEEDS").unwrap_or_else(|_| format!("0..{count}"));
     let (first, end) = seeds.split_once("..").unwrap();
-    let (first, end): (u64, u64) = (first.parse().unwrap(), end.parse().unwrap());
+    let first: u64 = first.parse().unwrap();
+    let end: u64 = end.parse().unwrap();
     let middle = first.midpoint(end);
     [(first..middle, false), (middle..end, true)]
 }
@@ -37,10 +38,12 @@ fn healthy_shards_serve_during_lasting_faults() {
     let mut failed = Vec::new();
     for (seeds, expects_checkpoints) in halves(if is_full() { 30 } else { 1 }) {
         let cluster = Cluster { expects_checkpoints, has_lasting_faults: true };
-        let verdicts = seeds.map(|seed| (seed, quorate_sim::run(&cluster, &lasting::plan(seed)).verdict));
-        failed.extend(
-            verdicts.filter(|(_, it)| !it.is_passed()).map(|(seed, it)| format!("seed {seed}: {it}")),
-        );
+        for seed in seeds {
+            let verdict = quorate_sim::run(&cluster, &lasting::plan(seed)).verdict;
+            if !verdict.is_passed() {
+                failed.push(format!("seed {seed}: {verdict}"));
+            }
+        }
     }
     assert!(failed.is_empty(), "{}", failed.join("\n"));
 }

@@ -22,12 +22,12 @@ pub(crate) fn transactions_continue_while_one_disk_is_slow() {
         let _ = cluster.call(1, transfer(from, to, 0)); // gives the node time to notice
         assert_eq!(cluster.call(1, transfer(from, to, 0)), Ok(vec![0, 0]), "{millis} ms");
         cluster.run(20_000);
-        assert_eq!(cluster.led_by(3), 0, "an idle disk does not count as recovered");
+        assert_eq!(cluster.shards_led_by(3), 0, "an idle disk does not count as recovered");
 
         cluster.lab.delay_disk(NodeId(3), Duration::from_millis(1));
         cluster.write(1, from, 0).unwrap();
         cluster.run(8_000);
-        assert_eq!(cluster.led_by(3), 1);
+        assert_eq!(cluster.shards_led_by(3), 1);
     }
 }
 
@@ -38,7 +38,7 @@ fn one_slow_sync_moves_no_leader() {
     cluster.write(1, keys(&cluster, |shard| shard.leader == Some(1))[0], 1).unwrap();
     cluster.lab.delay_disk(NodeId(3), Duration::from_millis(1));
     cluster.run(3_000);
-    assert_eq!(cluster.led_by(3), 1);
+    assert_eq!(cluster.shards_led_by(3), 1);
 }
 
 #[test]
@@ -48,11 +48,12 @@ pub(crate) fn ended_transactions_are_forgotten_while_a_participant_is_down() {
     let first = keys(&cluster, |shard| !needs_4_and_5(shard) && shard.nodes[0] == 1)[0];
     let coordinator = cluster.node(1).part_of(&first).unwrap();
     let from = keys(&cluster, |shard| shard.id == coordinator);
-    let to = keys(&cluster, |it| it.id != coordinator && !needs_4_and_5(it) && it.nodes.contains(&1));
+    let to =
+        keys(&cluster, |shard| shard.id != coordinator && !needs_4_and_5(shard) && shard.nodes.contains(&1));
 
     // The other shard loses its majority just after the decision.
     cluster.submit(1, transfer(first, down, 0));
-    step_until(&mut cluster, |it| !it.node(1).state::<Bank>(coordinator).unwrap().0.is_empty());
+    step_until(&mut cluster, |cluster| !cluster.node(1).state::<Bank>(coordinator).unwrap().0.is_empty());
     crash_4_and_5(&mut cluster);
     cluster.start(1); // the coordinator recovers the commit from its log
     cluster.run(12_000);
@@ -70,10 +71,12 @@ pub(crate) fn ended_transactions_are_forgotten_while_a_participant_is_down() {
 
 #[test]
 pub(crate) fn calls_for_an_unavailable_shard_leave_capacity_to_the_others() {
-    let limits: [fn(&mut Settings); 2] = [|it| it.calls_max = 10, |it| it.calls_bytes_max = 90];
+    let limits: [fn(&mut Settings); 2] =
+        [|settings| settings.calls_max = 10, |settings| settings.calls_bytes_max = 90];
     for limit in limits {
         let mut cluster = five_nodes(limit);
-        let (down, healthy) = (keys(&cluster, needs_4_and_5), keys(&cluster, |it| !needs_4_and_5(it)));
+        let down = keys(&cluster, needs_4_and_5);
+        let healthy = keys(&cluster, |shard| !needs_4_and_5(shard));
         crash_4_and_5(&mut cluster);
         let mut tags = Vec::new();
         for (down, healthy) in down.into_iter().zip(healthy).take(20) {
@@ -81,6 +84,7 @@ pub(crate) fn calls_for_an_unavailable_shard_leave_capacity_to_the_others() {
             cluster.run(1);
             assert_eq!(cluster.write(1, healthy, 1), Ok(1));
         }
+
         // Only those that were sent have an unknown outcome.
         let errors: Vec<_> = tags.into_iter().map(|tag| cluster.result(tag).unwrap_err()).collect();
         assert_eq!(errors, [vec![Error::Unknown; 5], vec![Error::Unavailable; 15]].concat());
@@ -89,7 +93,10 @@ pub(crate) fn calls_for_an_unavailable_shard_leave_capacity_to_the_others() {
 
 #[test]
 pub(crate) fn pending_calls_are_limited_by_their_size() {
-    let mut cluster = Cluster::with(1, |it| (it.layout, it.calls_bytes_max) = (Layout::Hash(1), 100));
+    let mut cluster = Cluster::with(1, |settings| {
+        settings.layout = Layout::Hash(1);
+        settings.calls_bytes_max = 100;
+    });
     for _ in 0..2 {
         let large = cluster.submit(1, audit(0..20));
         assert_eq!(cluster.write(1, 1, 1), Err(Error::Busy));
@@ -100,10 +107,11 @@ pub(crate) fn pending_calls_are_limited_by_their_size() {
 #[test]
 pub(crate) fn a_transaction_with_an_unavailable_shard_locks_nothing() {
     let mut cluster = five_nodes(|_| {});
-    let healthy = keys(&cluster, |it| !needs_4_and_5(it) && it.nodes.contains(&1))[0];
+    let healthy = keys(&cluster, |shard| !needs_4_and_5(shard) && shard.nodes.contains(&1))[0];
     let down = keys(&cluster, needs_4_and_5)[0];
     crash_4_and_5(&mut cluster);
     let tag = cluster.submit(1, transfer(healthy, down, 0));
+
     for _ in 0..30 {
         cluster.run(100);
         assert!(!shard_of(&cluster, 1, healthy).has_locks);
@@ -112,18 +120,25 @@ pub(crate) fn a_transaction_with_an_unavailable_shard_locks_nothing() {
     assert_eq!(cluster.result(tag), Ok(vec![0, 0]));
 }
 
-/// Shards from 0, 1,000 and 5,000. Also returns two nodes that only the first shard needs, and another node.
+/// A cluster whose ranges start at 0, 1,000 and 5,000. Also returns a node of the second shard, and two nodes
+/// without which only the first shard loses its majority.
 fn three_ranges() -> (Cluster, u64, Vec<u64>) {
-    let mut cluster = Cluster::with(5, |it| (it.layout, it.calls_max) = (Layout::Ranges, 10));
+    let mut cluster = Cluster::with(5, |settings| {
+        settings.layout = Layout::Ranges;
+        settings.calls_max = 10;
+    });
     split(&mut cluster, 1_000);
     cluster.run(5_000);
-    let (lower, upper) = (shard_of(&cluster, 1, 0).nodes, shard_of(&cluster, 1, 1_000).nodes);
+    let lower = shard_of(&cluster, 1, 0).nodes;
+    let upper = shard_of(&cluster, 1, 1_000).nodes;
     let lost: Vec<_> = lower.into_iter().filter(|node| !upper.contains(node)).collect();
     assert_eq!(lost.len(), 2, "two nodes have only the lower shard");
+
     let node = upper[0];
     split(&mut cluster, 5_000);
     cluster.run(5_000);
-    let is_spared = |key| shard_of(&cluster, 1, key).nodes.iter().filter(|it| lost.contains(it)).count() < 2;
+    let is_spared =
+        |key| shard_of(&cluster, 1, key).nodes.iter().filter(|node| lost.contains(node)).count() < 2;
     assert_eq!([0, 1_000, 5_000].map(is_spared), [false, true, true]);
     (cluster, node, lost)
 }
@@ -132,7 +147,7 @@ fn three_ranges() -> (Cluster, u64, Vec<u64>) {
 fn with_a_lost_coordinator() -> (Cluster, u64, Vec<u64>) {
     let (mut cluster, node, lost) = three_ranges();
     cluster.submit(node, transfer(0, 1_900, 0));
-    step_until(&mut cluster, |it| shard_of(it, node, 1_900).has_locks);
+    step_until(&mut cluster, |cluster| shard_of(cluster, node, 1_900).has_locks);
     for id in &lost {
         cluster.lab.crash(NodeId(*id));
     }
@@ -186,7 +201,7 @@ pub(crate) fn a_call_for_a_stale_lock_delays_no_transaction_on_its_other_keys() 
 fn reads_of_a_stale_lock_add_no_messages_to_other_transactions() {
     let (mut cluster, node, _) = with_a_stale_lock();
     let shard = shard_of(&cluster, node, 1_900);
-    let follower = shard.nodes.into_iter().find(|it| Some(*it) != shard.leader).unwrap();
+    let follower = shard.nodes.into_iter().find(|node| Some(*node) != shard.leader).unwrap();
     let notices = Rc::new(Cell::new(0));
     let count = Rc::clone(&notices);
     cluster.lab.delay(move |_, _, message| {
@@ -208,14 +223,17 @@ pub(crate) fn a_waiting_transaction_without_a_coordinator_blocks_no_split() {
     for _ in 0..5 {
         cluster.call(node, transfer(0, 1_900, 0)).unwrap(); // so that the calls of `other` rank higher
     }
+
     // The first shard starts two transactions, and decides neither. The second waits for the first.
     for id in &lost {
         cluster.lab.delay_disk(NodeId(*id), Duration::from_secs(60));
     }
+
     for (on, command) in [(node, transfer(0, 1_900, 0)), (other, audit([1, 1_900, 3_000]))] {
         cluster.submit(on, command);
         cluster.run(20);
     }
+
     for id in lost {
         cluster.lab.crash(NodeId(id));
     }
@@ -229,7 +247,7 @@ pub(crate) fn a_waiting_transaction_without_a_coordinator_blocks_no_split() {
 }
 
 #[test]
-pub(crate) fn a_stale_lock_closes_no_other_key() {
+pub(crate) fn a_stale_lock_blocks_no_other_key() {
     let (mut cluster, node, lost) = with_a_stale_lock();
     // Both a split and a write of two keys wait for the lock.
     cluster.call(node, Command::split::<Bank>(&1_500)).unwrap();
@@ -252,7 +270,8 @@ pub(crate) fn a_split_completes_under_steady_transfers() {
     split(&mut cluster, ACCOUNTS / 2);
     let mut load = Transfers::start(&mut cluster);
     cluster.submit(1, Command::split::<Bank>(&(ACCOUNTS / 2 + 1)));
-    let is_split = |it: &Cluster| it.node(1).part_of(&(ACCOUNTS / 2)) != it.node(1).part_of(&ACCOUNTS);
+    let is_split =
+        |cluster: &Cluster| cluster.node(1).part_of(&(ACCOUNTS / 2)) != cluster.node(1).part_of(&ACCOUNTS);
     assert!((0..300).any(|_| {
         load.run(&mut cluster, 10);
         is_split(&cluster)
@@ -293,12 +312,14 @@ pub(crate) fn a_delayed_transaction_costs_each_shard_the_same_however_wide_it_is
 }
 
 #[test]
-pub(crate) fn a_split_shard_drops_what_it_gave_away() {
+pub(crate) fn a_split_shard_drops_the_keys_of_the_new_shard() {
     let mut cluster = Cluster::new(3, Layout::Ranges);
     call_all(&mut cluster, [Command::transact::<Bank>((0..1_000).map(|key| (key, i64::MAX)))]);
     cluster.run(3_000);
     let before = stored_bytes(&cluster);
-    (1..6).for_each(|nth| split(&mut cluster, nth * 100));
+    for nth in 1..6 {
+        split(&mut cluster, nth * 100);
+    }
     cluster.run(5_000);
     let after = stored_bytes(&cluster);
     assert!(after < 2 * before, "five splits have grown a node from {before} to {after} bytes");
@@ -388,9 +409,10 @@ fn shard_of(cluster: &Cluster, node: u64, key: u64) -> PartStatus {
     cluster.status(node).parts.into_iter().find(|shard| shard.id == id).unwrap()
 }
 
-/// Forty keys of shards like this.
-fn keys(cluster: &Cluster, holds: impl Fn(&PartStatus) -> bool) -> Vec<u64> {
-    let shards: Vec<_> = cluster.status(1).parts.into_iter().filter(holds).map(|shard| shard.id).collect();
+/// Forty keys of the shards that satisfy the condition.
+fn keys(cluster: &Cluster, condition: impl Fn(&PartStatus) -> bool) -> Vec<u64> {
+    let shards: Vec<_> =
+        cluster.status(1).parts.into_iter().filter(condition).map(|shard| shard.id).collect();
     assert!(!shards.is_empty(), "there is no such shard");
     (0..).filter(|key: &u64| shards.contains(&cluster.node(1).part_of(key).unwrap())).take(40).collect()
 }
@@ -400,9 +422,9 @@ fn split(cluster: &mut Cluster, at: u64) {
     cluster.settle(1);
 }
 
-fn step_until(cluster: &mut Cluster, holds: impl Fn(&Cluster) -> bool) {
+fn step_until(cluster: &mut Cluster, condition: impl Fn(&Cluster) -> bool) {
     let end = cluster.lab.now() + Duration::from_secs(1);
-    while !holds(cluster) {
+    while !condition(cluster) {
         cluster.lab.next_step(end).unwrap();
     }
 }

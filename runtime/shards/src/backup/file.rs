@@ -20,14 +20,17 @@ use crate::{
     state::{decode, decode_state, encode},
 };
 
-/// A later format gets another number.
+/// The first bytes of a backup. A later format gets another number.
 const MAGIC: &[u8] = b"quorate shards backup 1\n";
 const FRAME_BYTES_MAX: u32 = 2 << 20;
+/// How many bytes are read from the input at a time.
+const READ_BYTES: u64 = 64 << 10;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Head {
     pub(super) cluster: String,
-    /// Random, so that clusters that start from different backups get different ids, even with equal data.
+    /// A random number, so that clusters that start from different backups get different ids, even with
+    /// equal data.
     pub(super) id: u64,
     pub(super) layout: Layout,
     pub(super) parts: u32,
@@ -40,12 +43,13 @@ enum Item {
     End {
         /// The first key after the shard's range.
         end: Option<Bytes>,
-        /// Covers all earlier frames, so that none can be missing, swapped or from another backup.
+        /// The hash of all earlier frames, so that none can be missing, swapped or from another backup.
         digest: u64,
     },
 }
 
-fn chained(digest: u64, frame: &Bytes) -> u64 {
+/// Extends a hash chain by one frame.
+fn chain_digest(digest: u64, frame: &Bytes) -> u64 {
     HASHING.key(&encode(&(digest, HASHING.key(frame).get()))).get()
 }
 
@@ -72,14 +76,16 @@ impl<W: Write> Writer<W> {
     }
 
     fn frame(&mut self, value: &impl Serialize) -> Result<(), BackupError> {
-        let (body, mut bytes) = (encode(value), Vec::new());
-        self.digest = chained(self.digest, &body);
+        let body = encode(value);
+        let mut bytes = Vec::new();
+        self.digest = chain_digest(self.digest, &body);
         let copy = |to: &mut Vec<u8>| {
             to.extend_from_slice(&body);
             Ok::<_, Infallible>(())
         };
-        let framed = frame::encode(FRAME_BYTES_MAX, &mut bytes, copy).map_err(std::io::Error::other);
-        framed.and_then(|()| self.to.write_all(&bytes)).map_err(BackupError::Output)
+        frame::encode(FRAME_BYTES_MAX, &mut bytes, copy)
+            .map_err(|why| BackupError::Output(std::io::Error::other(why)))?;
+        self.to.write_all(&bytes).map_err(BackupError::Output)
     }
 }
 
@@ -92,9 +98,9 @@ pub struct Backup<R> {
     frames: Frames<R>,
     head: Head,
     /// How many shards have been read. `None` after an error.
-    read: Option<u32>,
+    shards_read: Option<u32>,
     /// The end of the previous range.
-    end: Bytes,
+    previous_end: Bytes,
 }
 
 struct Frames<R> {
@@ -124,13 +130,14 @@ impl<R: Read> Backup<R> {
                 BackupError::NotABackup
             });
         }
+
         let mut frames = Frames { from, buffer: BytesMut::new(), digest: 0 };
         let head: Head = frames.next()?;
-        let fits = head.layout == Layout::Ranges || head.layout == Layout::Hash(head.parts);
-        if !fits || !(1..=PARTS_MAX).contains(&head.parts) {
+        let is_layout_valid = head.layout == Layout::Ranges || head.layout == Layout::Hash(head.parts);
+        if !is_layout_valid || !(1..=PARTS_MAX).contains(&head.parts) {
             return Err(BackupError::Damaged);
         }
-        Ok(Self { frames, head, read: Some(0), end: Bytes::new() })
+        Ok(Self { frames, head, shards_read: Some(0), previous_end: Bytes::new() })
     }
 
     /// The name of the cluster that the backup was taken from.
@@ -153,33 +160,41 @@ impl<R: Read> Backup<R> {
     }
 
     pub(crate) fn next_shard<S: Part>(&mut self) -> Result<Option<Shard<S>>, BackupError> {
-        if self.read == Some(self.head.parts) {
+        if self.shards_read == Some(self.head.parts) {
             return Ok(None);
         }
-        let id = self.read.take().ok_or(BackupError::Damaged)? + 1;
+
+        let id = self.shards_read.take().ok_or(BackupError::Damaged)? + 1;
         let mut bytes = Vec::new();
         let end = loop {
-            let before = self.frames.digest;
+            let digest_before = self.frames.digest;
             match self.frames.next()? {
                 Item::Data(data) => bytes.extend_from_slice(&data),
-                Item::End { end, digest } if digest == before => break end,
+                Item::End { end, digest } if digest == digest_before => break end,
                 Item::End { .. } => return Err(BackupError::Damaged),
             }
         };
         let is_last = id == self.head.parts;
-        let is_open = is_last || self.head.layout != Layout::Ranges;
-        let is_ordered = end.as_ref().map_or(is_open, |end| !is_open && *end > self.end);
-        if !is_ordered || (is_last && (!self.frames.buffer.is_empty() || self.frames.fill()?)) {
+        let is_unbounded = is_last || self.head.layout != Layout::Ranges;
+        let is_end_valid = end.as_ref().map_or(is_unbounded, |end| !is_unbounded && *end > self.previous_end);
+        if !is_end_valid {
             return Err(BackupError::Damaged);
         }
+
+        let has_trailing_bytes = is_last && (!self.frames.buffer.is_empty() || self.frames.fill()?);
+        if has_trailing_bytes {
+            return Err(BackupError::Damaged);
+        }
+
         let state = decode_state(&bytes).map_err(BackupError::state::<S>(id))?;
-        (self.read, self.end) = (Some(id), end.clone().unwrap_or_default());
+        self.shards_read = Some(id);
+        self.previous_end = end.clone().unwrap_or_default();
         Ok(Some(Shard { id, state, end }))
     }
 
     /// How many shards there are, or `None` if some were read already.
     pub(crate) fn unread_parts(&self) -> Option<u32> {
-        (self.read == Some(0)).then_some(self.head.parts)
+        (self.shards_read == Some(0)).then_some(self.head.parts)
     }
 
     /// A hash of everything that was read so far.
@@ -193,7 +208,7 @@ impl<R: Read> Frames<R> {
         loop {
             match frame::decode(FRAME_BYTES_MAX, &mut self.buffer) {
                 Ok(Some(body)) => {
-                    self.digest = chained(self.digest, &body);
+                    self.digest = chain_digest(self.digest, &body);
                     return decode(&body).map_err(|_| BackupError::Damaged);
                 }
                 Ok(None) if self.fill()? => {}
@@ -202,10 +217,10 @@ impl<R: Read> Frames<R> {
         }
     }
 
-    /// Returns `false` at the end of the input.
+    /// Reads more bytes into the buffer. Returns `false` at the end of the input.
     fn fill(&mut self) -> Result<bool, BackupError> {
         let mut more = Vec::new();
-        self.from.by_ref().take(64 << 10).read_to_end(&mut more).map_err(BackupError::Io)?;
+        self.from.by_ref().take(READ_BYTES).read_to_end(&mut more).map_err(BackupError::Io)?;
         self.buffer.extend_from_slice(&more);
         Ok(!more.is_empty())
     }

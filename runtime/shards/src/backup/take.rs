@@ -28,7 +28,9 @@ const CLONED_BYTES_MAX: u64 = 8 << 20;
 /// A larger shard counts as this size, so that several nodes can clone at the same time.
 const COUNTED_BYTES_MAX: u64 = CLONED_BYTES_MAX / 8;
 
-type Outcomes = Vec<Result<Vec<Reply>, Error>>;
+/// The results of a batch of commands, in the order of the commands.
+type CommandResults = Vec<Result<Vec<Reply>, Error>>;
+/// The description of each shard in one round of the double collect.
 type Round = BTreeMap<GroupId, Description>;
 
 /// Writes a backup with your own driver, as [`Shards::backup`](crate::Shards::backup) does.
@@ -52,7 +54,7 @@ pub async fn backup<F: Future<Output = Vec<Result<Vec<Reply>, Error>>>>(
 }
 
 /// If the future is dropped, `on_cancel` gets the commands that end the backup.
-pub(crate) async fn cancellable_backup<F: Future<Output = Outcomes>>(
+pub(crate) async fn cancellable_backup<F: Future<Output = CommandResults>>(
     cluster: &str,
     id: u64,
     status: &Status,
@@ -62,33 +64,50 @@ pub(crate) async fn cancellable_backup<F: Future<Output = Outcomes>>(
 ) -> Result<(), BackupError> {
     let unavailable = || BackupError::Node { part: 1, source: Error::Unavailable };
     let layout = status.layout.ok_or_else(unavailable)?;
-    let known = status.parts.iter().filter(|part| layout != Layout::Ranges || part.first.is_some());
+
     // Nothing is paused unless every shard is available.
-    let first = ask(&mut execute, known.map(|part| part.id), |_| 0, |_| Query::Describe).await?;
-    let session = first.values().next().ok_or_else(unavailable)?.call;
+    let known_shards = status.parts.iter().filter(|shard| layout != Layout::Ranges || shard.first.is_some());
+    let known_ids = known_shards.map(|shard| shard.id);
+    let first_round = query_shards(&mut execute, known_ids, |_| 0, |_| Query::Describe).await?;
+
+    // The id of the first call identifies the backup.
+    let session = first_round.values().next().ok_or_else(unavailable)?.call;
     let reachable = status.nodes.iter().filter(|node| !status.unreachable.contains(node));
     let mut holders = Holders { session, nodes: reachable.copied().map(NodeId).collect(), on_cancel };
-    let written = async {
-        let captured = capture(&mut execute, session, &first, &mut holders.nodes).await?;
+
+    let capture_and_write = async {
+        let captured = capture(&mut execute, session, &first_round, &mut holders.nodes).await?;
         execute(holders.commands(Action::Resume)).await;
+
         let parts = captured.len().try_into().unwrap_or(u32::MAX);
-        let mut writer = Writer::new(to, &Head { cluster: cluster.to_owned(), id, layout, parts })?;
-        let mut next = Some(1);
-        while let Some((&part, description)) = next.and_then(|part| captured.get_key_value(&part)) {
-            let mut fetch = Fetch::new(part, session, description);
-            while let Some(bytes) = fetch.next(&mut execute).await.map_err(failed(part))? {
-                writer.data(&bytes)?;
-            }
-            writer.end_shard(description.end.clone())?;
-            next = description.next;
-        }
-        Ok(())
+        let writer = Writer::new(to, &Head { cluster: cluster.to_owned(), id, layout, parts })?;
+        write_shards(&mut execute, session, &captured, writer).await
     };
-    let written = written.await;
-    // A node that misses this resumes writes and drops its copies by itself.
+    let result = capture_and_write.await;
+
+    // A node that misses this command resumes writes and drops its copies by itself.
     execute(holders.commands(Action::EndBackup)).await;
     holders.nodes.clear();
-    written
+    result
+}
+
+/// Fetches the copies of the captured shards, and writes them in key order.
+async fn write_shards<F: Future<Output = CommandResults>>(
+    execute: &mut impl FnMut(Vec<Command>) -> F,
+    session: CallId,
+    captured: &Round,
+    mut writer: Writer<impl Write>,
+) -> Result<(), BackupError> {
+    let mut next = Some(1);
+    while let Some((&shard, description)) = next.and_then(|shard| captured.get_key_value(&shard)) {
+        let mut fetch = Fetch::new(shard, session, description);
+        while let Some(bytes) = fetch.next(execute).await.map_err(shard_error(shard))? {
+            writer.data(&bytes)?;
+        }
+        writer.end_shard(description.end.clone())?;
+        next = description.next;
+    }
+    Ok(())
 }
 
 /// The nodes that may have paused writes or cloned shards for a backup.
@@ -107,86 +126,99 @@ impl<C: FnMut(Command)> Holders<C> {
 
 impl<C: FnMut(Command)> Drop for Holders<C> {
     fn drop(&mut self) {
-        self.commands(Action::EndBackup).into_iter().for_each(&mut self.on_cancel);
+        for command in self.commands(Action::EndBackup) {
+            (self.on_cancel)(command);
+        }
     }
 }
 
-/// Repeats rounds until one finds what the previous one has found. Adds the nodes that reply to `leaders`.
-async fn capture<F: Future<Output = Outcomes>>(
+/// Repeats rounds until two in a row find the same applied indexes, and returns the second.
+/// Adds the nodes that reply to `leaders`.
+async fn capture<F: Future<Output = CommandResults>>(
     execute: &mut impl FnMut(Vec<Command>) -> F,
     session: CallId,
     first: &Round,
     leaders: &mut BTreeSet<NodeId>,
 ) -> Result<Round, BackupError> {
-    let mut before = ask(execute, shards(first), |_| 0, |_| Query::Capture { session, at: None }).await?;
-    leaders.extend(before.values().map(|it| it.leader));
+    let pause = |_| Query::Capture { session, at: None };
+    let mut previous = query_shards(execute, shard_ids(first), |_| 0, pause).await?;
+    leaders.extend(previous.values().map(|description| description.leader));
+
     loop {
-        let at = |part| before.get(&part).map(|it| it.applied);
-        let bytes = |part| before.get(&part).map_or(0, |it| it.bytes);
-        let round = ask(execute, shards(&before), bytes, |part| Query::Capture { session, at: at(part) });
-        let round = round.await?;
-        leaders.extend(round.values().map(|it| it.leader));
-        let Some((&part, _)) = round.iter().find(|(part, it)| at(**part) != Some(it.applied)) else {
-            return Ok(round);
-        };
-        if round.values().any(|it| !it.is_paused) {
-            return Err(BackupError::Changing { part });
+        // A leader clones its shard if the applied index is still that of the previous round.
+        let previous_index = |shard| previous.get(&shard).map(|description| description.applied);
+        let cloned_bytes = |shard| previous.get(&shard).map_or(0, |description| description.bytes);
+        let query = |shard| Query::Capture { session, at: previous_index(shard) };
+        let round = query_shards(execute, shard_ids(&previous), cloned_bytes, query).await?;
+        leaders.extend(round.values().map(|description| description.leader));
+
+        let changed = round.iter().find(|(shard, current)| previous_index(**shard) != Some(current.applied));
+        let Some((&changed_shard, _)) = changed else { return Ok(round) };
+        if round.values().any(|description| !description.is_paused) {
+            return Err(BackupError::Changing { part: changed_shard });
         }
-        before = round;
+        previous = round;
     }
 }
 
 /// The shards of a round, and those that were split off them.
-fn shards(round: &Round) -> BTreeSet<GroupId> {
-    round.iter().flat_map(|(part, it)| [Some(*part), it.next]).flatten().collect()
+fn shard_ids(round: &Round) -> BTreeSet<GroupId> {
+    round.iter().flat_map(|(shard, description)| [Some(*shard), description.next]).flatten().collect()
 }
 
-async fn ask<F: Future<Output = Outcomes>>(
+/// Runs one round: sends a query to the leader of each shard, and collects the replies.
+async fn query_shards<F: Future<Output = CommandResults>>(
     execute: &mut impl FnMut(Vec<Command>) -> F,
-    parts: impl IntoIterator<Item = GroupId>,
+    shards: impl IntoIterator<Item = GroupId>,
     cloned_bytes: impl Fn(GroupId) -> u64,
     query: impl Fn(GroupId) -> Query,
 ) -> Result<Round, BackupError> {
     let mut round = Round::new();
-    for batch in batches(parts, cloned_bytes) {
-        let commands = batch.iter().map(|part| Command::export(*part, Step::Leader(query(*part))));
+    for batch in batches(shards, cloned_bytes) {
+        let commands = batch.iter().map(|shard| Command::export(*shard, Step::Leader(query(*shard))));
         let mut outcomes = execute(commands.collect()).await.into_iter();
-        for part in batch {
-            round.insert(part, reply(outcomes.next()).map_err(failed(part))?);
+        for shard in batch {
+            round.insert(shard, decode_reply(outcomes.next()).map_err(shard_error(shard))?);
         }
     }
     Ok(round)
 }
 
+/// Divides the shards into batches that respect [`QUERIES_MAX`] and [`CLONED_BYTES_MAX`].
 fn batches(
-    parts: impl IntoIterator<Item = GroupId>,
+    shards: impl IntoIterator<Item = GroupId>,
     cloned_bytes: impl Fn(GroupId) -> u64,
 ) -> Vec<Vec<GroupId>> {
-    let (mut batches, mut room) = (Vec::<Vec<_>>::new(), 0);
-    for part in parts {
-        let bytes = cloned_bytes(part).min(COUNTED_BYTES_MAX);
-        if let Some(batch) = batches.last_mut().filter(|batch| batch.len() < QUERIES_MAX && bytes <= room) {
-            batch.push(part);
-        } else {
-            batches.push(vec![part]);
-            room = CLONED_BYTES_MAX;
+    let mut batches: Vec<Vec<GroupId>> = Vec::new();
+    let mut bytes_left = 0;
+    for shard in shards {
+        let bytes = cloned_bytes(shard).min(COUNTED_BYTES_MAX);
+        match batches.last_mut() {
+            Some(batch) if batch.len() < QUERIES_MAX && bytes <= bytes_left => batch.push(shard),
+            _ => {
+                batches.push(vec![shard]);
+                bytes_left = CLONED_BYTES_MAX;
+            }
         }
-        room -= bytes;
+        bytes_left -= bytes;
     }
     batches
 }
 
-fn reply<T: serde::de::DeserializeOwned>(outcome: Option<Result<Vec<Reply>, Error>>) -> Result<T, Error> {
-    outcome.ok_or(Error::Stopped)??.first().ok_or(Error::Stopped)?.decode()
+fn decode_reply<T: serde::de::DeserializeOwned>(
+    outcome: Option<Result<Vec<Reply>, Error>>,
+) -> Result<T, Error> {
+    let replies = outcome.ok_or(Error::Stopped)??;
+    replies.first().ok_or(Error::Stopped)?.decode()
 }
 
-fn failed(part: GroupId) -> impl Fn(Error) -> BackupError {
-    move |source| BackupError::Node { part, source }
+fn shard_error(shard: GroupId) -> impl Fn(Error) -> BackupError {
+    move |source| BackupError::Node { part: shard, source }
 }
 
 /// Fetches the copy of one shard from the node that has made it.
 pub(crate) struct Fetch {
-    part: GroupId,
+    shard: GroupId,
     session: CallId,
     node: NodeId,
     applied: u64,
@@ -196,22 +228,29 @@ pub(crate) struct Fetch {
 }
 
 impl Fetch {
-    pub(crate) const fn new(part: GroupId, session: CallId, copy: &Description) -> Self {
-        Self { part, session, node: copy.leader, applied: copy.applied, hash: None, offset: Some(0) }
+    pub(crate) const fn new(shard: GroupId, session: CallId, copy: &Description) -> Self {
+        Self { shard, session, node: copy.leader, applied: copy.applied, hash: None, offset: Some(0) }
     }
 
     pub(crate) const fn command(&self, action: Action) -> Command {
-        Command::export(self.part, Step::Holder { node: self.node, session: self.session, action })
+        Command::export(self.shard, Step::Holder { node: self.node, session: self.session, action })
     }
 
-    pub(crate) async fn next<F: Future<Output = Outcomes>>(
+    /// Returns the next chunk of the copy, or `None` after the last one.
+    pub(crate) async fn next<F: Future<Output = CommandResults>>(
         &mut self,
         execute: &mut impl FnMut(Vec<Command>) -> F,
     ) -> Result<Option<Bytes>, Error> {
         let Some(offset) = self.offset else { return Ok(None) };
-        let chunk: Option<Chunk> = reply(execute(vec![self.command(Action::Fetch { offset })]).await.pop())?;
-        let is_same = |it: &Chunk| it.applied == self.applied && *self.hash.get_or_insert(it.hash) == it.hash;
-        let chunk = chunk.filter(is_same).ok_or(Error::Unavailable)?;
+        let result = execute(vec![self.command(Action::Fetch { offset })]).await.pop();
+        let chunk: Option<Chunk> = decode_reply(result)?;
+        let chunk = chunk.ok_or(Error::Unavailable)?;
+
+        // All chunks must come from the same copy.
+        if chunk.applied != self.applied || *self.hash.get_or_insert(chunk.hash) != chunk.hash {
+            return Err(Error::Unavailable);
+        }
+
         self.offset = (!chunk.is_last).then(|| offset + chunk.bytes.len());
         Ok(Some(chunk.bytes))
     }

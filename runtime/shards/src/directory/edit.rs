@@ -10,7 +10,7 @@ use quorate_machine::NodeId;
 use quorate_replica::{SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
 use serde::{Deserialize, Serialize};
 
-use super::{Listed, Placement, ShardMap, Stage, Table};
+use super::{NodeRecord, Placement, ShardMap, Stage, Table};
 use crate::{
     Layout, Part,
     id::{GroupId, Member},
@@ -23,7 +23,7 @@ pub(crate) enum Edit {
     Add(NodeId, String),
     Remove(NodeId),
     Split(Bytes),
-    // From the directory's leader.
+    // From the directory's leader. `Found` bootstraps the cluster, and `Silent` lists the unreachable nodes.
     Found { layout: Layout, copies: u32, nodes: BTreeMap<NodeId, String>, parts: Vec<Vec<NodeId>> },
     Joined(NodeId),
     Left(NodeId),
@@ -86,14 +86,16 @@ impl Part for Directory {
 
 impl Table {
     fn may_add(&self, node: NodeId, address: &str) -> Result<(), String> {
-        let has_address = |listed: &Listed| !address.is_empty() && listed.address == address;
+        let has_address = |record: &NodeRecord| !address.is_empty() && record.address == address;
         if node.0 > Member::NODE_MAX {
             Err(format!("the highest id of a node is {}", Member::NODE_MAX))
         } else if self.is_leaving(node) {
             Err(format!("node {} was removed; give the new node another id", node.0))
         } else if !self.nodes.contains_key(&node) && self.nodes.len() >= NODES_MAX {
             Err(format!("a cluster has at most {NODES_MAX} nodes"))
-        } else if let Some((other, _)) = self.nodes.iter().find(|(id, it)| **id != node && has_address(it)) {
+        } else if let Some((other, _)) =
+            self.nodes.iter().find(|(id, record)| **id != node && has_address(record))
+        {
             Err(format!("that is the address of node {}", other.0))
         } else {
             Ok(())
@@ -120,8 +122,8 @@ impl Table {
         }
     }
 
-    /// Leaders retransmit their edits, and some arrive after the next change has started. Those have no
-    /// effect.
+    /// Whether an edit has an effect. Leaders retransmit their edits, and some arrive after the next change
+    /// has started.
     fn is_new(&self, edit: &Edit) -> bool {
         match edit {
             Edit::Add(..) | Edit::Silent(_) => true,
@@ -131,10 +133,11 @@ impl Table {
             Edit::Found { .. } => self.layout.is_none(),
             Edit::Joined(node) => self.stage_of(*node) == Some(Stage::Joining),
             Edit::Plan { version, .. } => *version == self.version,
-            Edit::Moved { part, generation } => {
-                self.parts.get(part).is_some_and(|it| it.outgoing.is_some() && it.generation == *generation)
-            }
-            Edit::Loaded(part) => self.parts.get(part).is_some_and(|it| it.source.is_some()),
+            Edit::Moved { part, generation } => self
+                .parts
+                .get(part)
+                .is_some_and(|placement| placement.outgoing.is_some() && placement.generation == *generation),
+            Edit::Loaded(part) => self.parts.get(part).is_some_and(|placement| placement.source.is_some()),
         }
     }
 
@@ -143,7 +146,7 @@ impl Table {
     }
 
     pub(crate) fn stage_of(&self, node: NodeId) -> Option<Stage> {
-        self.nodes.get(&node).map(|listed| listed.stage)
+        self.nodes.get(&node).map(|record| record.stage)
     }
 
     fn edit(&mut self, edit: Edit) {
@@ -152,7 +155,7 @@ impl Table {
         match edit {
             Edit::Add(node, address) => {
                 let stage = self.stage_of(node).unwrap_or(Stage::Joining);
-                self.nodes.insert(node, Listed { address, stage });
+                self.nodes.insert(node, NodeRecord { address, stage });
             }
             Edit::Joined(node) => self.set_stage(node, Stage::Active),
             Edit::Remove(node) => self.set_stage(node, Stage::Leaving),
@@ -161,34 +164,57 @@ impl Table {
                 self.removed.insert(node);
             }
             Edit::Silent(nodes) => self.silent = nodes,
-            Edit::Split(at) => drop(self.splits.insert(at)),
-            Edit::Found { layout, copies, nodes, parts } => {
-                (self.layout, self.copies) = (Some(layout), copies);
-                let listed = |(id, address)| (id, Listed { address, stage: Stage::Active });
-                self.nodes = nodes.into_iter().map(listed).collect();
-                self.parts = (1..).zip(parts.into_iter().map(|nodes| Placement::new(nodes, None))).collect();
-                Arc::make_mut(&mut self.ranges)
-                    .extend((layout == Layout::Ranges).then_some((Bytes::new(), 1)));
+            Edit::Split(at) => {
+                self.splits.insert(at);
             }
+            Edit::Found { layout, copies, nodes, parts } => self.bootstrap(layout, copies, nodes, parts),
             Edit::Plan { moves_max, moves, .. } => {
                 self.planned = moves.into_iter().collect();
-                (self.moves_max, self.needs_plan) = (moves_max, false);
+                self.moves_max = moves_max;
+                self.needs_plan = false;
             }
-            Edit::Moved { part, .. } => drop(self.parts.get_mut(part).and_then(|it| it.outgoing.take())),
+            Edit::Moved { part, .. } => {
+                if let Some(placement) = self.parts.get_mut(part) {
+                    placement.outgoing = None;
+                }
+            }
             Edit::Loaded(part) => self.complete_split(part),
         }
+
         self.begin_moves(is_new_plan);
         self.begin_splits();
         self.mark_drained();
     }
 
+    fn bootstrap(
+        &mut self,
+        layout: Layout,
+        copies: u32,
+        nodes: BTreeMap<NodeId, String>,
+        shards: Vec<Vec<NodeId>>,
+    ) {
+        self.layout = Some(layout);
+        self.copies = copies;
+
+        let active = |(id, address)| (id, NodeRecord { address, stage: Stage::Active });
+        self.nodes = nodes.into_iter().map(active).collect();
+
+        let placements = shards.into_iter().map(|nodes| Placement::new(nodes, None));
+        self.parts = (1..).zip(placements).collect();
+        if layout == Layout::Ranges {
+            Arc::make_mut(&mut self.ranges).insert(Bytes::new(), 1);
+        }
+    }
+
     fn set_stage(&mut self, node: NodeId, stage: Stage) {
-        self.nodes.entry(node).and_modify(|listed| listed.stage = stage);
+        self.nodes.entry(node).and_modify(|record| record.stage = stage);
         self.drop_plan();
     }
 
     fn complete_split(&mut self, part: GroupId) {
-        let Some((_, at)) = self.parts.get_mut(part).and_then(|it| it.source.take()) else { return };
+        let Some((_, at)) = self.parts.get_mut(part).and_then(|placement| placement.source.take()) else {
+            return;
+        };
         self.splits.remove(&at);
         Arc::make_mut(&mut self.ranges).insert(at, part);
         self.drop_plan();
@@ -199,25 +225,25 @@ impl Table {
         self.needs_plan = true;
     }
 
-    /// Moves that wait for an unreachable node do not count toward the limit, or they could block all others
-    /// forever. A move in progress is redirected immediately.
+    /// Starts planned moves up to the limit. Moves that wait for an unreachable node do not count toward it,
+    /// or they could block all others forever. A move in progress is redirected immediately.
     fn begin_moves(&mut self, is_new_plan: bool) {
         let moving = self.parts.values().filter(|part| part.is_advancing(&self.silent)).count();
-        let mut room = (self.moves_max as usize).saturating_sub(moving);
+        let mut moves_left = (self.moves_max as usize).saturating_sub(moving);
         for (&id, nodes) in self.planned.clone().iter() {
             // Only a new plan has redirections and changes of the leader, which the limit does not apply to.
-            if room == 0 && !is_new_plan {
+            if moves_left == 0 && !is_new_plan {
                 return;
             }
             if let Some(part) = self.parts.get(&id) {
                 let is_new = part.outgoing.is_none() && !part.is_on(nodes);
-                let mut aimed = part.clone();
-                aimed.aim(nodes);
-                if is_new && (room == 0 || !aimed.is_advancing(&self.silent)) {
+                let mut retargeted = part.clone();
+                retargeted.retarget(nodes);
+                if is_new && (moves_left == 0 || !retargeted.is_advancing(&self.silent)) {
                     continue;
                 }
-                room -= usize::from(is_new);
-                self.parts.insert(id, aimed);
+                moves_left -= usize::from(is_new);
+                self.parts.insert(id, retargeted);
             }
             self.planned.remove(id);
         }
@@ -229,6 +255,7 @@ impl Table {
         let sources = self.parts.values().filter_map(|part| part.source.as_ref());
         let splitting: BTreeSet<_> = sources.map(|(source, _)| *source).collect();
         let wanted: Vec<_> = self.splits.iter().filter_map(|at| Some((self.part_of(at)?, at))).collect();
+
         // The middle key goes first, so that both halves can continue concurrently.
         for (source, at) in wanted.chunk_by(|a, b| a.0 == b.0).map(|keys| keys[keys.len() / 2]) {
             let Some(part) = self.parts.get(&source) else { continue };
@@ -243,7 +270,7 @@ impl Table {
     fn mark_drained(&mut self) {
         for node in self.nodes_in(Stage::Leaving).collect::<Vec<_>>() {
             if self.parts.values().all(|part| part.replica_on(node).is_none()) {
-                self.nodes.entry(node).and_modify(|listed| listed.stage = Stage::Drained);
+                self.nodes.entry(node).and_modify(|record| record.stage = Stage::Drained);
             }
         }
     }

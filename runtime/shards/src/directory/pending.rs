@@ -37,6 +37,7 @@ pub enum Operation {
     Move(u32),
 }
 
+/// The nodes that a change waits for.
 #[derive(Clone, Default)]
 struct Needs {
     unreachable: BTreeSet<NodeId>,
@@ -44,40 +45,47 @@ struct Needs {
 }
 
 impl Table {
-    /// `listed` are the nodes of the configuration, which count until the cluster is bootstrapped.
-    pub(crate) fn pending(&self, listed: &[NodeId], reaches: &dyn Fn(NodeId) -> bool) -> Vec<Pending> {
+    /// `configured` are the nodes of the configuration, which count until the cluster is bootstrapped.
+    pub(crate) fn pending(&self, configured: &[NodeId], reaches: &dyn Fn(NodeId) -> bool) -> Vec<Pending> {
         if self.layout.is_none() {
-            return vec![Needs::quorum(listed, reaches).of(Operation::Bootstrap)];
+            return vec![Needs::for_quorum(configured, reaches).into_pending(Operation::Bootstrap)];
         }
-        let voters = self.nodes.iter().filter(|(_, it)| it.stage != Stage::Joining).map(|(node, _)| *node);
-        let directory = Needs::quorum(&voters.collect::<Vec<_>>(), reaches);
+        let voters =
+            self.nodes.iter().filter(|(_, record)| record.stage != Stage::Joining).map(|(node, _)| *node);
+        let directory = Needs::for_quorum(&voters.collect::<Vec<_>>(), reaches);
+
         let moves = self.parts.iter().filter_map(|(id, part)| {
             let mut part = part.clone();
-            self.planned.get(id).into_iter().for_each(|nodes| part.aim(nodes));
+            if let Some(nodes) = self.planned.get(id) {
+                part.retarget(nodes);
+            }
             let is_pending = part.outgoing.is_some() || self.planned.get(id).is_some();
-            is_pending.then(|| (*id, Needs::moving(&part, reaches), part))
+            is_pending.then(|| (*id, Needs::for_move(&part, reaches), part))
         });
         let moves: Vec<_> = moves.collect();
+
         let mut all = Vec::new();
-        let mut add = |operation, needs: Needs| all.push(needs.and(&directory).of(operation));
+        let mut add = |operation, needs: Needs| all.push(needs.union(&directory).into_pending(operation));
         for node in self.nodes_in(Stage::Joining) {
-            add(Operation::Add(node.0), Needs::receiving([node], reaches));
+            add(Operation::Add(node.0), Needs::for_receivers([node], reaches));
         }
+
         for node in self.nodes_in(Stage::Leaving).chain(self.nodes_in(Stage::Drained)) {
-            let off_it = moves.iter().filter(|(_, _, part)| part.replica_on(node).is_some());
-            add(
-                Operation::Remove(node.0),
-                off_it.fold(Needs::default(), |all, (_, needs, _)| all.and(needs)),
-            );
+            let its_moves = moves.iter().filter(|(_, _, part)| part.replica_on(node).is_some());
+            let needs = its_moves.fold(Needs::default(), |all, (_, needs, _)| all.union(needs));
+            add(Operation::Remove(node.0), needs);
         }
+
         for at in &self.splits {
             let source = self.part_of(at).and_then(|id| self.parts.get(&id));
-            let needs = source.map(|part| Needs::moving(part, reaches));
+            let needs = source.map(|part| Needs::for_move(part, reaches));
             add(Operation::Split(at.to_vec()), needs.unwrap_or_default());
         }
+
         if self.needs_plan {
             add(Operation::Rebalance, Needs::default());
         }
+
         for (id, needs, _) in moves {
             add(Operation::Move(id), needs);
         }
@@ -87,7 +95,7 @@ impl Table {
 
 impl Needs {
     /// All unreachable voters, unless the others are a majority.
-    fn quorum(voters: &[NodeId], reaches: &dyn Fn(NodeId) -> bool) -> Self {
+    fn for_quorum(voters: &[NodeId], reaches: &dyn Fn(NodeId) -> bool) -> Self {
         let mut unreachable: BTreeSet<_> = voters.iter().copied().filter(|node| !reaches(*node)).collect();
         if 2 * unreachable.len() < voters.len() {
             unreachable.clear();
@@ -95,27 +103,27 @@ impl Needs {
         Self { unreachable, ..Self::default() }
     }
 
-    fn receiving(nodes: impl IntoIterator<Item = NodeId>, reaches: &dyn Fn(NodeId) -> bool) -> Self {
+    fn for_receivers(nodes: impl IntoIterator<Item = NodeId>, reaches: &dyn Fn(NodeId) -> bool) -> Self {
         let (receivers, unreachable) = nodes.into_iter().partition(|node| reaches(*node));
         Self { unreachable, receivers }
     }
 
     /// A move needs its new replicas, and majorities of the old ones and of the target.
-    fn moving(part: &Placement, reaches: &dyn Fn(NodeId) -> bool) -> Self {
+    fn for_move(part: &Placement, reaches: &dyn Fn(NodeId) -> bool) -> Self {
         let is_new = |generation| part.outgoing.is_some() && generation == part.generation;
         let (new, old): (Vec<_>, Vec<_>) = part.replicas().partition(|replica| is_new(replica.generation));
-        Self::receiving(new.iter().map(|replica| replica.node), reaches)
-            .and(&Self::quorum(&old.iter().map(|replica| replica.node).collect::<Vec<_>>(), reaches))
-            .and(&Self::quorum(&part.nodes().collect::<Vec<_>>(), reaches))
+        Self::for_receivers(new.iter().map(|replica| replica.node), reaches)
+            .union(&Self::for_quorum(&old.iter().map(|replica| replica.node).collect::<Vec<_>>(), reaches))
+            .union(&Self::for_quorum(&part.nodes().collect::<Vec<_>>(), reaches))
     }
 
-    fn and(mut self, other: &Self) -> Self {
+    fn union(mut self, other: &Self) -> Self {
         self.unreachable.extend(&other.unreachable);
         self.receivers.extend(&other.receivers);
         self
     }
 
-    fn of(self, operation: Operation) -> Pending {
+    fn into_pending(self, operation: Operation) -> Pending {
         let is_blocked = !self.unreachable.is_empty();
         let nodes = if is_blocked { self.unreachable } else { self.receivers };
         Pending { operation, waits_for: nodes.into_iter().map(|node| node.0).collect(), is_blocked }

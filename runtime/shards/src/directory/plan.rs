@@ -15,25 +15,30 @@ impl Table {
     pub(crate) fn plan(&self, settings: &Settings, nodes: &BTreeMap<NodeId, String>) -> Option<Edit> {
         let Settings { layout, copies, moves_max, .. } = *settings;
         if self.layout.is_none() {
-            let slots = balanced(layout.first_parts(), copies, nodes.keys().copied())?;
+            let slots = balanced_slots(layout.first_parts(), copies, nodes.keys().copied())?;
             return Some(Edit::Found { layout, copies, nodes: nodes.clone(), parts: placements(&slots) });
         }
         if !self.needs_plan {
             return None;
         }
-        let wanted = placements(&self.as_slots()?.retargeted(&named(self.nodes_in(Stage::Active))?).ok()?);
-        let moves =
-            self.parts.iter().zip(wanted).filter(|((_, part), to)| !part.nodes().eq(to.iter().copied()));
-        let moves = moves.map(|((id, _), to)| (*id, to)).collect();
+
+        let current = self.as_slots()?;
+        let rebalanced = current.retargeted(&ring_nodes(self.nodes_in(Stage::Active))?).ok()?;
+        let mut moves = BTreeMap::new();
+        for ((id, placement), target) in self.parts.iter().zip(placements(&rebalanced)) {
+            if !placement.nodes().eq(target.iter().copied()) {
+                moves.insert(*id, target);
+            }
+        }
         Some(Edit::Plan { version: self.version, moves_max, moves })
     }
 
     /// The edit that lists the unreachable nodes, if they have changed while moves are pending or about to be
     /// planned.
     pub(crate) fn note_unreachable(&self, is_unreachable: impl Fn(&NodeId) -> bool) -> Option<Edit> {
-        let silent = self.nodes.keys().copied().filter(is_unreachable).collect();
-        ((self.needs_plan || !self.planned.is_empty()) && silent != self.silent)
-            .then_some(Edit::Silent(silent))
+        let unreachable = self.nodes.keys().copied().filter(is_unreachable).collect();
+        let expects_moves = self.needs_plan || !self.planned.is_empty();
+        (expects_moves && unreachable != self.silent).then_some(Edit::Silent(unreachable))
     }
 
     /// A split waits for its shard's move. This edit reverts such moves to nodes that are not healthy, since
@@ -51,8 +56,10 @@ impl Table {
         Some(Edit::Plan { version: self.version, moves_max: self.moves_max, moves })
     }
 
+    /// The current placement as a slot table of `quorate-hashring`, with one slot for each shard.
     fn as_slots(&self) -> Option<Slots> {
-        let mut slots = balanced(self.parts.len().try_into().ok()?, self.copies, self.nodes.keys().copied())?;
+        let mut slots =
+            balanced_slots(self.parts.len().try_into().ok()?, self.copies, self.nodes.keys().copied())?;
         for (slot, part) in (0..).zip(self.parts.values()) {
             let nodes: Vec<_> =
                 part.nodes().filter_map(|node| slots.nodes().find(&node.0.to_string())).collect();
@@ -62,11 +69,11 @@ impl Table {
     }
 }
 
-fn balanced(count: u32, copies: u32, nodes: impl Iterator<Item = NodeId>) -> Option<Slots> {
-    Some(Slots::new(SlotSpec { count, copies, ..SlotSpec::default() }).ok()?.with_nodes(named(nodes)?))
+fn balanced_slots(count: u32, copies: u32, nodes: impl Iterator<Item = NodeId>) -> Option<Slots> {
+    Some(Slots::new(SlotSpec { count, copies, ..SlotSpec::default() }).ok()?.with_nodes(ring_nodes(nodes)?))
 }
 
-fn named(nodes: impl Iterator<Item = NodeId>) -> Option<Nodes> {
+fn ring_nodes(nodes: impl Iterator<Item = NodeId>) -> Option<Nodes> {
     Nodes::of(nodes.map(|node| Node::new(node.0.to_string()))).ok()
 }
 

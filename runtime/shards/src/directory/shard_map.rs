@@ -13,7 +13,7 @@ const PAGE_SHARDS: GroupId = 32;
 /// Clones share their pages until one is changed. It is stored like a `BTreeMap`.
 #[derive(Clone, Debug)]
 pub(crate) struct ShardMap<V> {
-    /// None is empty.
+    /// The pages by number. No page is empty.
     pages: BTreeMap<GroupId, Arc<BTreeMap<GroupId, V>>>,
 }
 
@@ -75,7 +75,9 @@ impl<V> Default for ShardMap<V> {
 impl<V: Clone + PartialEq> FromIterator<(GroupId, V)> for ShardMap<V> {
     fn from_iter<I: IntoIterator<Item = (GroupId, V)>>(entries: I) -> Self {
         let mut map = Self::default();
-        entries.into_iter().for_each(|(id, value)| map.insert(id, value));
+        for (id, value) in entries {
+            map.insert(id, value);
+        }
         map
     }
 }

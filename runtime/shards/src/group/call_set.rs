@@ -7,7 +7,7 @@ use crate::{id::CallId, queue_map::QueueMap};
 /// A set of calls. It has a queue for each node, since the calls of one node mostly come and go in order.
 #[derive(Clone, Default)]
 pub(super) struct CallSet {
-    /// None is empty.
+    /// No queue is empty.
     by_node: BTreeMap<NodeId, QueueMap<CallId, ()>>,
     len: usize,
 }

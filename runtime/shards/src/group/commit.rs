@@ -15,8 +15,8 @@ use quorate_txn::commit::{self, Command, Commit, Outcome, Txn, Vote};
 
 use super::{Event, Group, Out};
 use crate::{
-    content::{Entry, Verdict},
     id::{CallId, GroupId},
+    replicated_state::{Entry, Verdict},
     request::{Answer, BYTES_MAX, Request, Share},
     small_bytes::SmallBytes,
     state::{decode, encode},
@@ -26,10 +26,10 @@ use crate::{
 pub(super) struct Transactions {
     commit: Commit,
     out: OutboxOf<Commit>,
-    /// One for each record that is not applied yet.
+    /// The ticket of each record that is proposed but not applied yet.
     tickets: VecDeque<Option<Ticket>>,
     /// The transactions that wait for this shard's vote, each with its last key here.
-    asked: BTreeMap<Txn, SmallBytes>,
+    awaiting_vote: BTreeMap<Txn, SmallBytes>,
     /// The calls that this shard coordinates.
     calls: BTreeMap<Tag, CallId>,
     /// The participants of these calls.
@@ -48,7 +48,7 @@ impl Transactions {
 
     /// Whether a transaction may be about to lock this key or a later one.
     pub(super) fn are_locking_from(&self, key: &[u8]) -> bool {
-        self.asked.values().any(|last| **last >= *key)
+        self.awaiting_vote.values().any(|last| **last >= *key)
     }
 
     pub(super) fn digest(&self, hasher: &mut dyn Hasher) {
@@ -62,15 +62,15 @@ impl Group {
         shares: &[(GroupId, Share)],
         out: &mut Out,
     ) -> Result<(), Unreadable> {
-        let (Some(transactions), Some((_, first))) = (self.transactions()?, shares.first()) else {
-            return Ok(());
-        };
+        let Some(transactions) = self.transactions()? else { return Ok(()) };
+        let Some((_, first)) = shares.first() else { return Ok(()) };
+
         transactions.last_tag += 1;
         let tag = Tag(transactions.last_tag);
         transactions.calls.insert(tag, first.call);
         transactions.participants.extend(shares.iter().map(|(part, _)| *part));
         let shares = shares.iter().map(|(part, share)| (NodeId((*part).into()), encode(share))).collect();
-        self.run(Input::Submit { tag, command: Command::Begin { shares } }, out)
+        self.step_commit(Input::Submit { tag, command: Command::Begin { shares } }, out)
     }
 
     pub(super) fn on_commit_message(
@@ -79,7 +79,7 @@ impl Group {
         message: commit::Message,
         out: &mut Out,
     ) -> Result<(), Unreadable> {
-        self.run(Input::Receive { from: NodeId(from.into()), message }, out)
+        self.step_commit(Input::Receive { from: NodeId(from.into()), message }, out)
     }
 
     /// Lets the participants forget this idle shard's transactions. Returns whether there were any.
@@ -99,14 +99,15 @@ impl Group {
         if let Some(transactions) = self.transactions()? {
             transactions.commit.forget(NodeId(from.into()), below, &mut transactions.out);
         }
-        self.run(Input::Wake, out)
+        self.step_commit(Input::Wake, out)
     }
 
     /// Runs the timers of two-phase commit, and resumes the transactions that an earlier leader left open.
     pub(super) fn wake_transactions(&mut self, out: &mut Out) -> Result<(), Unreadable> {
-        let are_open = !self.content.commits.held.is_empty() || !self.content.commits.committed.is_empty();
+        let are_open =
+            !self.replicated.commits.held.is_empty() || !self.replicated.commits.committed.is_empty();
         if are_open || self.work().is_some_and(|work| work.transactions.is_some()) {
-            self.run(Input::Wake, out)?;
+            self.step_commit(Input::Wake, out)?;
         }
         Ok(())
     }
@@ -121,52 +122,63 @@ impl Group {
         out: &mut Out,
     ) -> Result<(), Unreadable> {
         let now = self.clock.now();
-        if let Some(work) = self.work().filter(|_| verdict == Verdict::Granted) {
-            work.lock_times.on_granted(txn, now);
+        if verdict == Verdict::Granted {
+            if let Some(work) = self.work() {
+                work.lock_times.on_granted(txn, now);
+            }
         }
-        if self.transactions()?.is_none_or(|it| !it.asked.contains_key(&txn)) {
+        if self.transactions()?.is_none_or(|transactions| !transactions.awaiting_vote.contains_key(&txn)) {
             return Ok(());
         }
+
         match verdict {
-            Verdict::Granted => return self.vote(txn, Vote::Yes, out),
+            Verdict::Granted => self.vote(txn, Vote::Yes, out)?,
             Verdict::Locked if self.may_wait(&share) => self.block(Some(txn), share),
-            Verdict::Locked | Verdict::Elsewhere | Verdict::Over => return self.vote(txn, Vote::No, out),
+            Verdict::Locked | Verdict::WrongShard | Verdict::Finished => self.vote(txn, Vote::No, out)?,
         }
         Ok(())
     }
 
     pub(super) fn vote(&mut self, txn: Txn, vote: Vote, out: &mut Out) -> Result<(), Unreadable> {
-        let command = self.voted(txn, vote)?;
-        command.map_or(Ok(()), |command| self.run(Input::Submit { tag: Tag(0), command }, out))
+        let Some(command) = self.take_vote_command(txn, vote)? else { return Ok(()) };
+        self.step_commit(Input::Submit { tag: Tag(0), command }, out)
     }
 
     /// The command for this vote, if the transaction still waits for one.
-    fn voted(&mut self, txn: Txn, vote: Vote) -> Result<Option<Command>, Unreadable> {
-        Ok(self.transactions()?.and_then(|it| it.asked.remove(&txn)).map(|_| Command::Vote { txn, vote }))
+    fn take_vote_command(&mut self, txn: Txn, vote: Vote) -> Result<Option<Command>, Unreadable> {
+        let Some(transactions) = self.transactions()? else { return Ok(None) };
+        let is_awaited = transactions.awaiting_vote.remove(&txn).is_some();
+        Ok(is_awaited.then_some(Command::Vote { txn, vote }))
     }
 
-    /// The oldest record is applied, so a majority has it.
+    /// Confirms the oldest proposed record. It has been applied, so a majority has stored it.
     pub(super) fn on_recorded(&mut self, out: &mut Out) -> Result<(), Unreadable> {
-        let ticket = self.transactions()?.and_then(|it| it.tickets.pop_front()).flatten();
-        ticket.map_or(Ok(()), |ticket| self.run(Input::Persisted(ticket), out))
+        let Some(transactions) = self.transactions()? else { return Ok(()) };
+        let Some(ticket) = transactions.tickets.pop_front().flatten() else { return Ok(()) };
+        self.step_commit(Input::Persisted(ticket), out)
     }
 
-    fn run(&mut self, input: InputOf<Commit>, out: &mut Out) -> Result<(), Unreadable> {
+    fn step_commit(&mut self, input: InputOf<Commit>, out: &mut Out) -> Result<(), Unreadable> {
         // Responses wait until all effects of a step are carried out, so that records keep their order.
-        let (now, mut inputs) = (self.clock.now(), VecDeque::from([input]));
+        let now = self.clock.now();
+        let mut inputs = VecDeque::from([input]);
         while let (Some(input), Some(transactions)) = (inputs.pop_front(), self.transactions()?) {
             transactions.commit.step(now, input, &mut transactions.out);
             for effect in transactions.out.drain().collect::<Vec<_>>() {
-                inputs.extend(
-                    self.carry_out(effect, out)?.map(|command| Input::Submit { tag: Tag(0), command }),
-                );
+                if let Some(command) = self.handle_effect(effect, out)? {
+                    inputs.push_back(Input::Submit { tag: Tag(0), command });
+                }
             }
         }
         Ok(())
     }
 
-    /// Returns the response, if the effect needs one immediately.
-    fn carry_out(&mut self, effect: EffectOf<Commit>, out: &mut Out) -> Result<Option<Command>, Unreadable> {
+    /// Carries out an effect of two-phase commit. Returns the response, if the effect needs one immediately.
+    fn handle_effect(
+        &mut self,
+        effect: EffectOf<Commit>,
+        out: &mut Out,
+    ) -> Result<Option<Command>, Unreadable> {
         let id = self.id;
         let Some(work) = self.work() else { return Ok(None) };
         let Some(transactions) = &mut work.transactions else { return Ok(None) };
@@ -178,16 +190,16 @@ impl Group {
                 transactions.tickets.push_back(ticket);
                 if let commit::Record::Finished { txn, .. } = record {
                     // A lock after this record would never be released.
-                    transactions.asked.remove(&txn);
+                    transactions.awaiting_vote.remove(&txn);
                     work.waiters.remove(txn);
                 }
                 self.propose(&Entry::Commit(record));
             }
             Effect::Emit(commit::Event::Prepare { txn, share }) => {
                 let share: Share = decode(&share)?;
-                transactions.asked.insert(txn, share.keys().max().cloned().unwrap_or_default());
+                transactions.awaiting_vote.insert(txn, share.keys().max().cloned().unwrap_or_default());
                 if self.is_reserved(&share) {
-                    return self.voted(txn, Vote::No);
+                    return self.take_vote_command(txn, Vote::No);
                 }
                 self.propose(&Entry::Lock(txn, share));
             }
@@ -222,14 +234,14 @@ impl Group {
             // Otherwise a shard that is down would make the others remember all later transactions.
             let mut commit = commit::Builder::new(config)
                 .cooperative_termination(false)
-                .start(self.content.commits.clone(), self.clock.now())
+                .start(self.replicated.commits.clone(), self.clock.now())
                 .map_err(|why| Unreadable::because(format!("two-phase commit cannot be recovered: {why}")))?;
             commit.forget_at_once();
             *transactions = Some(Box::new(Transactions {
                 commit,
                 out: Outbox::new(),
                 tickets: VecDeque::new(),
-                asked: BTreeMap::new(),
+                awaiting_vote: BTreeMap::new(),
                 calls: BTreeMap::new(),
                 participants: BTreeSet::new(),
                 last_tag: 0,

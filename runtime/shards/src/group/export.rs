@@ -11,10 +11,11 @@ impl Group {
         (self.snapshot_bytes + self.log_bytes) as u64
     }
 
-    /// This does not count as work, or an idle leader would append an entry after each export.
+    /// Asks a majority whether this replica still leads. That does not count as serving a request, or an idle
+    /// leader would append an entry after each export.
     pub(super) fn confirm_export(&mut self, export: Export) {
-        self.reads += 1;
-        let tag = Tag(self.reads);
+        self.last_read_tag += 1;
+        let tag = Tag(self.last_read_tag);
         let Some(leader) = &mut self.leader else { return };
         self.clock.resume();
         if self.raft.read(self.clock.now(), tag).is_ok() {
@@ -23,8 +24,8 @@ impl Group {
     }
 
     pub(super) fn on_export_ended(&mut self, tag: Tag, is_confirmed: bool, out: &mut Out) {
-        if let Some(export) = self.work().and_then(|work| work.exports.remove(&tag)).filter(|_| is_confirmed)
-        {
+        let Some(export) = self.work().and_then(|work| work.exports.remove(&tag)) else { return };
+        if is_confirmed {
             out.emit(Event::Export(export));
         }
     }

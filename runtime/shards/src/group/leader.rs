@@ -19,9 +19,9 @@ use super::{
 };
 use crate::{
     Settings,
-    content::{Applied, Entry, Verdict},
     export::Export,
     id::{CallId, DIRECTORY},
+    replicated_state::{Applied, Entry, Verdict},
     request::{Answer, Read, Request},
     state::encode,
 };
@@ -32,6 +32,7 @@ pub(super) struct Leader {
     pub(super) work: Work,
 }
 
+/// The leader's state for the requests that it serves.
 #[derive(Clone, Default)]
 pub(super) struct Work {
     /// The requests in progress. Duplicates of them are ignored.
@@ -54,7 +55,7 @@ impl Leader {
     }
 
     pub(super) fn deadline(&self) -> Time {
-        let transactions = self.work.transactions.as_ref().and_then(|it| it.deadline());
+        let transactions = self.work.transactions.as_ref().and_then(|transactions| transactions.deadline());
         self.schedule.due_at.min(transactions.unwrap_or(Time::MAX))
     }
 
@@ -64,7 +65,7 @@ impl Leader {
 
     pub(super) fn is_idle(&self) -> bool {
         let Work { calls, transactions, .. } = &self.work;
-        calls.is_empty() && !self.has_proposed() && transactions.as_ref().is_none_or(|it| it.is_idle())
+        calls.is_empty() && !self.has_proposed() && transactions.as_deref().is_none_or(Transactions::is_idle)
     }
 
     /// Frees the memory of an idle leader. Returns whether it has served anything since the last call.
@@ -104,18 +105,23 @@ impl Group {
             self.confirm_export(export);
             return Ok(());
         }
-        // Also for a retransmission, since the lock may have become stale meanwhile.
+
+        // A retransmission is checked too, since the lock may have become stale meanwhile.
         if let Request::Read(read) = &request {
             self.report_stale_lock(read.call, [&read.key].into_iter(), out);
         } else if let Request::Write(share) = &request {
             self.report_stale_lock(share.call, share.keys(), out);
         }
-        let settings @ &Settings { piece_bytes, .. } = &self.view.config.settings;
+
+        let settings = &self.view.config.settings;
+        let piece_bytes = settings.piece_bytes;
         let Some(work) = self.leader.as_mut().map(|leader| &mut leader.work) else { return Ok(()) };
+
         // While Raft accepts no entries, no new work starts.
         if !work.proposed.is_empty() || request.call().is_some_and(|call| !work.admit(call, settings)) {
             return Ok(());
         }
+
         work.has_served = true;
         self.clock.resume();
         match request {
@@ -125,13 +131,15 @@ impl Group {
             Request::Commit(from, message) => self.on_commit_message(from, message, out)?,
             Request::Over(from, below) => self.on_ended(from, below, out)?,
             Request::Report(edit) if self.id == DIRECTORY => self.propose(&Entry::Edit(edit)),
-            Request::Fetch(fetch) if self.content.range.has(&fetch.at) => self.cut_or_reserve(fetch, out)?,
+            Request::Fetch(fetch) if self.replicated.range.has(&fetch.at) => {
+                self.cut_or_reserve(fetch, out)?;
+            }
             Request::Fetch(fetch) => {
-                if let Some(piece) = self.content.range.piece(&fetch, piece_bytes) {
+                if let Some(piece) = self.replicated.range.piece(&fetch, piece_bytes) {
                     out.emit(Event::Request(fetch.new, Request::Load(piece)));
                 }
             }
-            Request::Load(piece) if self.content.range.lacks(&piece) => self.propose(&Entry::Load(piece)),
+            Request::Load(piece) if self.replicated.range.lacks(&piece) => self.propose(&Entry::Load(piece)),
             Request::Report(_) | Request::Load(_) | Request::Export(_) => {}
         }
         Ok(())
@@ -143,11 +151,17 @@ impl Group {
         }
     }
 
+    /// Passes the proposed entries to Raft.
+    ///
     /// During a leadership transfer, Raft would forward entries to the next leader. That must not happen:
     /// two-phase commit needs the records of a term in order, without gaps, and before those of the next
     /// term.
     pub(super) fn append_proposed(&mut self) {
-        let Some(leader) = self.leader.as_mut().filter(|_| !self.raft.is_handing_over()) else { return };
+        let Some(leader) = &mut self.leader else { return };
+        if self.raft.is_handing_over() {
+            return;
+        }
+
         while let Some(entry) = leader.work.proposed.front() {
             if self.raft.propose(self.clock.now(), Tag(0), entry.clone()).is_err() {
                 return; // the log is full
@@ -157,37 +171,42 @@ impl Group {
     }
 
     pub(super) fn on_applied(&mut self, applied: Applied, out: &mut Out) -> Result<(), Unreadable> {
-        if let Applied::Judged { txn: Some(_), share, verdict: Verdict::Locked } = &applied {
+        if let Applied::Evaluated { txn: Some(_), share, verdict: Verdict::Locked } = &applied {
             self.report_stale_lock(share.call, share.keys(), out);
         }
+
         let Some(work) = self.work() else { return Ok(()) };
         match applied {
             Applied::Outcome { call, index, outcome } => {
                 out.emit(Event::Answer(call, Answer::Outcome(index, outcome)));
             }
-            Applied::Judged { txn: Some(txn), share, verdict } => {
+            Applied::Evaluated { txn: Some(txn), share, verdict } => {
                 self.on_lock_applied(txn, share, verdict, out)?;
             }
-            Applied::Judged { txn: None, share, verdict: Verdict::Locked } => {
+            Applied::Evaluated { txn: None, share, verdict: Verdict::Locked } => {
                 work.waiters.push_write(None, share);
             }
-            Applied::Judged { txn: None, share, verdict: Verdict::Elsewhere } => {
+            Applied::Evaluated { txn: None, share, verdict: Verdict::WrongShard } => {
                 self.answer(share.call, Answer::Again, out);
             }
-            Applied::Judged { txn: None, share, verdict: Verdict::Granted | Verdict::Over } => {
+            Applied::Evaluated { txn: None, share, verdict: Verdict::Granted | Verdict::Finished } => {
                 work.calls.remove(share.call);
             }
             Applied::Recorded => self.on_recorded(out)?,
             Applied::Unlocked(txn) => self.on_unlocked(txn, out)?,
-            Applied::Loaded => self.reconcile_load().into_iter().for_each(|action| self.perform(action, out)),
+            Applied::Loaded => {
+                if let Some(action) = self.reconcile_load() {
+                    self.perform(action, out);
+                }
+            }
         }
         Ok(())
     }
 
     /// Asks a majority whether this replica is still the leader (`ReadIndex`).
     fn confirm(&mut self, read: Read, out: &mut Out) {
-        self.reads += 1;
-        let tag = Tag(self.reads);
+        self.last_read_tag += 1;
+        let tag = Tag(self.last_read_tag);
         let Some(work) = self.work() else { return };
         work.reads.insert(tag, read);
         if self.raft.read(self.clock.now(), tag).is_err() {
@@ -205,10 +224,14 @@ impl Group {
 
     /// A read of a locked key waits, because the transaction may already be visible in another shard.
     pub(super) fn read(&mut self, read: Read, out: &mut Out) {
-        if !self.content.range.has(&read.key) {
+        if !self.replicated.range.has(&read.key) {
             self.answer(read.call, Answer::Again, out);
-        } else if !self.content.locks.has(&read.key) {
-            self.answer(read.call, Answer::Outcome(0, self.content.state.read(&read.key, &read.query)), out);
+        } else if !self.replicated.locks.has(&read.key) {
+            self.answer(
+                read.call,
+                Answer::Outcome(0, self.replicated.state.read(&read.key, &read.query)),
+                out,
+            );
         } else if let Some(work) = self.work() {
             work.waiters.push_read(read);
         }

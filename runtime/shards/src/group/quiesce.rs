@@ -48,8 +48,8 @@ impl Clock {
         self.node_now = node_now;
     }
 
-    pub(super) fn skip(&mut self, span: Duration) {
-        self.now += span;
+    pub(super) fn skip(&mut self, duration: Duration) {
+        self.now += duration;
     }
 
     pub(super) const fn halt(&mut self) {
@@ -57,7 +57,8 @@ impl Clock {
     }
 
     pub(super) const fn resume(&mut self) {
-        (self.is_quiescent, self.idle_heartbeats) = (false, 0);
+        self.is_quiescent = false;
+        self.idle_heartbeats = 0;
     }
 }
 
@@ -69,20 +70,24 @@ impl Group {
     /// Called at each heartbeat of a leader that has nothing to reconcile.
     pub(super) fn quiesce_if_idle(&mut self, out: &mut Out) {
         let is_idle = self.is_idle() && (self.clock.idle_heartbeats == 0 || !self.announce_ended(out));
-        let Some(leader) = self.leader.as_mut().filter(|_| is_idle) else {
+        if !is_idle {
             self.clock.resume();
             return;
-        };
+        }
+
+        let Some(leader) = &mut self.leader else { return };
         self.clock.idle_heartbeats += 1;
         if self.clock.idle_heartbeats < IDLE_HEARTBEATS {
             return;
         }
+
         // The commit index reaches the disk only with the next entry. So the directory appends one, and a
         // node restarts with the complete table.
-        if leader.shrink() && (self.id == DIRECTORY || self.content.sessions.are_large()) {
-            out.emit(Event::Untidy);
+        if leader.shrink() && (self.id == DIRECTORY || self.replicated.sessions.are_large()) {
+            out.emit(Event::WantsForget);
             return;
         }
+
         for other in self.others() {
             out.send(other.in_raft(), Message::Rest(self.raft.status().last));
         }
@@ -92,7 +97,7 @@ impl Group {
 
     fn is_idle(&self) -> bool {
         self.leader.as_ref().is_some_and(|leader| leader.is_idle())
-            && self.content.locks.is_empty()
+            && self.replicated.locks.is_empty()
             && self.applied == self.raft.status().last.index
             && self.raft.are_members_settled()
             && !self.raft.is_handing_over()
@@ -102,8 +107,12 @@ impl Group {
 
     pub(super) fn on_quiesce(&mut self, last: LogId) {
         let status = self.raft.status();
-        let has_all = (status.term, status.last, self.applied) == (last.term, last, last.index);
-        if has_all && status.role == Role::Follower && self.reaches_leader() && !self.has_leader_restarted() {
+        let is_caught_up = status.term == last.term && status.last == last && self.applied == last.index;
+        if is_caught_up
+            && status.role == Role::Follower
+            && self.reaches_leader()
+            && !self.has_leader_restarted()
+        {
             self.clock.halt();
             self.shrink();
         }
@@ -140,11 +149,11 @@ impl Group {
 
     /// A restart ends a leadership. If that node is still the preferred leader, it requests votes itself.
     fn has_leader_restarted(&self) -> bool {
-        let leader = self.led_by();
+        let leader = self.leader_node();
         leader.is_some_and(|node| self.view.has_restarted(node)) && leader != self.view.leader_of(self.id)
     }
 
     fn reaches_leader(&self) -> bool {
-        self.led_by().is_some_and(|leader| self.view.reaches(leader))
+        self.leader_node().is_some_and(|leader| self.view.reaches(leader))
     }
 }

@@ -12,17 +12,21 @@ use quorate_replica::Unreadable;
 use super::{Event, Group, Out};
 use crate::{
     Settings,
-    content::{Entry, Target},
     directory::{Edit, Stage, Table},
     id::{DIRECTORY, GroupId, Member},
+    replicated_state::{Entry, Target},
     request::Request,
     state::encode,
 };
 
+/// How many election timeouts pass between two attempts to transfer leadership.
+const TRANSFER_INTERVAL_TIMEOUTS: u32 = 5;
+
+/// A step toward the desired state.
 pub(super) enum Action {
     Propose(Entry),
     Send(GroupId, Request),
-    /// Change Raft's voters to these.
+    /// Changes Raft's voters to these.
     Change(Vec<NodeId>),
     TransferLeadership(Member),
 }
@@ -55,22 +59,29 @@ impl Group {
         self.wake_transactions(out)?;
         self.append_proposed();
         let now = self.clock.now();
-        let Some(leader) = self.leader.as_mut().filter(|it| it.schedule.due_at <= now) else { return Ok(()) };
+        let Some(leader) = &mut self.leader else { return Ok(()) };
+        if now < leader.schedule.due_at {
+            return Ok(());
+        }
+
         leader.schedule.due_at = now + self.view.config.settings.heartbeat;
         let applied_before = mem::replace(&mut leader.schedule.applied_before, self.applied);
         leader.schedule.done_upto = leader.schedule.done_upto.max(applied_before);
         if self.applied < leader.schedule.done_upto || leader.has_proposed() || self.raft.is_handing_over() {
             return Ok(());
         }
+
         let actions = self.actions();
         if actions.is_empty() {
             self.quiesce_if_idle(out);
             return Ok(());
         }
+
         for action in actions {
             self.perform(action, out);
             self.append_proposed();
         }
+
         if let Some(leader) = &mut self.leader {
             leader.work.has_served = true;
             leader.schedule.done_upto = self.raft.status().last.index;
@@ -104,16 +115,17 @@ impl Group {
 
     /// A node has joined or left once Raft has committed the membership change.
     fn reconcile_stage(&self, table: &Table) -> Option<Action> {
-        let votes = |node: &NodeId| self.raft.members().voters().contains(*node);
-        let joined = table.nodes_in(Stage::Joining).find(votes).map(Edit::Joined);
-        let edit = joined.or(table.nodes_in(Stage::Drained).find(|node| !votes(node)).map(Edit::Left))?;
+        let is_voter = |node: &NodeId| self.raft.members().voters().contains(*node);
+        let joined = table.nodes_in(Stage::Joining).find(is_voter).map(Edit::Joined);
+        let edit = joined.or(table.nodes_in(Stage::Drained).find(|node| !is_voter(node)).map(Edit::Left))?;
         self.raft.are_members_settled().then(|| Action::Propose(Entry::Edit(encode(&edit))))
     }
 
     /// All nodes vote in the directory, except unreachable joining nodes: Raft would wait for them.
     fn reconcile_voters(&self, table: &Table) -> Option<Action> {
-        table.layout?;
-        let voters = table.nodes.iter().filter(|(node, listed)| match listed.stage {
+        table.layout?; // the cluster is not bootstrapped yet
+
+        let voters = table.nodes.iter().filter(|(node, record)| match record.stage {
             Stage::Joining => self.view.reaches(**node) || self.raft.members().voters().contains(**node),
             Stage::Active | Stage::Leaving => true,
             Stage::Drained => false,
@@ -124,8 +136,8 @@ impl Group {
     /// The target goes through the group's own log first. Otherwise a leader with an outdated table could
     /// move the group back to replicas that are being deleted.
     fn reconcile_move(&self) -> Option<Action> {
-        let (wanted, Target { generation, replicas: target }) =
-            (self.view.table.parts.get(&self.id)?, &self.content.target);
+        let wanted = self.view.table.parts.get(&self.id)?;
+        let Target { generation, replicas: target } = &self.replicated.target;
         if wanted.generation > *generation {
             return Some(Action::Propose(Entry::Move(wanted.generation, wanted.target.clone())));
         }
@@ -133,10 +145,10 @@ impl Group {
             return None;
         }
         let moved = || Some(report(&Edit::Moved { part: self.id, generation: *generation }));
-        self.change_voters_to(target.iter().map(|copy| copy.in_raft()).collect()).or_else(moved)
+        self.change_voters_to(target.iter().map(|replica| replica.in_raft()).collect()).or_else(moved)
     }
 
-    /// `None` once a membership with exactly these voters is committed.
+    /// Returns `None` once a membership with exactly these voters is committed.
     fn change_voters_to(&self, mut voters: Vec<NodeId>) -> Option<Action> {
         voters.sort();
         let is_done = self.raft.members().target() == voters && self.raft.are_members_settled();
@@ -145,28 +157,30 @@ impl Group {
 
     pub(super) fn reconcile_load(&self) -> Option<Action> {
         let (source, at) = self.view.table.parts.get(&self.id)?.source.as_ref()?;
-        Some(match self.content.range.fetch(self.id, at) {
+        Some(match self.replicated.range.fetch(self.id, at) {
             Some(fetch) => Action::Send(*source, Request::Fetch(fetch)),
             None => report(&Edit::Loaded(self.id)),
         })
     }
 
     fn reconcile_release(&self) -> Option<Action> {
-        let is_loaded = |new: &GroupId| self.view.table.parts.get(new).is_some_and(|it| it.source.is_none());
-        self.content.range.outgoing().find(is_loaded).map(|new| Action::Propose(Entry::Release(new)))
+        let is_loaded = |new: &GroupId| {
+            self.view.table.parts.get(new).is_some_and(|placement| placement.source.is_none())
+        };
+        self.replicated.range.outgoing().find(is_loaded).map(|new| Action::Propose(Entry::Release(new)))
     }
 
     /// A removed node never confirms that it has received its last replies.
     fn reconcile_sessions(&self) -> Option<Action> {
         let removed = self.view.table.removed.iter();
-        let ends: Vec<_> = removed.filter_map(|node| self.content.sessions.end_of(*node)).collect();
+        let ends: Vec<_> = removed.filter_map(|node| self.replicated.sessions.end_of(*node)).collect();
         (!ends.is_empty()).then_some(Action::Propose(Entry::Forget(ends)))
     }
 
     fn reconcile_leader(&self) -> Option<Action> {
         let wanted = self.view.leader_of(self.id).filter(|node| *node != self.member.node)?;
-        let votes = |other: &Member| self.raft.members().voters().contains(other.in_raft());
-        self.others().filter(votes).find(|other| other.node == wanted).map(Action::TransferLeadership)
+        let is_voter = |other: &Member| self.raft.members().voters().contains(other.in_raft());
+        self.others().filter(is_voter).find(|other| other.node == wanted).map(Action::TransferLeadership)
     }
 
     pub(super) fn perform(&mut self, action: Action, out: &mut Out) {
@@ -179,10 +193,14 @@ impl Group {
         }
     }
 
-    /// `None` if Raft is busy with this change or an earlier one.
+    /// Starts a membership change. Returns `None` if Raft is busy with this change or an earlier one.
     fn change(&mut self, voters: &[NodeId]) -> Option<()> {
         let mut members = self.raft.members().clone();
-        let before = Some(members.target()).filter(|before| before != voters)?;
+        let before = members.target();
+        if before == voters {
+            return None;
+        }
+
         for new in voters {
             members = members.add(*new, Bytes::new()).ok()?;
         }
@@ -193,14 +211,12 @@ impl Group {
     }
 
     fn transfer_leadership(&mut self, successor: NodeId) {
-        let Some(Schedule { done_upto, transfers_at, .. }) = self.leader.as_mut().map(|it| &mut it.schedule)
-        else {
-            return;
-        };
+        let Some(leader) = &mut self.leader else { return };
+        let Schedule { done_upto, transfers_at, .. } = &mut leader.schedule;
         let now = self.clock.now();
         let keeps_up = self.raft.hears(successor) && self.raft.copied_by(successor) >= Some(*done_upto);
         if keeps_up && (*transfers_at <= now || self.view.is_stopping()) {
-            *transfers_at = now + self.view.config.settings.election_timeout * 5;
+            *transfers_at = now + self.view.config.settings.election_timeout * TRANSFER_INTERVAL_TIMEOUTS;
             self.raft.hand_over_to(now, successor);
         }
     }

@@ -19,8 +19,8 @@ use quorate_txn::commit::{Txn, Vote};
 
 use super::{Event, Group, Out, call_set::CallSet};
 use crate::{
-    content::{Entry, Fetch},
     id::CallId,
+    replicated_state::{Entry, Fetch},
     request::{Answer, Change, Rank, Read, Share},
     small_bytes::SmallBytes,
 };
@@ -107,7 +107,7 @@ impl Group {
     /// Wait-die: a transaction waits only for those of a lower rank, so there is no deadlock. It does not wait
     /// for a stale lock either, because it holds locks in other shards meanwhile.
     pub(super) fn may_wait(&self, share: &Share) -> bool {
-        self.content.locks.holders(share).all(|(_, holder)| holder.rank() < share.rank())
+        self.replicated.locks.holders(share).all(|(_, holder)| holder.rank() < share.rank())
             && !self.needs_stale_lock(share)
     }
 
@@ -118,7 +118,7 @@ impl Group {
         let split_reserves = |split: &PendingSplit| {
             self.clock.now() < split.expires_at
                 && keys.last().is_some_and(|last| **last >= split.first_key)
-                && !self.content.locks.holders_from(&split.first_key).any(|txn| self.is_stale(txn))
+                && !self.replicated.locks.holders_from(&split.first_key).any(|txn| self.is_stale(txn))
         };
         let write_reserves = |write: &Write| {
             write.share.changes.len() > 1
@@ -138,14 +138,14 @@ impl Group {
         out: &mut Out,
     ) {
         let is_stale =
-            |key: &SmallBytes| self.content.locks.holder(key).is_some_and(|txn| self.is_stale(txn));
+            |key: &SmallBytes| self.replicated.locks.holder(key).is_some_and(|txn| self.is_stale(txn));
         if self.leader.is_some() && keys.any(is_stale) {
             out.emit(Event::Answer(call, Answer::STALE_LOCK));
         }
     }
 
     fn needs_stale_lock(&self, share: &Share) -> bool {
-        self.content.locks.holders(share).any(|(txn, _)| self.is_stale(txn))
+        self.replicated.locks.holders(share).any(|(txn, _)| self.is_stale(txn))
     }
 
     /// Whether a lock is older than an election timeout, or than this term.
@@ -159,9 +159,11 @@ impl Group {
     pub(super) fn cut_or_reserve(&mut self, fetch: Fetch, out: &mut Out) -> Result<(), Unreadable> {
         let Fetch { new, at, .. } = fetch;
         let expires_at = self.clock.now() + self.view.config.settings.election_timeout;
-        let is_locked = self.content.locks.has_any_from(&at);
+        let is_locked = self.replicated.locks.has_any_from(&at);
         let Some(work) = self.work() else { return Ok(()) };
-        if is_locked || work.transactions.as_ref().is_some_and(|it| it.are_locking_from(&at)) {
+        if is_locked
+            || work.transactions.as_ref().is_some_and(|transactions| transactions.are_locking_from(&at))
+        {
             work.lock_times.split = Some(PendingSplit { first_key: at.into(), expires_at });
             // Aborts the transactions that wait in the range. Their coordinator may be down.
             return self.retry_waiters(out);
@@ -183,10 +185,11 @@ impl Group {
         for read in reads {
             self.read(read, out);
         }
+
         writes.sort_by_key(|write| Reverse(write.priority()));
         let mut aborted = Vec::new();
         for Write { txn, share } in writes {
-            let is_locked = self.content.locks.holders(&share).next().is_some();
+            let is_locked = self.replicated.locks.holders(&share).next().is_some();
             match txn {
                 Some(txn) if self.is_reserved(&share) || !self.may_wait(&share) => aborted.push(txn),
                 Some(txn) if !is_locked => self.propose(&Entry::Lock(txn, share)),

@@ -29,15 +29,19 @@ use crate::{
     state::decode,
 };
 
+/// The backoff before a retry starts at this fraction of a heartbeat, and doubles with each attempt.
+const BACKOFF_DIVISOR: u32 = 64;
+const BACKOFF_DOUBLINGS_MAX: u32 = 8;
+
 #[derive(Clone)]
 pub(super) struct Calls {
     node: NodeId,
     /// The number of this start, once it is durable. Until then, a crash could cause call ids to be reused.
     pub(super) start: Option<u64>,
     next: u64,
-    waiting: QueueMap<u64, Waiting>,
+    waiting: QueueMap<u64, PendingCall>,
     timers: Timers,
-    /// Two queues, indexed by [`Waiting::queue`].
+    /// Two queues, indexed by [`PendingCall::queue`].
     retry_queues: [RetryQueue; 2],
     pub(super) flows: Flows,
     rng: Rng,
@@ -54,22 +58,22 @@ struct Load {
 }
 
 #[derive(Clone)]
-struct Waiting {
+struct PendingCall {
     tag: Tag,
     call: Call,
     attempts: u32,
-    /// `None` before the first attempt, and after a request to retry.
+    /// The attempt that awaits a response. `None` before the first attempt, and after a request to retry.
     in_flight: Option<InFlight>,
-    /// Whether it was asked to retry, and has not done so yet.
+    /// Whether a leader has asked for a retry that has not been sent yet.
     is_rejected: bool,
-    /// Whether a leader has reported that it needs a stale lock.
+    /// Whether a leader has reported that the call needs a stale lock.
     needs_stale_lock: bool,
-    /// Whether it needed a stale lock or an unavailable shard when it was last due.
+    /// Whether the call needed a stale lock or an unavailable shard when it was last due.
     is_stalled: bool,
     bytes: usize,
     due_at: Time,
-    ends_at: Time,
-    /// One for each change of a transaction. Other calls end with their first outcome.
+    expires_at: Time,
+    /// The outcome of each change of a transaction. Other calls end with their first outcome.
     outcomes: Vec<Option<Outcome>>,
 }
 
@@ -121,7 +125,8 @@ impl Calls {
             Call::Refresh | Call::Export(..) => 0,
         };
         self.pending.add(bytes);
-        let waiting = Waiting {
+
+        let waiting = PendingCall {
             tag,
             call,
             attempts: 0,
@@ -131,7 +136,7 @@ impl Calls {
             is_stalled: false,
             bytes,
             due_at: now,
-            ends_at: now + timeout,
+            expires_at: now + timeout,
             outcomes,
         };
         self.waiting.insert(self.next, waiting);
@@ -150,15 +155,19 @@ impl Calls {
         // After a start, it takes a few heartbeats until the other nodes count as reachable.
         let knows_health = now.since(self.started_at) >= election_timeout;
         loop {
-            let (number, oldest) = (self.timers.pop_due(now)?, self.oldest());
+            let number = self.timers.pop_due(now)?;
+            let oldest = self.oldest();
             let waiting = self.waiting.get_mut(number)?;
-            if waiting.ends_at <= now {
+            if waiting.expires_at <= now {
                 self.remove(now, number)?.give_up(Error::Unavailable, out);
                 continue;
             }
-            let request = oldest.and_then(|oldest| waiting.request(number, oldest, &view.table));
+
+            let mut request = oldest.and_then(|oldest| waiting.request(number, oldest, &view.table));
             let is_unavailable = knows_health
-                && request.as_ref().is_some_and(|(group, it)| needs_unavailable_shard(*group, it, view));
+                && request
+                    .as_ref()
+                    .is_some_and(|(group, request)| needs_unavailable_shard(*group, request, view));
             let is_stalled = is_unavailable || waiting.needs_stale_lock;
             match (waiting.is_stalled, is_stalled) {
                 // The other half of the limits is for the shards that work.
@@ -171,27 +180,33 @@ impl Calls {
                 (false, false) | (true, true) => {}
             }
             waiting.is_stalled = is_stalled;
+
             let queue = &self.retry_queues[waiting.queue()];
             if !is_unavailable && waiting.is_rejected && queue.must_wait(number, &waiting.call) {
-                waiting.due_at = waiting.ends_at;
+                waiting.due_at = waiting.expires_at;
                 self.timers.add(waiting.due_at, number);
                 continue;
             }
+
             // A transaction that cannot commit would only lock keys in its other shards.
-            let mut request =
-                request.filter(|(_, it)| !(is_unavailable && matches!(it, Request::Transact(_))));
+            if is_unavailable && matches!(request, Some((_, Request::Transact(_)))) {
+                request = None;
+            }
             if let Some((group, due)) = &request {
                 if !waiting.should_send(now, *group, due, &mut self.flows, view) {
                     request = None;
                 }
             }
+
             waiting.attempts = waiting.attempts.saturating_add(request.is_some().into());
             let heartbeats = if is_unavailable { u32::MAX } else { waiting.attempts.saturating_add(1) };
             let pause = heartbeat.saturating_mul(heartbeats).min(election_timeout / 2);
-            waiting.due_at = waiting.ends_at.min(now + pause);
+            waiting.due_at = waiting.expires_at.min(now + pause);
             self.timers.add(waiting.due_at, number);
+
             // Without a response, a shard may be down, and other calls must not wait for that.
-            if !mem::take(&mut waiting.is_rejected) || is_unavailable {
+            let was_rejected = mem::take(&mut waiting.is_rejected);
+            if !was_rejected || is_unavailable {
                 self.leave_retry_queue(now, number);
             }
             if request.is_some() {
@@ -208,8 +223,12 @@ impl Calls {
         view: &View,
         out: &mut OutboxOf<Node>,
     ) {
-        let is_own = (call.node, Some(call.start)) == (self.node, self.start);
-        let Some(waiting) = self.waiting.get_mut(call.number).filter(|_| is_own) else { return };
+        let is_from_this_start = call.node == self.node && Some(call.start) == self.start;
+        if !is_from_this_start {
+            return;
+        }
+
+        let Some(waiting) = self.waiting.get_mut(call.number) else { return };
         match answer {
             _ if answer == Answer::STALE_LOCK => self.on_stale_lock(now, call.number),
             Answer::Outcome(index, outcome) if !waiting.is_ahead_of(&view.table, &outcome) => {
@@ -225,21 +244,22 @@ impl Calls {
             }
             // A random backoff keeps conflicting transactions from colliding again.
             Answer::Outcome(..) | Answer::Again => {
-                let pause = view.config.settings.heartbeat / 64 * (1 << waiting.attempts.min(8));
+                let doublings = waiting.attempts.min(BACKOFF_DOUBLINGS_MAX);
+                let pause = view.config.settings.heartbeat / BACKOFF_DIVISOR * (1 << doublings);
                 if let Some(in_flight) = waiting.in_flight.take() {
                     self.flows.on_response(now, in_flight, 0, view);
                 }
                 waiting.is_rejected = true;
                 self.retry_queues[waiting.queue()].join(call.number, &waiting.call);
                 let at = now + self.rng.span(pause / 4..pause);
-                self.hasten(at, call.number);
+                self.advance_retry(at, call.number);
             }
         }
     }
 
     /// Moves a call to the queue of those that need a stale lock.
     fn on_stale_lock(&mut self, now: Time, number: u64) {
-        if self.waiting.get(number).is_some_and(|it| it.needs_stale_lock) {
+        if self.waiting.get(number).is_some_and(|waiting| waiting.needs_stale_lock) {
             return;
         }
         self.leave_retry_queue(now, number);
@@ -247,11 +267,11 @@ impl Calls {
         waiting.needs_stale_lock = true;
         if waiting.is_rejected {
             self.retry_queues[waiting.queue()].join(number, &waiting.call);
-            self.hasten(now, number);
+            self.advance_retry(now, number);
         }
     }
 
-    fn remove(&mut self, now: Time, number: u64) -> Option<Waiting> {
+    fn remove(&mut self, now: Time, number: u64) -> Option<PendingCall> {
         self.leave_retry_queue(now, number);
         let waiting = self.waiting.remove(number)?;
         self.pending.subtract(waiting.bytes);
@@ -267,14 +287,16 @@ impl Calls {
         }
         let Some(waiting) = self.waiting.get(number) else { return };
         for next in self.retry_queues[waiting.queue()].leave(number, &waiting.call) {
-            self.hasten(now, next);
+            self.advance_retry(now, next);
         }
     }
 
     /// Moves the retry of a call that was asked to retry forward to this time.
-    fn hasten(&mut self, at: Time, number: u64) {
-        if let Some(waiting) = self.waiting.get_mut(number).filter(|it| it.is_rejected && at < it.due_at) {
-            self.timers.cancel(mem::replace(&mut waiting.due_at, at), number);
+    fn advance_retry(&mut self, at: Time, number: u64) {
+        let Some(waiting) = self.waiting.get_mut(number) else { return };
+        if waiting.is_rejected && at < waiting.due_at {
+            self.timers.cancel(waiting.due_at, number);
+            waiting.due_at = at;
             self.timers.add(at, number);
         }
     }
@@ -282,12 +304,15 @@ impl Calls {
     /// Frees the memory that a burst of calls has left.
     pub(super) fn shrink_if_idle(&mut self) {
         if self.waiting.is_empty() {
-            (self.waiting, self.timers) = Default::default();
+            self.waiting = QueueMap::default();
+            self.timers = Timers::default();
         }
     }
 
     pub(super) fn give_up(&mut self, out: &mut OutboxOf<Node>) {
-        (self.timers, self.pending, self.stalled) = Default::default();
+        self.timers = Timers::default();
+        self.pending = Load::default();
+        self.stalled = Load::default();
         for (_, waiting) in mem::take(&mut self.waiting).iter() {
             waiting.give_up(Error::Stopped, out);
         }
@@ -295,7 +320,7 @@ impl Calls {
 
     pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.start, self.next, &self.retry_queues).hash(&mut hasher);
-        for (number, Waiting { call, attempts, outcomes, .. }) in self.waiting.iter() {
+        for (number, PendingCall { call, attempts, outcomes, .. }) in self.waiting.iter() {
             (number, call, attempts, outcomes).hash(&mut hasher);
         }
     }
@@ -322,16 +347,20 @@ fn needs_unavailable_shard(group: GroupId, request: &Request, view: &View) -> bo
     let is_unavailable = |group: GroupId| {
         view.table.parts.get(&group).is_some_and(|shard| {
             // During a move, the voters may still be fewer than the target.
-            let before = if shard.outgoing.is_some() { shard.founders.len() } else { usize::MAX };
-            2 * shard.replicas().filter(|replica| view.reaches(replica.node)).count()
-                <= shard.target.len().min(before)
+            let voters = if shard.outgoing.is_some() {
+                shard.target.len().min(shard.founders.len())
+            } else {
+                shard.target.len()
+            };
+            let reachable = shard.replicas().filter(|replica| view.reaches(replica.node)).count();
+            2 * reachable <= voters
         })
     };
     let Request::Transact(shares) = request else { return is_unavailable(group) };
     shares.iter().any(|(group, _)| is_unavailable(*group))
 }
 
-impl Waiting {
+impl PendingCall {
     /// Calls that need a stale lock have their own queue. They may retry until they time out, and other calls
     /// on their keys must not wait for that.
     fn queue(&self) -> usize {
@@ -356,7 +385,7 @@ impl Waiting {
             Call::Write(_) => Kind::Write,
         };
 
-        if let Some(in_flight) = self.in_flight.as_mut().filter(|it| it.group == group) {
+        if let Some(in_flight) = self.in_flight.as_mut().filter(|in_flight| in_flight.group == group) {
             in_flight.kind = kind;
             return flows.should_resend(now, in_flight, self.bytes, view);
         }
@@ -364,7 +393,8 @@ impl Waiting {
         true
     }
 
-    /// Looks up the shards for each attempt, since ranges split. `None` while this node has no table.
+    /// Builds the request for the next attempt. It looks up the shards each time, since ranges split. Returns
+    /// `None` while this node has no table.
     fn request(&self, number: u64, oldest: CallId, table: &Table) -> Option<(GroupId, Request)> {
         table.layout?;
         let call = CallId { number, ..oldest };
@@ -387,7 +417,8 @@ impl Waiting {
                 for change in changes {
                     parts.entry(table.part_of(&change.key)?).or_default().push(change);
                 }
-                (first, Request::Transact(parts.into_iter().map(|(part, it)| (part, share(it))).collect()))
+                let shares = parts.into_iter().map(|(shard, changes)| (shard, share(changes))).collect();
+                (first, Request::Transact(shares))
             }
         })
     }

@@ -38,7 +38,9 @@ impl Disk {
         } else {
             // Only a fast sync shows a recovery. An idle disk may be as slow as before.
             self.slow_for = Duration::ZERO;
-            self.slow_at.take_if(|at| now.since(*at) >= election_timeout * RECOVERED_AFTER);
+            if self.slow_at.is_some_and(|at| now.since(at) >= election_timeout * RECOVERED_AFTER) {
+                self.slow_at = None;
+            }
         }
     }
 

@@ -1,6 +1,6 @@
 //! Serves [`Export`] requests: copies the state of shards, and pauses writes for a backup.
 //!
-//! None of this is stored, and no safety property depends on the pause. It only lets the shards come to rest,
+//! None of this is stored, and no safety property depends on the pause. It only lets the shards become idle,
 //! so that the backup finds the same applied indexes twice.
 
 use std::{collections::BTreeMap, time::Duration};
@@ -28,7 +28,7 @@ pub(super) struct Exports {
     /// The latest backup that each node has started.
     backups: BTreeMap<NodeId, Backup>,
     /// The copies for [`Query::Copy`].
-    reads: BTreeMap<CallId, Read>,
+    reads: BTreeMap<CallId, ShardRead>,
 }
 
 #[derive(Clone)]
@@ -37,18 +37,18 @@ struct Backup {
     /// `None` once the backup has resumed writes. After that, its copies do not change.
     paused_until: Option<Time>,
     used_at: Time,
-    copies: BTreeMap<GroupId, Copy>,
+    copies: BTreeMap<GroupId, ShardCopy>,
 }
 
 #[derive(Clone)]
-struct Read {
+struct ShardRead {
     used_at: Time,
     description: Description,
-    copy: Copy,
+    copy: ShardCopy,
 }
 
 #[derive(Clone)]
-struct Copy {
+struct ShardCopy {
     applied: u64,
     data: Data,
 }
@@ -61,7 +61,7 @@ enum Data {
 }
 
 impl Exports {
-    /// Returns `None` if a later backup has replaced this one.
+    /// Finds or starts the backup of a session. Returns `None` if a later backup has replaced it.
     fn backup(&mut self, now: Time, session: CallId, pause: Duration) -> Option<&mut Backup> {
         let new = Backup { session, paused_until: Some(now + pause), used_at: now, copies: BTreeMap::new() };
         if self.backups.get(&session.node).is_none_or(|known| known.session < session) {
@@ -72,7 +72,7 @@ impl Exports {
         Some(backup)
     }
 
-    fn act(
+    fn perform(
         &mut self,
         now: Time,
         part: GroupId,
@@ -82,12 +82,16 @@ impl Exports {
     ) -> Outcome {
         match action {
             Action::Fetch { offset } => return self.fetch(now, part, session, offset, bytes_max),
-            Action::EndRead => drop(self.reads.remove(&session)),
-            // Even if the backup is not known yet, so that a delayed capture starts no pause.
+            Action::EndRead => {
+                self.reads.remove(&session);
+            }
+            // An unknown backup is recorded as resumed, so that a delayed capture starts no pause.
             Action::Resume | Action::EndBackup => {
                 if let Some(backup) = self.backup(now, session, Duration::ZERO) {
                     backup.paused_until = None;
-                    backup.copies.retain(|_, _| action == Action::Resume);
+                    if action == Action::EndBackup {
+                        backup.copies.clear();
+                    }
                 }
             }
         }
@@ -99,12 +103,15 @@ impl Exports {
             read.used_at = now;
             Some(&mut read.copy)
         } else {
-            self.backups.get_mut(&session.node).filter(|it| it.session == session).and_then(|backup| {
-                backup.used_at = now;
-                backup.copies.get_mut(&part)
-            })
+            self.backups.get_mut(&session.node).filter(|backup| backup.session == session).and_then(
+                |backup| {
+                    backup.used_at = now;
+                    backup.copies.get_mut(&part)
+                },
+            )
         };
-        Ok(encode(&copy.map(|copy| copy.chunk(offset, max)).transpose()?).into())
+        let chunk = copy.map(|copy| copy.chunk(offset, max)).transpose()?;
+        Ok(encode(&chunk).into())
     }
 }
 
@@ -114,7 +121,7 @@ impl Backup {
     }
 }
 
-impl Copy {
+impl ShardCopy {
     fn chunk(&mut self, offset: usize, bytes_max: usize) -> Result<Chunk, Error> {
         let (hash, all) = match &mut self.data {
             Data::Encoded { hash, bytes } => (*hash, bytes.clone()),
@@ -124,7 +131,8 @@ impl Copy {
             }
         };
         let end = all.len().min(offset.saturating_add(bytes_max));
-        let (bytes, is_last) = (all.slice(offset.min(end)..end), end == all.len());
+        let bytes = all.slice(offset.min(end)..end);
+        let is_last = end == all.len();
         self.data = Data::Encoded { hash, bytes: all };
         Ok(Chunk { applied: self.applied, hash, bytes, is_last })
     }
@@ -136,12 +144,13 @@ impl Node {
     pub(super) fn intercept(&mut self, part: GroupId, request: &Request, out: &mut OutboxOf<Self>) -> bool {
         let now = self.clock.latest();
         let &Request::Export(Export { call, step: Step::Holder { node, session, action } }) = request else {
-            let pauses = |it: &Backup| it.is_paused(now) && self.view.reaches(it.session.node);
+            let pauses = |backup: &Backup| backup.is_paused(now) && self.view.reaches(backup.session.node);
             let is_write = matches!(request, Request::Write(_) | Request::Transact(_)) && part != DIRECTORY;
             return is_write && self.exports.backups.values().any(pauses);
         };
         if node == self.id {
-            let outcome = self.exports.act(now, part, session, action, self.view.config.settings.piece_bytes);
+            let outcome =
+                self.exports.perform(now, part, session, action, self.view.config.settings.piece_bytes);
             self.reply(call, Answer::Outcome(0, outcome), out);
         } else {
             self.peers.send(node, Item::Request { group: part, hops: 1, request: request.clone() }, out);
@@ -149,32 +158,36 @@ impl Node {
         true
     }
 
-    /// A quorum has confirmed that this node leads the shard.
+    /// Answers a query, after a quorum has confirmed that this node leads the shard.
     pub(super) fn on_export(&mut self, part: GroupId, export: &Export, out: &mut OutboxOf<Self>) {
         let Step::Leader(query) = export.step else { return };
-        let description = self.describe(part, export.call, query);
-        self.reply(
-            export.call,
-            description.map_or(Answer::Again, |it| Answer::Outcome(0, Ok(encode(&it).into()))),
-            out,
-        );
+        let answer = match self.describe(part, export.call, query) {
+            Some(description) => Answer::Outcome(0, Ok(encode(&description).into())),
+            None => Answer::Again,
+        };
+        self.reply(export.call, answer, out);
     }
 
-    /// Returns `None` if the caller must retry.
+    /// Describes a shard, and copies it if the query asks for that. Returns `None` if the caller must retry.
     fn describe(&mut self, part: GroupId, call: CallId, query: Query) -> Option<Description> {
-        let (now, table, group) = (self.clock.latest(), &self.view.table, self.groups.get(&part)?);
-        let (applied, end) = (group.applied.0, group.content.range.end().cloned());
+        let now = self.clock.latest();
+        let table = &self.view.table;
+        let group = self.groups.get(&part)?;
+        let applied = group.applied.0;
+        let end = group.replicated.range.end().cloned();
         let next = match table.layout? {
             Layout::Hash(parts) => (part < parts).then(|| part + 1),
             Layout::Ranges => end.as_ref().and_then(|end| table.ranges.get(end).copied()),
         };
+
         // Until a split is complete, some keys are in neither of its two shards, or in both.
         let is_splitting = (end.is_some() && next.is_none()) || table.parts.get(&part)?.source.is_some();
-        let has_locks = !group.content.locks.is_empty();
-        let (leader, bytes) = (self.id, group.bytes());
+        let has_locks = !group.replicated.locks.is_empty();
+        let leader = self.id;
+        let bytes = group.bytes();
         let mut description =
             Description { call, leader, applied, bytes, has_locks, end, next, is_paused: false };
-        let copy = || Copy { applied, data: Data::State(group.content.state.clone()) };
+        let copy = || ShardCopy { applied, data: Data::State(group.replicated.state.clone()) };
         match query {
             Query::Status => {}
             _ if is_splitting => return None,
@@ -184,19 +197,26 @@ impl Node {
                 if reads.len() >= READS_MAX && !reads.contains_key(&call) {
                     return None;
                 }
-                let read =
-                    reads.entry(call).or_insert_with(|| Read { used_at: now, description, copy: copy() });
+                let read = reads.entry(call).or_insert_with(|| ShardRead {
+                    used_at: now,
+                    description,
+                    copy: copy(),
+                });
                 return Some(read.description.clone());
             }
             Query::Capture { session, at } => {
                 let pause = self.view.config.settings.call_timeout / 2;
-                let backup =
-                    self.exports.backup(now, session, pause).filter(|it| it.paused_until.is_some())?;
+                let backup = self.exports.backup(now, session, pause)?;
+                let has_resumed = backup.paused_until.is_none();
+                if has_resumed {
+                    return None;
+                }
                 // The transaction that holds a lock may already be applied in another shard.
                 if has_locks {
                     return None;
                 }
-                if at == Some(applied) && backup.copies.get(&part).is_none_or(|it| it.applied != applied) {
+                if at == Some(applied) && backup.copies.get(&part).is_none_or(|copy| copy.applied != applied)
+                {
                     backup.copies.insert(part, copy());
                 }
                 description.is_paused = backup.is_paused(now);
@@ -211,7 +231,7 @@ impl Node {
         self.exports.reads.retain(|_, read| now.since(read.used_at) < timeout);
         self.exports.backups.retain(|node, Backup { session, used_at, .. }| {
             let has_restarted =
-                self.peers.oldest_calls().any(|it| it.node == *node && it.start > session.start);
+                self.peers.oldest_calls().any(|call| call.node == *node && call.start > session.start);
             !has_restarted && now.since(*used_at) < BACKUP_IDLE_MAX
         });
     }

@@ -24,7 +24,7 @@ const PARTIAL_TIMEOUTS: u32 = 3;
 pub(super) struct Peers {
     own: NodeId,
     pub(super) is_stopping: bool,
-    /// Such a node reports itself as stopping, so that it leads nothing.
+    /// A node with a slow disk reports itself as stopping, so that it leads nothing.
     pub(super) has_slow_disk: bool,
     /// The responsive nodes.
     received: BTreeMap<NodeId, Received>,
@@ -92,6 +92,7 @@ impl Peers {
         if self.received.len() >= 2 * NODES_MAX && !self.received.contains_key(&from) {
             return;
         }
+
         // A node names no request until its start is on disk.
         let start = heartbeat.oldest.map(|call| call.start);
         if self.starts.get(&from).is_some_and(|known| start.is_none_or(|start| start > *known)) {
@@ -130,19 +131,22 @@ impl Peers {
 
     /// Sends heartbeats, also to nodes that send theirs but are not `known`: this node's table may be
     /// outdated.
-    pub(super) fn beat(
+    pub(super) fn send_heartbeats(
         &mut self,
         known: &BTreeSet<NodeId>,
         oldest: Option<CallId>,
         out: &mut OutboxOf<Node>,
     ) {
         self.starts.retain(|node, _| known.contains(node));
-        let (hears, links) =
-            (self.received.keys().copied().collect(), self.links().map(|(node, _)| node).collect());
+        let hears = self.received.keys().copied().collect();
+        let links = self.links().map(|(node, _)| node).collect();
+
         // Only a node's report about itself is relayed, so that it ends when that node restarts.
-        let stopping = self.links().filter(|(node, it)| it.stopping.contains(node)).map(|(node, _)| node);
+        let stopping =
+            self.links().filter(|(node, heartbeat)| heartbeat.stopping.contains(node)).map(|(node, _)| node);
         let stopping = stopping.chain((self.is_stopping || self.has_slow_disk).then_some(self.own)).collect();
         let heartbeat = Heartbeat { hears, links, oldest, stopping };
+
         for to in known.union(&heartbeat.hears).filter(|to| **to != self.own) {
             out.send(*to, Message(Body::Heartbeat(heartbeat.clone())));
         }
@@ -159,9 +163,10 @@ impl Peers {
 
     pub(super) fn flush(&mut self, out: &mut OutboxOf<Node>) {
         // An old log may name an earlier replica on this node.
-        for (to, Batch { items, .. }) in
-            mem::take(&mut self.unsent).into_iter().filter(|(to, _)| *to != self.own)
-        {
+        for (to, Batch { items, .. }) in mem::take(&mut self.unsent) {
+            if to == self.own {
+                continue;
+            }
             out.send(self.next_hop(to), Message(Body::Items { from: self.own, to, items }));
         }
     }

@@ -55,6 +55,7 @@ impl Node {
             self.deleted.insert(group, generation);
             out.note(Record(Stored::Deleted { group, generation }));
         }
+
         if let Some(generation) = wanted.filter(|wanted| self.deleted.get(&group) < Some(wanted)) {
             self.create(group, generation, part.founders.clone(), out);
         }

@@ -10,9 +10,9 @@ use super::{Config, Image, Record, RecoverError, record::Stored};
 use crate::{
     Backup, BackupError, Layout, Part, Settings,
     backup::Shard,
-    content::Content,
     directory::{Directory, Table},
     id::{DIRECTORY, GroupId},
+    replicated_state::ReplicatedState,
     state::{State, encode},
 };
 
@@ -39,18 +39,24 @@ pub fn restore<S: Part>(
             "only an initial member can start from a backup",
         )));
     }
+
     let parts = backup.unread_parts().ok_or(BackupError::PartlyRead)?;
-    let mut table = placed(backup.layout(), parts, config);
+    let mut table = initial_table(backup.layout(), parts, config);
     let mut write_group = |group, founders, state, end| {
         let records = records(group, founders, state, end, config).map_err(BackupError::state::<S>(group))?;
         records.into_iter().map(Record).try_for_each(&mut write).map_err(BackupError::Write)
     };
     while let Some(Shard { id, state, end }) = backup.next_shard::<S>()? {
-        Arc::make_mut(&mut table.ranges).extend(end.clone().map(|end| (end, id + 1)));
-        if let Some(placement) = table.parts.get(&id).filter(|it| it.replica_on(config.id).is_some()) {
+        if let Some(end) = &end {
+            Arc::make_mut(&mut table.ranges).insert(end.clone(), id + 1);
+        }
+        if let Some(placement) =
+            table.parts.get(&id).filter(|placement| placement.replica_on(config.id).is_some())
+        {
             write_group(id, placement.founders.clone(), Box::new(state) as Box<dyn State>, end)?;
         }
     }
+
     let fingerprint = encode(&(backup.digest(), &table)).to_vec();
     write_group(
         DIRECTORY,
@@ -62,15 +68,18 @@ pub fn restore<S: Part>(
 }
 
 /// The directory of a new cluster with this many shards. Of the ranges it has only the first.
-fn placed(layout: Layout, parts: u32, config: &Config) -> Table {
+fn initial_table(layout: Layout, parts: u32, config: &Config) -> Table {
     let settings = Settings { layout: Layout::Hash(parts), ..config.settings.clone() };
     let mut directory = Directory::default();
     if let Some(bootstrap) = directory.0.plan(&settings, &config.nodes) {
         StateMachine::apply(&mut directory, (Vec::new(), bootstrap));
     }
+
     let mut table = Arc::unwrap_or_clone(directory.0);
     table.layout = Some(layout);
-    Arc::make_mut(&mut table.ranges).extend((layout == Layout::Ranges).then_some((Bytes::new(), 1)));
+    if layout == Layout::Ranges {
+        Arc::make_mut(&mut table.ranges).insert(Bytes::new(), 1);
+    }
     table
 }
 
@@ -81,13 +90,16 @@ fn records(
     end: Option<Bytes>,
     config: &Config,
 ) -> Result<Vec<Stored>, Unreadable> {
-    let mut content = Content::new(state);
-    content.range.restore_up_to(end);
-    let all = content.snapshot()?;
-    let chunks = all.chunks(config.settings.piece_bytes).map(|chunk| all.slice_ref(chunk)).collect();
+    let mut replicated = ReplicatedState::new(state);
+    replicated.range.restore_up_to(end);
+    let snapshot = replicated.snapshot()?;
+    let chunks =
+        snapshot.chunks(config.settings.piece_bytes).map(|chunk| snapshot.slice_ref(chunk)).collect();
     let vote = quorate_raft::Record::Vote { term: FIRST.term, vote: None };
-    let log =
-        [vote].into_iter().chain(snapshot_records(FIRST, chunks)).map(move |it| Stored::Raft(group, it));
+    let log = [vote]
+        .into_iter()
+        .chain(snapshot_records(FIRST, chunks))
+        .map(move |record| Stored::Raft(group, record));
     Ok([Stored::Created { group, generation: 0, founders }].into_iter().chain(log).collect())
 }
 

@@ -23,9 +23,15 @@ impl RetryQueue {
         keys(call).any(|key| self.first(key).is_some_and(|first| first < number))
     }
 
-    /// Returns the calls that may be next.
+    /// Removes a call from the queue, and returns the calls that may be next.
     pub(super) fn leave(&mut self, number: u64, call: &Call) -> Vec<u64> {
-        keys(call).filter_map(|key| self.0.remove(&(key.clone(), number)).then(|| self.first(key))?).collect()
+        let mut successors = Vec::new();
+        for key in keys(call) {
+            if self.0.remove(&(key.clone(), number)) {
+                successors.extend(self.first(key));
+            }
+        }
+        successors
     }
 
     fn first(&self, key: &SmallBytes) -> Option<u64> {
@@ -33,8 +39,11 @@ impl RetryQueue {
     }
 }
 
-/// Empty for reads and single writes, which take no locks.
+/// The keys that a call may lock. Reads and single writes take no locks.
 fn keys(call: &Call) -> impl Iterator<Item = &SmallBytes> {
-    let changes = if let Call::Write(changes) = call { &changes[..] } else { &[] };
-    changes.iter().filter(move |_| changes.len() > 1).map(|change| &change.key)
+    let changes = match call {
+        Call::Write(changes) if changes.len() > 1 => &changes[..],
+        Call::Write(_) | Call::Read { .. } | Call::Edit(_) | Call::Refresh | Call::Export(..) => &[],
+    };
+    changes.iter().map(|change| &change.key)
 }

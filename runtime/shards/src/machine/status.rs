@@ -62,19 +62,19 @@ impl Node {
     /// This node's view of its cluster. Takes time proportional to the number of shards.
     pub fn status(&self) -> Status {
         let table = &self.view.table;
-        let firsts: BTreeMap<_, _> = table.ranges.iter().map(|(first, part)| (part, first)).collect();
+        let first_keys: BTreeMap<_, _> = table.ranges.iter().map(|(first, part)| (part, first)).collect();
         let parts = table.parts.iter().map(|(id, part)| {
-            let copy = self.groups.get(id);
+            let replica = self.groups.get(id);
             PartStatus {
                 id: *id,
-                first: firsts.get(id).map(|first| first.to_vec()),
+                first: first_keys.get(id).map(|first| first.to_vec()),
                 nodes: part.nodes().map(|node| node.0).collect(),
                 is_moving: part.outgoing.is_some(),
-                leader: copy.and_then(Group::led_by).map(|node| node.0),
-                applied: copy.map(|copy| copy.applied.0),
-                bytes: copy.map(Group::bytes),
-                is_resting: copy.is_some_and(Group::is_quiescent),
-                has_locks: copy.is_some_and(|copy| !copy.content.locks.is_empty()),
+                leader: replica.and_then(Group::leader_node).map(|node| node.0),
+                applied: replica.map(|replica| replica.applied.0),
+                bytes: replica.map(Group::bytes),
+                is_resting: replica.is_some_and(Group::is_quiescent),
+                has_locks: replica.is_some_and(|replica| !replica.replicated.locks.is_empty()),
             }
         });
         Status {
@@ -101,27 +101,31 @@ impl Node {
 
     /// The state of this node's replica of a shard. It may be stale, and show half of a change that panicked.
     pub fn state<S: Part>(&self, part: u32) -> Option<&S> {
-        self.groups.get(&part)?.content.state.as_any().downcast_ref()
+        self.groups.get(&part)?.replicated.state.as_any().downcast_ref()
     }
 
     /// The nodes of the cluster with their addresses. Poll this regularly, since it changes with the
     /// membership.
     pub fn addresses(&self) -> impl Iterator<Item = (NodeId, &str)> {
-        self.view.table.nodes.iter().map(|(node, listed)| (*node, listed.address.as_str()))
+        self.view.table.nodes.iter().map(|(node, record)| (*node, record.address.as_str()))
     }
 
     /// Whether the leadership transfers that [`hand_over`](Self::hand_over) started are complete: this node
     /// leads no group that another node can lead.
     pub fn has_handed_over(&self) -> bool {
-        let keeps =
-            |(id, copy): (&u32, &Group)| copy.led_by() == Some(self.id) && self.view.leader_of(*id).is_some();
-        self.is_broken || !self.groups.iter().any(keeps)
+        let must_transfer = |(id, replica): (&u32, &Group)| {
+            replica.leader_node() == Some(self.id) && self.view.leader_of(*id).is_some()
+        };
+        self.is_broken || !self.groups.iter().any(must_transfer)
     }
 
     /// The nodes in the directory, or those in the configuration while the directory is empty.
     pub(crate) fn expected(&self) -> BTreeSet<NodeId> {
-        let listed = self.view.config.nodes.keys().filter(|_| self.view.table.nodes.is_empty());
-        self.view.table.nodes.keys().chain(listed).copied().collect()
+        if self.view.table.nodes.is_empty() {
+            self.view.config.nodes.keys().copied().collect()
+        } else {
+            self.view.table.nodes.keys().copied().collect()
+        }
     }
 
     pub(crate) fn is_settled(&self) -> bool {

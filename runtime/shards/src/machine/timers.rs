@@ -22,7 +22,9 @@ impl Timers {
     }
 
     pub(super) fn cancel(&mut self, at: Time, number: u64) {
-        self.new.remove((at, number)).or_else(|| self.retries.remove((at, number)));
+        if self.new.remove((at, number)).is_none() {
+            self.retries.remove((at, number));
+        }
     }
 
     #[inline]

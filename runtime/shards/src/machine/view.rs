@@ -95,13 +95,16 @@ fn substitutes(table: &Table, health: &Health) -> BTreeMap<GroupId, NodeId> {
     if table.nodes.keys().all(|node| health.is_healthy(*node)) {
         return BTreeMap::new();
     }
-    let (mut counts, mut orphans) = (BTreeMap::<NodeId, usize>::new(), Vec::new());
+
+    let mut counts = BTreeMap::<NodeId, usize>::new();
+    let mut orphans = Vec::new();
     for (id, part) in table.parts.iter() {
         match part.nodes().next().filter(|node| health.is_healthy(*node)) {
             Some(first) => *counts.entry(first).or_default() += 1,
             None => orphans.push((*id, part)),
         }
     }
+
     let assign = |(id, part): (GroupId, &Placement)| {
         let candidates = part.nodes().filter(|node| health.can_lead(*node));
         let node = candidates.min_by_key(|node| (!health.is_healthy(*node), counts.get(node).copied()))?;

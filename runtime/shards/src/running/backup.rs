@@ -9,7 +9,7 @@ use std::{
 use quorate_host::{Durable as _, Folder, Identity, Postcard, Tag, Ticket, Time, begin_from};
 use quorate_journal::{Journal, restore};
 
-use super::{Config, Shards, StartError, only, random};
+use super::{Config, Shards, StartError, decode_single_reply, random};
 use crate::{
     Backup, BackupError, Error, Part,
     backup::take::{Fetch, cancellable_backup},
@@ -61,7 +61,8 @@ impl<S: Part> Shards<S> {
     #[doc(alias("scan", "export", "read_shard"))]
     pub async fn read_part(&self, part: u32) -> Result<PartCopy<S>, Error> {
         let copy = self.describe(part, Query::Copy).await?;
-        let (mut fetch, mut bytes) = (Fetch::new(part, copy.call, &copy), Vec::new());
+        let mut fetch = Fetch::new(part, copy.call, &copy);
+        let mut bytes = Vec::new();
         while let Some(chunk) = fetch.next(&mut |commands| self.call_all(commands)).await? {
             bytes.extend_from_slice(&chunk);
         }
@@ -133,12 +134,13 @@ impl<S: Part> Shards<S> {
         if has_part().await != Ok(true) {
             self.status_with(part).await?;
         }
-        only(&self.call(Command::export(part, Step::Leader(query)), Error::Stopped).await?)
+        decode_single_reply(&self.call(Command::export(part, Step::Leader(query)), Error::Stopped).await?)
     }
 
     /// Submits all commands before it waits for the first result.
     async fn call_all(&self, commands: Vec<Command>) -> Vec<Result<Vec<Reply>, Error>> {
-        let (mut calls, mut results) = (Vec::new(), Vec::new());
+        let mut calls = Vec::new();
+        let mut results = Vec::new();
         for command in commands {
             calls.push(self.submit(command).await);
         }
@@ -158,6 +160,7 @@ fn write_directory<S: Part>(
     if config.is_joining || !restore::begin::<BackupError>(&config.data)? {
         return Err(BackupError::NotNew { path: config.data.clone() });
     }
+
     let founders: BTreeSet<_> = machine.nodes.keys().copied().collect();
     let identity = Identity { cluster: config.cluster.clone(), node: config.id };
     let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
@@ -167,7 +170,8 @@ fn write_directory<S: Part>(
     let mut tickets = (1..).map(Ticket);
     let write = |record| journal.persist::<_, Postcard>(tickets.next(), record).map_err(io::Error::other);
     let restored = machine::restore::<S>(backup, machine, write);
-    // Also after an error, so that the directory is unlocked for the next attempt.
+
+    // The journal is finished even after an error, so that the directory is unlocked for the next attempt.
     let finished = journal.finish().map_err(io::Error::other);
     begin_from(&folder, &founders, [&restored?[..]])?;
     finished.and_then(|()| restore::finish(&folder))?;

@@ -15,7 +15,7 @@ use crate::{
 
 /// How often to check the membership and the conditions that callers wait for. That is too slow for every
 /// turn of the loop.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Sending fails if the caller has dropped its future, which is not an error.
 type Caller = oneshot::Sender<Result<Vec<Reply>, Error>>;
@@ -31,32 +31,30 @@ pub(super) struct Callers {
     roster: Roster,
     /// The addresses that were last passed to the roster.
     members: BTreeMap<NodeId, Bytes>,
-    looks_at: Time,
+    next_poll_at: Time,
     is_handing_over: bool,
-    breaks: Option<oneshot::Sender<Broken>>,
+    broken_sender: Option<oneshot::Sender<Broken>>,
 }
 
 impl Callers {
-    pub(super) fn new(id: u64, roster: Roster, breaks: oneshot::Sender<Broken>) -> Self {
-        let (waiting, watching, last_tag, members, looks_at, is_handing_over) = Default::default();
-        let (events, failures) = Default::default();
+    pub(super) fn new(id: u64, roster: Roster, broken_sender: oneshot::Sender<Broken>) -> Self {
         Self {
             id,
-            events,
-            failures,
-            waiting,
-            watching,
-            last_tag,
+            events: Events::default(),
+            failures: Failures::default(),
+            waiting: BTreeMap::new(),
+            watching: Vec::new(),
+            last_tag: 0,
             roster,
-            members,
-            looks_at,
-            is_handing_over,
-            breaks: Some(breaks),
+            members: BTreeMap::new(),
+            next_poll_at: Time::default(),
+            is_handing_over: false,
+            broken_sender: Some(broken_sender),
         }
     }
 
     /// Returns the tag for this caller's command.
-    pub(super) fn expect(&mut self, caller: Caller) -> Tag {
+    pub(super) fn register(&mut self, caller: Caller) -> Tag {
         self.last_tag += 1;
         self.waiting.insert(Tag(self.last_tag), caller);
         Tag(self.last_tag)
@@ -66,7 +64,7 @@ impl Callers {
         self.watching.push((condition, caller));
     }
 
-    pub(super) const fn leave(&mut self) {
+    pub(super) const fn begin_leadership_transfer(&mut self) {
         self.is_handing_over = true;
     }
 
@@ -75,10 +73,12 @@ impl Callers {
         let mut members: BTreeMap<_, _> = listed.collect();
         // A removed node stays connected until it has been notified, unless a member has taken its address.
         for (id, address) in &self.members {
-            if node.is_gone(*id) && !node.has_notified(*id) && !members.values().any(|it| it == address) {
+            if node.is_gone(*id) && !node.has_notified(*id) && !members.values().any(|taken| taken == address)
+            {
                 members.insert(*id, address.clone());
             }
         }
+
         if members != self.members {
             self.roster.follow(now, &members, true, commands);
             self.members = members;
@@ -97,11 +97,15 @@ impl Application for Callers {
                 self.failures.timeouts +=
                     u64::from(matches!(result, Err(Error::Unknown | Error::Unavailable)));
                 self.failures.busy += u64::from(matches!(result, Err(Error::Busy)));
-                drop(self.waiting.remove(&tag).map(|caller| caller.send(result)));
+                if let Some(caller) = self.waiting.remove(&tag) {
+                    let _ = caller.send(result);
+                }
             }
             Event::Broken(why) => {
                 tracing::error!(node = self.id, shard = why.part, "{why}");
-                drop(self.breaks.take().map(|breaks| breaks.send(why)));
+                if let Some(sender) = self.broken_sender.take() {
+                    let _ = sender.send(why);
+                }
             }
         }
     }
@@ -113,23 +117,25 @@ impl Application for Callers {
         _: &mut OutboxOf<Node>,
         commands: &mut Commands<Command>,
     ) {
-        if now < self.looks_at {
+        if now < self.next_poll_at {
             return;
         }
-        self.looks_at = now + LOOK_EVERY;
+
+        self.next_poll_at = now + POLL_INTERVAL;
         self.connect(now, node, commands);
         self.events.on_turn(now, self.id, node);
         if self.is_handing_over {
             node.hand_over();
             self.is_handing_over = !node.has_handed_over();
         }
-        for (holds, caller) in mem::take(&mut self.watching) {
-            if holds(node) {
+
+        for (condition, caller) in mem::take(&mut self.watching) {
+            if condition(node) {
                 let _ = caller.send(Ok(Vec::new()));
             } else if node.is_removed() {
                 let _ = caller.send(Err(Error::Removed));
             } else if !caller.is_closed() {
-                self.watching.push((holds, caller));
+                self.watching.push((condition, caller));
             }
         }
     }

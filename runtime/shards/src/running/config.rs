@@ -39,13 +39,16 @@ impl Config {
         data: impl Into<PathBuf>,
         nodes: impl IntoIterator<Item = (u64, &'a str)>,
     ) -> Result<Self, StartError> {
-        let (data, nodes) = (data.into(), Vec::from_iter(nodes));
+        let data = data.into();
+        let nodes = Vec::from_iter(nodes);
         // The list follows the rules of a service with one group.
         let quorate_service::Config { listen, host, .. } =
             quorate_service::Config::new(cluster, id, &data, nodes.iter().copied())?;
         let nodes =
             nodes.into_iter().filter_map(|(id, text)| Some((NodeId(id), text.parse().ok()?))).collect();
-        let (cluster, id, settings) = (cluster.to_owned(), NodeId(id), Settings::default());
+        let cluster = cluster.to_owned();
+        let id = NodeId(id);
+        let settings = Settings::default();
         Ok(Self { cluster, id, data, nodes, is_joining: false, certificates: None, listen, settings, host })
     }
 

@@ -10,6 +10,8 @@ use crate::{Operation, PartStatus, Status, machine::Node};
 const COMPARE_EVERY: Duration = Duration::from_secs(1);
 /// How often a warning is repeated while its cause lasts.
 const REMIND_EVERY: Duration = Duration::from_secs(30);
+/// How many blocked changes other than moves are named at a time.
+const WARNINGS_MAX: usize = 8;
 
 #[derive(Default)]
 pub(super) struct Events {
@@ -23,6 +25,7 @@ impl Events {
         if now < self.compares_at {
             return;
         }
+
         self.compares_at = now + COMPARE_EVERY;
         let mut status = node.status();
         let Some(before) = self.before.take() else {
@@ -35,6 +38,7 @@ impl Events {
         if status.is_settled && !before.is_settled {
             info!(node = id, "the cluster is settled");
         }
+
         if self.reminds_at <= now && warn_of_stalls(id, &before, &status) {
             self.reminds_at = now + REMIND_EVERY;
         }
@@ -49,10 +53,13 @@ fn compare_nodes(node: u64, before: &Status, now: &Status) {
     if before.nodes != now.nodes {
         info!(node, members = ?now.nodes, "membership changed");
     }
+
     for peer in only_in(&now.unreachable, &before.unreachable) {
         warn!(node, peer, "node is unreachable");
     }
-    for peer in only_in(&before.unreachable, &now.unreachable).into_iter().filter(|it| now.nodes.contains(it))
+
+    for peer in
+        only_in(&before.unreachable, &now.unreachable).into_iter().filter(|peer| now.nodes.contains(peer))
     {
         info!(node, peer, "node is reachable again");
     }
@@ -60,7 +67,11 @@ fn compare_nodes(node: u64, before: &Status, now: &Status) {
 
 fn compare_shards(node: u64, before: &Status, now: &Status) {
     let before: BTreeMap<_, _> = before.parts.iter().map(|part| (part.id, part)).collect();
-    for part @ PartStatus { id: shard, .. } in now.parts.iter().filter(|_| !before.is_empty()) {
+    if before.is_empty() {
+        return;
+    }
+
+    for part @ PartStatus { id: shard, .. } in &now.parts {
         let old = before.get(shard);
         if part.first.is_some() && old.is_none_or(|old| old.first.is_none()) {
             info!(node, shard, "split complete");
@@ -79,10 +90,11 @@ fn compare_shards(node: u64, before: &Status, now: &Status) {
 fn warn_of_stalls(node: u64, before: &Status, now: &Status) -> bool {
     let blocked = || now.pending.iter().filter(|pending| pending.is_blocked);
     let (moves, others): (Vec<_>, Vec<_>) =
-        blocked().partition(|it| matches!(it.operation, Operation::Move(_)));
-    for pending in others.iter().take(8).chain(moves.first()) {
+        blocked().partition(|pending| matches!(pending.operation, Operation::Move(_)));
+    for pending in others.iter().take(WARNINGS_MAX).chain(moves.first()) {
         warn!(node, blocked = moves.len() + others.len(), "{pending}");
     }
+
     let is_leaderless = |part: &PartStatus| part.applied.is_some() && part.leader.is_none();
     let both = before.parts.iter().zip(&now.parts);
     let leaderless: Vec<_> = both.filter(|(old, new)| is_leaderless(old) && is_leaderless(new)).collect();

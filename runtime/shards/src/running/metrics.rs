@@ -24,7 +24,7 @@ pub(super) fn page(id: u64, status: &Status, failures: &Failures) -> String {
         gauge(
             "quorate_replicas_leaderless",
             "Replicas that know no leader.",
-            count(&|it| it.leader.is_none()),
+            count(&|part| part.leader.is_none()),
         ),
         gauge("quorate_replicas_quiescent", "Replicas that are quiescent.", count(&|part| part.is_resting)),
         gauge("quorate_replicas_locked", "Replicas with locked keys.", count(&|part| part.has_locks)),
@@ -41,9 +41,9 @@ pub(super) fn page(id: u64, status: &Status, failures: &Failures) -> String {
             let _ = writeln!(page, "{family}{{shard=\"{}\"}} {}", part.id, value(part).unwrap_or(0));
         }
     };
-    per_shard("quorate_shard_bytes", "The size of the replica's snapshot and log.", |it| it.bytes);
-    per_shard("quorate_shard_leader", "The node that leads, 0 if unknown.", |it| it.leader);
-    per_shard("quorate_shard_applied_index", "The last applied log entry.", |it| it.applied);
+    per_shard("quorate_shard_bytes", "The size of the replica's snapshot and log.", |part| part.bytes);
+    per_shard("quorate_shard_leader", "The node that leads, 0 if unknown.", |part| part.leader);
+    per_shard("quorate_shard_applied_index", "The last applied log entry.", |part| part.applied);
     page
 }
 

@@ -19,6 +19,9 @@ use crate::{
     machine::{self, RecoverError},
 };
 
+/// The size of a node's largest message or record, which the host must accept.
+const HOST_LIMIT_BYTES_MIN: u32 = 3 << 20;
+
 /// Why a node cannot be started. `{:?}` prints the message, so that a `main` that returns this error prints a
 /// readable line.
 #[derive(thiserror::Error)]
@@ -79,35 +82,45 @@ pub(super) fn start(
     let Config { cluster, id, data, nodes, is_joining, certificates, settings, host: limits, .. } =
         config.clone();
     let given = || nodes.keys().copied().filter(|node| !is_joining || *node != id).collect();
+
     // The stored list takes precedence: with a shorter one, a node could bootstrap a cluster of its own.
     let stored = Folder::founders(&data).map_err(OpenError::Folder)?;
-    let founders: BTreeSet<_> = stored.filter(|_| !restore::is_interrupted(&data)).unwrap_or_else(given);
+    let founders: BTreeSet<_> = match stored {
+        Some(stored) if !restore::is_interrupted(&data) => stored,
+        _ => given(),
+    };
     if founders.is_empty() {
         return Err(RecoverError::Config("a joining node must list at least one member").into());
     }
-    if limits.message_bytes_max.min(limits.record_bytes_max) < 3 << 20 {
+
+    if limits.message_bytes_max.min(limits.record_bytes_max) < HOST_LIMIT_BYTES_MIN {
         return Err(
             RecoverError::Config("message_bytes_max and record_bytes_max must be at least 3 MiB").into()
         );
     }
+
     let address = |node| nodes.get(node).map(ToString::to_string).unwrap_or_default();
     machine.nodes = founders.iter().map(|node| (*node, address(node))).collect();
     machine.settings = settings;
     machine.validate()?;
 
     let roster = Roster::new(id, nodes.clone(), machine.settings.election_timeout * 10);
-    let network = certificates
-        .into_iter()
-        .fold(Network::new(nodes).with_founders(founders), Network::with_certificates);
+    let mut network = Network::new(nodes).with_founders(founders);
+    if let Some(certificates) = certificates {
+        network = network.with_certificates(certificates);
+    }
+
     let listener = network.listen(listen)?;
     prepare(config, &machine)?;
     let slow_sync = machine.settings.election_timeout / 3;
-    let (identity, seed) = (Identity { cluster, node: id }, random());
+    let identity = Identity { cluster, node: id };
+    let seed = random();
     let config = quorate_host::Config { identity, data, peers: BTreeMap::new(), seed, limits };
-    let (breaks, broken) = oneshot::channel();
-    let host = Host::open_on(&network, config, listener, machine, Callers::new(id.0, roster, breaks))?;
+    let (broken_sender, broken) = oneshot::channel();
+    let host = Host::open_on(&network, config, listener, machine, Callers::new(id.0, roster, broken_sender))?;
     host.warn_of_syncs_above(slow_sync);
-    let (handle, metrics) = (host.handle(), host.metrics());
+    let handle = host.handle();
+    let metrics = host.metrics();
     Ok(Started { handle, host: metrics, ended: spawn(format!("quorate-{}", id.0), host, broken)? })
 }
 

@@ -16,31 +16,40 @@ use super::{
     process::{Ops, begins_with},
 };
 
-type Rule = Box<dyn Invariant<Cluster>>;
+/// The process that reads the final state in the history.
+const FINAL_READER: u64 = u64::MAX;
 
-pub(super) fn invariants() -> Vec<Rule> {
+type BoxedInvariant = Box<dyn Invariant<Cluster>>;
+
+pub(super) fn invariants() -> Vec<BoxedInvariant> {
     vec![no_node_breaks(), replicas_agree(), replicas_are_created_once(), Box::new(StrictlySerializable)]
 }
 
 /// This includes the assertions in `Lists::apply`.
-fn no_node_breaks() -> Rule {
+fn no_node_breaks() -> BoxedInvariant {
     invariant("no node breaks", |_, step| {
-        step.effects.iter().try_for_each(|effect| {
-            if let Effect::Emit(Event::Broken(why)) = effect { Err(why.to_string()) } else { Ok(()) }
-        })
+        for effect in step.effects {
+            if let Effect::Emit(Event::Broken(why)) = effect {
+                return Err(why.to_string());
+            }
+        }
+        Ok(())
     })
 }
 
-fn replicas_agree() -> Rule {
-    let mut seen = BTreeMap::new();
+fn replicas_agree() -> BoxedInvariant {
+    // The values and whether keys are locked, by shard and applied index.
+    let mut first_states = BTreeMap::new();
     invariant::<Cluster>("same state at the same index", move |view, step| {
-        let process = view.node(step.node).and_then(|node| node.machine());
-        let Some(process) = process.filter(|_| step.kind == StepKind::Wake) else { return Ok(()) };
+        if step.kind != StepKind::Wake {
+            return Ok(());
+        }
+        let Some(process) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
         for part in process.status.parts.iter().filter(|part| !process.before.parts.contains(part)) {
             let Some(Lists { values, .. }) = process.node.state(part.id) else { continue };
-            let first =
-                seen.entry((part.id, part.applied)).or_insert_with(|| (values.clone(), part.has_locks));
-            if (&first.0, first.1) != (values, part.has_locks) {
+            let state = (values.clone(), part.has_locks);
+            let first = first_states.entry((part.id, part.applied)).or_insert_with(|| state.clone());
+            if *first != state {
                 return Err(format!("{} has {values:?} in {part:?}, another copy had {first:?}", step.node));
             }
         }
@@ -49,12 +58,16 @@ fn replicas_agree() -> Rule {
 }
 
 /// A replica that restarts with an empty log could vote twice.
-fn replicas_are_created_once() -> Rule {
-    let (mut unsynced, mut synced) = (Vec::<(NodeId, String)>::new(), Vec::new());
+fn replicas_are_created_once() -> BoxedInvariant {
+    let mut unsynced = Vec::<(NodeId, String)>::new();
+    let mut synced = Vec::new();
     invariant::<Cluster>("a copy is created once", move |view, step| {
         let has_started = step.kind == StepKind::Started;
         if has_started || view.node(step.node).is_some_and(|node| node.unsynced().next().is_none()) {
-            synced.extend(unsynced.iter().filter(|(node, _)| *node == step.node && !has_started).cloned());
+            // A restart loses the unsynced records.
+            if !has_started {
+                synced.extend(unsynced.iter().filter(|(node, _)| *node == step.node).cloned());
+            }
             unsynced.retain(|(node, _)| *node != step.node);
         }
         for effect in step.effects {
@@ -91,12 +104,14 @@ impl Invariant<Cluster> for StrictlySerializable {
                 Kind::Info => history.info(entry.process.0).unwrap(),
             };
         }
+
         if let Ok(values) = quiescent_values(view) {
-            view.history().entries().iter().try_for_each(|entry| is_whole_or_absent(&entry.op, &values))?;
+            view.history().entries().iter().try_for_each(|entry| check_atomicity(&entry.op, &values))?;
             let read = |key| ListOp::Read(key, values.get(&key).cloned().unwrap_or_default());
-            history.invoke(u64::MAX, (0..KEYS).map(read).collect()).unwrap();
-            history.ok(u64::MAX, (0..KEYS).map(read).collect()).unwrap();
+            history.invoke(FINAL_READER, (0..KEYS).map(read).collect()).unwrap();
+            history.ok(FINAL_READER, (0..KEYS).map(read).collect()).unwrap();
         }
+
         let report = check_list_append(&history.finish(), Options::default()).unwrap();
         if report.holds(Model::StrictSerializable) == Some(true) {
             return Ok(());
@@ -105,30 +120,27 @@ impl Invariant<Cluster> for StrictlySerializable {
     }
 }
 
-/// This also holds for requests with an unknown outcome.
-fn is_whole_or_absent(ops: &Ops, values: &Values) -> Result<(), String> {
+/// Either all appends of a transaction are applied, or none. This also holds for requests with an unknown
+/// outcome.
+fn check_atomicity(ops: &Ops, values: &Values) -> Result<(), String> {
     let has = |key, value| values.get(key).is_some_and(|list| list.contains(value));
-    let some = |are_there| {
-        ops.iter().any(|op| matches!(op, ListOp::Append(key, value) if has(key, value) == are_there))
+    let any_append = |is_applied| {
+        ops.iter().any(|op| matches!(op, ListOp::Append(key, value) if has(key, value) == is_applied))
     };
-    if some(true) && some(false) { Err(format!("{values:?} has only a part of {ops:?}")) } else { Ok(()) }
+    if any_append(true) && any_append(false) {
+        return Err(format!("{values:?} has only a part of {ops:?}"));
+    }
+    Ok(())
 }
 
 /// All lists, if every request has ended and the members agree that every shard is in place, unlocked and
 /// quiescent.
 pub(super) fn quiescent_values(view: &View<'_, Cluster>) -> Result<Values, String> {
-    let running = |id: &u64| Some(&view.node(NodeId(*id))?.machine()?.node);
-    let members_of = |node: &Node| {
-        let ids = node.status().nodes;
-        let agrees = |other: &&Node| other.status().is_settled && other.status().nodes == ids;
-        let members: Option<Vec<_>> = ids.iter().map(|id| Some((*id, running(id).filter(agrees)?))).collect();
-        members.filter(|members| !members.is_empty())
-    };
-    // A removed node may never learn of that.
-    let all = || view.nodes().iter().filter_map(|node| running(&node.id().0));
-    let members =
-        all().find_map(members_of).ok_or_else(|| format!("not settled: {:?}", all().collect::<Vec<_>>()))?;
-    let (mut values, first) = (Values::new(), members[0].1);
+    let members = settled_members(view)?;
+
+    let mut values = Values::new();
+    let first = members[0].1;
+
     for part in first.status().parts {
         for (key, list) in quiescent_shard(&part, &members)? {
             if first.part_of(key) != Some(part.id) {
@@ -137,31 +149,64 @@ pub(super) fn quiescent_values(view: &View<'_, Cluster>) -> Result<Values, Strin
             values.insert(*key, list.clone());
         }
     }
+
     // No status shows whether the directory is quiescent.
-    let talks = |id| view.node(NodeId(id)).and_then(|node| node.machine()).is_some_and(|it| !it.is_quiet);
-    if let Some((id, _)) = members.iter().find(|(id, _)| talks(*id)) {
+    let sends_traffic =
+        |id| view.node(NodeId(id)).and_then(|node| node.machine()).is_some_and(|process| !process.is_quiet);
+    if let Some((id, _)) = members.iter().find(|(id, _)| sends_traffic(*id)) {
         return Err(format!("node {id} sends more than heartbeats"));
     }
-    let waiting = view.nodes().iter().find_map(|node| Some((node.id(), node.app().waiting()?)));
-    waiting.map_or(Ok(values), |(node, wish)| Err(format!("{wish:?} waits on {node}")))
+
+    for node in view.nodes() {
+        if let Some(request) = node.app().waiting() {
+            return Err(format!("{request:?} waits on {}", node.id()));
+        }
+    }
+    Ok(values)
 }
 
+/// The members with their ids, if all of them are running, settled, and agree on the membership.
+fn settled_members<'a>(view: &'a View<'_, Cluster>) -> Result<Vec<(u64, &'a Node)>, String> {
+    let running = |id: u64| Some(&view.node(NodeId(id))?.machine()?.node);
+    let nodes: Vec<&Node> = view.nodes().iter().filter_map(|node| running(node.id().0)).collect();
+
+    // A removed node may never learn of its removal, so the membership of any node will do.
+    for node in &nodes {
+        let ids = node.status().nodes;
+        let agrees = |other: &&Node| other.status().is_settled && other.status().nodes == ids;
+        let members: Vec<_> = ids.iter().filter_map(|&id| Some((id, running(id).filter(agrees)?))).collect();
+        if !members.is_empty() && members.len() == ids.len() {
+            return Ok(members);
+        }
+    }
+    Err(format!("not settled: {nodes:?}"))
+}
+
+/// The lists of a shard, if all its replicas are quiescent and unlocked, and have the same status and leader.
 fn quiescent_shard<'a>(part: &PartStatus, members: &[(u64, &'a Node)]) -> Result<&'a Values, String> {
-    let copy_on =
-        |node: &Node| node.status().parts.into_iter().find(|it| it.id == part.id && it.applied.is_some());
-    let copies: Vec<_> = members.iter().filter_map(|(id, node)| Some((*id, copy_on(node)?))).collect();
+    let replica_on = |node: &Node| {
+        node.status().parts.into_iter().find(|shard| shard.id == part.id && shard.applied.is_some())
+    };
+    let replicas: Vec<_> = members.iter().filter_map(|(id, node)| Some((*id, replica_on(node)?))).collect();
+
     // Sizes may differ, since replicas take their snapshots at different times.
-    let first_as = |copy: &PartStatus| {
-        let mut first = copies[0].1.clone();
-        first.bytes = copy.bytes;
+    let first_with_size_of = |replica: &PartStatus| {
+        let mut first = replicas[0].1.clone();
+        first.bytes = replica.bytes;
         first
     };
-    let rests = |(id, copy): &(u64, PartStatus)| {
-        part.nodes.contains(id) && copy.is_resting && !copy.has_locks && *copy == first_as(copy)
+    let is_quiescent = |(id, replica): &(u64, PartStatus)| {
+        part.nodes.contains(id)
+            && replica.is_resting
+            && !replica.has_locks
+            && *replica == first_with_size_of(replica)
     };
-    let leader = members.iter().find(|(id, _)| copies.iter().all(|(_, copy)| copy.leader == Some(*id)));
+    let leader =
+        members.iter().find(|(id, _)| replicas.iter().all(|(_, replica)| replica.leader == Some(*id)));
     match leader.and_then(|(_, node)| node.state::<Lists>(part.id)) {
-        Some(lists) if copies.len() == part.nodes.len() && copies.iter().all(rests) => Ok(&lists.values),
-        _ => Err(format!("not at rest: {copies:?}")),
+        Some(lists) if replicas.len() == part.nodes.len() && replicas.iter().all(is_quiescent) => {
+            Ok(&lists.values)
+        }
+        _ => Err(format!("not at rest: {replicas:?}")),
     }
 }

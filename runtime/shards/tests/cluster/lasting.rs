@@ -17,7 +17,7 @@ use quorate_sim::{
 use super::{
     Cluster,
     lists::{Change, Lists},
-    plans::{Shape, Wish, ms, pick},
+    plans::{Parameters, Request, ms, pick},
     process::Failure,
     two_down,
 };
@@ -25,8 +25,8 @@ use super::{
 pub(super) const KEYS: u64 = 48;
 pub(super) const LINK_BYTES_PER_SECOND: u64 = 1 << 20;
 pub(super) const DISK_BYTES_PER_SECOND: u64 = 8 << 20;
-const BALLAST_BYTES: usize = 4_096;
-/// What a replica may store beside twice its data.
+const PADDING_BYTES: usize = 4_096;
+/// What a replica may store in addition to twice its data.
 const REPLICA_OVERHEAD_BYTES: usize = 6_000;
 
 // The timeline, in milliseconds. Before the fault, the cluster is filled and split, and then becomes
@@ -46,7 +46,7 @@ const SPLIT: u64 = 2_000;
 const FILL: u64 = 3_000;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Broken {
+enum LastingFault {
     Down,
     SlowDisk,
     HungDisk,
@@ -58,39 +58,49 @@ enum Broken {
     OldTable,
 }
 
-/// What depends only on the seed.
+/// The fault, the nodes that it affects, and the layout. All depend only on the seed.
 struct Scenario {
-    fault: Broken,
+    fault: LastingFault,
     broken: Vec<u64>,
     has_ranges: bool,
 }
 
 impl Scenario {
     fn of(seed: u64) -> Self {
-        use Broken::{CrashLoop, Down, HungDisk, OldTable, SlowDisk, TwoDown};
+        use LastingFault::{CrashLoop, Down, HungDisk, OldTable, SlowDisk, TwoDown};
         let rng = &mut Rng::new(seed).fork(102);
         let faults = [Down, CrashLoop, TwoDown, HungDisk, SlowDisk, OldTable];
         let fault = faults[usize::try_from(seed % 6).unwrap()];
         let mut broken = vec![1 + rng.below(5)];
-        broken.extend((fault == TwoDown).then_some(1 + (broken[0] + rng.below(4)) % 5));
-        Self { fault, broken, has_ranges: fault == OldTable || (seed + seed / 6) % 3 != 2 }
+        let second = 1 + (broken[0] + rng.below(4)) % 5;
+        if fault == TwoDown {
+            broken.push(second);
+        }
+
+        // A third of the seeds hash their keys. The offset gives each fault both layouts.
+        let has_ranges = fault == OldTable || (seed + seed / 6) % 3 != 2;
+        Self { fault, broken, has_ranges }
     }
 
     fn faults(&self, rng: &mut Rng) -> Vec<(Trigger, Fault)> {
-        let (span, mut faults) = (ms(FAULT_ENDS - FAULT_BEGINS), Vec::new());
+        let span = ms(FAULT_ENDS - FAULT_BEGINS);
+        let mut faults = Vec::new();
         let mut add = |millis, fault| faults.push((Trigger::At(at(millis)), fault));
         for who in self.broken.iter().map(|node| Who::Node(NodeId(*node))) {
             let crash = |down| Fault::Crash { who, down, loss: Loss::Suffix };
             match self.fault {
-                Broken::Down | Broken::TwoDown => add(FAULT_BEGINS, crash(span)),
-                Broken::HungDisk => add(FAULT_BEGINS, Fault::Slow { who, by: span, span }),
-                Broken::SlowDisk => {
+                LastingFault::Down | LastingFault::TwoDown => add(FAULT_BEGINS, crash(span)),
+                LastingFault::HungDisk => add(FAULT_BEGINS, Fault::Slow { who, by: span, span }),
+                LastingFault::SlowDisk => {
                     add(FAULT_BEGINS, Fault::Slow { who, by: ms(1_000 + rng.below(1_500)), span });
                 }
-                Broken::OldTable => {} // see `misses_directory`
-                Broken::CrashLoop => {
-                    let (period, down) = (pick(rng, &[400, 600, 800, 1_700]), ms(pick(rng, &[5, 20, 300])));
-                    (FAULT_BEGINS..FAULT_ENDS).step_by(period).for_each(|millis| add(millis, crash(down)));
+                LastingFault::OldTable => {} // see `misses_directory`
+                LastingFault::CrashLoop => {
+                    let period = pick(rng, &[400, 600, 800, 1_700]);
+                    let down = ms(pick(rng, &[5, 20, 300]));
+                    for millis in (FAULT_BEGINS..FAULT_ENDS).step_by(period) {
+                        add(millis, crash(down));
+                    }
                 }
             }
         }
@@ -98,68 +108,77 @@ impl Scenario {
     }
 
     /// Whether a request must succeed, in the view of the node that it was submitted to.
-    fn demands(&self, node: &Node, wish: &Wish) -> bool {
+    fn must_succeed(&self, node: &Node, request: &Request) -> bool {
         let shards = node.status().parts;
         let is_served = |key: &u64| {
             let shard = shards.iter().find(|shard| Some(shard.id) == node.part_of(key)).unwrap();
-            let has_majority = !shard.is_moving && !self.broken.iter().all(|it| shard.nodes.contains(it));
-            self.fault != Broken::TwoDown || (has_majority && key % 2 == 1)
+            let has_majority = !shard.is_moving && !self.broken.iter().all(|node| shard.nodes.contains(node));
+            let may_stay_locked = key % 2 == 0; // see `EARLY_CALL`
+            self.fault != LastingFault::TwoDown || (has_majority && !may_stay_locked)
         };
-        match wish {
-            Wish::Read(key) => is_served(key),
-            Wish::Transact(changes) => changes.iter().all(|(key, _)| is_served(key)),
-            Wish::Split(_) | Wish::Add(_) | Wish::Remove(_) | Wish::HandOver => true,
+        match request {
+            Request::Read(key) => is_served(key),
+            Request::Transact(changes) => changes.iter().all(|(key, _)| is_served(key)),
+            Request::Split(_) | Request::Add(_) | Request::Remove(_) | Request::HandOver => true,
         }
     }
 }
 
-pub(super) fn shape(seed: u64) -> Shape {
+pub(super) fn parameters(seed: u64) -> Parameters {
     let mut settings = Settings::default();
     settings.layout = if Scenario::of(seed).has_ranges { Layout::Ranges } else { Layout::Hash(10) };
     settings.heartbeat = ms(200);
     settings.call_timeout = ms(CALL_TIMEOUT);
     // The requests for unavailable shards would exceed this.
     settings.calls_max = 12;
-    (settings.snapshot_log_bytes_min, settings.piece_bytes) = (2_000, 2_000);
-    Shape { founders: 5, settings, has_broken_link: false }
+    settings.snapshot_log_bytes_min = 2_000;
+    settings.piece_bytes = 2_000;
+    Parameters { founders: 5, settings, has_broken_link: false }
 }
 
 /// When this node gets no messages of the directory. The simulator cannot tell them from others.
 pub(super) fn misses_directory(seed: u64, node: NodeId) -> Option<Range<Time>> {
     let Scenario { fault, broken, .. } = Scenario::of(seed);
-    (fault == Broken::OldTable && broken.contains(&node.0)).then(|| at(FAULT_BEGINS)..at(FAULT_ENDS))
+    (fault == LastingFault::OldTable && broken.contains(&node.0)).then(|| at(FAULT_BEGINS)..at(FAULT_ENDS))
 }
 
-pub(super) fn wish(number: u64, rng: &mut Rng) -> Wish {
+/// The request for a command of the plan.
+pub(super) fn request(number: u64, rng: &mut Rng) -> Request {
     let argument = number % 1_000;
     let append = Change::Append(argument.try_into().unwrap());
+    // A transaction on up to `count` random keys that are multiples of `stride`.
     let transact = |rng: &mut Rng, count, stride| {
         let mut keys: Vec<_> = (0..count).map(|_| rng.below(KEYS / stride) * stride).collect();
-        while let Some(twice) = (1..keys.len()).find(|nth| keys[..*nth].contains(&keys[*nth])) {
-            keys.remove(twice);
+        while let Some(duplicate) = (1..keys.len()).find(|nth| keys[..*nth].contains(&keys[*nth])) {
+            keys.remove(duplicate);
         }
-        Wish::Transact(keys.into_iter().map(|key| (key, append)).collect())
+        Request::Transact(keys.into_iter().map(|key| (key, append)).collect())
     };
     match number - argument {
-        SPLIT => Wish::Split(argument),
-        FILL => Wish::Transact(vec![(argument, Change::Fill(BALLAST_BYTES))]),
+        SPLIT => Request::Split(argument),
+        FILL => Request::Transact(vec![(argument, Change::Fill(PADDING_BYTES))]),
         EARLY_CALL => transact(rng, 3, 2),
         _ => match rng.below(5) {
-            0 => Wish::Read(rng.below(KEYS)),
+            0 => Request::Read(rng.below(KEYS)),
             1 | 2 => transact(rng, 1, 1),
             _ => transact(rng, 2, 1),
         },
     }
 }
 
+/// Fills and splits the shards, and then runs a steady load on the healthy nodes during the fault.
 pub(crate) fn plan(seed: u64) -> Plan {
-    let (rng, scenario) = (&mut Rng::new(seed).fork(103), Scenario::of(seed));
+    let rng = &mut Rng::new(seed).fork(103);
+    let scenario = Scenario::of(seed);
     let healthy: Vec<_> = (1..=5).filter(|node| !scenario.broken.contains(node)).collect();
     let mut commands = Vec::new();
     let mut add = |rng: &mut Rng, millis, k| {
         commands.push(PlannedCommand { at: at(millis), node: NodeId(pick(rng, &healthy)), k });
     };
-    (0..KEYS).for_each(|key| add(rng, 4_000 + 20 * key, FILL + key));
+    for key in 0..KEYS {
+        add(rng, 4_000 + 20 * key, FILL + key);
+    }
+
     if scenario.has_ranges {
         for key in [12, 24, 36] {
             add(rng, 6_000, SPLIT + key);
@@ -171,17 +190,23 @@ pub(crate) fn plan(seed: u64) -> Plan {
             add(rng, GRACE_ENDS - 3_000 + 1_200 * nth, SPLIT + key);
         }
     }
+
     // A fault finds the shards either quiescent, or in the middle of transactions.
-    let is_busy = scenario.fault == Broken::TwoDown || rng.below(3) == 0;
-    let early = (FAULT_BEGINS - 60..FAULT_BEGINS).step_by(5).filter(|_| is_busy);
+    let is_busy = scenario.fault == LastingFault::TwoDown || rng.below(3) == 0;
+    let busy_millis = if is_busy { 60 } else { 0 };
+    let early = (FAULT_BEGINS - busy_millis..FAULT_BEGINS).step_by(5);
     let during_grace = (FAULT_BEGINS + 500..GRACE_ENDS - CALL_TIMEOUT).step_by(250);
     let early = early.chain(during_grace).map(|millis| (millis, EARLY_CALL));
     let steady = (GRACE_ENDS..LOAD_ENDS).step_by(40).map(|millis| (millis, CALL));
+
     for (value, (millis, kind)) in (0..).zip(early.chain(steady)) {
         add(rng, millis, kind + value);
     }
+
     commands.sort_by_key(|command| command.at);
-    let (faults, safety, liveness) = (scenario.faults(rng), ms(FAULT_ENDS), ms(96_000));
+    let faults = scenario.faults(rng);
+    let safety = ms(FAULT_ENDS);
+    let liveness = ms(96_000);
     let mut plan = Plan { seed, nodes: 5, faults, commands, safety, liveness, ..Plan::default() };
     plan.network.fifo = true;
     plan
@@ -200,20 +225,22 @@ pub(super) fn invariants() -> Vec<Box<dyn Invariant<Cluster>>> {
 fn healthy_shards_serve() -> Box<dyn Invariant<Cluster>> {
     invariant::<Cluster>("healthy shards serve during the fault", |view, step| {
         let Some(process) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
-        for Failure { wish, submitted_at, error } in &process.failures {
+        for Failure { request, submitted_at, error } in &process.failures {
             let scenario = Scenario::of(view.plan().seed);
             let is_in_time = (at(GRACE_ENDS)..at(LOAD_ENDS)).contains(submitted_at);
-            if is_in_time && !matches!(error, Error::Rejected { .. }) && scenario.demands(&process.node, wish)
+            if is_in_time
+                && !matches!(error, Error::Rejected { .. })
+                && scenario.must_succeed(&process.node, request)
             {
                 let Scenario { fault, broken, .. } = scenario;
-                return Err(format!("{wish:?} on {}: {error:?}, with {broken:?} {fault:?}", step.node));
+                return Err(format!("{request:?} on {}: {error:?}, with {broken:?} {fault:?}", step.node));
             }
         }
         Ok(())
     })
 }
 
-/// Checked once, just before the fault ends.
+/// All requested splits are complete just before the fault ends.
 fn splits_complete() -> Box<dyn Invariant<Cluster>> {
     let mut is_checked = false;
     invariant::<Cluster>("splits complete during the fault", move |view, step| {
@@ -221,14 +248,18 @@ fn splits_complete() -> Box<dyn Invariant<Cluster>> {
             return Ok(());
         }
         let Scenario { fault, broken, .. } = Scenario::of(view.plan().seed);
-        let process = view.node(step.node).and_then(|node| node.machine());
-        let Some(process) = process.filter(|_| !broken.contains(&step.node.0)) else { return Ok(()) };
+        if broken.contains(&step.node.0) {
+            return Ok(());
+        }
+        let Some(process) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
         is_checked = true;
         let wanted = view.plan().commands.iter().filter(|command| (SPLIT..FILL).contains(&command.k)).count();
         let shards = &process.status.parts;
-        let done =
-            shards.iter().filter(|shard| shard.first.as_ref().is_some_and(|it| !it.is_empty())).count();
-        if done < wanted && !matches!(fault, Broken::TwoDown | Broken::OldTable) {
+        let done = shards
+            .iter()
+            .filter(|shard| shard.first.as_ref().is_some_and(|first_key| !first_key.is_empty()))
+            .count();
+        if done < wanted && !matches!(fault, LastingFault::TwoDown | LastingFault::OldTable) {
             return Err(format!("{done} of {wanted} splits, with {broken:?} {fault:?}: {shards:?}"));
         }
         Ok(())
@@ -240,7 +271,8 @@ pub(super) fn stored_bytes_are_bounded(view: &View<'_, Cluster>) -> Result<(), S
     for (id, process) in view.nodes().iter().filter_map(|node| Some((node.id(), node.machine()?))) {
         let states = process.status.parts.iter().filter_map(|shard| process.node.state::<Lists>(shard.id));
         let bound = |state: &Lists| 2 * state.bytes() + REPLICA_OVERHEAD_BYTES;
-        let (bound, mut stored) = (states.map(bound).sum::<usize>() + REPLICA_OVERHEAD_BYTES, 0);
+        let bound = states.map(bound).sum::<usize>() + REPLICA_OVERHEAD_BYTES;
+        let mut stored = 0;
         process.node.checkpoint(&mut |record| stored += postcard::to_allocvec(&record).unwrap().len());
         if stored > bound {
             return Err(format!("{id} stores {stored} bytes, more than {bound}"));

@@ -13,7 +13,7 @@ pub(crate) type Values = BTreeMap<u64, Vec<u16>>;
 pub(crate) struct Lists {
     pub(crate) values: Values,
     /// Makes the state large, while requests and replies stay small.
-    ballast: BTreeMap<u64, Bytes>,
+    padding: BTreeMap<u64, Bytes>,
     /// Varies the bytes of snapshots, as the order of a `HashMap` would. It counts reads and snapshots, so it
     /// differs between replicas.
     mask: Cell<u8>,
@@ -21,7 +21,7 @@ pub(crate) struct Lists {
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) enum Change {
-    Look,
+    Read,
     Append(u16),
     /// Rejected if the length of the list is odd.
     AppendToEven(u16),
@@ -33,7 +33,7 @@ impl Lists {
     /// The size of the data.
     pub(crate) fn bytes(&self) -> usize {
         let values = self.values.values().map(|list| size_of_val(&list[..]));
-        values.chain(self.ballast.values().map(Bytes::len)).sum()
+        values.chain(self.padding.values().map(Bytes::len)).sum()
     }
 
     fn next_mask(&self) -> u8 {
@@ -52,21 +52,22 @@ impl StateMachine for Lists {
             assert!(!list.contains(&value), "a call is applied twice");
             list.push(value);
         } else if let Change::Fill(bytes) = change {
-            self.ballast.insert(key, vec![0; bytes].into());
+            self.padding.insert(key, vec![0; bytes].into());
         }
         list.clone()
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         let mask = self.next_mask();
-        to.write(&(mask, masked(self.values.clone(), mask), &self.ballast));
+        to.write(&(mask, masked(self.values.clone(), mask), &self.padding));
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
         let mut read = (0, Values::new(), BTreeMap::new());
         from.read_into(&mut read)?;
-        let (mask, values, ballast) = read;
-        (self.values, self.ballast) = (masked(values, mask), ballast);
+        let (mask, values, padding) = read;
+        self.values = masked(values, mask);
+        self.padding = padding;
         Ok(())
     }
 }
@@ -88,8 +89,9 @@ impl Part for Lists {
     }
 
     fn split_off(&mut self, at: &u64) -> Option<Self> {
-        let (values, ballast) = (self.values.split_off(at), self.ballast.split_off(at));
-        Some(Self { values, ballast, mask: self.mask.clone() })
+        let values = self.values.split_off(at);
+        let padding = self.padding.split_off(at);
+        Some(Self { values, padding, mask: self.mask.clone() })
     }
 }
 

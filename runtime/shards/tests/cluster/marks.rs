@@ -42,26 +42,39 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
             _ => {}
         }
     }
-    let process =
-        view.node(step.node).and_then(|node| node.machine()).filter(|_| step.kind == StepKind::Wake);
+
+    if step.kind != StepKind::Wake {
+        return;
+    }
+
+    let process = view.node(step.node).and_then(|node| node.machine());
     let Some(Process { status, before, deleted, .. }) = process else { return };
-    let mut hit_if = |mark, is_reached: bool| is_reached.then(|| marks.hit(mark));
+    let mut hit_if = |mark, is_reached: bool| {
+        if is_reached {
+            marks.hit(mark);
+        }
+    };
     let has_left = |id| before.nodes.contains(&id) && !status.nodes.contains(&id);
     hit_if(LOST, view.nodes().iter().any(|node| node.is_destroyed() && has_left(node.id().0)));
     let has_ranges = status.layout == Some(Layout::Ranges);
+
     for (old, new) in before.parts.iter().zip(&status.parts) {
         let is_elected = old.leader != new.leader && new.leader == Some(step.node.0);
-        let (locks, is_loading) = (!old.has_locks && new.has_locks, has_ranges && new.first.is_none());
-        let is_aimed = new.nodes.iter().any(|node| !old.nodes.contains(node));
-        let is_silent = old.leader.is_some_and(|leader| status.unreachable.contains(&leader));
+        let has_new_locks = !old.has_locks && new.has_locks;
+        let is_loading = has_ranges && new.first.is_none();
+        let has_new_target = new.nodes.iter().any(|node| !old.nodes.contains(node));
+        let is_leader_unreachable = old.leader.is_some_and(|leader| status.unreachable.contains(&leader));
         hit_if(ELECTED_WITH_LOCKS, is_elected && new.has_locks);
         hit_if(ELECTED_IN_MOVE, is_elected && new.is_moving);
         hit_if(DEPOSED_IN_SPLIT, is_loading && old.leader.is_some() && new.leader.is_none());
-        hit_if(LOCKED_IN_MOVE, locks && new.is_moving);
-        hit_if(LOCKED_IN_SPLIT, locks && has_ranges && status.parts.iter().any(|it| it.first.is_none()));
-        hit_if(MOVED_IN_SPLIT, is_loading && is_aimed);
-        hit_if(REDIRECTED, old.is_moving && new.is_moving && is_aimed);
+        hit_if(LOCKED_IN_MOVE, has_new_locks && new.is_moving);
+        hit_if(
+            LOCKED_IN_SPLIT,
+            has_new_locks && has_ranges && status.parts.iter().any(|shard| shard.first.is_none()),
+        );
+        hit_if(MOVED_IN_SPLIT, is_loading && has_new_target);
+        hit_if(REDIRECTED, old.is_moving && new.is_moving && has_new_target);
         hit_if(RETURNED, old.applied.is_none() && new.applied.is_some() && deleted.contains(&new.id));
-        hit_if(RESUMED, old.is_resting && !new.is_resting && is_silent);
+        hit_if(RESUMED, old.is_resting && !new.is_resting && is_leader_unreachable);
     }
 }

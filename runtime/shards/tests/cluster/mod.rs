@@ -14,7 +14,7 @@ use quorate_sim::{Bandwidth, Invariant, Marks, NodeId, NodeSet, Plan, Rng, Step,
 pub(crate) use self::plans::plan;
 use self::{
     lists::Lists,
-    plans::{Shape, Wish},
+    plans::{Parameters, Request},
     process::{Clients, Process, Setup},
 };
 
@@ -31,24 +31,30 @@ impl Subject for Cluster {
     type App = Clients;
 
     fn config(&self, id: NodeId, plan: &Plan, _: &Clients) -> Setup {
-        let Shape { founders, settings, has_broken_link } =
-            if self.has_lasting_faults { lasting::shape(plan.seed) } else { Shape::of(plan.seed) };
+        let Parameters { founders, settings, has_broken_link } =
+            if self.has_lasting_faults { lasting::parameters(plan.seed) } else { Parameters::of(plan.seed) };
         let founders = u64::from(founders.min(plan.nodes));
+
         // A joining node knows only one member.
         let first = if id.0 <= founders { 1 } else { founders };
         let mut config = Config::new::<Lists>(id, (first..=founders).map(NodeId));
         config.settings = settings;
-        let deaf_to = (has_broken_link && id.0 == 1).then_some(NodeId(2));
-        let misses_directory = lasting::misses_directory(plan.seed, id).filter(|_| self.has_lasting_faults);
-        Setup { config, expects_checkpoints: self.expects_checkpoints, deaf_to, misses_directory }
+        let ignored_sender = (has_broken_link && id.0 == 1).then_some(NodeId(2));
+        let misses_directory =
+            if self.has_lasting_faults { lasting::misses_directory(plan.seed, id) } else { None };
+        Setup { config, expects_checkpoints: self.expects_checkpoints, ignored_sender, misses_directory }
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Clients {
         Clients::default()
     }
 
-    fn command(&self, number: u64, rng: &mut Rng) -> Wish {
-        if self.has_lasting_faults { lasting::wish(number, rng) } else { Wish::numbered(number, rng) }
+    fn command(&self, number: u64, rng: &mut Rng) -> Request {
+        if self.has_lasting_faults {
+            lasting::request(number, rng)
+        } else {
+            Request::from_number(number, rng)
+        }
     }
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {

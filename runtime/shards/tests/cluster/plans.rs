@@ -9,20 +9,21 @@ use super::lists::Change;
 
 pub(crate) const KEYS: u64 = 6;
 const SAFETY: Duration = ms(7_000);
-const PATIENT: Duration = ms(3_000);
+const LONG_CALL_TIMEOUT: Duration = ms(3_000);
 
 // The number of a command in a plan is its kind plus a key, a node, or the value to append.
+const ARGUMENTS: u64 = 1_000;
 const CALL: u64 = 0;
 const SPLIT: u64 = 1_000;
 const ADD: u64 = 2_000;
 const REMOVE: u64 = 3_000;
 const HAND_OVER: u64 = 4_000;
-const LOOK_AT_ALL: u64 = 5_000;
+const READ_ALL: u64 = 5_000;
 /// Added to a command that its client retries until it succeeds.
-pub(crate) const INSIST: u64 = 10_000;
+pub(crate) const RETRY_FOREVER: u64 = 10_000;
 
 #[derive(Clone, Debug)]
-pub(crate) enum Wish {
+pub(crate) enum Request {
     Read(u64),
     Transact(Vec<(u64, Change)>),
     Split(u64),
@@ -31,24 +32,25 @@ pub(crate) enum Wish {
     HandOver,
 }
 
-impl Wish {
-    pub(crate) fn numbered(number: u64, rng: &mut Rng) -> Self {
-        let argument = number % 1_000;
-        match number % INSIST - argument {
+impl Request {
+    pub(crate) fn from_number(number: u64, rng: &mut Rng) -> Self {
+        let argument = number % ARGUMENTS;
+        match number % RETRY_FOREVER - argument {
             SPLIT => Self::Split(argument),
             ADD => Self::Add(NodeId(argument)),
             REMOVE => Self::Remove(NodeId(argument)),
             HAND_OVER => Self::HandOver,
-            LOOK_AT_ALL => Self::Transact((0..KEYS).map(|key| (key, Change::Look)).collect()),
+            READ_ALL => Self::Transact((0..KEYS).map(|key| (key, Change::Read)).collect()),
             _ if rng.below(3) == 0 => Self::Read(rng.below(KEYS)),
             _ => {
-                let (value, mut changes) = (argument.try_into().unwrap(), Vec::new());
+                let value = argument.try_into().unwrap();
+                let mut changes = Vec::new();
                 let append = Change::Append(value);
                 for _ in 0..=rng.below(3) {
                     let key = rng.below(KEYS);
                     changes.retain(|(other, _)| *other != key);
-                    changes
-                        .push((key, pick(rng, &[Change::Look, Change::AppendToEven(value), append, append])));
+                    let change = pick(rng, &[Change::Read, Change::AppendToEven(value), append, append]);
+                    changes.push((key, change));
                 }
                 Self::Transact(changes)
             }
@@ -58,24 +60,27 @@ impl Wish {
 
 /// The settings that depend only on the seed, so that they stay the same while a failing plan is reduced.
 #[derive(Debug)]
-pub(crate) struct Shape {
+pub(crate) struct Parameters {
     pub(crate) founders: u8,
     pub(crate) settings: Settings,
     /// Whether node 1 never receives from node 2. Then node 3 is never removed, so that it can relay.
     pub(crate) has_broken_link: bool,
 }
 
-impl Shape {
+impl Parameters {
     pub(crate) fn of(seed: u64) -> Self {
-        let (rng, mut settings) = (&mut Rng::new(seed).fork(100), Settings::default());
-        (settings.heartbeat, settings.election_timeout) = (ms(50), ms(250));
+        let rng = &mut Rng::new(seed).fork(100);
+        let mut settings = Settings::default();
+        settings.heartbeat = ms(50);
+        settings.election_timeout = ms(250);
         settings.layout = pick(rng, &[Layout::Hash(2), Layout::Hash(5), Layout::Ranges, Layout::Ranges]);
         settings.copies = pick(rng, &[1, 2, 3, 3, 3, 3, 5]);
         settings.moves_max = pick(rng, &[1, 4]);
-        settings.call_timeout = pick(rng, &[ms(40), ms(400), PATIENT, PATIENT]);
+        settings.call_timeout = pick(rng, &[ms(40), ms(400), LONG_CALL_TIMEOUT, LONG_CALL_TIMEOUT]);
         settings.calls_max = pick(rng, &[1, 3, 1_000, 1_000]);
         settings.snapshot_log_bytes_min = pick(rng, &[0, 1_000, 1 << 20]);
         settings.piece_bytes = pick(rng, &[8, 50, 1 << 20]);
+
         let founders = pick(rng, &[1, 2, 3, 3, 3, 4]);
         Self { founders, settings, has_broken_link: founders >= 3 && rng.below(4) == 0 }
     }
@@ -84,8 +89,8 @@ impl Shape {
 /// The simulator's own faults, and bursts of commands with more faults in them. Groups quiesce between the
 /// bursts.
 pub(crate) fn plan(seed: u64) -> Plan {
-    let (rng, Shape { founders, settings, has_broken_link }) =
-        (&mut Rng::new(seed).fork(101), Shape::of(seed));
+    let rng = &mut Rng::new(seed).fork(101);
+    let Parameters { founders, settings, has_broken_link } = Parameters::of(seed);
     let bounds = Bounds {
         nodes: founders..=founders + 2,
         commands_max: 0,
@@ -102,27 +107,45 @@ pub(crate) fn plan(seed: u64) -> Plan {
     for _ in 0..=rng.below(7) {
         add_burst(&mut plan, founders.into(), rng);
     }
-    plan.commands.retain(|it| !has_broken_link || it.k != REMOVE + 3);
-    let calm =
-        |node, k| PlannedCommand { at: Time::ZERO + SAFETY + ms(1), node: NodeId(node), k: INSIST + k };
-    if settings.call_timeout == PATIENT {
+
+    if has_broken_link {
+        plan.commands.retain(|command| command.k != REMOVE + 3);
+    }
+
+    let after_faults = |node, k| PlannedCommand {
+        at: Time::ZERO + SAFETY + ms(1),
+        node: NodeId(node),
+        k: RETRY_FOREVER + k,
+    };
+    if settings.call_timeout == LONG_CALL_TIMEOUT {
         // If a node is lost, no other is removed, so that all groups keep their majority.
         if founders >= 3 && settings.copies >= 3 && rng.below(4) == 0 {
-            let (lost, at) = (1 + rng.below(2), Time::ZERO + ms(rng.below(6_000)));
-            plan.commands.retain(|it| !(REMOVE..HAND_OVER).contains(&it.k) || it.k == REMOVE + lost);
+            let lost = 1 + rng.below(2);
+            let at = Time::ZERO + ms(rng.below(6_000));
+            plan.commands
+                .retain(|command| !(REMOVE..HAND_OVER).contains(&command.k) || command.k == REMOVE + lost);
             plan.faults.push((Trigger::At(at), Fault::Wipe { who: Who::Node(NodeId(lost)), down: ms(1) }));
-            plan.commands.push(calm(3, REMOVE + lost));
+            plan.commands.push(after_faults(3, REMOVE + lost));
         }
-        let stays = |node: &u64| plan.commands.iter().all(|it| it.k % INSIST != REMOVE + node);
-        plan.commands.extend((1..=founders.into()).find(stays).map(|node| calm(node, LOOK_AT_ALL)));
+
+        // The plan ends with a read of all keys, on an initial member that is never removed.
+        let stays =
+            |node: &u64| plan.commands.iter().all(|command| command.k % RETRY_FOREVER != REMOVE + node);
+        if let Some(node) = (1..=founders.into()).find(stays) {
+            plan.commands.push(after_faults(node, READ_ALL));
+        }
     }
     plan.commands.sort_by_key(|command| command.at);
     plan
 }
 
+/// Adds commands and faults at random times within one short interval.
 fn add_burst(plan: &mut Plan, founders: u64, rng: &mut Rng) {
-    let (begin, length, nodes) = (300 + rng.below(5_500), pick(rng, &[50, 400, 1_000]), plan.nodes.into());
-    let moment = |rng: &mut Rng| Time::ZERO + ms(begin + rng.below(length));
+    let begin = 300 + rng.below(5_500);
+    let length = pick(rng, &[50, 400, 1_000]);
+    let nodes = plan.nodes.into();
+    let random_time = |rng: &mut Rng| Time::ZERO + ms(begin + rng.below(length));
+
     for _ in 0..rng.below(32) {
         let k = match rng.below(100) {
             0..6 => SPLIT + rng.below(KEYS),
@@ -132,13 +155,15 @@ fn add_burst(plan: &mut Plan, founders: u64, rng: &mut Rng) {
             _ => CALL + plan.commands.len() as u64,
         };
         let callers = pick(rng, &[founders, nodes]);
-        plan.commands.push(PlannedCommand { at: moment(rng), node: NodeId(1 + rng.below(callers)), k });
+        plan.commands.push(PlannedCommand { at: random_time(rng), node: NodeId(1 + rng.below(callers)), k });
     }
+
     for _ in 0..rng.below(3) {
-        let (who, span) = (Who::Node(NodeId(1 + rng.below(nodes))), ms(pick(rng, &[5, 300, 1_000])));
+        let who = Who::Node(NodeId(1 + rng.below(nodes)));
+        let span = ms(pick(rng, &[5, 300, 1_000]));
         let crash = Fault::Crash { who, down: span, loss: pick(rng, &[Loss::All, Loss::Suffix]) };
         let fault = pick(rng, &[crash, crash, Fault::Isolate { who, span }, Fault::Pause { who, span }]);
-        plan.faults.push((Trigger::At(moment(rng)), fault));
+        plan.faults.push((Trigger::At(random_time(rng)), fault));
     }
 }
 

@@ -12,7 +12,7 @@ use quorate_sim::{Answers, App};
 
 use super::{
     lists::{Change, Lists},
-    plans::{INSIST, KEYS, Wish},
+    plans::{KEYS, RETRY_FOREVER, Request},
 };
 
 #[derive(Clone)]
@@ -20,7 +20,7 @@ pub(crate) struct Setup {
     pub(crate) config: Config,
     pub(crate) expects_checkpoints: bool,
     /// A node whose messages never arrive here. The simulator's own partitions end with the safety phase.
-    pub(crate) deaf_to: Option<NodeId>,
+    pub(crate) ignored_sender: Option<NodeId>,
     /// When the messages of the directory's group do not arrive here.
     pub(crate) misses_directory: Option<Range<Time>>,
 }
@@ -29,37 +29,37 @@ pub(crate) struct Setup {
 #[derive(Clone)]
 pub(crate) struct Process {
     pub(crate) node: Node,
-    deaf_to: Option<NodeId>,
+    ignored_sender: Option<NodeId>,
     misses_directory: Option<Range<Time>>,
     /// The status after the latest wake, and after the one before.
     pub(crate) status: Status,
     pub(crate) before: Status,
-    /// The shards whose replicas it has deleted.
+    /// The shards whose replicas the node has deleted.
     pub(crate) deleted: Vec<u32>,
-    /// When it last sent more than a heartbeat, and whether that is long ago.
-    talked_at: Time,
+    /// When the node last sent more than a heartbeat, and whether that is long ago.
+    last_traffic_at: Time,
     pub(crate) is_quiet: bool,
-    pending: BTreeMap<Tag, (Wish, Time)>,
+    pending: BTreeMap<Tag, (Request, Time)>,
     /// The requests that have failed in the latest step.
     pub(crate) failures: Vec<Failure>,
 }
 
 #[derive(Clone)]
 pub(crate) struct Failure {
-    pub(crate) wish: Wish,
+    pub(crate) request: Request,
     pub(crate) submitted_at: Time,
     pub(crate) error: Error,
 }
 
 impl Machine for Process {
     type Message = Message;
-    type Command = Wish;
+    type Command = Request;
     type Record = Record;
     type Event = Event;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         match input {
-            Input::Receive { from, .. } if self.deaf_to == Some(from) => {}
+            Input::Receive { from, .. } if self.ignored_sender == Some(from) => {}
             Input::Receive { message, .. }
                 if self.misses_directory.as_ref().is_some_and(|span| span.contains(&now))
                     && format!("{message:?}").contains("Group { group: 0,") => {}
@@ -68,12 +68,12 @@ impl Machine for Process {
             Input::Submit { tag, command } => {
                 self.pending.insert(tag, (command.clone(), now));
                 let command = match command {
-                    Wish::Read(key) => Command::read::<Lists>(&key, &()),
-                    Wish::Transact(changes) => Command::transact::<Lists>(changes),
-                    Wish::Split(at) => Command::split::<Lists>(&at),
-                    Wish::Add(node) => Command::add(node, ""),
-                    Wish::Remove(node) => Command::remove(node),
-                    Wish::HandOver => {
+                    Request::Read(key) => Command::read::<Lists>(&key, &()),
+                    Request::Transact(changes) => Command::transact::<Lists>(changes),
+                    Request::Split(at) => Command::split::<Lists>(&at),
+                    Request::Add(node) => Command::add(node, ""),
+                    Request::Remove(node) => Command::remove(node),
+                    Request::HandOver => {
                         self.node.hand_over();
                         Command::refresh()
                     }
@@ -87,20 +87,26 @@ impl Machine for Process {
                 self.deleted.extend(had.filter(|part| self.node.state::<Lists>(*part).is_none()));
             }
         }
+
         self.failures.clear();
         for effect in out.effects() {
             let Effect::Emit(Event::Done { tag, result }) = effect else { continue };
-            if let (Some((wish, submitted_at)), Err(error)) = (self.pending.remove(tag), result) {
-                self.failures.push(Failure { wish, submitted_at, error: error.clone() });
+            if let (Some((request, submitted_at)), Err(error)) = (self.pending.remove(tag), result) {
+                self.failures.push(Failure { request, submitted_at, error: error.clone() });
             }
         }
-        let talks = |message| {
+
+        let sends_traffic = |message| {
             !begins_with(message, b"Message(Heartbeat") && !begins_with(message, b"Message(Removed")
         };
-        if out.effects().iter().any(|it| matches!(it, Effect::Send { message, .. } if talks(message))) {
-            self.talked_at = now;
+        if out
+            .effects()
+            .iter()
+            .any(|effect| matches!(effect, Effect::Send { message, .. } if sends_traffic(message)))
+        {
+            self.last_traffic_at = now;
         }
-        self.is_quiet = now.since(self.talked_at) > Duration::from_millis(600);
+        self.is_quiet = now.since(self.last_traffic_at) > Duration::from_millis(600);
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -126,15 +132,16 @@ impl Durable for Process {
         if setup.expects_checkpoints {
             node.expect_checkpoints();
         }
+
         Ok(Self {
             status: node.status(),
             before: node.status(),
             deleted: Vec::new(),
-            talked_at: now,
+            last_traffic_at: now,
             is_quiet: false,
             pending: BTreeMap::new(),
             failures: Vec::new(),
-            deaf_to: setup.deaf_to,
+            ignored_sender: setup.ignored_sender,
             misses_directory: setup.misses_directory,
             node,
         })
@@ -156,31 +163,38 @@ pub(crate) type Ops = Vec<ListOp<u64, u16>>;
 
 /// The pending requests of one node, each with whether it is retried until it succeeds.
 #[derive(Default)]
-pub(crate) struct Clients(BTreeMap<Tag, (Wish, bool)>);
+pub(crate) struct Clients(BTreeMap<Tag, (Request, bool)>);
 
 impl App<Process> for Clients {
     type Op = Ops;
 
-    fn on_client(&mut self, number: u64, tag: Tag, wish: &Wish, answers: &mut Answers<'_, Wish, Ops>) {
-        answers.invoke(tag, ops(wish, &[]));
-        self.0.insert(tag, (wish.clone(), number >= INSIST));
+    fn on_client(
+        &mut self,
+        number: u64,
+        tag: Tag,
+        request: &Request,
+        answers: &mut Answers<'_, Request, Ops>,
+    ) {
+        answers.invoke(tag, ops(request, &[]));
+        self.0.insert(tag, (request.clone(), number >= RETRY_FOREVER));
     }
 
-    fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Wish, Ops>) {
+    fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Request, Ops>) {
         let Event::Done { tag, result } = event else { return };
-        let Some((wish, insists)) = self.0.remove(tag) else { return };
+        let Some((request, retries_forever)) = self.0.remove(tag) else { return };
         match result {
-            Ok(replies) => answers.ok(*tag, ops(&wish, replies)),
+            Ok(replies) => answers.ok(*tag, ops(&request, replies)),
             Err(Error::Unknown) => answers.info(*tag, Ops::new()),
             Err(_) => answers.fail(*tag, Ops::new()),
         }
+
         if result.is_ok() && answers.rng().below(2) == 0 {
             // A stale read is most likely right after another request.
-            let read = Wish::Read(answers.rng().below(KEYS));
+            let read = Request::Read(answers.rng().below(KEYS));
             self.on_client(0, answers.submit(read.clone()), &read, answers);
-        } else if result.is_err() && insists {
-            let again = answers.submit_after(Duration::from_millis(20), wish.clone());
-            self.on_client(INSIST, again, &wish, answers);
+        } else if result.is_err() && retries_forever {
+            let again = answers.submit_after(Duration::from_millis(20), request.clone());
+            self.on_client(RETRY_FOREVER, again, &request, answers);
         }
     }
 
@@ -190,23 +204,26 @@ impl App<Process> for Clients {
 }
 
 impl Clients {
-    pub(crate) fn waiting(&self) -> Option<&Wish> {
-        self.0.values().next().map(|(wish, _)| wish)
+    pub(crate) fn waiting(&self) -> Option<&Request> {
+        self.0.values().next().map(|(request, _)| request)
     }
 }
 
-fn ops(wish: &Wish, replies: &[Reply]) -> Ops {
-    let changes = match wish {
-        Wish::Read(key) => &[(*key, Change::Look)][..],
-        Wish::Transact(changes) => changes,
-        Wish::Split(_) | Wish::Add(_) | Wish::Remove(_) | Wish::HandOver => &[],
+fn ops(request: &Request, replies: &[Reply]) -> Ops {
+    let changes = match request {
+        Request::Read(key) => &[(*key, Change::Read)][..],
+        Request::Transact(changes) => changes,
+        Request::Split(_) | Request::Add(_) | Request::Remove(_) | Request::HandOver => &[],
     };
     let mut ops = Ops::new();
     for (index, &(key, change)) in changes.iter().enumerate() {
         if let Change::Append(value) | Change::AppendToEven(value) = change {
             ops.push(ListOp::Append(key, value));
         }
-        ops.push(ListOp::Read(key, replies.get(index).and_then(|it| it.decode().ok()).unwrap_or_default()));
+        ops.push(ListOp::Read(
+            key,
+            replies.get(index).and_then(|reply| reply.decode().ok()).unwrap_or_default(),
+        ));
     }
     ops
 }

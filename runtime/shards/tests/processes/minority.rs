@@ -30,6 +30,7 @@ pub(crate) fn a_broken_minority_stops_no_healthy_shard() {
     let healthy = [one, two, three];
     let total = FUNDS * i64::try_from(ACCOUNTS).unwrap();
     assert_eq!(ask(&healthy[0], "fund"), total);
+
     let mut received = 0;
     // Each of these fails if any call does.
     let mut serve = |request| {
@@ -89,10 +90,13 @@ fn during_crash_loop(
 pub(crate) fn node(arguments: &[&str]) {
     let (id, config) = config(arguments, 10);
     let node = Shards::<Bank>::start(config).unwrap();
-    let sum = |amount| block_on(node.transact((0..ACCOUNTS).map(|it| (it, amount)))).unwrap().iter().sum();
-    let led = |status: &Status| -> Vec<_> {
-        status.parts.iter().filter(|it| it.leader == Some(id)).cloned().collect()
+    let sum = |amount| {
+        block_on(node.transact((0..ACCOUNTS).map(|account| (account, amount)))).unwrap().iter().sum()
     };
+    let led = |status: &Status| -> Vec<_> {
+        status.parts.iter().filter(|shard| shard.leader == Some(id)).cloned().collect()
+    };
+
     for line in std::io::stdin().lines() {
         let answer: i64 = match &*line.unwrap() {
             "fund" => sum(FUNDS),
@@ -104,7 +108,7 @@ pub(crate) fn node(arguments: &[&str]) {
             "lead quiescent shards" => wait(&node, |status| led(status).iter().any(|part| part.is_resting)),
             "use all shards" => collect(&node, |_| true),
             "use healthy shards" => {
-                collect(&node, |part| ![FROZEN, CRASHING].iter().all(|it| part.nodes.contains(it)))
+                collect(&node, |part| ![FROZEN, CRASHING].iter().all(|node| part.nodes.contains(node)))
             }
             "start load" => start_load(node.clone()),
             other => unreachable!("{other}"),
@@ -123,7 +127,7 @@ fn wait(node: &Shards<Bank>, holds: impl Fn(&Status) -> bool) -> i64 {
 fn collect(node: &Shards<Bank>, is_chosen: impl Fn(&PartStatus) -> bool) -> i64 {
     let parts = block_on(node.status()).unwrap().parts;
     let account_in =
-        |part: &PartStatus| (0..ACCOUNTS / 2).find(|it| block_on(node.part_of(*it)) == Ok(part.id));
+        |part: &PartStatus| (0..ACCOUNTS / 2).find(|account| block_on(node.part_of(*account)) == Ok(part.id));
     let mut accounts: Vec<_> = parts.iter().filter(|part| is_chosen(part)).filter_map(account_in).collect();
     accounts.sort_unstable();
     assert!(accounts.len() >= 4, "{parts:?}");

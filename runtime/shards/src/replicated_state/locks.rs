@@ -1,3 +1,5 @@
+//! The locks that transactions hold on the keys of a shard.
+
 use std::{collections::BTreeMap, ops::Bound};
 
 use quorate_txn::commit::Txn;

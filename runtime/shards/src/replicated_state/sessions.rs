@@ -1,3 +1,5 @@
+//! Client sessions, which ensure that a retried call is applied only once.
+
 use std::collections::BTreeMap;
 
 use quorate_machine::NodeId;
@@ -7,6 +9,9 @@ use crate::{id::CallId, queue_map::QueueMap, request::Outcome};
 
 /// The approximate encoded size of an outcome without its reply.
 const OUTCOME_BYTES: usize = 8;
+/// More outcomes than this, or one larger reply, are worth a log entry that drops them.
+const SMALL_OUTCOMES_MAX: usize = 8;
+const SMALL_REPLY_BYTES_MAX: usize = 64;
 
 /// The outcomes of calls that may be retried (D. Ongaro's thesis, §6.3). The clients are the nodes, so a
 /// session expires only when its node is removed.
@@ -18,7 +23,7 @@ pub(crate) struct Sessions(BTreeMap<NodeId, Session>);
 struct Session {
     /// The oldest call that may still be pending.
     oldest: Option<CallId>,
-    /// By call, and position in the call.
+    /// The outcomes, by call and by the position of the change in the call.
     outcomes: QueueMap<(CallId, usize), Outcome>,
 }
 
@@ -40,8 +45,11 @@ impl Sessions {
 
     /// Whether the outcomes are large enough to drop them with a log entry of their own.
     pub(crate) fn are_large(&self) -> bool {
-        self.outcomes().nth(8).is_some()
-            || self.outcomes().flat_map(|(_, outcome)| outcome).any(|reply| reply.len() > 64)
+        self.outcomes().nth(SMALL_OUTCOMES_MAX).is_some()
+            || self
+                .outcomes()
+                .flat_map(|(_, outcome)| outcome)
+                .any(|reply| reply.len() > SMALL_REPLY_BYTES_MAX)
     }
 
     pub(super) fn remember(&mut self, call: CallId, index: usize, outcome: Outcome) {
@@ -51,13 +59,15 @@ impl Sessions {
         }
     }
 
-    /// If there are outcomes for this node: an id above all its calls, which ends its session.
+    /// An id above all calls of this node. Forgetting the calls before it ends the session. `None` if the
+    /// node has no outcomes here.
     pub(crate) fn end_of(&self, node: NodeId) -> Option<CallId> {
         let end = CallId { node, start: u64::MAX, number: u64::MAX };
-        self.0.get(&node)?.outcomes.first_key().filter(|(first, _)| *first < end).map(|_| end)
+        let (first_call, _) = self.0.get(&node)?.outcomes.first_key()?;
+        (first_call < end).then_some(end)
     }
 
-    /// Returns the approximate encoded size of the outcomes that it drops.
+    /// Drops the outcomes of the node's earlier calls, and returns their approximate encoded size.
     pub(super) fn forget_before(&mut self, call: CallId) -> usize {
         let Session { oldest, outcomes } = self.0.entry(call.node).or_default();
         if *oldest >= Some(call) {
@@ -114,13 +124,15 @@ mod tests {
     #[test]
     fn sessions_are_stored_as_two_maps() -> Result<(), Unreadable> {
         let call = |node, number| CallId { node: NodeId(node), start: 1, number };
-        let (mut sessions, mut outcomes) = (Sessions::default(), BTreeMap::new());
+        let mut sessions = Sessions::default();
+        let mut outcomes = BTreeMap::new();
         for (node, number, index) in [(2, 5, 1), (1, 3, 0), (2, 9, 0), (2, 5, 0), (2, 4, 0), (3, 1, 0)] {
             let reply = if index == 0 { Ok(Bytes::from(vec![7; 20 * node])) } else { Err(Error::Unknown) };
             sessions.remember(call(node as u64, number), index, reply.clone().map(Into::into));
             outcomes.insert((call(node as u64, number), index), reply);
         }
         assert_eq!(sessions.forget_before(call(2, 5)), OUTCOME_BYTES + 40);
+
         outcomes.remove(&(call(2, 4), 0));
         let stored = encode(&(BTreeMap::from([(NodeId(2), call(2, 5))]), outcomes));
         assert_eq!(encode(&sessions), stored);

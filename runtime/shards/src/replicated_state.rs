@@ -1,6 +1,6 @@
 //! The replicated state of a group. It is identical on all replicas, so it depends only on the log entries.
 //!
-//! Start with [`Content::evaluate`], which has the rules that make calls linearizable.
+//! Start with [`ReplicatedState::evaluate`], which has the rules that make calls linearizable.
 
 mod locks;
 mod sessions;
@@ -49,20 +49,14 @@ pub(crate) enum Entry {
 /// A result of an entry that the leader must act on.
 pub(crate) enum Applied {
     /// The change at this position of the call has an outcome.
-    Outcome {
-        call: CallId,
-        index: usize,
-        outcome: Outcome,
-    },
-    /// An [`Entry::Write`] or, with a transaction, an [`Entry::Lock`].
-    Judged {
-        txn: Option<Txn>,
-        share: Share,
-        verdict: Verdict,
-    },
-    /// An [`Entry::Commit`].
+    Outcome { call: CallId, index: usize, outcome: Outcome },
+    /// An [`Entry::Write`] or, with a transaction, an [`Entry::Lock`] was evaluated.
+    Evaluated { txn: Option<Txn>, share: Share, verdict: Verdict },
+    /// An [`Entry::Commit`] was applied.
     Recorded,
+    /// A transaction has released its locks.
     Unlocked(Txn),
+    /// An [`Entry::Load`] has added a chunk.
     Loaded,
 }
 
@@ -71,14 +65,16 @@ pub(crate) enum Applied {
 pub(crate) enum Verdict {
     Granted,
     /// The call already has an outcome, or its node no longer waits for one.
-    Over,
+    Finished,
     /// A key belongs to another shard, or is being moved there.
-    Elsewhere,
+    WrongShard,
+    /// A transaction has locked one of the keys.
     Locked,
 }
 
+/// Everything that the log of a group determines: the user's state, and the bookkeeping around it.
 #[derive(Clone)]
-pub(crate) struct Content {
+pub(crate) struct ReplicatedState {
     pub(crate) state: Box<dyn State>,
     pub(crate) sessions: Sessions,
     pub(crate) locks: Locks,
@@ -95,7 +91,7 @@ pub(crate) struct Target {
     pub(crate) replicas: Vec<Member>,
 }
 
-/// The stored form of [`Content`]. The fields from `starts` on are those of [`commit::Image`].
+/// The stored form of [`ReplicatedState`]. The fields from `starts` on are those of [`commit::Image`].
 #[derive(Serialize, Deserialize)]
 struct Snapshot<'a> {
     state: Vec<Bytes>,
@@ -116,7 +112,7 @@ struct StoredHeld {
     others: Vec<NodeId>,
 }
 
-impl Content {
+impl ReplicatedState {
     pub(crate) fn new(state: Box<dyn State>) -> Self {
         Self {
             state,
@@ -128,26 +124,26 @@ impl Content {
         }
     }
 
-    /// Returns how many bytes the entry has dropped, if that is its purpose.
-    pub(crate) fn apply(&mut self, entry: Entry, done: &mut Vec<Applied>) -> Result<usize, Unreadable> {
+    /// Applies an entry. Returns how many bytes an [`Entry::Release`] or [`Entry::Forget`] has freed.
+    pub(crate) fn apply(&mut self, entry: Entry, results: &mut Vec<Applied>) -> Result<usize, Unreadable> {
         let mut dropped = 0;
         match entry {
             Entry::Write(share) => {
-                let verdict = match self.evaluate(&share, done) {
-                    Verdict::Granted => self.write(&share, done)?,
-                    refusal @ (Verdict::Over | Verdict::Elsewhere | Verdict::Locked) => refusal,
+                let verdict = match self.evaluate(&share, results) {
+                    Verdict::Granted => self.write(&share, results)?,
+                    verdict @ (Verdict::Finished | Verdict::WrongShard | Verdict::Locked) => verdict,
                 };
-                done.push(Applied::Judged { txn: None, share, verdict });
+                results.push(Applied::Evaluated { txn: None, share, verdict });
             }
-            Entry::Lock(txn, share) => self.lock(txn, share, done)?,
-            Entry::Commit(record) => self.record(record, done)?,
+            Entry::Lock(txn, share) => self.lock(txn, share, results)?,
+            Entry::Commit(record) => self.apply_commit_record(record, results)?,
             Entry::Edit(edit) => drop(self.state.apply(&[], &edit)?),
             Entry::Move(generation, replicas) if generation > self.target.generation => {
                 self.target = Target { generation, replicas };
             }
             Entry::Move(..) => {}
             Entry::Cut(new, at) => self.range.begin_cut(new, at),
-            Entry::Load(piece) => self.load(&piece, done)?,
+            Entry::Load(piece) => self.load(&piece, results)?,
             Entry::Release(new) => dropped = self.range.release(new),
             Entry::Forget(oldest) => {
                 dropped = oldest.into_iter().map(|call| self.sessions.forget_before(call)).sum();
@@ -164,17 +160,20 @@ impl Content {
         self.cut_when_unlocked()
     }
 
-    fn evaluate(&mut self, share: &Share, done: &mut Vec<Applied>) -> Verdict {
+    /// Decides whether the changes may go on to the state machine's own check.
+    fn evaluate(&mut self, share: &Share, results: &mut Vec<Applied>) -> Verdict {
         let call = share.call;
         self.sessions.forget_before(CallId { number: share.oldest, ..call });
         // 1. A call is applied once, however often it is sent.
-        if self.sessions.is_forgotten(call) || self.repeat_outcomes(share, done) {
-            return Verdict::Over;
+        if self.sessions.is_forgotten(call) || self.report_stored_outcomes(share, results) {
+            return Verdict::Finished;
         }
+
         // 2. Only one shard changes a key.
         if !share.keys().all(|key| self.range.has(key)) {
-            return Verdict::Elsewhere;
+            return Verdict::WrongShard;
         }
+
         // 3. Nothing changes a key between a transaction's check and its end.
         if self.locks.holders(share).next().is_some() {
             return Verdict::Locked;
@@ -183,84 +182,89 @@ impl Content {
     }
 
     /// Asks the state machine whether it accepts all changes.
-    fn check(&mut self, share: &Share, done: &mut Vec<Applied>) -> Result<Verdict, Unreadable> {
+    fn check(&mut self, share: &Share, results: &mut Vec<Applied>) -> Result<Verdict, Unreadable> {
         for Change { index, key, encoded } in &share.changes {
             if let Err(reason) = self.state.check(key, encoded)? {
-                return Ok(self.reject(share.call, *index, reason, done));
+                return Ok(self.reject(share.call, *index, reason, results));
             }
         }
         Ok(Verdict::Granted)
     }
 
     /// A rejection is final: a retry must not apply a call that was reported as rejected.
-    fn reject(&mut self, call: CallId, index: usize, reason: String, done: &mut Vec<Applied>) -> Verdict {
-        self.conclude(call, index, Err(Error::Rejected { index, reason }), done);
-        Verdict::Over
+    fn reject(&mut self, call: CallId, index: usize, reason: String, results: &mut Vec<Applied>) -> Verdict {
+        self.record_outcome(call, index, Err(Error::Rejected { index, reason }), results);
+        Verdict::Finished
     }
 
     /// Applies all changes if the state machine accepts them all.
-    fn write(&mut self, share: &Share, done: &mut Vec<Applied>) -> Result<Verdict, Unreadable> {
+    fn write(&mut self, share: &Share, results: &mut Vec<Applied>) -> Result<Verdict, Unreadable> {
         if let [Change { index, key, encoded }] = &share.changes[..] {
             match self.state.check_and_apply(key, encoded)? {
-                Ok(outcome) => self.conclude(share.call, *index, outcome, done),
-                Err(reason) => return Ok(self.reject(share.call, *index, reason, done)),
+                Ok(outcome) => self.record_outcome(share.call, *index, outcome, results),
+                Err(reason) => return Ok(self.reject(share.call, *index, reason, results)),
             }
             return Ok(Verdict::Granted);
         }
-        let verdict = self.check(share, done)?;
+
+        let verdict = self.check(share, results)?;
         if verdict == Verdict::Granted {
-            self.change(share, done)?;
+            self.apply_changes(share, results)?;
         }
         Ok(verdict)
     }
 
     /// Reports the stored outcomes of this call again. Returns whether there are any.
-    fn repeat_outcomes(&self, share: &Share, done: &mut Vec<Applied>) -> bool {
-        let before = done.len();
+    fn report_stored_outcomes(&self, share: &Share, results: &mut Vec<Applied>) -> bool {
+        let before = results.len();
         for Change { index, .. } in &share.changes {
             if let Some(outcome) = self.sessions.outcome(share.call, *index) {
-                done.push(Applied::Outcome { call: share.call, index: *index, outcome: outcome.clone() });
+                results.push(Applied::Outcome { call: share.call, index: *index, outcome: outcome.clone() });
             }
         }
-        done.len() > before
+        results.len() > before
     }
 
-    fn change(&mut self, share: &Share, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
+    fn apply_changes(&mut self, share: &Share, results: &mut Vec<Applied>) -> Result<(), Unreadable> {
         for Change { index, key, encoded } in &share.changes {
             let outcome = self.state.apply(key, encoded)?;
-            self.conclude(share.call, *index, outcome, done);
+            self.record_outcome(share.call, *index, outcome, results);
         }
         Ok(())
     }
 
-    fn conclude(&mut self, call: CallId, index: usize, outcome: Outcome, done: &mut Vec<Applied>) {
+    fn record_outcome(&mut self, call: CallId, index: usize, outcome: Outcome, results: &mut Vec<Applied>) {
         self.sessions.remember(call, index, outcome.clone());
-        done.push(Applied::Outcome { call, index, outcome });
+        results.push(Applied::Outcome { call, index, outcome });
     }
 
-    fn lock(&mut self, txn: Txn, share: Share, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
-        let verdict = match self.evaluate(&share, done) {
-            Verdict::Granted => self.check(&share, done)?,
-            refusal @ (Verdict::Over | Verdict::Elsewhere | Verdict::Locked) => refusal,
+    fn lock(&mut self, txn: Txn, share: Share, results: &mut Vec<Applied>) -> Result<(), Unreadable> {
+        let verdict = match self.evaluate(&share, results) {
+            Verdict::Granted => self.check(&share, results)?,
+            verdict @ (Verdict::Finished | Verdict::WrongShard | Verdict::Locked) => verdict,
         };
         if verdict == Verdict::Granted {
             self.locks.lock(txn, share.clone());
         }
-        done.push(Applied::Judged { txn: Some(txn), share, verdict });
+        results.push(Applied::Evaluated { txn: Some(txn), share, verdict });
         Ok(())
     }
 
     /// The entry that ends a transaction also applies its changes, so no crash can separate the two.
-    fn record(&mut self, record: commit::Record, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
+    fn apply_commit_record(
+        &mut self,
+        record: commit::Record,
+        results: &mut Vec<Applied>,
+    ) -> Result<(), Unreadable> {
         if let commit::Record::Finished { txn, outcome } = record {
             if let Some(share) = self.locks.unlock(txn) {
                 if outcome == Decision::Commit {
-                    self.change(&share, done)?;
+                    self.apply_changes(&share, results)?;
                 }
-                done.push(Applied::Unlocked(txn));
+                results.push(Applied::Unlocked(txn));
             }
         }
-        done.push(Applied::Recorded);
+        results.push(Applied::Recorded);
         Ok(Commit::absorb(&mut self.commits, record)?)
     }
 

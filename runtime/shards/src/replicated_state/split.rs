@@ -8,7 +8,7 @@ use bytes::Bytes;
 use quorate_replica::Unreadable;
 use serde::{Deserialize, Serialize};
 
-use super::{Applied, Content, Sessions};
+use super::{Applied, ReplicatedState, Sessions};
 use crate::{
     directory::HASHING,
     id::GroupId,
@@ -21,7 +21,7 @@ pub(crate) struct Range {
     /// The first key that is not in this shard.
     end: Option<Bytes>,
     /// A split whose keys are still in the state, because some are locked.
-    cutting: Option<Cutting>,
+    cutting: Option<SplitTarget>,
     /// The data that is set aside for each new shard.
     outgoing: BTreeMap<GroupId, Outgoing>,
     /// In a new shard: the data that it has loaded so far.
@@ -30,7 +30,7 @@ pub(crate) struct Range {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-struct Cutting {
+struct SplitTarget {
     new: GroupId,
     /// The end of the new shard's range.
     end: Option<Bytes>,
@@ -82,9 +82,10 @@ impl Range {
         self.end.as_ref()
     }
 
-    /// For a shard that starts from a backup.
+    /// Sets the range of a shard that starts from a backup.
     pub(crate) fn restore_up_to(&mut self, end: Option<Bytes>) {
-        (self.end, self.is_loaded) = (end, true);
+        self.end = end;
+        self.is_loaded = true;
     }
 
     pub(crate) fn has(&self, key: &[u8]) -> bool {
@@ -102,6 +103,7 @@ impl Range {
         (!self.is_loaded).then(|| Fetch { new, at: at.clone(), hash: *hash, offset: bytes.len() })
     }
 
+    /// The requested chunk, or the first chunk if the earlier ones came from another encoding.
     pub(crate) fn piece(&self, fetch: &Fetch, bytes_max: usize) -> Option<Piece> {
         let Outgoing { hash, bytes: all } = self.outgoing.get(&fetch.new)?;
         let offset = if fetch.hash == *hash { fetch.offset.min(all.len()) } else { 0 };
@@ -109,29 +111,36 @@ impl Range {
         Some(Piece { hash: *hash, offset, bytes: all.slice(offset..end), is_last: end == all.len() })
     }
 
+    /// Whether this is the chunk that a new shard needs next.
     pub(crate) fn lacks(&self, piece: &Piece) -> bool {
         let Incoming { hash, bytes } = &self.incoming;
-        !self.is_loaded && piece.offset == if piece.hash == *hash { bytes.len() } else { 0 }
+        let expected_offset = if piece.hash == *hash { bytes.len() } else { 0 };
+        !self.is_loaded && piece.offset == expected_offset
     }
 
     pub(super) fn begin_cut(&mut self, new: GroupId, at: Bytes) {
         if self.has(&at) {
-            self.cutting = Some(Cutting { new, end: self.end.replace(at) });
+            let end = self.end.replace(at);
+            self.cutting = Some(SplitTarget { new, end });
         }
     }
 
-    /// Returns the size of the data that it drops.
+    /// Drops the data that was set aside for a new shard, and returns its size.
     pub(super) fn release(&mut self, new: GroupId) -> usize {
         self.outgoing.remove(&new).map_or(0, |outgoing| outgoing.bytes.len())
     }
 }
 
-impl Content {
+impl ReplicatedState {
     /// Sets the keys of a split aside once none is locked, because a transaction must end in the shard that
     /// voted for it. The sessions are copied too, since retries will go to the new shard.
     pub(super) fn cut_when_unlocked(&mut self) -> Result<(), Unreadable> {
         let Some(at) = &self.range.end else { return Ok(()) };
-        if let Some(Cutting { new, end }) = self.range.cutting.take_if(|_| !self.locks.has_any_from(at)) {
+        if self.range.cutting.is_none() || self.locks.has_any_from(at) {
+            return Ok(());
+        }
+
+        if let Some(SplitTarget { new, end }) = self.range.cutting.take() {
             let state = self.state.split_off(at)?.snapshot()?;
             let bytes = encode(&Handover { state, sessions: self.sessions.clone(), end });
             self.range.outgoing.insert(new, Outgoing { hash: HASHING.key(&bytes).get(), bytes });
@@ -139,10 +148,11 @@ impl Content {
         Ok(())
     }
 
-    pub(super) fn load(&mut self, piece: &Piece, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
+    pub(super) fn load(&mut self, piece: &Piece, results: &mut Vec<Applied>) -> Result<(), Unreadable> {
         if !self.range.lacks(piece) {
             return Ok(());
         }
+
         let Incoming { hash, bytes } = &mut self.range.incoming;
         *hash = piece.hash;
         bytes.truncate(piece.offset);
@@ -154,7 +164,7 @@ impl Content {
             self.state.restore(&state)?;
             self.range.is_loaded = true;
         }
-        done.push(Applied::Loaded);
+        results.push(Applied::Loaded);
         Ok(())
     }
 }
@@ -167,16 +177,16 @@ mod tests {
     use super::*;
     use crate::{
         Part, SnapshotReader, SnapshotWriter, StateMachine,
-        content::Entry,
         id::CallId,
+        replicated_state::Entry,
         request::{Change, Share},
         state::empty,
     };
 
     #[derive(Clone, Default)]
-    struct Nothing;
+    struct Stateless;
 
-    impl StateMachine for Nothing {
+    impl StateMachine for Stateless {
         type Command = (Vec<u8>, ());
         type Reply = ();
 
@@ -189,7 +199,7 @@ mod tests {
         }
     }
 
-    impl Part for Nothing {
+    impl Part for Stateless {
         type Key = Vec<u8>;
         type Change = ();
         type Query = ();
@@ -208,14 +218,14 @@ mod tests {
         let txn = Txn { node: NodeId(1), number: 1 };
         let call = CallId { node: NodeId(1), start: 1, number: 0 };
         let changes = vec![Change { index: 0, key: b"b".to_vec().into(), encoded: Bytes::new().into() }];
-        let mut content = Content::new(empty::<Nothing>());
+        let mut replicated = ReplicatedState::new(empty::<Stateless>());
         for (entry, outgoing) in [
             (Entry::Lock(txn, Share { call, oldest: 0, attempt: 0, changes }), 0),
             (Entry::Cut(2, "a".into()), 0),
             (Entry::Commit(Record::Finished { txn, outcome: Outcome::Commit }), 1),
         ] {
-            content.apply(entry, &mut Vec::new())?;
-            assert_eq!(content.range.outgoing().count(), outgoing);
+            replicated.apply(entry, &mut Vec::new())?;
+            assert_eq!(replicated.range.outgoing().count(), outgoing);
         }
         Ok(())
     }
