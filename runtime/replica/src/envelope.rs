@@ -1,6 +1,8 @@
 //! The content of a log entry: a command, and where its caller waits for the reply. It has the encoding of
 //! `(origin, number, command)` in postcard.
 
+use alloc::boxed::Box;
+
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -14,8 +16,9 @@ const VARINT_BYTES_MAX: usize = 10;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin {
     pub(crate) id: u64,
+    /// The varint of the id with its highest bit set, so that its length is constant. Earlier releases write
+    /// shorter origins too.
     bytes: [u8; VARINT_BYTES_MAX],
-    len: u8,
 }
 
 /// A decoded entry.
@@ -28,21 +31,23 @@ pub(crate) struct CommandEnvelope<C> {
 impl Origin {
     pub(crate) fn new(id: u64) -> Self {
         let mut bytes = [0; VARINT_BYTES_MAX];
-        let len = postcard::to_slice(&id, &mut bytes).map_or(0, |used| used.len());
-        Self { id, bytes, len: u8::try_from(len).unwrap_or_default() }
-    }
-
-    #[inline]
-    fn encoded(&self) -> &[u8] {
-        &self.bytes[..self.len.into()]
+        let encoded = postcard::to_slice(&(id | 1 << 63), &mut bytes);
+        debug_assert!(encoded.is_ok(), "every u64 fits");
+        Self { id, bytes }
     }
 
     /// The entry for a command of this origin. It has no spare capacity, which would stay in the log.
+    #[inline]
     pub(crate) fn encode_envelope(&self, number: u64, command: &impl Serialize) -> postcard::Result<Bytes> {
         let mut entry = SpillBuffer::default();
-        entry.put(self.encoded());
+        entry.put(&self.bytes);
         entry.encode(&(number, command))?;
-        Ok(entry.take().into())
+
+        let bytes = match entry.on_stack() {
+            Some(bytes) => Box::from(bytes),
+            None => entry.take().into_boxed_slice(),
+        };
+        Ok(bytes.into())
     }
 }
 
@@ -52,29 +57,62 @@ pub(crate) fn decode_envelope<C: DeserializeOwned>(
     payload: &[u8],
     reader: Option<&Origin>,
 ) -> Option<CommandEnvelope<C>> {
-    let (number, rest) = match reader.and_then(|origin| payload.strip_prefix(origin.encoded())) {
-        Some(rest) => {
-            let (number, rest) = postcard::take_from_bytes(rest).ok()?;
-            (Some(number), rest)
-        }
-        None => (None, skip_varint(skip_varint(payload)?)?),
-    };
-
-    let (command, rest) = postcard::take_from_bytes(rest).ok()?;
-    rest.is_empty().then_some(CommandEnvelope { number, command })
+    let CommandEnvelope { number, command } = split_envelope(payload, reader)?;
+    Some(CommandEnvelope { number, command: decode_command(command)? })
 }
 
-/// What follows a varint. Only its last byte is below 128, and a tenth byte holds one bit.
-#[inline]
-fn skip_varint(bytes: &[u8]) -> Option<&[u8]> {
-    const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
-    // Nearly every origin is longer than eight bytes.
-    let is_long = bytes.first_chunk().is_some_and(|word| u64::from_le_bytes(*word) & HIGH_BITS == HIGH_BITS);
-    let start = if is_long { 8 } else { 0 };
-    let end = bytes.len().min(VARINT_BYTES_MAX);
-    let last = (start..end).find(|nth| bytes[*nth] < 0x80)?;
+/// Reads the header of an entry, and leaves its command encoded.
+#[inline(always)]
+#[expect(clippy::inline_always, reason = "every entry passes here, and the compiler would call it")]
+pub(crate) fn split_envelope<'a>(
+    payload: &'a [u8],
+    reader: Option<&Origin>,
+) -> Option<CommandEnvelope<&'a [u8]>> {
+    if reader.is_some_and(|origin| payload.first_chunk() == Some(&origin.bytes)) {
+        let (number, command) = take_varint(&payload[VARINT_BYTES_MAX..])?;
+        return Some(CommandEnvelope { number: Some(number), command });
+    }
 
-    // The tenth byte holds only the 64th bit.
-    let fits = last + 1 < VARINT_BYTES_MAX || bytes[last] <= 1;
-    if fits { Some(&bytes[last + 1..]) } else { None }
+    let (_, command) = take_varint(skip_origin(payload)?)?;
+    Some(CommandEnvelope { number: None, command })
+}
+
+/// `None` unless the bytes are exactly one command of this type.
+#[inline]
+pub(crate) fn decode_command<C: DeserializeOwned>(bytes: &[u8]) -> Option<C> {
+    let (command, rest) = postcard::take_from_bytes(bytes).ok()?;
+    rest.is_empty().then_some(command)
+}
+
+/// What follows the origin. Nearly every origin has nine or ten bytes, so eight are checked together.
+#[inline(always)]
+#[expect(clippy::inline_always, reason = "every entry passes here, and the compiler would call it")]
+fn skip_origin(payload: &[u8]) -> Option<&[u8]> {
+    const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
+
+    if let Some((word, rest)) = payload.split_first_chunk() {
+        if u64::from_le_bytes(*word) & HIGH_BITS == HIGH_BITS {
+            // The tenth byte holds only the 64th bit.
+            let ([..0x80, after @ ..] | [_, 0 | 1, after @ ..]) = rest else { return None };
+            return Some(after);
+        }
+    }
+    take_varint(payload).map(|(_, rest)| rest)
+}
+
+/// A `u64` in postcard's encoding, and what follows it. The compiler unrolls this loop, unlike postcard's.
+#[inline(always)]
+#[expect(clippy::inline_always, reason = "most callers discard the value, which then costs nothing")]
+fn take_varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
+    let mut value = 0;
+    for nth in 0..VARINT_BYTES_MAX {
+        let byte = *bytes.get(nth)?;
+        value |= u64::from(byte & 0x7f) << (7 * nth);
+
+        let last_max = if nth + 1 < VARINT_BYTES_MAX { 0x7f } else { 1 };
+        if byte <= last_max {
+            return Some((value, &bytes[nth + 1..]));
+        }
+    }
+    None
 }

@@ -94,6 +94,11 @@ impl Flavor for &mut SpillBuffer {
 
     #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        // Most numbers and lengths take one byte, which needs no call of `memcpy`.
+        if let [byte] = bytes {
+            return self.try_push(*byte);
+        }
+
         self.put(bytes);
         Ok(())
     }

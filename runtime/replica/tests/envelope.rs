@@ -14,14 +14,29 @@ use serde::{Serialize, Serializer};
 
 use self::source::{Origin, decode_envelope};
 
+const HIGHEST_BIT: u64 = 1 << 63;
+
+#[test]
+fn an_entry_of_an_earlier_release_is_read_whatever_the_length_of_its_origin() {
+    for shift in 0..64 {
+        let entry = postcard::to_allocvec(&(u64::MAX >> shift, 300_u64, "command")).unwrap();
+        let envelope = decode_envelope::<String>(&entry, Some(&Origin::new(7))).unwrap();
+        assert_eq!(envelope.number, None);
+        assert_eq!(envelope.command, "command");
+    }
+}
+
 #[test]
 fn an_entry_is_a_tuple_in_postcard() {
     let mut rng = Rng::new(1);
     for length in 0..300 {
         let [id, number] = [(); 2].map(|()| rng.draw() >> (rng.draw() % 64));
-        let (origin, command) = (Origin::new(id), "c".repeat(length));
+        let origin = Origin::new(id);
+        let command = "c".repeat(length);
+
         let entry = origin.encode_envelope(number, &command).unwrap();
-        assert_eq!(entry, postcard::to_allocvec(&(id, number, &command)).unwrap());
+        assert_eq!(entry, postcard::to_allocvec(&(id | HIGHEST_BIT, number, &command)).unwrap());
+
         for (reader, own) in [(Some(origin), Some(number)), (Some(Origin::new(id ^ 1)), None), (None, None)] {
             let envelope = decode_envelope::<String>(&entry, reader.as_ref()).unwrap();
             assert_eq!((envelope.number, &envelope.command), (own, &command));
@@ -38,7 +53,7 @@ fn a_long_entry_of_many_pieces_is_a_tuple_in_postcard() {
             (0..3).map(|_| ("c".repeat(length()), vec![7; length()])).collect();
 
         let entry = Origin::new(5).encode_envelope(1, &command).unwrap();
-        assert_eq!(entry, postcard::to_allocvec(&(5_u64, 1_u64, &command)).unwrap());
+        assert_eq!(entry, postcard::to_allocvec(&(5 | HIGHEST_BIT, 1_u64, &command)).unwrap());
     }
 }
 
@@ -78,15 +93,23 @@ fn a_command_may_change_its_length_while_it_is_encoded() {
 }
 
 #[test]
-fn what_postcard_rejects_is_rejected() {
-    for (continued, last, after) in (0..12).flat_map(|n| (0..12).map(move |it| (n, it % 4, it / 4))) {
-        let varint = [vec![0xff; continued], vec![last]].concat();
-        for header in [[&varint[..], &[1]].concat(), [&[1], &varint[..]].concat()] {
-            let entry = [header, vec![7; after.into()]].concat();
-            let is_valid = matches!(postcard::take_from_bytes::<(u64, u64, u8)>(&entry), Ok((_, [])));
-            for reader in [None, Some(Origin::new(1))] {
-                assert_eq!(decode_envelope::<u8>(&entry, reader.as_ref()).is_some(), is_valid, "{entry:?}");
-            }
+fn a_header_is_valid_exactly_if_postcard_accepts_it() {
+    for continuation_bytes in 0..12 {
+        for last_byte in 0..4 {
+            let varint = [vec![0xff; continuation_bytes], vec![last_byte]].concat();
+            assert_valid_as_in_postcard(&[&varint[..], &[1]].concat());
+            assert_valid_as_in_postcard(&[&[1], &varint[..]].concat());
+        }
+    }
+}
+
+fn assert_valid_as_in_postcard(header: &[u8]) {
+    for trailing_bytes in 0..3 {
+        let entry = [header.to_vec(), vec![7; trailing_bytes]].concat();
+        let is_valid = matches!(postcard::take_from_bytes::<(u64, u64, u8)>(&entry), Ok((_, [])));
+
+        for reader in [None, Some(Origin::new(u64::MAX))] {
+            assert_eq!(decode_envelope::<u8>(&entry, reader.as_ref()).is_some(), is_valid, "{entry:?}");
         }
     }
 }
