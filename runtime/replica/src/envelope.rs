@@ -86,7 +86,6 @@ pub(crate) fn decode_command<C: DeserializeOwned>(bytes: &[u8]) -> Option<C> {
 
 /// What follows the origin. Nearly every origin has nine or ten bytes, so eight are checked together.
 #[inline(always)]
-#[expect(clippy::inline_always, reason = "every entry passes here, and the compiler would call it")]
 fn skip_origin(payload: &[u8]) -> Option<&[u8]> {
     const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
 
