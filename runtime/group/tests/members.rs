@@ -71,10 +71,12 @@ async fn what_one_publishes_and_tells_reaches_the_other() {
     };
     two.set("port", "80").await.unwrap();
     assert_eq!(events.recv().await, Some(set(Some("80"))));
+
     two.unset("port").await.unwrap();
     assert_eq!(events.recv().await, Some(set(None)));
     two.tell("hello").await.unwrap();
     assert_eq!(events.recv().await, Some(Event::Told { id: NodeId(2), message: "hello".into() }));
+
     two.leave().await.unwrap();
     assert_eq!(events.recv().await, Some(Event::Gone { id: NodeId(2), why: Why::Left }));
     assert!(matches!(two.tell("too late").await, Err(Error::Refused(Refusal::Gone))));
@@ -138,6 +140,7 @@ async fn a_member_that_has_missed_a_round_of_a_rotation_is_told_why_it_cannot_jo
         (config(1, "secret").accept_key(new), config(2, "secret").encrypt(new)),
         (config(1, "new").accept_secret("old"), config(2, "old")),
     ];
+
     for (row, (group, joining)) in cases.into_iter().enumerate() {
         let (group, _) = Member::start(group).await.unwrap();
         let (joining, _) = Member::start(joining).await.unwrap();
@@ -186,6 +189,7 @@ async fn who_joins_learns_how_many_there_are_or_why_nobody_answers() {
     let (stranger, _) = start(3, "another").await;
     let at = [one.address().to_string()];
     assert_eq!(two.join_within(Duration::from_secs(60), &at).await.unwrap(), 1);
+
     let error = stranger.join_within(Duration::from_secs(60), &at).await;
     assert!(matches!(error, Err(Error::OtherSecret)), "{error:?}");
     let unresponsive = UdpSocket::bind(LOOPBACK).unwrap();
@@ -193,6 +197,7 @@ async fn who_joins_learns_how_many_there_are_or_why_nobody_answers() {
     let (lonely, _) = start(4, "secret").await;
     let error = lonely.join_within(Duration::from_millis(10), [nobody]).await;
     assert!(matches!(error, Err(Error::NobodyAnswered)), "{error:?}");
+
     // This holds even if there is no third member to reveal the conflict.
     for (id, at) in [(1, one.address()), (4, lonely.address())] {
         let (double, _) = start(id, "secret").await;
@@ -206,6 +211,7 @@ async fn an_address_of_another_group_does_not_fail_the_join() {
     let (stranger, _) = start(1, "another").await;
     let (friend, _) = start(2, "secret").await;
     let (new, _) = start(3, "secret").await;
+
     // The member of the right group gets the request only after the other group has responded.
     let proxy = tokio::net::UdpSocket::bind(LOOPBACK).await.unwrap();
     let addresses = [stranger.address(), proxy.local_addr().unwrap()].map(|address| address.to_string());
@@ -226,6 +232,7 @@ async fn another_secret_is_reported_at_the_timeout_if_other_addresses_do_not_res
     let unresponsive = UdpSocket::bind(LOOPBACK).unwrap();
     let addresses =
         [stranger.address(), unresponsive.local_addr().unwrap()].map(|address| address.to_string());
+
     // On a busy host, the response can miss an attempt.
     let mut joined = Err(Error::NobodyAnswered);
     for _ in 0..100 {
@@ -243,11 +250,13 @@ async fn each_phase_of_a_secret_rotation_works_with_the_next() {
         let (secret, accepted) = phases[phase];
         Member::start(accepted.into_iter().fold(config(id, secret), Config::accept_secret))
     };
+
     for phase in 0..3 {
         let (one, _) = start(1, phase).await.unwrap();
         let (two, _) = start(2, phase + 1).await.unwrap();
         assert_eq!(two.join_within(Duration::from_secs(60), [one.address().to_string()]).await.unwrap(), 1);
     }
+
     let (done, _) = start(1, 3).await.unwrap();
     let (late, _) = start(2, 1).await.unwrap();
     let joined = late.join_within(Duration::from_secs(60), [done.address().to_string()]).await;
@@ -276,16 +285,19 @@ async fn events_that_nobody_reads_do_not_fill_the_memory() {
     for nth in 0..16_000 {
         other.tell(nth.to_string()).await.unwrap();
     }
+
     // Dead members are detected sooner if there is a third member for indirect probes.
     let (witness, _) = start(3, "secret").await;
     witness.join([other.address().to_string()]).await.unwrap();
     assert!(matches!(events.recv().await, Some(Event::Up { id: NodeId(3), .. })));
+
     // The loop ends, because a member that does not read its socket is declared dead.
     for nth in 16_000..17_000 {
         other.tell(nth.to_string()).await.unwrap();
     }
     assert!(matches!(events.recv().await, Some(Event::Gone { id: NodeId(1), why: Why::Silent { .. } })));
     assert!(unread.len() < 17_000);
+
     let read_all = async { while unread.recv().await.is_some() {} };
     tokio::select! {
         event = events.recv() => assert!(matches!(event, Some(Event::Up { id: NodeId(1), .. }))),
@@ -351,6 +363,7 @@ async fn mistakes_are_explained() {
     let no_port = Config::new(1, "127.0.0.1", "secret");
     assert!(error(Member::start(no_port).await).starts_with("\"127.0.0.1\" is not an address"));
     assert!(!format!("{:?}", config(1, "hidden")).contains("hidden"));
+
     let mut unspecified = config(1, "secret");
     unspecified.gossip.address = "0.0.0.0:9301".into();
     assert!(error(Member::start(unspecified).await).starts_with("others cannot send to 0.0.0.0:9301"));
@@ -359,6 +372,7 @@ async fn mistakes_are_explained() {
     assert!(
         error(Member::start(taken).await).starts_with(&format!("cannot listen on {}: ", member.address()))
     );
+
     let mut large = config(2, "secret");
     large.gossip.message_bytes_max = 1_384;
     assert!(error(Member::start(large).await).contains("holds at most 1383"));

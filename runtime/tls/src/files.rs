@@ -11,7 +11,7 @@ use tokio_rustls::rustls::{
 };
 use x509_parser::parse_x509_certificate;
 
-use crate::{TlsError, life::Life, pem};
+use crate::{TlsError, pem, validity::Validity};
 
 /// The paths of certificates and their key. All files are in PEM format.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,8 +63,8 @@ impl Content {
     /// The authorities whose certificates have not expired at this time.
     pub(crate) fn authorities(&self, at: UnixTime) -> Result<Arc<RootCertStore>, TlsError> {
         let mut roots = RootCertStore::empty();
-        for (certificate, life) in self.certificates()?.into_iter().zip(self.lives()?) {
-            if life.end >= at.as_secs() {
+        for (certificate, validity) in self.certificates()?.into_iter().zip(self.validities()?) {
+            if validity.end >= at.as_secs() {
                 roots.add(certificate).map_err(|source| self.invalid(source))?;
             }
         }
@@ -77,14 +77,14 @@ impl Content {
     /// Fails if the first certificate, which is the own one, has expired or is not valid yet at this time.
     pub(crate) fn check_life(&self, at: UnixTime) -> Result<(), TlsError> {
         // Other problems with the file are reported when it is used.
-        let lives = self.lives().unwrap_or_default();
-        let Some(life) = lives.first() else { return Ok(()) };
+        let validities = self.validities().unwrap_or_default();
+        let Some(validity) = validities.first() else { return Ok(()) };
 
         let time = |seconds| UnixTime::since_unix_epoch(Duration::from_secs(seconds));
-        let reason = if at.as_secs() > life.end {
-            CertificateError::ExpiredContext { time: at, not_after: time(life.end) }
-        } else if at.as_secs() < life.begin {
-            CertificateError::NotValidYetContext { time: at, not_before: time(life.begin) }
+        let reason = if at.as_secs() > validity.end {
+            CertificateError::ExpiredContext { time: at, not_after: time(validity.end) }
+        } else if at.as_secs() < validity.begin {
+            CertificateError::NotValidYetContext { time: at, not_before: time(validity.begin) }
         } else {
             return Ok(());
         };
@@ -92,9 +92,12 @@ impl Content {
     }
 
     /// When each of the certificates begins and ends.
-    pub(crate) fn lives(&self) -> Result<Vec<Life>, TlsError> {
-        let lives = self.certificates()?;
-        lives.iter().map(|certificate| Life::of(certificate).map_err(|source| self.invalid(source))).collect()
+    pub(crate) fn validities(&self) -> Result<Vec<Validity>, TlsError> {
+        let certificates = self.certificates()?;
+        certificates
+            .iter()
+            .map(|certificate| Validity::of(certificate).map_err(|source| self.invalid(source)))
+            .collect()
     }
 
     /// Whether the file begins with a CA certificate, and has an end-entity certificate after it.

@@ -15,8 +15,8 @@ use x509_parser::parse_x509_certificate;
 
 use crate::{
     TlsError,
-    life::Life,
     one_sided::{name, provider},
+    validity::Validity,
 };
 
 /// Certificates are valid from an hour before they are made, since clocks differ.
@@ -79,8 +79,12 @@ impl Authority {
         let certificate = CertificateDer::from_pem_slice(certificate.as_bytes()).ok()?;
         let (_, parsed) = parse_x509_certificate(&certificate).ok()?;
         let is_own = parsed.public_key().raw == self.key.subject_public_key_info();
-        let life = Life::of(&certificate).ok().filter(|_| is_own)?;
-        UNIX_EPOCH.checked_add(Duration::from_secs(life.end))
+        if !is_own {
+            return None;
+        }
+
+        let validity = Validity::of(&certificate).ok()?;
+        UNIX_EPOCH.checked_add(Duration::from_secs(validity.end))
     }
 
     /// Issues a certificate for a private key, with these host names and IP addresses. The key and the result

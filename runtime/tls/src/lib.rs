@@ -9,7 +9,6 @@ mod error;
 mod files;
 #[cfg(feature = "issue")]
 mod issue;
-mod life;
 mod mutual;
 mod one_sided;
 mod pem;
@@ -17,6 +16,7 @@ mod renewed;
 mod stream;
 #[doc(hidden)]
 pub mod text;
+mod validity;
 
 #[doc(hidden)]
 pub use crate::dial::dial;

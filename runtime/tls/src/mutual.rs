@@ -15,9 +15,9 @@ use crate::{
     Files, Stream, TlsError,
     error::is_authority_as_end_entity,
     files::Content,
-    life::Life,
     one_sided::{VERSIONS, explain, name, provider},
     renewed::Renewed,
+    validity::Validity,
 };
 
 /// Mutual TLS (mTLS) between peers. Each side accepts only certificates from the cluster's certificate
@@ -34,7 +34,7 @@ struct Configs {
     client: Arc<ClientConfig>,
     server: Arc<ServerConfig>,
     own: Own,
-    life: Option<Life>,
+    validity: Option<Validity>,
 }
 
 /// The own certificate, and what others check it with.
@@ -70,7 +70,7 @@ impl Mutual {
 
     /// When the current certificate or its CA certificate expires, as the time since the Unix epoch.
     pub fn expiry(&self) -> Duration {
-        Duration::from_secs(self.configs.get().life.map_or(0, |life| life.end))
+        Duration::from_secs(self.configs.get().validity.map_or(0, |validity| validity.end))
     }
 
     /// The time until the current certificate or its CA certificate expires.
@@ -81,7 +81,7 @@ impl Mutual {
     /// Whether the certificate is due for renewal: a third of its lifetime is left, or two weeks if that is
     /// less.
     pub fn is_ending(&self) -> bool {
-        self.configs.get().life.is_none_or(|life| life.is_ending(UnixTime::now().as_secs()))
+        self.configs.get().validity.is_none_or(|validity| validity.needs_renewal(UnixTime::now().as_secs()))
     }
 
     /// Connects to the peer whose certificate has the name `to`.
@@ -114,7 +114,8 @@ impl Configs {
     ) -> Result<Self, TlsError> {
         let own = Own { name: own.clone(), certificate: certificate.clone(), authority: authority.clone() };
         let Checks { servers, clients } = own.check(UnixTime::now())?;
-        let (chain, invalid) = (certificate.certificates()?, |source| certificate.invalid(source));
+        let chain = certificate.certificates()?;
+        let invalid = |source| certificate.invalid(source);
         let mut client = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(VERSIONS)
             .map_err(invalid)?
@@ -131,7 +132,7 @@ impl Configs {
         client.resumption = Resumption::disabled();
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
-        Ok(Self { client: Arc::new(client), server: Arc::new(server), life: own.life(), own })
+        Ok(Self { client: Arc::new(client), server: Arc::new(server), validity: own.validity(), own })
     }
 }
 
@@ -143,7 +144,8 @@ impl Own {
             return Err(self.certificate.begins_with_authority());
         }
 
-        let (chain, roots) = (self.certificate.certificates()?, self.authority.authorities(at)?);
+        let chain = self.certificate.certificates()?;
+        let roots = self.authority.authorities(at)?;
         let no_roots = |_| self.authority.lacks("certificate");
         let clients = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider())
             .build()
@@ -158,13 +160,14 @@ impl Own {
     }
 
     /// The period in which peers accept the certificate. `None` if they never do.
-    fn life(&self) -> Option<Life> {
-        let (own, authorities) = (self.certificate.lives().ok()?, self.authority.lives().ok()?);
-        let mut ends: Vec<u64> = own.iter().chain(&authorities).map(|life| life.end).collect();
+    fn validity(&self) -> Option<Validity> {
+        let own = self.certificate.validities().ok()?;
+        let authorities = self.authority.validities().ok()?;
+        let mut ends: Vec<u64> = own.iter().chain(&authorities).map(|validity| validity.end).collect();
         ends.sort_unstable_by(|one, other| other.cmp(one));
         let is_accepted =
             |end: &u64| self.check(UnixTime::since_unix_epoch(Duration::from_secs(*end))).is_ok();
-        Some(Life { begin: own.first()?.begin, end: ends.into_iter().find(is_accepted)? })
+        Some(Validity { begin: own.first()?.begin, end: ends.into_iter().find(is_accepted)? })
     }
 
     /// Why a peer would reject the certificate.

@@ -17,8 +17,8 @@ use crate::{
     Files, Stream, TlsError,
     error::is_authority_as_end_entity,
     files::Content,
-    life::Life,
     renewed::{Renewed, Turn},
+    validity::Validity,
 };
 
 pub(crate) const VERSIONS: &[&SupportedProtocolVersion] = &[&TLS13];
@@ -68,8 +68,8 @@ pub struct Server {
 /// What a server makes of its files.
 struct Current {
     config: Arc<ServerConfig>,
-    /// The life of the certificate in the chain that expires first.
-    life: Option<Life>,
+    /// The validity period of the certificate in the chain that expires first.
+    validity: Option<Validity>,
 }
 
 impl Server {
@@ -86,7 +86,7 @@ impl Server {
     /// When the current certificate or one of its intermediate certificates expires, as the time since the
     /// Unix epoch. The server does not know the CA certificate that its clients trust.
     pub fn expiry(&self) -> Duration {
-        Duration::from_secs(self.current.get().life.map_or(0, |life| life.end))
+        Duration::from_secs(self.current.get().validity.map_or(0, |validity| validity.end))
     }
 
     /// The time until [the expiry](Self::expiry).
@@ -97,7 +97,7 @@ impl Server {
     /// Whether the certificate is due for renewal: a third of its lifetime is left, or two weeks if that is
     /// less.
     pub fn is_ending(&self) -> bool {
-        self.current.get().life.is_some_and(|life| life.is_ending(UnixTime::now().as_secs()))
+        self.current.get().validity.is_some_and(|validity| validity.needs_renewal(UnixTime::now().as_secs()))
     }
 
     /// Accepts a connection.
@@ -133,8 +133,9 @@ impl Server {
             .map_err(mismatch)?;
 
         let chain = certificate.certificates()?;
-        let life = chain.iter().filter_map(|link| Life::of(link).ok()).min_by_key(|life| life.end);
-        Ok(Current { config: Arc::new(config), life })
+        let validity =
+            chain.iter().filter_map(|link| Validity::of(link).ok()).min_by_key(|validity| validity.end);
+        Ok(Current { config: Arc::new(config), validity })
     }
 }
 

@@ -31,7 +31,8 @@ async fn send(from: &mut Stream, to: &mut Stream) -> io::Result<()> {
 
 /// Sends a word each way, and returns the accepting side.
 async fn greet(called: io::Result<Stream>, accepted: io::Result<Stream>) -> io::Result<Stream> {
-    let (mut called, mut accepted) = (called?, accepted?);
+    let mut called = called?;
+    let mut accepted = accepted?;
     send(&mut called, &mut accepted).await?;
     send(&mut accepted, &mut called).await?;
     Ok(accepted)
@@ -46,9 +47,11 @@ async fn meet(from: &Mutual, to: &Mutual, name: &str) -> io::Result<Stream> {
 
 #[tokio::test]
 async fn both_sides_know_each_other_by_name() {
-    let (folder, authority) = (tempfile::tempdir().unwrap(), new_authority());
+    let folder = tempfile::tempdir().unwrap();
+    let authority = new_authority();
     let open = |name| Mutual::open(&issue(&authority, name, &folder.path().join(name)), name).unwrap();
-    let (one, two) = (open(ONE), open(TWO));
+    let one = open(ONE);
+    let two = open(TWO);
     let accepted = meet(&one, &two, TWO).await.unwrap();
     assert!(accepted.shows(ONE) && !accepted.shows(TWO));
 
@@ -59,7 +62,8 @@ async fn both_sides_know_each_other_by_name() {
 #[tokio::test]
 async fn certificates_of_another_authority_are_refused_on_both_sides() {
     let folder = tempfile::tempdir().unwrap();
-    let (ours, theirs) = (new_authority(), new_authority());
+    let ours = new_authority();
+    let theirs = new_authority();
     let one = Mutual::open(&issue(&ours, ONE, &folder.path().join(ONE)), ONE).unwrap();
     let two = issue(&theirs, TWO, &folder.path().join(TWO));
     assert!(meet(&one, &Mutual::open(&two, TWO).unwrap(), TWO).await.is_err());
@@ -78,7 +82,8 @@ async fn certificates_of_another_authority_are_refused_on_both_sides() {
 
 #[tokio::test]
 async fn a_client_without_a_certificate_reaches_a_server_but_no_node() {
-    let (folder, authority) = (tempfile::tempdir().unwrap(), new_authority());
+    let folder = tempfile::tempdir().unwrap();
+    let authority = new_authority();
     let files = issue(&authority, ONE, folder.path());
     let client = Client::open(&files.authority).unwrap();
 
@@ -95,7 +100,8 @@ async fn a_client_without_a_certificate_reaches_a_server_but_no_node() {
 
 #[tokio::test]
 async fn a_side_without_tls_is_named_as_the_cause() {
-    let (folder, authority) = (tempfile::tempdir().unwrap(), new_authority());
+    let folder = tempfile::tempdir().unwrap();
+    let authority = new_authority();
     let node = Mutual::open(&issue(&authority, ONE, folder.path()), ONE).unwrap();
     let (mut called, accepted) = sockets().await;
     let (_, accepted) = tokio::join!(called.write_all(b"PING\r\n"), node.accept(accepted));
@@ -105,8 +111,10 @@ async fn a_side_without_tls_is_named_as_the_cause() {
 #[tokio::test]
 async fn new_files_are_used_at_once_and_broken_ones_never() {
     let folder = tempfile::tempdir().unwrap();
-    let (old, new) = (new_authority(), new_authority());
-    let (first, second) = (folder.path().join(ONE), folder.path().join(TWO));
+    let old = new_authority();
+    let new = new_authority();
+    let first = folder.path().join(ONE);
+    let second = folder.path().join(TWO);
     let one = Mutual::open(&issue(&old, ONE, &first), ONE).unwrap();
     let two = Mutual::open(&issue(&old, TWO, &second), TWO).unwrap();
     meet(&one, &two, TWO).await.unwrap();
@@ -127,9 +135,11 @@ async fn new_files_are_used_at_once_and_broken_ones_never() {
 
 #[tokio::test]
 async fn an_expired_certificate_does_not_replace_one_that_works() {
-    let (folder, authority) = (tempfile::tempdir().unwrap(), new_authority());
+    let folder = tempfile::tempdir().unwrap();
+    let authority = new_authority();
     let files = issue(&authority, ONE, folder.path());
-    let (client, server) = (Client::open(&files.authority).unwrap(), Server::open(&files).unwrap());
+    let client = Client::open(&files.authority).unwrap();
+    let server = Server::open(&files).unwrap();
     let node = Mutual::open(&files, ONE).unwrap();
     issue_until(&authority, SystemTime::UNIX_EPOCH, ONE, folder.path());
 

@@ -15,8 +15,9 @@ fn refused(files: &Files, name: &str) -> String {
 }
 
 #[test]
-fn an_authority_ends_with_its_certificate() {
-    let (folder, authority) = (tempfile::tempdir().unwrap(), new_authority());
+fn a_certificate_authority_expires_with_its_certificate() {
+    let folder = tempfile::tempdir().unwrap();
+    let authority = new_authority();
     let hours = |count: u32| SystemTime::now() + count * Duration::from_secs(3600);
     let files = issue_until(&authority, hours(90 * 24), "one.internal", folder.path());
     let [old, soon, late] = [SystemTime::now() - Duration::from_secs(9), hours(20 * 24), hours(3650 * 24)]
@@ -36,8 +37,9 @@ fn an_authority_ends_with_its_certificate() {
 }
 
 #[test]
-fn a_certificate_for_a_day_is_not_ending_when_it_is_new() {
-    let (folder, authority) = (tempfile::tempdir().unwrap(), new_authority());
+fn a_new_one_day_certificate_needs_no_renewal() {
+    let folder = tempfile::tempdir().unwrap();
+    let authority = new_authority();
     let tomorrow = SystemTime::now() + Duration::from_secs(24 * 3600);
     let files = issue_until(&authority, tomorrow, "one.internal", folder.path());
     fs::write(&files.authority, authority.certificate(tomorrow).unwrap()).unwrap();
@@ -45,8 +47,9 @@ fn a_certificate_for_a_day_is_not_ending_when_it_is_new() {
 }
 
 #[test]
-fn each_certificate_has_a_number_of_its_own() {
-    let (authority, key) = (new_authority(), new_key().unwrap());
+fn each_certificate_has_a_unique_serial_number() {
+    let authority = new_authority();
+    let key = new_key().unwrap();
     let until = SystemTime::UNIX_EPOCH + Duration::from_secs(4_000_000_000);
     let sign = || authority.sign(&key, &["one.internal".to_owned()], until).unwrap();
     let own = || authority.certificate(until).unwrap();
@@ -62,8 +65,10 @@ fn each_certificate_has_a_number_of_its_own() {
 #[test]
 fn each_mistake_in_the_files_has_an_error_that_names_the_file() {
     let folder = tempfile::tempdir().unwrap();
-    let (first, second) = (folder.path().join("first"), folder.path().join("second"));
-    let (authority, other) = (new_authority(), new_authority());
+    let first = folder.path().join("first");
+    let second = folder.path().join("second");
+    let authority = new_authority();
+    let other = new_authority();
     let files = issue(&authority, "one.internal", &first);
     let good = Mutual::open(&files, "one.internal").unwrap(); // for an hour
     assert!(good.outlasts(Duration::from_secs(1800)) && !good.outlasts(Duration::from_secs(7200)));
@@ -122,6 +127,7 @@ fn an_appended_certificate_is_used_however_the_files_were_joined() {
         ("indentation", format!("{old}  {}", new.replace('\n', "\n  ")).into_bytes()),
         ("UTF-16 after UTF-8", [bare.as_bytes(), &wide].concat()),
     ];
+
     for (case, bytes) in joined {
         fs::write(&files.authority, bytes).unwrap();
         let opened = Mutual::open(&files, "one.internal");

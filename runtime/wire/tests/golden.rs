@@ -28,8 +28,9 @@ fn hello(buffer: &mut Vec<u8>) -> Result<(), Infallible> {
 }
 
 #[test]
-fn a_stream_frame() {
-    let (mut stream, expected) = (Vec::new(), "01 05000000 86a61036 74412d29 68656c6c6f");
+fn a_stream_frame_matches_its_golden_bytes() {
+    let mut stream = Vec::new();
+    let expected = "01 05000000 86a61036 74412d29 68656c6c6f";
     frame::encode(5, &mut stream, hello).unwrap();
     assert_eq!(stream, bytes(&[expected]));
     let body = frame::decode(5, &mut BytesMut::from(&bytes(&[expected])[..])).unwrap();
@@ -37,16 +38,17 @@ fn a_stream_frame() {
 }
 
 #[test]
-fn an_empty_stream_frame() {
+fn an_empty_stream_frame_matches_its_golden_bytes() {
     let mut stream = Vec::new();
     frame::encode(0, &mut stream, |_| Ok::<_, Infallible>(())).unwrap();
     assert_eq!(stream, bytes(&["01 00000000 00000000 ed0072f1"]));
 }
 
 #[test]
-fn a_journal() {
+fn a_written_journal_matches_its_golden_bytes() {
     let header = Header::new(0x0123_4567_89ab_cdef, 7);
-    let (mut file, mut writer) = (header.encode().to_vec(), Writer::new(&header, 6, 100));
+    let mut file = header.encode().to_vec();
+    let mut writer = Writer::new(&header, 6, 100);
     writer.append(&mut file, hello).unwrap();
     writer.mark_synced(7);
     writer.append(&mut file, |_| Ok::<_, Infallible>(())).unwrap();
@@ -54,7 +56,7 @@ fn a_journal() {
 }
 
 #[test]
-fn a_journal_read_back() {
+fn the_golden_journal_is_read_back() {
     let file = bytes(&[HEADER, FRAME_7, FRAME_8]);
     let mut scan = Scan::open(Bytes::from(file), None).unwrap().unwrap();
     let found: Vec<_> = scan.by_ref().map(|frame| (frame.sequence, frame.synced, frame.body)).collect();
@@ -63,7 +65,7 @@ fn a_journal_read_back() {
 }
 
 #[test]
-fn a_postcard_body() {
+fn a_postcard_body_matches_its_golden_bytes() {
     let mut body = Vec::new();
     Postcard::encode(&(300_u32, Some(-1_i64), String::from("hi")), &mut body).unwrap();
     assert_eq!(body, bytes(&["ac02 01 01 02 6869"]));

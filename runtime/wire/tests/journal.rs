@@ -29,7 +29,7 @@ fn open(file: &[u8], floor: Option<u64>) -> Result<Option<Scan>, JournalError> {
 }
 
 #[test]
-fn what_is_written_is_read() {
+fn written_frames_are_read_back() {
     fn law(steps: Vec<Step>) -> bool {
         let written = Written::of(&steps, SALT);
         let (frames, end) = scan(&written.file, None);
@@ -44,7 +44,7 @@ fn what_is_written_is_read() {
 }
 
 #[test]
-fn a_cut_anywhere_is_a_torn_tail() {
+fn truncation_at_any_offset_is_a_torn_tail() {
     fn law(steps: Vec<Step>) -> bool {
         let written = Written::of(&steps, SALT);
         (HEADER_BYTES..=written.file.len()).all(|cut| {
@@ -63,7 +63,7 @@ fn a_cut_anywhere_is_a_torn_tail() {
 }
 
 #[test]
-fn a_cut_below_the_floor_is_corruption() {
+fn truncation_of_synced_frames_is_corruption() {
     fn law(steps: Vec<Step>, floor: u8) -> bool {
         let written = Written::of(&steps, SALT);
         let floor = u64::from(floor) % 20;
@@ -133,7 +133,7 @@ fn is_verdict(
 }
 
 #[test]
-fn every_flipped_bit_of_the_header_is_refused() {
+fn every_flipped_bit_of_the_header_is_rejected() {
     let written = Written::of(&[Step::of(b"body", true)], SALT);
     for bit in 0..HEADER_BYTES * 8 {
         let mut file = written.file.clone();
@@ -169,7 +169,8 @@ impl Arbitrary for Part {
 #[test]
 fn any_mixture_gives_the_right_frames_and_the_right_verdict() {
     fn law(steps: Vec<Step>, in_order: u8, parts: Vec<Part>) -> bool {
-        let (written, foreign) = (Written::of(&steps, SALT), Written::of(&steps, OTHER_SALT));
+        let written = Written::of(&steps, SALT);
+        let foreign = Written::of(&steps, OTHER_SALT);
         let count = written.frames.len();
         let pick = |number: u8| usize::from(number).checked_rem(count);
         let prefix = usize::from(in_order) % (count + 1);
@@ -183,7 +184,9 @@ fn any_mixture_gives_the_right_frames_and_the_right_verdict() {
                 Part::Garbage(bytes) => (Some(bytes), None),
             };
             let bytes = bytes.filter(|bytes| !bytes.is_empty());
-            own.extend(bytes.is_some().then_some(number));
+            if bytes.is_some() {
+                own.push(number);
+            }
             file.extend(bytes.unwrap_or_default());
         }
         let good = own.iter().enumerate().take_while(|&(place, number)| *number == Some(place)).count();
@@ -202,7 +205,7 @@ fn any_mixture_gives_the_right_frames_and_the_right_verdict() {
 
 /// With many corrupt bytes, neither `Scan` nor `Salvage` returns a frame that was not written.
 #[test]
-fn damage_never_invents_a_frame() {
+fn corruption_never_produces_a_new_frame() {
     fn law(steps: Vec<Step>, damage: Vec<(u16, u8)>) -> bool {
         let written = Written::of(&steps, SALT);
         let mut file = written.file.clone();
@@ -220,7 +223,7 @@ fn damage_never_invents_a_frame() {
 }
 
 #[test]
-fn garbage_is_refused_or_torn() {
+fn garbage_is_rejected_or_a_torn_tail() {
     fn law(garbage: Vec<u8>) -> bool {
         let refused = match open(&garbage, None) {
             Ok(opened) => opened.is_none() && garbage.iter().all(|&byte| byte == 0),
@@ -350,8 +353,8 @@ fn a_torn_journal_is_truncated_and_continued() {
 
 #[test]
 fn frames_of_an_older_file_in_the_same_blocks_never_verify() {
-    let (written, older) =
-        (five(), Written::of(&[Step::of(b"older", true), Step::of(b"older", true)], OTHER_SALT));
+    let written = five();
+    let older = Written::of(&[Step::of(b"older", true), Step::of(b"older", true)], OTHER_SALT);
     let file = [&written.file[..to_usize(written.offset(1))], older.bytes(1)].concat();
     let (frames, end) = scan(&file, None);
     assert_eq!(frames, written.frames[..1]);
@@ -361,7 +364,7 @@ fn frames_of_an_older_file_in_the_same_blocks_never_verify() {
 /// A body may contain a journal, such as a snapshot of a data directory. Its frames are not mistaken for
 /// frames of this file.
 #[test]
-fn frames_inside_a_body_prove_nothing() {
+fn frames_inside_a_body_are_not_treated_as_frames() {
     let smuggled =
         Written::of(&[Step::of(b"x", true), Step::of(b"y", true), Step::of(b"z", true)], OTHER_SALT);
     let written = Written::of(&[Step::of(b"a", false), Step::of(&smuggled.file, false)], SALT);
@@ -372,7 +375,7 @@ fn frames_inside_a_body_prove_nothing() {
 }
 
 #[test]
-fn foreign_and_newer_files_are_refused() {
+fn foreign_and_newer_files_are_rejected() {
     for foreign in [&b"x"[..], b"QUORX", b"#!/bin/sh\necho this is a rather long file\n"] {
         assert_eq!(open(foreign, None).unwrap_err(), JournalError::NotAJournal);
     }
@@ -384,7 +387,7 @@ fn foreign_and_newer_files_are_refused() {
 }
 
 #[test]
-fn a_header_with_an_invalid_first_sequence_is_refused() {
+fn a_header_with_an_invalid_first_sequence_is_rejected() {
     for first in [0, u64::MAX] {
         let mut header = Header::new(SALT, 1).encode();
         header[16..24].copy_from_slice(&first.to_le_bytes());
@@ -399,7 +402,8 @@ fn a_header_with_an_invalid_first_sequence_is_refused() {
 
 #[test]
 fn a_body_over_the_limit_leaves_the_writer_as_it_was() {
-    let (mut writer, mut file) = (Writer::new(&Header::new(SALT, 1), 0, 4), b"before".to_vec());
+    let mut writer = Writer::new(&Header::new(SALT, 1), 0, 4);
+    let mut file = b"before".to_vec();
     let over = writer.append(&mut file, |body| put(body, b"12345"));
     assert_eq!(over, Err(EncodeError::TooLarge { length: 5, limit: 4 }));
     assert_eq!((&file[..], writer.sequence_next()), (&b"before"[..], 1));
@@ -408,7 +412,8 @@ fn a_body_over_the_limit_leaves_the_writer_as_it_was() {
 
 #[test]
 fn marking_synced_ignores_outdated_and_future_numbers() {
-    let (mut writer, mut file) = (Writer::new(&Header::new(SALT, 5), 9, 4), Vec::new());
+    let mut writer = Writer::new(&Header::new(SALT, 5), 9, 4);
+    let mut file = Vec::new();
     assert_eq!(writer.synced(), 4);
     writer.append(&mut file, |body| put(body, b"")).unwrap();
     writer.mark_synced(99);

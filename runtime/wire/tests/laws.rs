@@ -47,7 +47,9 @@ fn any_chunks_give_the_same_frames() {
     fn law(bodies: Vec<Vec<u8>>, cuts: Vec<u8>) -> bool {
         let stream = stream(&bodies);
         let mut cuts = cuts.into_iter().map(|cut| usize::from(cut) % 31).cycle();
-        let (mut rest, mut buffer, mut found) = (&stream[..], BytesMut::new(), Vec::new());
+        let mut rest = &stream[..];
+        let mut buffer = BytesMut::new();
+        let mut found = Vec::new();
         while !rest.is_empty() {
             let (chunk, later) = rest.split_at(cuts.next().unwrap_or(1).clamp(1, rest.len()));
             buffer.extend_from_slice(chunk);
@@ -130,7 +132,7 @@ fn a_body_of_the_limit_passes_and_one_byte_more_does_not() {
 }
 
 #[test]
-fn a_length_over_the_limit_is_refused_before_its_body_comes() {
+fn a_length_over_the_limit_is_rejected_before_its_body_arrives() {
     let stream = stream(&[vec![7; 100]]);
     let mut received = BytesMut::from(&stream[..HEADER_BYTES]);
     assert_eq!(frame::decode(99, &mut received), Err(FrameError::TooLarge { length: 100, limit: 99 }));
@@ -177,7 +179,7 @@ fn postcard_appends_and_reads_back() {
 }
 
 #[test]
-fn postcard_refuses_trailing_and_missing_bytes() {
+fn postcard_rejects_trailing_and_missing_bytes() {
     let mut buffer = Vec::new();
     Postcard::encode(&(300_u32, 7_u8), &mut buffer).unwrap();
     let encoded = Bytes::from(buffer);

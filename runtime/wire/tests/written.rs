@@ -41,8 +41,10 @@ impl Written {
     /// Writes frames 1, 2, … and lists them independently of the writer.
     pub(crate) fn of(steps: &[Step], salt: u64) -> Self {
         let header = Header::new(salt, 1);
-        let (mut file, mut frames) = (header.encode().to_vec(), Vec::new());
-        let (mut writer, mut synced) = (Writer::new(&header, 0, u32::MAX), 0);
+        let mut file = header.encode().to_vec();
+        let mut frames = Vec::new();
+        let mut writer = Writer::new(&header, 0, u32::MAX);
+        let mut synced = 0;
         for (sequence, step) in (1..).zip(steps) {
             let offset = file.len() as u64;
             assert_eq!(writer.append(&mut file, |body| put(body, &step.body)), Ok(sequence));

@@ -67,13 +67,18 @@ impl Header {
         let Some(mut sealed) = Sealed::front::<HEADER_BYTES>(file) else {
             return Err(JournalError::NotAJournal);
         };
-        let whole = sealed.found == sealed.sum(Checksum::PLAIN);
+        let stored_checksum = sealed.found;
+        let is_intact = stored_checksum == sealed.sum(Checksum::PLAIN);
         let (Some(magic), Some(version), Some(salt), Some(first)) =
             (sealed.take(), sealed.u8(), sealed.u64(), sealed.u64())
         else {
             return Err(JournalError::BadHeader);
         };
-        if !whole && (magic == MAGIC || magic == [0; 7]) {
+
+        // A wrong checksum means corruption only if the file is a journal. Its magic may have been zeroed,
+        // but any other magic belongs to another program.
+        let may_be_journal = magic == MAGIC || magic == [0; MAGIC.len()];
+        if !is_intact && may_be_journal {
             return Err(JournalError::BadHeader);
         }
         if magic != MAGIC {
@@ -97,6 +102,7 @@ impl Header {
 /// Whether the file holds only zeros or the start of a header. A short file that starts differently belongs
 /// to another program, and must not be mistaken for an empty journal.
 fn is_unused(file: &[u8]) -> bool {
-    let begun = file.len() < HEADER_BYTES && file.iter().zip(&MAGIC).all(|(found, magic)| found == magic);
-    begun || file.iter().all(|&byte| byte == 0)
+    let is_partial_header =
+        file.len() < HEADER_BYTES && file.iter().zip(&MAGIC).all(|(found, magic)| found == magic);
+    is_partial_header || file.iter().all(|&byte| byte == 0)
 }
