@@ -97,7 +97,8 @@ enum Step {
 
 impl Arbitrary for Step {
     fn arbitrary(g: &mut Gen) -> Self {
-        let (key, amount) = (u8::arbitrary(g) % 5, u64::from(u8::arbitrary(g) % 20));
+        let key = u8::arbitrary(g) % 5;
+        let amount = u64::from(u8::arbitrary(g) % 20);
         match u8::arbitrary(g) % 4 {
             0 => Self::Receive(key, amount),
             1 => Self::Submit(key, amount),
@@ -115,7 +116,9 @@ fn acts_like_its_members(steps: Vec<Step>) -> bool {
         fleet.insert(key, Member::default());
         alone.insert(key, Member::default());
     }
-    let (mut out, mut naive_out) = (Outbox::new(), Outbox::new());
+
+    let mut out = Outbox::new();
+    let mut naive_out = Outbox::new();
     let mut now = Time::ZERO;
     let mut issued = Vec::new();
     for step in steps {
@@ -181,6 +184,7 @@ fn naive(
             inputs.extend(due.into_iter().filter(|(at, _)| at <= now).map(|(_, key)| (key, Input::Wake)));
         }
     }
+
     let mut effects = Vec::new();
     for (key, input) in inputs {
         let Some(member) = alone.get_mut(&key) else { continue };
@@ -211,6 +215,7 @@ fn messages_for_unknown_members_are_counted() {
     assert!(fleet.is_empty() && fleet.insert(1, Member::default()).is_none());
     fleet.step(Time::ZERO, Input::Submit { tag: Tag(1), command: Keyed { key: 1, inner: 5 } }, &mut out);
     assert_eq!((fleet.len(), fleet.deadline()), (1, Some(Time::from_nanos(5))));
+
     let ticket = out.issued();
     out.drain().for_each(drop);
     assert_eq!(fleet.remove(&1).map(|member| member.seen), Some(5));
@@ -227,6 +232,7 @@ fn a_fleet_recovers_from_its_records() {
     for (key, inner) in [(1, 5), (2, 3), (1, 9)] {
         Kept::absorb(&mut image, Keyed { key, inner }).unwrap();
     }
+
     let back = Kept::absorb(&mut image.clone(), Keyed { key: 2, inner: 1 });
     assert_eq!(back, Err(FleetError::Member { key: 2, error: "went back" }));
     let recover = |config: &[(u8, u64)]| {

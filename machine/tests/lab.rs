@@ -48,7 +48,7 @@ fn a_message_outlives_a_crash_only_if_its_receiver_is_back_in_time() {
 }
 
 #[test]
-fn a_disk_that_works_again_syncs_what_has_waited() {
+fn a_recovered_disk_syncs_its_pending_records() {
     let mut lab = lab();
     lab.delay_disk(BOB, Duration::MAX);
     lab.send(ANN, BOB, "a");
@@ -99,7 +99,7 @@ fn an_address_counts_for_the_rest_of_the_step() {
 }
 
 #[test]
-fn waiting_forever_ends_when_nothing_is_left_to_do() {
+fn an_unbounded_wait_ends_when_the_lab_is_idle() {
     let mut lab = lab();
     lab.run(SECOND);
     assert_eq!((lab.next_event(Duration::MAX), lab.now()), (None, Time::ZERO + SECOND));

@@ -13,6 +13,7 @@ fn effects_keep_their_order_and_tickets_rise() {
     out.emit(4);
     let second = out.persist(5);
     assert!(first < second && out.has_issued(second) && !out.has_issued(Ticket(second.0 + 1)));
+
     let effects: Vec<_> = out.drain().collect();
     assert_eq!(
         effects,
@@ -68,10 +69,12 @@ impl Machine for Keeper {
 
 #[test]
 fn an_embedded_machine_gets_tickets_of_the_outer_outbox() {
-    let (mut keeper, mut inner) = (Keeper(Vec::new()), OutboxOf::<Keeper>::new());
+    let mut keeper = Keeper(Vec::new());
+    let mut inner = OutboxOf::<Keeper>::new();
     let mut out: Outbox<(), (char, u8), u8> = Outbox::new();
     let own = out.persist(('o', 0));
     let submit = |command| Input::Submit { tag: Tag(0), command };
+
     for command in [7, 8] {
         let step = |inner: &mut OutboxOf<Keeper>| keeper.step(Time::ZERO, submit(command), inner);
         out.embed(&mut inner, step, |effect, out| match effect {
@@ -79,6 +82,7 @@ fn an_embedded_machine_gets_tickets_of_the_outer_outbox() {
             Effect::Send { .. } | Effect::Emit(_) => unreachable!("a keeper only persists"),
         });
     }
+
     let last = out.persist(('o', 1));
     let tickets: Vec<_> = out
         .drain()

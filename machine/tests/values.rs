@@ -45,7 +45,8 @@ fn draws_cover_their_range_and_stay_in_it() {
 
 #[test]
 fn a_draw_without_a_choice_still_advances_the_sequence() {
-    let (mut idle, mut busy) = (Rng::new(7), Rng::new(7));
+    let mut idle = Rng::new(7);
+    let mut busy = Rng::new(7);
     assert_eq!((idle.below(0), idle.below(1), idle.chance(Chance::NEVER)), (0, 0, false));
     for _ in 0..3 {
         busy.draw();
@@ -54,7 +55,7 @@ fn a_draw_without_a_choice_still_advances_the_sequence() {
 }
 
 #[test]
-fn chances_come_true_with_their_probability() {
+fn chance_returns_true_with_the_given_probability() {
     let mut rng = Rng::new(9);
     let mut hits = |chance| (0..100_000).filter(|_| rng.chance(chance)).count();
     assert_eq!((hits(Chance::NEVER), hits(Chance::ALWAYS)), (0, 100_000));
@@ -72,6 +73,7 @@ fn time_saturates_and_a_clock_never_goes_back() {
             clock.advance(now) == highest && clock.latest() == highest
         })
     }
+
     QuickCheck::new().rng(Gen::from_size_and_seed(50, 1)).quickcheck(holds as fn(Vec<u64>) -> bool);
     assert_eq!(Time::MAX + Duration::from_secs(1), Time::MAX);
     assert_eq!(Time::from_nanos(5) + Duration::MAX, Time::MAX);
@@ -89,7 +91,8 @@ fn aside_values_are_equal_and_hash_alike() {
         aside.hash(&mut hasher);
         hasher.finish()
     };
-    let (one, two) = (Aside::new(1), Aside::new(2));
+    let one = Aside::new(1);
+    let two = Aside::new(2);
     assert_eq!(one, two);
     assert_eq!(hash(&one), hash(&two));
     assert_eq!(one.into_inner() + *two, 3);

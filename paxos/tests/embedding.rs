@@ -39,7 +39,7 @@ fn progress_follows_a_node_from_unreachable_over_a_snapshot_to_caught_up() {
     lab.run(2 * SECOND);
     let leader = leader_of(&lab, &IDS).unwrap();
     let follower = NodeId(3 - leader.0);
-    let listed = |id| lab.node(id).unwrap().progress().map(|it| it.id).collect::<Vec<_>>();
+    let listed = |id| lab.node(id).unwrap().progress().map(|progress| progress.id).collect::<Vec<_>>();
     assert_eq!((listed(leader), listed(follower)), (vec![follower, late], vec![]));
     let seen = |lab: &Lab<Log>, id| {
         let progress = progress(lab, leader, id);
@@ -135,7 +135,7 @@ fn a_configuration_file_needs_only_the_id_and_the_voters() {
 }
 
 #[test]
-fn indices_and_ballots_parse_what_they_display() {
+fn indices_and_ballots_round_trip_through_text() {
     let ballot = Ballot { round: 7, node: NodeId(2) };
     assert_eq!((ballot.to_string().parse(), Index(5).to_string().parse()), (Ok(ballot), Ok(Index(5))));
     for text in ["", "7", "7.", ".2", "7.2.1", "-7.2"] {

@@ -226,7 +226,7 @@ pub(crate) fn a_swap_that_found_another_version_leaves_nothing_undecided() {
 }
 
 #[test]
-pub(crate) fn an_overtaken_swap_has_not_happened() {
+pub(crate) fn an_overtaken_swap_has_no_effect() {
     let mut lab = Lab::new(3);
     let tag = lab.submit(1, swap(0, "x"));
     lab.deliver(|_, _, body| !is_accept(body));
@@ -301,7 +301,7 @@ pub(crate) fn a_swap_without_a_quorum_is_rejected_before_it_votes_and_unknown_af
 }
 
 #[test]
-pub(crate) fn a_deleted_value_does_not_rise_again() {
+pub(crate) fn a_deleted_value_does_not_reappear() {
     let mut lab = Lab::new(3);
     lab.run(1, swap(0, "x"), &[1, 2, 3]);
     // Node 3 misses the deletion.
@@ -363,7 +363,7 @@ pub(crate) fn a_restarted_node_uses_new_ballots() {
 }
 
 #[test]
-pub(crate) fn a_node_whose_disk_does_not_answer_asks_nothing() {
+pub(crate) fn a_node_with_a_hung_disk_sends_no_requests() {
     let mut lab = Lab::new(3);
     lab.net.replace_disk(NodeId(1), Image::default());
     lab.stop_disk(1);
@@ -389,7 +389,7 @@ pub(crate) fn a_node_uses_no_round_before_it_is_reserved() {
 }
 
 #[test]
-pub(crate) fn nothing_is_answered_before_it_is_on_disk() {
+pub(crate) fn an_acceptor_responds_only_after_its_record_is_durable() {
     let mut lab = Lab::new(3);
     lab.stop_disk(2);
     lab.send(1, 2, Body::Request(Request::Prepare { ballot: ballot(1, 1) }));
@@ -464,7 +464,7 @@ pub(crate) fn a_lost_message_is_retransmitted() {
 
 /// Each ballot preempts the other one, unless their backoffs differ.
 #[test]
-pub(crate) fn two_nodes_do_not_defeat_each_other_forever() {
+pub(crate) fn duelling_proposers_do_not_livelock() {
     let mut lab = Lab::new(3);
     let tags = [1, 2].map(|id| lab.submit(id, swap(0, "x")));
     while tags.iter().any(|tag| lab.outcome(*tag).is_none()) {
@@ -495,7 +495,7 @@ pub(crate) fn the_highest_rounds_are_not_used_up_by_one_message() {
 }
 
 #[test]
-pub(crate) fn limits_are_kept() {
+pub(crate) fn commands_beyond_the_limits_are_rejected() {
     let mut lab = Lab::with(1, |config| {
         config.registers_max = 1;
         config.outstanding_max = 1;
@@ -520,7 +520,7 @@ pub(crate) fn limits_are_kept() {
 
 /// Nodes 2 and 3 hold other registers, as many as they may.
 #[test]
-pub(crate) fn a_full_node_helps_to_read_what_others_have() {
+pub(crate) fn a_full_node_takes_part_in_reads_of_registers_that_it_lacks() {
     let mut lab = Lab::with(3, |config| config.registers_max = 2);
     let create = |key| Command::Swap { key: Bytes::from_static(key), version: 0, value: Some(text("x")) };
     for (key, among) in [(b"a", [1, 2]), (b"b", [2, 3]), (b"c", [1, 3])] {

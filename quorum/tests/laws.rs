@@ -101,6 +101,7 @@ fn committed_of_large_clusters_equals_a_sort() {
             assert_eq!(voters.committed(|node| reached(&large, node)), expected);
         }
     }
+
     fn reached(large: &Large, node: NodeId) -> u64 {
         large.reached[usize::try_from(node.0).unwrap()]
     }

@@ -137,7 +137,7 @@ impl Notice {
         })
     }
 
-    /// The invitation for releases that don't know [`Self::TimeoutNow`]. A real pre-vote response can look
+    /// The equivalent for releases that don't know [`Self::TimeoutNow`]. A real pre-vote response can look
     /// the same, so nodes that know `TimeoutNow` give it no special meaning.
     pub(crate) const fn legacy_timeout_now(term: Term) -> Body {
         Body::PreVoted { campaign: term.next(), granted: true }

@@ -40,26 +40,26 @@ pub(crate) struct TransferRetry {
     /// [`Time::MAX`] if there is nothing to retransmit, which is always so on a leader.
     deadline: Time,
     /// Only on the old leader.
-    invitation: Option<Invitation>,
+    timeout_now: Option<SentTimeoutNow>,
 }
 
 /// A `TimeoutNow` that this node has sent.
 #[derive(Clone, Copy, Debug, Hash)]
-pub(crate) struct Invitation {
+pub(crate) struct SentTimeoutNow {
     /// The term that this node led.
     term: Term,
     successor: NodeId,
 }
 
 impl TransferRetry {
-    pub(crate) const NONE: Self = Self { deadline: Time::MAX, invitation: None };
+    pub(crate) const NONE: Self = Self { deadline: Time::MAX, timeout_now: None };
 
     pub(crate) const fn deadline(&self) -> Time {
         self.deadline
     }
 
-    pub(crate) const fn invitation(&self) -> Option<Invitation> {
-        self.invitation
+    pub(crate) const fn timeout_now(&self) -> Option<SentTimeoutNow> {
+        self.timeout_now
     }
 }
 
@@ -179,13 +179,13 @@ impl Raft {
             self.notify(from, Notice::NotAppended { incarnation, batches: Batches::One(sequence) }, out);
         }
 
-        self.send_timeout_now(now, Invitation { term: self.term(), successor }, out);
+        self.send_timeout_now(now, SentTimeoutNow { term: self.term(), successor }, out);
         self.become_follower(now, self.term(), out);
     }
 
     /// The messages have the `term` that this node led, so nodes that have left it ignore them.
-    fn send_timeout_now(&mut self, now: Time, invitation: Invitation, out: &mut impl Effects) {
-        let Invitation { term, successor } = invitation;
+    fn send_timeout_now(&mut self, now: Time, timeout_now: SentTimeoutNow, out: &mut impl Effects) {
+        let SentTimeoutNow { term, successor } = timeout_now;
         for peer in self.peers().filter(|peer| *peer != successor) {
             out.send(peer, Message { term, body: Notice::SteppedDown.into_body() });
         }
@@ -194,7 +194,7 @@ impl Raft {
         out.send(successor, Message { term, body: Notice::legacy_timeout_now(term) });
 
         self.transfer_retry =
-            TransferRetry { deadline: now + self.config.heartbeat, invitation: Some(invitation) };
+            TransferRetry { deadline: now + self.config.heartbeat, timeout_now: Some(timeout_now) };
     }
 
     /// The leader has stepped down and invites this node to lead (`TimeoutNow`): starts an election
@@ -203,7 +203,7 @@ impl Raft {
         self.leadership.clear_contact();
         if self.may_campaign() {
             self.become_candidate(now, out);
-            self.transfer_retry = TransferRetry { deadline: now + self.config.heartbeat, invitation: None };
+            self.transfer_retry = TransferRetry { deadline: now + self.config.heartbeat, timeout_now: None };
         }
     }
 
@@ -222,8 +222,8 @@ impl Raft {
             return;
         }
 
-        match self.transfer_retry.invitation {
-            Some(invitation) if self.leader().is_none() => self.send_timeout_now(now, invitation, out),
+        match self.transfer_retry.timeout_now {
+            Some(timeout_now) if self.leader().is_none() => self.send_timeout_now(now, timeout_now, out),
             _ => self.stop_retransmitting(),
         }
     }

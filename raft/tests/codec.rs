@@ -45,7 +45,7 @@ fn check(property: impl quickcheck::Testable) {
 }
 
 #[test]
-fn every_message_returns_within_its_bound() {
+fn every_message_round_trips_within_its_size_bound() {
     fn holds(SomeMessage(message): SomeMessage) {
         assert_returns(&message);
         assert!(encode(&message).len() <= message.bytes_bound());
@@ -54,7 +54,7 @@ fn every_message_returns_within_its_bound() {
 }
 
 #[test]
-fn every_record_returns_within_its_bound() {
+fn every_record_round_trips_within_its_size_bound() {
     fn holds(SomeRecord(record): SomeRecord) {
         assert_returns(&record);
         assert!(encode(&record).len() <= record.bytes_bound());
@@ -111,7 +111,7 @@ fn garbage_is_an_error_or_a_value_and_never_a_panic() {
 
 /// A truncated message is an error. A message with one changed byte is an error or another message.
 #[test]
-fn corruption_is_never_taken_for_the_original() {
+fn corrupt_bytes_never_decode_to_the_original() {
     fn holds(SomeMessage(message): SomeMessage, at: usize, change: u8) {
         let whole = encode(&message);
         let at = at % whole.len();

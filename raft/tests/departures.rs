@@ -110,7 +110,7 @@ pub(crate) fn an_uncommitted_removal_is_not_reported() {
 
 /// `A` receives nothing from later leaders, so it repeats its `TimeoutNow` while `C` has a lease.
 #[test]
-pub(crate) fn a_repeated_invitation_does_not_end_a_later_lease() {
+pub(crate) fn a_retransmitted_timeout_now_does_not_end_a_later_lease() {
     let mut lab = cluster(|builder| builder.lease_reads(true));
     lab.lose(|_, to, message| to == A && matches!(message.body, Body::Append { .. }));
     for (leader, successor) in [(A, B), (B, C)] {

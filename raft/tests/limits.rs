@@ -72,7 +72,7 @@ fn the_error_for_a_zero_heartbeat_names_its_cause() {
 }
 
 #[test]
-fn a_log_has_a_least_size() {
+fn the_log_limit_has_a_minimum() {
     let with = |log_bytes_max| Config { log_bytes_max, ..config(&IDS, IDS[0]) }.validate();
     assert_eq!(with(41), Err(ConfigError::LogTooSmall { log_bytes_max: 41, needed: 42 }));
     assert_eq!(with(42), Ok(()));
@@ -81,7 +81,7 @@ fn a_log_has_a_least_size() {
 /// The application compacts its log only when `should_compact` says so: the log never gets full, and about as
 /// much is written for snapshots as for the log.
 #[test]
-fn a_log_that_is_compacted_when_the_node_says_so_never_rejects() {
+fn a_log_that_is_compacted_on_request_rejects_no_proposal() {
     let mut lab = cluster(&IDS, |config| config.log_bytes_max = 20_000);
     let mut snapshots = 0;
     for _ in 0..1_000 {

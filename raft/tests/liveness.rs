@@ -229,7 +229,9 @@ pub(crate) fn a_leader_is_added_again_as_soon_as_it_has_left() {
         let mut lab = cluster(|builder| builder);
         lab.submit(A, change(leave));
         let mut events = std::iter::from_fn(|| lab.next_event(SECOND));
-        events.find(|it| matches!(it, (A, Event::Membership(members)) if !members.are_changing())).unwrap();
+        events
+            .find(|event| matches!(event, (A, Event::Membership(members)) if !members.are_changing()))
+            .unwrap();
         assert!(matches!(outcome(&mut lab, A, change(add(A))), Event::Proposed { .. }));
         lab.run(SECOND);
         assert!(node(&lab, B).members().voters().contains(A));
@@ -280,7 +282,9 @@ pub(crate) fn a_leadership_transfer_survives_lost_messages() {
         let mut lab = cluster(|builder| builder);
         lab.submit(A, change(Change::Remove { id: A }));
         let mut events = std::iter::from_fn(|| lab.next_event(SECOND));
-        events.find(|it| matches!(it, (A, Event::Membership(members)) if !members.are_changing())).unwrap();
+        events
+            .find(|event| matches!(event, (A, Event::Membership(members)) if !members.are_changing()))
+            .unwrap();
         lab.lose(move |from, to, _| (from, to) == (A, unlucky));
         lab.run(10 * MILLI);
         assert_eq!([A, B, C].map(|id| node(&lab, id).role() == Role::Leader), [false; 3]);

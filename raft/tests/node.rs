@@ -231,8 +231,9 @@ pub(crate) fn a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepte
     let mut node = Stepper::new(builder.start(Image::default(), 1, Time::ZERO).unwrap());
     let mut now = Time::ZERO;
     node.submit(now, Command::Propose(vec![0; 600].into()));
-    let requests =
-        |events: Vec<Event>| events.iter().filter(|it| matches!(it, Event::SnapshotNeeded { .. })).count();
+    let requests = |events: Vec<Event>| {
+        events.iter().filter(|event| matches!(event, Event::SnapshotNeeded { .. })).count()
+    };
     let beyond = |upto: Index| Command::Compact { upto: upto.plus(9), state: Bytes::new() };
     let rejected = requests(poll(&mut node, &mut now, 7 * SECOND, beyond));
     let empty = |upto| Command::Compact { upto, state: Bytes::new() };
@@ -284,8 +285,8 @@ fn a_state_of_any_size_and_content_reaches_a_new_node_in_small_messages() {
         lab.submit(A, Command::ChangeMembership(vec![add(D)]));
         lab.run(2 * SECOND);
         let mut events = lab.take_events().into_iter().filter(|(id, _)| *id == D).map(|(_, event)| event);
-        let restored =
-            events.find_map(|it| if let Event::Restore { snapshot } = it { Some(snapshot) } else { None });
+        let restored = events
+            .find_map(|event| if let Event::Restore { snapshot } = event { Some(snapshot) } else { None });
         assert_eq!(restored.unwrap().parts().concat(), state);
         assert!(matches!(events.next(), Some(Event::Membership(members)) if members.target() == [A, B, C]));
     }

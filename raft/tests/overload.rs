@@ -127,7 +127,7 @@ pub(crate) fn reads_do_not_wait_behind_a_backlog_of_writes() {
 }
 
 #[test]
-pub(crate) fn an_overloaded_follower_forwards_only_what_can_succeed() {
+pub(crate) fn an_overloaded_follower_forwards_only_proposals_that_can_succeed() {
     let mut cluster = Cluster::<Proposals>::start(Scenario::lan(50.0, 100_000));
     cluster.offer(125.0, 15 * SECOND);
 

@@ -239,7 +239,9 @@ fn interrupted_fetch() {
     let (number, mut stream) = next_request(&listener);
     assert_eq!(number, 1);
     stream.write_all(&fs::read(path("files-1/1")).unwrap()[..1_000]).unwrap();
-    eventually("a partial file", || fs::read(path("files-3/partial")).ok().filter(|it| it.len() == 1_000));
+    eventually("a partial file", || {
+        fs::read(path("files-3/partial")).ok().filter(|bytes| bytes.len() == 1_000)
+    });
     three.kill();
 
     // Node 3 must fetch the rest from node 2, and keep the file that it has.

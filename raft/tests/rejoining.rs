@@ -118,7 +118,7 @@ pub(crate) fn a_leader_enters_no_joint_membership_that_needs_a_rejoining_node() 
 
 /// The snapshot that `C` receives is from the time when it was no member. It restarts with only that.
 #[test]
-pub(crate) fn a_node_that_was_added_again_is_not_told_to_exit() {
+pub(crate) fn a_node_that_was_added_again_gets_no_removal_notice() {
     for is_wiped in [false, true] {
         let mut lab = cluster(|builder| builder.configure(|config| config.log_keep_entries = 0));
         lab.crash(C);

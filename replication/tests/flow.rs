@@ -34,7 +34,7 @@ fn assert_all_succeed(cluster: &mut Cluster<Quorums>) {
 }
 
 #[test]
-pub(crate) fn a_node_downloads_what_it_missed_once_at_half_of_the_rate_or_more() {
+pub(crate) fn a_node_downloads_missed_writes_once_at_half_of_the_link_rate_or_more() {
     let cases = [
         (wan(10.0, 80), 20, false),
         (wan(50.0, 1), 20, false),
@@ -123,7 +123,7 @@ pub(crate) fn all_writes_of_a_burst_and_after_it_succeed() {
 }
 
 #[test]
-pub(crate) fn an_overloaded_node_completes_what_its_links_carry() {
+pub(crate) fn an_overloaded_node_completes_writes_at_the_rate_of_its_links() {
     let scenario = wan(10.0, 20);
     let mut cluster = Cluster::<Quorums>::start(scenario);
     cluster.offer(3.0 * scenario.link_capacity(), 12 * SECOND);

@@ -23,7 +23,7 @@ pub(crate) fn concurrent_writes_are_both_kept_until_they_are_merged() {
 }
 
 #[test]
-pub(crate) fn a_write_replaces_exactly_what_its_client_has_read() {
+pub(crate) fn a_write_replaces_exactly_the_values_that_its_client_has_read() {
     let mut lab = Lab::new(2);
     lab.put(1, "key", "read", &nobody());
     let (_, seen) = lab.get(1, "key");
@@ -54,7 +54,7 @@ pub(crate) fn a_client_that_writes_keys_in_turn_replaces_its_own_values() {
 }
 
 #[test]
-pub(crate) fn a_deletion_leaves_what_its_client_has_not_read() {
+pub(crate) fn a_deletion_keeps_values_that_its_client_has_not_read() {
     let mut lab = Lab::new(2);
     let seen = lab.put(1, "key", "old", &nobody());
     lab.put(2, "key", "new", &nobody());
@@ -64,7 +64,7 @@ pub(crate) fn a_deletion_leaves_what_its_client_has_not_read() {
 }
 
 #[test]
-pub(crate) fn merged_tokens_replace_what_both_have_read() {
+pub(crate) fn a_write_with_merged_tokens_replaces_the_values_of_both_reads() {
     let mut lab = Lab::new(1);
     let mut seen = lab.put(1, "key", "one", &nobody());
     seen.merge(&lab.put(1, "key", "other", &nobody()));
@@ -106,7 +106,7 @@ pub(crate) fn a_write_is_stored_when_as_many_disks_as_asked_for_have_it() {
 }
 
 #[test]
-pub(crate) fn a_node_confirms_only_what_is_on_its_disk() {
+pub(crate) fn a_node_confirms_only_durable_writes() {
     let mut lab = Lab::new(2);
     let tick = Duration::from_millis(500);
     lab.delay_disk(2, 2 * tick);
@@ -138,7 +138,7 @@ pub(crate) fn a_write_that_too_few_confirm_is_unknown_and_a_read_is_rejected() {
 
 /// Node 1 has a write that no majority has. If a read returned it, the next one could miss it.
 #[test]
-pub(crate) fn what_a_majority_has_read_is_not_missed_by_the_next_read() {
+pub(crate) fn majority_reads_are_monotonic() {
     let mut lab = Lab::new(3);
     lab.put(1, "key", "value", &nobody());
     lab.flight.clear();
@@ -168,7 +168,7 @@ pub(crate) fn an_answer_to_an_earlier_request_does_not_count_for_a_read() {
 }
 
 #[test]
-pub(crate) fn a_token_makes_another_node_wait_for_what_its_client_has_seen() {
+pub(crate) fn a_node_waits_until_it_has_the_writes_of_a_session_token() {
     let mut lab = Lab::new(2);
     let seen = lab.put(1, "key", "value", &nobody());
     let told = lab.flight.clone();
@@ -185,7 +185,7 @@ pub(crate) fn a_token_makes_another_node_wait_for_what_its_client_has_seen() {
 }
 
 #[test]
-pub(crate) fn a_command_is_rejected_if_what_its_client_has_seen_does_not_come_in_time() {
+pub(crate) fn a_command_is_rejected_if_the_writes_of_its_token_do_not_arrive_in_time() {
     let mut lab = Lab::new(2);
     let seen = lab.put(1, "key", "value", &nobody());
     let read = lab.run(2, get("key", Copies::One, &seen), &[2]);
@@ -198,7 +198,7 @@ pub(crate) fn a_command_is_rejected_if_what_its_client_has_seen_does_not_come_in
 
 /// Node 2 gets the second write first, and anti-entropy does not resend it.
 #[test]
-pub(crate) fn changes_that_come_too_early_wait_for_what_is_before_them() {
+pub(crate) fn early_changes_wait_for_their_causal_dependencies() {
     let mut lab = Lab::new(2);
     lab.put(1, "key", "one", &nobody());
     lab.put(1, "key", "two", &nobody());
@@ -209,7 +209,7 @@ pub(crate) fn changes_that_come_too_early_wait_for_what_is_before_them() {
 
 /// Node 3 receives a reply before the post that it replies to.
 #[test]
-pub(crate) fn a_write_is_seen_after_what_its_client_had_read() {
+pub(crate) fn writes_follow_the_reads_of_their_client() {
     let mut lab = Lab::new(3);
     lab.put(1, "question", "why?", &nobody());
     lab.deliver(|envelope| envelope.to == 2);

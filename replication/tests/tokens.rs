@@ -17,7 +17,7 @@ fn token() -> Seen {
 }
 
 #[test]
-fn a_token_survives_its_bytes() {
+fn a_token_round_trips_through_bytes() {
     for seen in [Seen::default(), token()] {
         let bytes = seen.to_bytes();
         assert_eq!(Seen::from_bytes(&bytes).as_ref(), Ok(&seen));

@@ -90,7 +90,7 @@ pub(crate) fn a_cancellation_between_two_stages_calls_nothing_of_the_second() {
 }
 
 #[test]
-pub(crate) fn it_is_too_late_once_the_pivot_was_called() {
+pub(crate) fn a_saga_cannot_be_cancelled_after_its_pivot_was_called() {
     let mut driver = Driver::started(trip(), "");
     driver.complete("hotel");
     assert_eq!(driver.cancel(), Some(Refusal::TooLate));
@@ -121,7 +121,7 @@ pub(crate) fn a_queued_pivot_can_be_cancelled_unless_it_may_have_run_before_a_re
 }
 
 #[test]
-pub(crate) fn it_is_too_late_once_the_last_step_is_done() {
+pub(crate) fn a_saga_cannot_be_cancelled_after_its_last_step() {
     let mut driver = Driver::started(config(Plan::new("stay").stage([Step::undoable("hotel")])), "");
     driver.report("hotel", Report::Done("room".into()));
     assert_eq!(driver.cancel(), Some(Refusal::TooLate));
@@ -148,7 +148,7 @@ fn the_list_follows_a_saga_through_its_cancellation_and_a_restart() {
             .node
             .machine()
             .list()
-            .map(|it| (it.saga, it.plan, it.input, it.stage, it.is_compensating))
+            .map(|listed| (listed.saga, listed.plan, listed.input, listed.stage, listed.is_compensating))
             .collect()
     };
     let status = |stage, is_compensating| [(FIRST, "trip", "ann".into(), stage, is_compensating)];

@@ -54,7 +54,7 @@ fn run(zone: i8, restart_after: Option<usize>, detached: &Detached) -> Driver {
 }
 
 #[test]
-pub(crate) fn a_compensation_gets_what_its_action_took() {
+pub(crate) fn a_compensation_gets_the_inputs_of_its_action() {
     for (zone, result) in [(7, Some("attached".to_owned())), (0, None)] {
         for restart_after in 0..10 {
             let (sender, detached) = mpsc::channel();

@@ -66,7 +66,7 @@ fn run(votes: &[Vote]) -> (Cost, Outcome) {
 }
 
 #[test]
-fn transactions_cost_what_the_literature_says() {
+fn transactions_have_the_textbook_costs() {
     use Vote::{No, ReadOnly, Yes};
     for n in 2..6 {
         let mut forced = vec![2; n + 1];

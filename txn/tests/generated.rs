@@ -80,7 +80,7 @@ pub(crate) fn recovery_rejects_a_plan_that_is_generated_with_other_indexes() {
 }
 
 #[test]
-fn nothing_is_kept_of_the_plans_of_ended_sagas() {
+fn the_plans_of_ended_sagas_are_freed() {
     let size_after = |sagas: u32| {
         let mut driver = Driver::new(config(vm(0)));
         for disks in 1..=sagas {

@@ -103,7 +103,7 @@ pub(crate) fn a_vote_for_a_forgotten_transaction_is_rejected() {
 }
 
 #[test]
-pub(crate) fn a_no_of_the_only_participant_is_final() {
+pub(crate) fn a_no_vote_of_the_only_participant_is_final() {
     let mut lab = lab(65_536);
     let request = request(&mut lab);
     ask(&mut lab, &request);
@@ -150,7 +150,7 @@ fn a_coordinator_that_participates_decides_in_time() {
 }
 
 #[test]
-fn what_a_busy_participant_rejects_stays_rejected() {
+fn the_rejection_of_a_busy_participant_is_final() {
     let mut lab = lab(1);
     let first = request(&mut lab);
     ask(&mut lab, &first);
@@ -163,7 +163,7 @@ fn what_a_busy_participant_rejects_stays_rejected() {
 }
 
 #[test]
-fn a_transaction_whose_request_was_lost_is_decided_whatever_the_limit() {
+fn a_transaction_whose_request_was_lost_is_decided_at_any_limit() {
     for open_max in [1, 2, 16] {
         let mut lab = lab(open_max);
         for _ in 0..100 {

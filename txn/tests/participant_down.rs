@@ -16,7 +16,9 @@ fn serve(lab: &mut Lab<Commit>, seconds: u64) -> Vec<Outcome> {
         match event {
             Event::Prepare { txn, .. } => _ = lab.submit(id, Command::Vote { txn, vote: Vote::Yes }),
             Event::Finish { txn, outcome } => {
-                applied.extend((id == DOWN).then_some(outcome));
+                if id == DOWN {
+                    applied.push(outcome);
+                }
                 lab.submit(id, Command::Done { txn });
             }
             Event::Recovered { .. } | Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {
@@ -59,7 +61,7 @@ fn run_without_one(first: &[NodeId], is_cooperative: bool) -> Lab<Commit> {
 }
 
 #[test]
-pub(crate) fn the_others_forget_later_transactions() {
+pub(crate) fn live_participants_forget_later_transactions() {
     for first in [&[COORDINATOR, HEALTHY, DOWN][..], &[DOWN]] {
         let lab = run_without_one(first, false);
         for id in [COORDINATOR, HEALTHY] {
@@ -73,7 +75,7 @@ pub(crate) fn the_others_forget_later_transactions() {
 
 /// A participant that has forgotten a commit would report an abort to one that asks it.
 #[test]
-pub(crate) fn it_commits_when_it_returns() {
+pub(crate) fn a_participant_that_was_down_commits_when_it_returns() {
     for is_cooperative in [false, true] {
         let mut lab = run_without_one(&[HEALTHY, DOWN], is_cooperative);
         lab.lose(|from, to, _| from == COORDINATOR && to == DOWN);
@@ -87,7 +89,7 @@ pub(crate) fn it_commits_when_it_returns() {
 
 /// The watermark of a participant must not pass a commit that it has yet to confirm.
 #[test]
-pub(crate) fn it_is_not_asked_to_forget_the_commit() {
+pub(crate) fn a_participant_that_was_down_is_not_asked_to_forget_the_commit() {
     let mut lab = run_without_one(&[HEALTHY, DOWN], false);
     lab.lose(|_, to, _| to == DOWN);
     lab.start(DOWN, Config::new(DOWN)).expect("the journal can be read");

@@ -183,7 +183,7 @@ fn play(
 }
 
 #[test]
-pub(crate) fn a_script_does_what_its_plan_does_by_hand() {
+pub(crate) fn a_script_behaves_like_its_handwritten_plan() {
     assert_eq!(script().plan(), plan());
     let trip = Trip { guest: "anna".into() };
     let mut done = 0;

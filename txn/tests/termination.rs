@@ -6,37 +6,46 @@ use core::time::Duration;
 use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, OutboxOf, Time};
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Outcome, Txn, Vote};
 
-const BEGINS: NodeId = NodeId(1);
-const DOUBTS: NodeId = NodeId(2);
-const KNOWS: NodeId = NodeId(3);
+const COORDINATOR: NodeId = NodeId(1);
+/// The participant that votes yes, and receives no outcome from the coordinator.
+const IN_DOUBT: NodeId = NodeId(2);
+/// The participant that learns the outcome.
+const INFORMED: NodeId = NodeId(3);
 
-/// One participant gets the request, and then nothing from the coordinator. Another node votes no. Returns
-/// the outcome that the first one learns.
-fn heard(refuses: NodeId, restarts: bool) -> Option<Outcome> {
+/// The first transaction of a node's second start. The upper half of a number counts the starts.
+const FIRST_OF_SECOND_START: u64 = (2 << 32) | 1;
+
+/// Runs a transaction in which `no_voter` votes no, and [`IN_DOUBT`] receives only the prepare request from the
+/// coordinator. Returns the outcome that it learns from [`INFORMED`].
+fn outcome_of_in_doubt_participant(no_voter: NodeId, restarts_informed: bool) -> Option<Outcome> {
     let mut lab: Lab<Commit> = Lab::new();
-    for id in [BEGINS, DOUBTS, KNOWS] {
+    for id in [COORDINATOR, IN_DOUBT, INFORMED] {
         lab.start(id, Config::new(id)).expect("an empty disk");
     }
     lab.lose(|from, to, message: &Message| {
-        from != KNOWS && to != KNOWS && !matches!(message.body, Body::Prepare { .. })
+        from != INFORMED && to != INFORMED && !matches!(message.body, Body::Prepare { .. })
     });
-    lab.submit(BEGINS, Command::Begin { shares: [BEGINS, DOUBTS, KNOWS].map(|id| (id, "".into())).to_vec() });
+
+    lab.submit(
+        COORDINATOR,
+        Command::Begin { shares: [COORDINATOR, IN_DOUBT, INFORMED].map(|id| (id, "".into())).to_vec() },
+    );
     let mut outcome = None;
     while let Some((id, event)) = lab.next_event(Duration::from_secs(60)) {
         match event {
             Event::Prepare { txn, .. } => {
-                let vote = if id == refuses { Vote::No } else { Vote::Yes };
+                let vote = if id == no_voter { Vote::No } else { Vote::Yes };
                 lab.submit(id, Command::Vote { txn, vote });
             }
-            Event::Finish { txn, outcome: told } => {
-                if id == DOUBTS {
-                    outcome.get_or_insert(told);
+            Event::Finish { txn, outcome: learned } => {
+                if id == IN_DOUBT {
+                    outcome.get_or_insert(learned);
                 }
                 lab.submit(id, Command::Done { txn });
             }
-            Event::Decided { .. } if restarts => {
+            Event::Decided { .. } if restarts_informed => {
                 lab.run(Duration::from_millis(50));
-                lab.start(KNOWS, Config::new(KNOWS)).expect("the journal can be read");
+                lab.start(INFORMED, Config::new(INFORMED)).expect("the journal can be read");
             }
             Event::Recovered { .. } | Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {
             }
@@ -46,13 +55,13 @@ fn heard(refuses: NodeId, restarts: bool) -> Option<Outcome> {
 }
 
 #[test]
-pub(crate) fn a_participant_passes_an_abort_on() {
-    for refuses in [BEGINS, KNOWS] {
-        for restarts in [false, true] {
+pub(crate) fn an_in_doubt_participant_learns_an_abort_from_another_participant() {
+    for no_voter in [COORDINATOR, INFORMED] {
+        for restarts_informed in [false, true] {
             assert_eq!(
-                heard(refuses, restarts),
+                outcome_of_in_doubt_participant(no_voter, restarts_informed),
                 Some(Outcome::Abort),
-                "{refuses} refuses, restarts: {restarts}"
+                "{no_voter} refuses, restarts: {restarts_informed}"
             );
         }
     }
@@ -62,16 +71,17 @@ pub(crate) fn a_participant_passes_an_abort_on() {
 /// transaction.
 #[test]
 pub(crate) fn a_frozen_process_answers_nothing_for_its_successor() {
-    let mut frozen =
-        Commit::recover(Config::new(BEGINS), Image::default(), 1, Time::ZERO).expect("a good configuration");
+    let mut frozen = Commit::recover(Config::new(COORDINATOR), Image::default(), 1, Time::ZERO)
+        .expect("a good configuration");
     let mut out = OutboxOf::<Commit>::new();
     frozen.step(Time::ZERO, Input::Wake, &mut out);
     out.drain().for_each(drop);
-    let later = |node| Txn { node, number: (2 << 32) | 1 };
+
+    let successors_txn = |node| Txn { node, number: FIRST_OF_SECOND_START };
     for (from, txn, body) in [
-        (DOUBTS, later(BEGINS), Body::Ask),
-        (KNOWS, later(KNOWS), Body::Finish(Outcome::Commit)),
-        (KNOWS, later(KNOWS), Body::Finish(Outcome::Commit)),
+        (IN_DOUBT, successors_txn(COORDINATOR), Body::Ask),
+        (INFORMED, successors_txn(INFORMED), Body::Finish(Outcome::Commit)),
+        (INFORMED, successors_txn(INFORMED), Body::Finish(Outcome::Commit)),
     ] {
         frozen.step(Time::ZERO, Input::Receive { from, message: Message { oldest: 0, txn, body } }, &mut out);
         assert!(!out.drain().any(|effect| matches!(effect, Effect::Send { .. })));

@@ -49,7 +49,7 @@ fn a_timeout_counts_from_the_start_of_its_own_call() {
 }
 
 #[test]
-pub(crate) fn a_service_that_hangs_leaves_places_to_others() {
+pub(crate) fn a_hung_service_leaves_capacity_for_other_calls() {
     const NODE: NodeId = NodeId(1);
     let plans = ["hangs", "works"].map(|name| Plan::new(name).stage([Step::pivot(name)]));
     let config = Config { running_max: 2, ..Config::new(NODE, plans.to_vec()) };

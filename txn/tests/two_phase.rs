@@ -12,7 +12,7 @@ mod example;
 use example::{Log, Node};
 
 #[test]
-fn two_phase_commit_ends_alike_for_all() {
+fn all_participants_reach_the_same_outcome() {
     let mut committed = 0;
     for seed in 0..depth::scaled(20_000) {
         let mut rng = Rng::new(seed);

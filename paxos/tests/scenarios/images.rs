@@ -38,7 +38,7 @@ fn alone_with(image: Image) -> Lab {
 }
 
 #[test]
-pub fn a_snapshot_is_committed_whatever_the_stored_commit_index() {
+pub fn a_snapshot_counts_as_committed_regardless_of_the_stored_commit_index() {
     for committed in [0, 4, 10].map(Index) {
         let lab = alone_with(Image {
             base: at(10),

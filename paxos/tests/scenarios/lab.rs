@@ -61,7 +61,9 @@ impl Lab {
     /// The leader of the highest ballot.
     pub(super) fn leader(&self) -> Option<NodeId> {
         let up = self.configs.keys().filter_map(|id| Some(self.net.node(*id)?.status()));
-        up.filter(|it| it.role == Role::Leader).max_by_key(|it| (it.epoch, it.ballot)).map(|it| it.id)
+        up.filter(|status| status.role == Role::Leader)
+            .max_by_key(|status| (status.epoch, status.ballot))
+            .map(|status| status.id)
     }
 
     /// The proposals delivered to the node's application, in order.

@@ -178,8 +178,8 @@ pub fn a_removed_node_rejects_commands_immediately() {
         let tags = [lab.propose(removed, "a"), lab.net.submit(removed, Command::Read)];
         lab.pass(ELECTION / 10);
         let is_rejected = |of| {
-            let is_it = |it: &Event| matches!(it, Event::Refused { tag, refusal: Refusal::NotAMember, .. } if *tag == of);
-            lab.events(removed).iter().any(is_it)
+            let is_rejection = |event: &Event| matches!(event, Event::Refused { tag, refusal: Refusal::NotAMember, .. } if *tag == of);
+            lab.events(removed).iter().any(is_rejection)
         };
         assert_eq!(tags.map(is_rejected), [true; 2]);
     }
@@ -242,7 +242,7 @@ pub fn a_waiting_read_asks_the_new_voters() {
 }
 
 #[test]
-pub fn the_only_voter_reads_what_is_committed_but_not_on_its_disk() {
+pub fn the_only_voter_reads_committed_entries_that_are_not_on_its_disk() {
     let mut lab = Lab::new(3);
     let leader = lab.elect();
     let [only, _] = others(leader);
@@ -278,7 +278,7 @@ pub fn a_forwarded_proposal_is_committed_or_rejected_during_a_change() {
 
 /// The leader has appended the batch, its response is lost, and it steps down before the batch arrives again.
 #[test]
-pub fn a_former_leader_does_not_reject_what_it_has_appended() {
+pub fn a_former_leader_does_not_reject_proposals_that_it_has_appended() {
     let mut lab = Lab::new(3);
     let leader = lab.elect();
     let [follower, _] = others(leader);

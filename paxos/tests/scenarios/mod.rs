@@ -157,7 +157,7 @@ pub fn a_removed_node_decides_nothing() {
 
 /// A promise is never sent while the disk hangs, so a crash can't break it.
 #[test]
-pub fn a_promise_that_is_not_on_disk_was_never_given() {
+pub fn a_promise_does_not_count_before_it_is_durable() {
     let mut lab = Lab::new(3);
     lab.net.delay_disk(id(2), Duration::MAX);
     lab.net.delay_disk(id(3), Duration::MAX);
@@ -221,7 +221,7 @@ pub fn a_node_cut_off_from_the_leader_catches_up_through_others() {
 
 /// Nothing is decided by the old voters after the entry that replaces them.
 #[test]
-pub fn nothing_follows_a_change_of_voters_in_its_epoch() {
+pub fn a_change_of_voters_is_the_last_entry_of_its_epoch() {
     let mut lab = Lab::with(&[1, 2, 3, 4, 5], &[1, 2, 3], |_| {});
     let leader = lab.elect();
     let change = lab.net.submit(leader, Command::ChangeVoters(voters(&[3, 4, 5])));
@@ -282,13 +282,13 @@ pub fn a_joining_node_that_knows_only_the_leader_is_served() {
 
 /// Ballots of the new members can be lower than those that one of them has promised before.
 #[test]
-pub fn a_member_that_stays_reads_what_the_new_ones_write() {
+pub fn a_remaining_member_reads_the_writes_of_new_members() {
     let mut lab = Lab::with(&[1, 2, 3, 4], &[1, 2], |_| {});
     for _ in 0..3 {
-        [1, 2].map(id).into_iter().for_each(|node| {
+        for node in [1, 2].map(id) {
             lab.crash(node);
             lab.start(node); // each election costs a ballot
-        });
+        }
         lab.elect();
     }
     let stays = if lab.leader() == Some(id(1)) { id(2) } else { id(1) };
@@ -377,7 +377,7 @@ pub fn a_full_log_has_capacity_after_its_snapshot() {
 
 /// The application compacts its log only when `should_compact` says so.
 #[test]
-pub fn a_log_that_is_compacted_when_the_node_says_so_never_rejects() {
+pub fn a_log_that_is_compacted_on_request_rejects_no_proposal() {
     let mut lab = Lab::with(&[1], &[1], |config| config.log_bytes_max = 10_000);
     lab.elect();
     for _ in 0..500 {
@@ -436,7 +436,7 @@ pub fn a_change_from_earlier_voters_is_rejected() {
 
 /// A leader that does not know yet that it is deposed reports entries that will never be committed.
 #[test]
-pub fn a_read_does_not_wait_for_what_a_deposed_leader_holds() {
+pub fn a_read_does_not_wait_for_the_entries_of_a_deposed_leader() {
     let mut lab = Lab::new(3);
     let old = lab.elect();
     let is_old = move |from, to| from == old || to == old;
@@ -600,7 +600,7 @@ pub fn a_vote_for_a_part_of_the_log_does_not_count() {
 /// Nodes 3 and 4 hold the first of three entries that node 2 has found, and have not voted for it yet. It is
 /// not committed: node 5 has a later vote for another one.
 #[test]
-pub fn a_part_of_what_was_found_is_not_committed() {
+pub fn a_prefix_of_an_adopted_log_is_not_committed() {
     let mut lab = five();
     lab.net.lose(|from, to, message| {
         rivals(from, message, 1) || to.0 > 2 && matches!(message.body, Body::Accept { .. })

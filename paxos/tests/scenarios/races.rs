@@ -83,7 +83,7 @@ pub fn a_candidate_adopts_only_the_log_of_the_highest_vote() {
 }
 
 #[test]
-pub fn a_candidate_keeps_what_is_committed_while_it_adopts_a_shorter_log() {
+pub fn a_candidate_keeps_committed_entries_while_it_adopts_a_shorter_log() {
     let (mut lab, own) = adopting();
     receive(&mut lab, 3, ballot(7, 3), 2, fetched(&[ballot(5, 2), ballot(7, 3)]));
     receive(&mut lab, 2, own, 0, fetched(&[ballot(5, 2)]));
@@ -93,7 +93,7 @@ pub fn a_candidate_keeps_what_is_committed_while_it_adopts_a_shorter_log() {
 
 /// Node 3 may have committed the entry with node 2. The reader has it, but not on disk.
 #[test]
-pub fn a_read_waits_for_what_an_earlier_ballot_may_have_committed() {
+pub fn a_read_waits_for_entries_that_an_earlier_ballot_may_have_committed() {
     let mut lab = started();
     lab.net.delay_disk(id(1), ELECTION / 10);
     follow(&mut lab);

@@ -25,7 +25,7 @@ fn with_n3_behind() -> Lab {
 
 fn write_and_compact(lab: &mut Lab) {
     lab.propose(id(1), "an entry of 64 bytes with header");
-    lab.beat(id(1), 1);
+    lab.run_heartbeats(id(1), 1);
     for node in [id(1), id(2)] {
         lab.compact(node, &["chunk"; 8]);
     }
@@ -40,7 +40,7 @@ fn chunk_of(packet: &Packet) -> Option<u32> {
 fn in_mid_transfer() -> Lab {
     let mut lab = with_n3_behind();
     lab.lose(|packet| chunk_of(packet) >= Some(4));
-    lab.beat(id(1), 3);
+    lab.run_heartbeats(id(1), 3);
     assert_eq!(lab.disk(id(3)).partial.as_ref().map(|(_, chunks)| chunks.len()), Some(4));
     lab
 }
@@ -58,7 +58,7 @@ pub(crate) fn one_snapshot_is_enough_despite_compactions() {
         write_and_compact(&mut lab);
     }
     lab.heal();
-    lab.beat(id(1), 10);
+    lab.run_heartbeats(id(1), 10);
     lab.assert_agreed();
     write_and_compact(&mut lab);
     assert_eq!(lab.status(id(3)).snapshot, begun);
@@ -82,7 +82,8 @@ pub(crate) fn a_stalled_transfer_keeps_no_log() {
     write_and_compact(&mut lab);
     assert!(!is_compacted(&lab));
 
-    lab.beat(id(1), usize::try_from(100 * ELECTION.as_millis() / HEARTBEAT.as_millis()).expect("few"));
+    let heartbeats = usize::try_from(100 * ELECTION.as_millis() / HEARTBEAT.as_millis()).expect("few");
+    lab.run_heartbeats(id(1), heartbeats);
     write_and_compact(&mut lab);
     assert!(is_compacted(&lab));
 }
@@ -96,12 +97,12 @@ pub(crate) fn a_dead_member_holds_no_obsolete_snapshot() {
     let upto = lab.status(id(1)).delivered;
     let parts = vec![Bytes::from_owner(memory.clone())];
     lab.submit(id(1), Command::Compact { upto, parts });
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     write_and_compact(&mut lab);
     assert_eq!(Arc::strong_count(&memory), 1);
 
     lab.heal();
-    lab.beat(id(1), 10);
+    lab.run_heartbeats(id(1), 10);
     lab.assert_agreed();
     assert_eq!(lab.status(id(3)).counters.installs, 1);
 }
@@ -116,7 +117,7 @@ pub(crate) fn a_snapshot_without_its_log_is_not_sent() {
         write_and_compact(&mut lab);
     }
     lab.heal();
-    lab.beat(id(1), 10);
+    lab.run_heartbeats(id(1), 10);
     lab.assert_agreed();
     assert_eq!(lab.status(id(3)).counters.installs, 1);
 }
@@ -127,10 +128,10 @@ pub(crate) fn a_slow_disk_needs_one_snapshot() {
     let mut lab = with_n3_behind();
     lab.hold_disk(id(3), true);
     lab.heal();
-    lab.beat(id(1), 700);
+    lab.run_heartbeats(id(1), 700);
     write_and_compact(&mut lab);
     lab.hold_disk(id(3), false);
-    lab.beat(id(1), 10);
+    lab.run_heartbeats(id(1), 10);
     lab.assert_agreed();
     assert_eq!(lab.status(id(3)).counters.installs, 1);
 }
@@ -141,9 +142,9 @@ pub(crate) fn a_follower_that_dies_while_it_writes_keeps_no_log() {
     let mut lab = with_n3_behind();
     lab.hold_disk(id(3), true);
     lab.heal();
-    lab.beat(id(1), 10);
+    lab.run_heartbeats(id(1), 10);
     lab.isolate(id(3));
-    lab.beat(id(1), 700);
+    lab.run_heartbeats(id(1), 700);
     write_and_compact(&mut lab);
     assert!(is_compacted(&lab));
 }
@@ -157,7 +158,7 @@ pub(crate) fn a_slow_link_carries_each_chunk_once() {
     let mut link = std::collections::VecDeque::new();
     let mut chunks = 0;
     for beat in 0..100 {
-        lab.expire(id(1));
+        lab.wake_at_deadline(id(1));
         if beat % 4 == 0 && link.front().and_then(chunk_of).is_some() {
             chunks += 1;
             lab.deliver(link.pop_front().expect("a chunk"));
@@ -170,7 +171,7 @@ pub(crate) fn a_slow_link_carries_each_chunk_once() {
     }
     assert_eq!(lab.status(id(3)).counters.installs, 1);
     assert_eq!(chunks, 8);
-    assert!(!link.iter().any(|it| chunk_of(it).is_some()));
+    assert!(!link.iter().any(|packet| chunk_of(packet).is_some()));
 }
 
 /// n3 has received a snapshot, but its disk hangs. It must not collect the next ones in memory.
@@ -180,14 +181,14 @@ pub(crate) fn a_hung_disk_takes_one_snapshot() {
     lab.hold_disk(id(3), true);
     lab.heal();
     for _ in 0..3 {
-        lab.beat(id(1), 10);
+        lab.run_heartbeats(id(1), 10);
         for _ in 0..20 {
             write_and_compact(&mut lab);
         }
     }
     let installs = lab.status(id(3)).counters.installs;
     lab.hold_disk(id(3), false);
-    lab.beat(id(1), 10);
+    lab.run_heartbeats(id(1), 10);
     lab.assert_agreed();
     assert_eq!(installs, 1);
 }

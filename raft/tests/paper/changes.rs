@@ -10,7 +10,7 @@ use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, id};
 fn led(nodes: usize, initial: u64) -> Lab {
     let mut lab = Lab::changing(nodes, initial);
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab
 }
 
@@ -25,7 +25,7 @@ pub(crate) fn an_unresponsive_member_does_not_join() {
     lab.isolate(id(2));
     let change = lab.change(id(1), |members| members.add(id(2), "nowhere"));
     lab.run();
-    lab.beat(id(1), 10);
+    lab.run_heartbeats(id(1), 10);
     let write = lab.propose(id(1), "on");
     lab.run();
     assert!(is_done(&lab, change));
@@ -36,7 +36,7 @@ pub(crate) fn an_unresponsive_member_does_not_join() {
 /// A leader that has committed nothing in its term does not know whether another change is committed. It
 /// begins none.
 #[test]
-pub(crate) fn a_new_leader_changes_nothing_yet() {
+pub(crate) fn a_new_leader_rejects_changes_until_it_has_committed_an_entry() {
     let mut lab = led(4, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Append { .. }));
     lab.elect(id(2));
@@ -55,7 +55,7 @@ pub(crate) fn a_replaced_change_is_undone() {
 
     lab.elect(id(2));
     lab.heal();
-    lab.beat(id(2), 2);
+    lab.run_heartbeats(id(2), 2);
     assert_eq!(lab.raft(id(1)).members().target().len(), 3);
 }
 
@@ -75,12 +75,12 @@ pub(crate) fn a_node_whose_removal_is_replaced_is_a_voter_again() {
     lab.lose(|packet| packet.to == id(1) || matches!(packet.message.body, Body::Append { .. }));
     lab.elect(id(2));
     lab.lose(|packet| packet.to == id(3) && matches!(packet.message.body, Body::Append { .. }));
-    lab.beat(id(2), 2);
+    lab.run_heartbeats(id(2), 2);
     assert_eq!(lab.voters(id(1)), [1, 2, 3]);
     lab.crash(id(2), usize::MAX);
     lab.restart(id(2));
     lab.elect(id(1));
-    lab.expire(id(1));
+    lab.wake_at_deadline(id(1));
     let is_sent_to = |node| lab.wire.iter().any(|packet| packet.to == id(node));
     assert!(is_sent_to(2));
     assert!(!is_sent_to(1));
@@ -91,16 +91,16 @@ pub(crate) fn a_node_whose_removal_is_replaced_is_a_voter_again() {
 pub(crate) fn a_change_waits_for_a_majority() {
     let mut lab = led(3, 3);
     lab.isolate(id(2));
-    lab.beat(id(1), usize::try_from(ELECTION.as_millis() / HEARTBEAT.as_millis()).unwrap_or(0) + 2);
+    lab.run_heartbeats(id(1), usize::try_from(ELECTION.as_millis() / HEARTBEAT.as_millis()).unwrap_or(0) + 2);
     lab.change(id(1), |members| members.remove(id(3)));
     lab.run();
-    lab.beat(id(1), 4);
+    lab.run_heartbeats(id(1), 4);
     let write = lab.propose(id(1), "on");
     lab.run();
     assert!(is_done(&lab, write));
 
     lab.heal();
-    lab.beat(id(1), 4);
+    lab.run_heartbeats(id(1), 4);
     assert_eq!(lab.voters(id(1)), [1, 2]);
 }
 
@@ -171,7 +171,7 @@ pub(crate) fn an_older_version_blocks_changes() {
     let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
     lab.lose(move |packet| packet.from == id(3) && answers(&packet.message.body));
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     let refused = lab.change(id(1), |members| members.add(id(4), "new"));
     assert!(matches!(
         lab.outcome(refused),
@@ -180,7 +180,7 @@ pub(crate) fn an_older_version_blocks_changes() {
 
     lab.change(id(1), |members| members.add(id(4), "new")?.remove(id(3)));
     lab.run();
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     assert_eq!(lab.voters(id(1)), [1, 2, 4]);
 }
 
@@ -190,10 +190,10 @@ pub(crate) fn an_older_version_blocks_changes() {
 pub(crate) fn an_unresponsive_member_stops_only_the_first_change() {
     let mut lab = Lab::changing(5, 3);
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab.change(id(1), |members| members.add(id(4), "new"));
     lab.run();
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
     lab.lose(move |packet| {
         [packet.from, packet.to].contains(&id(1)) || packet.from == id(3) && answers(&packet.message.body)
@@ -201,21 +201,21 @@ pub(crate) fn an_unresponsive_member_stops_only_the_first_change() {
     lab.elect(id(2));
     lab.heal();
     lab.isolate(id(3));
-    lab.beat(id(2), 2);
+    lab.run_heartbeats(id(2), 2);
     lab.change(id(2), |members| members.add(id(5), "newer"));
     lab.run();
-    lab.beat(id(2), 2);
+    lab.run_heartbeats(id(2), 2);
     assert_eq!(lab.voters(id(2)), [1, 2, 3, 4, 5]);
 }
 
 /// n3 may run an older release and is being removed. Cancelling that would make it stay, so it is rejected.
 #[test]
-pub(crate) fn an_older_version_does_not_stay_by_an_undone_change() {
+pub(crate) fn the_removal_of_an_older_version_cannot_be_cancelled() {
     let mut lab = Lab::changing(4, 3);
     let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
     lab.lose(move |packet| packet.to == id(4) || packet.from == id(3) && answers(&packet.message.body));
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab.change(id(1), |members| members.add(id(4), "new")?.remove(id(3)));
     lab.run();
     assert!(lab.raft(id(1)).members().are_changing());
@@ -233,22 +233,22 @@ pub(crate) fn an_older_version_gets_no_entry_about_members() {
     let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
     lab.lose(move |packet| packet.from == id(3) && answers(&packet.message.body));
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab.change(id(1), |members| members.add(id(4), "new")?.remove(id(3)));
     lab.run();
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab.campaign(id(3));
     assert_eq!(lab.raft(id(3)).members().at(), Index::ZERO);
 }
 
 /// n3 is not sent the last entry of the change that removes it, until it requests votes.
 #[test]
-pub(crate) fn a_removed_member_learns_that_it_is_none() {
+pub(crate) fn a_removed_member_learns_of_its_removal() {
     let mut lab = led(4, 4);
     lab.isolate(id(3));
     lab.change(id(1), |members| members.remove(id(3)));
     lab.run();
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     assert!(lab.raft(id(3)).members().target().contains(&id(3)));
     assert_eq!(lab.voters(id(1)), [1, 2, 4]);
 
@@ -269,7 +269,7 @@ pub(crate) fn an_older_leader_is_sent_no_change() {
     // Such a version sends no queries of what a node supports, and ignores the reports.
     lab.lose(|packet| matches!(packet.message.body, Body::AskRead { .. } | Body::AnsweredRead { .. }));
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     let refused = lab.change(id(2), |members| members.add(id(4), "new"));
     lab.run();
     assert!(matches!(
@@ -288,7 +288,7 @@ pub(crate) fn a_late_response_deposes_no_node() {
     let body = Body::PreVoted { campaign: term.next(), granted: true };
     lab.deliver(Packet { from: id(1), to: id(2), message: Message { term, body } });
     lab.run();
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     assert_eq!(lab.role(id(1)), Role::Leader);
     assert_eq!(lab.status(id(1)).term, term);
 }
@@ -305,7 +305,7 @@ pub(crate) fn proposals_of_followers_wait_for_the_successor() {
     let during = [id(2), id(3)].map(|node| lab.propose(node, "during"));
     lab.run();
     lab.heal();
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     assert_ne!(lab.role(id(1)), Role::Leader);
     assert!(during.into_iter().all(|write| is_done(&lab, write)));
 }
@@ -323,7 +323,7 @@ pub(crate) fn transferring_leadership_twice_loses_no_proposal() {
     lab.hand_over(id(1));
     lab.heal();
     lab.lose(|packet| packet.from == id(2) && matches!(packet.message.body, Body::Forward { .. }));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab.heal();
     lab.run();
     assert!(!matches!(lab.outcome(during), Some(Event::Unknown { .. })));
@@ -338,9 +338,9 @@ pub(crate) fn an_older_version_is_not_removed_without_a_majority() {
         |packet: &Packet| packet.from == id(3) && matches!(packet.message.body, Body::AnsweredRead { .. });
     lab.lose(is_old);
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab.lose(move |packet| is_old(packet) || [packet.from, packet.to].contains(&id(2)));
-    lab.beat(id(1), usize::try_from(ELECTION.as_millis() / HEARTBEAT.as_millis()).unwrap_or(0) + 2);
+    lab.run_heartbeats(id(1), usize::try_from(ELECTION.as_millis() / HEARTBEAT.as_millis()).unwrap_or(0) + 2);
     let refused = lab.change(id(1), |members| members.remove(id(3)));
     let write = lab.propose(id(1), "on");
     lab.run();
@@ -363,7 +363,7 @@ fn with_learners() -> Lab {
     let mut lab = led(5, 3);
     lab.change(id(1), |members| members.add_learner(id(4), "four")?.add_learner(id(5), "five"));
     lab.run();
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab
 }
 
@@ -376,7 +376,7 @@ pub(crate) fn learners_decide_nothing() {
     let write = lab.propose(id(1), "x");
     let read = lab.read(id(1));
     lab.run();
-    lab.beat(id(1), 1);
+    lab.run_heartbeats(id(1), 1);
     assert_eq!(lab.log(id(4)), lab.log(id(1)));
     assert!(lab.outcome(write).is_none());
     assert!(lab.outcome(read).is_none());
@@ -399,7 +399,7 @@ pub(crate) fn an_unresponsive_learner_delays_nothing() {
 
     lab.change(id(1), |members| members.add(id(4), "four"));
     lab.run();
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     assert!(is_done(&lab, write));
     assert_eq!(lab.applied(id(4)), ["x"]);
     assert_eq!(lab.voters(id(1)), [1, 2, 3, 4]);
@@ -414,7 +414,7 @@ pub(crate) fn a_leader_can_become_a_learner() {
     let next = if lab.role(id(2)) == Role::Leader { id(2) } else { id(3) };
     let write = lab.propose(next, "on");
     lab.run();
-    lab.beat(next, 1);
+    lab.run_heartbeats(next, 1);
     assert!(is_done(&lab, write));
     assert_eq!(lab.applied(id(1)), ["on"]);
     assert_eq!(lab.voters(id(1)), [2, 3]);
@@ -423,7 +423,7 @@ pub(crate) fn a_leader_can_become_a_learner() {
 /// n4 is not sent the entry that removes it, and cannot be elected. It still sends pre-vote requests, since
 /// it has no leader.
 #[test]
-pub(crate) fn a_removed_learner_learns_that_it_is_none() {
+pub(crate) fn a_removed_learner_learns_of_its_removal() {
     let mut lab = with_learners();
     lab.change(id(1), |members| members.remove(id(4)));
     lab.run();
@@ -445,7 +445,7 @@ pub(crate) fn an_older_version_blocks_learners() {
         _ => {}
     });
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     let refused = [1, 2].map(|node| {
         let change = lab.change(id(node), |members| members.add_learner(id(4), "new"));
         lab.run();
@@ -462,18 +462,18 @@ pub(crate) fn an_older_version_blocks_learners() {
 
 /// n3 is dead, so the removal of n2 waits. It keeps waiting when n2 is elected.
 #[test]
-pub(crate) fn a_new_leader_does_not_count_on_the_dead() {
+pub(crate) fn a_new_leader_does_not_count_on_dead_voters() {
     let mut lab = led(3, 3);
     lab.isolate(id(3));
-    lab.beat(id(1), 10);
+    lab.run_heartbeats(id(1), 10);
     lab.change(id(1), |members| members.remove(id(2)));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab.hand_over(id(1));
     lab.run();
     assert_eq!(lab.role(id(2)), Role::Leader);
     assert!(!lab.raft(id(2)).hears(id(3)));
     let write = lab.propose(id(2), "on");
-    lab.beat(id(2), 2);
+    lab.run_heartbeats(id(2), 2);
     assert!(is_done(&lab, write));
 }
 
@@ -483,9 +483,9 @@ pub(crate) fn a_change_does_not_count_on_a_hung_disk() {
     let mut lab = led(3, 3);
     lab.hold_disk(id(3), true);
     lab.change(id(1), |members| members.remove(id(2)));
-    lab.beat(id(1), 4);
+    lab.run_heartbeats(id(1), 4);
     let write = lab.propose(id(1), "on");
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     assert!(is_done(&lab, write));
 }
 
@@ -501,18 +501,18 @@ pub(crate) fn a_joining_node_that_lacks_entries_does_not_vote() {
     for _ in 0..20 {
         lab.propose(id(1), "an entry of which only two fit into a message");
     }
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab.lose(|packet| {
         matches!(&packet.message.body, Body::Append { prev, entries, .. } if prev.index > Index(5) && prev.index < Index(20) && !entries.is_empty())
             || matches!(packet.message.body, Body::Rejected { hint, .. } if hint.index > Index(5))
     });
     lab.change(id(1), |members| members.add(id(2), ""));
-    lab.beat(id(1), 4);
+    lab.run_heartbeats(id(1), 4);
     assert!(lab.status(id(2)).last.index > Index(5));
     assert_eq!(lab.voters(id(1)), [1]);
 
     lab.heal();
-    lab.beat(id(1), 4);
+    lab.run_heartbeats(id(1), 4);
     assert_eq!(lab.voters(id(1)), [1, 2]);
 }
 
@@ -522,17 +522,17 @@ pub(crate) fn a_joining_node_that_lacks_entries_does_not_vote() {
 pub(crate) fn a_stuck_addition_can_be_cancelled() {
     let mut lab = led(5, 3);
     lab.change(id(1), |members| members.add_learner(id(4), ""));
-    lab.beat(id(1), 4);
+    lab.run_heartbeats(id(1), 4);
     lab.lose(|packet| [packet.from, packet.to].iter().any(|node| [id(3), id(5)].contains(node)));
     lab.change(id(1), |members| members.add(id(5), ""));
-    lab.beat(id(1), 4);
+    lab.run_heartbeats(id(1), 4);
     lab.compact(id(2), &["the state"]);
     lab.hand_over(id(1));
     lab.run();
-    lab.beat(id(2), 2);
+    lab.run_heartbeats(id(2), 2);
     assert!(lab.raft(id(2)).members().are_changing());
     let cancel = lab.change(id(2), |members| members.remove(id(5)));
-    lab.beat(id(2), 2);
+    lab.run_heartbeats(id(2), 2);
     assert!(is_done(&lab, cancel));
     assert!(lab.raft(id(2)).are_members_settled());
 }
@@ -542,7 +542,7 @@ pub(crate) fn a_stuck_addition_can_be_cancelled() {
 pub(crate) fn a_plain_restart_follows_the_members_in_the_log() {
     let mut lab = led(3, 1);
     lab.change(id(1), |members| members.add(id(2), "")?.add(id(3), ""));
-    lab.beat(id(1), 4);
+    lab.run_heartbeats(id(1), 4);
     lab.compact(id(2), &["the state"]);
     lab.restart_plainly(id(2)); // it is not in its own list
     lab.restart_plainly(id(1));
@@ -559,11 +559,11 @@ pub(crate) fn a_plain_node_follows_members_that_arrive_later() {
     let mut lab = Lab::changing(4, 3);
     lab.lose(|packet| packet.to == id(3) && matches!(packet.message.body, Body::Append { .. }));
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab.restart_plainly(id(3));
     lab.heal();
     lab.change(id(1), |members| members.add(id(4), ""));
-    lab.beat(id(1), 6);
+    lab.run_heartbeats(id(1), 6);
     assert_eq!(lab.voters(id(3)), [1, 2, 3, 4]);
 }
 
@@ -571,12 +571,12 @@ pub(crate) fn a_plain_node_follows_members_that_arrive_later() {
 #[test]
 pub(crate) fn a_failed_transfer_commits_waiting_proposals() {
     let mut lab = led(3, 3);
-    lab.beat(id(1), 80); // until no follower has clients
+    lab.run_heartbeats(id(1), 80); // until no follower has clients
     lab.isolate(id(3));
-    lab.beat(id(1), 3);
+    lab.run_heartbeats(id(1), 3);
     lab.hand_over_to(id(1), id(3));
     let write = lab.propose(id(1), "waits");
-    lab.beat(id(1), 10);
+    lab.run_heartbeats(id(1), 10);
     assert!(is_done(&lab, write));
 }
 
@@ -585,7 +585,7 @@ pub(crate) fn a_failed_transfer_commits_waiting_proposals() {
 pub(crate) fn proposals_in_flight_survive_a_transfer() {
     let mut lab = led(4, 3);
     lab.change(id(1), |members| members.add_learner(id(4), ""));
-    lab.beat(id(1), 4);
+    lab.run_heartbeats(id(1), 4);
     let earlier = lab.propose(id(2), "earlier");
     lab.run();
     let writes = [id(2), id(3), id(4)].map(|node| {
@@ -596,7 +596,7 @@ pub(crate) fn proposals_in_flight_survive_a_transfer() {
     lab.hand_over_to(id(1), id(2));
     lab.flush(id(1));
     lab.run();
-    lab.beat(id(2), 2);
+    lab.run_heartbeats(id(2), 2);
     assert!(is_done(&lab, earlier));
     assert!(writes.into_iter().all(|write| is_done(&lab, write)));
     assert_eq!(lab.applied(id(1)).len(), 4);

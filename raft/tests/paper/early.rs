@@ -149,7 +149,7 @@ pub(crate) fn a_full_log_reports_its_gap_only_after_a_compaction() {
 
 /// Otherwise a log that is full of undelivered entries could never be compacted.
 #[test]
-pub(crate) fn a_follower_with_a_gap_commits_what_it_has_verified() {
+pub(crate) fn a_follower_with_a_gap_commits_its_verified_prefix() {
     let mut lab = Lab::of_logs(&[&[], &[], &[]]);
     append(&mut lab, 2, LogId::ZERO);
     assert!(reports_gap(&mut lab, 5, 0, 5));

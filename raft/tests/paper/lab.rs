@@ -191,7 +191,7 @@ impl Lab {
     /// The outcome of a command, if it has one.
     pub fn outcome(&self, tag: Tag) -> Option<&Event> {
         let mut outcomes =
-            self.nodes.values().flat_map(|node| &node.events).filter(|it| it.tag() == Some(tag));
+            self.nodes.values().flat_map(|node| &node.events).filter(|event| event.tag() == Some(tag));
         let outcome = outcomes.next();
         assert_eq!(outcomes.next(), None, "a command has one outcome");
         outcome
@@ -434,7 +434,7 @@ impl Lab {
     }
 
     /// Moves the node's clock to its deadline and wakes it.
-    pub fn expire(&mut self, id: NodeId) {
+    pub fn wake_at_deadline(&mut self, id: NodeId) {
         let node = self.node_mut(id);
         if let Some(raft) = &node.raft {
             node.now = node.now.max(raft.deadline().expect("Raft always has a deadline"));
@@ -444,7 +444,7 @@ impl Lab {
 
     /// Lets an election timeout pass on all nodes but leaders, without reaching any deadline. After that,
     /// followers grant votes again.
-    pub fn age(&mut self) {
+    pub fn pass_election_timeout(&mut self) {
         self.pass(ELECTION);
     }
 
@@ -469,8 +469,8 @@ impl Lab {
     /// Lets this node's election timeout expire, and no other's.
     pub fn campaign(&mut self, id: NodeId) {
         self.run();
-        self.age();
-        self.expire(id);
+        self.pass_election_timeout();
+        self.wake_at_deadline(id);
         self.run();
     }
 
@@ -486,10 +486,10 @@ impl Lab {
 
     /// Lets the leader send this many heartbeats, each with all that follows. The other nodes' clocks advance
     /// as well.
-    pub fn beat(&mut self, leader: NodeId, times: usize) {
+    pub fn run_heartbeats(&mut self, leader: NodeId, times: usize) {
         for _ in 0..times {
             self.pass(HEARTBEAT);
-            self.expire(leader);
+            self.wake_at_deadline(leader);
             self.run();
 
             self.report_gaps();

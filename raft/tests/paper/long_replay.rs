@@ -15,7 +15,7 @@ const COMMANDS: [&str; 40] = ["committed"; 40];
 fn with_long_logs() -> Lab {
     let mut lab = Lab::changing_with(4, 3, |config| config.log_keep_entries = 0);
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     for node in [id(1), id(2), id(3)] {
         lab.compact(node, &OLD_STATE);
     }
@@ -58,7 +58,7 @@ pub(crate) fn only_committed_entries_are_replayed_and_none_is_delivered_again() 
     lab.elect(id(2));
     lab.heal();
     lab.propose(id(2), "later");
-    lab.beat(id(2), 4);
+    lab.run_heartbeats(id(2), 4);
     assert_eq!(lab.applied(id(1)), ["later"]);
     assert!(!lab.events(id(1)).iter().any(|event| matches!(event, Event::Restore { .. })));
 }
@@ -67,7 +67,7 @@ pub(crate) fn only_committed_entries_are_replayed_and_none_is_delivered_again() 
 pub(crate) fn the_new_snapshot_has_the_committed_membership() {
     let mut lab = with_long_logs();
     lab.change(id(1), |members| members.add_learner(id(4), "n4"));
-    lab.beat(id(1), 8);
+    lab.run_heartbeats(id(1), 8);
     let committed = lab.raft(id(1)).members().clone();
     assert!(committed.learners().contains(&id(4)));
 
@@ -80,7 +80,7 @@ pub(crate) fn the_new_snapshot_has_the_committed_membership() {
 
     lab.elect(id(2));
     lab.heal();
-    lab.beat(id(2), 4);
+    lab.run_heartbeats(id(2), 4);
     assert_eq!(lab.raft(id(1)).members(), &committed);
 }
 
@@ -96,12 +96,12 @@ fn the_new_snapshot_reaches_a_follower_that_replays_in_mid_transfer() {
 
     lab.lose(|packet| matches!(packet.message.body, Body::Snapshot { part: 10.., .. }));
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     assert!(lab.disk(id(3)).partial.is_some());
 
     restart_and_replay(&mut lab, id(3));
     lab.heal();
-    lab.beat(id(1), 20);
+    lab.run_heartbeats(id(1), 20);
     assert_eq!(lab.disk(id(3)).snapshot.as_ref().expect("a snapshot").parts(), state);
     assert_eq!(lab.applied(id(3)), ["missed"]);
 }

@@ -16,7 +16,7 @@ fn a_rebuilt_snapshot_keeps_the_members() {
     let mut lab = Lab::changing(2, 1);
     lab.elect(id(1));
     lab.change(id(1), |members| members.add(id(2), ""));
-    lab.beat(id(1), 6);
+    lab.run_heartbeats(id(1), 6);
     lab.compact(id(1), &["the state"]);
     lab.run();
     let stored = lab.disk(id(1));
@@ -39,7 +39,7 @@ fn only_the_sender_of_a_notice_has_stepped_down() {
     lab.restart_with(id(3), |_| {});
     let message = Message { term: lab.status(id(1)).term, body: Body::Commit { committed: Index::ZERO } };
     lab.deliver(Packet { from: id(2), to: id(3), message });
-    lab.beat(id(1), 1);
+    lab.run_heartbeats(id(1), 1);
     assert_eq!(lab.status(id(3)).leader, Some(id(1)));
 }
 
@@ -48,7 +48,7 @@ fn only_the_sender_of_a_notice_has_stepped_down() {
 fn the_deadline_of_a_lone_successor_advances() {
     let mut lab = Lab::changing(2, 2);
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab.change(id(1), |members| members.remove(id(1)));
     while lab.role(id(2)) != Role::Candidate {
         let packet = lab.next().expect("the transfer continues");
@@ -83,7 +83,7 @@ fn a_leader_that_transfers_leadership_remembers_few_batches() {
         count.set(count.get() + u32::from(answers));
         false
     });
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     assert_eq!(given_back.get(), 4 + 2, "and one notice per follower about all later batches");
 }
 
@@ -94,7 +94,7 @@ fn joint_voters_that_are_fixed_stay() {
     let voters = Voters::joint(sides[0], sides[1]).expect("distinct ids");
     let mut lab = Lab::with(&[&[][..]; 5], |config| config.voters = voters.clone());
     lab.elect(id(1));
-    lab.beat(id(1), 3);
+    lab.run_heartbeats(id(1), 3);
     let write = lab.propose(id(1), "a");
     lab.run();
     assert!(matches!(lab.outcome(write), Some(Event::Proposed { .. })));
@@ -106,7 +106,7 @@ fn joint_voters_that_are_fixed_stay() {
 fn members_with_long_addresses_are_rejected_immediately() {
     let mut lab = Lab::changing_with(3, 3, |config| config.proposal_bytes_max = 100);
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     for node in [1, 2] {
         let change = lab.change(id(node), |members| members.add(id(4), "x".repeat(100)));
         let outcome = lab.outcome(change);
@@ -139,7 +139,7 @@ fn lost_members_can_be_removed_one_by_one() {
     for lost in [4, 5] {
         let removal = lab.change(id(1), |members| members.remove(id(lost)));
         lab.run();
-        lab.beat(id(1), 3);
+        lab.run_heartbeats(id(1), 3);
         assert!(matches!(lab.outcome(removal), Some(Event::Proposed { .. })), "{:?}", lab.outcome(removal));
     }
     assert_eq!(lab.voters(id(1)), [1, 2, 3]);
@@ -151,7 +151,7 @@ fn lost_members_can_be_removed_one_by_one() {
 fn all_members_can_be_replaced_in_one_change() {
     let mut lab = Lab::changing(6, 3);
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab.propose(id(1), "old");
     lab.run();
     let replace = |members: quorate_raft::Members| {
@@ -160,7 +160,7 @@ fn all_members_can_be_replaced_in_one_change() {
     };
     let change = lab.change(id(2), replace); // any node forwards it
     lab.run();
-    lab.beat(id(1), 3);
+    lab.run_heartbeats(id(1), 3);
     assert!(matches!(lab.outcome(change), Some(Event::Proposed { .. })), "{:?}", lab.outcome(change));
     let leader = [4, 5, 6].map(id).into_iter().find(|id| lab.role(*id) == Role::Leader).expect("a leader");
     assert_eq!(lab.voters(leader), [4, 5, 6]);

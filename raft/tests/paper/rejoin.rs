@@ -13,7 +13,7 @@ fn cluster(nodes: usize) -> Lab {
     let mut lab = Lab::new(nodes);
     lab.elect(id(1));
     lab.propose(id(1), "a");
-    lab.beat(id(1), 1);
+    lab.run_heartbeats(id(1), 1);
     lab
 }
 
@@ -21,9 +21,9 @@ fn cluster(nodes: usize) -> Lab {
 fn request_barrier(lab: &mut Lab, stamp: u64) -> Packet {
     lab.wipe(id(3), stamp);
     lab.lose(is_barrier_response);
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
 
-    lab.expire(id(1));
+    lab.wake_at_deadline(id(1));
     lab.exchange(id(1), id(3));
     let response = lab.intercept(is_barrier_response).pop().expect("the leader responds");
     lab.heal();
@@ -54,7 +54,7 @@ pub(crate) fn a_wiped_follower_catches_up_and_can_lead() {
     lab.wipe(id(3), 1);
     assert!(lab.raft(id(3)).is_rejoining());
 
-    lab.beat(id(1), 6);
+    lab.run_heartbeats(id(1), 6);
     assert!(!lab.raft(id(3)).is_rejoining());
     assert_eq!(lab.applied(id(3)), ["a"]);
     assert_eq!(lab.log(id(1)), [1, 1, 1], "the leader appends one barrier");
@@ -80,7 +80,7 @@ pub(crate) fn a_wiped_node_does_not_elect_a_leader_that_lacks_a_write() {
 
     lab.restart(id(1));
     lab.elect(id(1));
-    lab.beat(id(1), 6);
+    lab.run_heartbeats(id(1), 6);
     assert_eq!(lab.applied(id(3)), ["a", "b"]);
 }
 
@@ -92,7 +92,7 @@ pub(crate) fn a_node_waits_while_the_others_have_no_quorum() {
             lab.wipe(id(*number), 1);
         }
 
-        lab.beat(id(1), 20);
+        lab.run_heartbeats(id(1), 20);
         assert_ne!(lab.role(id(1)), Role::Leader, "{nodes} nodes");
         for number in wiped {
             assert!(lab.raft(id(number)).is_rejoining(), "node {number} of {nodes}");
@@ -105,7 +105,7 @@ pub(crate) fn a_node_waits_while_the_others_have_no_quorum() {
 pub(crate) fn the_barrier_of_an_earlier_loss_is_ignored() {
     let mut lab = cluster(3);
     let earlier = request_barrier(&mut lab, 1);
-    lab.beat(id(1), 6);
+    lab.run_heartbeats(id(1), 6);
     assert!(!lab.raft(id(3)).is_rejoining());
 
     lab.wipe(id(3), 2);
@@ -113,7 +113,7 @@ pub(crate) fn the_barrier_of_an_earlier_loss_is_ignored() {
     lab.deliver(earlier);
     assert_eq!(lab.unsynced(id(3)), []);
 
-    lab.beat(id(1), 6);
+    lab.run_heartbeats(id(1), 6);
     assert_eq!(lab.log(id(3)), [1, 1, 1, 1], "the second loss has its own barrier");
 }
 
@@ -202,7 +202,7 @@ pub(crate) fn a_crash_during_the_admission_keeps_the_term_or_no_barrier() {
         let stale = Message { term: Term(1), body: Body::Nudge };
         assert_eq!(responses, if records_kept == 3 { vec![stale] } else { vec![] }, "{records_kept} records");
 
-        lab.beat(id(1), 6);
+        lab.run_heartbeats(id(1), 6);
         assert_eq!(lab.applied(id(3)), ["a"], "{records_kept} records");
     }
 }
@@ -212,7 +212,7 @@ pub(crate) fn a_node_requests_no_barrier_before_its_rejoin_is_on_disk() {
     let mut lab = cluster(3);
     lab.wipe(id(3), 1);
     lab.hold_disk(id(3), true);
-    lab.beat(id(1), 3);
+    lab.run_heartbeats(id(1), 3);
     assert_eq!(lab.log(id(1)), [1, 1]);
 }
 
@@ -220,12 +220,12 @@ pub(crate) fn a_node_requests_no_barrier_before_its_rejoin_is_on_disk() {
 pub(crate) fn an_acknowledgement_from_before_the_loss_does_not_stall_the_catch_up() {
     let mut lab = admitted();
     lab.lose(carries_entries);
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
 
     let message = Message { term: Term(1), body: Body::Appended { matched: Index(2), round: 0 } };
     lab.deliver(Packet { from: id(3), to: id(1), message });
     lab.heal();
-    lab.beat(id(1), 4);
+    lab.run_heartbeats(id(1), 4);
     assert_eq!(lab.applied(id(3)), ["a"]);
 }
 
@@ -234,30 +234,30 @@ pub(crate) fn a_wiped_node_receives_the_snapshot() {
     let mut lab = Lab::with(&[&[], &[], &[]], |config| config.log_keep_entries = 0);
     lab.elect(id(1));
     lab.propose(id(1), "a");
-    lab.beat(id(1), 1);
+    lab.run_heartbeats(id(1), 1);
     lab.compact(id(1), &["first", "second"]);
     lab.run();
 
     lab.wipe(id(3), 1);
-    lab.beat(id(1), 8);
+    lab.run_heartbeats(id(1), 8);
     assert_eq!(lab.status(id(3)).counters.installs, 1);
     lab.assert_agreed();
 }
 
 /// The leader remembers the highest incarnation of each node that has forwarded proposals.
 #[test]
-pub(crate) fn forwarded_proposals_succeed_whatever_the_order_of_the_stamps() {
+pub(crate) fn forwarded_proposals_succeed_with_stamps_in_any_order() {
     let mut lab = cluster(3);
     for (stamp, data) in [(u64::MAX, "b"), (1, "c"), (2, "d"), (0, "e")] {
         lab.wipe(id(3), stamp);
-        lab.beat(id(1), 6);
+        lab.run_heartbeats(id(1), 6);
 
         for _ in 0..2 {
             let write = lab.propose(id(3), data);
-            lab.beat(id(1), 1);
+            lab.run_heartbeats(id(1), 1);
             assert!(matches!(lab.outcome(write), Some(Event::Proposed { .. })), "stamp {stamp}");
             lab.restart_with(id(3), |_| {});
-            lab.beat(id(1), 1);
+            lab.run_heartbeats(id(1), 1);
         }
     }
     assert_eq!(lab.applied(id(1)), ["a", "b", "b", "c", "c", "d", "d", "e", "e"]);
@@ -272,11 +272,11 @@ pub(crate) fn a_node_forwards_nothing_before_its_admission_is_on_disk() {
     lab.deliver(response);
 
     lab.propose(id(3), "b");
-    lab.beat(id(1), 3);
+    lab.run_heartbeats(id(1), 3);
     assert_eq!(lab.applied(id(1)), ["a"]);
 
     lab.hold_disk(id(3), false);
-    lab.beat(id(1), 3);
+    lab.run_heartbeats(id(1), 3);
     assert_eq!(lab.applied(id(1)), ["a", "b"]);
 }
 
@@ -286,7 +286,7 @@ pub(crate) fn a_node_rejoins_until_the_barrier_is_on_its_disk() {
     let response = request_barrier(&mut lab, 1);
     lab.hold_disk(id(3), true);
     lab.deliver(response);
-    lab.beat(id(1), 3);
+    lab.run_heartbeats(id(1), 3);
     assert_eq!(lab.log(id(3)), [1, 1, 1]);
 
     lab.sync_first(id(3), 3);

@@ -25,7 +25,7 @@ pub(crate) fn a_deposed_leader_answers_no_read() {
     assert_eq!((lab.role(id(1)), lab.applied(id(2)).len()), (Role::Leader, 1));
     let tag = lab.read(id(1));
     lab.run();
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     assert!(!is_done(&lab, tag));
 }
 
@@ -68,7 +68,7 @@ pub(crate) fn a_response_to_an_earlier_incarnation_is_ignored() {
     lab.crash(id(3), usize::MAX);
     lab.restart(id(3));
     lab.run();
-    lab.beat(id(1), 1);
+    lab.run_heartbeats(id(1), 1);
     lab.isolate(id(3));
     lab.propose(id(1), "new");
     lab.run();
@@ -89,7 +89,7 @@ pub(crate) fn a_restarted_node_may_forward_again() {
     lab.crash(id(3), usize::MAX);
     lab.restart(id(3));
     lab.run();
-    lab.beat(id(1), 1);
+    lab.run_heartbeats(id(1), 1);
     let tag = lab.propose(id(3), "after the restart");
     lab.run();
     assert!(is_done(&lab, tag));
@@ -103,7 +103,7 @@ pub(crate) fn followers_with_clients_learn_of_commits_immediately() {
     for command in [Command::Read, propose("x")] {
         let mut lab = three();
         lab.elect(id(1));
-        lab.beat(id(1), 100);
+        lab.run_heartbeats(id(1), 100);
         let tag = lab.submit(id(3), command);
         lab.run();
         lab.propose(id(1), "y");
@@ -123,9 +123,9 @@ pub(crate) fn a_lost_forward_is_retransmitted() {
     lab.lose(|packet| matches!(packet.message.body, Body::Forward { .. }));
     lab.run();
     lab.lose(|packet| matches!(packet.message.body, Body::Forwarded { .. }));
-    lab.beat(id(1), 3);
+    lab.run_heartbeats(id(1), 3);
     lab.heal();
-    lab.beat(id(1), 5);
+    lab.run_heartbeats(id(1), 5);
     assert!(is_done(&lab, tag));
     assert_eq!(lab.applied(id(1)), ["x"]);
 }
@@ -145,7 +145,7 @@ pub(crate) fn a_lost_forward_is_retransmitted_after_many_others() {
         last = lab.propose(id(3), "later");
         lab.run();
     }
-    lab.beat(id(1), 5);
+    lab.run_heartbeats(id(1), 5);
     assert!(is_done(&lab, first));
     assert!(is_done(&lab, last));
 }
@@ -159,7 +159,7 @@ pub(crate) fn a_lost_read_request_is_retransmitted() {
     lab.lose(|packet| matches!(packet.message.body, Body::AskRead { .. }));
     lab.run();
     lab.heal();
-    lab.beat(id(1), 3);
+    lab.run_heartbeats(id(1), 3);
     assert!(is_done(&lab, tag));
 }
 
@@ -182,7 +182,7 @@ pub(crate) fn figure_8() -> Lab {
     lab.restart(id(1));
     lab.elect(id(1));
     lab.heal();
-    lab.expire(id(1));
+    lab.wake_at_deadline(id(1));
     for _ in 0..2 {
         lab.exchange(id(1), id(3));
     }
@@ -285,7 +285,7 @@ pub(crate) fn a_long_recovered_log_has_capacity() {
         lab.elect(id(1));
         for _ in 0..20 {
             let write = lab.propose(id(1), "an entry that takes some of the room in the log");
-            lab.beat(id(1), 2);
+            lab.run_heartbeats(id(1), 2);
             assert!(is_done(&lab, write));
             for node in lab.ids() {
                 if lab.raft(node).should_compact() {
@@ -336,9 +336,9 @@ pub(crate) fn a_longer_log_in_a_lower_term_is_elected() {
 #[test]
 pub(crate) fn a_candidate_answers_a_prevote() {
     let mut lab = Lab::with(&[&[], &[]], |_| {});
-    lab.age();
-    lab.expire(id(1));
-    lab.expire(id(2));
+    lab.pass_election_timeout();
+    lab.wake_at_deadline(id(1));
+    lab.wake_at_deadline(id(2));
     lab.lose(|packet| matches!(packet.message.body, Body::Voted { .. }));
     lab.run();
     assert_eq!((lab.role(id(1)), lab.role(id(2))), (Role::Candidate, Role::Candidate));
@@ -352,11 +352,11 @@ pub(crate) fn a_candidate_answers_a_prevote() {
 pub(crate) fn a_restarted_leader_is_elected_again() {
     let mut lab = three();
     lab.elect(id(1));
-    lab.beat(id(1), 1);
+    lab.run_heartbeats(id(1), 1);
     lab.crash(id(1), usize::MAX);
     lab.restart(id(1));
     lab.run();
-    lab.expire(id(1));
+    lab.wake_at_deadline(id(1));
     lab.run();
     assert_eq!(lab.role(id(1)), Role::Leader);
 }
@@ -369,7 +369,7 @@ pub(crate) fn own_chunks_are_never_completed_by_a_leader() {
     lab.elect(id(1));
     lab.propose(id(1), "x");
     lab.run();
-    lab.beat(id(1), 1);
+    lab.run_heartbeats(id(1), 1);
     lab.hold_disk(id(3), true);
     lab.compact(id(3), &["own", "own", "own"]);
     lab.crash(id(3), 1);
@@ -385,9 +385,9 @@ pub(crate) fn own_chunks_are_never_completed_by_a_leader() {
 /// both, so n1 cannot tell whether any was committed.
 #[test]
 pub(crate) fn a_list_that_a_snapshot_covers_in_part_is_not_returned() {
-    let mut lab = Lab::with(&[&[], &[], &[]], |it| {
-        it.batch_entries_max = 1;
-        it.log_keep_entries = 0;
+    let mut lab = Lab::with(&[&[], &[], &[]], |config| {
+        config.batch_entries_max = 1;
+        config.log_keep_entries = 0;
     });
     lab.elect(id(1));
     lab.lose(|packet| matches!(packet.message.body, Body::Append { prev, .. } if prev.index > Index(1)));
@@ -398,7 +398,7 @@ pub(crate) fn a_list_that_a_snapshot_covers_in_part_is_not_returned() {
     lab.compact(id(2), &["a"]);
     lab.run();
     lab.heal();
-    lab.beat(id(2), 4);
+    lab.run_heartbeats(id(2), 4);
     assert_eq!(lab.applied(id(2)), ["a"]);
     assert_eq!(lab.outcome(tag), Some(&Event::Unknown { tag }));
 }

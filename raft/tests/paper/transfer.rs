@@ -8,7 +8,7 @@ use crate::lab::{HEARTBEAT, Lab, Packet, id, is_append};
 fn led(nodes: usize) -> Lab {
     let mut lab = Lab::new(nodes);
     lab.elect(id(1));
-    lab.beat(id(1), 2);
+    lab.run_heartbeats(id(1), 2);
     lab
 }
 
@@ -32,7 +32,7 @@ fn deliver(lab: &mut Lab, packets: Vec<Packet>) {
 fn assert_wins(lab: &mut Lab, successor: u64) {
     lab.run();
     let term = lab.status(id(successor)).term;
-    lab.expire(id(successor));
+    lab.wake_at_deadline(id(successor));
     lab.run();
     assert_eq!(lab.role(id(successor)), Role::Leader);
     assert_eq!(lab.status(id(successor)).term, term);
@@ -73,11 +73,11 @@ pub(crate) fn a_slow_follower_votes_for_the_second_successor() {
 pub(crate) fn a_late_heartbeat_does_not_restore_the_leader() {
     for role in [Role::Follower, Role::PreCandidate] {
         let mut lab = led(3);
-        lab.expire(id(1));
+        lab.wake_at_deadline(id(1));
         let heartbeat = lab.intercept(|packet| packet.to == id(3) && is_append(packet));
         lab.run();
         if role == Role::PreCandidate {
-            lab.expire(id(3));
+            lab.wake_at_deadline(id(3));
             lab.intercept(|packet| packet.from == id(3));
         }
         assert_eq!(lab.role(id(3)), role);
