@@ -20,9 +20,7 @@ pub struct Member {
     pub role: MemberRole,
     /// Its replication progress. Only the leader knows this, so it is `None` on all other nodes.
     pub progress: Option<MemberProgress>,
-    /// Whether it has lost its WAL and has not caught up. Only the leader and the member itself know this. For
-    /// `quorate-service` and `quorate-kv`; not part of the public API.
-    #[doc(hidden)]
+    /// Whether it has lost its WAL and has not caught up. Only the leader and the member itself know this.
     pub is_rejoining: bool,
 }
 
