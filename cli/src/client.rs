@@ -70,13 +70,13 @@ impl Session<'_> {
             Some(connection) => connection,
             None => self.runtime.block_on(Connection::open_any(clients, &self.pass, *timeout))?,
         };
-        let reply = self.runtime.block_on(connection.call(command)).map_err(lost)?;
+        let reply = self.runtime.block_on(connection.call(command)).map_err(connection_lost)?;
         self.connection = Some(connection);
         Ok(reply)
     }
 }
 
-fn lost(error: CallError) -> Problem {
+fn connection_lost(error: CallError) -> Problem {
     Problem::new(error).hint("if the command was a write, it may or may not have happened; read to find out")
 }
 
@@ -88,6 +88,7 @@ fn prompt(session: &mut Session<'_>) -> Result<ExitCode, Problem> {
         if interactive {
             let _ = write!(io::stdout(), "quorate> ").and_then(|()| io::stdout().flush());
         }
+
         let Some(line) = lines.next().transpose()? else { return Ok(exit_code(failed && !interactive)) };
         let command = match words::split(&line) {
             Ok(command) => command,
@@ -97,6 +98,7 @@ fn prompt(session: &mut Session<'_>) -> Result<ExitCode, Problem> {
                 continue;
             }
         };
+
         match command.first().map(|word| word.to_ascii_lowercase()).as_deref() {
             None => {}
             Some(b"exit" | b"quit") => return Ok(exit_code(failed && !interactive)),

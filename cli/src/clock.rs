@@ -64,12 +64,12 @@ struct DrawOptions {
 }
 
 pub(crate) fn run(options: &Options) -> ExitCode {
-    let done = match &options.command {
+    let result = match &options.command {
         Command::Compare(options) => compare::run(options),
         Command::Check(options) => return check::run(options),
         Command::Draw(options) => draw(options),
     };
-    problem::told(done)
+    problem::told(result)
 }
 
 fn open(file: &Path) -> Result<Log, Problem> {
@@ -80,20 +80,23 @@ fn open(file: &Path) -> Result<Log, Problem> {
 
 fn draw(options: &DrawOptions) -> Result<ExitCode, Problem> {
     let log = open(&options.log)?;
-    let (name, held) = (terminal::escaped(options.log.display()), log.executions.len());
-    let nth = options.execution.checked_sub(1);
-    let execution = nth.and_then(|nth| log.executions.get(nth)).ok_or_else(|| {
+    let name = terminal::escaped(options.log.display());
+    let execution_count = log.executions.len();
+    let index = options.execution.checked_sub(1);
+    let execution = index.and_then(|index| log.executions.get(index)).ok_or_else(|| {
         Problem::new(format!("{name}: there is no execution {}", options.execution))
-            .hint(format!("--execution is 1 to {held} for this log"))
+            .hint(format!("--execution is 1 to {execution_count} for this log"))
     })?;
-    if held > 1 {
-        let drawn = options.execution;
+
+    if execution_count > 1 {
+        let number = options.execution;
         terminal::remark(format_args!(
-            "{name}: this is execution {drawn} of {held}; --execution draws another"
+            "{name}: this is execution {number} of {execution_count}; --execution draws another"
         ));
     }
+
     let layout = Layout::new(execution);
-    remark_on(&layout, execution, &options.log);
+    warn_of_omissions_and_errors(&layout, execution, &options.log);
     let picture = picture::draw(&layout);
     match &options.out {
         Some(out) => fs::write(out, picture).map_err(|error| Problem::new(error).of(out))?,
@@ -103,12 +106,17 @@ fn draw(options: &DrawOptions) -> Result<ExitCode, Problem> {
 }
 
 /// Reports what the diagram omits or shows in red.
-fn remark_on(layout: &Layout<'_>, execution: &Execution, log: &Path) {
+fn warn_of_omissions_and_errors(layout: &Layout<'_>, execution: &Execution, log: &Path) {
     let name = terminal::escaped(log.display());
-    let (shown, all) = (layout.rows.len(), execution.events.len());
-    if shown < all {
-        terminal::remark(format_args!("{name}: only the first {shown} of {all} events are drawn"));
+    let drawn_count = layout.rows.len();
+    let event_count = execution.events.len();
+
+    if drawn_count < event_count {
+        terminal::remark(format_args!(
+            "{name}: only the first {drawn_count} of {event_count} events are drawn"
+        ));
     }
+
     if let Some(first) = layout.broken.values().next() {
         let count = layout.broken.len();
         terminal::remark(format_args!("{name}: invalid clocks, drawn in red: {count}"));

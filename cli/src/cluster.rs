@@ -11,7 +11,7 @@ use tokio::{
 use crate::{
     platform,
     problem::Problem,
-    process::{self, Layout, News, NodeProcess},
+    process::{self, Layout, NodeEvent, NodeProcess},
     terminal,
 };
 
@@ -41,41 +41,46 @@ pub(crate) struct Options {
 }
 
 /// The longest time for all nodes to start, and to stop.
-const START_MAX: Duration = Duration::from_secs(60);
-const STOP_MAX: Duration = Duration::from_secs(15);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let layout = Layout { nodes: options.nodes, port: options.port, data: options.data };
     check_members(&layout)?;
     layout.check_ports()?;
     terminal::detach(); // Ctrl-C must work even if the output is blocked
+
     let failed = |error| Problem::new(format!("signals cannot be caught: {error}"));
     let mut interrupt = platform::ctrl_c().map_err(failed)?;
     let mut terminate = platform::terminate().map_err(failed)?;
 
     let mut cluster = Cluster::start(layout)?;
-    let watched = async {
+    let running = async {
         cluster.wait_until_ready().await?;
-        cluster.introduce();
+        cluster.print_instructions();
         cluster.watch().await
     };
+
     let outcome = tokio::select! {
-        outcome = watched => outcome,
+        outcome = running => outcome,
         _ = interrupt.recv() => Ok(ExitCode::SUCCESS),
         _ = terminate.recv() => Ok(ExitCode::SUCCESS),
     };
+
     cluster.stop().await;
     outcome
 }
 
-/// The directory determines the members. Another number of nodes would be a different cluster with the same
-/// data.
+/// Rejects a number of nodes that differs from the one in the data directory, because that would start a
+/// different cluster on the same data.
 fn check_members(layout: &Layout) -> Result<(), Problem> {
     let found = process::nodes_in(&layout.data);
     if found.is_empty() || found == layout.ids().collect::<Vec<_>>() {
         return Ok(());
     }
-    let (data, count) = (layout.data.display(), found.len());
+
+    let data = layout.data.display();
+    let count = found.len();
     Err(Problem::new(format!(
         "{data} holds the data of {count} nodes, and {} are to be started",
         layout.nodes
@@ -86,41 +91,42 @@ fn check_members(layout: &Layout) -> Result<(), Problem> {
 struct Cluster {
     layout: Layout,
     nodes: BTreeMap<u16, NodeProcess>,
-    news: mpsc::UnboundedReceiver<(u16, News)>,
+    events: mpsc::UnboundedReceiver<(u16, NodeEvent)>,
     started: Instant,
-    /// The leader that was last printed, and its term.
-    leader: (u64, Option<u16>),
+    /// The term and the id of the leader that was printed last.
+    printed_leader: (u64, Option<u16>),
 }
 
 impl Cluster {
     fn start(layout: Layout) -> Result<Self, Problem> {
-        let (tell, news) = mpsc::unbounded_channel();
+        let (sender, events) = mpsc::unbounded_channel();
         let mut nodes = BTreeMap::new();
         for id in layout.ids() {
-            nodes.insert(id, NodeProcess::start(&layout, id, tell.clone())?);
+            nodes.insert(id, NodeProcess::start(&layout, id, sender.clone())?);
         }
-        Ok(Self { layout, nodes, news, started: Instant::now(), leader: (0, None) })
+        Ok(Self { layout, nodes, events, started: Instant::now(), printed_leader: (0, None) })
     }
 
     async fn wait_until_ready(&mut self) -> Result<(), Problem> {
         let mut ready = 0;
-        let mut last_words = String::new();
+        let mut last_error = String::new();
         while ready < self.nodes.len() {
-            let Ok(Some((id, news))) = timeout(START_MAX, self.news.recv()).await else {
+            let Ok(Some((id, event))) = timeout(START_TIMEOUT, self.events.recv()).await else {
                 return Err(Problem::new("the nodes did not become ready in time"));
             };
-            match news {
-                News::Ready => ready += 1,
-                News::Role { .. } => {}
-                News::Complaint(line) => {
+
+            match event {
+                NodeEvent::Ready => ready += 1,
+                NodeEvent::Role { .. } => {}
+                NodeEvent::Stderr(line) => {
                     terminal::remark(format_args!("node {id}: {line}"));
-                    last_words = line;
+                    last_error = line;
                 }
-                News::Ended(status) => {
+                NodeEvent::Exited(status) => {
                     self.nodes.remove(&id);
                     let problem =
-                        Problem::new(format!("node {id} {} during startup", process::ending(status)));
-                    return Err(if last_words.is_empty() {
+                        Problem::new(format!("node {id} {} during startup", process::describe_exit(status)));
+                    return Err(if last_error.is_empty() {
                         problem
                     } else {
                         problem.hint("see its message above")
@@ -128,18 +134,22 @@ impl Cluster {
                 }
             }
         }
+
         Ok(())
     }
 
-    fn introduce(&self) {
+    fn print_instructions(&self) {
         let layout = &self.layout;
         for (id, node) in &self.nodes {
-            let (pid, client, folder) = (node.pid(), layout.client(*id), layout.folder(*id));
+            let pid = node.pid();
+            let client = layout.client(*id);
+            let data_directory = layout.data_directory(*id);
             terminal::say(format_args!(
                 "node {id}  pid {pid}  clients at {client}  data in {}",
-                folder.display()
+                data_directory.display()
             ));
         }
+
         let clients: Vec<_> = layout.ids().map(|id| format!("--client {}", layout.client(id))).collect();
         let last = layout.client(layout.nodes);
         let second = layout.client(layout.nodes.min(2));
@@ -161,16 +171,16 @@ impl Cluster {
 
     /// Prints what happens until no node is left.
     async fn watch(&mut self) -> Result<ExitCode, Problem> {
-        while let Some((id, news)) = self.news.recv().await {
-            match news {
-                News::Ready => {}
-                News::Role { role, term, leader } => self.tell_role(id, &role, term, leader),
-                News::Complaint(line) => self.tell(format_args!("node {id}: {line}")),
-                News::Ended(status) => {
+        while let Some((id, event)) = self.events.recv().await {
+            match event {
+                NodeEvent::Ready => {}
+                NodeEvent::Role { role, term, leader } => self.print_role(id, &role, term, leader),
+                NodeEvent::Stderr(line) => self.print_with_time(format_args!("node {id}: {line}")),
+                NodeEvent::Exited(status) => {
                     self.nodes.remove(&id);
-                    self.tell(format_args!(
+                    self.print_with_time(format_args!(
                         "node {id} {}. To start it again:\n           {}",
-                        process::ending(status),
+                        process::describe_exit(status),
                         self.layout.command_line(id)
                     ));
                     if self.nodes.is_empty() {
@@ -179,28 +189,30 @@ impl Cluster {
                 }
             }
         }
+
         Err(Problem::new("no node is left").hint(format!(
             "all acknowledged writes are in {}; run the same command to resume",
             self.layout.data.display()
         )))
     }
 
-    /// Followers also report each new leader, so print it only once.
-    fn tell_role(&mut self, id: u16, role: &str, term: u64, leader: Option<u16>) {
-        let known = (term, leader);
-        if leader.is_some() && known > self.leader {
-            self.leader = known;
-            self.tell(format_args!("node {} is the leader in term {term}", leader.unwrap_or(id)));
+    /// Prints elections and their results. All nodes report a new leader, but it is printed only once.
+    fn print_role(&mut self, id: u16, role: &str, term: u64, leader: Option<u16>) {
+        let reported = (term, leader);
+        if leader.is_some() && reported > self.printed_leader {
+            self.printed_leader = reported;
+            self.print_with_time(format_args!("node {} is the leader in term {term}", leader.unwrap_or(id)));
             return;
         }
+
         match role {
-            "pre-candidate" => self.tell(format_args!("node {id} has no leader")),
-            "candidate" => self.tell(format_args!("node {id} starts an election in term {term}")),
+            "pre-candidate" => self.print_with_time(format_args!("node {id} has no leader")),
+            "candidate" => self.print_with_time(format_args!("node {id} starts an election in term {term}")),
             _ => {}
         }
     }
 
-    fn tell(&self, line: impl std::fmt::Display) {
+    fn print_with_time(&self, line: impl std::fmt::Display) {
         terminal::say(format_args!("{:7.1} s  {line}", self.started.elapsed().as_secs_f64()));
     }
 
@@ -211,17 +223,21 @@ impl Cluster {
             // A paused node cannot stop.
             node.resume();
         }
-        let all_ended = async {
+
+        let all_exited = async {
             while !self.nodes.is_empty() {
-                let Some((id, news)) = self.news.recv().await else { return };
-                match news {
-                    News::Ended(_) => drop(self.nodes.remove(&id)),
-                    News::Complaint(line) => terminal::remark(format_args!("node {id}: {line}")),
-                    News::Ready | News::Role { .. } => {}
+                let Some((id, event)) = self.events.recv().await else { return };
+                match event {
+                    NodeEvent::Exited(_) => {
+                        self.nodes.remove(&id);
+                    }
+                    NodeEvent::Stderr(line) => terminal::remark(format_args!("node {id}: {line}")),
+                    NodeEvent::Ready | NodeEvent::Role { .. } => {}
                 }
             }
         };
-        if timeout(STOP_MAX, all_ended).await.is_err() {
+
+        if timeout(STOP_TIMEOUT, all_exited).await.is_err() {
             terminal::remark("some nodes did not stop in time and are killed");
         } else {
             terminal::say("all nodes have stopped");

@@ -45,54 +45,55 @@ pub(crate) struct Options {
 }
 
 pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
-    let mut all = Vec::new();
+    let mut measurements = Vec::new();
     for nodes in &options.nodes {
         for loss in &options.loss {
             let measured = measure(*nodes, *loss, options.seed);
             if options.json {
-                terminal::say(object(&measured));
+                terminal::say(to_json(&measured));
             }
-            all.push(measured);
+            measurements.push(measured);
         }
     }
+
     if !options.json {
-        aligned([Align::Right; 8], &table(&all)).into_iter().for_each(terminal::say);
+        aligned([Align::Right; 8], &table(&measurements)).into_iter().for_each(terminal::say);
     }
     if let Some(file) = &options.svg {
-        let picture = chart::draw(&all).map_err(Problem::new)?;
+        let picture = chart::draw(&measurements).map_err(Problem::new)?;
         fs::write(file, picture).map_err(|error| Problem::new(format!("{}: {error}", file.display())))?;
     }
     Ok(ExitCode::SUCCESS)
 }
 
-fn object(it: &Measured) -> String {
+fn to_json(measured: &Measured) -> String {
     json!({
-        "nodes": it.nodes,
-        "loss_percent": it.loss,
-        "news_seconds": it.news.as_secs_f64(),
-        "death_first_seconds": it.first.as_secs_f64(),
-        "death_all_seconds": it.all.as_secs_f64(),
-        "suspicions_per_node_hour": it.suspected,
-        "false_deaths": it.false_downs,
-        "bytes_per_node_second": it.bytes,
+        "nodes": measured.nodes,
+        "loss_percent": measured.loss,
+        "news_seconds": measured.news.as_secs_f64(),
+        "death_first_seconds": measured.first.as_secs_f64(),
+        "death_all_seconds": measured.all.as_secs_f64(),
+        "suspicions_per_node_hour": measured.suspected,
+        "false_deaths": measured.false_downs,
+        "bytes_per_node_second": measured.bytes,
     })
     .to_string()
 }
 
-fn table(all: &[Measured]) -> Vec<[String; 8]> {
-    let head =
+fn table(measurements: &[Measured]) -> Vec<[String; 8]> {
+    let header =
         ["members", "loss", "update", "crash: first", "all", "suspected/h", "false positives", "bytes/s"];
-    let row = |it: &Measured| {
+    let row = |measured: &Measured| {
         [
-            it.nodes.to_string(),
-            format!("{} %", it.loss),
-            format!("{:.1} s", it.news.as_secs_f64()),
-            format!("{:.1} s", it.first.as_secs_f64()),
-            format!("{:.1} s", it.all.as_secs_f64()),
-            format!("{:.1}", it.suspected),
-            it.false_downs.to_string(),
-            format!("{:.0}", it.bytes),
+            measured.nodes.to_string(),
+            format!("{} %", measured.loss),
+            format!("{:.1} s", measured.news.as_secs_f64()),
+            format!("{:.1} s", measured.first.as_secs_f64()),
+            format!("{:.1} s", measured.all.as_secs_f64()),
+            format!("{:.1}", measured.suspected),
+            measured.false_downs.to_string(),
+            format!("{:.0}", measured.bytes),
         ]
     };
-    core::iter::once(head.map(str::to_owned)).chain(all.iter().map(row)).collect()
+    core::iter::once(header.map(str::to_owned)).chain(measurements.iter().map(row)).collect()
 }

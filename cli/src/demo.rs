@@ -2,7 +2,7 @@
 
 mod client;
 mod history;
-mod stage;
+mod nodes;
 
 use std::{process::ExitCode, sync::Arc, time::Duration};
 
@@ -11,8 +11,8 @@ use tokio::{task::JoinSet, time::Instant};
 
 use self::{
     client::DemoClient,
-    history::{Judgement, Recorder},
-    stage::Stage,
+    history::{Linearizability, Recorder},
+    nodes::Nodes,
 };
 use crate::{
     platform,
@@ -39,13 +39,13 @@ pub(crate) struct Options {
 
 const NODES: u16 = 3;
 /// How long to watch the clients after each event.
-const WATCH: Duration = Duration::from_millis(1_500);
+const OBSERVATION_TIME: Duration = Duration::from_millis(1_500);
 const PAUSE: Duration = Duration::from_secs(2);
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
-    terminal::detach(); // its clients must not wait for a reader
+    terminal::detach(); // the clients must keep running even if the output is blocked
     tokio::select! {
-        outcome = tour(options.clients) => outcome,
+        outcome = run_steps(options.clients) => outcome,
         interrupted = tokio::signal::ctrl_c() => {
             interrupted.map_err(Problem::new)?;
             Err(Problem::new("interrupted"))
@@ -53,33 +53,35 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     }
 }
 
-async fn tour(clients: u64) -> Result<ExitCode, Problem> {
+async fn run_steps(clients: u64) -> Result<ExitCode, Problem> {
     let start = Instant::now();
-    let folder = tempfile::tempdir()
+    let directory = tempfile::tempdir()
         .map_err(|error| Problem::new(format!("cannot create a temporary directory: {error}")))?;
-    let layout = Layout::on_free_ports(NODES, folder.path())?;
+    let layout = Layout::on_free_ports(NODES, directory.path())?;
     let recorder = Arc::new(Recorder::new());
 
     terminal::say("1. Three nodes start, each with its own process and data directory, and elect a leader.");
-    let mut stage = Stage::open(layout).await?;
+    let mut nodes = Nodes::open(layout).await?;
 
     terminal::say(format_args!(
         "\n2. {clients} clients send GET, SET, SETNX and APPEND to all three nodes. Their history is recorded."
     ));
-    let mut running = JoinSet::new();
-    for nth in 0..clients {
-        running.spawn(DemoClient::new(nth, stage.clients(), Arc::clone(&recorder)).run());
+
+    let mut client_tasks = JoinSet::new();
+    for id in 0..clients {
+        client_tasks.spawn(DemoClient::new(id, nodes.clients(), Arc::clone(&recorder)).run());
     }
-    watch(&recorder).await;
 
-    kill_the_leader(&mut stage, &recorder).await?;
-    pause_the_leader(&mut stage, &recorder).await?;
-    kill_all(&mut stage, &recorder).await?;
+    print_throughput(&recorder).await;
 
-    running.shutdown().await;
-    stage.read_everything(&recorder).await?;
-    let verdict = recorder.judge();
-    stage.close().await;
+    kill_the_leader(&mut nodes, &recorder).await?;
+    pause_the_leader(&mut nodes, &recorder).await?;
+    kill_all(&mut nodes, &recorder).await?;
+
+    client_tasks.shutdown().await;
+    nodes.read_all_keys(&recorder).await?;
+    let verdict = recorder.check();
+    nodes.close().await;
     terminal::say(format_args!(
         "\n6. The verdict, on {} calls to {} keys:",
         count(verdict.calls),
@@ -87,21 +89,23 @@ async fn tour(clients: u64) -> Result<ExitCode, Problem> {
     ));
     terminal::say(format_args!(
         "   {} calls were acknowledged, {} were rejected without effect, and the outcome of {} is unknown:",
-        count(verdict.known),
-        count(verdict.refused),
+        count(verdict.acknowledged),
+        count(verdict.rejected),
         count(verdict.unknown)
     ));
     terminal::say("   a node failed before it replied, so they may or may not have taken effect.");
-    match verdict.judgement {
-        Judgement::Linearizable => {}
-        Judgement::Wrong(why) => {
-            return Err(Problem::new("the history is not linearizable: ").details(why));
+
+    match verdict.linearizability {
+        Linearizability::Linearizable => {}
+        Linearizability::Violated(reason) => {
+            return Err(Problem::new("the history is not linearizable: ").details(reason));
         }
-        Judgement::Undecided => {
+        Linearizability::Unknown => {
             return Err(Problem::new("the search for a linearization reached its limit")
                 .hint("try again with fewer --clients"));
         }
     }
+
     terminal::say(
         "   The history is linearizable: it is as if a single server had executed one call at a time,",
     );
@@ -115,63 +119,66 @@ async fn tour(clients: u64) -> Result<ExitCode, Problem> {
     Ok(ExitCode::SUCCESS)
 }
 
-async fn kill_the_leader(stage: &mut Stage, recorder: &Recorder) -> Result<(), Problem> {
-    let (leader, _) = stage.leader().await?;
+async fn kill_the_leader(nodes: &mut Nodes, recorder: &Recorder) -> Result<(), Problem> {
+    let (leader, _) = nodes.leader().await?;
     terminal::say(format_args!("\n3. kill -9 of node {leader}, the leader. The others get no warning."));
-    recorder.start_watch();
-    stage.kill(leader).await?;
-    stage.leader().await?;
-    watch(recorder).await;
-    tell_outage(recorder);
+    recorder.reset_longest_gap();
+    nodes.kill(leader).await?;
+    nodes.leader().await?;
+    print_throughput(recorder).await;
+    print_outage(recorder);
     terminal::say(format_args!("   Node {leader} recovers from its write-ahead log and catches up."));
-    stage.start(leader).await?;
-    stage.wait_until_caught_up(leader).await
+    nodes.start(leader).await?;
+    nodes.wait_until_caught_up(leader).await
 }
 
-async fn pause_the_leader(stage: &mut Stage, recorder: &Recorder) -> Result<(), Problem> {
+async fn pause_the_leader(nodes: &mut Nodes, recorder: &Recorder) -> Result<(), Problem> {
     if !platform::CAN_PAUSE {
         terminal::say("\n4. Pausing the leader is skipped: this system has no SIGSTOP.");
         return Ok(());
     }
-    let (leader, _) = stage.leader().await?;
+
+    let (leader, _) = nodes.leader().await?;
     terminal::say(format_args!(
         "\n4. Node {leader}, the leader, is paused (SIGSTOP). The others elect a new leader."
     ));
-    recorder.start_watch();
-    stage.pause(leader);
+    recorder.reset_longest_gap();
+    nodes.pause(leader);
     tokio::time::sleep(PAUSE).await;
-    tell_outage(recorder);
-    stage.resume(leader);
+    print_outage(recorder);
+    nodes.resume(leader);
     terminal::say(
         "   It resumes as a stale leader, but serves no stale reads, because each read needs a quorum.",
     );
-    watch(recorder).await;
-    stage.wait_until_caught_up(leader).await
+    print_throughput(recorder).await;
+    nodes.wait_until_caught_up(leader).await
 }
 
-async fn kill_all(stage: &mut Stage, recorder: &Recorder) -> Result<(), Problem> {
+async fn kill_all(nodes: &mut Nodes, recorder: &Recorder) -> Result<(), Problem> {
     terminal::say("\n5. kill -9 of all three at once, and a restart. Only the data on disk survives.");
-    recorder.start_watch();
-    for id in stage.ids() {
-        stage.kill(id).await?;
+    recorder.reset_longest_gap();
+    for id in nodes.ids() {
+        nodes.kill(id).await?;
     }
-    for id in stage.ids() {
-        stage.start(id).await?;
+
+    for id in nodes.ids() {
+        nodes.start(id).await?;
     }
-    stage.leader().await?;
-    watch(recorder).await;
-    tell_outage(recorder);
+
+    nodes.leader().await?;
+    print_throughput(recorder).await;
+    print_outage(recorder);
     Ok(())
 }
 
-async fn watch(recorder: &Recorder) {
+async fn print_throughput(recorder: &Recorder) {
     let before = recorder.acknowledged();
-    tokio::time::sleep(WATCH).await;
+    tokio::time::sleep(OBSERVATION_TIME).await;
     let done = recorder.acknowledged() - before;
-    terminal::say(format_args!("   {} calls acknowledged in {}.", count(done), span(WATCH)));
+    terminal::say(format_args!("   {} calls acknowledged in {}.", count(done), span(OBSERVATION_TIME)));
 }
 
-fn tell_outage(recorder: &Recorder) {
+fn print_outage(recorder: &Recorder) {
     terminal::say(format_args!(
         "   Longest time without a reply to any client: {}.",
         span(recorder.longest_gap())

@@ -4,14 +4,14 @@ use std::fmt::Write as _;
 
 use crate::reply::Reply;
 
-/// For a terminal: strings are quoted, lists are numbered.
+/// Formats a reply for a terminal: strings are quoted, and lists are numbered.
 pub(crate) fn readable(reply: &Reply) -> String {
     let mut text = String::new();
     write(&mut text, reply, 0);
     text
 }
 
-/// For a pipe: only the content.
+/// Formats a reply for a pipe, which gets only the content.
 pub(crate) fn raw(reply: &Reply) -> Vec<u8> {
     match reply {
         Reply::Nil => Vec::new(),
@@ -29,7 +29,7 @@ fn lines(items: impl Iterator<Item = Vec<u8>>) -> Vec<u8> {
     items.collect::<Vec<_>>().join(&b'\n')
 }
 
-/// Errors cannot happen, because this writes to a string.
+/// Appends a reply to `text`. Errors are ignored, because writing to a string cannot fail.
 fn write(text: &mut String, reply: &Reply, indent: usize) {
     let _ = match reply {
         Reply::Nil => write!(text, "(nil)"),
@@ -41,9 +41,18 @@ fn write(text: &mut String, reply: &Reply, indent: usize) {
         Reply::Bulk(bytes) => write!(text, "{}", quoted(bytes)),
         Reply::Text(bytes) => write!(text, "{}", String::from_utf8_lossy(bytes)),
         Reply::Number(digits) => write!(text, "{}", String::from_utf8_lossy(digits)),
-        Reply::List(items) => return list(text, items, ')', indent),
-        Reply::Set(items) => return list(text, items, '~', indent),
-        Reply::Map(pairs) => return map(text, pairs, indent),
+        Reply::List(items) => {
+            list(text, items, ')', indent);
+            Ok(())
+        }
+        Reply::Set(items) => {
+            list(text, items, '~', indent);
+            Ok(())
+        }
+        Reply::Map(pairs) => {
+            map(text, pairs, indent);
+            Ok(())
+        }
     };
 }
 
@@ -52,8 +61,8 @@ fn list(text: &mut String, items: &[Reply], mark: char, indent: usize) {
         text.push_str("(empty array)");
     }
     let width = items.len().to_string().len();
-    for (nth, item) in items.iter().enumerate() {
-        head(text, nth, width, mark, indent);
+    for (index, item) in items.iter().enumerate() {
+        write_item_number(text, index, width, mark, indent);
         write(text, item, indent + width + 2);
     }
 }
@@ -62,30 +71,31 @@ fn map(text: &mut String, pairs: &[(Reply, Reply)], indent: usize) {
     if pairs.is_empty() {
         text.push_str("(empty hash)");
     }
+
     let width = pairs.len().to_string().len();
-    for (nth, (key, value)) in pairs.iter().enumerate() {
-        head(text, nth, width, '#', indent);
+    for (index, (key, value)) in pairs.iter().enumerate() {
+        write_item_number(text, index, width, '#', indent);
         write(text, key, indent + width + 2);
         text.push_str(" => ");
         write(text, value, indent + width + 2);
     }
 }
 
-/// The number of an item. The first item continues the line of its list; the others start new lines.
-fn head(text: &mut String, nth: usize, width: usize, mark: char, indent: usize) {
-    if nth > 0 {
+/// Writes the number of an item. The first item continues the line of its list; the others start new lines.
+fn write_item_number(text: &mut String, index: usize, width: usize, mark: char, indent: usize) {
+    if index > 0 {
         let _ = write!(text, "\n{:indent$}", "");
     }
-    let _ = write!(text, "{:>width$}{mark} ", nth + 1);
+    let _ = write!(text, "{:>width$}{mark} ", index + 1);
 }
 
 /// The text in quotes, with escaped control characters.
 pub(crate) fn quoted(bytes: &[u8]) -> String {
     let mut text = String::from("\"");
     for chunk in bytes.utf8_chunks() {
-        for letter in chunk.valid().chars() {
-            match letter {
-                '"' | '\\' => text.extend(['\\', letter]),
+        for character in chunk.valid().chars() {
+            match character {
+                '"' | '\\' => text.extend(['\\', character]),
                 '\n' => text.push_str("\\n"),
                 '\r' => text.push_str("\\r"),
                 '\t' => text.push_str("\\t"),
@@ -96,8 +106,10 @@ pub(crate) fn quoted(bytes: &[u8]) -> String {
                 plain => text.push(plain),
             }
         }
+
         hexadecimal(&mut text, chunk.invalid());
     }
+
     text.push('"');
     text
 }
@@ -128,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_text_is_escaped() {
+    fn control_characters_and_invalid_utf8_are_escaped() {
         assert_eq!(
             readable(&Reply::Bulk(b"\"\\\n\x00\xff\xc3\xa9".as_slice().into())),
             r#""\"\\\n\x00\xffé""#

@@ -15,6 +15,7 @@ use quorate_consistency::format::{Order, Value};
 use self::stats::Stats;
 use crate::{
     check::Model,
+    exit_code,
     problem::Problem,
     recorded::{FormatName, Source},
     terminal,
@@ -87,21 +88,22 @@ struct ConvertOptions {
 
 pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     match &options.command {
-        Command::Stats(options) => tell(options),
+        Command::Stats(options) => print_stats(options),
         Command::Convert(options) => convert(options),
-        Command::Gen(options) => put(&make::make(options)?, options.out.as_deref()),
+        Command::Gen(options) => write_output(&make::make(options)?, options.out.as_deref()),
     }
 }
 
-fn tell(options: &StatsOptions) -> Result<ExitCode, Problem> {
+fn print_stats(options: &StatsOptions) -> Result<ExitCode, Problem> {
     let mut code = ExitCode::SUCCESS;
     for file in &options.files {
         let name = file.display();
         let recording = Source::open(file, options.format).and_then(|source| source.recording());
         let stats = recording.and_then(|recording| {
             Stats::of(&recording.entries)
-                .map_err(|(line, what)| Problem::new(format!("{name}: line {line}: {what}")))
+                .map_err(|(line, message)| Problem::new(format!("{name}: line {line}: {message}")))
         });
+
         match stats {
             Ok(stats) if options.json => {
                 let name = name.to_string();
@@ -110,14 +112,17 @@ fn tell(options: &StatsOptions) -> Result<ExitCode, Problem> {
             }
             Ok(stats) => {
                 terminal::say_line(name);
-                stats.lines().iter().for_each(|line| terminal::say_line(format_args!("  {line}")));
+                for line in stats.lines() {
+                    terminal::say_line(format_args!("  {line}"));
+                }
             }
             Err(problem) => {
-                code = ExitCode::from(3);
+                code = ExitCode::from(exit_code::BAD_INPUT);
                 terminal::remark(problem);
             }
         }
     }
+
     Ok(code)
 }
 
@@ -127,10 +132,12 @@ fn convert(options: &ConvertOptions) -> Result<ExitCode, Problem> {
     if let Some(model) = options.model {
         recording.header.model = model.to_possible_value().map(|value| value.get_name().to_owned());
     }
+
     recording.header.init = options.init.clone().or(recording.header.init);
     if options.forget_time {
         recording.header.order = Order::Sessions;
     }
+
     let Some(to) = options.to.format() else {
         return Err(Problem::new("--to needs a specific format, not auto"));
     };
@@ -140,10 +147,10 @@ fn convert(options: &ConvertOptions) -> Result<ExitCode, Problem> {
              see --forget-time for session formats",
         )
     })?;
-    put(&text, options.out.as_deref())
+    write_output(&text, options.out.as_deref())
 }
 
-fn put(text: &str, out: Option<&Path>) -> Result<ExitCode, Problem> {
+fn write_output(text: &str, out: Option<&Path>) -> Result<ExitCode, Problem> {
     match out {
         Some(out) => {
             fs::write(out, text).map_err(|error| Problem::new(format!("{}: {error}", out.display())))?;

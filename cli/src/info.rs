@@ -32,10 +32,9 @@ pub(crate) struct NodeInfo {
     pub(crate) snapshot_index: Option<u64>,
 }
 
-/// Asks a node.
-pub(crate) async fn ask(address: &str, pass: &Pass, patience: Duration) -> Result<NodeInfo, String> {
-    let mut connection =
-        Connection::open(address, pass, patience).await.map_err(|error| error.to_string())?;
+/// Sends INFO to a node, and parses the reply.
+pub(crate) async fn ask(address: &str, pass: &Pass, timeout: Duration) -> Result<NodeInfo, String> {
+    let mut connection = Connection::open(address, pass, timeout).await.map_err(|error| error.to_string())?;
     let reply = connection.call(&["INFO"]).await.map_err(|error| error.to_string())?;
     if let Reply::Error(line) = reply {
         return Err(line);
@@ -77,7 +76,7 @@ mod tests {
     use super::{NodeInfo, parse};
 
     #[test]
-    fn fields_are_found_wherever_they_stand() {
+    fn info_fields_are_parsed_in_any_order() {
         let text = "# Server\r\nprocess_id:9\r\nuptime_in_seconds:7\r\nconnected_clients:2\r\nlog_bytes:100\r\n\
                     raft_id:3\r\nraft_role:leader\r\nraft_term:4\r\nraft_leader:none\r\nraft_committed:12\r\n\
                     raft_applied:11\r\nraft_log_entries:5\r\ndb0:keys=6,expires=0,avg_ttl=0\r\n";

@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use tokio::time::{Instant, sleep};
 
 pub(crate) use self::cluster::Cluster;
-use self::{cluster::Failed, view::View};
+use self::{cluster::ChangeError, view::View};
 use crate::{
     connection::{Access, DEFAULT_CLIENTS},
     interrupt,
@@ -119,17 +119,17 @@ impl Nodes {
 }
 
 /// How long no node may know a leader before a change is given up.
-const BEGIN_MAX: Duration = Duration::from_secs(30);
+const BEGIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a new member may be unresponsive before that is reported.
-const SILENCE_MAX: Duration = Duration::from_secs(2);
-/// The pause between two looks at a change.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const UNRESPONSIVE_MAX: Duration = Duration::from_secs(2);
+/// The pause between two queries of a change's progress.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let text = |id: u64| id.to_string();
     let (change, nodes) = match options.action {
         Action::List(nodes) => {
-            let view = nodes.cluster()?.look().await?;
+            let view = nodes.cluster()?.fetch_view().await?;
             show(&view, &nodes)?;
             return Ok(ExitCode::SUCCESS);
         }
@@ -147,23 +147,26 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
             (Change { words, adds: Some(new), removes: Some(id) }, nodes)
         }
     };
+
     let cluster = nodes.cluster()?;
-    let pressed = tokio::signal::ctrl_c();
-    tokio::pin!(pressed);
+    let ctrl_c = tokio::signal::ctrl_c();
+    tokio::pin!(ctrl_c);
+
     tokio::select! {
         begun = change.begin(&cluster) => begun?,
-        _ = &mut pressed => {
+        _ = &mut ctrl_c => {
             terminal::remark("interrupted; `quorate member list` shows whether the change has begun");
             return Ok(ExitCode::from(interrupt::EXIT_CODE));
         }
     }
+
     tokio::select! {
         view = change.complete(&cluster) => {
             show(&view?, &nodes)?;
             Ok(ExitCode::SUCCESS)
         }
-        _ = &mut pressed => {
-            terminal::remark(format_args!("the change continues in the background; `quorate member list` shows its progress{}", change.undo()));
+        _ = &mut ctrl_c => {
+            terminal::remark(format_args!("the change continues in the background; `quorate member list` shows its progress{}", change.cancel_hint()));
             Ok(ExitCode::from(interrupt::EXIT_CODE))
         }
     }
@@ -189,56 +192,64 @@ impl Change {
     /// Retries until a node has begun the change. The request is idempotent, because it names the desired
     /// members.
     async fn begin(&self, cluster: &Cluster) -> Result<(), Problem> {
-        let give_up_at = Instant::now() + BEGIN_MAX;
+        let give_up_at = Instant::now() + BEGIN_TIMEOUT;
         loop {
-            let why = match cluster.change(&self.words).await {
+            let reason = match cluster.change(&self.words).await {
                 Ok(()) => return Ok(()),
-                Err(Failed::Refused(problem)) => return Err(problem),
-                Err(Failed::Lost(why)) => why,
+                Err(ChangeError::Rejected(problem)) => return Err(problem),
+                Err(ChangeError::Transient(reason)) => reason,
             };
+
             // The answer may have been lost, and not the change.
-            if cluster.look().await.is_ok_and(|view| self.is_wanted(&view)) {
+            if cluster.fetch_view().await.is_ok_and(|view| self.is_reflected_in(&view)) {
                 return Ok(());
             }
             if Instant::now() >= give_up_at {
-                return Err(
-                    Problem::new(why).hint("is a majority of the nodes running? `quorate status` shows them")
-                );
+                return Err(Problem::new(reason)
+                    .hint("is a majority of the nodes running? `quorate status` shows them"));
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Waits until the change is complete, and reports its progress.
     async fn complete(&self, cluster: &Cluster) -> Result<View, Problem> {
-        let (mut told, mut has_begun, begun_at) = (String::new(), false, Instant::now());
+        let mut last_message = String::new();
+        let mut has_begun = false;
+        let started_at = Instant::now();
+
         loop {
-            let news = match cluster.look().await {
-                Ok(view) if view.settled && self.is_wanted(&view) => return Ok(view),
+            let message = match cluster.fetch_view().await {
+                Ok(view) if view.settled && self.is_reflected_in(&view) => return Ok(view),
                 // A node that lags behind the leader may not know of the change yet.
                 Ok(view) if view.settled && has_begun => {
                     return Err(Problem::new("another change has reverted this one"));
                 }
                 Ok(view) => {
                     has_begun |= !view.settled;
-                    view.waits_for(begun_at.elapsed() > SILENCE_MAX)
+                    view.progress_message(started_at.elapsed() > UNRESPONSIVE_MAX)
                 }
                 Err(_) => "no reachable node knows a leader".to_owned(),
             };
-            if news != told {
-                terminal::remark(&news);
-                told = news;
+
+            if message != last_message {
+                terminal::remark(&message);
+                last_message = message;
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    fn is_wanted(&self, view: &View) -> bool {
+    fn is_reflected_in(&self, view: &View) -> bool {
         self.adds.is_none_or(|id| view.will_have(id)) && self.removes.is_none_or(|id| !view.will_have(id))
     }
 
-    fn undo(&self) -> String {
-        let undo = |id| format!("; `quorate member remove {id}` cancels it while node {id} is catching up");
-        self.adds.filter(|_| self.removes.is_none()).map(undo).unwrap_or_default()
+    fn cancel_hint(&self) -> String {
+        match (self.adds, self.removes) {
+            (Some(id), None) => {
+                format!("; `quorate member remove {id}` cancels it while node {id} is catching up")
+            }
+            _ => String::new(),
+        }
     }
 }

@@ -55,12 +55,12 @@ enum Command {
 }
 
 pub(crate) fn run(options: &Options) -> ExitCode {
-    let done = match &options.command {
+    let result = match &options.command {
         Command::Read(options) => read::run(options),
         Command::Ping(options) => in_runtime(Box::pin(ping::run(options))),
         Command::Answer(options) => in_runtime(Box::pin(answer::run(options))),
         Command::Compare(options) => compare::run(options),
         Command::Make(options) => make::run(options),
     };
-    problem::told(done)
+    problem::told(result)
 }

@@ -25,7 +25,7 @@ pub(crate) const READY: &str = "ready";
 pub(crate) const ROLE: &str = "role";
 
 /// The distance between a node's ports for clients, peers and metrics.
-const PORTS_STEP: u16 = 100;
+const PORT_OFFSET: u16 = 100;
 
 /// The directories and ports of a cluster on this machine.
 #[derive(Clone, Debug)]
@@ -46,11 +46,11 @@ impl Layout {
     }
 
     pub(crate) fn peer(&self, id: u16) -> SocketAddr {
-        self.address(id, PORTS_STEP)
+        self.address(id, PORT_OFFSET)
     }
 
     pub(crate) fn metrics(&self, id: u16) -> SocketAddr {
-        self.address(id, 2 * PORTS_STEP)
+        self.address(id, 2 * PORT_OFFSET)
     }
 
     fn address(&self, id: u16, offset: u16) -> SocketAddr {
@@ -58,7 +58,7 @@ impl Layout {
         (Ipv4Addr::LOCALHOST, port).into()
     }
 
-    pub(crate) fn folder(&self, id: u16) -> PathBuf {
+    pub(crate) fn data_directory(&self, id: u16) -> PathBuf {
         self.data.join(format!("n{id}"))
     }
 
@@ -66,7 +66,7 @@ impl Layout {
     pub(crate) fn arguments(&self, id: u16) -> Vec<String> {
         let mut words: Vec<String> = ["serve", "--id"].map(str::to_owned).into();
         words.push(id.to_string());
-        words.extend(["--data".to_owned(), self.folder(id).to_string_lossy().into_owned()]);
+        words.extend(["--data".to_owned(), self.data_directory(id).to_string_lossy().into_owned()]);
         words.extend(["--client".to_owned(), self.client(id).to_string()]);
         words.extend(["--metrics".to_owned(), self.metrics(id).to_string()]);
         for other in self.ids() {
@@ -86,53 +86,53 @@ impl Layout {
     /// Binds every port for a moment, to report a busy one before any node starts.
     pub(crate) fn check_ports(&self) -> Result<(), Problem> {
         for id in self.ids() {
-            for (address, what) in [
+            for (address, purpose) in [
                 (self.client(id), "clients"),
                 (self.peer(id), "the other nodes"),
                 (self.metrics(id), "metrics"),
             ] {
                 if let Err(error) = TcpListener::bind(address) {
-                    return Err(busy(id, address, what, &error));
+                    return Err(bind_problem(id, address, purpose, &error));
                 }
             }
         }
+
         Ok(())
     }
-}
 
-impl Layout {
     /// A layout whose ports are all free now.
     pub(crate) fn on_free_ports(nodes: u16, data: &Path) -> Result<Self, Problem> {
-        // Below the range from which systems choose free ports. Processes start elsewhere, so that several
-        // demos can run.
+        // These ports are below the ephemeral range. The first one depends on the process id, so that several
+        // demos can run concurrently.
         let first = 10_000 + u16::try_from(std::process::id() % 1_500).unwrap_or(0) * 10;
-        let mut layouts = (0..100).map(|nth| Self { nodes, port: first + nth * 30, data: data.to_owned() });
+        let mut layouts =
+            (0..100).map(|attempt| Self { nodes, port: first + attempt * 30, data: data.to_owned() });
         layouts
             .find(|layout| layout.check_ports().is_ok())
             .ok_or_else(|| Problem::new("no free ports were found"))
     }
 }
 
-fn busy(id: u16, address: SocketAddr, what: &str, error: &io::Error) -> Problem {
+fn bind_problem(id: u16, address: SocketAddr, purpose: &str, error: &io::Error) -> Problem {
     if error.kind() != io::ErrorKind::AddrInUse {
         return Problem::new(format!("cannot listen on {address}: {error}"));
     }
-    Problem::new(format!("{address} is in use by another program; node {id} needs it for {what}")).hint(
+    Problem::new(format!("{address} is in use by another program; node {id} needs it for {purpose}")).hint(
         "if that is a cluster, use it (`quorate status`) or stop it; otherwise choose other ports, for example with --port 8001",
     )
 }
 
 /// An event of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum News {
+pub(crate) enum NodeEvent {
     /// Clients can connect.
     Ready,
-    /// Its role has changed.
+    /// The node's role has changed.
     Role { role: String, term: u64, leader: Option<u16> },
-    /// It has printed a line on standard error.
-    Complaint(String),
-    /// It has ended.
-    Ended(ExitStatus),
+    /// The node has printed a line on standard error.
+    Stderr(String),
+    /// The process has exited.
+    Exited(ExitStatus),
 }
 
 /// A node running as a child of this process.
@@ -145,22 +145,25 @@ pub(crate) struct NodeProcess {
 }
 
 impl NodeProcess {
-    /// Starts a node, which sends its events to `news`.
+    /// Starts a node, which sends its events to `events`.
     pub(crate) fn start(
         layout: &Layout,
         id: u16,
-        news: mpsc::UnboundedSender<(u16, News)>,
+        events: mpsc::UnboundedSender<(u16, NodeEvent)>,
     ) -> Result<Self, Problem> {
         let failed = |error: io::Error| Problem::new(format!("node {id} cannot be started: {error}"));
         let mut command = tokio::process::Command::new(std::env::current_exe().map_err(failed)?);
         command.args(layout.arguments(id)).arg("--until-stdin-closes").kill_on_drop(true);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+
         // A terminal sends Ctrl-C to a whole group. This process stops the nodes itself, and a second request
-        // would end them at once.
+        // would make them exit immediately.
         platform::use_own_process_group(&mut command);
         let mut child = command.spawn().map_err(failed)?;
-        let (pid, stdin, kill) = (child.id().unwrap_or(0), child.stdin.take(), Arc::new(Notify::new()));
-        tokio::spawn(follow(child, id, news, Arc::clone(&kill)));
+        let pid = child.id().unwrap_or(0);
+        let stdin = child.stdin.take();
+        let kill = Arc::new(Notify::new());
+        tokio::spawn(supervise(child, id, events, Arc::clone(&kill)));
         Ok(Self { pid, kill, stdin })
     }
 
@@ -168,12 +171,12 @@ impl NodeProcess {
         self.pid
     }
 
-    /// Asks it to stop. It answers pending requests first.
+    /// Asks the node to stop. It answers pending requests first.
     pub(crate) fn stop(&mut self) {
         self.stdin = None;
     }
 
-    /// `kill -9`.
+    /// Kills the node, like `kill -9`.
     pub(crate) fn kill(&self) {
         self.kill.notify_one();
     }
@@ -189,18 +192,22 @@ impl NodeProcess {
 }
 
 /// Reports events until the process has exited and all of its output is read.
-async fn follow(mut child: Child, id: u16, news: mpsc::UnboundedSender<(u16, News)>, kill: Arc<Notify>) {
-    let (said, complained) = (child.stdout.take(), child.stderr.take());
-    let said = lines(said, |line| {
-        if let Some(told) = parse(&line) {
-            // Fails only when this process is about to end.
-            let _ = news.send((id, told));
+async fn supervise(
+    mut child: Child,
+    id: u16,
+    events: mpsc::UnboundedSender<(u16, NodeEvent)>,
+    kill: Arc<Notify>,
+) {
+    let read_stdout = for_each_line(child.stdout.take(), |line| {
+        if let Some(event) = parse(&line) {
+            // Sending fails only when this process is about to exit.
+            let _ = events.send((id, event));
         }
     });
-    let complained = lines(complained, |line| {
-        let _ = news.send((id, News::Complaint(line)));
+    let read_stderr = for_each_line(child.stderr.take(), |line| {
+        let _ = events.send((id, NodeEvent::Stderr(line)));
     });
-    let ended = async {
+    let exit = async {
         tokio::select! {
             status = child.wait() => return status,
             () = kill.notified() => {}
@@ -209,36 +216,37 @@ async fn follow(mut child: Child, id: u16, news: mpsc::UnboundedSender<(u16, New
         let _ = child.start_kill();
         child.wait().await
     };
-    if let ((), (), Ok(status)) = tokio::join!(said, complained, ended) {
-        let _ = news.send((id, News::Ended(status)));
+
+    if let ((), (), Ok(status)) = tokio::join!(read_stdout, read_stderr, exit) {
+        let _ = events.send((id, NodeEvent::Exited(status)));
     }
 }
 
-async fn lines(source: Option<impl AsyncRead + Unpin>, mut told: impl FnMut(String)) {
+async fn for_each_line(source: Option<impl AsyncRead + Unpin>, mut on_line: impl FnMut(String)) {
     let Some(source) = source else { return };
     let mut lines = BufReader::new(source).lines();
     while let Ok(Some(line)) = lines.next_line().await {
-        told(line);
+        on_line(line);
     }
 }
 
-fn parse(line: &str) -> Option<News> {
+fn parse(line: &str) -> Option<NodeEvent> {
     let mut words = line.split(' ');
     match words.next()? {
-        READY => Some(News::Ready),
+        READY => Some(NodeEvent::Ready),
         ROLE => {
             let field = |name: &str| {
                 line.split(' ').find_map(|word| word.strip_prefix(name)?.strip_prefix('=')).map(str::to_owned)
             };
             let leader = field("leader").and_then(|leader| leader.parse().ok());
-            Some(News::Role { role: field("role")?, term: field("term")?.parse().ok()?, leader })
+            Some(NodeEvent::Role { role: field("role")?, term: field("term")?.parse().ok()?, leader })
         }
         _ => None,
     }
 }
 
 /// Describes how a process ended.
-pub(crate) fn ending(status: ExitStatus) -> String {
+pub(crate) fn describe_exit(status: ExitStatus) -> String {
     match (status.code(), platform::fatal_signal(status)) {
         (Some(0), _) => "stopped".to_owned(),
         (Some(code), _) => format!("exited with code {code}"),
@@ -259,10 +267,10 @@ pub(crate) fn nodes_in(data: &Path) -> Vec<u16> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Layout, News, parse};
+    use super::{Layout, NodeEvent, parse};
 
     #[test]
-    fn nodes_have_ports_of_their_own() {
+    fn no_two_nodes_share_a_port() {
         let layout = Layout { nodes: 9, port: 7001, data: "d".into() };
         let mut ports: Vec<u16> = layout
             .ids()
@@ -272,16 +280,17 @@ mod tests {
         ports.sort_unstable();
         ports.dedup();
         assert_eq!(ports.len(), 27);
-        assert_eq!((layout.client(2).port(), layout.peer(2).port()), (7002, 7102));
+        assert_eq!(layout.client(2).port(), 7002);
+        assert_eq!(layout.peer(2).port(), 7102);
     }
 
     #[test]
-    fn lines_of_a_node_are_understood() {
-        let role = News::Role { role: "leader".into(), term: 3, leader: Some(2) };
+    fn ready_and_role_lines_are_parsed() {
+        let role = NodeEvent::Role { role: "leader".into(), term: 3, leader: Some(2) };
         assert_eq!(parse("role node=2 role=leader term=3 leader=2"), Some(role));
-        let role = News::Role { role: "candidate".into(), term: 4, leader: None };
+        let role = NodeEvent::Role { role: "candidate".into(), term: 4, leader: None };
         assert_eq!(parse("role node=2 role=candidate term=4 leader=none"), Some(role));
-        assert_eq!(parse("ready node=1 pid=2"), Some(News::Ready));
+        assert_eq!(parse("ready node=1 pid=2"), Some(NodeEvent::Ready));
         assert_eq!(parse("role node=2"), None);
         assert_eq!(parse("anything else"), None);
     }

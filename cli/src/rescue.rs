@@ -42,13 +42,20 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let file = dump::destination(file)?;
     let Report { rescued: Rescued { summary, term, entries }, dropped_tail, .. } =
         rescue_with_report(data, file).map_err(|error| explain(&error))?;
-    let (keys, bytes) = (count(summary.keys), count(summary.bytes));
-    dump::tell(
+    let keys = count(summary.keys);
+    let bytes = count(summary.bytes);
+    dump::print_status(
         file,
         format_args!("{keys} keys ({bytes} bytes of keys and values) are in {}", file.display()),
     );
-    dump::tell(file, format_args!("the node's log ends in term {term}, after {} entries", count(entries)));
-    dump::tell(file, "writes that only the lost nodes had are missing, even if they were acknowledged");
+    dump::print_status(
+        file,
+        format_args!("the node's log ends in term {term}, after {} entries", count(entries)),
+    );
+    dump::print_status(
+        file,
+        "writes that only the lost nodes had are missing, even if they were acknowledged",
+    );
     if let Some(dropped) = dropped_tail {
         terminal::remark(format_args!("warning: {dropped}"));
     }

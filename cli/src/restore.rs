@@ -42,7 +42,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let summary = quorate_kv::dump::restore_to(dump::server(client, access)?, file)
         .await
         .map_err(|error| dump::explain(&error))?;
-    let (keys, bytes) = (count(summary.keys), count(summary.bytes));
+    let keys = count(summary.keys);
+    let bytes = count(summary.bytes);
     terminal::say(format_args!(
         "{keys} keys ({bytes} bytes of keys and values) are restored from {}",
         file.display()

@@ -41,17 +41,18 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     tokio::spawn(release_free_memory());
     announce(&node, &options);
     notify("READY=1");
-    tell_roles_until_asked_to_stop(&mut node, &mut signals, &options).await?;
+    print_roles_until_stopped(&mut node, &mut signals, &options).await?;
     notify("STOPPING=1");
     tokio::select! {
         stopped = node.stop() => stopped.map_err(|error| explain::end(&error))?,
         () = signals.again() => return Err(Problem::new("second signal: stopped without draining")),
     }
+
     terminal::say(format_args!("stopped node={}", options.id));
     Ok(ExitCode::SUCCESS)
 }
 
-async fn tell_roles_until_asked_to_stop(
+async fn print_roles_until_stopped(
     node: &mut Node,
     signals: &mut Signals,
     options: &Options,
@@ -64,6 +65,7 @@ async fn tell_roles_until_asked_to_stop(
             None => pending().await,
         }
     };
+
     tokio::pin!(stdin);
     loop {
         tokio::select! {
@@ -77,8 +79,11 @@ async fn tell_roles_until_asked_to_stop(
 
 /// Prints the lines that people and programs read.
 fn announce(node: &Node, options: &Options) {
-    let (id, pid) = (options.id, std::process::id());
-    let (client, peer, data) = (node.client_address(), node.peer_address(), options.data.display());
+    let id = options.id;
+    let pid = std::process::id();
+    let client = node.client_address();
+    let peer = node.peer_address();
+    let data = options.data.display();
     let metrics = node.metrics_address().map(|address| format!(" metrics={address}")).unwrap_or_default();
     terminal::say(format_args!(
         "{READY} node={id} pid={pid} client={client} peer={peer}{metrics} data={data}"
@@ -108,14 +113,14 @@ async fn release_free_memory() {
 /// Resolves at the end of standard input. Uses a thread, because a read of standard input cannot be cancelled
 /// and the runtime would wait for it.
 fn stdin_closes() -> oneshot::Receiver<()> {
-    let (closed, told) = oneshot::channel();
+    let (closed, receiver) = oneshot::channel();
     thread::spawn(move || {
         let mut buffer = [0; 256];
         while matches!(io::stdin().lock().read(&mut buffer), Ok(1..)) {}
         // Fails if the node has stopped already.
         let _ = closed.send(());
     });
-    told
+    receiver
 }
 
 /// Logs to standard error. From now on, output never blocks, because the process must respond to peers in
@@ -149,7 +154,7 @@ mod tests {
     use super::targets;
 
     #[test]
-    fn what_is_logged_is_named_by_levels_and_crates() {
+    fn the_log_filter_selects_levels_per_crate() {
         let targets = |filter: &str| targets(filter).ok();
         let levels = |filter: &str| {
             let targets = targets(filter)?;
@@ -164,7 +169,9 @@ mod tests {
         assert_eq!(levels("info"), Some([3, 3]));
         assert_eq!(levels("warn,quorate_host=debug"), Some([4, 2]));
         assert_eq!(levels("off"), Some([0, 0]));
-        assert_eq!((levels(""), levels("warn,")), (Some([1, 1]), Some([2, 2])));
-        assert_eq!((levels("quorate_host=loud"), levels("a=b=c")), (None, None));
+        assert_eq!(levels(""), Some([1, 1]));
+        assert_eq!(levels("warn,"), Some([2, 2]));
+        assert_eq!(levels("quorate_host=loud"), None);
+        assert_eq!(levels("a=b=c"), None);
     }
 }

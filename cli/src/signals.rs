@@ -31,6 +31,7 @@ impl Signals {
                 None => pending().await,
             }
         };
+
         tokio::select! {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}

@@ -50,18 +50,19 @@ struct Line {
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
-    let mut asked = JoinSet::new();
+    let mut queries = JoinSet::new();
     let pass = Arc::new(options.access.pass()?);
     for address in options.clients.clone() {
         let pass = Arc::clone(&pass);
-        asked.spawn(async move {
+        queries.spawn(async move {
             match info::ask(&address, &pass, options.timeout).await {
                 Ok(info) => Line { address, info: Some(info), error: None },
                 Err(error) => Line { address, info: None, error: Some(error) },
             }
         });
     }
-    let mut lines = asked.join_all().await;
+
+    let mut lines = queries.join_all().await;
     lines.sort_by(|one, other| one.address.cmp(&other.address));
     if options.json {
         let text = serde_json::to_string_pretty(&lines).map_err(Problem::new)?;
@@ -69,6 +70,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     } else {
         terminal::say(table(&lines));
     }
+
     let answers: Vec<&NodeInfo> = lines.iter().filter_map(|line| line.info.as_ref()).collect();
     for info in answers.iter().filter(|info| info.disk_full) {
         terminal::remark(format_args!(
@@ -76,25 +78,31 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
             info.node
         ));
     }
+
     for info in answers.iter().filter(|info| info.catching_up == Some(true)) {
         let lag = count(info.committed.saturating_sub(info.applied));
         terminal::remark(format_args!("node {} is catching up, and lags by {lag} entries", info.node));
     }
+
     if answers.iter().any(|info| info.leader.is_none()) {
         let cluster =
             Cluster { clients: options.clients, pass: Pass::clone(&pass), timeout: options.timeout };
         return Err(leaderless(&answers, &cluster).await);
     }
-    let silent = answers.len() < lines.len();
-    Ok(if silent { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+
+    let has_unreachable_node = answers.len() < lines.len();
+    Ok(if has_unreachable_node { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
 /// Names the nodes without a leader, and the members that are missing.
 async fn leaderless(answers: &[&NodeInfo], cluster: &Cluster) -> Problem {
-    let lost = answers.iter().filter(|info| info.leader.is_none()).map(|info| info.node.to_string());
-    let problem = Problem::new(format!("no leader is known to node {}", lost.collect::<Vec<_>>().join(", ")));
+    let without_leader =
+        answers.iter().filter(|info| info.leader.is_none()).map(|info| info.node.to_string());
+    let problem =
+        Problem::new(format!("no leader is known to node {}", without_leader.collect::<Vec<_>>().join(", ")));
     let answered: BTreeSet<u64> = answers.iter().map(|info| info.node).collect();
-    match cluster.look().await.map(|view| view.without(&answered)) {
+
+    match cluster.fetch_view().await.map(|view| view.without(&answered)) {
         Ok(missing) if !missing.is_empty() => problem
             .also(format_args!("; no response from {}", missing.join(", ")))
             .hint("an election needs a majority of the members; add --client to query more nodes"),
@@ -104,16 +112,18 @@ async fn leaderless(answers: &[&NodeInfo], cluster: &Cluster) -> Problem {
 }
 
 fn table(lines: &[Line]) -> String {
-    let heads =
+    let headers =
         ["address", "node", "role", "term", "leader", "committed", "applied", "log", "keys", "uptime"];
     let rows: Vec<Vec<String>> =
-        [heads.map(str::to_owned).to_vec()].into_iter().chain(lines.iter().map(row)).collect();
+        [headers.map(str::to_owned).to_vec()].into_iter().chain(lines.iter().map(row)).collect();
+
     // A node that does not answer has an error instead of cells.
-    let whole = |row: &&Vec<String>| row.len() == heads.len();
-    let width = |column| rows.iter().filter(whole).filter_map(|row| row.get(column)).map(String::len).max();
-    let widths: Vec<usize> = (0..heads.len()).map(|column| width(column).unwrap_or(0)).collect();
+    let is_complete = |row: &&Vec<String>| row.len() == headers.len();
+    let width =
+        |column| rows.iter().filter(is_complete).filter_map(|row| row.get(column)).map(String::len).max();
+    let widths: Vec<usize> = (0..headers.len()).map(|column| width(column).unwrap_or(0)).collect();
     let aligned = rows.iter().map(|row| {
-        if row.len() != heads.len() {
+        if row.len() != headers.len() {
             return row.join("  ");
         }
         let cells: Vec<_> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
@@ -154,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_node_does_not_widen_the_table() {
+    fn an_unreachable_node_does_not_widen_the_table() {
         let error = Some("cannot connect: connection refused, and a long explanation".to_owned());
         let text = table(&[Line { address: "127.0.0.1:7001".into(), info: None, error }]);
         let (head, line) = text.split_once('\n').unwrap();

@@ -4,16 +4,16 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WordsError {
     /// A quote is not closed.
-    Open,
+    UnclosedQuote,
     /// A closing quote is followed by something other than a space.
-    Joined,
+    MissingSpace,
 }
 
 impl std::fmt::Display for WordsError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
-            Self::Open => "a quote is not closed",
-            Self::Joined => "there must be a space after a closing quote",
+            Self::UnclosedQuote => "a quote is not closed",
+            Self::MissingSpace => "there must be a space after a closing quote",
         })
     }
 }
@@ -26,7 +26,7 @@ pub(crate) fn split(line: &str) -> Result<Vec<Vec<u8>>, WordsError> {
         let (word, after) = match rest {
             [b'"', inside @ ..] => quoted(inside)?,
             [b'\'', inside @ ..] => {
-                let end = inside.iter().position(|byte| *byte == b'\'').ok_or(WordsError::Open)?;
+                let end = inside.iter().position(|byte| *byte == b'\'').ok_or(WordsError::UnclosedQuote)?;
                 let (word, after) = inside.split_at(end);
                 (word.to_vec(), after.get(1..).unwrap_or_default())
             }
@@ -36,12 +36,15 @@ pub(crate) fn split(line: &str) -> Result<Vec<Vec<u8>>, WordsError> {
                 (word.to_vec(), after)
             }
         };
+
         if after.first().is_some_and(|byte| !byte.is_ascii_whitespace()) {
-            return Err(WordsError::Joined);
+            return Err(WordsError::MissingSpace);
         }
+
         words.push(word);
         rest = after.trim_ascii_start();
     }
+
     Ok(words)
 }
 
@@ -50,10 +53,10 @@ fn quoted(mut rest: &[u8]) -> Result<(Vec<u8>, &[u8]), WordsError> {
     let mut word = Vec::new();
     loop {
         let (byte, after) = match rest {
-            [] => return Err(WordsError::Open),
+            [] => return Err(WordsError::UnclosedQuote),
             [b'"', after @ ..] => return Ok((word, after)),
             [b'\\', b'x', high, low, after @ ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit() => {
-                (digit(*high) << 4 | digit(*low), after)
+                (hex_value(*high) << 4 | hex_value(*low), after)
             }
             [b'\\', b'n', after @ ..] => (b'\n', after),
             [b'\\', b'r', after @ ..] => (b'\r', after),
@@ -61,12 +64,13 @@ fn quoted(mut rest: &[u8]) -> Result<(Vec<u8>, &[u8]), WordsError> {
             [b'\\', escaped, after @ ..] => (*escaped, after),
             [plain, after @ ..] => (*plain, after),
         };
+
         word.push(byte);
         rest = after;
     }
 }
 
-const fn digit(byte: u8) -> u8 {
+const fn hex_value(byte: u8) -> u8 {
     match byte {
         b'0'..=b'9' => byte - b'0',
         _ => (byte | 0x20) - b'a' + 10,
@@ -90,9 +94,9 @@ mod tests {
     }
 
     #[test]
-    fn unbalanced_quotes_are_refused() {
-        assert_eq!(split("SET a \"b"), Err(WordsError::Open));
-        assert_eq!(split("SET a 'b"), Err(WordsError::Open));
-        assert_eq!(split("SET \"a\"b"), Err(WordsError::Joined));
+    fn unbalanced_quotes_are_rejected() {
+        assert_eq!(split("SET a \"b"), Err(WordsError::UnclosedQuote));
+        assert_eq!(split("SET a 'b"), Err(WordsError::UnclosedQuote));
+        assert_eq!(split("SET \"a\"b"), Err(WordsError::MissingSpace));
     }
 }

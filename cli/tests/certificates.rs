@@ -8,7 +8,7 @@ use std::{
 
 use quorate_tls::Authority;
 
-use crate::common::{output, stderr, stdout};
+use crate::common::{assert_contains, output, stderr, stdout};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -16,36 +16,42 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 fn certificates_do_not_outlive_their_authority() {
     let folder = tempfile::tempdir().unwrap();
     let certify = |days: &str| {
-        let made =
-            output(&["certificate", "1=node-a", "--days", days, "--folder", folder.path().to_str().unwrap()]);
-        (made.status.success(), stdout(&made) + &stderr(&made))
+        output(&["certificate", "1=node-a", "--days", days, "--folder", folder.path().to_str().unwrap()])
     };
     let file = |name: &str| folder.path().join(name);
     let read = |name: &str| fs::read_to_string(file(name)).unwrap();
-    assert!(certify("30").0);
+    assert!(certify("30").status.success());
+
     #[cfg(unix)]
     for key in ["ca.key", "node-1/tls.key"] {
         assert_eq!(crate::common::mode(&file(key)), 0o600, "{key}");
     }
 
-    let (key, now) = (read("ca.key"), SystemTime::now());
+    let key = read("ca.key");
+    let now = SystemTime::now();
     let authority = Authority::new(&key).unwrap();
     let old = authority.certificate(now + 60 * DAY).unwrap();
     fs::write(file("ca.crt"), &old).unwrap();
-    let (done, said) = certify("30");
-    assert!(done && !said.contains("was renewed") && read("ca.crt") == old, "{said}");
-    let (done, said) = certify("90");
-    assert!(done && said.contains("ca.crt  was renewed, because it would have expired too early"), "{said}");
+
+    // The CA certificate is kept if it outlives the node certificates.
+    let kept = certify("30");
+    assert!(kept.status.success(), "{}", stderr(&kept));
+    assert!(!(stdout(&kept) + &stderr(&kept)).contains("was renewed"));
+    assert_eq!(read("ca.crt"), old);
+
+    // Otherwise it is renewed for the same key.
+    let renewed = certify("90");
+    assert!(renewed.status.success(), "{}", stderr(&renewed));
+    assert_contains(&stdout(&renewed), "ca.crt  was renewed, because it would have expired too early");
     assert!(authority.end_of(&read("ca.crt")).unwrap() > now + 90 * DAY);
-    assert_eq!((read("node-1/ca.crt"), read("ca.key")), (read("ca.crt"), key));
+    assert_eq!(read("node-1/ca.crt"), read("ca.crt"));
+    assert_eq!(read("ca.key"), key);
 
     // Another authority's certificate in the same file would be lost.
     fs::write(file("ca.crt"), old.repeat(2)).unwrap();
-    let (done, said) = certify("90");
-    assert!(
-        !done && said.contains("the first certificate would expire before the node certificates"),
-        "{said}"
-    );
+    let rejected = certify("90");
+    assert!(!rejected.status.success());
+    assert_contains(&stderr(&rejected), "the first certificate would expire before the node certificates");
 }
 
 #[test]

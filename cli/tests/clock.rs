@@ -4,7 +4,10 @@ use std::{fmt::Write as _, fs};
 
 use quorate_subjects::browse;
 
-use super::common::{Files, NOT_FOUND, assert_contains, output, stderr, stdout};
+use crate::{
+    common::{Files, NOT_FOUND, assert_contains, output, stderr, stdout},
+    exit_code::{BAD_INPUT, SUCCESS, VIOLATION},
+};
 
 const PING: &str = "\
 asks
@@ -16,25 +19,28 @@ alice {\"alice\": 2, \"bob\": 1}
 ";
 
 #[test]
-fn clocks_are_compared_and_the_difference_is_told() {
-    let told = |left: &str, right: &str| {
+fn compare_prints_the_relation_and_the_entries_that_differ() {
+    let compare = |left: &str, right: &str| {
         let output = output(&["clock", "compare", left, right]);
-        assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+        assert_eq!(output.status.code(), Some(SUCCESS), "{}", stderr(&output));
         stdout(&output)
     };
     assert_eq!(
-        told("{a:3, b:1}", r#"{"a": 2, "b": 1, "c": 4}"#),
+        compare("{a:3, b:1}", r#"{"a": 2, "b": 1, "c": 4}"#),
         "concurrent: each has seen events that the other has not, so neither happened before the other\n  \
          the first has seen event 3 of a, and the second only the first 2\n  \
          the second has seen events 1 to 4 of c, and the first none\n"
     );
     assert_eq!(
-        told("a:1 b:2", "a=1,b=4"),
+        compare("a:1 b:2", "a=1,b=4"),
         "before: the second has seen all events of the first, and more\n  \
          the second has seen events 3 to 4 of b, and the first only the first 2\n"
     );
-    assert!(told("{a:1}", "{}").starts_with("after: "));
-    assert_eq!(told("a:1 b:2", "{b:2, a:1}"), "equal: they have seen the same events\n  each has 3 events\n");
+    assert!(compare("{a:1}", "{}").starts_with("after: "));
+    assert_eq!(
+        compare("a:1 b:2", "{b:2, a:1}"),
+        "equal: they have seen the same events\n  each has 3 events\n"
+    );
 
     let json = output(&["clock", "compare", "--json", "a:1", "b:2"]);
     let line: serde_json::Value = serde_json::from_slice(&json.stdout).unwrap();
@@ -47,94 +53,116 @@ fn clocks_are_compared_and_the_difference_is_told() {
 }
 
 #[test]
-fn a_clock_that_cannot_be_read_is_told_with_its_column() {
-    let told = output(&["clock", "compare", "{a:1}", "{a:1, b:x}"]);
-    assert_eq!((told.status.code(), stdout(&told)), (Some(3), String::new()));
-    assert!(stderr(&told).starts_with("error: the second clock: column 9: "), "{}", stderr(&told));
-    assert_contains(&stderr(&told), "hint: write a clock as {a:1, b:2}");
+fn an_invalid_clock_is_reported_with_its_column() {
+    let result = output(&["clock", "compare", "{a:1}", "{a:1, b:x}"]);
+    assert_eq!(result.status.code(), Some(BAD_INPUT));
+    assert_eq!(stdout(&result), "");
+    assert!(stderr(&result).starts_with("error: the second clock: column 9: "), "{}", stderr(&result));
+    assert_contains(&stderr(&result), "hint: write a clock as {a:1, b:2}");
 }
 
 /// An export of the simulator keeps the rules of vector clocks.
 #[test]
-fn what_machines_leave_behind_could_have_happened() {
-    let folder = Files::new();
+fn logs_exported_by_the_simulator_have_valid_clocks() {
+    let files = Files::new();
     let mut events = 0;
     for (machine, seed) in [("raft", "0"), ("kv", "2"), ("raft", "1"), ("kv", "3")]
         .into_iter()
         .take(quorate_sim::depth::scaled(4))
     {
-        let log = folder.write(&format!("{machine}-{seed}.log"), "");
+        let log = files.write(&format!("{machine}-{seed}.log"), "");
         let sim = output(&["sim", machine, "--seeds", "1", "--first", seed, "--export", &log]);
         assert!(sim.status.success(), "{}", stderr(&sim));
+
         let checked = output(&["clock", "check", "--json", &log]);
-        assert_eq!(checked.status.code(), Some(0), "{}{}", stdout(&checked), stderr(&checked));
+        assert_eq!(checked.status.code(), Some(SUCCESS), "{}{}", stdout(&checked), stderr(&checked));
+
         let line: serde_json::Value = serde_json::from_slice(&checked.stdout).unwrap();
         assert_eq!(line["sound"], true, "{line}");
-        let here = line["executions"][0]["events"].as_u64().unwrap();
-        // Two lines describe the others.
-        assert_eq!(here, fs::read_to_string(&log).unwrap().lines().count() as u64 / 2 - 1);
-        events += here;
+
+        let event_count = line["executions"][0]["events"].as_u64().unwrap();
+        // The log has a header of two lines, and two lines per event.
+        assert_eq!(event_count, fs::read_to_string(&log).unwrap().lines().count() as u64 / 2 - 1);
+
+        events += event_count;
     }
+
     println!("{events} events");
     assert!(events > 500);
 }
 
 #[test]
-fn a_broken_log_and_one_that_is_none_are_told_apart() {
-    let folder = Files::new();
-    let sound = folder.write("sound.log", PING);
-    let skips = folder.write("skips.log", PING.replace("{\"alice\": 2", "{\"alice\": 3"));
-    let told = output(&["clock", "check", &sound, &skips]);
+fn invalid_clocks_and_unreadable_logs_have_different_exit_codes() {
+    let files = Files::new();
+    let valid = files.write("sound.log", PING);
+    let skips = files.write("skips.log", PING.replace("{\"alice\": 2", "{\"alice\": 3"));
+    let result = output(&["clock", "check", &valid, &skips]);
     let expected = format!(
-        "{sound}\ttrue\n  3 events at 2 hosts, 2 messages\n\
+        "{valid}\ttrue\n  3 events at 2 hosts, 2 messages\n\
          {skips}\tfalse\n  3 events at 2 hosts, 2 messages\n  line 6: event 3 of alice comes where event 2 is next\n"
     );
-    assert_eq!((told.status.code(), stdout(&told)), (Some(1), expected));
+    assert_eq!(result.status.code(), Some(VIOLATION));
+    assert_eq!(stdout(&result), expected);
 
-    let cut = folder.write("cut.log", PING.replace(", \"bob\": 1}\nhears", ", \"bob\": 1\nhears"));
-    let bytes = folder.path("bytes.log");
+    let cut = files.write("cut.log", PING.replace(", \"bob\": 1}\nhears", ", \"bob\": 1\nhears"));
+    let bytes = files.path("bytes.log");
     fs::write(&bytes, b"asks\nalice {\"alice\": 1}\n\xff\n").unwrap();
-    for (file, what) in [
+
+    for (file, expected) in [
         (cut.as_str(), "cut.log: line 4: column 26: `}` is missing"),
         (bytes.to_str().unwrap(), "bytes.log: line 3: this is not UTF-8"),
         ("nowhere.log", &format!("nowhere.log: {NOT_FOUND}")),
     ] {
         for command in ["check", "draw"] {
-            let told = output(&["clock", command, file]);
-            assert_eq!((told.status.code(), stdout(&told)), (Some(3), String::new()), "{file}");
-            assert_contains(&stderr(&told), what);
+            let result = output(&["clock", command, file]);
+            assert_eq!(result.status.code(), Some(BAD_INPUT), "{file}");
+            assert_eq!(stdout(&result), "", "{file}");
+            assert_contains(&stderr(&result), expected);
         }
     }
 }
 
 #[test]
-fn a_picture_holds_every_event_and_message() {
-    let folder = Files::new();
-    let log = folder.write("ping.log", PING);
-    let out = folder.path("ping.svg");
+fn a_diagram_shows_every_event_and_message() {
+    let files = Files::new();
+    let log = files.write("ping.log", PING);
+    let out = files.path("ping.svg");
     let drawn = output(&["clock", "draw", &log, "-o", out.to_str().unwrap()]);
-    assert_eq!((drawn.status.code(), stderr(&drawn)), (Some(0), String::new()));
+    assert_eq!(drawn.status.code(), Some(SUCCESS));
+    assert_eq!(stderr(&drawn), "");
+
     let svg = fs::read_to_string(&out).unwrap();
     assert_eq!(stdout(&output(&["clock", "draw", &log])), svg);
-    for (what, count) in [("<circle", 3), ("<g class=\"message", 2), ("<title>", 3), ("class=\"name", 2)] {
-        assert_eq!(svg.matches(what).count(), count, "{what}");
+
+    for (expected, count) in [("<circle", 3), ("<g class=\"message", 2), ("<title>", 3), ("class=\"name", 2)]
+    {
+        assert_eq!(svg.matches(expected).count(), count, "{expected}");
     }
+
     assert!(svg.contains(
         "<title>bob:1 hears &lt;alice&gt; &amp; &quot;answers&quot;\n{alice:1, bob:1}\nline 4</title>"
     ));
+}
 
-    let broken = folder.write("broken.log", PING.replace("{\"alice\": 2", "{\"alice\": 3"));
+#[test]
+fn a_diagram_marks_an_invalid_clock() {
+    let files = Files::new();
+    let broken = files.write("broken.log", PING.replace("{\"alice\": 2", "{\"alice\": 3"));
     let drawn = output(&["clock", "draw", &broken]);
-    assert_eq!(drawn.status.code(), Some(0));
+    assert_eq!(drawn.status.code(), Some(SUCCESS));
     assert!(stderr(&drawn).contains("line 6: event 3 of alice comes where event 2 is next"));
     assert_eq!(stdout(&drawn).matches("class=\"row bad\"").count(), 1);
+}
 
-    let two = folder.write("two.log", format!("=== one ===\n{PING}=== other ===\nends\nz {{\"z\": 1}}\n"));
+#[test]
+fn the_execution_option_selects_one_of_several_executions() {
+    let files = Files::new();
+    let two = files.write("two.log", format!("=== one ===\n{PING}=== other ===\nends\nz {{\"z\": 1}}\n"));
     let drawn = output(&["clock", "draw", "--execution", "2", &two]);
     assert_contains(&stderr(&drawn), "this is execution 2 of 2");
     assert_eq!(stdout(&drawn).matches("<circle").count(), 1);
     let drawn = output(&["clock", "draw", "--execution", "3", &two]);
-    assert_eq!(drawn.status.code(), Some(3));
+    assert_eq!(drawn.status.code(), Some(BAD_INPUT));
     assert_contains(&stderr(&drawn), "there is no execution 3");
 }
 
@@ -142,17 +170,20 @@ fn a_picture_holds_every_event_and_message() {
 #[test]
 #[ignore = "needs Chromium"]
 fn a_browser_shows_the_picture() {
-    let folder = Files::new();
+    let files = Files::new();
     let log = "]]></title><script>\u{1}\u{202e}\n</svg>&\" {\"</svg>&\\\"\": 1}\n";
-    let log = folder.write("hostile.log", format!("{PING}{log}"));
+    let log = files.write("hostile.log", format!("{PING}{log}"));
     let drawn = output(&["clock", "draw", &log]);
-    assert_eq!((drawn.status.code(), stderr(&drawn)), (Some(0), String::new()));
-    let mut address = String::new();
+    assert_eq!(drawn.status.code(), Some(SUCCESS));
+    assert_eq!(stderr(&drawn), "");
+
+    let mut encoded = String::new();
     for byte in drawn.stdout {
-        write!(address, "%{byte:02x}").unwrap();
+        write!(encoded, "%{byte:02x}").unwrap();
     }
+
     let page = format!(
-        "<body><img src=\"data:image/svg+xml,{address}\" onerror=\"document.body.dataset.error = 1\" \
+        "<body><img src=\"data:image/svg+xml,{encoded}\" onerror=\"document.body.dataset.error = 1\" \
          onload=\"document.body.dataset.drawn = this.naturalWidth > 300\"></body>"
     );
     let dom = browse("clock-picture", &page, "").expect("this test needs Chromium");

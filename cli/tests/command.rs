@@ -2,13 +2,16 @@
 
 use std::{net::TcpListener, process::Output};
 
-use crate::common::{
-    Client, Nodes, Process, assert_contains, eventually, free_ports, output, output_for, quorate, stderr,
-    stdout,
+use crate::{
+    common::{
+        Client, Nodes, Process, assert_contains, eventually, free_ports, output, output_for, quorate, stderr,
+        stdout,
+    },
+    exit_code::{FAILURE, SUCCESS, USAGE},
 };
 
-/// A call with the addresses of all nodes.
-fn told(nodes: &Nodes, command: &str, more: &[&str]) -> Output {
+/// Runs a subcommand with `--client` for each node.
+fn run_on_all(nodes: &Nodes, command: &str, more: &[&str]) -> Output {
     let options = nodes.client_options();
     let mut arguments = vec![command];
     arguments.extend(options.iter().map(String::as_str));
@@ -19,30 +22,36 @@ fn told(nodes: &Nodes, command: &str, more: &[&str]) -> Output {
 #[test]
 fn client_prints_replies_and_fails_on_errors() {
     let nodes = Nodes::start(1);
-    let set = told(&nodes, "client", &["SET", "greeting", "hello world"]);
-    assert_eq!((stdout(&set).as_str(), set.status.code()), ("OK\n", Some(0)));
-    let get = told(&nodes, "client", &["GET", "greeting"]);
-    assert_eq!((stdout(&get).as_str(), get.status.code()), ("hello world\n", Some(0)));
-    let negative = told(&nodes, "client", &["INCRBY", "n", "-5"]);
+    let set = run_on_all(&nodes, "client", &["SET", "greeting", "hello world"]);
+    assert_eq!(stdout(&set), "OK\n");
+    assert_eq!(set.status.code(), Some(SUCCESS));
+
+    let get = run_on_all(&nodes, "client", &["GET", "greeting"]);
+    assert_eq!(stdout(&get), "hello world\n");
+    assert_eq!(get.status.code(), Some(SUCCESS));
+
+    let negative = run_on_all(&nodes, "client", &["INCRBY", "n", "-5"]);
     assert_eq!(stdout(&negative), "-5\n");
-    let option = told(&nodes, "client", &["--colour", "GET", "greeting"]);
-    assert_eq!(option.status.code(), Some(2));
+
+    let option = run_on_all(&nodes, "client", &["--colour", "GET", "greeting"]);
+    assert_eq!(option.status.code(), Some(USAGE));
     assert_contains(&stderr(&option), "unexpected argument '--colour'");
-    let wrong = told(&nodes, "client", &["INCR", "greeting"]);
-    assert_eq!(wrong.status.code(), Some(1));
+
+    let wrong = run_on_all(&nodes, "client", &["INCR", "greeting"]);
+    assert_eq!(wrong.status.code(), Some(FAILURE));
     assert!(stdout(&wrong).starts_with("ERR value is not an integer"), "{}", stdout(&wrong));
 }
 
 #[test]
-fn client_goes_on_to_a_node_that_can_be_reached() {
+fn client_skips_an_unreachable_node() {
     let nodes = Nodes::start(1);
-    let nobody = free_ports(1).to_string();
-    let found = output(&["client", "--client", &nobody, "--client", &nodes.address(1), "PING"]);
-    assert_eq!(stdout(&found), "PONG\n");
-    let lost = output(&["client", "--client", &nobody, "PING"]);
-    assert_eq!(lost.status.code(), Some(1));
-    assert_contains(&stderr(&lost), "connection refused");
-    assert_contains(&stderr(&lost), "hint: ");
+    let unused_port = free_ports(1).to_string();
+    let reachable = output(&["client", "--client", &unused_port, "--client", &nodes.address(1), "PING"]);
+    assert_eq!(stdout(&reachable), "PONG\n");
+    let unreachable = output(&["client", "--client", &unused_port, "PING"]);
+    assert_eq!(unreachable.status.code(), Some(FAILURE));
+    assert_contains(&stderr(&unreachable), "connection refused");
+    assert_contains(&stderr(&unreachable), "hint: ");
 }
 
 #[test]
@@ -53,27 +62,29 @@ fn client_reads_commands_from_a_pipe() {
     let text = stdout(&output);
     assert!(text.starts_with("OK\ntwo words\ntwo words\n\nERR unknown command"), "{text}");
     assert_eq!(text.lines().count(), 5);
-    assert_eq!(output.status.code(), Some(1));
+    assert_eq!(output.status.code(), Some(FAILURE));
 }
 
 #[test]
-fn status_shows_who_leads_and_who_is_silent() {
+fn status_shows_the_leader_and_unreachable_nodes() {
     let mut nodes = Nodes::start(3);
     let leader = nodes.leader();
-    let table = told(&nodes, "status", &[]);
+    let table = run_on_all(&nodes, "status", &[]);
     assert!(table.status.success(), "{}", stdout(&table));
+
     let text = stdout(&table);
     let line = text.lines().skip(1).find(|line| line.contains("leader")).unwrap();
     assert!(line.starts_with(&nodes.address(leader)), "{text}");
 
     nodes.kill(leader);
-    let json = told(&nodes, "status", &["--json"]);
-    assert_eq!(json.status.code(), Some(1));
-    let nodes_told: serde_json::Value = serde_json::from_slice(&json.stdout).unwrap();
-    for (id, told) in nodes.ids().zip(nodes_told.as_array().unwrap()) {
-        assert_eq!(told["address"], nodes.address(id));
-        assert_eq!(told["node"].as_u64(), (id != leader).then_some(id.into()));
-        assert_eq!(told["error"].is_string(), id == leader);
+    let json = run_on_all(&nodes, "status", &["--json"]);
+    assert_eq!(json.status.code(), Some(FAILURE));
+
+    let statuses: serde_json::Value = serde_json::from_slice(&json.stdout).unwrap();
+    for (id, status) in nodes.ids().zip(statuses.as_array().unwrap()) {
+        assert_eq!(status["address"], nodes.address(id));
+        assert_eq!(status["node"].as_u64(), (id != leader).then_some(id.into()));
+        assert_eq!(status["error"].is_string(), id == leader);
     }
 }
 
@@ -84,20 +95,23 @@ fn status_fails_without_a_leader_and_names_the_missing_nodes() {
     nodes.kill(3);
     let failed = eventually("node 1 has no leader", || {
         let status = output(&["status", "--json", "--client", &nodes.address(1)]);
-        (status.status.code() == Some(1)).then_some(status)
+        (status.status.code() == Some(FAILURE)).then_some(status)
     });
-    let said = stderr(&failed);
-    assert!(said.contains("no leader is known to node 1; no response from node 2 (127.0.0.1:"), "{said}");
-    let told: serde_json::Value = serde_json::from_slice(&failed.stdout).unwrap();
-    assert!(told[0]["node"] == 1 && told[0]["leader"].is_null(), "{told}");
+    let errors = stderr(&failed);
+    assert_contains(&errors, "no leader is known to node 1; no response from node 2 (127.0.0.1:");
+
+    let status: serde_json::Value = serde_json::from_slice(&failed.stdout).unwrap();
+    assert_eq!(status[0]["node"], 1, "{status}");
+    assert!(status[0]["leader"].is_null(), "{status}");
 }
 
 #[test]
-fn bench_measures() {
+fn bench_reports_throughput_and_latency() {
     let nodes = Nodes::start(3);
     let bench =
-        told(&nodes, "bench", &["--seconds", "1", "--clients", "8", "--write-percent", "50", "--json"]);
+        run_on_all(&nodes, "bench", &["--seconds", "1", "--clients", "8", "--write-percent", "50", "--json"]);
     assert!(bench.status.success(), "{}", stderr(&bench));
+
     let summary: serde_json::Value = serde_json::from_slice(&bench.stdout).unwrap();
     assert!(summary["operations"].as_u64().unwrap() > 0, "{summary}");
     assert!(summary["p99_us"].as_u64() >= summary["p50_us"].as_u64(), "{summary}");
@@ -105,21 +119,21 @@ fn bench_measures() {
     assert_eq!(summary["errors"], serde_json::json!({}));
     assert!(nodes.client(1).call(&["DBSIZE"]).unwrap().parse::<u64>().unwrap() > 0);
 
-    let table = told(&nodes, "bench", &["--seconds", "1", "--clients", "2", "--pipeline", "10"]);
+    let table = run_on_all(&nodes, "bench", &["--seconds", "1", "--clients", "2", "--pipeline", "10"]);
     for word in ["throughput", "op/s", "p99.9", "longest gap"] {
         assert!(stdout(&table).contains(word), "{word} is not in {}", stdout(&table));
     }
 }
 
 #[test]
-fn bench_goes_on_to_the_next_node() {
+fn bench_skips_an_unreachable_node() {
     let nodes = Nodes::start(1);
-    let nobody = free_ports(1).to_string();
+    let unused_port = free_ports(1).to_string();
     let only = nodes.address(1);
     let bench = output(&[
         "bench",
         "--client",
-        &nobody,
+        &unused_port,
         "--client",
         &only,
         "--clients",
@@ -134,16 +148,18 @@ fn bench_goes_on_to_the_next_node() {
 }
 
 #[test]
-fn bench_survives_the_leader() {
+fn bench_continues_after_the_leader_is_killed() {
     let mut nodes = Nodes::start(3);
     let options = nodes.client_options();
     let mut arguments = vec!["bench", "--seconds", "3600", "--clients", "6"];
     arguments.extend(options.iter().map(String::as_str));
+
     let _bench = Process::start(quorate(&arguments));
     let applied = |nodes: &Nodes, id| nodes.info(id, "applied_operations")?.parse::<u64>().ok();
     eventually("the bench to begin", || applied(&nodes, 1).filter(|applied| *applied > 20));
     let leader = nodes.leader();
     nodes.kill(leader);
+
     let leader = nodes.leader();
     let before = eventually("the new leader's count", || applied(&nodes, leader));
     eventually("more writes", || applied(&nodes, leader).filter(|applied| *applied > before + 100));
@@ -151,7 +167,8 @@ fn bench_survives_the_leader() {
 
 /// `quorate cluster`, with the port of its first node.
 pub(crate) fn cluster(folder: &std::path::Path, port: u16) -> Process {
-    let (data, port) = (folder.join("data"), port.to_string());
+    let data = folder.join("data");
+    let port = port.to_string();
     let command = quorate(&["cluster", "--port", &port, "--data", data.to_str().unwrap()]);
     let running = Process::start(command);
     running.wait_for("is the leader in term");
@@ -164,28 +181,37 @@ pub(crate) fn set(port: u16, key: &str) {
 
 #[test]
 fn nodes_do_not_outlive_their_cluster() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(3);
     let mut running = cluster(folder.path(), port);
     set(port, "a");
     running.kill();
-    eventually("the end of all nodes", || (0..3).all(|nth| Client::open(port + nth).is_none()).then_some(()));
+    eventually("the end of all nodes", || {
+        (0..3).all(|index| Client::open(port + index).is_none()).then_some(())
+    });
 }
 
 #[test]
 fn cluster_explains_busy_ports_and_other_members() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(3);
     let data = folder.path().to_str().unwrap();
     let busy = TcpListener::bind(("127.0.0.1", port + 101)).unwrap();
-    let refused = output(&["cluster", "--port", &port.to_string(), "--data", data]);
-    assert_eq!(refused.status.code(), Some(1));
-    let needle = format!("127.0.0.1:{} is in use by another program; node 2 needs it", port + 101);
-    assert_contains(&stderr(&refused), &needle);
-    assert_contains(&stderr(&refused), "--port");
+    let rejected = output(&["cluster", "--port", &port.to_string(), "--data", data]);
+    assert_eq!(rejected.status.code(), Some(FAILURE));
+
+    let expected = format!("127.0.0.1:{} is in use by another program; node 2 needs it", port + 101);
+    assert_contains(&stderr(&rejected), &expected);
+    assert_contains(&stderr(&rejected), "--port");
+
     drop(busy);
 
-    (1..=3).for_each(|id| std::fs::create_dir(folder.path().join(format!("n{id}"))).unwrap());
-    let refused = output(&["cluster", "--nodes", "5", "--port", &port.to_string(), "--data", data]);
-    assert_contains(&stderr(&refused), "use --nodes 3");
+    for id in 1..=3 {
+        std::fs::create_dir(folder.path().join(format!("n{id}"))).unwrap();
+    }
+
+    let rejected = output(&["cluster", "--nodes", "5", "--port", &port.to_string(), "--data", data]);
+    assert_contains(&stderr(&rejected), "use --nodes 3");
 }
 
 #[test]

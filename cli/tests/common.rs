@@ -23,6 +23,11 @@ use quorate_sim::harness;
 pub use quorate_sim::harness::{Process, TIMEOUT, eventually};
 use tempfile::TempDir;
 
+/// A node's port for peers is this much above its port for clients.
+pub const PEER_PORT_OFFSET: u16 = 100;
+/// A node's port for metrics is this much above its port for clients.
+pub const METRICS_PORT_OFFSET: u16 = 200;
+
 /// How the message about a missing file or directory begins.
 pub const NOT_FOUND: &str = if cfg!(windows) { "The system cannot find the" } else { "No such file" };
 
@@ -74,6 +79,25 @@ pub fn success(subcommand: &str, arguments: &[&str]) -> String {
     stdout(&output)
 }
 
+/// The standard output and the exit code of `quorate check`.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Checked {
+    pub stdout: String,
+    pub exit_code: Option<i32>,
+}
+
+impl Checked {
+    pub fn new(stdout: impl Into<String>, exit_code: i32) -> Self {
+        Self { stdout: stdout.into(), exit_code: Some(exit_code) }
+    }
+
+    /// Runs `quorate check` with these arguments.
+    pub fn run(arguments: &[&str]) -> Self {
+        let output = output(&[&["check"], arguments].concat());
+        Self { stdout: stdout(&output), exit_code: output.status.code() }
+    }
+}
+
 #[track_caller]
 pub fn assert_contains(text: &str, part: &str) {
     assert!(text.contains(part), "{part:?} is not in: {text}");
@@ -81,7 +105,8 @@ pub fn assert_contains(text: &str, part: &str) {
 
 /// `quorate serve` for a cluster of one node, whose clients connect to this port.
 pub fn serve_single(data: impl AsRef<Path>, port: u16, more: &[&str]) -> Command {
-    let (client, peer) = (port.to_string(), format!("1={}", port + 100));
+    let client = port.to_string();
+    let peer = format!("1={}", port + PEER_PORT_OFFSET);
     let mut command = quorate(&["serve", "--id", "1", "--client", &client, "--peer", &peer, "--data"]);
     command.arg(data.as_ref()).args(more);
     command
@@ -139,7 +164,8 @@ pub fn free_ports(count: u16) -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     thread_local!(static RESERVED: Cell<Vec<UdpSocket>> = const { Cell::new(Vec::new()) });
     assert!(count <= 10);
-    let free = |port| TcpListener::bind(("127.0.0.1", port)).is_ok();
+
+    let is_free = |port| TcpListener::bind(("127.0.0.1", port)).is_ok();
     let (port, reservation) = eventually("free ports", || {
         let block =
             u16::try_from(std::process::id().wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % 600)
@@ -147,10 +173,14 @@ pub fn free_ports(count: u16) -> u16 {
         let port = 12_000 + block / 10 * 300 + block % 10 * 10;
         let reservation = UdpSocket::bind(("127.0.0.1", port)).ok()?;
         (port..port + count)
-            .all(|port| free(port) && free(port + 100) && free(port + 200))
+            .all(|port| {
+                is_free(port) && is_free(port + PEER_PORT_OFFSET) && is_free(port + METRICS_PORT_OFFSET)
+            })
             .then_some((port, reservation))
     });
-    RESERVED.set(RESERVED.take().into_iter().chain([reservation]).collect());
+    let mut reserved = RESERVED.take();
+    reserved.push(reservation);
+    RESERVED.set(reserved);
     port
 }
 
@@ -173,7 +203,9 @@ impl Nodes {
         let folder = tempfile::tempdir().unwrap();
         let port = free_ports(count);
         let mut nodes = Self { folder, port, count, options, running: (0..count).map(|_| None).collect() };
-        nodes.ids().for_each(|id| nodes.restart(id));
+        for id in nodes.ids() {
+            nodes.restart(id);
+        }
         nodes.leader();
         nodes
     }
@@ -228,8 +260,10 @@ impl Nodes {
         let mut arguments: Vec<String> =
             own.iter().chain(self.options).map(|word| (*word).to_owned()).collect();
         for other in self.ids() {
-            arguments
-                .extend(["--peer".to_owned(), format!("{other}=127.0.0.1:{}", self.port + 100 + other - 1)]);
+            arguments.extend([
+                "--peer".to_owned(),
+                format!("{other}=127.0.0.1:{}", self.port + PEER_PORT_OFFSET + other - 1),
+            ]);
         }
         arguments
     }
@@ -253,11 +287,12 @@ impl Nodes {
         for node in self.running.iter().flatten() {
             wait_for_a_leader_among(node, &alive);
         }
+
         eventually("a leader", || {
-            let believed: Vec<u16> =
+            let reported_leaders: Vec<u16> =
                 alive.iter().filter_map(|id| self.info(*id, "raft_leader")?.parse().ok()).collect();
             alive.iter().copied().find(|id| {
-                believed.iter().filter(|leader| *leader == id).count() > usize::from(self.count) / 2
+                reported_leaders.iter().filter(|leader| *leader == id).count() > usize::from(self.count) / 2
             })
         })
     }
@@ -294,10 +329,12 @@ impl Client {
             // Writing to a string cannot fail.
             let _ = write!(request, "${}\r\n{word}\r\n", word.len());
         }
+
         self.stream.get_mut().write_all(request.as_bytes()).ok()?;
         let mut line = String::new();
         self.stream.read_line(&mut line).ok()?;
         let line = line.strip_suffix("\r\n")?;
+
         match line.split_at_checked(1)? {
             ("$", "-1") => Some("(nil)".to_owned()),
             ("$", length) => {

@@ -14,11 +14,12 @@ fn set(nodes: &Nodes, id: u16, key: &str, value: &str) {
 }
 
 #[test]
-fn what_one_node_is_told_the_others_know() {
+fn a_write_is_readable_on_all_nodes() {
     let nodes = Nodes::start(3);
     for id in nodes.ids() {
         let key = format!("from{id}");
         assert_eq!(nodes.client(id).call(&["SET", &key, "value"]).as_deref(), Some("OK"));
+
         for other in nodes.ids() {
             assert_eq!(
                 nodes.client(other).call(&["GET", &key]).as_deref(),
@@ -27,15 +28,17 @@ fn what_one_node_is_told_the_others_know() {
             );
         }
     }
+
     assert_eq!(nodes.client(1).call(&["GET", "nothing"]).as_deref(), Some("(nil)"));
 }
 
 #[test]
-fn writes_go_on_without_the_leader_and_it_rejoins() {
+fn writes_continue_after_the_leader_is_killed_and_it_rejoins() {
     let mut nodes = Nodes::start(3);
     set(&nodes, 1, "before", "1");
     let leader = nodes.leader();
     nodes.kill(leader);
+
     let survivor = nodes.ids().find(|id| *id != leader).unwrap();
     set(&nodes, survivor, "meanwhile", "2");
     assert_ne!(nodes.leader(), leader);
@@ -43,6 +46,7 @@ fn writes_go_on_without_the_leader_and_it_rejoins() {
     nodes.restart(leader);
     assert_eq!(nodes.client(leader).call(&["GET", "before"]).as_deref(), Some("1"));
     assert_eq!(nodes.client(leader).call(&["GET", "meanwhile"]).as_deref(), Some("2"));
+
     // This node is needed again, because there is no majority without it.
     let other = nodes.ids().find(|id| *id != leader && *id != survivor).unwrap();
     nodes.kill(other);
@@ -72,16 +76,22 @@ fn killing_all_nodes_loses_no_acknowledged_write() {
         let keys: u32 = nodes.client(1).call(&["DBSIZE"])?.parse().ok()?;
         (keys >= if is_full() { 600 } else { 90 }).then_some(())
     });
-    nodes.ids().for_each(|id| nodes.kill(id));
+    for id in nodes.ids() {
+        nodes.kill(id);
+    }
+
     let acknowledged: Vec<u32> = writers.into_iter().map(|writer| writer.join().unwrap()).collect();
 
-    nodes.ids().for_each(|id| nodes.restart(id));
+    for id in nodes.ids() {
+        nodes.restart(id);
+    }
+
     nodes.leader();
     let mut client = nodes.client(2);
     for (id, count) in nodes.ids().zip(&acknowledged) {
         assert!(*count > 0, "writer {id} wrote nothing");
-        for nth in 0..*count {
-            let key = format!("w{id}:{nth}");
+        for index in 0..*count {
+            let key = format!("w{id}:{index}");
             assert_eq!(
                 client.call(&["GET", &key]).as_deref(),
                 Some("kept"),
@@ -96,9 +106,9 @@ fn without_a_majority_nothing_is_acknowledged() {
     let mut nodes = Nodes::start(3);
     set(&nodes, 3, "before", "1");
     let leader = nodes.leader();
-    let lonely = nodes.ids().find(|id| *id != leader).unwrap();
-    nodes.ids().filter(|id| *id != lonely).for_each(|id| nodes.kill(id));
-    let reply = nodes.client(lonely).call(&["SET", "lonely", "1"]).unwrap();
+    let survivor = nodes.ids().find(|id| *id != leader).unwrap();
+    nodes.ids().filter(|id| *id != survivor).for_each(|id| nodes.kill(id));
+    let reply = nodes.client(survivor).call(&["SET", "lonely", "1"]).unwrap();
     // The node may have forwarded the command to a leader whose loss it has not noticed yet.
     assert!(reply.starts_with("-CLUSTERDOWN") || reply.starts_with("-UNKNOWN"), "{reply}");
 }

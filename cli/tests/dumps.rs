@@ -2,7 +2,10 @@
 
 use std::fs;
 
-use crate::common::{Nodes, assert_contains, content, free_ports, output, stderr, stdout};
+use crate::{
+    common::{Nodes, assert_contains, content, free_ports, output, stderr, stdout},
+    exit_code::FAILURE,
+};
 
 #[test]
 fn a_dump_is_restored_into_an_empty_store_only() {
@@ -10,47 +13,56 @@ fn a_dump_is_restored_into_an_empty_store_only() {
     let file = nodes.folder.path().join("store.quorate");
     let file = file.to_str().unwrap();
     let client = ["--client", &nodes.address(1)];
-    let dump = |command: &str| output(&[command, file, client[0], client[1]]);
+    let run = |command: &str| output(&[command, file, client[0], client[1]]);
     let long = "x".repeat(100_000);
     assert_eq!(nodes.client(1).call(&["MSET", "a", "1", "b", &long]).as_deref(), Some("OK"));
 
-    let dumped = dump("dump");
+    let dumped = run("dump");
     assert!(stdout(&dumped).starts_with("2 keys"), "{}{}", stdout(&dumped), stderr(&dumped));
-    let full = dump("restore");
-    assert_eq!(full.status.code(), Some(1));
-    assert_contains(&stderr(&full), "the store holds 2 keys");
-    assert_contains(&stderr(&full), "FLUSHALL");
+
+    let not_empty = run("restore");
+    assert_eq!(not_empty.status.code(), Some(FAILURE));
+    assert_contains(&stderr(&not_empty), "the store holds 2 keys");
+    assert_contains(&stderr(&not_empty), "FLUSHALL");
     assert_eq!(nodes.client(1).call(&["FLUSHALL"]).as_deref(), Some("OK"));
-    assert!(dump("restore").status.success());
+    assert!(run("restore").status.success());
     assert_eq!(nodes.client(1).call(&["GET", "b"]), Some(long));
 }
 
 /// The second and the third node are lost permanently.
 #[test]
-fn what_one_node_has_left_is_rescued_into_a_new_cluster() {
+fn the_data_of_one_surviving_node_is_rescued_into_a_new_cluster() {
     let mut nodes = Nodes::start(3);
     assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
     assert_eq!(nodes.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
-    let (data, file) = (nodes.data(1), nodes.folder.path().join("rescued.quorate"));
-    let (data, file) = (data.to_str().unwrap(), file.to_str().unwrap());
+
+    let data = nodes.data(1);
+    let file = nodes.folder.path().join("rescued.quorate");
+    let data = data.to_str().unwrap();
+    let file = file.to_str().unwrap();
     let running = output(&["rescue", data, file]);
     assert_contains(&stderr(&running), "in use by another process");
-    nodes.ids().for_each(|id| nodes.kill(id));
+
+    for id in nodes.ids() {
+        nodes.kill(id);
+    }
+
     let rescued = output(&["rescue", data, file]);
     assert!(stdout(&rescued).starts_with("1 key"), "{}{}", stdout(&rescued), stderr(&rescued));
 
     let new = Nodes::start(1);
     assert!(output(&["restore", file, "--client", &new.address(1)]).status.success());
     assert_eq!(new.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
-    let nobody = output(&["rescue", nodes.folder.path().join("n9").to_str().unwrap(), file]);
-    assert_contains(&stderr(&nobody), "not the data directory of a node");
+
+    let missing = output(&["rescue", nodes.folder.path().join("n9").to_str().unwrap(), file]);
+    assert_contains(&stderr(&missing), "not the data directory of a node");
 }
 
 #[test]
 fn a_file_of_another_format_is_named_and_not_called_corrupt() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("file");
-    for (start, named) in [
+    for (start, description) in [
         (&b"\x1f\x8b\x08\x08\x01\x02\x03\x04\0\x03store.quorate\0"[..], "compressed with gzip"),
         (b"\x28\xb5\x2f\xfd", "compressed with zstd"),
         (b"REDIS0010\xfa", "an RDB file"),
@@ -60,38 +72,50 @@ fn a_file_of_another_format_is_named_and_not_called_corrupt() {
         fs::write(&file, [start, &[b'x'; 100]].concat()).unwrap();
         // The file is checked before a connection is made.
         let rejected = output(&["restore", file.to_str().unwrap(), "--client", &free_ports(1).to_string()]);
-        assert!(stderr(&rejected).contains(named), "{named}: {}", stderr(&rejected));
+        assert!(stderr(&rejected).contains(description), "{description}: {}", stderr(&rejected));
     }
 }
 
 /// A node with one key that was killed.
-pub(crate) fn killed() -> Nodes {
+pub(crate) fn killed_node() -> Nodes {
     let mut nodes = Nodes::start(1);
     assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
     nodes.kill(1);
     nodes
 }
 
+// The layout of the write-ahead log.
+const FILE_HEADER_BYTES: usize = 28;
+const FRAME_HEADER_BYTES: usize = 28;
+/// The bytes after the last frame, read as a frame's length.
+const PADDING: u32 = 0xA5A5_A5A5;
+
 #[test]
 fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
-    let nodes = killed();
-    let (data, file) = (nodes.data(1), nodes.folder.path().join("rescued"));
+    let nodes = killed_node();
+    let data = nodes.data(1);
+    let file = nodes.folder.path().join("rescued");
     let rescue = || output(&["rescue", data.to_str().unwrap(), file.to_str().unwrap()]);
     assert_eq!(stderr(&rescue()), "");
+
     let wal = data.join("journal-0");
     let mut bytes = fs::read(&wal).unwrap();
+
     // Skip the file's header and the frames, up to the padding.
-    let mut intact = 28;
-    while let length @ ..0xA5A5_A5A5 = u32::from_le_bytes(bytes[intact..][..4].try_into().unwrap()) {
-        intact += 28 + length as usize;
+    let mut intact = FILE_HEADER_BYTES;
+    while let length @ ..PADDING = u32::from_le_bytes(bytes[intact..][..4].try_into().unwrap()) {
+        intact += FRAME_HEADER_BYTES + length as usize;
     }
+
     bytes[intact..][..4].copy_from_slice(b"torn");
     fs::write(&wal, bytes).unwrap();
 
     let before = content(&data);
     let rescued = rescue();
     assert!(content(&data) == before, "the data directory has changed");
-    assert!(rescued.status.success() && stdout(&rescued).starts_with("1 key"), "{}", stderr(&rescued));
+    assert!(rescued.status.success(), "{}", stderr(&rescued));
+    assert!(stdout(&rescued).starts_with("1 key"), "{}", stderr(&rescued));
+
     let warning = format!("journal-0: dropped 4 bytes from byte {intact} on");
     assert_contains(&stderr(&rescued), &warning);
 }

@@ -30,11 +30,14 @@ fn with_input(arguments: &[&str], file: &Path) -> Output {
 
 #[test]
 fn server_and_client_find_the_same_password_and_no_other() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(1);
     let file = folder.path().join("password");
     let text = "# clients\n#\n \n#sécret\n";
     fs::write(&file, text).unwrap();
-    let (client, path) = (port.to_string(), file.to_str().unwrap());
+
+    let client = port.to_string();
+    let path = file.to_str().unwrap();
     let node = start_single(folder.path().join("n1"), port, &["--client-password-file", path]);
 
     for bytes in [text.into()].into_iter().chain(encodings(text)) {
@@ -43,11 +46,13 @@ fn server_and_client_find_the_same_password_and_no_other() {
             let reply = Client::open(port).unwrap().call(&["AUTH", guess]).unwrap();
             assert!(reply.starts_with("-WRONGPASS"), "{guess:?} is a password of {bytes:?}");
         }
+
         assert_eq!(Client::open(port).unwrap().call(&["AUTH", "#sécret"]).as_deref(), Some("OK"));
         let ping = output(&["client", "--client", &client, "--password-file", path, "PING"]);
         assert_eq!(stdout(&ping), "PONG\n", "{bytes:?}: {}", stderr(&ping));
         assert_contains(&stderr(&ping), "line 3 is blank");
     }
+
     node.wait_for("line 1 is a comment");
     assert!(!node.output().contains("cret"), "{}", node.output());
 
@@ -68,6 +73,7 @@ fn keys_on_standard_input_are_the_same_in_each_encoding() {
         fs::write(&keys, &bytes).unwrap();
         assert_eq!(stdout(&with_input(&place, &keys)), expected, "{bytes:?}");
     }
+
     fs::write(&keys, "a\nb \n\n").unwrap();
     assert_eq!(
         stderr(&with_input(&place, &keys)),
@@ -103,11 +109,14 @@ fn certificates_and_keys_are_read_in_each_encoding() {
     // This reads the files that exist, and opens those of the node as the node does.
     let renew = || output(&["certificate", "1=node-a", "--folder", folder.path().to_str().unwrap()]);
     assert!(renew().status.success());
+
     let files = ["ca.key", "ca.crt", "node-1/tls.key"].map(|name| folder.path().join(name));
     let encoded = files.each_ref().map(|file| encodings(&fs::read_to_string(file).unwrap()));
-    for nth in 0..encoded[0].len() {
-        files.iter().zip(&encoded).for_each(|(file, all)| fs::write(file, &all[nth]).unwrap());
+    for index in 0..encoded[0].len() {
+        for (file, variants) in files.iter().zip(&encoded) {
+            fs::write(file, &variants[index]).unwrap();
+        }
         let renewed = renew();
-        assert!(renewed.status.success(), "encoding {nth}: {}", stderr(&renewed));
+        assert!(renewed.status.success(), "encoding {index}: {}", stderr(&renewed));
     }
 }

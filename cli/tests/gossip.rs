@@ -5,7 +5,10 @@ use std::net::UdpSocket;
 use quorate_sim::ports::free_udp_addresses;
 use serde_json::{Value, json};
 
-use crate::common::{NOT_FOUND, Process, assert_contains, output, quorate, stderr};
+use crate::{
+    common::{NOT_FOUND, Process, assert_contains, output, quorate, stderr},
+    exit_code::FAILURE,
+};
 
 /// A member that prints JSON and reads commands from the test. It ends with its test.
 struct Member {
@@ -37,7 +40,7 @@ impl Member {
 }
 
 #[test]
-fn members_see_who_comes_and_goes_and_what_is_said() {
+fn members_see_joins_values_broadcasts_failures_and_departures() {
     let first = Member::start(1, &[]);
     let mut second = Member::start(2, &[&first.address]);
     assert_eq!(first.next("up"), json!({ "event": "up", "id": 2, "address": second.address }));
@@ -45,8 +48,10 @@ fn members_see_who_comes_and_goes_and_what_is_said() {
 
     second.process.send("set motd \"all is well\"");
     assert_eq!(first.next("set"), json!({ "event": "set", "id": 2, "key": "motd", "value": "all is well" }));
+
     second.process.send("unset motd");
     assert_eq!(first.next("set"), json!({ "event": "set", "id": 2, "key": "motd", "value": null }));
+
     second.process.send("tell clear \"\\x1b[2J\"");
     assert_eq!(first.next("told"), json!({ "event": "told", "id": 2, "message": "clear \u{1b}[2J" }));
 
@@ -54,9 +59,11 @@ fn members_see_who_comes_and_goes_and_what_is_said() {
     let [address] = free_udp_addresses();
     let mut third = Member::with_flags(3, &[&first.address], &["--listen", &address]);
     assert_eq!(first.next("up")["id"], 3);
+
     third.process.kill();
     let gone = first.next("gone");
-    assert_eq!((&gone["id"], &gone["why"]), (&3.into(), &"silent".into()));
+    assert_eq!(gone["id"], 3);
+    assert_eq!(gone["why"], "silent");
 
     second.process.send("leave");
     assert!(second.process.wait().success());
@@ -74,7 +81,8 @@ fn members_meet_during_a_secret_rotation() {
     let first = Member::with_flags(1, &[], &["--secret-file", &old, "--accept-secret-file", &new]);
     let second =
         Member::with_flags(2, &[&first.address], &["--secret-file", &new, "--accept-secret-file", &old]);
-    assert_eq!((&first.next("up")["id"], &second.next("up")["id"]), (&2.into(), &1.into()));
+    assert_eq!(first.next("up")["id"], 2);
+    assert_eq!(second.next("up")["id"], 1);
 }
 
 #[test]
@@ -105,39 +113,47 @@ fn a_byte_order_mark_stays_in_the_secret_with_a_warning() {
             file.to_str().unwrap(),
         ]))
     };
+
     // Without the mark this secret would be empty, which is reported before the address that is in use.
     let marked = errors("\u{feff}\n".as_bytes());
-    assert!(marked.contains("begins with a byte order mark") && marked.contains("cannot listen"), "{marked}");
+    assert!(marked.contains("begins with a byte order mark"), "{marked}");
+    assert!(marked.contains("cannot listen"), "{marked}");
     assert!(!errors(b"secret\n").contains("warning"));
     assert!(errors(b"\xff\xfes\0").contains("save the file as UTF-8"));
 }
 
 #[test]
-fn a_member_that_cannot_start_says_why() {
-    let (first, empty) = (Member::start(1, &[]), tempfile::NamedTempFile::new().unwrap());
-    for (arguments, what) in [
+fn a_member_that_cannot_start_reports_the_reason() {
+    let first = Member::start(1, &[]);
+    let empty = tempfile::NamedTempFile::new().unwrap();
+    for (arguments, expected_error) in [
         (&["--listen", &first.address][..], "cannot listen on 127.0.0.1:"),
         (&["--secret-file", "/nowhere/secret"], &format!("/nowhere/secret: {NOT_FOUND}")),
         (&["--secret-file", empty.path().to_str().unwrap()], "the group's secret is empty"),
         (&["--interval", "0ms"], "--interval must be greater than zero"),
     ] {
-        let told = output(&[&["gossip", "--id", "2"], arguments].concat());
-        assert_eq!(told.status.code(), Some(1), "{arguments:?}");
-        assert!(stderr(&told).contains(what), "{arguments:?}: {}", stderr(&told));
+        let result = output(&[&["gossip", "--id", "2"], arguments].concat());
+        assert_eq!(result.status.code(), Some(FAILURE), "{arguments:?}");
+        assert!(stderr(&result).contains(expected_error), "{arguments:?}: {}", stderr(&result));
     }
 }
 
 #[test]
-fn curves_are_a_table_a_picture_and_json() {
+fn curves_prints_a_table_or_json_and_draws_a_picture() {
     let folder = tempfile::tempdir().unwrap();
     let svg = folder.path().join("curves.svg");
     let run = output(&["curves", "--nodes", "5,20", "--loss", "0", "--svg", svg.to_str().unwrap()]);
     let text = String::from_utf8(run.stdout).unwrap();
-    assert!(run.status.success() && text.lines().count() == 3 && text.starts_with("members  loss"), "{text}");
+    assert!(run.status.success(), "{text}");
+    assert_eq!(text.lines().count(), 3, "{text}");
+    assert!(text.starts_with("members  loss"), "{text}");
     assert!(std::fs::read_to_string(svg).unwrap().starts_with("<svg"));
+
     let run = output(&["curves", "--nodes", "5", "--loss", "10", "--json"]);
     let one: Value = serde_json::from_slice(&run.stdout).unwrap();
-    assert_eq!((&one["nodes"], &one["false_deaths"]), (&5.into(), &0.into()));
-    let refused = output(&["curves", "--nodes", "2"]);
-    assert_contains(&stderr(&refused), "2 is not in 3..=20000");
+    assert_eq!(one["nodes"], 5);
+    assert_eq!(one["false_deaths"], 0);
+
+    let rejected = output(&["curves", "--nodes", "2"]);
+    assert_contains(&stderr(&rejected), "2 is not in 3..=20000");
 }

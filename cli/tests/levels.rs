@@ -1,41 +1,44 @@
 //! Tests the isolation levels of registers in `quorate check`.
 
-use crate::common::{Files, assert_contains, output, stderr, stdout};
+use crate::{
+    common::{Checked, Files, assert_contains, output, stderr, stdout},
+    exit_code::{BAD_INPUT, SUCCESS, UNKNOWN, VIOLATION},
+};
 
-fn check(arguments: &[&str]) -> (String, Option<i32>) {
-    let mut all = vec!["check", "--model", "rw-register"];
-    all.extend(arguments);
-    let output = output(&all);
-    (stdout(&output), output.status.code())
+fn check(arguments: &[&str]) -> Checked {
+    Checked::run(&[&["--model", "rw-register"], arguments].concat())
 }
 
 /// Transactions of one process each, either concurrent or in sequence.
-fn jepsen(txns: &[&str], in_turn: bool) -> String {
+fn jepsen(txns: &[&str], is_sequential: bool) -> String {
     let line = |(process, ops): (usize, &&str), kind: &str| {
         format!("{{:process {process}, :type :{kind}, :f :txn, :value {ops}}}\n")
     };
-    if in_turn {
+    if is_sequential {
         let both = |txn: (usize, &&str)| line(txn, "invoke") + &line(txn, "ok");
         return txns.iter().enumerate().map(both).collect();
     }
+
     let all = |kind: &str| txns.iter().enumerate().map(|txn| line(txn, kind)).collect::<String>();
     all("invoke") + &all("ok")
 }
 
-const SKEW: [&str; 2] = ["[[:r :x nil] [:w :y 1]]", "[[:r :y nil] [:w :x 1]]"];
-const LOST: [&str; 2] = ["[[:r :x nil] [:w :x 1]]", "[[:r :x nil] [:w :x 2]]"];
-const FORK: [&str; 4] = ["[[:w :x 1]]", "[[:w :y 1]]", "[[:r :x 1] [:r :y nil]]", "[[:r :x nil] [:r :y 1]]"];
-const STALE: [&str; 2] = ["[[:w :x 1]]", "[[:r :x nil]]"];
+const WRITE_SKEW: [&str; 2] = ["[[:r :x nil] [:w :y 1]]", "[[:r :y nil] [:w :x 1]]"];
+const LOST_UPDATE: [&str; 2] = ["[[:r :x nil] [:w :x 1]]", "[[:r :x nil] [:w :x 2]]"];
+const LONG_FORK: [&str; 4] =
+    ["[[:w :x 1]]", "[[:w :y 1]]", "[[:r :x 1] [:r :y nil]]", "[[:r :x nil] [:r :y 1]]"];
+const STALE_READ: [&str; 2] = ["[[:w :x 1]]", "[[:r :x nil]]"];
 
 #[test]
-fn registers_are_judged_at_every_level() {
+fn each_level_forbids_exactly_its_anomalies() {
     let files = Files::new();
-    let skew = files.write("skew.edn", jepsen(&SKEW, false));
-    let lost = files.write("lost.edn", jepsen(&LOST, false));
-    let fork = files.write("fork.edn", jepsen(&FORK, false));
-    let stale = files.write("stale.edn", jepsen(&STALE, true));
+    let skew = files.write("skew.edn", jepsen(&WRITE_SKEW, false));
+    let lost = files.write("lost.edn", jepsen(&LOST_UPDATE, false));
+    let fork = files.write("fork.edn", jepsen(&LONG_FORK, false));
+    let stale = files.write("stale.edn", jepsen(&STALE_READ, true));
     let all = [&skew, &lost, &fork, &stale];
-    for (level, held) in [
+
+    for (level, holds) in [
         ("causal", [true, true, true, true]),
         ("prefix", [true, true, false, true]),
         ("snapshot-isolation", [true, false, false, true]),
@@ -45,41 +48,43 @@ fn registers_are_judged_at_every_level() {
         ("strong-session-serializable", [false, false, false, true]),
         ("strict-serializable", [false, false, false, false]),
     ] {
-        for (file, held) in all.into_iter().zip(held) {
-            let expected = (format!("{file}\t{held}\n"), Some(i32::from(!held)));
+        for (file, holds) in all.into_iter().zip(holds) {
+            let exit_code = if holds { SUCCESS } else { VIOLATION };
+            let expected = Checked::new(format!("{file}\t{holds}\n"), exit_code);
             assert_eq!(check(&["--level", level, file]), expected, "{level}");
         }
     }
-    let (strongest, code) = check(&["--weakest", &skew, &lost, &fork, &stale]);
+
+    let Checked { stdout: strongest, exit_code } = check(&["--weakest", &skew, &lost, &fork, &stale]);
     assert_eq!(
         strongest,
         format!("{skew}\tstrong-snapshot-isolation\n{lost}\tprefix\n{fork}\tcausal\n{stale}\tserializable\n")
     );
-    assert_eq!(code, Some(0));
+    assert_eq!(exit_code, Some(SUCCESS));
 }
 
 #[test]
 fn read_uncommitted_allows_dirty_reads_but_no_write_cycles() {
     let files = Files::new();
-    for (txns, code) in [
-        (["[[:w :x 1] [:w :x 2]]", "[[:r :x 1]]"], 0),
-        (["[[:w :x 1] [:r :y 1]]", "[[:w :y 1] [:r :x 1]]"], 0),
-        (["[[:w :x 1] [:r :y 2] [:w :y 1]]", "[[:w :y 2] [:r :x 1] [:w :x 2]]"], 1),
-        (["[[:r :x 2] [:w :x 1]]", "[[:r :x 1] [:w :x 2]]"], 1),
-        (["[[:w :x 1]]", "[[:r :x 7]]"], 1),
+    for (txns, exit_code) in [
+        (["[[:w :x 1] [:w :x 2]]", "[[:r :x 1]]"], SUCCESS),
+        (["[[:w :x 1] [:r :y 1]]", "[[:w :y 1] [:r :x 1]]"], SUCCESS),
+        (["[[:w :x 1] [:r :y 2] [:w :y 1]]", "[[:w :y 2] [:r :x 1] [:w :x 2]]"], VIOLATION),
+        (["[[:r :x 2] [:w :x 1]]", "[[:r :x 1] [:w :x 2]]"], VIOLATION),
+        (["[[:w :x 1]]", "[[:r :x 7]]"], VIOLATION),
     ] {
         let file = files.write("history.edn", jepsen(&txns, false));
-        assert_eq!(check(&["--level", "read-uncommitted", &file]).1, Some(code), "{txns:?}");
+        assert_eq!(check(&["--level", "read-uncommitted", &file]).exit_code, Some(exit_code), "{txns:?}");
     }
 }
 
 #[test]
-fn the_reason_is_told() {
+fn a_violated_level_is_explained_as_text_and_json() {
     let files = Files::new();
-    let skew = files.write("skew.edn", jepsen(&SKEW, false));
-    let (told, _) = check(&["--level", "serializable", "--explain", &skew]);
+    let skew = files.write("skew.edn", jepsen(&WRITE_SKEW, false));
+    let explanation = check(&["--level", "serializable", "--explain", &skew]).stdout;
     assert_eq!(
-        told,
+        explanation,
         format!(
             "{skew}\tfalse\n  not serializable\n  no order is possible:\n    \
              T0 comes before T1, since it reads the initial value of :x, which T1 writes\n    \
@@ -87,49 +92,70 @@ fn the_reason_is_told() {
              where T0 line 1, T1 line 2\n"
         )
     );
-    let (told, _) = check(&["--weakest", "--explain", &skew]);
-    assert!(told.contains("\n  not serializable\n"), "{told}");
-    let (json, _) = check(&["--weakest", "--json", &skew]);
+
+    let explanation = check(&["--weakest", "--explain", &skew]).stdout;
+    assert_contains(&explanation, "\n  not serializable\n");
+
+    let json = check(&["--weakest", "--json", &skew]).stdout;
     let line: serde_json::Value = serde_json::from_str(&json).unwrap();
-    assert_eq!((&line["strongest"][0], &line["holds"]), (&"strong-snapshot-isolation".into(), &true.into()));
-    assert_eq!((&line["violated"][0], &line["transactions"]), (&"serializable".into(), &2.into()));
-    let (json, code) = check(&["--level", "serializable", "--json", &skew]);
+    assert_eq!(line["strongest"][0], "strong-snapshot-isolation");
+    assert_eq!(line["holds"], true);
+    assert_eq!(line["violated"][0], "serializable");
+    assert_eq!(line["transactions"], 2);
+
+    let Checked { stdout: json, exit_code } = check(&["--level", "serializable", "--json", &skew]);
     let line: serde_json::Value = serde_json::from_str(&json).unwrap();
-    assert_eq!((&line["level"], &line["holds"], code), (&"serializable".into(), &false.into(), Some(1)));
+    assert_eq!(line["level"], "serializable");
+    assert_eq!(line["holds"], false);
+    assert_eq!(exit_code, Some(VIOLATION));
 }
 
 #[test]
-fn what_is_not_decided_is_unknown() {
+fn reaching_the_step_limit_gives_unknown() {
     let files = Files::new();
     // Two orders of the writers of x remain, so the check needs a search.
-    let open = ["[[:w :x 1]]", "[[:w :x 2] [:r :y nil]]", "[[:r :x 1] [:w :y 1]]", "[[:r :x 2]]"];
-    let open = files.write("open.edn", jepsen(&open, false));
-    let (told, code) = check(&["--level", "serializable", "--steps", "0", "--explain", &open]);
-    assert_eq!((told, code), (format!("{open}\tunknown\n  the step limit was reached\n"), Some(2)));
-    let (told, code) = check(&["--weakest", "--steps", "0", &open]);
-    assert_eq!((told, code), (format!("{open}\tunknown\n"), Some(2)));
-    let (json, _) = check(&["--level", "serializable", "--steps", "0", "--json", &open]);
+    let undecided = ["[[:w :x 1]]", "[[:w :x 2] [:r :y nil]]", "[[:r :x 1] [:w :y 1]]", "[[:r :x 2]]"];
+    let undecided = files.write("open.edn", jepsen(&undecided, false));
+    let result = check(&["--level", "serializable", "--steps", "0", "--explain", &undecided]);
+    assert_eq!(
+        result,
+        Checked::new(format!("{undecided}\tunknown\n  the step limit was reached\n"), UNKNOWN)
+    );
+
+    let result = check(&["--weakest", "--steps", "0", &undecided]);
+    assert_eq!(result, Checked::new(format!("{undecided}\tunknown\n"), UNKNOWN));
+
+    let json = check(&["--level", "serializable", "--steps", "0", "--json", &undecided]).stdout;
     assert!(json.contains(r#""holds":null"#), "{json}");
-    assert_eq!(check(&["--level", "serializable", &open]), (format!("{open}\ttrue\n"), Some(0)));
+    assert_eq!(
+        check(&["--level", "serializable", &undecided]),
+        Checked::new(format!("{undecided}\ttrue\n"), SUCCESS)
+    );
 }
 
 #[test]
-fn sessions_know_no_real_time() {
+fn real_time_levels_are_rejected_for_session_formats() {
     let files = Files::new();
     let sessions = files.write("sessions.txt", "w 0 1\n=====\nr 0 1\n");
-    assert_eq!(check(&["--weakest", &sessions]), (format!("{sessions}\tserializable\n"), Some(0)));
-    let refused = output(&["check", "--model", "rw-register", "--level", "strict-serializable", &sessions]);
-    assert_contains(&stderr(&refused), "needs a real-time order");
-    assert_eq!((stdout(&refused), refused.status.code()), (String::new(), Some(3)));
+    assert_eq!(
+        check(&["--weakest", &sessions]),
+        Checked::new(format!("{sessions}\tserializable\n"), SUCCESS)
+    );
+
+    let rejected = output(&["check", "--model", "rw-register", "--level", "strict-serializable", &sessions]);
+    assert_contains(&stderr(&rejected), "needs a real-time order");
+    assert_eq!(stdout(&rejected), "");
+    assert_eq!(rejected.status.code(), Some(BAD_INPUT));
+
     let torn = files.write("torn.txt", "w 0 1\nw 0 2\n=====\nr 0 1\n");
-    assert_eq!(check(&["--weakest", &torn]), (format!("{torn}\tnone\n"), Some(1)));
+    assert_eq!(check(&["--weakest", &torn]), Checked::new(format!("{torn}\tnone\n"), VIOLATION));
 }
 
 #[test]
-fn all_levels_are_of_registers_alone() {
+fn options_that_do_not_fit_the_model_are_rejected() {
     let files = Files::new();
-    let skew = files.write("skew.edn", jepsen(&SKEW, false));
-    for (arguments, why) in [
+    let skew = files.write("skew.edn", jepsen(&WRITE_SKEW, false));
+    for (arguments, expected_error) in [
         (["--model", "queue", "--weakest", &skew], "--weakest is for registers"),
         (["--model", "rw-register", "--level=causal", "--weakest"], "cannot be used with"),
         (
@@ -140,8 +166,8 @@ fn all_levels_are_of_registers_alone() {
         let mut all = vec!["check"];
         all.extend(arguments);
         all.push(&skew);
-        let refused = output(&all);
-        assert_contains(&stderr(&refused), why);
-        assert_eq!(stdout(&refused), "");
+        let rejected = output(&all);
+        assert_contains(&stderr(&rejected), expected_error);
+        assert_eq!(stdout(&rejected), "");
     }
 }

@@ -44,6 +44,7 @@ impl Machines {
         let name = &self.name;
         ip(&format!("-n {name}-0 link add switch type bridge"));
         ip(&format!("-n {name}-0 link set switch up"));
+
         for id in IDS {
             ip(&format!("netns add {name}-{id}"));
             ip(&format!("link add port{id} netns {name}-0 type veth peer name eth0 netns {name}-{id}"));
@@ -113,11 +114,13 @@ impl Machines {
     /// listens for clients.
     fn serve(&mut self, host: impl Fn(u8) -> String, client: impl Fn(u8) -> String) {
         let names: Vec<_> = IDS.iter().map(|id| format!("{id}={}", host(*id))).collect();
-        let made = output_of(self.quorate(1, &format!("certificate {}", names.join(" "))));
-        assert!(made.status.success(), "{}", stderr(&made));
+        let issued = output_of(self.quorate(1, &format!("certificate {}", names.join(" "))));
+        assert!(issued.status.success(), "{}", stderr(&issued));
+
         fs::write(self.folder.path().join("password"), "open sesame\n").unwrap();
         let peers: Vec<_> = IDS.iter().map(|id| format!("--peer {id}={}:7101", host(*id))).collect();
         let peers = peers.join(" ");
+
         for id in IDS {
             let command = self.quorate(
                 id,
@@ -129,6 +132,7 @@ impl Machines {
             );
             self.nodes.push(Process::start(command));
         }
+
         for node in &self.nodes {
             node.wait_for("ready node=");
         }
@@ -179,13 +183,14 @@ fn machines_serve_clients_over_tls_while_one_of_them_is_cut_off() {
     machines.expect(1, &address(2), "SET greeting hello", "OK");
     machines.expect(2, &address(3), "GET greeting", "hello");
 
-    let refused = |arguments: &str| {
+    let rejected = |arguments: &str| {
         let output = output_of(machines.quorate(1, &format!("client --client 10.99.0.2:7001 {arguments}")));
         assert!(!output.status.success(), "{arguments}");
         stdout(&output) + &stderr(&output)
     };
-    assert!(refused("GET greeting").contains("the node requires TLS; use --authority FILE"));
-    let unknown = refused("--authority certificates/ca.crt GET greeting");
+    assert!(rejected("GET greeting").contains("the node requires TLS; use --authority FILE"));
+
+    let unknown = rejected("--authority certificates/ca.crt GET greeting");
     assert!(unknown.starts_with("NOAUTH Authentication required."), "{unknown}");
 
     let leader = machines.leader(&address(1));
@@ -219,6 +224,7 @@ fn names_may_stand_for_ipv6_addresses_alone() {
         ip(&format!("-n {}-{id} address flush dev eth0", machines.name));
         ip(&format!("-n {}-{id} address add fd99::{id}/64 dev eth0 nodad", machines.name));
     }
+
     machines.set_names(IDS.map(|id| format!("fd99::{id}")));
     machines.serve(|id| format!("node-{id}"), |_| "[::]:7001".to_owned());
     machines.expect(1, "node-3", "SET greeting hello", "OK");

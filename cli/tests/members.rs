@@ -19,9 +19,12 @@ use std::{
 use quorate_sim::depth::is_full;
 use tempfile::TempDir;
 
-use crate::common::{
-    Client, Nodes, Process, assert_contains, eventually, free_ports, output, quorate, stderr, stdout,
-    wait_for_a_leader_among,
+use crate::{
+    common::{
+        Client, Nodes, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, output, quorate,
+        stderr, stdout, wait_for_a_leader_among,
+    },
+    exit_code::FAILURE,
 };
 
 /// Nodes that may come and go.
@@ -36,14 +39,18 @@ struct Cluster {
 impl Cluster {
     /// Starts the nodes from 1 to `count`, and reserves ports for others up to `last`.
     fn start(count: u16, last: u16) -> Self {
-        let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(last));
+        let folder = tempfile::tempdir().unwrap();
+        let port = free_ports(last);
         let mut cluster = Self { folder, port, running: BTreeMap::new(), clients: Arc::default() };
         let ids: Vec<u16> = (1..=count).collect();
         for id in &ids {
             cluster.run(*id, &ids, false);
         }
+
         cluster.use_clients(&ids);
-        cluster.running.values().for_each(|node| wait_for_a_leader_among(node, &ids));
+        for node in cluster.running.values() {
+            wait_for_a_leader_among(node, &ids);
+        }
         cluster
     }
 
@@ -51,10 +58,14 @@ impl Cluster {
         let data = self.folder.path().join(format!("n{id}"));
         let mut command = quorate(&["serve", "--log", "info", "--data", data.to_str().unwrap()]);
         command.args(["--id", &id.to_string(), "--client", &self.client(id).to_string()]);
-        command.args(joins.then_some("--join"));
+        if joins {
+            command.arg("--join");
+        }
+
         for peer in members.iter().filter(|peer| **peer != id).chain([&id]) {
             command.args(["--peer".to_owned(), format!("{peer}={}", self.peer(*peer))]);
         }
+
         let running = Process::start(command);
         running.wait_for("ready node=");
         self.running.insert(id, running);
@@ -66,7 +77,7 @@ impl Cluster {
 
     /// The port for the other nodes.
     const fn peer(&self, id: u16) -> u16 {
-        self.port + 100 + id - 1
+        self.port + PEER_PORT_OFFSET + id - 1
     }
 
     fn use_clients(&self, members: &[u16]) {
@@ -104,7 +115,7 @@ impl Cluster {
         })
     }
 
-    fn said(&self, id: u16, words: &str) {
+    fn wait_for_log(&self, id: u16, words: &str) {
         self.running[&id].wait_for(words);
     }
 
@@ -117,15 +128,15 @@ impl Cluster {
 /// A client that sets a new key and increments a counter in turns, at any member, until it is told to stop.
 struct Writer {
     stop: Arc<AtomicBool>,
-    thread: JoinHandle<Written>,
+    thread: JoinHandle<WriteLog>,
 }
 
 #[derive(Debug, Default)]
-struct Written {
+struct WriteLog {
     /// The acknowledged keys.
     keys: Vec<String>,
     /// The acknowledged increments of the counter.
-    counted: i64,
+    increments: i64,
     /// The increments that may have happened, or may still happen.
     in_doubt: i64,
     last: i64,
@@ -133,19 +144,22 @@ struct Written {
 
 impl Writer {
     fn start(cluster: &Cluster, name: &'static str) -> Self {
-        let (stop, clients) = (Arc::new(AtomicBool::new(false)), Arc::clone(&cluster.clients));
+        let stop = Arc::new(AtomicBool::new(false));
+        let clients = Arc::clone(&cluster.clients);
         let stopped = Arc::clone(&stop);
         let thread = thread::spawn(move || {
-            let mut written = Written::default();
+            let mut written = WriteLog::default();
             let mut client = None;
             for turn in 0.. {
                 if stopped.load(Ordering::Relaxed) {
                     break;
                 }
+
                 // In the quick tier, each replacement meets a burst of writes instead of a steady load.
                 if !is_full() && turn % 50 == 49 {
                     thread::park();
                 }
+
                 let ports = clients.lock().unwrap().clone();
                 client = client.or_else(|| Client::open(ports[turn % ports.len()]));
                 let Some(open) = &mut client else { continue };
@@ -162,33 +176,36 @@ impl Writer {
         self.thread.thread().unpark();
     }
 
-    fn finish(self) -> Written {
+    fn finish(self) -> WriteLog {
         self.stop.store(true, Ordering::Relaxed);
         self.resume();
         self.thread.join().unwrap()
     }
 }
 
-impl Written {
+impl WriteLog {
     /// Returns `None` if the connection should be replaced.
     fn write(&mut self, client: &mut Client, name: &str, turn: usize) -> Option<()> {
         let key = format!("{name}:{turn}");
         if client.call(&["SET", &key, "kept"])? == "OK" {
             self.keys.push(key);
         }
+
         self.in_doubt += 1;
         let reply = client.call(&["INCR", name])?;
         if let Ok(value) = reply.parse::<i64>() {
-            (self.counted, self.in_doubt) = (self.counted + 1, self.in_doubt - 1);
+            self.increments += 1;
+            self.in_doubt -= 1;
             let is_possible = value > self.last && self.is_possible(value);
             assert!(
                 is_possible,
                 "{name} is {value} after {}, and {} + {}",
-                self.last, self.counted, self.in_doubt
+                self.last, self.increments, self.in_doubt
             );
             self.last = value;
             return Some(());
         }
+
         if !reply.starts_with("-UNKNOWN") {
             self.in_doubt -= 1;
         }
@@ -196,7 +213,7 @@ impl Written {
     }
 
     fn is_possible(&self, value: i64) -> bool {
-        (self.counted..=self.counted + self.in_doubt).contains(&value)
+        (self.increments..=self.increments + self.in_doubt).contains(&value)
     }
 }
 
@@ -206,11 +223,14 @@ fn all_members_are_replaced_under_load() {
     let mut cluster = Cluster::start(5, 10);
     let names = ["a", "b", "c"].into_iter().take(if is_full() { 3 } else { 1 });
     let writers: Vec<_> = names.map(|name| (name, Writer::start(&cluster, name))).collect();
+
     for old in 1..=5 {
-        let (new, members) = (old + 5, (old..old + 5).collect::<Vec<_>>());
+        let new = old + 5;
+        let members = (old..old + 5).collect::<Vec<_>>();
         for (_, writer) in &writers {
             writer.resume();
         }
+
         match old {
             1 => {
                 cluster.running.remove(&old); // kill -9
@@ -237,11 +257,13 @@ fn all_members_are_replaced_under_load() {
                 cluster.replace(old, new);
             }
         }
+
         cluster.use_clients(&(old + 1..=new).collect::<Vec<_>>());
         if cluster.running.contains_key(&old) {
             cluster.stop(old);
         }
     }
+
     let view: serde_json::Value = serde_json::from_slice(&cluster.member("list --json").stdout).unwrap();
     let members: Vec<_> = view["members"].as_array().unwrap().iter().map(|member| &member["id"]).collect();
     assert_eq!(members, [6, 7, 8, 9, 10]);
@@ -253,11 +275,12 @@ fn all_members_are_replaced_under_load() {
         for key in &written.keys {
             assert_eq!(client.call(&["GET", key]).as_deref(), Some("kept"), "{key} is lost");
         }
+
         let count: i64 = client.call(&["GET", name]).unwrap().parse().unwrap();
         assert!(
             written.is_possible(count),
             "{name}: {count}, not {} + {}",
-            written.counted,
+            written.increments,
             written.in_doubt
         );
     }
@@ -280,9 +303,10 @@ fn a_member_is_added_and_removed() {
     let removed = cluster.member("remove 4");
     assert!(removed.status.success(), "{}", stderr(&removed));
     assert_eq!(stdout(&removed).lines().count(), 4);
+
     // Both sides log why they are disconnected.
-    cluster.said(4, "this node is being removed from the cluster: when that is complete, stop it");
-    cluster.said(4, "refused: the connecting node is not a member");
+    cluster.wait_for_log(4, "this node is being removed from the cluster: when that is complete, stop it");
+    cluster.wait_for_log(4, "refused: the connecting node is not a member");
     eventually("a member that has refused the removed one", || {
         cluster
             .running
@@ -292,29 +316,30 @@ fn a_member_is_added_and_removed() {
     });
     cluster.stop(4);
 
-    for (words, why) in [
+    for (words, expected_error) in [
         ("remove 9", "node 9 is not a member; the members are 1, 2, 3"),
         ("add 5 192.0.2.1:7105", "192.0.2.1:7105 is not a loopback address"),
         ("replace 3 3 7105", "the new node needs another id"),
     ] {
-        let refused = cluster.member(words);
-        assert_eq!(refused.status.code(), Some(1));
-        assert!(stderr(&refused).contains(why), "{words}: {}", stderr(&refused));
+        let rejected = cluster.member(words);
+        assert_eq!(rejected.status.code(), Some(FAILURE));
+        assert!(stderr(&rejected).contains(expected_error), "{words}: {}", stderr(&rejected));
     }
 }
 
 /// A change that waits for a node continues after Ctrl-C, and can be cancelled.
 #[cfg(unix)]
 #[test]
-fn a_change_goes_on_after_ctrl_c() {
+fn a_change_continues_after_ctrl_c() {
     let cluster = Cluster::start(1, 2);
     let arguments = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
     let mut adding = Process::start(crate::common::interruptible(&arguments));
     adding.wait_for("node 2 does not respond");
     adding.signal("INT");
-    assert_eq!(adding.wait().code(), Some(130));
+    assert_eq!(adding.wait().code(), Some(crate::exit_code::INTERRUPTED));
     assert_contains(&adding.output(), "`quorate member remove 2` cancels it");
     assert!(stdout(&cluster.member("list")).contains("joining"));
+
     let undone = cluster.member("remove 2");
     assert!(undone.status.success(), "{}", stderr(&undone));
     assert!(!stdout(&undone).contains("joining"));
@@ -323,9 +348,10 @@ fn a_change_goes_on_after_ctrl_c() {
 /// The last node of a cluster whose membership has changed continues without the list of initial members, and
 /// the old members reject it.
 #[test]
-fn the_last_node_begins_a_cluster_of_its_own() {
+fn the_last_node_bootstraps_a_new_cluster() {
     let mut cluster = Cluster::start(3, 4);
     assert_eq!(Client::open(cluster.client(1)).unwrap().call(&["SET", "a", "kept"]).as_deref(), Some("OK"));
+
     cluster.run(4, &[1, 2, 3], true);
     cluster.replace(3, 4);
     cluster.running.clear();
@@ -341,26 +367,30 @@ fn the_last_node_begins_a_cluster_of_its_own() {
         });
         assert_eq!(std::fs::read_to_string(&founders).unwrap(), "members 1\n");
     }
+
     // These two are a majority. The first one still counts as a member.
     cluster.run(2, &[1, 2, 4], false);
-    cluster.said(2, "refused: the connecting node is not a member");
+    cluster.wait_for_log(2, "refused: the connecting node is not a member");
     cluster.use_clients(&[1]);
+
     let _mixed = Process::start(quorate(&cluster.arguments(&format!("add 2 {}", cluster.peer(2)))));
-    cluster.said(2, "rejecting all messages of a peer that belongs to another cluster");
+    cluster.wait_for_log(2, "rejecting all messages of a peer that belongs to another cluster");
 }
 
 #[test]
-fn an_operator_sees_and_steers_the_cluster() {
+fn transfer_compact_and_ok_to_stop_work_and_wait_for_no_hung_node() {
     let mut nodes = Nodes::start(3);
     let clients = nodes.client_options();
     let run =
         |words: &str| output(&words.split(' ').chain(clients.iter().map(String::as_str)).collect::<Vec<_>>());
     let json =
         |words: &str| serde_json::from_slice::<serde_json::Value>(&run(words).stdout).unwrap_or_default();
+
     // On a busy computer, an election can interrupt any of these commands.
     let until = |words: &str, field: &str, value: serde_json::Value| {
         eventually(words, || Some(json(words)).filter(|printed| printed[field] == value))
     };
+
     // Like a hung node, this accepts connections and never responds. No command waits for it.
     let hung = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let hung = format!("--client {} --timeout 3600s", hung.local_addr().unwrap());
@@ -372,7 +402,8 @@ fn an_operator_sees_and_steers_the_cluster() {
 
     eventually("a write", || nodes.client(1).call(&["SET", "key", "value"]).filter(|reply| reply == "OK"));
     let compacted = until(&format!("member compact 1 --json {hung}"), "log_entries", 0.into());
-    assert_eq!((&compacted["keys"], &compacted["catching_up"]), (&1.into(), &false.into()));
+    assert_eq!(compacted["keys"], 1);
+    assert_eq!(compacted["catching_up"], false);
     assert_eq!(compacted["snapshot_index"], compacted["last_index"]);
 
     eventually("a quorum", || {
@@ -380,11 +411,13 @@ fn an_operator_sees_and_steers_the_cluster() {
     });
     nodes.kill(3);
     eventually("a write", || nodes.client(1).call(&["SET", "key", "later"]).filter(|reply| reply == "OK"));
+
     let reason = "stopping node 2 would leave no quorum of responsive, up-to-date voters";
     assert_eq!(until("member ok-to-stop 2 --json", "reason", reason.into())["ok_to_stop"], false);
-    assert_eq!(run("member ok-to-stop 2").status.code(), Some(1));
+    assert_eq!(run("member ok-to-stop 2").status.code(), Some(FAILURE));
     assert!(until("member list --json", "leads", true.into())["members"][2]["lag"].as_u64() > Some(0));
     assert!(stderr(&run("member compact 3")).contains("node 3 responds at none of the addresses"));
+
     nodes.kill(2);
     until("member ok-to-stop 1 --json --timeout 100ms", "reason", "no reachable node knows a leader".into());
 }

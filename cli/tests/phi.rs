@@ -5,21 +5,22 @@ use std::{fs, net::UdpSocket};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::common::{
-    NOT_FOUND, Process, assert_contains, output, output_for, quorate, stderr, stdout, success,
+use crate::{
+    common::{NOT_FOUND, Process, assert_contains, output, output_for, quorate, stderr, stdout, success},
+    exit_code::{BAD_INPUT, FAILURE, USAGE},
 };
 
 /// The output of a successful call.
-fn said(arguments: &[&str]) -> String {
+fn phi(arguments: &[&str]) -> String {
     success("phi", arguments)
 }
 
-fn lines(text: &str) -> Vec<Value> {
+fn json_lines(text: &str) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 /// One heartbeat per second from 1 to 100 s, but 50 comes twice and 51 is late. Then the sender is down.
-fn regular() -> String {
+fn trace_with_one_late_heartbeat() -> String {
     let line = |second| match second {
         0 => "# from a test".to_owned(),
         50 => "50 50\n50.2 50 # again".to_owned(),
@@ -32,117 +33,133 @@ fn regular() -> String {
 }
 
 #[test]
-fn crossings_are_told_to_the_instant_and_the_account_is_kept() {
+fn read_reports_exact_threshold_crossings_and_a_summary() {
     let folder = TempDir::new().unwrap();
-    let (file, svg) = (folder.path().join("beats.txt"), folder.path().join("phi.svg"));
-    fs::write(&file, regular()).unwrap();
+    let file = folder.path().join("beats.txt");
+    let svg = folder.path().join("phi.svg");
+    fs::write(&file, trace_with_one_late_heartbeat()).unwrap();
+
     let arguments =
         ["--model", "timeout", "--timeout", "2s", "--levels", "1,2", "--svg", svg.to_str().unwrap()];
-    let told = lines(&said(&[&["read", "--json", file.to_str().unwrap()], &arguments[..]].concat()));
+    let events = json_lines(&phi(&[&["read", "--json", file.to_str().unwrap()], &arguments[..]].concat()));
     let reached: Vec<_> =
-        told.iter().filter_map(|line| Some((line["at"].as_f64()?, line["reached"].as_f64()?))).collect();
+        events.iter().filter_map(|line| Some((line["at"].as_f64()?, line["reached"].as_f64()?))).collect();
     assert_eq!(reached, [(52.0, 1.0), (102.0, 1.0), (104.0, 2.0)]);
+
     let trusted: Vec<_> =
-        told.iter().filter(|line| line["trusted"] == true).map(|line| &line["at"]).collect();
+        events.iter().filter(|line| line["trusted"] == true).map(|line| &line["at"]).collect();
     assert_eq!(trusted, [52.5]);
 
-    let summary = told.last().unwrap();
-    assert_eq!((&summary["heartbeats"], &summary["stale"]), (&100.into(), &1.into()));
+    let summary = events.last().unwrap();
+    assert_eq!(summary["heartbeats"], 100);
+    assert_eq!(summary["stale"], 1);
     assert_eq!(summary["doubted"], false);
-    let level = &summary["levels"][0];
-    assert_eq!((&level["late"], &level["of"], &level["mistakes"]), (&1.into(), &99.into(), &1.into()));
-    assert_eq!((&level["mistake_duration"], &level["detection_time"]), (&0.5.into(), &1.5.into()));
-    assert_eq!(
-        (&summary["levels"][1]["mistakes"], &summary["levels"][1]["detection_time"]),
-        (&0.into(), &3.5.into())
-    );
-    let svg = fs::read_to_string(svg).unwrap();
-    assert!(
-        svg.starts_with("<svg ") && svg.contains("<polyline") && svg.contains("timeout: 100 heartbeats"),
-        "{svg}"
-    );
 
-    fs::write(&file, regular().replace("100.5 down", "")).unwrap();
-    let told = said(&["read", "--quiet", "--model", "timeout", file.to_str().unwrap()]);
+    let level = &summary["levels"][0];
+    assert_eq!(level["late"], 1);
+    assert_eq!(level["of"], 99);
+    assert_eq!(level["mistakes"], 1);
+    assert_eq!(level["mistake_duration"], 0.5);
+    assert_eq!(level["detection_time"], 1.5);
+    assert_eq!(summary["levels"][1]["mistakes"], 0);
+    assert_eq!(summary["levels"][1]["detection_time"], 3.5);
+
+    let svg = fs::read_to_string(svg).unwrap();
+    assert!(svg.starts_with("<svg "), "{svg}");
+    assert!(svg.contains("<polyline"), "{svg}");
+    assert!(svg.contains("timeout: 100 heartbeats"), "{svg}");
+
+    fs::write(&file, trace_with_one_late_heartbeat().replace("100.5 down", "")).unwrap();
+    let text = phi(&["read", "--quiet", "--model", "timeout", file.to_str().unwrap()]);
     assert!(
-        told.ends_with(
+        text.ends_with(
             "the last suspicion counts as a false positive, because the sender is not marked as down\n"
         ),
-        "{told}"
+        "{text}"
     );
 }
 
 #[test]
-fn phi_is_told_over_time() {
+fn the_every_option_samples_phi_periodically() {
     let arguments =
         ["phi", "read", "--model", "timeout", "--timeout", "1s", "--levels", "9", "--every", "500ms", "-"];
-    let told = stdout(&output_for(&arguments, "10\n11\n12 end"));
-    let phis: Vec<_> = told.lines().filter_map(|line| line.trim().split_once("  φ ")).collect();
+    let text = stdout(&output_for(&arguments, "10\n11\n12 end"));
+    let phis: Vec<_> = text.lines().filter_map(|line| line.trim().split_once("  φ ")).collect();
     assert_eq!(phis, [("10.500", "0.500"), ("11.000", "1.000"), ("11.500", "0.500"), ("12.000", "1.000")]);
-    assert!(!told.contains("the last suspicion counts"), "{told}");
+    assert!(!text.contains("the last suspicion counts"), "{text}");
 }
 
 #[test]
-fn every_model_watches_the_same_heartbeats() {
+fn compare_runs_every_model_on_the_same_heartbeats() {
     let folder = TempDir::new().unwrap();
-    let made = ["wan", "--seed", "3", "--heartbeats", "4000", "--crash", "300s"];
-    let text = said(&[&["make"], &made[..]].concat());
-    assert!(text.lines().count() > 2900 && text.contains(" down\n") && text.ends_with(" end\n"), "{text}");
+    let make_arguments = ["wan", "--seed", "3", "--heartbeats", "4000", "--crash", "300s"];
+    let text = phi(&[&["make"], &make_arguments[..]].concat());
+    assert!(text.lines().count() > 2900, "{text}");
+    assert!(text.contains(" down\n"), "{text}");
+    assert!(text.ends_with(" end\n"), "{text}");
+
     let file = folder.path().join("wan.txt");
     fs::write(&file, &text).unwrap();
 
     let settings = ["--interval", "100ms", "--levels", "1,4"];
-    let read = said(&[&["compare", "--json", file.to_str().unwrap()], &settings[..]].concat());
-    let made =
+    let read = phi(&[&["compare", "--json", file.to_str().unwrap()], &settings[..]].concat());
+    let make_arguments =
         ["compare", "--json", "--make", "wan", "--seed", "3", "--heartbeats", "4000", "--crash", "300s"];
-    assert_eq!(said(&[&made, &settings[..]].concat()), read, "made and read are the same");
-    let models = lines(&read);
+    assert_eq!(phi(&[&make_arguments, &settings[..]].concat()), read, "made and read are the same");
+
+    let models = json_lines(&read);
     assert_eq!(models.len(), 10);
+
     for model in models {
         let [first, fourth] = [0, 1].map(|level| &model["levels"][level]);
         assert_eq!(first["crashes_detected"], 1, "{model}");
         assert!(first["mistakes"].as_u64() >= fourth["mistakes"].as_u64(), "{model}");
         assert!(first["detection_time"].as_f64() <= fourth["detection_time"].as_f64(), "{model}");
     }
-    let table = said(&["compare", "--make", "lan", "--heartbeats", "500"]);
-    assert!(table.starts_with("500 heartbeats in ") && table.contains("\nnormal "), "{table}");
+
+    let table = phi(&["compare", "--make", "lan", "--heartbeats", "500"]);
+    assert!(table.starts_with("500 heartbeats in "), "{table}");
+    assert!(table.contains("\nnormal "), "{table}");
 }
 
 /// The server is trusted until it is killed. Then φ reaches each threshold once, in order.
 #[test]
-fn a_killed_process_is_noticed() {
+fn ping_suspects_a_killed_process() {
     for transport in ["tcp", "udp"] {
-        let answering = Process::start(quorate(&["phi", "answer", &format!("{transport}:127.0.0.1:0")]));
-        let ready = answering.line();
+        let server = Process::start(quorate(&["phi", "answer", &format!("{transport}:127.0.0.1:0")]));
+        let ready = server.line();
         let levels = ["--model", "exponential", "--interval", "20ms", "--levels", "5,8,40"];
         let arguments = [&["phi", "ping", "--json", ready.split_once(' ').unwrap().0], &levels[..]].concat();
         let ping = Process::start(quorate(&[&arguments[..], &["--every", "20ms"]].concat()));
-        let mut answering = Some(answering);
-        let (mut reached, mut samples) = (Vec::new(), 0);
+        let mut server = Some(server);
+        let mut reached = Vec::new();
+        let mut samples = 0;
         for line in ping.lines() {
             let line: Value = serde_json::from_str(&line).unwrap();
             samples += usize::from(line.get("phi").is_some());
             if samples == 25 {
-                drop(answering.take());
+                drop(server.take());
             }
-            if answering.is_none() {
+            if server.is_none() {
                 reached.extend(line["reached"].as_f64());
             }
             if line["reached"] == 40.0 {
                 break;
             }
         }
+
         let last: Vec<_> = reached.iter().rev().take(3).rev().copied().collect();
         assert_eq!(last, [5.0, 8.0, 40.0], "{transport}: {reached:?}");
     }
 }
 
 #[test]
-fn mistakes_are_told_with_their_place() {
+fn invalid_traces_and_options_are_reported() {
     let folder = TempDir::new().unwrap();
     let file = folder.path().join("beats.txt");
     let file = file.to_str().unwrap();
-    for (text, what) in [
+
+    for (text, expected_error) in [
         (
             "1\n2\nsoon\n",
             "line 3: \"soon\" is not a time; write a number like 12.345\nhint: a line has a heartbeat",
@@ -153,12 +170,13 @@ fn mistakes_are_told_with_their_place() {
         ("1700000000000\n", "if it is in milliseconds, use --unit ms"),
     ] {
         fs::write(file, text).unwrap();
-        let told = output(&["phi", "read", file]);
-        assert_eq!(told.status.code(), Some(3));
-        assert_contains(&stderr(&told), what);
+        let result = output(&["phi", "read", file]);
+        assert_eq!(result.status.code(), Some(BAD_INPUT));
+        assert_contains(&stderr(&result), expected_error);
     }
+
     fs::write(file, "1\n").unwrap();
-    for (arguments, what) in [
+    for (arguments, expected_error) in [
         (&["read", file, "--window", "0"][..], "a window must have 1 to 4096 samples"),
         (&["read", file, "--min-deviation", "0ms"], "the minimum deviation must be above zero"),
         (&["read", file, "--interval", "0ms"], "the first interval must be above zero"),
@@ -166,19 +184,25 @@ fn mistakes_are_told_with_their_place() {
         (&["read", "/nowhere/beats"], &format!("/nowhere/beats: {NOT_FOUND}")),
         (&["ping", "udp:127.0.0.1:0", "--interval", "0ms"], "above zero"),
     ] {
-        let told = output(&[&["phi"], arguments].concat());
-        assert_eq!(told.status.code(), Some(3), "{arguments:?}: {}", stderr(&told));
-        assert!(stderr(&told).contains(what), "{arguments:?}: {}", stderr(&told));
+        let result = output(&[&["phi"], arguments].concat());
+        assert_eq!(result.status.code(), Some(BAD_INPUT), "{arguments:?}: {}", stderr(&result));
+        assert!(stderr(&result).contains(expected_error), "{arguments:?}: {}", stderr(&result));
     }
+
     for wrong in ["3,1", "0", "nan", "1e7"] {
-        let told = output(&["phi", "read", file, "--levels", wrong]);
-        assert_eq!(told.status.code(), Some(2), "{wrong}");
+        let result = output(&["phi", "read", file, "--levels", wrong]);
+        assert_eq!(result.status.code(), Some(USAGE), "{wrong}");
     }
+}
+
+#[test]
+fn ping_fails_if_nothing_answers() {
     // A TCP port would answer: the kernel accepts connections for its owner.
     let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
     let address = format!("udp:{}", silent.local_addr().unwrap());
-    let unheard = output(&["phi", "ping", &address, "--interval", "1ms", "--count", "3"]);
-    assert_eq!((unheard.status.code(), stderr(&unheard).as_str()), (Some(1), "nothing answered\n"));
+    let unanswered = output(&["phi", "ping", &address, "--interval", "1ms", "--count", "3"]);
+    assert_eq!(unanswered.status.code(), Some(FAILURE));
+    assert_eq!(stderr(&unanswered), "nothing answered\n");
 }
 
 #[test]
@@ -187,11 +211,13 @@ fn chitchat_counts_in_its_own_unit() {
     let file = folder.path().join("beats.txt");
     let beats: Vec<_> = (0..=100).map(|second| second.to_string()).collect();
     fs::write(&file, beats.join("\n") + "\n200 end\n").unwrap();
-    let told =
-        lines(&said(&["read", "--json", "--model", "chitchat", "--levels", "8", file.to_str().unwrap()]));
-    let reached = told.iter().find(|line| line["reached"] == 8.0).unwrap();
+
+    let events =
+        json_lines(&phi(&["read", "--json", "--model", "chitchat", "--levels", "8", file.to_str().unwrap()]));
+    let reached = events.iter().find(|line| line["reached"] == 8.0).unwrap();
+
     // The mean of 100 intervals of 1 s, and of 5 s with the weight of five intervals.
     let expected = 8.0 * (100.0 + 5.0 * 5.0) / 105.0;
     assert!((reached["silence"].as_f64().unwrap() - expected).abs() < 1e-3, "{reached}");
-    assert_eq!(told.last().unwrap()["levels"][0]["phi"], 8.0);
+    assert_eq!(events.last().unwrap()["levels"][0]["phi"], 8.0);
 }

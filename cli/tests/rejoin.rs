@@ -84,9 +84,9 @@ impl Load {
 }
 
 /// Ends the clients even if the test fails.
-struct Ending<'a>(&'a Load);
+struct StopGuard<'a>(&'a Load);
 
-impl Drop for Ending<'_> {
+impl Drop for StopGuard<'_> {
     fn drop(&mut self) {
         self.0.is_over.store(true, Ordering::Relaxed);
     }
@@ -127,7 +127,7 @@ fn each_node_is_wiped_in_turn_under_load_and_the_history_is_linearizable() {
     let load = Load::default();
 
     thread::scope(|scope| {
-        let _ending = Ending(&load);
+        let _stop_guard = StopGuard(&load);
         for port in nodes.ids().map(|id| nodes.client_port(id)) {
             let load = &load;
             scope.spawn(move || load.run(port));
@@ -163,7 +163,7 @@ fn each_node_is_wiped_in_turn_under_load_and_the_history_is_linearizable() {
 }
 
 #[test]
-fn with_two_of_three_directories_lost_the_cluster_stays_down_and_says_why() {
+fn with_two_of_three_directories_lost_the_cluster_stays_down_and_logs_the_reason() {
     let mut nodes = start();
     set(&nodes, 3, "before");
     make_leader(&mut nodes, 3);
@@ -224,11 +224,12 @@ fn a_corrupt_directory_stops_its_node_which_rejoins_once_it_is_set_aside() {
 }
 
 #[test]
-fn a_single_node_is_told_why_it_cannot_rejoin() {
+fn a_single_node_with_rejoin_fails_with_the_reason() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     let failed = output_of(serve_single(&data, free_ports(1), &["--rejoin"]));
 
     assert_contains(&stderr(&failed), "rejoin needs a list of at least three nodes");
-    assert!(!failed.status.success() && !data.exists());
+    assert!(!failed.status.success());
+    assert!(!data.exists());
 }

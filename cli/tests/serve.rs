@@ -10,28 +10,32 @@ use std::{
     time::UNIX_EPOCH,
 };
 
-use crate::common::{
-    Client, Nodes, Process, assert_contains, content, eventually, free_ports, output, output_of, quorate,
-    serve_single, start_single, stderr,
+use crate::{
+    common::{
+        Client, METRICS_PORT_OFFSET, Nodes, PEER_PORT_OFFSET, Process, assert_contains, content, eventually,
+        free_ports, output, output_of, quorate, serve_single, start_single, stderr,
+    },
+    exit_code::{FAILURE, USAGE},
 };
 use tempfile::TempDir;
 
-/// A cluster of one node, which fails at its start.
-fn refused(data: impl AsRef<Path>, port: u16, more: &[&str]) -> Output {
+/// Starts a cluster of one node, which must fail, and returns its output.
+fn failed_start(data: impl AsRef<Path>, port: u16, more: &[&str]) -> Output {
     let output = output_of(serve_single(data, port, more));
     assert!(!output.status.success());
     output
 }
 
-fn assert_explains(output: &Output, what: &str, hint: &str) {
+fn assert_explains(output: &Output, error: &str, hint: &str) {
     let text = stderr(output);
-    assert!(text.starts_with("error: ") && text.contains(what), "{what:?} is not in: {text}");
+    assert!(text.starts_with("error: "), "{error:?} is not in: {text}");
+    assert!(text.contains(error), "{error:?} is not in: {text}");
     assert_contains(&text, hint);
     assert_eq!(text.lines().count(), 2, "a line that says what is wrong, and a line that helps: {text}");
 }
 
 /// The directory of a node that has run once.
-fn used_folder() -> (TempDir, String) {
+fn used_directory() -> (TempDir, String) {
     let mut nodes = Nodes::start(1);
     assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
     nodes.running(1).stop();
@@ -42,8 +46,8 @@ fn used_folder() -> (TempDir, String) {
 /// The arguments of the first node of a cluster of three, whose other nodes are off.
 pub(crate) fn alone(data: &Path, port: u16) -> Vec<String> {
     let mut arguments = vec!["serve".to_owned(), "--id=1".to_owned(), format!("--data={}", data.display())];
-    arguments.extend([format!("--client={port}"), format!("--metrics={}", port + 200)]);
-    arguments.extend((1..=3).map(|id| format!("--peer={id}={}", port + 99 + id)));
+    arguments.extend([format!("--client={port}"), format!("--metrics={}", port + METRICS_PORT_OFFSET)]);
+    arguments.extend((1..=3).map(|id| format!("--peer={id}={}", port + PEER_PORT_OFFSET + id - 1)));
     arguments
 }
 
@@ -54,19 +58,22 @@ fn get(port: u16, path: &str) -> String {
 }
 
 #[test]
-fn a_node_without_a_majority_says_once_what_is_missing() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+fn a_node_without_a_majority_names_the_unreachable_nodes_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(3);
     let node = Process::start(quorate(&alone(&folder.path().join("n1"), port)));
     let missing = "this node has no leader, and cannot connect to node 2, node 3\n";
     node.wait_for(missing);
-    let said = node.output();
-    assert_eq!(said.matches("role node=1").count(), 1, "{said}");
-    assert!(!said.contains('\x1b'), "colours in a file: {said:?}");
 
-    let page = get(port + 200, "/health");
-    assert!(page.starts_with("HTTP/1.1 503 ") && page.ends_with(missing), "{page}");
+    let log = node.output();
+    assert_eq!(log.matches("role node=1").count(), 1, "{log}");
+    assert!(!log.contains('\x1b'), "colours in a file: {log:?}");
 
-    let page = get(port + 200, "/metrics");
+    let page = get(port + METRICS_PORT_OFFSET, "/health");
+    assert!(page.starts_with("HTTP/1.1 503 "), "{page}");
+    assert!(page.ends_with(missing), "{page}");
+
+    let page = get(port + METRICS_PORT_OFFSET, "/metrics");
     for line in ["# TYPE quorate_term gauge", r#"quorate_member_info{member="3",role="voter"} 1"#] {
         assert!(page.lines().any(|found| found == line), "{line} is not in {page}");
     }
@@ -74,63 +81,78 @@ fn a_node_without_a_majority_says_once_what_is_missing() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn an_emptied_store_gives_its_memory_back_while_it_is_idle() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
+fn a_flushed_store_releases_its_memory_while_it_is_idle() {
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(1);
     let limits = ["--snapshot-log-bytes-min", "8M", "--log-bytes-max", "16M"];
     let node = start_single(folder.path().join("n1"), port, &limits);
     let statistics = format!("/proc/{}/statm", node.id());
     let pages =
         || fs::read_to_string(&statistics).unwrap().split(' ').nth(1).unwrap().parse::<u64>().unwrap();
 
-    let (mut client, value) = (Client::open(port).unwrap(), "x".repeat(300));
+    let mut client = Client::open(port).unwrap();
+    let value = "x".repeat(300);
     for round in 0..200 {
-        let keys: Vec<String> = (0..500).map(|nth| format!("{round}-{nth}")).collect();
+        let keys: Vec<String> = (0..500).map(|index| format!("{round}-{index}")).collect();
         let mut words = vec!["MSET"];
         words.extend(keys.iter().flat_map(|key| [key, value.as_str()]));
         assert_eq!(client.call(&words).as_deref(), Some("OK"));
     }
+
     let full = pages();
     assert_eq!(client.call(&["FLUSHALL"]).as_deref(), Some("OK"));
+
     eventually("half of the memory", || (pages() < full / 2).then_some(()));
 }
 
 #[test]
 fn a_store_that_outgrows_its_log_is_warned_of_once() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(1);
     let limits = ["--snapshot-log-bytes-min", "1M", "--log-bytes-max", "4M"];
     let node = start_single(folder.path().join("n1"), port, &limits);
-    let (mut client, value) = (Client::open(port).unwrap(), "x".repeat(200_000));
+    let mut client = Client::open(port).unwrap();
+    let value = "x".repeat(200_000);
+
     for (keys, warnings) in [(0..8, 0), (8..60, 1)] {
         for key in keys {
             eventually("a write", || {
                 client.call(&["SET", &key.to_string(), &value]).filter(|reply| reply == "OK")
             });
         }
-        node.wait_until("one warning, after the store has grown", |said| {
-            said.matches("raise --log-bytes-max").count() == warnings
+        node.wait_until("one warning, after the store has grown", |log| {
+            log.matches("raise --log-bytes-max").count() == warnings
         });
     }
 }
 
 #[test]
 fn a_busy_port_is_named_with_its_option() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(1);
     let data = folder.path().join("n1");
     let data = data.to_str().unwrap();
     let busy = TcpListener::bind(("127.0.0.1", port)).unwrap();
-    assert_explains(&refused(data, port, &[]), &format!("127.0.0.1:{port} is in use"), "--client");
+    assert_explains(&failed_start(data, port, &[]), &format!("127.0.0.1:{port} is in use"), "--client");
+
     drop(busy);
-    let _busy = TcpListener::bind(("127.0.0.1", port + 100)).unwrap();
-    assert_explains(&refused(data, port, &[]), &format!("127.0.0.1:{} is in use", port + 100), "--peer");
+    let _busy = TcpListener::bind(("127.0.0.1", port + PEER_PORT_OFFSET)).unwrap();
+    assert_explains(
+        &failed_start(data, port, &[]),
+        &format!("127.0.0.1:{} is in use", port + PEER_PORT_OFFSET),
+        "--peer",
+    );
 }
 
 #[test]
-fn other_addresses_than_loopback_are_refused() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
+fn a_non_loopback_client_address_is_rejected() {
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(1);
     let data = folder.path().to_str().unwrap();
-    let (peer, outside) = (format!("1={}", port + 100), format!("0.0.0.0:{port}"));
+    let peer = format!("1={}", port + PEER_PORT_OFFSET);
+    let outside = format!("0.0.0.0:{port}");
     let output = output(&["serve", "--id", "1", "--data", data, "--client", &outside, "--peer", &peer]);
-    assert_eq!(output.status.code(), Some(1));
+    assert_eq!(output.status.code(), Some(FAILURE));
     assert_explains(
         &output,
         "is not a loopback address: traffic is neither authenticated nor encrypted",
@@ -140,27 +162,32 @@ fn other_addresses_than_loopback_are_refused() {
 
 #[test]
 fn metrics_are_served_beyond_loopback_only_on_request() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
-    let (data, everywhere) = (folder.path().join("n1"), format!("0.0.0.0:{}", port + 200));
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(1);
+    let data = folder.path().join("n1");
+    let everywhere = format!("0.0.0.0:{}", port + METRICS_PORT_OFFSET);
     let data = data.to_str().unwrap();
-    assert_explains(&refused(data, port, &["--metrics", &everywhere]), "loopback", "--public-metrics");
+    assert_explains(&failed_start(data, port, &["--metrics", &everywhere]), "loopback", "--public-metrics");
 
     let _node = start_single(data, port, &["--metrics", &everywhere, "--public-metrics"]);
-    let page = get(port + 200, "/health");
+    let page = get(port + METRICS_PORT_OFFSET, "/health");
     assert!(page.starts_with("HTTP/1.1 200 "), "{page}");
 }
 
 #[test]
-fn a_node_that_is_not_a_member_is_told_so() {
-    let (nodes, port) = (Nodes::start(1), free_ports(1));
-    let (data, client) = (nodes.data(2), port.to_string());
-    let member = format!("1=127.0.0.1:{}", nodes.port + 100);
-    let own = format!("2=127.0.0.1:{}", port + 100);
+fn a_node_that_is_not_a_member_logs_its_rejection() {
+    let nodes = Nodes::start(1);
+    let port = free_ports(1);
+    let data = nodes.data(2);
+    let client = port.to_string();
+    let member = format!("1=127.0.0.1:{}", nodes.port + PEER_PORT_OFFSET);
+    let own = format!("2=127.0.0.1:{}", port + PEER_PORT_OFFSET);
     let mut command =
         quorate(&["serve", "--id", "2", "--client", &client, "--peer", &member, "--peer", &own]);
     command.arg("--data").arg(data);
-    let stranger = Process::start(command);
-    stranger.wait_for("refused: the connecting node is not a member: add it");
+
+    let non_member = Process::start(command);
+    non_member.wait_for("refused: the connecting node is not a member: add it");
 }
 
 #[test]
@@ -173,49 +200,53 @@ fn certificates_are_renewed_and_keys_are_kept() {
         ["ca.key", "ca.crt", "node-1/tls.key", "node-1/tls.crt"]
             .map(|file| fs::read(folder.path().join(file)).unwrap())
     };
-    let (first, second) = (make(), make());
+
+    let first = make();
+    let second = make();
     assert_eq!(first[..3], second[..3]);
     assert_ne!(first[3], second[3]);
+
     #[cfg(unix)]
     for key in ["ca.key", "node-1/tls.key"] {
         assert_eq!(crate::common::mode(&folder.path().join(key)), 0o600, "{key}");
     }
     fs::write(folder.path().join("ca.key"), "not a key").unwrap();
+
     let output = output(&["certificate", "1=node-a", "--folder", path]);
     assert_contains(&stderr(&output), "ca.key");
     assert_eq!(fs::read(folder.path().join("ca.key")).unwrap(), b"not a key");
 }
 
 #[test]
-fn a_folder_in_use_is_refused() {
+fn a_directory_in_use_is_rejected() {
     let nodes = Nodes::start(1);
     let data = nodes.data(1);
-    assert_explains(&refused(&data, free_ports(1), &[]), "in use by another process", "running");
+    assert_explains(&failed_start(&data, free_ports(1), &[]), "in use by another process", "running");
 }
 
 #[test]
-fn a_folder_with_other_files_is_refused_and_left_alone() {
+fn a_directory_with_other_files_is_rejected_and_unchanged() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("thesis.tex"), "dear to somebody").unwrap();
     let before = content(folder.path());
-    let output = refused(folder.path(), free_ports(1), &[]);
+    let output = failed_start(folder.path(), free_ports(1), &[]);
     assert_explains(&output, "thesis.tex", "--data");
     assert_eq!(content(folder.path()), before);
 }
 
 #[test]
-fn a_folder_of_another_cluster_is_refused_and_left_alone() {
-    let (_folder, data) = used_folder();
+fn a_directory_of_another_cluster_is_rejected_and_unchanged() {
+    let (_folder, data) = used_directory();
     let before = content(data.as_ref());
-    let output = refused(&data, free_ports(1), &["--cluster-id", "elsewhere"]);
+    let output = failed_start(&data, free_ports(1), &["--cluster-id", "elsewhere"]);
     assert_explains(&output, "belongs to node 1 of cluster \"quorate\"", "--id 1 --cluster-id quorate");
     assert_eq!(content(data.as_ref()), before);
 }
 
 #[test]
-fn other_members_are_refused_and_the_data_is_kept() {
-    let (_folder, data) = used_folder();
-    let output = refused(&data, free_ports(1), &["--peer", "2=7102"]);
+fn another_member_list_is_rejected_and_the_data_is_kept() {
+    let (_folder, data) = used_directory();
+    let output = failed_start(&data, free_ports(1), &["--peer", "2=7102"]);
     assert_explains(&output, "belongs to a cluster of the nodes 1, not 1, 2", "pass --peer 1=ADDRESS;");
 
     let port = free_ports(1);
@@ -224,40 +255,43 @@ fn other_members_are_refused_and_the_data_is_kept() {
 }
 
 #[test]
-fn a_newer_format_is_refused_and_left_alone() {
-    let (_folder, data) = used_folder();
+fn a_newer_format_is_rejected_and_unchanged() {
+    let (_folder, data) = used_directory();
     let file = format!("{data}/FORMAT");
     let text = fs::read_to_string(&file).unwrap();
     let newer = text.replacen('1', "9999", 1);
     assert_ne!(text, newer);
+
     fs::write(&file, newer).unwrap();
     let before = content(data.as_ref());
-    assert_explains(&refused(&data, free_ports(1), &[]), "has format 9999", "nothing was changed");
+    assert_explains(&failed_start(&data, free_ports(1), &[]), "has format 9999", "nothing was changed");
     assert_eq!(content(data.as_ref()), before);
 }
 
 #[test]
-fn a_file_in_place_of_the_folder_is_refused() {
+fn a_file_in_place_of_the_directory_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("file");
     fs::write(&file, "").unwrap();
-    assert_explains(&refused(&file, free_ports(1), &[]), "is not a directory", "--data");
+    assert_explains(&failed_start(&file, free_ports(1), &[]), "is not a directory", "--data");
     let below = file.join("n1");
-    assert_explains(&refused(&below, free_ports(1), &[]), "cannot be used", "--data");
+    assert_explains(&failed_start(&below, free_ports(1), &[]), "cannot be used", "--data");
 }
 
 #[test]
-fn a_damaged_journal_is_named_with_the_offset() {
-    let (_folder, data) = used_folder();
+fn a_corrupt_wal_is_reported_with_the_offset() {
+    let (_folder, data) = used_directory();
     let journal = content(data.as_ref())
         .into_iter()
         .find(|(path, _)| path.file_name().unwrap().to_string_lossy().starts_with("journal-"));
     let (path, mut bytes) = journal.unwrap();
+
     // Corrupt the first of many frames. Later frames prove that it had been synced.
     let middle = bytes.iter().rposition(|byte| *byte != 0xA5).unwrap() / 3;
     bytes[middle] ^= 0x40;
     fs::write(&path, &bytes).unwrap();
-    let output = refused(&data, free_ports(1), &[]);
+
+    let output = failed_start(&data, free_ports(1), &[]);
     assert_explains(&output, "journal-", "must not continue");
     assert_contains(&stderr(&output), "byte");
     assert_eq!(fs::read(&path).unwrap(), bytes);
@@ -266,12 +300,12 @@ fn a_damaged_journal_is_named_with_the_offset() {
 #[test]
 fn wrong_arguments_are_explained() {
     let unknown = output(&["serve", "--nodes", "3"]);
-    assert_eq!(unknown.status.code(), Some(2));
+    assert_eq!(unknown.status.code(), Some(USAGE));
     assert_contains(&stderr(&unknown), "unexpected argument '--nodes'");
     assert_contains(&stderr(&unknown), "--help");
 
     let address = output(&["serve", "--id", "1", "--data", "x", "--client", "nowhere", "--peer", "1=7101"]);
-    assert_eq!(address.status.code(), Some(2));
+    assert_eq!(address.status.code(), Some(USAGE));
     assert_contains(&stderr(&address), "write an address as 127.0.0.1:7001");
 
     let missing = output(&["serve", "--id", "4", "--data", "x", "--client", "7001", "--peer", "1=7101"]);
@@ -279,7 +313,7 @@ fn wrong_arguments_are_explained() {
 
     let limits = ["--command-bytes-max", "8M"];
     let data = tempfile::tempdir().unwrap();
-    let output = refused(data.path(), free_ports(1), &limits);
+    let output = failed_start(data.path(), free_ports(1), &limits);
     assert_explains(&output, "record_bytes_max", "--command-bytes-max must fit into --record-bytes-max");
 }
 
@@ -295,19 +329,21 @@ fn the_expiry_of_the_certificate_for_clients_is_in_the_log_and_the_metrics() {
         fs::write(&files.certificate, authority.sign(&key, &["localhost".to_owned()], until).unwrap())
             .unwrap();
     };
+
     let metric = |expiry: u64| format!("\nquorate_client_certificate_expiry_timestamp_seconds {expiry}\n");
     fs::write(&files.key, &key).unwrap();
     issue(1_000_000_000);
 
-    let metrics = (port + 200).to_string();
+    let metrics = (port + METRICS_PORT_OFFSET).to_string();
     let options = ["--metrics", &metrics, "--client-certificates", directory.path().to_str().unwrap()];
     let node = start_single(directory.path().join("n1"), port, &options);
-    assert_contains(&get(port + 200, "/metrics"), &metric(1_000_000_000));
+    assert_contains(&get(port + METRICS_PORT_OFFSET, "/metrics"), &metric(1_000_000_000));
+
     node.wait_for("certificate for clients, or an intermediate one, has expired");
 
     issue(9_000_000_000);
     node.wait_for("certificate for clients has been renewed");
-    assert_contains(&get(port + 200, "/metrics"), &metric(9_000_000_000));
+    assert_contains(&get(port + METRICS_PORT_OFFSET, "/metrics"), &metric(9_000_000_000));
 }
 
 #[cfg(target_os = "linux")]
@@ -317,13 +353,17 @@ fn a_node_listens_on_the_address_of_a_host_name() {
     const NAME: &str = "0x7f000001";
     let directory = tempfile::tempdir().unwrap();
     let port = free_ports(1);
-    let [client, peer, metrics] = [port, port + 100, port + 200].map(|port| format!("{NAME}:{port}"));
+    let [client, peer, metrics] =
+        [port, port + PEER_PORT_OFFSET, port + METRICS_PORT_OFFSET].map(|port| format!("{NAME}:{port}"));
     let mut command = quorate(&["serve", "--id", "1", "--peer", &format!("1={peer}")]);
     command.args(["--client", &client, "--listen", &peer, "--metrics", &metrics]);
     command.arg("--data").arg(directory.path());
 
     let node = Process::start(command);
-    node.wait_for(&format!("client=127.0.0.1:{port} peer=127.0.0.1:{} metrics=127.0.0.1:", port + 100));
+    node.wait_for(&format!(
+        "client=127.0.0.1:{port} peer=127.0.0.1:{} metrics=127.0.0.1:",
+        port + PEER_PORT_OFFSET
+    ));
     node.wait_for("which other hosts cannot reach");
     assert_eq!(Client::open(port).unwrap().call(&["PING"]).as_deref(), Some("PONG"));
 }

@@ -1,3 +1,5 @@
+//! `quorate clock check`: checks that the vector clocks of a log are valid.
+
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
@@ -9,7 +11,7 @@ use quorate_vclock::shiviz::{Broken, Execution};
 use serde::Serialize;
 
 use super::open;
-use crate::{problem::Problem, terminal};
+use crate::{exit_code, problem::Problem, terminal};
 
 /// Check that a log's vector clocks are valid: each host counts its events without gaps, and each clock
 /// includes all causes
@@ -24,93 +26,103 @@ pub(super) struct Options {
 }
 
 /// The most errors that are printed per execution.
-const TOLD_MAX: usize = 20;
+const PRINTED_VIOLATIONS_MAX: usize = 20;
 
 #[derive(Serialize)]
-struct Line<'a> {
+struct FileReport<'a> {
     file: &'a str,
     sound: bool,
-    executions: Vec<Checked<'a>>,
+    executions: Vec<ExecutionReport<'a>>,
 }
 
 #[derive(Serialize)]
-struct Checked<'a> {
+struct ExecutionReport<'a> {
     label: &'a str,
     hosts: usize,
     events: usize,
     messages: usize,
-    broken: Vec<Told>,
+    broken: Vec<Violation>,
 }
 
 #[derive(Serialize)]
-struct Told {
+struct Violation {
     line: usize,
     rule: String,
 }
 
 pub(super) fn run(options: &Options) -> ExitCode {
-    let (mut malformed, mut broken) = (false, false);
+    let mut has_bad_input = false;
+    let mut has_violation = false;
     for log in &options.logs {
         match check(log, options.json) {
-            Ok(is_sound) => broken |= !is_sound,
+            Ok(is_sound) => has_violation |= !is_sound,
             Err(problem) => {
-                malformed = true;
+                has_bad_input = true;
                 terminal::remark(problem);
             }
         }
     }
-    match (malformed, broken) {
-        (true, _) => ExitCode::from(3),
-        (false, true) => ExitCode::from(1),
-        (false, false) => ExitCode::SUCCESS,
+
+    if has_bad_input {
+        ExitCode::from(exit_code::BAD_INPUT)
+    } else if has_violation {
+        ExitCode::from(exit_code::VIOLATION)
+    } else {
+        ExitCode::SUCCESS
     }
 }
 
+/// Checks a log and prints the result. Returns whether all its clocks are valid.
 fn check(file: &Path, json: bool) -> Result<bool, Problem> {
     let log = open(file)?;
-    let executions: Vec<Checked<'_>> = log.executions.iter().map(Checked::new).collect();
+    let executions: Vec<ExecutionReport<'_>> = log.executions.iter().map(ExecutionReport::new).collect();
     let sound = executions.iter().all(|execution| execution.broken.is_empty());
     let name = file.display().to_string();
+
     if json {
-        let line = Line { file: &name, sound, executions };
+        let line = FileReport { file: &name, sound, executions };
         terminal::say(serde_json::to_string(&line).map_err(Problem::new)?);
         return Ok(sound);
     }
+
     terminal::say_verdict(name, sound);
     for execution in &executions {
-        execution.tell();
+        execution.print();
     }
     Ok(sound)
 }
 
-impl<'a> Checked<'a> {
+impl<'a> ExecutionReport<'a> {
     fn new(execution: &'a Execution) -> Self {
         let hosts: BTreeSet<&str> = execution.events.iter().map(|event| event.host.as_str()).collect();
-        let told = |broken: Broken| Told { line: broken.line, rule: broken.rule.to_string() };
+        let to_violation = |broken: Broken| Violation { line: broken.line, rule: broken.rule.to_string() };
         Self {
             label: &execution.label,
             hosts: hosts.len(),
             events: execution.events.len(),
             messages: execution.messages().len(),
-            broken: execution.check().into_iter().map(told).collect(),
+            broken: execution.check().into_iter().map(to_violation).collect(),
         }
     }
 
-    fn tell(&self) {
+    fn print(&self) {
         let Self { label, hosts, events, messages, broken } = self;
-        let of = if label.is_empty() { String::new() } else { format!("{label}: ") };
-        let (events, hosts) = (counted(*events, "event"), counted(*hosts, "host"));
-        terminal::say_line(format_args!("  {of}{events} at {hosts}, {}", counted(*messages, "message")));
-        for Told { line, rule } in broken.iter().take(TOLD_MAX) {
+        let prefix = if label.is_empty() { String::new() } else { format!("{label}: ") };
+        let events = counted(*events, "event");
+        let hosts = counted(*hosts, "host");
+        terminal::say_line(format_args!("  {prefix}{events} at {hosts}, {}", counted(*messages, "message")));
+        for Violation { line, rule } in broken.iter().take(PRINTED_VIOLATIONS_MAX) {
             terminal::say_line(format_args!("  line {line}: {rule}"));
         }
-        if let Some(more) = broken.len().checked_sub(TOLD_MAX).filter(|more| *more > 0) {
+
+        let more = broken.len().saturating_sub(PRINTED_VIOLATIONS_MAX);
+        if more > 0 {
             terminal::say(format_args!("  and {more} more; --json has all of them"));
         }
     }
 }
 
-fn counted(number: usize, what: &str) -> String {
-    let ending = if number == 1 { "" } else { "s" };
-    format!("{} {what}{ending}", terminal::count(number as u64))
+fn counted(number: usize, noun: &str) -> String {
+    let suffix = if number == 1 { "" } else { "s" };
+    format!("{} {noun}{suffix}", terminal::count(number as u64))
 }

@@ -27,27 +27,31 @@ pub(super) struct Row<'a> {
 impl<'a> Layout<'a> {
     pub(super) fn new(execution: &'a Execution) -> Self {
         let depths = execution.depths();
-        let mut places: Vec<usize> = (0..execution.events.len()).collect();
+        let mut event_order: Vec<usize> = (0..execution.events.len()).collect();
+
         // Events of equal depth stay in the order of the file.
-        places.sort_by_key(|at| depths.get(*at));
-        places.truncate(EVENTS_MAX);
-        let row_of: BTreeMap<usize, usize> = places.iter().enumerate().map(|(row, at)| (*at, row)).collect();
+        event_order.sort_by_key(|index| depths.get(*index));
+        event_order.truncate(EVENTS_MAX);
+        let row_of: BTreeMap<usize, usize> =
+            event_order.iter().enumerate().map(|(row, index)| (*index, row)).collect();
         let mut columns: BTreeMap<&str, usize> = BTreeMap::new();
         let mut hosts = Vec::new();
-        for event in row_of.keys().filter_map(|at| execution.events.get(*at)) {
+        for event in row_of.keys().filter_map(|index| execution.events.get(*index)) {
             columns.entry(&event.host).or_insert_with(|| {
                 hosts.push(event.host.as_str());
                 hosts.len() - 1
             });
         }
-        let row = |at: &usize| {
-            let event = execution.events.get(*at)?;
+
+        let row = |index: &usize| {
+            let event = execution.events.get(*index)?;
             Some(Row { event, column: *columns.get(event.host.as_str())? })
         };
-        let rows = places.iter().filter_map(row).collect();
-        let in_rows =
+
+        let rows = event_order.iter().filter_map(row).collect();
+        let to_rows =
             |Message { from, to }| Some(Message { from: *row_of.get(&from)?, to: *row_of.get(&to)? });
-        let messages = execution.messages().into_iter().filter_map(in_rows).collect();
+        let messages = execution.messages().into_iter().filter_map(to_rows).collect();
         let broken = execution.check().into_iter();
         let broken = broken.filter_map(|broken| Some((*row_of.get(&broken.event)?, broken))).collect();
         Self { hosts, rows, messages, broken }
@@ -56,10 +60,10 @@ impl<'a> Layout<'a> {
     /// The first and the last row of each host.
     pub(super) fn spans(&self) -> Vec<(usize, usize)> {
         let mut spans = vec![None; self.hosts.len()];
-        for (at, row) in self.rows.iter().enumerate() {
+        for (index, row) in self.rows.iter().enumerate() {
             let span = &mut spans[row.column];
-            let (first, _) = span.unwrap_or((at, at));
-            *span = Some((first, at));
+            let (first, _) = span.unwrap_or((index, index));
+            *span = Some((first, index));
         }
         spans.into_iter().flatten().collect()
     }

@@ -13,37 +13,43 @@ const COLOURS: [RGBColor; 3] =
 type Area<'a> = DrawingArea<SVGBackend<'a>, plotters::coord::Shift>;
 type Curve = (&'static str, fn(&Measured) -> f64);
 
-pub(super) fn draw(all: &[Measured]) -> Result<String, String> {
+pub(super) fn draw(measurements: &[Measured]) -> Result<String, String> {
     let mut svg = String::new();
-    draw_into(all, &mut svg).map_err(|error| format!("the picture cannot be drawn: {error}"))?;
+    draw_into(measurements, &mut svg).map_err(|error| format!("the picture cannot be drawn: {error}"))?;
     Ok(svg)
 }
 
-fn draw_into<'a>(all: &[Measured], svg: &'a mut String) -> Result<(), Box<dyn Error + 'a>> {
-    let paper = SVGBackend::with_string(svg, SIZE).into_drawing_area();
-    paper.fill(&WHITE)?;
-    let (above, below) = paper.split_vertically(480);
+fn draw_into<'a>(measurements: &[Measured], svg: &'a mut String) -> Result<(), Box<dyn Error + 'a>> {
+    let canvas = SVGBackend::with_string(svg, SIZE).into_drawing_area();
+    canvas.fill(&WHITE)?;
+    let (above, below) = canvas.split_vertically(480);
     let times: [Curve; 3] = [
-        ("all have an update", |it| it.news.as_secs_f64()),
-        ("one has detected a crash", |it| it.first.as_secs_f64()),
-        ("all have detected it", |it| it.all.as_secs_f64()),
+        ("all have an update", |measured| measured.news.as_secs_f64()),
+        ("one has detected a crash", |measured| measured.first.as_secs_f64()),
+        ("all have detected it", |measured| measured.all.as_secs_f64()),
     ];
-    draw_chart(&above, all, "seconds until …", &times)?;
-    draw_chart(&below, all, "bytes sent per member and second", &[("bytes", |it| it.bytes)])?;
-    paper.present()?;
+    draw_chart(&above, measurements, "seconds until …", &times)?;
+    draw_chart(
+        &below,
+        measurements,
+        "bytes sent per member and second",
+        &[("bytes", |measured| measured.bytes)],
+    )?;
+    canvas.present()?;
     Ok(())
 }
 
 /// One line per curve and loss rate. Lines with losses are thinner.
 fn draw_chart<'a>(
     area: &Area<'a>,
-    all: &[Measured],
+    measurements: &[Measured],
     title: &str,
     curves: &[Curve],
 ) -> Result<(), Box<dyn Error + 'a>> {
-    let sizes = || all.iter().map(|it| f64::from(it.nodes));
-    let (from, to) = (sizes().fold(f64::MAX, f64::min), sizes().fold(1.0, f64::max));
-    let values = all.iter().flat_map(|it| curves.iter().map(|(_, value)| value(it)));
+    let sizes = || measurements.iter().map(|measured| f64::from(measured.nodes));
+    let from = sizes().fold(f64::MAX, f64::min);
+    let to = sizes().fold(1.0, f64::max);
+    let values = measurements.iter().flat_map(|measured| curves.iter().map(|(_, value)| value(measured)));
     let top = values.fold(1.0, f64::max) * 1.05;
     let mut chart = ChartBuilder::on(area)
         .caption(title, ("monospace", 16))
@@ -53,21 +59,28 @@ fn draw_chart<'a>(
         .y_label_area_size(60)
         .build_cartesian_2d((from..to.max(from + 1.0)).log_scale(), 0.0..top)?;
     chart.configure_mesh().light_line_style(WHITE).label_style(FONT).x_desc("members").draw()?;
-    let mut losses: Vec<u32> = all.iter().map(|it| it.loss).collect();
+
+    let mut losses: Vec<u32> = measurements.iter().map(|measured| measured.loss).collect();
     losses.sort_unstable();
     losses.dedup();
+
     for ((name, value), colour) in curves.iter().zip(COLOURS) {
-        for (nth, loss) in losses.iter().enumerate() {
-            let mut points: Vec<_> =
-                all.iter().filter(|it| it.loss == *loss).map(|it| (f64::from(it.nodes), value(it))).collect();
+        for (index, loss) in losses.iter().enumerate() {
+            let mut points: Vec<_> = measurements
+                .iter()
+                .filter(|measured| measured.loss == *loss)
+                .map(|measured| (f64::from(measured.nodes), value(measured)))
+                .collect();
             points.sort_by(|one, other| one.0.total_cmp(&other.0));
-            let style = colour.stroke_width(if nth == 0 { 3 } else { 1 });
+
+            let style = colour.stroke_width(if index == 0 { 3 } else { 1 });
             chart
                 .draw_series(LineSeries::new(points, style))?
                 .label(format!("{name}, {loss} % lost"))
                 .legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], style));
         }
     }
+
     chart
         .configure_series_labels()
         .label_font(FONT)

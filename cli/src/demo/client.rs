@@ -1,3 +1,5 @@
+//! A client of the demo, which sends random commands and records them.
+
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use quorate_consistency::spec::KvOp;
@@ -7,34 +9,34 @@ use tokio::time::sleep;
 use super::history::Recorder;
 use crate::connection::{CallError, Connection, Pass};
 
-/// Longer than an election, and shorter than the pause in the tour.
-const PATIENCE: Duration = Duration::from_secs(1);
-/// The pause between calls. It keeps the history short enough to be checked at once.
-const THINK: Duration = Duration::from_millis(2);
-const RETRY_AFTER: Duration = Duration::from_millis(20);
+/// The timeout of a call. It is longer than an election, and shorter than the pause of the leader.
+const TIMEOUT: Duration = Duration::from_secs(1);
+/// The pause between calls. It keeps the history short enough to be checked quickly.
+const THINK_TIME: Duration = Duration::from_millis(2);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// After this many calls a client uses new keys, so that no key's history gets long.
 const CALLS_PER_ROUND: u64 = 400;
 const KEYS_PER_ROUND: u64 = 4;
 
 /// Reads and writes keys, one call at a time, until it is dropped.
 pub(super) struct DemoClient {
-    nth: u64,
+    id: u64,
     /// The number of values written so far.
     written: u64,
-    turn: usize,
+    node_index: usize,
     addresses: Vec<SocketAddr>,
     rng: Rng,
     recorder: Arc<Recorder>,
 }
 
 impl DemoClient {
-    pub(super) fn new(nth: u64, addresses: Vec<SocketAddr>, recorder: Arc<Recorder>) -> Self {
+    pub(super) fn new(id: u64, addresses: Vec<SocketAddr>, recorder: Arc<Recorder>) -> Self {
         Self {
-            nth,
+            id,
             written: 0,
-            turn: usize::try_from(nth).unwrap_or(0),
+            node_index: usize::try_from(id).unwrap_or(0),
             addresses,
-            rng: Rng::new(nth),
+            rng: Rng::new(id),
             recorder,
         }
     }
@@ -42,27 +44,27 @@ impl DemoClient {
     pub(super) async fn run(mut self) {
         loop {
             // The recorder has noted the outcome. Continue with the next node.
-            let _ = self.stay().await;
-            self.turn += 1;
-            sleep(RETRY_AFTER).await;
+            let _ = self.call_until_error().await;
+            self.node_index += 1;
+            sleep(RETRY_DELAY).await;
         }
     }
 
-    async fn stay(&mut self) -> Result<(), CallError> {
-        let Some(address) = self.addresses.get(self.turn % self.addresses.len()) else { return Ok(()) };
-        let mut connection = Connection::open(&address.to_string(), &Pass::default(), PATIENCE).await?;
+    async fn call_until_error(&mut self) -> Result<(), CallError> {
+        let Some(address) = self.addresses.get(self.node_index % self.addresses.len()) else { return Ok(()) };
+        let mut connection = Connection::open(&address.to_string(), &Pass::default(), TIMEOUT).await?;
         loop {
             let round = self.recorder.calls() / CALLS_PER_ROUND;
             let key = format!("demo:{round}:{}", self.rng.below(KEYS_PER_ROUND));
             self.call(&mut connection, key).await?;
-            sleep(THINK).await;
+            sleep(THINK_TIME).await;
         }
     }
 
     async fn call(&mut self, connection: &mut Connection, key: String) -> Result<(), CallError> {
         // Each value is written only once.
         self.written += 1;
-        let value = format!("{}.{},", self.nth, self.written);
+        let value = format!("{}.{},", self.id, self.written);
         let (op, words) = match self.rng.below(8) {
             0..4 => (KvOp::Get(key.clone()), vec!["GET", &key]),
             4 | 5 => (KvOp::Put(key.clone(), value.clone()), vec!["SET", &key, &value]),
@@ -72,6 +74,7 @@ impl DemoClient {
                 (op, vec!["SETNX", &key, &value])
             }
         };
+
         let call = self.recorder.begin(op);
         let reply = connection.call(&words).await?;
         self.recorder.end(call, &reply);

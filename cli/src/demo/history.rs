@@ -1,3 +1,5 @@
+//! Records the history of the demo's clients, and checks it for linearizability.
+
 use std::{
     collections::BTreeSet,
     sync::{Mutex, MutexGuard, PoisonError},
@@ -5,24 +7,24 @@ use std::{
 };
 
 use quorate_consistency::{
-    Explanation, HistoryBuilder, Linearizer, OpId, Options, Outcome, Verdict as Judged,
+    Explanation, HistoryBuilder, Linearizer, OpId, Options, Outcome, Verdict as SearchResult,
     explain::Debugged,
     spec::{Kv, KvOp, KvRet},
 };
 
 use crate::reply::Reply;
 
-/// More steps than the history of a tour needs.
+/// The limit of the search. The demo's history needs fewer steps.
 const STEPS_MAX: u64 = 50_000_000;
 /// The most operations in an explanation.
-const SHOWN: usize = 12;
+const EXPLAINED_OPERATIONS_MAX: usize = 12;
 
 /// Records the calls and replies of all clients, in real-time order.
 pub(super) struct Recorder {
-    known: Mutex<Known>,
+    state: Mutex<State>,
 }
 
-struct Known {
+struct State {
     history: HistoryBuilder<KvOp<String>, KvRet>,
     keys: BTreeSet<String>,
     /// Processes without an open call.
@@ -30,7 +32,7 @@ struct Known {
     processes: u64,
     calls: u64,
     acknowledged: u64,
-    last_answer: Instant,
+    last_reply: Instant,
     longest_gap: Duration,
 }
 
@@ -45,145 +47,156 @@ pub(super) struct OpenCall {
 pub(super) struct Verdict {
     pub(super) calls: u64,
     pub(super) keys: u64,
-    pub(super) known: u64,
-    pub(super) refused: u64,
+    pub(super) acknowledged: u64,
+    pub(super) rejected: u64,
     pub(super) unknown: u64,
-    pub(super) judgement: Judgement,
+    pub(super) linearizability: Linearizability,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Judgement {
+pub(super) enum Linearizability {
     Linearizable,
     /// Not linearizable, for this reason.
-    Wrong(String),
+    Violated(String),
     /// The search reached its limit.
-    Undecided,
+    Unknown,
 }
 
 impl Recorder {
     pub(super) fn new() -> Self {
-        let known = Known {
+        let state = State {
             history: HistoryBuilder::new(),
             keys: BTreeSet::new(),
             idle: Vec::new(),
             processes: 0,
             calls: 0,
             acknowledged: 0,
-            last_answer: Instant::now(),
+            last_reply: Instant::now(),
             longest_gap: Duration::ZERO,
         };
-        Self { known: Mutex::new(known) }
+        Self { state: Mutex::new(state) }
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records a call.
     pub(super) fn begin(&self, op: KvOp<String>) -> OpenCall {
-        self.known().begin(op)
+        self.state().begin(op)
     }
 
     /// Records the reply to a call.
     pub(super) fn end(&self, call: OpenCall, reply: &Reply) {
-        self.known().end(call, reply);
+        self.state().end(call, reply);
     }
 
     pub(super) fn calls(&self) -> u64 {
-        self.known().calls
+        self.state().calls
     }
 
     pub(super) fn acknowledged(&self) -> u64 {
-        self.known().acknowledged
+        self.state().acknowledged
     }
 
     pub(super) fn keys(&self) -> BTreeSet<String> {
-        self.known().keys.clone()
+        self.state().keys.clone()
     }
 
     /// Starts to measure gaps.
-    pub(super) fn start_watch(&self) {
-        let mut known = self.known();
-        known.longest_gap = Duration::ZERO;
-        known.last_answer = Instant::now();
+    pub(super) fn reset_longest_gap(&self) {
+        let mut state = self.state();
+        state.longest_gap = Duration::ZERO;
+        state.last_reply = Instant::now();
     }
 
     /// The longest time without a reply since `start_watch`.
     pub(super) fn longest_gap(&self) -> Duration {
-        let known = self.known();
-        known.longest_gap.max(known.last_answer.elapsed())
+        let state = self.state();
+        state.longest_gap.max(state.last_reply.elapsed())
     }
 
-    pub(super) fn judge(&self) -> Verdict {
-        let known = self.known();
-        let (spec, history) = (Kv::new(None), known.history.clone().finish());
+    pub(super) fn check(&self) -> Verdict {
+        let state = self.state();
+        let spec = Kv::new(None);
+        let history = state.history.clone().finish();
+
         let mut verdict = Verdict {
-            calls: known.calls,
-            keys: known.keys.len() as u64,
-            known: 0,
-            refused: 0,
+            calls: state.calls,
+            keys: state.keys.len() as u64,
+            acknowledged: 0,
+            rejected: 0,
             unknown: 0,
-            judgement: Judgement::Linearizable,
+            linearizability: Linearizability::Linearizable,
         };
+
         for operation in history.operations() {
-            let counted = match operation.outcome {
-                Outcome::Returned(_) => &mut verdict.known,
-                Outcome::Failed => &mut verdict.refused,
+            let counter = match operation.outcome {
+                Outcome::Returned(_) => &mut verdict.acknowledged,
+                Outcome::Failed => &mut verdict.rejected,
                 Outcome::Unknown => &mut verdict.unknown,
             };
-            *counted += 1;
+            *counter += 1;
         }
-        verdict.judgement = match Linearizer::new(&spec, &history, Options::default()).run(STEPS_MAX) {
-            Judged::Ok(_) => Judgement::Linearizable,
-            Judged::Unknown(_) => Judgement::Undecided,
-            Judged::Violation(found) => {
-                let told = Explanation::new(&spec, &history, &found, &Debugged, SHOWN);
-                Judgement::Wrong(told.map_or_else(|| found.op.to_string(), |told| told.to_string()))
+
+        verdict.linearizability = match Linearizer::new(&spec, &history, Options::default()).run(STEPS_MAX) {
+            SearchResult::Ok(_) => Linearizability::Linearizable,
+            SearchResult::Unknown(_) => Linearizability::Unknown,
+            SearchResult::Violation(counterexample) => {
+                let explanation =
+                    Explanation::new(&spec, &history, &counterexample, &Debugged, EXPLAINED_OPERATIONS_MAX);
+                Linearizability::Violated(
+                    explanation
+                        .map_or_else(|| counterexample.op.to_string(), |explanation| explanation.to_string()),
+                )
             }
         };
         verdict
     }
 }
 
-impl Known {
+impl State {
     fn begin(&mut self, op: KvOp<String>) -> OpenCall {
         let process = self.idle.pop().unwrap_or_else(|| {
             self.processes += 1;
             self.processes - 1
         });
         self.calls += 1;
+
         let (KvOp::Get(key)
         | KvOp::Put(key, _)
         | KvOp::Append(key, _)
         | KvOp::Delete(key)
         | KvOp::Cas { key, .. }) = &op;
         self.keys.insert(key.clone());
-        noted(&self.history.invoke(process, op.clone()));
+        debug_assert_recorded(&self.history.invoke(process, op.clone()));
         OpenCall { process, op }
     }
 
     fn end(&mut self, OpenCall { process, op }: OpenCall, reply: &Reply) {
         match reply {
             // The call stays open forever, so its process is not used again.
-            Reply::Error(text) if text.starts_with("UNKNOWN") => noted(&self.history.info(process)),
+            Reply::Error(text) if text.starts_with("UNKNOWN") => {
+                debug_assert_recorded(&self.history.info(process));
+            }
             Reply::Error(_) => {
-                noted(&self.history.fail(process));
+                debug_assert_recorded(&self.history.fail(process));
                 self.idle.push(process);
             }
             reply => {
-                noted(&self.history.ok(process, returned(&op, reply)));
+                debug_assert_recorded(&self.history.ok(process, returned(&op, reply)));
                 self.idle.push(process);
                 self.acknowledged += 1;
                 let now = Instant::now();
-                self.longest_gap = self.longest_gap.max(now.duration_since(self.last_answer));
-                self.last_answer = now;
+                self.longest_gap = self.longest_gap.max(now.duration_since(self.last_reply));
+                self.last_reply = now;
             }
         }
     }
 }
 
 /// The recorder calls the processes correctly, so the only possible error is a history that is too long.
-fn noted<E: core::fmt::Debug>(result: &Result<OpId, E>) {
+fn debug_assert_recorded<E: core::fmt::Debug>(result: &Result<OpId, E>) {
     debug_assert!(result.is_ok(), "{result:?}");
 }
 
@@ -204,7 +217,7 @@ fn returned(op: &KvOp<String>, reply: &Reply) -> KvRet {
 mod tests {
     use quorate_consistency::spec::KvOp;
 
-    use super::{Judgement, Recorder, Verdict};
+    use super::{Linearizability, Recorder, Verdict};
     use crate::reply::Reply;
 
     fn ok() -> Reply {
@@ -215,7 +228,7 @@ mod tests {
         Reply::Bulk(text.to_owned().into())
     }
 
-    fn refused() -> Reply {
+    fn rejected() -> Reply {
         Reply::Error("CLUSTERDOWN".into())
     }
 
@@ -246,15 +259,15 @@ mod tests {
             let call = recorder.begin(op.clone());
             recorder.end(call, reply);
         }
-        recorder.judge()
+        recorder.check()
     }
 
-    fn is_wrong(calls: &[(KvOp<String>, Reply)]) -> bool {
-        matches!(verdict(calls).judgement, Judgement::Wrong(_))
+    fn is_violation(calls: &[(KvOp<String>, Reply)]) -> bool {
+        matches!(verdict(calls).linearizability, Linearizability::Violated(_))
     }
 
     #[test]
-    fn what_one_machine_would_do_is_linearizable() {
+    fn a_sequential_history_is_linearizable() {
         let verdict = verdict(&[
             (get(), Reply::Nil),
             (put_absent("1,"), Reply::Integer(1)),
@@ -264,35 +277,39 @@ mod tests {
             (put("4,"), ok()),
             (get(), value("4,")),
         ]);
-        assert_eq!((verdict.calls, verdict.known, verdict.unknown), (7, 7, 0));
-        assert_eq!(verdict.judgement, Judgement::Linearizable);
+        assert_eq!(verdict.calls, 7);
+        assert_eq!(verdict.acknowledged, 7);
+        assert_eq!(verdict.unknown, 0);
+        assert_eq!(verdict.linearizability, Linearizability::Linearizable);
     }
 
     #[test]
     fn a_lost_write_is_explained() {
         let lost = [(put("1"), ok()), (put("2"), ok()), (get(), value("1"))];
-        let Judgement::Wrong(why) = verdict(&lost).judgement else { panic!("it is lost") };
+        let Linearizability::Violated(reason) = verdict(&lost).linearizability else { panic!("it is lost") };
         assert!(
-            why.contains("`Get(\"k\")` cannot return Value(Some(\"1\")): the object holds Some(\"2\")"),
-            "{why}"
+            reason.contains("`Get(\"k\")` cannot return Value(Some(\"1\")): the object holds Some(\"2\")"),
+            "{reason}"
         );
-        assert!(is_wrong(&[(put("1"), ok()), (append("2"), Reply::Integer(2)), (get(), value("1"))]));
-        assert!(is_wrong(&[(put("1"), ok()), (put_absent("2"), Reply::Integer(1))]));
+        assert!(is_violation(&[(put("1"), ok()), (append("2"), Reply::Integer(2)), (get(), value("1"))]));
+        assert!(is_violation(&[(put("1"), ok()), (put_absent("2"), Reply::Integer(1))]));
     }
 
     #[test]
-    fn a_refused_write_that_shows_is_noticed() {
-        let refused = (put("1"), refused());
-        let alone = verdict(core::slice::from_ref(&refused));
-        assert_eq!((alone.refused, alone.judgement), (1, Judgement::Linearizable));
-        assert!(is_wrong(&[refused, (get(), value("1"))]));
+    fn reading_a_rejected_write_is_a_violation() {
+        let rejected = (put("1"), rejected());
+        let alone = verdict(core::slice::from_ref(&rejected));
+        assert_eq!(alone.rejected, 1);
+        assert_eq!(alone.linearizability, Linearizability::Linearizable);
+        assert!(is_violation(&[rejected, (get(), value("1"))]));
     }
 
     #[test]
-    fn a_write_of_unknown_outcome_may_show_or_not() {
+    fn a_write_with_an_unknown_outcome_may_be_read_or_not() {
         for seen in [value("1"), Reply::Nil] {
             let verdict = verdict(&[(put("1"), unknown()), (get(), seen)]);
-            assert_eq!((verdict.unknown, verdict.judgement), (1, Judgement::Linearizable));
+            assert_eq!(verdict.unknown, 1);
+            assert_eq!(verdict.linearizability, Linearizability::Linearizable);
         }
     }
 
@@ -302,13 +319,15 @@ mod tests {
         drop(recorder.begin(append("1")));
         let read = recorder.begin(get());
         recorder.end(read, &value("1"));
-        let verdict = recorder.judge();
-        assert_eq!((verdict.known, verdict.unknown, verdict.judgement), (1, 1, Judgement::Linearizable));
+        let verdict = recorder.check();
+        assert_eq!(verdict.acknowledged, 1);
+        assert_eq!(verdict.unknown, 1);
+        assert_eq!(verdict.linearizability, Linearizability::Linearizable);
     }
 
     #[test]
-    fn what_nobody_wrote_is_noticed() {
-        assert!(is_wrong(&[(get(), value("garbage"))]));
-        assert!(is_wrong(&[(put("1"), Reply::Nil)]));
+    fn an_unwritten_value_or_a_malformed_reply_is_a_violation() {
+        assert!(is_violation(&[(get(), value("garbage"))]));
+        assert!(is_violation(&[(put("1"), Reply::Nil)]));
     }
 }

@@ -22,12 +22,14 @@ pub(super) fn check(
     if ip.is_loopback() {
         return Ok(());
     }
+
     if ip.is_unspecified() && !advertises {
         return Err(Problem::new(format!(
             "{ip} means every address of this host, but other members need a specific one"
         ))
         .hint("name the address at which the other members reach this host, in --listen or --advertise"));
     }
+
     if !ip.is_unspecified() && !own.contains(&ip) {
         return Err(Problem::new(format!("{ip} is not an address of this host")));
     }
@@ -70,22 +72,26 @@ mod tests {
     #[test]
     fn a_member_listens_on_addresses_of_this_machine() {
         let own = ["127.0.0.1:0", "192.0.2.7:0", "[2001:db8::7]:0"].map(|own| address(own).ip());
-        let told = |listen, has_secret| match check(address(listen), has_secret, false, &own) {
+        let outcome = |listen, has_secret| match check(address(listen), has_secret, false, &own) {
             Ok(()) => "fine".to_owned(),
             Err(problem) => problem.to_string(),
         };
+
         for listen in ["127.0.0.1:1", "127.1.2.3:1", "[::1]:1"] {
-            assert_eq!(told(listen, false), "fine");
+            assert_eq!(outcome(listen, false), "fine");
         }
+
         for listen in ["192.0.2.7:1", "[2001:db8::7]:1"] {
-            assert_eq!(told(listen, true), "fine");
-            assert!(told(listen, false).contains("could join the group\nhint: give all members"));
+            assert_eq!(outcome(listen, true), "fine");
+            assert!(outcome(listen, false).contains("could join the group\nhint: give all members"));
         }
+
         for listen in ["0.0.0.0:1", "[::]:1"] {
-            assert!(told(listen, true).contains("means every address of this host"));
+            assert!(outcome(listen, true).contains("means every address of this host"));
         }
+
         for listen in ["192.0.2.8:1", "224.0.0.1:1", "255.255.255.255:1"] {
-            assert!(told(listen, true).ends_with("is not an address of this host"));
+            assert!(outcome(listen, true).ends_with("is not an address of this host"));
         }
     }
 
@@ -97,6 +103,7 @@ mod tests {
                 check(listen, false, true, &[]).unwrap_err().to_string().contains("could join the group")
             );
         }
+
         let join = [address("192.0.2.8:1")];
         assert!(check_advertised(Some(address("192.0.2.7:1")), &join).is_ok());
         assert!(check_advertised(Some(address("127.0.0.1:1")), &join).is_err());

@@ -11,11 +11,13 @@ pub(super) fn read(file: &Path) -> Result<String, Problem> {
     let text = String::from_utf8(bytes).map_err(|_| {
         Problem::new("the secret is not UTF-8 text").of(file).hint("save the file as UTF-8, not UTF-16")
     })?;
+
     if text.starts_with('\u{feff}') {
         terminal::remark(format_args!(
             "warning: {} begins with a byte order mark, which is part of the secret: the files of all members must have it",
             file.display()
         ));
     }
+
     Ok(text.trim().to_owned())
 }

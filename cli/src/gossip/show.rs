@@ -9,12 +9,12 @@ use crate::{display::quoted, terminal};
 
 /// How events are printed.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Show {
+pub(super) enum OutputFormat {
     Text,
     Json,
 }
 
-impl Show {
+impl OutputFormat {
     pub(super) fn ready(self, id: u64, address: SocketAddr, is_advertised: bool) {
         match self {
             Self::Text if is_advertised => terminal::say(format_args!("member {id} advertises {address}")),
@@ -76,11 +76,11 @@ mod tests {
     use super::{json, terminal, text};
 
     #[test]
-    fn what_others_send_cannot_control_the_terminal() {
+    fn control_characters_in_a_broadcast_are_escaped() {
         let message = "\u{1b}[2J\u{9b}2J\u{7f}\"é";
-        let told = Event::Told { id: NodeId(2), message: message.into() };
-        assert_eq!(text(&told), r#"member 2 broadcasts "\x1b[2J\xc2\x9b2J\x7f\"é""#);
-        let line = terminal::escaped(json(&told));
+        let event = Event::Told { id: NodeId(2), message: message.into() };
+        assert_eq!(text(&event), r#"member 2 broadcasts "\x1b[2J\xc2\x9b2J\x7f\"é""#);
+        let line = terminal::escaped(json(&event));
         assert!(!line.contains(char::is_control), "{line}");
         let read: serde_json::Value = serde_json::from_str(&line).unwrap();
         assert_eq!(read["message"], message);

@@ -18,7 +18,7 @@ use crate::{problem::Problem, recorded::FormatName, terminal};
 pub(super) struct Options {
     /// Model of the object
     #[arg(long, value_name = "MODEL")]
-    model: Made,
+    model: GeneratedModel,
     /// Seed; equal options and seeds generate equal histories
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     seed: u64,
@@ -60,12 +60,12 @@ pub(super) struct Options {
 
 /// What a history can be generated for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Made {
+enum GeneratedModel {
     Objects(ObjectKind),
     Transactions(TransactionKind),
 }
 
-impl ValueEnum for Made {
+impl ValueEnum for GeneratedModel {
     fn value_variants<'a>() -> &'a [Self] {
         const {
             &[
@@ -105,7 +105,7 @@ fn level(name: &str) -> Result<Isolation, String> {
     found.ok_or_else(|| format!("it must be one of {names}"))
 }
 
-/// The text of the history.
+/// Generates a history, and returns it as text.
 pub(super) fn make(options: &Options) -> Result<String, Problem> {
     let size = |count: u32| count as usize;
     let shape = Shape {
@@ -114,9 +114,10 @@ pub(super) fn make(options: &Options) -> Result<String, Problem> {
         pending_percent: options.pending.into(),
         failed_percent: options.failed.into(),
     };
+
     let mut rng = Rng(options.seed);
     let (mut recording, kind) = match options.model {
-        Made::Objects(kind) => {
+        GeneratedModel::Objects(kind) => {
             let keys = size(options.keys.unwrap_or(if kind == ObjectKind::MultiRegister { 3 } else { 1 }));
             // Histories with equal values are expensive to check for these objects.
             let is_container =
@@ -124,14 +125,16 @@ pub(super) fn make(options: &Options) -> Result<String, Problem> {
             let values = size(options.values.unwrap_or(if is_container { 0 } else { 5 }));
             (objects(Objects { kind, keys, values }, &mut rng, shape), kind)
         }
-        Made::Transactions(kind) => {
-            let (isolation, length) = (options.level, size(options.length));
+        GeneratedModel::Transactions(kind) => {
+            let isolation = options.level;
+            let length = size(options.length);
             let keys = size(options.keys.unwrap_or(5));
-            let made = transactions(Transactions { kind, isolation, keys, length }, &mut rng, shape);
-            // Its reads are changed like those of a multi-register.
-            (made, ObjectKind::MultiRegister)
+            let recording = transactions(Transactions { kind, isolation, keys, length }, &mut rng, shape);
+            // `--bad` corrupts a read of a transaction like a read of a multi-register.
+            (recording, ObjectKind::MultiRegister)
         }
     };
+
     if options.bad {
         let line = plant(&mut recording, kind, &mut rng).ok_or_else(|| {
             Problem::new("no operation can get a wrong result").hint("ask for more --operations")
@@ -140,6 +143,7 @@ pub(super) fn make(options: &Options) -> Result<String, Problem> {
             terminal::remark(format_args!("the impossible result is in line {line}"));
         }
     }
+
     let Some(format) = options.format.format() else {
         return Err(Problem::new("--format needs a specific format, not auto"));
     };
@@ -149,7 +153,7 @@ pub(super) fn make(options: &Options) -> Result<String, Problem> {
     if options.format == FormatName::PorcupineKv {
         as_porcupine(&mut recording);
     }
-    written(&recording, format)
+    serialize(&recording, format)
 }
 
 /// In this format missing keys read as "", and nothing is deleted.
@@ -166,7 +170,7 @@ fn as_porcupine(recording: &mut Recording) {
     }
 }
 
-fn written(recording: &Recording, format: Format) -> Result<String, Problem> {
+fn serialize(recording: &Recording, format: Format) -> Result<String, Problem> {
     let text = recording.write(format);
     text.map_err(|error| {
         Problem::new(error).hint("native can hold every history, and edn all except sessions")

@@ -1,3 +1,5 @@
+//! `quorate history stats`: counts the operations of a history and their concurrency.
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_consistency::format::{Entry, Kind};
@@ -35,16 +37,18 @@ impl Stats {
     /// Counts the entries. An end without a start, or a second start, is an error with its line.
     pub(super) fn of(entries: &[Entry]) -> Result<Self, (usize, &'static str)> {
         let mut stats = Self::default();
-        let (mut processes, mut keys) = (BTreeSet::new(), BTreeSet::new());
+        let mut processes = BTreeSet::new();
+        let mut keys = BTreeSet::new();
         let mut open = BTreeMap::new();
+
         // The change in the number of open operations at each entry, without pending ones.
-        let mut steps = vec![0_i8; entries.len()];
+        let mut deltas = vec![0_i8; entries.len()];
         let mut open_now = 0;
-        for (at, entry) in entries.iter().enumerate() {
+        for (index, entry) in entries.iter().enumerate() {
             processes.insert(entry.process);
             keys.extend(&entry.key);
             if entry.kind == Kind::Invoke {
-                if open.insert(entry.process, at).is_some() {
+                if open.insert(entry.process, index).is_some() {
                     return Err((entry.line, "this process already has an open operation"));
                 }
                 *stats.by_operation.entry(entry.f.clone()).or_default() += 1;
@@ -53,24 +57,31 @@ impl Stats {
                 stats.open_max = stats.open_max.max(open_now);
                 continue;
             }
-            let Some(began) = open.remove(&entry.process) else {
+
+            let Some(invoked_at) = open.remove(&entry.process) else {
                 return Err((entry.line, "this process has no open operation"));
             };
+
             match entry.kind {
                 Kind::Ok => stats.returned += 1,
                 Kind::Fail => stats.failed += 1,
                 Kind::Invoke | Kind::Info => continue,
             }
-            (steps[began], steps[at]) = (1, -1);
+
+            deltas[invoked_at] = 1;
+            deltas[index] = -1;
             open_now -= 1;
         }
+
         let mut concurrent = 0;
-        for step in steps {
-            concurrent += isize::from(step);
+        for delta in deltas {
+            concurrent += isize::from(delta);
             stats.concurrent_max = stats.concurrent_max.max(concurrent.unsigned_abs());
         }
+
         stats.pending = stats.operations - stats.returned - stats.failed;
-        (stats.processes, stats.keys) = (processes.len(), keys.len());
+        stats.processes = processes.len();
+        stats.keys = keys.len();
         Ok(stats)
     }
 
@@ -87,6 +98,7 @@ impl Stats {
         if self.keys > 0 {
             kinds.push(format!("on {} keys", self.keys));
         }
+
         vec![
             format!(
                 "operations   {}: {} returned, {} failed, {} pending",

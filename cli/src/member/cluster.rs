@@ -1,3 +1,5 @@
+//! Finds the right node among those that the user has named, and sends it an operator's commands.
+
 use std::time::Duration;
 
 use tokio::{
@@ -5,7 +7,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{LOOK_EVERY, view::View};
+use super::{POLL_INTERVAL, view::View};
 use crate::{
     connection::{Connection, Pass},
     problem::Problem,
@@ -20,48 +22,55 @@ pub(crate) struct Cluster {
 }
 
 /// Why a change has not begun, as far as is known.
-pub(super) enum Failed {
-    Refused(Problem),
+pub(super) enum ChangeError {
+    Rejected(Problem),
     /// Another attempt may succeed.
-    Lost(String),
+    Transient(String),
 }
 
 impl Cluster {
     /// The members according to the node that knows them best.
-    pub(crate) async fn look(&self) -> Result<View, Problem> {
-        Ok(self.best().await?.1)
+    pub(crate) async fn fetch_view(&self) -> Result<View, Problem> {
+        Ok(self.latest_view().await?.1)
     }
 
     /// Sends the membership change to the leader if its address is known, because only the leader explains a
     /// rejection. Otherwise uses another node.
-    pub(super) async fn change(&self, words: &[String]) -> Result<(), Failed> {
-        let (address, view) = self.best().await.map_err(Failed::Refused)?;
-        let all: Vec<&str> =
+    pub(super) async fn change(&self, words: &[String]) -> Result<(), ChangeError> {
+        let (address, view) = self.latest_view().await.map_err(ChangeError::Rejected)?;
+        let command: Vec<&str> =
             ["QUORATE", "MEMBERS"].into_iter().chain(words.iter().map(String::as_str)).collect();
-        match ask(&address, &self.pass, self.timeout, &all).await {
-            Ok(Reply::Error(line)) if is_passing(&line) => Err(Failed::Lost(line)),
+
+        match call(&address, &self.pass, self.timeout, &command).await {
+            Ok(Reply::Error(line)) if is_transient(&line) => Err(ChangeError::Transient(line)),
             Ok(Reply::Error(line)) => {
                 let problem = Problem::new(line.strip_prefix("ERR ").unwrap_or(&line));
-                let leader = view.leader.filter(|_| line.contains("ask it directly"));
-                Err(Failed::Refused(match leader {
-                    Some(id) => problem.hint(format!("node {id} is the leader: name it with --client")),
-                    None => problem,
+                let needs_leader = line.contains("ask it directly");
+                Err(ChangeError::Rejected(match view.leader {
+                    Some(id) if needs_leader => {
+                        problem.hint(format!("node {id} is the leader: name it with --client"))
+                    }
+                    _ => problem,
                 }))
             }
             Ok(_) => Ok(()),
-            Err(why) => Err(Failed::Lost(why)),
+            Err(reason) => Err(ChangeError::Transient(reason)),
         }
     }
 
     /// Sends a subcommand of `QUORATE` to one node. The inner error is that node's reason for a failure.
-    pub(super) async fn steer(&self, address: &str, words: &[&str]) -> Result<Result<(), String>, Problem> {
-        match ask(address, &self.pass, self.timeout, &[&["QUORATE"], words].concat()).await {
+    pub(super) async fn send_admin_command(
+        &self,
+        address: &str,
+        words: &[&str],
+    ) -> Result<Result<(), String>, Problem> {
+        match call(address, &self.pass, self.timeout, &[&["QUORATE"], words].concat()).await {
             Ok(Reply::Error(line)) if line.starts_with("ERR usage") => {
                 Err(Problem::new(format!("the node at {address} runs a version without this command")))
             }
             Ok(Reply::Error(line)) => Ok(Err(line.strip_prefix("ERR ").unwrap_or(&line).to_owned())),
             Ok(_) => Ok(Ok(())),
-            Err(why) => Err(Problem::new(format!("{address}: {why}"))
+            Err(reason) => Err(Problem::new(format!("{address}: {reason}"))
                 .hint("the node may still execute the command; a longer --timeout waits for it")),
         }
     }
@@ -84,11 +93,11 @@ impl Cluster {
     }
 
     /// The members according to one node.
-    pub(super) async fn look_at(&self, address: &str) -> Result<View, Problem> {
+    pub(super) async fn fetch_view_at(&self, address: &str) -> Result<View, Problem> {
         view_at(address, &self.pass, self.timeout).await.map_err(Problem::new)
     }
 
-    async fn best(&self) -> Result<(String, View), Problem> {
+    async fn latest_view(&self) -> Result<(String, View), Problem> {
         self.find(|_| false, Duration::ZERO).await
     }
 
@@ -99,31 +108,36 @@ impl Cluster {
         is_wanted: impl Fn(&View) -> bool + Copy + Send + 'static,
         poll_for: Duration,
     ) -> Result<(String, View), Problem> {
-        let (mut asked, begun_at) = (JoinSet::new(), Instant::now());
+        let mut queries = JoinSet::new();
+        let started_at = Instant::now();
         for address in self.clients.clone() {
-            let (pass, timeout) = (self.pass.clone(), self.timeout);
-            asked.spawn(async move {
+            let pass = self.pass.clone();
+            let timeout = self.timeout;
+            queries.spawn(async move {
                 loop {
                     match view_at(&address, &pass, timeout).await {
-                        Ok(view) if !is_wanted(&view) && begun_at.elapsed() < poll_for => {
-                            sleep(LOOK_EVERY).await;
+                        Ok(view) if !is_wanted(&view) && started_at.elapsed() < poll_for => {
+                            sleep(POLL_INTERVAL).await;
                         }
                         view => return (address, view),
                     }
                 }
             });
         }
-        let (mut views, mut silent) = (Vec::new(), Vec::new());
-        while let Some(answer) = asked.join_next().await {
+
+        let mut views = Vec::new();
+        let mut errors = Vec::new();
+        while let Some(answer) = queries.join_next().await {
             match answer.map_err(Problem::new)? {
                 (address, Ok(view)) if is_wanted(&view) => return Ok((address, view)),
                 (address, Ok(view)) => views.push((address, view)),
-                (address, Err(why)) => silent.push(format!("{address}: {why}")),
+                (address, Err(reason)) => errors.push(format!("{address}: {reason}")),
             }
         }
-        silent.sort();
+
+        errors.sort();
         views.into_iter().max_by_key(|(_, view)| view.rank()).ok_or_else(|| {
-            Problem::new(format!("no node responds ({})", silent.join("; ")))
+            Problem::new(format!("no node responds ({})", errors.join("; ")))
                 .hint("--client ADDRESS says where the nodes are")
         })
     }
@@ -134,7 +148,7 @@ fn not_found(id: u64) -> Problem {
 }
 
 async fn view_at(address: &str, pass: &Pass, timeout: Duration) -> Result<View, String> {
-    let reply = ask(address, pass, timeout, &["QUORATE", "MEMBERS"]).await?;
+    let reply = call(address, pass, timeout, &["QUORATE", "MEMBERS"]).await?;
     if let Reply::Error(line) = reply {
         return Err(line);
     }
@@ -143,11 +157,11 @@ async fn view_at(address: &str, pass: &Pass, timeout: Duration) -> Result<View, 
 }
 
 /// Whether a rejection is transient.
-fn is_passing(line: &str) -> bool {
+fn is_transient(line: &str) -> bool {
     ["UNKNOWN", "CLUSTERDOWN", "BUSY"].iter().any(|code| line.starts_with(code))
 }
 
-async fn ask(address: &str, pass: &Pass, timeout: Duration, words: &[&str]) -> Result<Reply, String> {
+async fn call(address: &str, pass: &Pass, timeout: Duration, words: &[&str]) -> Result<Reply, String> {
     let mut connection = Connection::open(address, pass, timeout).await.map_err(|error| error.to_string())?;
     connection.call(words).await.map_err(|error| error.to_string())
 }

@@ -12,13 +12,16 @@ use crate::{
 };
 
 pub(super) async fn transfer(to: Option<u64>, nodes: &Nodes) -> Result<ExitCode, Problem> {
-    let (cluster, to) = (nodes.cluster()?, to.map(|id| id.to_string()));
+    let cluster = nodes.cluster()?;
+    let to = to.map(|id| id.to_string());
     let words: Vec<&str> = ["TRANSFER"].into_iter().chain(to.as_deref()).collect();
-    let former = cluster.leader().await?;
-    cluster.steer(&former, &words).await?.map_err(Problem::new)?;
+    let old_leader = cluster.leader().await?;
+    cluster.send_admin_command(&old_leader, &words).await?.map_err(Problem::new)?;
+
     // A table of the members would mislead: the new leader has not heard from them yet.
-    let leader = cluster.look_at(&former).await?.leader;
+    let leader = cluster.fetch_view_at(&old_leader).await?.leader;
     let leader = leader.ok_or_else(|| Problem::new("another election has begun since the transfer"))?;
+
     if nodes.json {
         terminal::say(format_args!("{:#}", json!({ "leader": leader })));
     } else {
@@ -38,28 +41,33 @@ pub(super) async fn ok_to_stop(id: u64, nodes: &Nodes) -> Result<ExitCode, Probl
     } else if outcome.is_ok() {
         terminal::say(format_args!("node {id} can be stopped"));
     }
+
     outcome.map(|()| ExitCode::SUCCESS)
 }
 
 async fn check_stop(cluster: &Cluster, id: u64) -> Result<(), Problem> {
-    let outcome = cluster.steer(&cluster.leader().await?, &["OK-TO-STOP", &id.to_string()]).await?;
-    outcome.map_err(|why| {
-        Problem::new(why).hint("`quorate member list` shows each member's lag and last contact")
+    let outcome =
+        cluster.send_admin_command(&cluster.leader().await?, &["OK-TO-STOP", &id.to_string()]).await?;
+    outcome.map_err(|reason| {
+        Problem::new(reason).hint("`quorate member list` shows each member's lag and last contact")
     })
 }
 
 pub(super) async fn compact(id: u64, nodes: &Nodes) -> Result<ExitCode, Problem> {
     let cluster = nodes.cluster()?;
     let address = cluster.address_of(id).await?;
-    cluster.steer(&address, &["COMPACT"]).await?.map_err(Problem::new)?;
+    cluster.send_admin_command(&address, &["COMPACT"]).await?.map_err(Problem::new)?;
     let info = info::ask(&address, &cluster.pass, cluster.timeout).await.map_err(Problem::new)?;
+
     if nodes.json {
         terminal::say(serde_json::to_string_pretty(&info).map_err(Problem::new)?);
     } else {
-        let (snapshot, entries) = (count(info.snapshot_index.unwrap_or(0)), count(info.log_entries));
+        let snapshot = count(info.snapshot_index.unwrap_or(0));
+        let entries = count(info.log_entries);
         terminal::say(format_args!(
             "node {id} has a snapshot at index {snapshot}, and {entries} log entries"
         ));
     }
+
     Ok(ExitCode::SUCCESS)
 }

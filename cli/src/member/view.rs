@@ -1,3 +1,5 @@
+//! Parses and prints the members of a cluster, as one node reports them.
+
 use std::collections::BTreeSet;
 
 use serde::Serialize;
@@ -48,9 +50,11 @@ impl View {
         };
         let number = |line: &str, name: &str| field(line, name)?.parse::<u64>().ok();
         let mut lines = text.lines();
-        let head = lines.next()?;
+        let header = lines.next()?;
         let member = |line: &str| {
-            let (id, state, address) = (number(line, "id")?, field(line, "state")?, field(line, "address")?);
+            let id = number(line, "id")?;
+            let state = field(line, "state")?;
+            let address = field(line, "address")?;
             Some(Member {
                 id,
                 state,
@@ -62,14 +66,15 @@ impl View {
                 rejoining: number(line, "rejoining") == Some(1),
             })
         };
+
         Some(Self {
-            node: number(head, "node")?,
-            leads: number(head, "leads")? == 1,
-            leader: number(head, "leader"),
-            term: number(head, "term")?,
-            changed_at: number(head, "changed-at")?,
-            settled: number(head, "settled")? == 1,
-            log: number(head, "log")?,
+            node: number(header, "node")?,
+            leads: number(header, "leads")? == 1,
+            leader: number(header, "leader"),
+            term: number(header, "term")?,
+            changed_at: number(header, "changed-at")?,
+            settled: number(header, "settled")? == 1,
+            log: number(header, "log")?,
             members: lines.map(member).collect::<Option<_>>()?,
         })
     }
@@ -91,7 +96,7 @@ impl View {
     }
 
     /// What a change in progress waits for. With `is_late`, a joining node should have responded.
-    pub(super) fn waits_for(&self, is_late: bool) -> String {
+    pub(super) fn progress_message(&self, is_late: bool) -> String {
         match self.members.iter().find(|member| member.state == "joining") {
             Some(Member { id, log: None, address, .. }) if self.leads && is_late => {
                 format!("node {id} does not respond at {address} yet; was it started with --join?")
@@ -102,8 +107,9 @@ impl View {
     }
 
     pub(super) fn table(&self) -> String {
-        let heads = ["node", "address", "state", "lag", "last contact"].map(str::to_owned);
-        let rows: Vec<_> = [heads].into_iter().chain(self.members.iter().map(|it| self.row(it))).collect();
+        let headers = ["node", "address", "state", "lag", "last contact"].map(str::to_owned);
+        let rows: Vec<_> =
+            [headers].into_iter().chain(self.members.iter().map(|member| self.row(member))).collect();
         let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(String::len).max();
         let [ids, addresses, states, lags] = [0, 1, 2, 3].map(|column| width(column).unwrap_or(0));
         let line = |[id, address, state, lag, contact]: &[String; 5]| {
@@ -115,7 +121,7 @@ impl View {
     fn row(&self, member: &Member) -> [String; 5] {
         let Member { id, state, address, log, lag, last_contact_ms, receiving_snapshot, rejoining } = member;
         let unknown = || "-".to_owned();
-        let more = match log {
+        let note = match log {
             _ if self.leader == Some(*id) => ", leader".to_owned(),
             _ if *receiving_snapshot == Some(true) => ", receiving a snapshot".to_owned(),
             Some(log) if state == "joining" => {
@@ -133,7 +139,7 @@ impl View {
         [
             id.to_string(),
             address,
-            format!("{state}{rejoining}{more}"),
+            format!("{state}{rejoining}{note}"),
             lag.map_or_else(unknown, count),
             contact,
         ]
@@ -145,30 +151,37 @@ mod tests {
     use super::View;
 
     #[test]
-    fn a_change_is_described() {
-        let head = "node=1 leads=1 leader=1 term=2 changed-at=9 settled=0 log=5000\n";
+    fn the_progress_of_a_change_is_described() {
+        let header = "node=1 leads=1 leader=1 term=2 changed-at=9 settled=0 log=5000\n";
         let old = "id=1 state=member address=127.0.0.1:7101\nid=3 state=leaving address= log=5000\n";
-        let view = |new: &str| View::parse(&format!("{head}{old}{new}")).unwrap();
-        let silent = view("id=4 state=joining address=node-d:7101\n");
+        let view = |new: &str| View::parse(&format!("{header}{old}{new}")).unwrap();
+        let unresponsive = view("id=4 state=joining address=node-d:7101\n");
         assert!(
-            silent.waits_for(true).starts_with("node 4 does not respond at node-d:7101 yet"),
+            unresponsive.progress_message(true).starts_with("node 4 does not respond at node-d:7101 yet"),
             "{}",
-            silent.waits_for(true)
+            unresponsive.progress_message(true)
         );
+
         let behind = view("id=4 state=joining address=node-d:7101 log=1200\n");
-        assert_eq!([behind.waits_for(true), silent.waits_for(false)], ["node 4 is catching up"; 2]);
+        assert_eq!(
+            [behind.progress_message(true), unresponsive.progress_message(false)],
+            ["node 4 is catching up"; 2]
+        );
         assert_eq!([1, 3, 4, 5].map(|id| behind.will_have(id)), [true, false, true, false]);
+
         let table = "\
 node  address         state                                    lag  last contact
 1     127.0.0.1:7101  member, leader                           -    -
 3     -               leaving                                  -    -
 4     node-d:7101     joining, has 1,200 of 5,000 log entries  -    -";
         assert_eq!(behind.table(), table);
+
         let table = view("id=4 state=joining address=d:1 log=0 lag=5000 snapshot=1 contact-ms=12\n").table();
         assert!(table.ends_with("joining, receiving a snapshot  5,000  12 ms"), "{table}");
         assert!(
             view("id=4 state=joining address=d:1 lag=5000 snapshot=0\n").table().ends_with("5,000  never")
         );
+
         let table = view("id=4 state=member address=d:1 lag=5000 snapshot=0 rejoining=1\n").table();
         assert!(table.contains("member, rejoining"), "{table}");
         assert_eq!(View::parse("# Server\nnode=1"), None);

@@ -22,16 +22,16 @@ pub(super) struct Options {
 pub(super) async fn run(options: &Options) -> Result<ExitCode, Problem> {
     let failed = |error| Problem::new(format!("{error}"));
     match options.target {
-        Target::Tcp(at) => {
-            let listener = TcpListener::bind(at).await.map_err(failed)?;
+        Target::Tcp(address) => {
+            let listener = TcpListener::bind(address).await.map_err(failed)?;
             terminal::say(format_args!("tcp:{} answers", listener.local_addr().map_err(failed)?));
             tokio::select! {
                 () = accept(&listener) => {}
                 _ = signal::ctrl_c() => {}
             }
         }
-        Target::Udp(at) => {
-            let socket = UdpSocket::bind(at).await.map_err(failed)?;
+        Target::Udp(address) => {
+            let socket = UdpSocket::bind(address).await.map_err(failed)?;
             terminal::say(format_args!("udp:{} answers", socket.local_addr().map_err(failed)?));
             tokio::select! {
                 () = echo(&socket) => {}
@@ -39,18 +39,19 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode, Problem> {
             }
         }
     }
+
     Ok(ExitCode::SUCCESS)
 }
 
 /// The pause after an error.
-const PATIENCE: Duration = Duration::from_millis(10);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 async fn accept(listener: &TcpListener) {
     loop {
         // Ignore failed connections: their callers see them as silence. Other errors, like too many open
         // files, may pass.
         if listener.accept().await.is_err() {
-            time::sleep(PATIENCE).await;
+            time::sleep(RETRY_DELAY).await;
         }
     }
 }
@@ -62,7 +63,7 @@ async fn echo(socket: &UdpSocket) {
     let mut bytes = [0; PACKET_MAX];
     loop {
         let Ok((len, from)) = socket.recv_from(&mut bytes).await else {
-            time::sleep(PATIENCE).await;
+            time::sleep(RETRY_DELAY).await;
             continue;
         };
         let _ = socket.send_to(bytes.get(..len).unwrap_or_default(), from).await;

@@ -16,7 +16,7 @@ use crate::{
     text,
 };
 
-const FORM: &str = "a line has a heartbeat's arrival time, optionally followed by its sequence number and the sender's generation, \
+const FORMAT_HINT: &str = "a line has a heartbeat's arrival time, optionally followed by its sequence number and the sender's generation, \
                     as in 12.345 17 2; other lines look like 15.0 down or 20.0 end";
 
 /// The unit of times.
@@ -33,7 +33,7 @@ pub(super) enum Unit {
 }
 
 impl Unit {
-    /// Names the unit in which a number is a time of our century, if it is not this one.
+    /// Suggests another unit if the number of digits fits a current Unix timestamp in that unit.
     fn advice(self, whole: &str) -> &'static str {
         match (self, whole.len()) {
             (Self::S, 13) => "; if it is in milliseconds, use --unit ms",
@@ -58,12 +58,12 @@ impl Unit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Line {
     pub(super) at: Time,
-    pub(super) what: What,
+    pub(super) record: Record,
 }
 
 /// An event of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum What {
+pub(super) enum Record {
     /// A heartbeat arrived.
     Heartbeat(Option<Stamp>),
     /// The sender is known to be down until its next heartbeat.
@@ -77,33 +77,33 @@ impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nanos = self.at.as_nanos();
         write!(f, "{}.{:09}", nanos / 1_000_000_000, nanos % 1_000_000_000)?;
-        match self.what {
-            What::Heartbeat(None) => Ok(()),
-            What::Heartbeat(Some(stamp)) => write!(f, " {} {}", stamp.sequence, stamp.generation),
-            What::Down => f.write_str(" down"),
-            What::End => f.write_str(" end"),
+        match self.record {
+            Record::Heartbeat(None) => Ok(()),
+            Record::Heartbeat(Some(stamp)) => write!(f, " {} {}", stamp.sequence, stamp.generation),
+            Record::Down => f.write_str(" down"),
+            Record::End => f.write_str(" end"),
         }
     }
 }
 
-/// Passes each line of a file to `each`. The name `-` means standard input.
-pub(super) fn read(file: &Path, unit: Unit, each: impl FnMut(Line)) -> Result<(), Problem> {
-    let told = |error: &dyn fmt::Display| Problem::new(error).of(file);
+/// Passes each line of a file to `on_line`. The name `-` means standard input.
+pub(super) fn read(file: &Path, unit: Unit, on_line: impl FnMut(Line)) -> Result<(), Problem> {
     if file.as_os_str() == "-" {
-        return read_from(io::stdin().lock(), unit, each).map_err(|mistake| mistake.of(file).hint(FORM));
+        return read_from(io::stdin().lock(), unit, on_line)
+            .map_err(|mistake| mistake.of(file).hint(FORMAT_HINT));
     }
-    let opened = File::open(file).map_err(|error| told(&error))?;
-    read_from(BufReader::new(opened), unit, each).map_err(|mistake| mistake.of(file).hint(FORM))
+    let opened = File::open(file).map_err(|error| Problem::new(error).of(file))?;
+    read_from(BufReader::new(opened), unit, on_line).map_err(|mistake| mistake.of(file).hint(FORMAT_HINT))
 }
 
 /// The longest line. It keeps a binary file without line breaks out of memory.
 const LINE_MAX: u64 = 4096;
 
-fn read_from(source: impl BufRead, unit: Unit, each: impl FnMut(Line)) -> Result<(), Mistake> {
-    read_lines(text::stream(source)?, unit, each)
+fn read_from(source: impl BufRead, unit: Unit, on_line: impl FnMut(Line)) -> Result<(), Mistake> {
+    read_lines(text::stream(source)?, unit, on_line)
 }
 
-fn read_lines(mut source: impl BufRead, unit: Unit, mut each: impl FnMut(Line)) -> Result<(), Mistake> {
+fn read_lines(mut source: impl BufRead, unit: Unit, mut on_line: impl FnMut(Line)) -> Result<(), Mistake> {
     let mut bytes = Vec::new();
     for line in 1.. {
         let mistake = |what: String| Mistake { line, what };
@@ -115,49 +115,53 @@ fn read_lines(mut source: impl BufRead, unit: Unit, mut each: impl FnMut(Line)) 
         if bytes.len() as u64 == LINE_MAX && bytes.last() != Some(&b'\n') {
             return Err(mistake(format!("this is longer than {LINE_MAX} bytes")));
         }
+
         let text = std::str::from_utf8(&bytes).map_err(|_| mistake("this is not UTF-8".into()))?;
         if let Some(line) = parse(text, unit).map_err(mistake)? {
-            each(line);
+            on_line(line);
         }
     }
+
     Ok(())
 }
 
-/// `TIME [NUMBER [LIFE]]`, `TIME down` or `TIME end`, and perhaps a comment after `#`.
+/// Parses `TIME [SEQUENCE [GENERATION]]`, `TIME down` or `TIME end`, and perhaps a comment after `#`.
 fn parse(text: &str, unit: Unit) -> Result<Option<Line>, String> {
     let mut words = text.split('#').next().unwrap_or_default().split_whitespace();
     let Some(word) = words.next() else { return Ok(None) };
     let at = time(word, unit)?;
-    let what = match (words.next(), words.next()) {
-        (None, _) => What::Heartbeat(None),
-        (Some("down"), None) => What::Down,
-        (Some("end"), None) => What::End,
+    let record = match (words.next(), words.next()) {
+        (None, _) => Record::Heartbeat(None),
+        (Some("down"), None) => Record::Down,
+        (Some("end"), None) => Record::End,
         (Some(sequence), generation) => {
             let number = |word: &str| {
                 word.parse().map_err(|_| format!("{word:?} is not a sequence number or generation"))
             };
             let sequence = number(sequence)?;
             let generation = generation.map_or(Ok(0), number)?;
-            What::Heartbeat(Some(Stamp { generation, sequence }))
+            Record::Heartbeat(Some(Stamp { generation, sequence }))
         }
     };
+
     match words.next() {
         Some(word) => Err(format!("unexpected text after the end: {word:?}")),
-        None => Ok(Some(Line { at, what })),
+        None => Ok(Some(Line { at, record })),
     }
 }
 
 /// A decimal number with up to nanoseconds. Further digits are ignored.
 fn time(word: &str, unit: Unit) -> Result<Time, String> {
-    let wrong = || format!("{word:?} is not a time; write a number like 12.345");
-    let (whole, part) = word.split_once('.').unwrap_or((word, ""));
+    let invalid = || format!("{word:?} is not a time; write a number like 12.345");
+    let (whole, fraction) = word.split_once('.').unwrap_or((word, ""));
     let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    if whole.is_empty() || !is_digits(whole) || !is_digits(part) {
-        return Err(wrong());
+    if whole.is_empty() || !is_digits(whole) || !is_digits(fraction) {
+        return Err(invalid());
     }
+
     let decimals = unit.decimals();
-    let part: String = part.chars().chain(std::iter::repeat('0')).take(decimals).collect();
-    format!("{whole}{part}")
+    let fraction: String = fraction.chars().chain(std::iter::repeat('0')).take(decimals).collect();
+    format!("{whole}{fraction}")
         .parse()
         .map(Time::from_nanos)
         .map_err(|_| format!("{word} needs more than 64 bits of nanoseconds{}", unit.advice(whole)))
@@ -167,42 +171,46 @@ fn time(word: &str, unit: Unit) -> Result<Time, String> {
 mod tests {
     use super::*;
 
-    fn lines(text: &str, unit: Unit) -> Result<Vec<(u64, What)>, Mistake> {
+    fn lines(text: &str, unit: Unit) -> Result<Vec<(u64, Record)>, Mistake> {
         let mut lines = Vec::new();
-        read_from(text.as_bytes(), unit, |line| lines.push((line.at.as_nanos(), line.what)))?;
+        read_from(text.as_bytes(), unit, |line| lines.push((line.at.as_nanos(), line.record)))?;
         Ok(lines)
     }
 
     #[test]
     fn times_are_exact_in_every_unit() {
-        let stamp = |generation, sequence| What::Heartbeat(Some(Stamp { generation, sequence }));
+        let stamp = |generation, sequence| Record::Heartbeat(Some(Stamp { generation, sequence }));
         let text = "# mine\n1.5\r\n\n 1764158400.123456789123 17 # late\n2 18 3\n3.25 down\n4 end";
         let expected = [
-            (1_500_000_000, What::Heartbeat(None)),
+            (1_500_000_000, Record::Heartbeat(None)),
             (1_764_158_400_123_456_789, stamp(0, 17)),
             (2_000_000_000, stamp(3, 18)),
-            (3_250_000_000, What::Down),
-            (4_000_000_000, What::End),
+            (3_250_000_000, Record::Down),
+            (4_000_000_000, Record::End),
         ];
         assert_eq!(lines(text, Unit::S), Ok(expected.to_vec()));
+
         for (unit, nanos) in [(Unit::Ms, 7_250_000), (Unit::Us, 7250), (Unit::Ns, 7)] {
-            assert_eq!(lines("7.25", unit), Ok(vec![(nanos, What::Heartbeat(None))]));
+            assert_eq!(lines("7.25", unit), Ok(vec![(nanos, Record::Heartbeat(None))]));
         }
+
         let written =
-            |(nanos, what): (u64, What)| format!("{}\n", Line { at: Time::from_nanos(nanos), what });
+            |(nanos, record): (u64, Record)| format!("{}\n", Line { at: Time::from_nanos(nanos), record });
         let again: String = expected.map(written).concat();
         assert_eq!(lines(&again, Unit::S), Ok(expected.to_vec()));
     }
 
     #[test]
-    fn encodings_are_those_of_editors_and_units_are_guessed_for_advice() {
+    fn all_encodings_are_read_and_an_overflow_suggests_a_unit() {
         let expected = lines("1.5\n2\n", Unit::S);
         assert_eq!(lines("\u{feff}1.5\r\n2\r\n", Unit::S), expected);
         assert_eq!(lines("1.5\r2\r", Unit::S), expected);
+
         let wide: Vec<u8> = "\u{feff}1.5\r\n2\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
         let mut found = Vec::new();
-        read_from(&wide[..], Unit::S, |line| found.push((line.at.as_nanos(), line.what))).unwrap();
+        read_from(&wide[..], Unit::S, |line| found.push((line.at.as_nanos(), line.record))).unwrap();
         assert_eq!(Ok(found), expected);
+
         for (time, advice) in [
             ("1700000000000", "--unit ms"),
             ("1700000000000000", "--unit us"),
@@ -213,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_have_a_line() {
+    fn an_invalid_line_is_reported_with_its_number() {
         for (text, line, what) in [
             ("1\nsoon", 2, "\"soon\" is not a time"),
             ("-1", 1, "is not a time"),
@@ -226,8 +234,10 @@ mod tests {
             ("\n\n99999999999999999999", 3, "more than 64 bits"),
         ] {
             let mistake = lines(text, Unit::S).unwrap_err();
-            assert!(mistake.line == line && mistake.what.contains(what), "{text}: {mistake:?}");
+            assert_eq!(mistake.line, line, "{text}: {mistake:?}");
+            assert!(mistake.what.contains(what), "{text}: {mistake:?}");
         }
+
         assert!(lines(&"1".repeat(5000), Unit::S).unwrap_err().what.contains("longer than 4096"));
         let mistake = read_from(&b"1\n\xff\n"[..], Unit::S, |_| ()).unwrap_err();
         assert_eq!(mistake, Mistake { line: 2, what: "this is not UTF-8".into() });

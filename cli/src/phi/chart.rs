@@ -12,9 +12,9 @@ const SPLIT: i32 = 430;
 const BINS: usize = 60;
 /// φ is drawn up to this much above the highest threshold. Higher values say nothing more.
 const HEADROOM: f64 = 1.5;
-const PHI: RGBColor = RGBColor(0x2f, 0x6f, 0xc0);
-const LEVEL: RGBColor = RGBColor(0xc2, 0x5b, 0x1a);
-const BAR: RGBColor = RGBColor(0x7f, 0xa6, 0xd6);
+const PHI_COLOUR: RGBColor = RGBColor(0x2f, 0x6f, 0xc0);
+const LEVEL_COLOUR: RGBColor = RGBColor(0xc2, 0x5b, 0x1a);
+const BAR_COLOUR: RGBColor = RGBColor(0x7f, 0xa6, 0xd6);
 const FONT: (&str, u32) = ("monospace", 13);
 
 /// The data of the picture.
@@ -33,12 +33,12 @@ impl Chart<'_> {
     }
 
     fn draw_into(&self, svg: &mut String) -> Result<(), Box<dyn Error + '_>> {
-        let paper = SVGBackend::with_string(svg, SIZE).into_drawing_area();
-        paper.fill(&WHITE)?;
-        let (above, below) = paper.split_vertically(SPLIT);
+        let canvas = SVGBackend::with_string(svg, SIZE).into_drawing_area();
+        canvas.fill(&WHITE)?;
+        let (above, below) = canvas.split_vertically(SPLIT);
         self.draw_curve(&above)?;
         self.draw_intervals(&below)?;
-        paper.present()?;
+        canvas.present()?;
         Ok(())
     }
 
@@ -47,8 +47,8 @@ impl Chart<'_> {
         let from = points.first().map_or(0.0, |point| point.0);
         let to = points.last().map_or(1.0, |point| point.0).max(from + 1e-3);
         let highest = points.iter().map(|point| point.1).fold(1.0, f64::max);
-        let most = self.levels.iter().copied().fold(1.0, f64::max) * HEADROOM;
-        let top = highest.min(most) * 1.02;
+        let ceiling = self.levels.iter().copied().fold(1.0, f64::max) * HEADROOM;
+        let top = highest.min(ceiling) * 1.02;
         let mut chart = ChartBuilder::on(area)
             .caption(self.title, ("monospace", 16))
             .margin(10)
@@ -57,30 +57,32 @@ impl Chart<'_> {
             .build_cartesian_2d(from..to, 0.0..top)?;
         let mut mesh = chart.configure_mesh();
         mesh.light_line_style(WHITE).label_style(FONT).x_desc("seconds").y_desc("φ").draw()?;
-        let shown = points.iter().map(|(at, phi)| (*at, phi.min(top)));
-        chart.draw_series(LineSeries::new(shown, PHI.stroke_width(1)))?;
+
+        let clipped = points.iter().map(|(at, phi)| (*at, phi.min(top)));
+        chart.draw_series(LineSeries::new(clipped, PHI_COLOUR.stroke_width(1)))?;
         for level in self.levels.iter().filter(|level| **level <= top) {
             chart.draw_series(DashedLineSeries::new(
                 [(from, *level), (to, *level)],
                 6,
                 4,
-                LEVEL.stroke_width(1),
+                LEVEL_COLOUR.stroke_width(1),
             ))?;
         }
+
         Ok(())
     }
 
     #[expect(clippy::cast_precision_loss, reason = "counts of a picture")]
     fn draw_intervals(&self, area: &Area<'_>) -> Result<(), Box<dyn Error + '_>> {
         let (from, width, counts) = self.intervals.bins(BINS);
-        let most = counts.iter().copied().max().unwrap_or(0).max(1) as f64;
+        let max_count = counts.iter().copied().max().unwrap_or(0).max(1) as f64;
         let to = from + width * BINS as f64;
         let mut chart = ChartBuilder::on(area)
             .caption("intervals between heartbeats", ("monospace", 14))
             .margin(10)
             .x_label_area_size(36)
             .y_label_area_size(52)
-            .build_cartesian_2d(from..to, 0.0..most * 1.05)?;
+            .build_cartesian_2d(from..to, 0.0..max_count * 1.05)?;
         let mut mesh = chart.configure_mesh();
         mesh.light_line_style(WHITE)
             .label_style(FONT)
@@ -88,7 +90,7 @@ impl Chart<'_> {
         mesh.y_desc("heartbeats").draw()?;
         chart.draw_series(counts.iter().enumerate().map(|(bin, count)| {
             let left = from + width * bin as f64;
-            Rectangle::new([(left, 0.0), (left + width, *count as f64)], BAR.filled())
+            Rectangle::new([(left, 0.0), (left + width, *count as f64)], BAR_COLOUR.filled())
         }))?;
         Ok(())
     }

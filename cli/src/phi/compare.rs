@@ -6,10 +6,10 @@ use clap::{Args, ValueEnum as _};
 
 use super::{
     arrivals::{self, Line, Unit},
-    make::{self, Kind, Making},
+    make::{self, Kind, TraceOptions},
     model::{Levels, Name, Parameters, levels},
     summary::{Level, Summary, number, span},
-    watch::Watch,
+    watch::Observer,
 };
 use crate::{
     columns::{Align, aligned},
@@ -32,7 +32,7 @@ pub(super) struct Options {
     #[arg(long, value_name = "KIND", conflicts_with = "file")]
     make: Option<Kind>,
     #[command(flatten)]
-    making: Making,
+    trace: TraceOptions,
     /// Print one line of JSON per model
     #[arg(long)]
     json: bool,
@@ -45,50 +45,57 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let lines = options.lines()?;
     let mut summaries = Vec::new();
     for name in Name::value_variants() {
-        summaries.push(options.watch(*name, &lines)?);
+        summaries.push(options.summarize(*name, &lines)?);
     }
+
     if summaries.iter().all(|summary| summary.heartbeats == 0) {
         return Err(Problem::new("there are no heartbeats"));
     }
+
     if options.json {
         for summary in &summaries {
             terminal::say(serde_json::to_string(summary).map_err(Problem::new)?);
         }
         return Ok(ExitCode::SUCCESS);
     }
-    table(&summaries).iter().for_each(terminal::say);
+
+    for line in table(&summaries) {
+        terminal::say(line);
+    }
     Ok(ExitCode::SUCCESS)
 }
 
 impl Options {
     fn lines(&self) -> Result<Vec<Line>, Problem> {
         if let Some(kind) = self.make {
-            return make::lines(kind, &self.making);
+            return make::lines(kind, &self.trace);
         }
         let mut lines = Vec::new();
         arrivals::read(&self.file, self.unit, |line| lines.push(line))?;
         Ok(lines)
     }
 
-    fn watch(&self, name: Name, lines: &[Line]) -> Result<Summary, Problem> {
-        let mut watch = Watch::new(self.parameters.build(name)?, self.levels.0.clone(), None)?;
+    fn summarize(&self, name: Name, lines: &[Line]) -> Result<Summary, Problem> {
+        let mut observer = Observer::new(self.parameters.build(name)?, self.levels.0.clone(), None)?;
         for line in lines {
-            watch.line(*line, &mut |_| ());
+            observer.process(*line, &mut |_| ());
         }
-        Ok(Summary::of(name.text(), &watch))
+        Ok(Summary::of(name.text(), &observer))
     }
 }
 
 fn table(summaries: &[Summary]) -> Vec<String> {
-    let head =
+    let header =
         ["model", "φ", "measured φ", "95 %", "false positives", "per hour", "lasting", "detected after"];
-    let mut rows = vec![head.map(str::to_owned)];
+    let mut rows = vec![header.map(str::to_owned)];
     for summary in summaries {
+        // Only the first row of a model shows its name.
         let mut name = summary.model.clone();
         for level in &summary.levels {
             rows.push(cells(std::mem::take(&mut name), level));
         }
     }
+
     let mut columns = [Align::Right; 8];
     columns[0] = Align::Left;
     let mut lines: Vec<_> = summaries.first().map(Summary::observed).into_iter().flatten().collect();

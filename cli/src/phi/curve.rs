@@ -2,12 +2,13 @@
 
 use hdrhistogram::Histogram;
 
-/// φ over time. Points are dropped, but peaks stay.
+/// φ over time, as points of seconds and φ. A long curve is downsampled so that its peaks stay.
 #[derive(Debug, Default)]
 pub(super) struct Curve {
     points: Vec<(f64, f64)>,
     /// The number of added points per kept point.
     stride: usize,
+    /// The number of added points that the last kept point stands for, or 0 if it is complete.
     pending: usize,
 }
 
@@ -17,21 +18,23 @@ impl Curve {
     /// Adds φ at this time in seconds. Times must rise.
     pub(super) fn add(&mut self, seconds: f64, phi: f64) {
         let stride = self.stride.max(1);
-        match self.points.last_mut().filter(|_| self.pending > 0) {
-            Some(last) => {
+        match self.points.last_mut() {
+            Some(last) if self.pending > 0 => {
                 if phi >= last.1 {
                     *last = (seconds, phi);
                 }
             }
-            None => self.points.push((seconds, phi)),
+            _ => self.points.push((seconds, phi)),
         }
+
         self.pending = (self.pending + 1) % stride;
         if self.points.len() > Self::POINTS_MAX {
-            self.thin();
+            self.downsample();
         }
     }
 
-    fn thin(&mut self) {
+    /// Halves the number of points, and keeps the higher one of each pair.
+    fn downsample(&mut self) {
         let higher = |pair: &[(f64, f64)]| match *pair {
             [a, b] if b.1 > a.1 => b,
             [a, ..] => a,
@@ -86,8 +89,10 @@ impl Intervals {
     /// the width of a bin, and the counts. The last bin includes all longer intervals.
     #[expect(clippy::cast_precision_loss, reason = "three digits are kept")]
     pub(super) fn bins(&self, bins: usize) -> (f64, f64, Vec<u64>) {
-        let (low, high) = (self.histogram.min(), self.histogram.value_at_percentile(99.9));
+        let low = self.histogram.min();
+        let high = self.histogram.value_at_percentile(99.9);
         let width = high.saturating_sub(low) / (bins as u64).max(1) + 1;
+
         let mut counts = vec![0; bins];
         for recorded in self.histogram.iter_recorded() {
             let bin = recorded.value_iterated_to().saturating_sub(low) / width;
@@ -96,6 +101,7 @@ impl Intervals {
                 *count += recorded.count_at_value();
             }
         }
+
         (low as f64 / 1e6, width as f64 / 1e6, counts)
     }
 }
@@ -111,6 +117,7 @@ mod tests {
             let phi = if i % 99_991 == 5 { f64::from(i) } else { 0.1 };
             curve.add(f64::from(i), phi);
         }
+
         assert!(curve.points().len() <= Curve::POINTS_MAX);
         let peaks: Vec<_> = curve.points().iter().filter(|(_, phi)| *phi > 1.0).collect();
         assert_eq!(peaks.len(), 11);
@@ -120,10 +127,15 @@ mod tests {
     #[test]
     fn every_interval_is_in_a_bin() {
         let mut intervals = Intervals::new().unwrap();
-        (0..1000).for_each(|i| intervals.add(1_000_000_000 + i * 1_000_000));
+        for i in 0..1000 {
+            intervals.add(1_000_000_000 + i * 1_000_000);
+        }
+
         intervals.add(60_000_000_000);
         let (from, width, counts) = intervals.bins(40);
-        assert!((from - 1.0).abs() < 1e-3 && (width - 0.025).abs() < 1e-3, "{from} {width}");
-        assert_eq!((counts.len(), counts.iter().sum::<u64>()), (40, 1001));
+        assert!((from - 1.0).abs() < 1e-3, "{from} {width}");
+        assert!((width - 0.025).abs() < 1e-3, "{from} {width}");
+        assert_eq!(counts.len(), 40);
+        assert_eq!(counts.iter().sum::<u64>(), 1001);
     }
 }

@@ -1,4 +1,4 @@
-//! `quorate phi make`.
+//! `quorate phi make`: generates a synthetic trace of heartbeats.
 
 use std::{
     io::{self, BufWriter, Write},
@@ -10,14 +10,14 @@ use clap::{Args, ValueEnum};
 use quorate_machine::Time;
 use quorate_phi_detector::trace::{Arrival, Trace, TraceConfig};
 
-use super::arrivals::{Line, What};
+use super::arrivals::{Line, Record};
 use crate::{problem::Problem, units};
 
 /// Generate a synthetic heartbeat trace
 #[derive(Debug, Args)]
 pub(super) struct Options {
     #[command(flatten)]
-    making: Making,
+    trace: TraceOptions,
     /// Kind of network
     #[arg(value_name = "KIND")]
     kind: Kind,
@@ -25,7 +25,7 @@ pub(super) struct Options {
 
 /// The number and kind of heartbeats.
 #[derive(Clone, Debug, Args)]
-pub(super) struct Making {
+pub(super) struct TraceOptions {
     /// Seed; equal seeds generate equal heartbeats
     #[arg(long, value_name = "N", default_value_t = 0)]
     seed: u64,
@@ -54,45 +54,48 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    fn trace(self, making: &Making) -> Result<Trace, Problem> {
+    fn trace(self, options: &TraceOptions) -> Result<Trace, Problem> {
         let config = match self {
             Self::Lan => TraceConfig::lan(),
             Self::Wan => TraceConfig::wan(),
             Self::Cloud => TraceConfig::cloud(),
             Self::Shifts => TraceConfig::shifting(),
         };
-        let config = TraceConfig { crash: making.crash(), ..config };
-        Trace::new(config, making.seed).map_err(Problem::new)
+        let config = TraceConfig { crash: options.crash(), ..config };
+        Trace::new(config, options.seed).map_err(Problem::new)
     }
 }
 
-impl Making {
+impl TraceOptions {
     fn crash(&self) -> Option<Time> {
         self.crash.map(|after| Time::ZERO + after)
     }
 }
 
 pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
-    let lines = lines(options.kind, &options.making)?;
+    let lines = lines(options.kind, &options.trace)?;
     let mut out = BufWriter::new(io::stdout().lock());
     let written = lines.into_iter().try_for_each(|line| writeln!(out, "{line}"));
     match written.and_then(|()| out.flush()) {
-        // Not an error: the reader of a pipe may have gone.
+        // A broken pipe is not an error, because its reader may have exited.
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(Problem::new(error)),
         Err(_) | Ok(()) => Ok(ExitCode::SUCCESS),
     }
 }
 
 /// The lines of the file. The crash comes after the last heartbeat that was still on its way.
-pub(super) fn lines(kind: Kind, making: &Making) -> Result<Vec<Line>, Problem> {
-    let arrivals = kind.trace(making)?;
-    let heartbeat = |arrival: Arrival| Line { at: arrival.at, what: What::Heartbeat(Some(arrival.stamp)) };
-    let mut lines: Vec<_> = arrivals.take(making.heartbeats).map(heartbeat).collect();
+pub(super) fn lines(kind: Kind, trace: &TraceOptions) -> Result<Vec<Line>, Problem> {
+    let arrivals = kind.trace(trace)?;
+    let heartbeat =
+        |arrival: Arrival| Line { at: arrival.at, record: Record::Heartbeat(Some(arrival.stamp)) };
+    let mut lines: Vec<_> = arrivals.take(trace.heartbeats).map(heartbeat).collect();
     let last = lines.last().map_or(Time::ZERO, |line| line.at);
-    if let Some(crash) = making.crash().filter(|_| lines.len() < making.heartbeats) {
+    let has_ended_early = lines.len() < trace.heartbeats;
+
+    if has_ended_early && let Some(crash) = trace.crash() {
         let down = crash.max(last);
-        lines.push(Line { at: down, what: What::Down });
-        lines.push(Line { at: down + making.end, what: What::End });
+        lines.push(Line { at: down, record: Record::Down });
+        lines.push(Line { at: down + trace.end, record: Record::End });
     }
     Ok(lines)
 }

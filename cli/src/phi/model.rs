@@ -1,6 +1,6 @@
 //! The models and their options.
 
-use std::{fmt::Display, time::Duration};
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use quorate_phi_detector::{
@@ -119,8 +119,8 @@ pub(super) struct Levels(pub(super) Vec<Threshold>);
 
 pub(super) fn levels(text: &str) -> Result<Levels, String> {
     let number = |word: &str| word.trim().parse::<f64>().map_err(|_| format!("{word:?} is not a value of φ"));
-    let told = |error: &dyn Display| error.to_string();
-    let threshold = |word| Threshold::new(number(word)?).map_err(|error| told(&error));
+
+    let threshold = |word| Threshold::new(number(word)?).map_err(|error| error.to_string());
     let levels: Vec<_> = text.split(',').map(threshold).collect::<Result<_, _>>()?;
     if levels.windows(2).any(|pair| pair[0].phi() >= pair[1].phi()) {
         return Err("write levels as 1,3,8: each greater than the one before".to_owned());
@@ -135,7 +135,7 @@ mod tests {
     use super::levels;
 
     #[test]
-    fn levels_rise() {
+    fn levels_must_be_positive_and_increasing() {
         let phis = |text| levels(text).map(|levels| levels.0.iter().map(Threshold::phi).collect::<Vec<_>>());
         assert_eq!(phis("0.5, 1,8"), Ok(vec![0.5, 1.0, 8.0]));
         for wrong in ["", "1,", "3,1", "1,1", "0", "-1", "NaN", "inf", "1e9", "one"] {

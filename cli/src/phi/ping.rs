@@ -12,14 +12,17 @@ use tokio::{
     time::{self, Instant},
 };
 
-use super::{read::Watching, watch::Watch};
+use super::{
+    read::DetectorOptions,
+    watch::{Event, Observer},
+};
 use crate::{problem::Problem, terminal, units};
 
 /// Probe an address and report the suspicion level φ, until Ctrl-C
 #[derive(Debug, Args)]
 pub(super) struct Options {
     #[command(flatten)]
-    watching: Watching,
+    detector: DetectorOptions,
     /// Number of probes [default: until Ctrl-C]
     #[arg(long, value_name = "N")]
     count: Option<u64>,
@@ -44,66 +47,70 @@ pub(super) fn target(text: &str) -> Result<Target, String> {
 }
 
 /// A timer that is this late shows that this process was paused.
-const STALL: Duration = Duration::from_millis(500);
+const STALL_THRESHOLD: Duration = Duration::from_millis(500);
 /// The longest queue of replies. Further ones are dropped, as if the network had lost them.
-const ANSWERS_MAX: usize = 1024;
+const REPLIES_MAX: usize = 1024;
 
 pub(super) async fn run(options: &Options) -> Result<ExitCode, Problem> {
-    let mut watch = options.watching.watch()?;
-    let every = options.watching.parameters.interval();
-    if every.is_zero() {
+    let mut observer = options.detector.observer()?;
+    let interval = options.detector.parameters.interval();
+    if interval.is_zero() {
         return Err(Problem::new("--interval must be greater than zero"));
     }
-    let (answer, mut answers) = mpsc::channel(ANSWERS_MAX);
-    let asking = Asking::start(options.target, answer).await?;
-    observe(options, &mut watch, every, &asking, &mut answers).await;
-    let is_heard = watch.heartbeats > 0;
-    if !is_heard {
+
+    let (reply_sender, mut replies) = mpsc::channel(REPLIES_MAX);
+    let prober = Prober::start(options.target, reply_sender).await?;
+    observe(options, &mut observer, interval, &prober, &mut replies).await;
+    if observer.heartbeats == 0 {
         terminal::remark("nothing answered");
         return Ok(ExitCode::FAILURE);
     }
-    options.watching.conclude(watch)?;
+
+    options.detector.print_summary(observer)?;
     Ok(ExitCode::SUCCESS)
 }
 
+/// Sends probes and passes the replies to the observer, until `--count` probes are sent or Ctrl-C is pressed.
 async fn observe(
     options: &Options,
-    watch: &mut Watch,
-    every: Duration,
-    asking: &Asking,
-    answers: &mut Receiver<u64>,
+    observer: &mut Observer,
+    interval: Duration,
+    prober: &Prober,
+    replies: &mut Receiver<u64>,
 ) {
-    let began = Instant::now();
-    let now = || Time::ZERO + began.elapsed();
-    let mut asks = time::interval(every);
-    let mut asked = 0;
-    let tell = |told: super::watch::Told| options.watching.tell(&told);
+    let started_at = Instant::now();
+    let now = || Time::ZERO + started_at.elapsed();
+    let mut probe_timer = time::interval(interval);
+    let mut probes_sent = 0;
+    let mut print_event = |event: Event| options.detector.print_event(&event);
     let interrupted = signal::ctrl_c();
     tokio::pin!(interrupted);
+
     loop {
-        let due = watch.deadline().map(|due| began + due.since(Time::ZERO));
+        let due = observer.deadline().map(|due| started_at + due.since(Time::ZERO));
         tokio::select! {
             biased;
             _ = &mut interrupted => break,
-            Some(sequence) = answers.recv() => {
+            Some(sequence) = replies.recv() => {
                 let at = now();
-                watch.pass(at, &mut |told| tell(told));
-                watch.heartbeat(at, Some(Stamp { generation: 0, sequence }), &mut |told| tell(told));
+                observer.advance_to(at, &mut print_event);
+                observer.heartbeat(at, Some(Stamp { generation: 0, sequence }), &mut print_event);
             }
-            due = asks.tick() => {
-                if due.elapsed() > STALL {
-                    watch.excuse(now());
+            due = probe_timer.tick() => {
+                if due.elapsed() > STALL_THRESHOLD {
+                    observer.excuse(now());
                 }
-                if options.count == Some(asked) {
+                if options.count == Some(probes_sent) {
                     break;
                 }
-                asked += 1;
-                asking.ask(asked, every).await;
+                probes_sent += 1;
+                prober.probe(probes_sent, interval).await;
             }
-            () = sleep_until(due) => watch.pass(now(), &mut |told| tell(told)),
+            () = sleep_until(due) => observer.advance_to(now(), &mut print_event),
         }
     }
-    watch.pass(now(), &mut |told| tell(told));
+
+    observer.advance_to(now(), &mut print_event);
 }
 
 async fn sleep_until(due: Option<Instant>) {
@@ -113,55 +120,57 @@ async fn sleep_until(due: Option<Instant>) {
     }
 }
 
-/// Sends requests. A reply is reported by the number of its request.
-enum Asking {
-    Tcp { to: SocketAddr, answer: Sender<u64> },
+/// Sends probes, and reports each reply by the sequence number of its probe.
+enum Prober {
+    Tcp { to: SocketAddr, reply_sender: Sender<u64> },
     Udp { socket: Arc<UdpSocket> },
 }
 
-impl Asking {
-    async fn start(target: Target, answer: Sender<u64>) -> Result<Self, Problem> {
+impl Prober {
+    async fn start(target: Target, reply_sender: Sender<u64>) -> Result<Self, Problem> {
         match target {
-            Target::Tcp(to) => Ok(Self::Tcp { to, answer }),
+            Target::Tcp(to) => Ok(Self::Tcp { to, reply_sender }),
             Target::Udp(to) => {
-                let socket = connected(to).await.map_err(|error| Problem::new(format!("{to}: {error}")))?;
+                let socket = connect_udp(to).await.map_err(|error| Problem::new(format!("{to}: {error}")))?;
                 let socket = Arc::new(socket);
-                tokio::spawn(hear(socket.clone(), answer));
+                tokio::spawn(receive_replies(socket.clone(), reply_sender));
                 Ok(Self::Udp { socket })
             }
         }
     }
 
-    /// Sends one request. Errors count as silence.
-    async fn ask(&self, number: u64, patience: Duration) {
+    /// Sends one probe. An error counts as a lost heartbeat.
+    async fn probe(&self, sequence: u64, interval: Duration) {
         match self {
-            Self::Tcp { to, answer } => {
-                let (to, answer) = (*to, answer.clone());
+            Self::Tcp { to, reply_sender } => {
+                let to = *to;
+                let reply_sender = reply_sender.clone();
                 tokio::spawn(async move {
-                    let connected = time::timeout(patience * CONNECT_PATIENCE, TcpStream::connect(to)).await;
+                    let connected =
+                        time::timeout(interval * CONNECT_TIMEOUT_INTERVALS, TcpStream::connect(to)).await;
                     if let Ok(Ok(_)) = connected {
-                        let _ = answer.try_send(number);
+                        let _ = reply_sender.try_send(sequence);
                     }
                 });
             }
             Self::Udp { socket } => {
-                let _ = socket.send(&packet(number)).await;
+                let _ = socket.send(&packet(sequence)).await;
             }
         }
     }
 }
 
 /// The timeout of a connection, in intervals.
-const CONNECT_PATIENCE: u32 = 10;
+const CONNECT_TIMEOUT_INTERVALS: u32 = 10;
 
-async fn connected(to: SocketAddr) -> io::Result<UdpSocket> {
+async fn connect_udp(to: SocketAddr) -> io::Result<UdpSocket> {
     let any: SocketAddr = if to.is_ipv4() { ([0, 0, 0, 0], 0).into() } else { ([0_u16; 8], 0).into() };
     let socket = UdpSocket::bind(any).await?;
     socket.connect(to).await?;
     Ok(socket)
 }
 
-async fn hear(socket: Arc<UdpSocket>, answer: Sender<u64>) {
+async fn receive_replies(socket: Arc<UdpSocket>, reply_sender: Sender<u64>) {
     let mut bytes = [0; 64];
     loop {
         // An error means that nothing listens there, so it is not a heartbeat.
@@ -169,25 +178,26 @@ async fn hear(socket: Arc<UdpSocket>, answer: Sender<u64>) {
             time::sleep(Duration::from_millis(1)).await;
             continue;
         };
-        if let Some(number) = bytes.get(..len).and_then(unpack) {
-            let _ = answer.try_send(number);
+        if let Some(sequence) = bytes.get(..len).and_then(unpack) {
+            let _ = reply_sender.try_send(sequence);
         }
     }
 }
 
-const MARK: [u8; 8] = *b"quorate?";
+/// A UDP probe consists of these bytes and its sequence number.
+const MAGIC: [u8; 8] = *b"quorate?";
 
-fn packet(number: u64) -> [u8; 16] {
+fn packet(sequence: u64) -> [u8; 16] {
     let mut bytes = [0; 16];
-    let (mark, rest) = bytes.split_at_mut(MARK.len());
-    mark.copy_from_slice(&MARK);
-    rest.copy_from_slice(&number.to_be_bytes());
+    let (magic, rest) = bytes.split_at_mut(MAGIC.len());
+    magic.copy_from_slice(&MAGIC);
+    rest.copy_from_slice(&sequence.to_be_bytes());
     bytes
 }
 
 fn unpack(bytes: &[u8]) -> Option<u64> {
-    let number = bytes.strip_prefix(&MARK)?;
-    number.try_into().ok().map(u64::from_be_bytes)
+    let sequence = bytes.strip_prefix(&MAGIC)?;
+    sequence.try_into().ok().map(u64::from_be_bytes)
 }
 
 #[cfg(test)]
@@ -195,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn packets_are_told_apart_from_others() {
+    fn only_probe_packets_are_unpacked() {
         assert_eq!(unpack(&packet(77)), Some(77));
         for other in [&b""[..], b"quorate?", b"quorate?1234567", b"quorate?123456789", b"somebody elses!!"] {
             assert_eq!(unpack(other), None);
@@ -203,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn targets_say_how_they_are_asked() {
+    fn a_target_needs_a_protocol_and_an_address() {
         assert_eq!(target("tcp:127.0.0.1:80"), Ok(Target::Tcp(([127, 0, 0, 1], 80).into())));
         assert_eq!(target("udp:localhost:9"), Ok(Target::Udp(([127, 0, 0, 1], 9).into())));
         for wrong in ["", "127.0.0.1:80", "icmp:127.0.0.1", "tcp:", "tcp:a b:80"] {

@@ -1,4 +1,4 @@
-//! `quorate phi read`.
+//! `quorate phi read`: runs a failure detector on a recorded trace of heartbeats.
 
 use std::{fs, path::PathBuf, process::ExitCode, time::Duration};
 
@@ -10,7 +10,7 @@ use super::{
     chart::Chart,
     model::{Levels, Name, Parameters, levels},
     summary::{self, Summary},
-    watch::{Told, Watch},
+    watch::{Event, Observer},
 };
 use crate::{problem::Problem, terminal, units};
 
@@ -18,7 +18,7 @@ use crate::{problem::Problem, terminal, units};
 #[derive(Debug, Args)]
 pub(super) struct Options {
     #[command(flatten)]
-    pub(super) watching: Watching,
+    pub(super) detector: DetectorOptions,
     /// Unit of the times
     #[arg(long, value_name = "UNIT", default_value = "s")]
     unit: Unit,
@@ -29,7 +29,7 @@ pub(super) struct Options {
 
 /// Options of the detector and its output.
 #[derive(Debug, Args)]
-pub(super) struct Watching {
+pub(super) struct DetectorOptions {
     /// Model of the heartbeats
     #[arg(long, value_name = "NAME", default_value = "normal")]
     pub(super) model: Name,
@@ -52,56 +52,64 @@ pub(super) struct Watching {
     json: bool,
 }
 
-impl Watching {
-    pub(super) fn watch(&self) -> Result<Watch, Problem> {
+impl DetectorOptions {
+    pub(super) fn observer(&self) -> Result<Observer, Problem> {
         if self.every.is_some_and(|every| every.is_zero()) {
             return Err(Problem::new("--every must be greater than zero"));
         }
         let scale = self.model.scale();
-        let own =
+        let unscaled =
             |level: &Threshold| Threshold::new(level.phi() / scale.unwrap_or(1.0)).map_err(Problem::new);
-        let levels = self.levels.0.iter().map(own).collect::<Result<_, _>>()?;
-        Ok(Watch::new(self.parameters.build(self.model)?, levels, self.every)?.in_scale(scale))
+        let levels = self.levels.0.iter().map(unscaled).collect::<Result<_, _>>()?;
+        Ok(Observer::new(self.parameters.build(self.model)?, levels, self.every)?.in_scale(scale))
     }
 
-    pub(super) fn tell(&self, told: &Told) {
-        match (self.quiet, self.json) {
-            (true, _) => {}
-            (false, true) => terminal::say(summary::object(told)),
-            (false, false) => terminal::say(summary::line(told)),
+    pub(super) fn print_event(&self, event: &Event) {
+        if self.quiet {
+            return;
+        }
+        if self.json {
+            terminal::say(summary::object(event));
+        } else {
+            terminal::say(summary::line(event));
         }
     }
 
     /// Prints and draws the summary.
-    pub(super) fn conclude(&self, mut watch: Watch) -> Result<(), Problem> {
-        watch.finish();
-        let summary = Summary::of(self.model.text(), &watch);
+    pub(super) fn print_summary(&self, mut observer: Observer) -> Result<(), Problem> {
+        observer.finish();
+        let summary = Summary::of(self.model.text(), &observer);
         if self.json {
             terminal::say(serde_json::to_string(&summary).map_err(Problem::new)?);
         } else {
-            summary.lines().iter().for_each(terminal::say);
+            for line in summary.lines() {
+                terminal::say(line);
+            }
         }
+
         let Some(out) = &self.svg else { return Ok(()) };
         let levels: Vec<_> = self.levels.0.iter().map(Threshold::phi).collect();
         let chart = Chart {
             title: &summary.title(),
             levels: &levels,
-            curve: &watch.curve,
-            intervals: &watch.intervals,
+            curve: &observer.curve,
+            intervals: &observer.intervals,
         };
-        let drawn = chart.draw().map_err(Problem::new)?;
-        fs::write(out, drawn).map_err(|error| Problem::new(error).of(out))
+
+        let svg = chart.draw().map_err(Problem::new)?;
+        fs::write(out, svg).map_err(|error| Problem::new(error).of(out))
     }
 }
 
 pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
-    let mut watch = options.watching.watch()?;
+    let mut observer = options.detector.observer()?;
     arrivals::read(&options.file, options.unit, |line| {
-        watch.line(line, &mut |told| options.watching.tell(&told));
+        observer.process(line, &mut |event| options.detector.print_event(&event));
     })?;
-    if watch.heartbeats == 0 {
+    if observer.heartbeats == 0 {
         return Err(Problem::new("there are no heartbeats").of(&options.file));
     }
-    options.watching.conclude(watch)?;
+
+    options.detector.print_summary(observer)?;
     Ok(ExitCode::SUCCESS)
 }

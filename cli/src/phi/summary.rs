@@ -7,40 +7,46 @@ use quorate_phi_detector::{calibration::Lateness, qos::Quality};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::watch::{News, Told, Watch};
+use super::watch::{Event, EventKind, Observer};
 use crate::{
     columns::{Align, aligned},
     terminal,
 };
 
-/// The confidence of the limits of mistake rates.
-const CONFIDENCE: f64 = 0.95;
+/// The level of the confidence intervals for the rate of late heartbeats.
+const CONFIDENCE_LEVEL: f64 = 0.95;
 
 /// An event as text.
-pub(super) fn line(told: &Told) -> String {
-    let at = seconds(told.at);
-    match told.news {
-        News::Reached { phi, silence } => {
+pub(super) fn line(event: &Event) -> String {
+    let at = seconds(event.at);
+    match event.kind {
+        EventKind::Reached { phi, silence } => {
             format!("{at:>14.3}  φ reaches {phi} after {} of silence", terminal::span(silence))
         }
-        News::Trusted { silence } => {
+        EventKind::Trusted { silence } => {
             format!("{at:>14.3}  heartbeat received after {}", terminal::span(silence))
         }
-        News::Restarted { generation } => format!("{at:>14.3}  restarted: this is generation {generation}"),
-        News::Down => format!("{at:>14.3}  known to be down"),
-        News::Phi { phi } => format!("{at:>14.3}  φ {phi:.3}"),
+        EventKind::Restarted { generation } => {
+            format!("{at:>14.3}  restarted: this is generation {generation}")
+        }
+        EventKind::Down => format!("{at:>14.3}  known to be down"),
+        EventKind::Phi { phi } => format!("{at:>14.3}  φ {phi:.3}"),
     }
 }
 
 /// An event as JSON.
-pub(super) fn object(told: &Told) -> Value {
-    let at = seconds(told.at);
-    match told.news {
-        News::Reached { phi, silence } => json!({"at": at, "reached": phi, "silence": silence.as_secs_f64()}),
-        News::Trusted { silence } => json!({"at": at, "trusted": true, "silence": silence.as_secs_f64()}),
-        News::Restarted { generation } => json!({"at": at, "restarted": generation}),
-        News::Down => json!({"at": at, "down": true}),
-        News::Phi { phi } => json!({"at": at, "phi": phi}),
+pub(super) fn object(event: &Event) -> Value {
+    let at = seconds(event.at);
+    match event.kind {
+        EventKind::Reached { phi, silence } => {
+            json!({"at": at, "reached": phi, "silence": silence.as_secs_f64()})
+        }
+        EventKind::Trusted { silence } => {
+            json!({"at": at, "trusted": true, "silence": silence.as_secs_f64()})
+        }
+        EventKind::Restarted { generation } => json!({"at": at, "restarted": generation}),
+        EventKind::Down => json!({"at": at, "down": true}),
+        EventKind::Phi { phi } => json!({"at": at, "phi": phi}),
     }
 }
 
@@ -48,7 +54,7 @@ fn seconds(at: Time) -> f64 {
     at.since(Time::ZERO).as_secs_f64()
 }
 
-/// The summary.
+/// The result of an observation. The field names are those of the JSON output.
 #[derive(Debug, Serialize)]
 pub(super) struct Summary {
     pub(super) model: String,
@@ -56,25 +62,26 @@ pub(super) struct Summary {
     pub(super) stale: u64,
     pub(super) backwards: u64,
     pub(super) seconds: f64,
-    pub(super) intervals: Option<Spread>,
+    pub(super) intervals: Option<IntervalStats>,
     /// The last φ.
     pub(super) phi: f64,
     /// Whether φ is above a threshold at the end although the sender is not known to be down. This counts as
-    /// a mistake.
+    /// a false positive.
     doubted: bool,
     pub(super) levels: Vec<Level>,
 }
 
 /// Statistics of the intervals, in seconds.
 #[derive(Debug, Serialize)]
-pub(super) struct Spread {
+pub(super) struct IntervalStats {
     mean: f64,
     deviation: f64,
     p99: f64,
     longest: f64,
 }
 
-/// Statistics of a threshold.
+/// Statistics of a threshold. A mistake is a false positive, as in the QoS metrics of Chen, Toueg and
+/// Aguilera.
 #[derive(Debug, Serialize)]
 pub(super) struct Level {
     pub(super) phi: f64,
@@ -88,7 +95,7 @@ pub(super) struct Level {
     pub(super) high: Option<f64>,
     pub(super) mistakes: u64,
     pub(super) mistakes_per_hour: Option<f64>,
-    /// Seconds.
+    /// This and the following times are in seconds.
     pub(super) mistake_duration: Option<f64>,
     pub(super) mistake_recurrence: Option<f64>,
     pub(super) query_accuracy: Option<f64>,
@@ -99,62 +106,66 @@ pub(super) struct Level {
 }
 
 impl Summary {
-    pub(super) fn of(model: String, watch: &Watch) -> Self {
-        let counts = watch.detector().counts();
-        let intervals = &watch.intervals;
-        let spread = || Spread {
+    pub(super) fn of(model: String, observer: &Observer) -> Self {
+        let counts = observer.detector().counts();
+        let intervals = &observer.intervals;
+        let spread = || IntervalStats {
             mean: intervals.mean(),
             deviation: intervals.deviation(),
             p99: intervals.percentile(99.0),
             longest: intervals.percentile(100.0),
         };
-        let levels = watch.calibration().levels().iter().zip(watch.qualities());
+
+        let levels = observer.calibration().levels().iter().zip(observer.qualities());
         Self {
             model,
-            heartbeats: watch.heartbeats,
+            heartbeats: observer.heartbeats,
             stale: counts.stale,
             backwards: counts.backwards,
-            seconds: watch.watched().as_secs_f64(),
+            seconds: observer.duration().as_secs_f64(),
             intervals: (intervals.len() > 0).then(spread),
-            phi: watch.phi(),
-            doubted: watch.is_doubted(),
+            phi: observer.phi(),
+            doubted: observer.is_suspected(),
             levels: levels
-                .map(|(lateness, quality)| Level::of(lateness, &quality, |phi| watch.shown(phi)))
+                .map(|(lateness, quality)| {
+                    Level::of(lateness, &quality, |phi| observer.to_reported_unit(phi))
+                })
                 .collect(),
         }
     }
 
     /// The model and the number of heartbeats.
     pub(super) fn title(&self) -> String {
-        format!("{}: {}", self.model, self.given())
+        format!("{}: {}", self.model, self.heartbeat_counts())
     }
 
-    fn given(&self) -> String {
-        let watched = terminal::span(Duration::from_secs_f64(self.seconds));
-        let strange = |count: u64, what: &str| match count {
+    fn heartbeat_counts(&self) -> String {
+        let duration = terminal::span(Duration::from_secs_f64(self.seconds));
+        let optional_count = |count: u64, label: &str| match count {
             0 => String::new(),
-            _ => format!(", {} {what}", terminal::count(count)),
+            _ => format!(", {} {label}", terminal::count(count)),
         };
+
         format!(
-            "{} heartbeats in {watched}{}{}",
+            "{} heartbeats in {duration}{}{}",
             terminal::count(self.heartbeats),
-            strange(self.stale, "stale"),
-            strange(self.backwards, "with a backward timestamp")
+            optional_count(self.stale, "stale"),
+            optional_count(self.backwards, "with a backward timestamp")
         )
     }
 
     /// The statistics of the intervals, which do not depend on the model.
     pub(super) fn observed(&self) -> Vec<String> {
-        let mut lines = vec![self.given()];
-        lines.extend(self.intervals.as_ref().map(Spread::line));
+        let mut lines = vec![self.heartbeat_counts()];
+        lines.extend(self.intervals.as_ref().map(IntervalStats::line));
         lines
     }
 
     /// The summary as text.
     pub(super) fn lines(&self) -> Vec<String> {
         let mut lines = vec![self.title()];
-        lines.extend(self.intervals.as_ref().map(Spread::line));
-        let head = [
+        lines.extend(self.intervals.as_ref().map(IntervalStats::line));
+        let header = [
             "φ",
             "late",
             "measured φ",
@@ -165,20 +176,22 @@ impl Summary {
             "accuracy",
             "detected after",
         ];
-        let head = head.map(str::to_owned);
-        let rows: Vec<_> = [head].into_iter().chain(self.levels.iter().map(Level::cells)).collect();
+        let header = header.map(str::to_owned);
+        let rows: Vec<_> = [header].into_iter().chain(self.levels.iter().map(Level::cells)).collect();
         lines.extend(aligned([Align::Right; 9], &rows));
+
         if self.doubted {
             lines.push(
                 "the last suspicion counts as a false positive, because the sender is not marked as down"
                     .to_owned(),
             );
         }
+
         lines
     }
 }
 
-impl Spread {
+impl IntervalStats {
     fn line(&self) -> String {
         let [mean, deviation, p99, longest] =
             [self.mean, self.deviation, self.p99, self.longest].map(|seconds| span(Some(seconds)));
@@ -187,16 +200,16 @@ impl Spread {
 }
 
 impl Level {
-    fn of(lateness: &Lateness, quality: &Quality, shown: impl Fn(f64) -> f64) -> Self {
-        let limits = lateness.limits(CONFIDENCE);
+    fn of(lateness: &Lateness, quality: &Quality, to_reported_unit: impl Fn(f64) -> f64) -> Self {
+        let limits = lateness.limits(CONFIDENCE_LEVEL);
         let seconds = |span: Option<Duration>| span.map(|span| span.as_secs_f64());
         Self {
-            phi: shown(lateness.claimed()),
+            phi: to_reported_unit(lateness.claimed()),
             late: lateness.late(),
             of: lateness.heartbeats(),
-            measured: lateness.measured().map(&shown),
-            low: shown(limits.low),
-            high: limits.high.map(&shown),
+            measured: lateness.measured().map(&to_reported_unit),
+            low: to_reported_unit(limits.low),
+            high: limits.high.map(&to_reported_unit),
             mistakes: quality.mistakes(),
             mistakes_per_hour: quality.mistake_rate().map(|rate| rate * 3600.0),
             mistake_duration: seconds(quality.mistake_duration().mean()),
@@ -218,7 +231,7 @@ impl Level {
             terminal::count(self.mistakes),
             number(self.mistakes_per_hour, 2),
             span(self.mistake_duration),
-            self.query_accuracy.map_or_else(nothing, |part| format!("{:.3} %", part * 100.0)),
+            self.query_accuracy.map_or_else(missing_value, |fraction| format!("{:.3} %", fraction * 100.0)),
             self.detected(),
         ]
     }
@@ -226,7 +239,7 @@ impl Level {
     /// `2.94 to 3.10`, or `above 3.5` if there was no mistake.
     pub(super) fn limits(&self) -> String {
         match self.high {
-            _ if self.of == 0 => nothing(),
+            _ if self.of == 0 => missing_value(),
             Some(high) => format!("{:.2} to {high:.2}", self.low),
             None => format!("above {:.2}", self.low),
         }
@@ -242,14 +255,14 @@ impl Level {
     }
 }
 
-fn nothing() -> String {
+fn missing_value() -> String {
     "-".to_owned()
 }
 
 pub(super) fn number(number: Option<f64>, decimals: usize) -> String {
-    number.map_or_else(nothing, |number| format!("{number:.decimals$}"))
+    number.map_or_else(missing_value, |number| format!("{number:.decimals$}"))
 }
 
 pub(super) fn span(seconds: Option<f64>) -> String {
-    seconds.map_or_else(nothing, |seconds| terminal::span(Duration::from_secs_f64(seconds)))
+    seconds.map_or_else(missing_value, |seconds| terminal::span(Duration::from_secs_f64(seconds)))
 }

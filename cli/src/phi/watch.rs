@@ -11,21 +11,24 @@ use quorate_phi_detector::{
 };
 
 use super::{
-    arrivals::{Line, What},
+    arrivals::{Line, Record},
     curve::{Curve, Intervals},
 };
 use crate::problem::Problem;
 
+/// The number of points that plot the rise of φ between two heartbeats.
+const POINTS_PER_SILENCE: u32 = 12;
+
 /// An event with its time.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Told {
+pub(super) struct Event {
     pub(super) at: Time,
-    pub(super) news: News,
+    pub(super) kind: EventKind,
 }
 
 /// What has changed.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum News {
+pub(super) enum EventKind {
     /// φ has reached a threshold.
     Reached { phi: f64, silence: Duration },
     /// A heartbeat arrived after φ had reached a threshold.
@@ -34,24 +37,33 @@ pub(super) enum News {
     Restarted { generation: u64 },
     /// The sender is known to be down.
     Down,
-    /// φ at a regular time.
+    /// A periodic sample of φ.
     Phi { phi: f64 },
 }
 
-/// A detector with its statistics.
+/// What is reported when a deadline passes. If both are due at the same time, the sample comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Timer {
+    Sample,
+    Threshold,
+}
+
+/// Runs a failure detector on the heartbeats of one sender, and measures its quality of service (QoS).
 #[derive(Debug)]
-pub(super) struct Watch {
+pub(super) struct Observer {
     detector: Detector<AnyModel>,
     thresholds: Vec<Threshold>,
     /// The number of thresholds that φ has reached.
     reached: usize,
     calibration: Calibration,
-    runs: Vec<Run>,
+    /// One entry per threshold, from the first heartbeat on.
+    stats: Vec<ThresholdStats>,
     /// The φ of the model's own unit per φ of this crate, if they differ.
     scale: Option<f64>,
-    every: Option<Duration>,
-    sample: Option<Time>,
-    began: Option<Time>,
+    sample_interval: Option<Duration>,
+    next_sample: Option<Time>,
+    /// The arrival of the first heartbeat.
+    started_at: Option<Time>,
     now: Time,
     is_down: bool,
     pub(super) curve: Curve,
@@ -59,19 +71,21 @@ pub(super) struct Watch {
     pub(super) heartbeats: u64,
 }
 
-/// The statistics of one threshold: of the current run, and of earlier ones.
+/// The statistics of one threshold.
 #[derive(Debug)]
-struct Run {
+struct ThresholdStats {
+    /// The measurement since the sender last started.
     qos: Qos,
-    before: Quality,
+    /// The merged results from before that start.
+    earlier: Quality,
 }
 
-impl Watch {
-    /// Watches for these thresholds, which must rise, and reports φ at the interval `every`.
+impl Observer {
+    /// Creates an observer for these thresholds, which must rise. It reports φ once per `sample_interval`.
     pub(super) fn new(
         model: AnyModel,
         thresholds: Vec<Threshold>,
-        every: Option<Duration>,
+        sample_interval: Option<Duration>,
     ) -> Result<Self, Problem> {
         let intervals = Intervals::new().ok_or_else(|| Problem::new("there is no histogram"))?;
         Ok(Self {
@@ -79,11 +93,11 @@ impl Watch {
             calibration: Calibration::new(&thresholds).map_err(Problem::new)?,
             thresholds,
             reached: 0,
-            runs: Vec::new(),
+            stats: Vec::new(),
             scale: None,
-            every,
-            sample: None,
-            began: None,
+            sample_interval,
+            next_sample: None,
+            started_at: None,
             now: Time::ZERO,
             is_down: false,
             curve: Curve::default(),
@@ -98,71 +112,81 @@ impl Watch {
         Self { scale, ..self }
     }
 
-    /// φ as it is reported. Nine decimals hide that a threshold was converted twice.
-    pub(super) fn shown(&self, phi: f64) -> f64 {
+    /// Converts φ to the reported unit. Rounding to nine decimals removes the error of converting a threshold
+    /// there and back.
+    pub(super) fn to_reported_unit(&self, phi: f64) -> f64 {
         self.scale.map_or(phi, |scale| (phi * scale * 1e9).round() / 1e9)
     }
 
-    /// Takes in a line of a file.
-    pub(super) fn line(&mut self, line: Line, tell: &mut dyn FnMut(Told)) {
-        self.pass(line.at, tell);
-        match line.what {
-            What::Heartbeat(stamp) => self.heartbeat(line.at, stamp, tell),
-            What::Down => self.down(tell),
-            What::End => {}
+    /// Processes a line of a trace.
+    pub(super) fn process(&mut self, line: Line, emit: &mut dyn FnMut(Event)) {
+        self.advance_to(line.at, emit);
+        match line.record {
+            Record::Heartbeat(stamp) => self.heartbeat(line.at, stamp, emit),
+            Record::Down => self.down(emit),
+            Record::End => {}
         }
     }
 
-    /// Lets time pass, and reports in order what happens until `at`.
-    pub(super) fn pass(&mut self, at: Time, tell: &mut dyn FnMut(Told)) {
+    /// Advances the clock, and reports in order what happens until `at`.
+    pub(super) fn advance_to(&mut self, at: Time, emit: &mut dyn FnMut(Event)) {
         let at = at.max(self.now);
-        while let Some((due, is_level)) = self.next().filter(|(due, _)| *due <= at) {
+        while let Some((due, timer)) = self.next_timer() {
+            if due > at {
+                break;
+            }
             self.now = due.max(self.now);
-            if is_level { self.reach(tell) } else { self.say_phi(tell) }
+            match timer {
+                Timer::Threshold => self.report_threshold(emit),
+                Timer::Sample => self.report_sample(emit),
+            }
         }
+
         self.now = at;
     }
 
     /// The time of the next report if no heartbeat arrives.
     pub(super) fn deadline(&self) -> Option<Time> {
-        self.next().map(|(due, _)| due)
+        self.next_timer().map(|(due, _)| due)
     }
 
-    /// The time of the next report, and whether φ reaches a threshold then.
-    fn next(&self) -> Option<(Time, bool)> {
-        let level = self.thresholds.get(self.reached).and_then(|next| self.detector.deadline(next));
-        let level = level.map(|due| (due, true));
-        let sample = self.sample.map(|due| (due, false));
-        [level, sample].into_iter().flatten().min()
+    /// The time and the kind of the next report.
+    fn next_timer(&self) -> Option<(Time, Timer)> {
+        let next_threshold = self.thresholds.get(self.reached);
+        let crossing = next_threshold.and_then(|threshold| self.detector.deadline(threshold));
+        let crossing = crossing.map(|due| (due, Timer::Threshold));
+        let sample = self.next_sample.map(|due| (due, Timer::Sample));
+        [crossing, sample].into_iter().flatten().min()
     }
 
-    fn reach(&mut self, tell: &mut dyn FnMut(Told)) {
+    fn report_threshold(&mut self, emit: &mut dyn FnMut(Event)) {
         let Some(threshold) = self.thresholds.get(self.reached) else { return };
-        if let Some(run) = self.runs.get_mut(self.reached) {
-            run.qos.suspected(self.now);
+        if let Some(stats) = self.stats.get_mut(self.reached) {
+            stats.qos.suspected(self.now);
         }
-        let phi = self.shown(threshold.phi());
+        let phi = self.to_reported_unit(threshold.phi());
         self.reached += 1;
-        tell(Told { at: self.now, news: News::Reached { phi, silence: self.silence() } });
+        emit(Event { at: self.now, kind: EventKind::Reached { phi, silence: self.silence() } });
     }
 
-    fn say_phi(&mut self, tell: &mut dyn FnMut(Told)) {
-        tell(Told { at: self.now, news: News::Phi { phi: self.phi() } });
-        self.sample = self.every.map(|every| self.now + every);
+    fn report_sample(&mut self, emit: &mut dyn FnMut(Event)) {
+        emit(Event { at: self.now, kind: EventKind::Phi { phi: self.phi() } });
+        self.next_sample = self.sample_interval.map(|interval| self.now + interval);
     }
 
-    /// Takes in a heartbeat that arrives now.
-    pub(super) fn heartbeat(&mut self, at: Time, stamp: Option<Stamp>, tell: &mut dyn FnMut(Told)) {
+    /// Processes a heartbeat that arrives now.
+    pub(super) fn heartbeat(&mut self, at: Time, stamp: Option<Stamp>, emit: &mut dyn FnMut(Event)) {
         let silence = self.silence();
         let last = self.detector.last();
-        self.draw_silence();
+        self.plot_silence();
         let beat = match stamp {
-            // A sender that was down was not late.
+            // A heartbeat after a crash does not count as late, so it bypasses the calibration.
             None if self.is_down => self.detector.heartbeat(at),
             Some(stamp) if self.is_down => self.detector.stamped(at, stamp),
             None => self.calibration.heartbeat(&mut self.detector, at),
             Some(stamp) => self.calibration.stamped(&mut self.detector, at, stamp),
         };
+
         match beat {
             Beat::Stale => return,
             Beat::First => self.begin(),
@@ -172,64 +196,68 @@ impl Watch {
             Beat::Next { .. } => {}
             Beat::Restarted => {
                 let generation = stamp.unwrap_or_default().generation;
-                tell(Told { at: self.now, news: News::Restarted { generation } });
+                emit(Event { at: self.now, kind: EventKind::Restarted { generation } });
             }
         }
+
         self.heartbeats += 1;
-        self.trust(silence, tell);
+        self.trust(silence, emit);
     }
 
     fn begin(&mut self) {
-        self.began = Some(self.now);
-        self.sample = self.every.map(|every| self.now + every);
-        let run = || Run { qos: Qos::begun(self.now), before: Quality::default() };
-        self.runs = self.thresholds.iter().map(|_| run()).collect();
+        self.started_at = Some(self.now);
+        self.next_sample = self.sample_interval.map(|interval| self.now + interval);
+        let new_stats = || ThresholdStats { qos: Qos::begun(self.now), earlier: Quality::default() };
+        self.stats = self.thresholds.iter().map(|_| new_stats()).collect();
     }
 
-    fn trust(&mut self, silence: Duration, tell: &mut dyn FnMut(Told)) {
+    /// Ends all suspicions. If the sender was down, a new measurement begins.
+    fn trust(&mut self, silence: Duration, emit: &mut dyn FnMut(Event)) {
         if self.is_down {
             self.is_down = false;
-            for run in &mut self.runs {
-                run.before.merge(&run.qos.over(self.now));
-                run.qos = Qos::begun(self.now);
+            for stats in &mut self.stats {
+                stats.earlier.merge(&stats.qos.over(self.now));
+                stats.qos = Qos::begun(self.now);
             }
         }
-        for run in self.runs.iter_mut().take(self.reached) {
-            run.qos.trusted(self.now);
+
+        for stats in self.stats.iter_mut().take(self.reached) {
+            stats.qos.trusted(self.now);
         }
+
         if self.reached > 0 {
             self.reached = 0;
-            tell(Told { at: self.now, news: News::Trusted { silence } });
+            emit(Event { at: self.now, kind: EventKind::Trusted { silence } });
         }
     }
 
-    fn down(&mut self, tell: &mut dyn FnMut(Told)) {
-        if self.is_down || self.began.is_none() {
+    fn down(&mut self, emit: &mut dyn FnMut(Event)) {
+        if self.is_down || self.started_at.is_none() {
             return;
         }
         self.is_down = true;
-        for run in &mut self.runs {
-            run.qos.crashed(self.now);
+        for stats in &mut self.stats {
+            stats.qos.crashed(self.now);
         }
-        tell(Told { at: self.now, news: News::Down });
+        emit(Event { at: self.now, kind: EventKind::Down });
     }
 
-    /// Restarts the silence, because the local process was paused or did not listen.
+    /// Measures the silence from `at` on, because the local process was paused or did not listen.
     pub(super) fn excuse(&mut self, at: Time) {
         self.now = self.now.max(at);
         self.detector.excuse(self.now);
     }
 
     /// Adds the rise of φ during the silence to the curve.
-    fn draw_silence(&mut self) {
-        let (Some(last), Some(began)) = (self.detector.last(), self.began) else { return };
+    fn plot_silence(&mut self) {
+        let (Some(last), Some(started_at)) = (self.detector.last(), self.started_at) else { return };
         let silence = self.silence();
-        for part in 1..=STEPS {
-            let at = last + silence * part / STEPS;
-            let phi = self.shown(self.detector.phi(at));
-            self.curve.add(at.since(began).as_secs_f64(), phi);
+        for point in 1..=POINTS_PER_SILENCE {
+            let at = last + silence * point / POINTS_PER_SILENCE;
+            let phi = self.to_reported_unit(self.detector.phi(at));
+            self.curve.add(at.since(started_at).as_secs_f64(), phi);
         }
-        self.curve.add(self.now.since(began).as_secs_f64(), 0.0);
+        self.curve.add(self.now.since(started_at).as_secs_f64(), 0.0);
     }
 
     fn silence(&self) -> Duration {
@@ -238,26 +266,26 @@ impl Watch {
 
     /// Ends the observation.
     pub(super) fn finish(&mut self) {
-        self.draw_silence();
+        self.plot_silence();
     }
 
     /// The length of the observation.
-    pub(super) fn watched(&self) -> Duration {
-        self.began.map_or(Duration::ZERO, |began| self.now.since(began))
+    pub(super) fn duration(&self) -> Duration {
+        self.started_at.map_or(Duration::ZERO, |started_at| self.now.since(started_at))
     }
 
     /// The quality of the detector at each threshold.
     pub(super) fn qualities(&self) -> Vec<Quality> {
-        let quality = |run: &Run| {
-            let mut quality = run.before;
-            quality.merge(&run.qos.over(self.now));
+        let quality = |stats: &ThresholdStats| {
+            let mut quality = stats.earlier;
+            quality.merge(&stats.qos.over(self.now));
             quality
         };
-        self.runs.iter().map(quality).collect()
+        self.stats.iter().map(quality).collect()
     }
 
     /// Whether φ has reached a threshold although the sender is not known to be down.
-    pub(super) const fn is_doubted(&self) -> bool {
+    pub(super) const fn is_suspected(&self) -> bool {
         self.reached > 0 && !self.is_down
     }
 
@@ -270,9 +298,6 @@ impl Watch {
     }
 
     pub(super) fn phi(&self) -> f64 {
-        self.shown(self.detector.phi(self.now))
+        self.to_reported_unit(self.detector.phi(self.now))
     }
 }
-
-/// The number of points for the rise of φ in one silence.
-const STEPS: u32 = 12;

@@ -49,8 +49,8 @@ fn hangup_is_fatal_in_procfs() -> Option<bool> {
 
 /// A child inherits ignored signals. Asking the system directly would take unsafe code.
 fn hangup_kills(mut shell: Command) -> bool {
-    let ended = shell.args(["-c", "kill -HUP $$"]).output();
-    ended.is_ok_and(|ended| ended.status.signal() == Some(Signal::HUP.as_raw()))
+    let output = shell.args(["-c", "kill -HUP $$"]).output();
+    output.is_ok_and(|output| output.status.signal() == Some(Signal::HUP.as_raw()))
 }
 
 /// Keeps the terminal's Ctrl-C from reaching the child.
@@ -72,8 +72,8 @@ pub(crate) fn fatal_signal(status: ExitStatus) -> Option<i32> {
 
 /// Quotes an argument, if a shell needs that.
 pub(crate) fn shell_word(word: &str) -> String {
-    let plain = |letter: char| letter.is_ascii_alphanumeric() || "/.:=_-+,@".contains(letter);
-    if !word.is_empty() && word.chars().all(plain) {
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "/.:=_-+,@".contains(character);
+    if !word.is_empty() && word.chars().all(is_plain) {
         return word.to_owned();
     }
     format!("'{}'", word.replace('\'', r"'\''"))

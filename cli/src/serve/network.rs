@@ -41,6 +41,7 @@ impl NetworkOptions {
         if let Some(folder) = &self.certificates {
             network.nodes = network.nodes.with_certificates(CertificateFiles::in_folder(folder));
         }
+
         network.client_certificate = self.client_certificates.as_ref().map(CertificateFiles::in_folder);
         let password = self.client_password_file.as_deref().map(Password::read).transpose();
         network.client_password = password.map_err(Problem::new)?;

@@ -1,3 +1,5 @@
+//! The options of `quorate serve`, and the node configuration that they give.
+
 use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf, time::Duration};
 
 use clap::Args;
@@ -111,7 +113,7 @@ struct LimitOptions {
 }
 
 /// The most bytes that a log entry adds to its command, and a batch to its entry.
-const ROOM_BYTES: usize = 4096;
+const OVERHEAD_BYTES: usize = 4096;
 
 impl Options {
     pub(crate) fn config(&self) -> Result<(Network, NodeConfig), Problem> {
@@ -129,6 +131,7 @@ impl Options {
             Problem::new(error)
                 .hint("--command-bytes-max must fit into --record-bytes-max, and that into --frame-bytes-max")
         })?;
+
         if self.join {
             config = config
                 .joining()
@@ -141,35 +144,38 @@ impl Options {
     }
 
     fn address_book(&self) -> Result<BTreeMap<NodeId, Address>, Problem> {
-        let mut book = BTreeMap::new();
+        let mut addresses = BTreeMap::new();
         for (number, address) in &self.peers {
-            if book.insert(NodeId(*number), address.parse().map_err(Problem::new)?).is_some() {
+            if addresses.insert(NodeId(*number), address.parse().map_err(Problem::new)?).is_some() {
                 return Err(Problem::new(format!("--peer names node {number} twice")));
             }
         }
-        if !book.contains_key(&NodeId(self.id)) {
+
+        if !addresses.contains_key(&NodeId(self.id)) {
             return Err(Problem::new(format!("no --peer gives the address of node {} itself", self.id))
                 .hint(format!("add --peer {}=127.0.0.1:PORT, the same on every node", self.id)));
         }
-        Ok(book)
+        Ok(addresses)
     }
 }
 
 impl LimitOptions {
     fn apply(&self, config: &mut NodeConfig) -> Result<(), Problem> {
-        let record_bytes_max = small("--record-bytes-max", self.record_bytes_max)?;
+        let record_bytes_max = to_u32("--record-bytes-max", self.record_bytes_max)?;
         config.host.record_bytes_max = record_bytes_max;
         config.host.message_bytes_max = record_bytes_max;
-        config.host.frame_bytes_max = small("--frame-bytes-max", self.frame_bytes_max)?;
+        config.host.frame_bytes_max = to_u32("--frame-bytes-max", self.frame_bytes_max)?;
         config.host.checkpoint_bytes_min = self.checkpoint_bytes_min;
         config.clients.connections_max = self.connections_max;
-        config.clients.command_bytes_max = small("--command-bytes-max", self.command_bytes_max)? as usize;
+        config.clients.command_bytes_max = to_u32("--command-bytes-max", self.command_bytes_max)? as usize;
         config.core.memory_bytes_max = self.memory_bytes_max;
         config.core.snapshot_log_bytes_min = self.snapshot_log_bytes_min;
         config.core.give_up_after = self.outcome_timeout;
+
         let raft = &mut config.core.raft;
-        raft.proposal_bytes_max = raft.proposal_bytes_max.max(config.clients.command_bytes_max + ROOM_BYTES);
-        raft.batch_bytes_max = raft.batch_bytes_max.max(raft.proposal_bytes_max + ROOM_BYTES);
+        raft.proposal_bytes_max =
+            raft.proposal_bytes_max.max(config.clients.command_bytes_max + OVERHEAD_BYTES);
+        raft.batch_bytes_max = raft.batch_bytes_max.max(raft.proposal_bytes_max + OVERHEAD_BYTES);
         raft.log_bytes_max = usize::try_from(self.log_bytes_max).unwrap_or(usize::MAX);
         raft.election_timeout = self.election_timeout;
         raft.heartbeat = self.heartbeat;
@@ -178,7 +184,7 @@ impl LimitOptions {
     }
 }
 
-fn small(option: &str, bytes: u64) -> Result<u32, Problem> {
+fn to_u32(option: &str, bytes: u64) -> Result<u32, Problem> {
     u32::try_from(bytes)
         .map_err(|_| Problem::new(format!("{option} is {bytes} bytes, at most {} are possible", u32::MAX)))
 }

@@ -39,32 +39,35 @@ pub(super) fn run(machine: &Machine, scope: &Scope, json: bool) -> Result<ExitCo
             Problem::new("the store is too large to be explored").hint("try `quorate sim raft --explore …`")
         );
     };
-    let begun = Instant::now();
+
+    let started_at = Instant::now();
     let exploration = explore(scope);
-    let took = begun.elapsed();
+    let elapsed = started_at.elapsed();
+
     if json {
-        let text =
-            serde_json::to_string_pretty(&summary(machine.name, &exploration, took)).map_err(Problem::new)?;
+        let text = serde_json::to_string_pretty(&summary(machine.name, &exploration, elapsed))
+            .map_err(Problem::new)?;
         terminal::say(text);
     } else {
         terminal::say(&exploration);
-        terminal::say(format_args!("{} states/s in {}", count(rate(&exploration, took)), span(took)));
+        terminal::say(format_args!("{} states/s in {}", count(rate(&exploration, elapsed)), span(elapsed)));
     }
+
     Ok(if exploration.counterexample.is_none() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn summary<'a>(machine: &'static str, exploration: &'a Exploration, took: Duration) -> Summary<'a> {
+fn summary<'a>(machine: &'static str, exploration: &'a Exploration, elapsed: Duration) -> Summary<'a> {
     let counterexample = exploration.counterexample.as_ref();
     Summary {
         machine,
         scope: exploration.scope.to_string(),
         closed: exploration.closed,
         states: exploration.states,
-        states_per_second: rate(exploration, took),
+        states_per_second: rate(exploration, elapsed),
         transitions: exploration.transitions,
         node_states: exploration.node_states,
         depth: exploration.depth,
-        elapsed_seconds: took.as_secs_f64(),
+        elapsed_seconds: elapsed.as_secs_f64(),
         coverage: exploration.coverage.iter().collect(),
         violated: counterexample.map(|counterexample| counterexample.breach.invariant),
         why: counterexample.map(|counterexample| counterexample.breach.why.as_str()),
@@ -72,7 +75,7 @@ fn summary<'a>(machine: &'static str, exploration: &'a Exploration, took: Durati
     }
 }
 
-fn rate(exploration: &Exploration, took: Duration) -> u64 {
-    let micros = took.as_micros().max(1);
+fn rate(exploration: &Exploration, elapsed: Duration) -> u64 {
+    let micros = elapsed.as_micros().max(1);
     u64::try_from(u128::from(exploration.states) * 1_000_000 / micros).unwrap_or(u64::MAX)
 }

@@ -8,11 +8,11 @@ use quorate_subjects::simulation::{HistoryFormat, Simulation};
 use crate::problem::Problem;
 
 /// The most events in a log.
-const MOMENTS: usize = 1_000_000;
+const EVENTS_MAX: usize = 1_000_000;
 
 pub(super) fn export(subject: &dyn Simulation, plan: &Plan, file: &Path) -> Result<String, Problem> {
-    match file.extension().and_then(|ending| ending.to_str()) {
-        Some("log") => Ok(subject.record(plan, MOMENTS).recording.shiviz()),
+    match file.extension().and_then(|extension| extension.to_str()) {
+        Some("log") => Ok(subject.record(plan, EVENTS_MAX).recording.shiviz()),
         Some("edn") => Ok(subject.history(plan, HistoryFormat::Jepsen)),
         Some("json") => Ok(subject.history(plan, HistoryFormat::Porcupine)),
         _ => Err(Problem::new(format!("{}: the format is unknown", file.display()))

@@ -28,12 +28,13 @@ const SHRINK_RUNS: u64 = 2_000;
 pub(super) fn run(machine: &Machine, options: &Options) -> Result<ExitCode, Problem> {
     let shrink_runs = options.shrink.unwrap_or(if options.plan.is_some() { 0 } else { SHRINK_RUNS });
     let check = Check { threads: options.threads, shrink_runs, environment: false, ..Check::default() };
-    let begun = Instant::now();
+    let started_at = Instant::now();
     let (mut tally, outcome) = match &options.plan {
         Some(file) => run_plan(machine, &check, &read(file)?),
         None => run_seeds(machine, &check, options)?,
     };
-    tally.elapsed = begun.elapsed();
+
+    tally.elapsed = started_at.elapsed();
     let mut summary = Summary::new(machine.name, &tally, &outcome);
     if options.html.is_some() || options.export.is_some() {
         let plan = match (&outcome, &options.plan) {
@@ -50,14 +51,17 @@ pub(super) fn run(machine: &Machine, options: &Options) -> Result<ExitCode, Prob
         summary.html.clone_from(&options.html);
         summary.exported.clone_from(&options.export);
     }
+
     if let Outcome::Failed(failure) = &outcome {
         summary.saved = save(machine.name, failure).ok();
     }
+
     if options.json {
         summary.say_json()?;
     } else {
         summary.say(&tally, &outcome);
     }
+
     match outcome {
         Outcome::Passed => Ok(ExitCode::SUCCESS),
         Outcome::Interrupted => Ok(ExitCode::from(interrupt::EXIT_CODE)),
@@ -81,9 +85,12 @@ fn run_seeds(machine: &Machine, check: &Check, options: &Options) -> Result<(Tal
         machine.name,
         options.threads
     ));
+
     let end = options.first.saturating_add(options.seeds);
     let bar = terminal::bar(options.seeds, "{bar:30} {pos}/{len} plans  {msg}  {eta} left");
-    let (mut all, mut first, begun) = (Tally::default(), options.first, Instant::now());
+    let mut total = Tally::default();
+    let mut first = options.first;
+    let started_at = Instant::now();
     let outcome = loop {
         if first >= end {
             break Outcome::Passed;
@@ -94,15 +101,16 @@ fn run_seeds(machine: &Machine, check: &Check, options: &Options) -> Result<(Tal
         let chunk = first..end.min(first.saturating_add(CHUNK_SEEDS));
         first = chunk.end;
         match machine.subject.check(check, chunk, &|seed| machine.plan(seed, options.mix, options.nodes)) {
-            Ok(tally) => all += &tally,
+            Ok(tally) => total += &tally,
             Err(failure) => break Outcome::Failed(failure),
         }
-        all.elapsed = begun.elapsed();
-        bar.set_position(all.plans);
-        bar.set_message(format!("{} events/s", count(all.events_per_second())));
+        total.elapsed = started_at.elapsed();
+        bar.set_position(total.plans);
+        bar.set_message(format!("{} events/s", count(total.events_per_second())));
     };
+
     bar.finish_and_clear();
-    Ok((all, outcome))
+    Ok((total, outcome))
 }
 
 fn read(file: &Path) -> Result<Plan, Problem> {

@@ -98,6 +98,7 @@ impl Summary {
                 terminal::say(&failure.plan);
             }
         }
+
         if let Some(file) = &self.exported {
             terminal::say(format_args!("the run is exported to {}", file.display()));
         }

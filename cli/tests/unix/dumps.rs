@@ -9,7 +9,8 @@ use std::{
 
 use crate::{
     common::{Nodes, assert_contains, content, mode, output, output_of, quorate, stderr, stdout},
-    dumps::killed,
+    dumps::killed_node,
+    exit_code::FAILURE,
 };
 
 fn dump(nodes: &Nodes, file: &Path) -> Output {
@@ -21,24 +22,28 @@ fn a_dump_replaces_regular_files_only() {
     let nodes = Nodes::start(1);
     let more_than_a_pipe_holds = "x".repeat(200_000);
     assert_eq!(nodes.client(1).call(&["SET", "a", &more_than_a_pipe_holds]).as_deref(), Some("OK"));
+
     let [file, link, pipe, received] =
         ["file", "link", "pipe", "received"].map(|name| nodes.folder.path().join(name));
     assert!(dump(&nodes, &file).status.success());
+
     let dumped = fs::read(&file).unwrap();
 
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let mut reader = Command::new("cat").arg(&pipe).stdout(File::create(&received).unwrap()).spawn().unwrap();
     let piped = dump(&nodes, &pipe);
-    assert!(piped.status.success() && fs::metadata(&pipe).unwrap().file_type().is_fifo());
+    assert!(piped.status.success());
+    assert!(fs::metadata(&pipe).unwrap().file_type().is_fifo());
     assert!(reader.wait().unwrap().success());
     assert_eq!(fs::read(&received).unwrap(), dumped);
-    assert!(stdout(&piped).is_empty() && stderr(&piped).starts_with("1 keys"), "{}", stderr(&piped));
+    assert!(stdout(&piped).is_empty(), "{}", stderr(&piped));
+    assert!(stderr(&piped).starts_with("1 keys"), "{}", stderr(&piped));
 
-    // This reader leaves at once.
+    // This reader exits immediately.
     let mut reader = Command::new("sh").args(["-c", ": <\"$0\""]).arg(&pipe).spawn().unwrap();
     let broken = dump(&nodes, &pipe);
     reader.wait().unwrap();
-    assert_eq!(broken.status.code(), Some(1));
+    assert_eq!(broken.status.code(), Some(FAILURE));
     assert_contains(&stderr(&broken), "pipe: Broken pipe");
 
     // A link stays, whether or not there is a file behind it.
@@ -54,8 +59,10 @@ fn a_dump_replaces_regular_files_only() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_regular_file_below_dev_or_proc_is_replaced() {
-    let (nodes, memory) = (Nodes::start(1), tempfile::tempdir_in("/dev/shm").unwrap());
+    let nodes = Nodes::start(1);
+    let memory = tempfile::tempdir_in("/dev/shm").unwrap();
     let through_proc = format!("/proc/self/root{}/dump", nodes.folder.path().display());
+
     for file in [memory.path().join("dump"), through_proc.into()] {
         assert!(dump(&nodes, &file).status.success());
         let first = fs::read(&file).unwrap();
@@ -68,8 +75,10 @@ fn a_regular_file_below_dev_or_proc_is_replaced() {
 fn standard_output_gets_the_dump_alone_and_standard_input_restores_it() {
     let nodes = Nodes::start(1);
     assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
+
     let [file, link, redirected] = ["file", "link", "redirected"].map(|name| nodes.folder.path().join(name));
     assert!(dump(&nodes, &file).status.success());
+
     let dumped = fs::read(&file).unwrap();
     symlink("/dev/stdout", &link).unwrap();
     let call = |arguments: [&str; 2]| {
@@ -77,12 +86,14 @@ fn standard_output_gets_the_dump_alone_and_standard_input_restores_it() {
         command.args(["--client", &nodes.address(1)]).current_dir(nodes.folder.path());
         command
     };
+
     for name in ["/dev/stdout", "/dev/fd/1", "link", "-"] {
         assert_eq!(output_of(call(["dump", name])).stdout, dumped, "{name}");
-        let said = call(["dump", name]).stdout(File::create(&redirected).unwrap()).output().unwrap();
+        let result = call(["dump", name]).stdout(File::create(&redirected).unwrap()).output().unwrap();
         assert_eq!(fs::read(&redirected).unwrap(), dumped, "{name}");
-        assert!(stderr(&said).starts_with("1 keys"), "{name}: {}", stderr(&said));
+        assert!(stderr(&result).starts_with("1 keys"), "{name}: {}", stderr(&result));
     }
+
     assert_eq!(nodes.client(1).call(&["FLUSHALL"]).as_deref(), Some("OK"));
     let restored = call(["restore", "-"]).stdin(File::open(&redirected).unwrap()).output().unwrap();
     assert!(restored.status.success(), "{}", stderr(&restored));
@@ -95,6 +106,7 @@ fn only_the_owner_can_read_a_new_dump() {
     let [dumped, rescued] = ["dumped", "rescued"].map(|name| nodes.folder.path().join(name));
     assert!(dump(&nodes, &dumped).status.success());
     assert_eq!(mode(&dumped), 0o600);
+
     fs::set_permissions(&dumped, Permissions::from_mode(0o640)).unwrap();
     assert!(dump(&nodes, &dumped).status.success());
     assert_eq!(mode(&dumped), 0o640);
@@ -107,8 +119,9 @@ fn only_the_owner_can_read_a_new_dump() {
 
 #[test]
 fn a_rescue_never_writes_its_dump_into_the_data_directory() {
-    let nodes = killed();
-    let (data, outside) = (nodes.data(1), |name: &str| nodes.folder.path().join(name));
+    let nodes = killed_node();
+    let data = nodes.data(1);
+    let outside = |name: &str| nodes.folder.path().join(name);
     let wal = data.join("journal-0");
     symlink(&wal, outside("to-wal")).unwrap();
     symlink(data.join("journal-1"), outside("dangling")).unwrap();
@@ -123,7 +136,7 @@ fn a_rescue_never_writes_its_dump_into_the_data_directory() {
         rescue.args([&data, &file]).stdout(File::options().append(true).open(&wal).unwrap());
         let rejected = rescue.current_dir(nodes.folder.path()).output().unwrap();
         assert!(content(&data) == before, "{} has changed the data directory", file.display());
-        assert_eq!(rejected.status.code(), Some(1));
+        assert_eq!(rejected.status.code(), Some(FAILURE));
         assert_contains(&stderr(&rejected), "belongs to the data directory");
     }
 }

@@ -7,11 +7,14 @@ use tempfile::TempDir;
 
 use crate::{
     command::set,
-    common::{Process, assert_contains, free_ports, quorate, wait_for_a_leader_among},
+    common::{
+        METRICS_PORT_OFFSET, PEER_PORT_OFFSET, Process, assert_contains, free_ports, quorate,
+        wait_for_a_leader_among,
+    },
 };
 
 /// Nodes that run with `faults.c`. Their host name, or a file in their working directory, selects a fault.
-struct Faulty {
+struct FaultyCluster {
     directory: TempDir,
     host: &'static str,
     size: u16,
@@ -19,7 +22,7 @@ struct Faulty {
     port: u16,
 }
 
-impl Faulty {
+impl FaultyCluster {
     fn new(size: u16, host: &'static str) -> Self {
         let directory = tempfile::tempdir().unwrap();
         fs::write(directory.path().join("faults.c"), include_str!("faults.c")).unwrap();
@@ -34,21 +37,21 @@ impl Faulty {
         let mut command = quorate(&["serve"]);
         command.arg(format!("--id={id}")).arg(format!("--data={id}"));
         command.arg(format!("--client={}", self.port + id - 1));
-        command.arg(format!("--listen={}", self.port + id + 99));
-        command.arg(format!("--metrics={}", self.port + id + 199));
+        command.arg(format!("--listen={}", self.port + PEER_PORT_OFFSET + id - 1));
+        command.arg(format!("--metrics={}", self.port + METRICS_PORT_OFFSET + id - 1));
         for peer in 1..=self.size {
-            command.arg(format!("--peer={peer}={}:{}", self.host, self.port + peer + 99));
+            command.arg(format!("--peer={peer}={}:{}", self.host, self.port + PEER_PORT_OFFSET + peer - 1));
         }
 
         command.current_dir(&self.directory).env("LD_PRELOAD", "./faults.so");
         Process::start(command)
     }
 
-    fn begin(&self, fault: &str) {
+    fn inject(&self, fault: &str) {
         fs::write(self.directory.path().join(fault), "").unwrap();
     }
 
-    fn end(&self, fault: &str) {
+    fn heal(&self, fault: &str) {
         fs::remove_file(self.directory.path().join(fault)).unwrap();
     }
 }
@@ -63,14 +66,14 @@ fn only_line_with(node: &Process, words: &str) -> String {
 
 #[test]
 fn nodes_connect_although_each_lookup_outlasts_the_handshake_timeout() {
-    let cluster = Faulty::new(2, "slow.invalid");
+    let cluster = FaultyCluster::new(2, "slow.invalid");
     let nodes = [1, 2].map(|id| cluster.start(id));
     nodes[0].wait_until("a leader", |output| output.contains("leader=1") || output.contains("leader=2"));
 }
 
 #[test]
 fn a_hung_lookup_is_logged_and_does_not_delay_a_stop() {
-    let cluster = Faulty::new(2, "hung.invalid");
+    let cluster = FaultyCluster::new(2, "hung.invalid");
     let mut node = cluster.start(1);
     node.wait_for("the name lookup has not finished");
 
@@ -80,15 +83,16 @@ fn a_hung_lookup_is_logged_and_does_not_delay_a_stop() {
 
 #[test]
 fn failing_lookups_are_logged_once_and_so_is_their_end() {
-    let cluster = Faulty::new(2, "node.invalid");
-    cluster.begin("no-names");
+    let cluster = FaultyCluster::new(2, "node.invalid");
+    cluster.inject("no-names");
     let nodes = [1, 2].map(|id| cluster.start(id));
     let node = &nodes[0];
     node.wait_for("cannot connect to peer");
+
     let lookups = node.output().matches("resolving").count();
     node.wait_until("more attempts", |output| output.matches("resolving").count() >= lookups + 2);
 
-    cluster.end("no-names");
+    cluster.heal("no-names");
     node.wait_for("connected to peer again");
     let warning = only_line_with(node, "cannot connect to peer");
     for part in ["node=1", "peer=n2", "node.invalid", "failed to lookup"] {
@@ -98,27 +102,27 @@ fn failing_lookups_are_logged_once_and_so_is_their_end() {
 
 #[test]
 fn a_hung_disk_is_logged_while_it_hangs() {
-    let cluster = Faulty::new(1, "127.0.0.1");
+    let cluster = FaultyCluster::new(1, "127.0.0.1");
     let node = cluster.start(1);
     set(cluster.port, "a");
 
-    cluster.begin("frozen");
+    cluster.inject("frozen");
     let mut client = TcpStream::connect(("127.0.0.1", cluster.port)).unwrap();
     client.write_all(b"SET b 1\r\n").unwrap();
     node.wait_for("the disk does not respond");
 
-    cluster.end("frozen");
+    cluster.heal("frozen");
     node.wait_for("the disk responds again");
 }
 
 #[test]
 fn an_exceeded_quota_is_not_called_a_failing_disk() {
-    let cluster = Faulty::new(1, "127.0.0.1");
+    let cluster = FaultyCluster::new(1, "127.0.0.1");
     let mut node = cluster.start(1);
     set(cluster.port, "a");
 
     let mut client = TcpStream::connect(("127.0.0.1", cluster.port)).unwrap();
-    cluster.begin("over-quota");
+    cluster.inject("over-quota");
     let _ = client.write_all(b"SET b 1\r\n"); // a write of its own may have stopped the node already
     node.wait_for("the disk quota is used up");
     assert!(!node.wait().success());
@@ -126,29 +130,31 @@ fn an_exceeded_quota_is_not_called_a_failing_disk() {
 
 #[test]
 fn each_port_logs_once_that_file_descriptors_are_exhausted() {
-    let cluster = Faulty::new(1, "127.0.0.1");
+    let cluster = FaultyCluster::new(1, "127.0.0.1");
     let node = cluster.start(1);
     set(cluster.port, "a");
 
     let pid = Pid::from_raw(node.id().try_into().unwrap());
     let zero = Rlimit { current: Some(0), ..getrlimit(Resource::Nofile) };
-    let enough = prlimit(pid, Resource::Nofile, zero).unwrap();
-    let ports = [cluster.port, cluster.port + 100, cluster.port + 200];
+    let original_limit = prlimit(pid, Resource::Nofile, zero).unwrap();
+    let ports = [cluster.port, cluster.port + PEER_PORT_OFFSET, cluster.port + METRICS_PORT_OFFSET];
     let _waiting = ports.map(|port| TcpStream::connect(("127.0.0.1", port)).unwrap());
     node.wait_until("the warnings", |output| output.matches("Too many open files").count() >= 3);
 
-    prlimit(pid, Resource::Nofile, enough).unwrap();
+    prlimit(pid, Resource::Nofile, original_limit).unwrap();
     node.wait_until("their end", |output| output.matches("accepting connections again").count() == 3);
     assert_eq!(node.output().matches("cannot accept connections node=1").count(), 3);
+
     set(cluster.port, "b");
 }
 
 #[test]
 fn a_peer_of_another_cluster_is_logged_once() {
-    let mut cluster = Faulty::new(3, "127.0.0.1");
+    let mut cluster = FaultyCluster::new(3, "127.0.0.1");
     let other = cluster.start(2);
     other.wait_for("ready node=");
     cluster.size = 2;
+
     let node = cluster.start(1);
 
     node.wait_for("belongs to another cluster");
@@ -159,7 +165,7 @@ fn a_peer_of_another_cluster_is_logged_once() {
 
 #[test]
 fn a_suspended_peer_is_logged_while_it_is_suspended() {
-    let cluster = Faulty::new(2, "127.0.0.1");
+    let cluster = FaultyCluster::new(2, "127.0.0.1");
     let [node, peer] = [1, 2].map(|id| cluster.start(id));
     wait_for_a_leader_among(&node, &[1, 2]);
 

@@ -26,8 +26,9 @@ fn full_output() -> (UnixStream, Stdio) {
 }
 
 #[test]
-fn outputs_that_nobody_reads_hold_up_neither_the_node_nor_its_stop() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
+fn a_node_with_blocked_outputs_serves_and_stops() {
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(1);
     assert_serves_and_stops_with_full_outputs(
         serve_single(folder.path().join("n1"), port, &["--log", "debug"]),
         port,
@@ -35,15 +36,18 @@ fn outputs_that_nobody_reads_hold_up_neither_the_node_nor_its_stop() {
 }
 
 #[test]
-fn a_cluster_whose_output_nobody_reads_can_be_stopped() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+fn a_cluster_with_blocked_outputs_serves_and_stops() {
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(3);
     let command =
         quorate(&["cluster", "--port", &port.to_string(), "--data", folder.path().to_str().unwrap()]);
     assert_serves_and_stops_with_full_outputs(command, port);
 }
 
 fn assert_serves_and_stops_with_full_outputs(mut command: Command, port: u16) {
-    let ((_unread_output, output), (_unread_errors, errors)) = (full_output(), full_output());
+    let (_unread_output, output) = full_output();
+    let (_unread_errors, errors) = full_output();
+
     // With no output to wait for, the closing of its input signals the exit without polling.
     let (mut exit, input) = UnixStream::pair().unwrap();
     let mut process = Process::spawn(command.stdin(OwnedFd::from(input)).stdout(output).stderr(errors));
@@ -56,7 +60,7 @@ fn assert_serves_and_stops_with_full_outputs(mut command: Command, port: u16) {
 }
 
 #[test]
-fn systemd_is_told_when_it_is_ready_and_when_it_stops() {
+fn systemd_is_notified_when_the_node_is_ready_and_when_it_stops() {
     let folder = tempfile::tempdir().unwrap();
     let socket = folder.path().join("notify");
     assert_notifies(&UnixDatagram::bind(&socket).unwrap(), socket.to_str().unwrap());
@@ -73,18 +77,21 @@ fn systemd_is_notified_at_an_abstract_socket() {
 }
 
 fn assert_notifies(systemd: &UnixDatagram, socket: &str) {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(3);
     systemd.set_read_timeout(Some(TIMEOUT)).unwrap();
     let mut command = quorate(&alone(&folder.path().join("n1"), port));
     command.env("NOTIFY_SOCKET", socket);
+
     let mut node = Process::start(command);
-    let told = || {
+    let next_notification = || {
         let mut text = [0; 64];
         let length = systemd.recv(&mut text).unwrap();
         String::from_utf8_lossy(&text[..length]).into_owned()
     };
-    assert_eq!(told(), "READY=1");
+    assert_eq!(next_notification(), "READY=1");
+
     node.signal("TERM");
-    assert_eq!(told(), "STOPPING=1");
+    assert_eq!(next_notification(), "STOPPING=1");
     assert!(node.wait().success());
 }

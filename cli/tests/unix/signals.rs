@@ -7,65 +7,75 @@ use tempfile::TempDir;
 use crate::{
     command::{cluster, set},
     common::{Client, Nodes, Process, free_ports, interruptible, stdout},
-    made::make,
+    exit_code::{INTERRUPTED, SUCCESS, UNKNOWN},
+    generated_histories::generate,
     serve::alone,
 };
 
 #[test]
-fn sigterm_ctrl_c_and_the_end_of_a_terminal_stop_it_cleanly() {
+fn sigterm_sigint_and_sighup_stop_a_node_cleanly() {
     for signal in ["TERM", "INT", "HUP"] {
         let mut nodes = Nodes::start(1);
         nodes.kill(1);
         nodes.restart_with(1, |arguments| interruptible(arguments));
         nodes.leader();
         assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
+
         nodes.running(1).signal(signal);
-        assert_eq!(nodes.running(1).wait().code(), Some(0));
+        assert_eq!(nodes.running(1).wait().code(), Some(SUCCESS));
         assert!(nodes.running(1).output().ends_with("stopped node=1\n"));
+
         nodes.restart(1);
         nodes.leader();
         assert_eq!(nodes.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
     }
 }
 
-/// `nohup` is this, with another file for the output.
+/// `nohup` ignores SIGHUP in the same way.
 #[test]
 fn an_ignored_sighup_stays_ignored() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(3);
     let mut command = harness::command("sh");
     command.args(["-c", "trap '' HUP; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_quorate")]);
     command.args(alone(&folder.path().join("n1"), port));
+
     let mut node = Process::start(command);
     node.wait_for("ready node=1");
     node.signal("HUP");
     assert_eq!(Client::open(port).unwrap().call(&["PING"]).as_deref(), Some("PONG"));
+
     // A second request to stop would end it with an error.
     node.signal("TERM");
-    assert_eq!(node.wait().code(), Some(0), "{}", node.output());
+    assert_eq!(node.wait().code(), Some(SUCCESS), "{}", node.output());
 }
 
 fn pids(cluster: &Process) -> Vec<String> {
-    let said = cluster.output();
-    let pids = said.lines().filter(|line| line.starts_with("node "));
+    let text = cluster.output();
+    let pids = text.lines().filter(|line| line.starts_with("node "));
     pids.filter_map(|line| Some(line.split_once("pid ")?.1.split(' ').next()?.to_owned())).collect()
 }
 
 #[test]
-fn cluster_runs_tells_and_stops() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+fn cluster_reports_a_killed_node_stops_on_ctrl_c_and_resumes() {
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(3);
     let mut running = cluster(folder.path(), port);
     set(port + 1, "kept");
-    let killed = pids(&running);
-    assert_eq!(killed.len(), 3);
-    let killed = Pid::from_raw(killed.first().unwrap().parse().unwrap()).unwrap();
+
+    let node_pids = pids(&running);
+    assert_eq!(node_pids.len(), 3);
+
+    let killed = Pid::from_raw(node_pids.first().unwrap().parse().unwrap()).unwrap();
     assert_eq!(getpgid(Some(killed)), Ok(killed), "Ctrl-C in a terminal would reach the node, too");
+
     kill_process(killed, Signal::KILL).unwrap();
     running.wait_for("node 1 was killed (signal 9). To start it again:");
     running.wait_for(" serve --id 1 --data ");
     set(port + 1, "without it");
 
     running.signal("INT");
-    assert_eq!(running.wait().code(), Some(0));
+    assert_eq!(running.wait().code(), Some(SUCCESS));
     assert!(running.output().ends_with("all nodes have stopped\n"), "{}", running.output());
 
     // The next run continues with the data.
@@ -74,7 +84,7 @@ fn cluster_runs_tells_and_stops() {
 }
 
 #[test]
-fn sim_tells_on_ctrl_c_what_it_has_covered() {
+fn sim_prints_its_coverage_on_ctrl_c() {
     let sim = Process::start(interruptible(&[
         "sim",
         "raft",
@@ -87,16 +97,21 @@ fn sim_tells_on_ctrl_c_what_it_has_covered() {
     ]));
     sim.wait_for("100,000,000 plans");
     sim.signal("INT");
-    let told = sim.wait_with_output();
-    assert_eq!(told.status.code(), Some(130));
-    assert!(stdout(&told).ends_with("interrupted: no invariant was violated so far\n"), "{}", stdout(&told));
+
+    let result = sim.wait_with_output();
+    assert_eq!(result.status.code(), Some(INTERRUPTED));
+    assert!(
+        stdout(&result).ends_with("interrupted: no invariant was violated so far\n"),
+        "{}",
+        stdout(&result)
+    );
 }
 
 #[test]
-fn ctrl_c_ends_a_long_search_with_what_is_known() {
+fn ctrl_c_ends_a_long_search_and_prints_the_verdicts_so_far() {
     let folder = TempDir::new().unwrap();
     let [hard, easy] = ["hard", "easy"].map(|name| folder.path().join(name).to_str().unwrap().to_owned());
-    make(&[
+    generate(&[
         "--model",
         "unordered-queue",
         "--processes",
@@ -108,10 +123,12 @@ fn ctrl_c_ends_a_long_search_with_what_is_known() {
         "--bad",
         &hard,
     ]);
-    make(&["--model", "register", &easy]);
+    generate(&["--model", "register", &easy]);
+
     let check = Process::start(interruptible(&["check", "--steps", "1000000000000", &easy, &hard, &easy]));
     check.wait_for("this search is taking a while: Ctrl-C stops it and prints the results so far\n");
     check.signal("INT");
-    let told = check.wait_with_output();
-    assert_eq!((stdout(&told), told.status.code()), (format!("{easy}\ttrue\n{hard}\tunknown\n"), Some(2)));
+    let result = check.wait_with_output();
+    assert_eq!(stdout(&result), format!("{easy}\ttrue\n{hard}\tunknown\n"));
+    assert_eq!(result.status.code(), Some(UNKNOWN));
 }

@@ -42,10 +42,12 @@ async fn measure(options: Options) -> Result<ExitCode, Problem> {
     let end = start + Duration::from_secs(options.seconds);
     let tally = Arc::new(Mutex::new(Tally::new(start)?));
     let load = Arc::new(Load::new(&options, pass, end));
+
     let mut clients = JoinSet::new();
-    for nth in 0..options.connections {
-        clients.spawn(BenchClient::new(nth, Arc::clone(&load), Arc::clone(&tally)).run());
+    for id in 0..options.connections {
+        clients.spawn(BenchClient::new(id, Arc::clone(&load), Arc::clone(&tally)).run());
     }
+
     let draw = draw(&tally, start, options.seconds);
     let all_done = async { while clients.join_next().await.is_some() {} };
     tokio::select! {
@@ -53,9 +55,11 @@ async fn measure(options: Options) -> Result<ExitCode, Problem> {
         never = draw => match never {},
         interrupted = tokio::signal::ctrl_c() => interrupted.map_err(Problem::new)?,
     }
+
     let mut tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
     tally.close(Instant::now());
     let summary = Summary::new(&options, &tally, start.elapsed());
+
     if options.json {
         terminal::say(serde_json::to_string_pretty(&summary).map_err(Problem::new)?);
     } else {
@@ -74,6 +78,7 @@ async fn draw(tally: &Mutex<Tally>, start: Instant, seconds: u64) -> std::conver
             let tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
             (tally.done(), tally.failed())
         };
+
         bar.set_position(u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX));
         let rate = (done - before) * 1_000 / u64::try_from(REDRAW_EVERY.as_millis()).unwrap_or(1);
         bar.set_message(format!("{} op/s  {} done  {} failed", count(rate), count(done), count(failed)));

@@ -20,6 +20,9 @@ use crate::{problem::Problem, reply::Reply, terminal};
 /// The nodes of `quorate cluster`.
 pub const DEFAULT_CLIENTS: [&str; 3] = ["127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"];
 
+/// The first byte of a TLS alert.
+const TLS_ALERT: u8 = 0x15;
+
 /// Credentials for remote nodes
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Access")]
@@ -32,7 +35,7 @@ pub struct Access {
     pub password_file: Option<PathBuf>,
 }
 
-/// [`Access`] with its files read.
+/// The credentials that the files of [`Access`] contain.
 #[derive(Clone, Debug, Default)]
 pub struct Pass {
     pub tls: Option<Client>,
@@ -50,11 +53,12 @@ impl Access {
 fn first_password(file: &Path) -> Result<String, Problem> {
     let failed = |what: &dyn Display| Problem::new(what).of(file);
     let bytes = fs::read(file).map_err(|error| failed(&error))?;
-    let found = Passwords::parse(&bytes).map_err(|error| failed(&error))?;
-    for warning in found.warnings {
+    let parsed = Passwords::parse(&bytes).map_err(|error| failed(&error))?;
+    for warning in parsed.warnings {
         terminal::remark(format_args!("warning: {}: {warning}", file.display()));
     }
-    let first = found.passwords.into_iter().next();
+
+    let first = parsed.passwords.into_iter().next();
     let first = first
         .ok_or_else(|| Problem::new(format!("{} must have a line with the password", file.display())))?;
     String::from_utf8(first).map_err(|_| failed(&"the password is not UTF-8"))
@@ -63,7 +67,7 @@ fn first_password(file: &Path) -> Result<String, Problem> {
 pub struct Connection {
     reader: RespReader<ReadHalf<Stream>>,
     writer: RespWriter<BufWriter<WriteHalf<Stream>>>,
-    patience: Duration,
+    time_limit: Duration,
 }
 
 /// Why a call has no reply. The command may or may not have been executed.
@@ -73,17 +77,20 @@ pub enum CallError {
     Broken(RespError),
     /// The password, or another command before the first request, was rejected with this line.
     Refused(String),
+    /// The timeout has passed.
     Late,
 }
 
 impl Display for CallError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Connect(error) => write!(f, "cannot connect: {}", plain(error)),
-            Self::Broken(RespError::IO(error)) => write!(f, "connection lost: {}", plain(error)),
+            Self::Connect(error) => write!(f, "cannot connect: {}", without_error_number(error)),
+            Self::Broken(RespError::IO(error)) => {
+                write!(f, "connection lost: {}", without_error_number(error))
+            }
             Self::Broken(RespError::EndOfInput) => f.write_str("connection lost: closed by the node"),
-            // The first byte of an alert in TLS.
-            Self::Broken(RespError::UnknownType(0x15)) => {
+
+            Self::Broken(RespError::UnknownType(TLS_ALERT)) => {
                 f.write_str("the node requires TLS; use --authority FILE")
             }
             Self::Broken(error) => write!(f, "connection lost: {error}"),
@@ -94,15 +101,16 @@ impl Display for CallError {
 }
 
 impl Connection {
-    /// Connects. This and each later call take at most `patience`.
-    pub async fn open(address: &str, pass: &Pass, patience: Duration) -> Result<Self, CallError> {
-        let stream = match timeout(patience, dial(address, pass.tls.as_ref())).await {
+    /// Connects. This and each later call take at most `time_limit`.
+    pub async fn open(address: &str, pass: &Pass, time_limit: Duration) -> Result<Self, CallError> {
+        let stream = match timeout(time_limit, dial(address, pass.tls.as_ref())).await {
             Ok(stream) => stream.map_err(CallError::Connect)?,
             Err(_) => return Err(CallError::Late),
         };
+
         let (reader, writer) = split(stream);
         let reader = RespReader::new(reader, RespConfig::default());
-        let mut connection = Self { reader, writer: RespWriter::new(BufWriter::new(writer)), patience };
+        let mut connection = Self { reader, writer: RespWriter::new(BufWriter::new(writer)), time_limit };
         if let Some(password) = &pass.password
             && let Reply::Error(line) = connection.call(&["AUTH", password]).await?
         {
@@ -112,44 +120,45 @@ impl Connection {
     }
 
     /// Connects to the first of these nodes that can be reached.
-    pub async fn open_any(addresses: &[String], pass: &Pass, patience: Duration) -> Result<Self, Problem> {
-        let mut why = Vec::new();
+    pub async fn open_any(addresses: &[String], pass: &Pass, time_limit: Duration) -> Result<Self, Problem> {
+        let mut errors = Vec::new();
         for address in addresses {
-            match Self::open(address, pass, patience).await {
+            match Self::open(address, pass, time_limit).await {
                 Ok(connection) => return Ok(connection),
-                Err(error) => why.push(format!("{address}: {error}")),
+                Err(error) => errors.push(format!("{address}: {error}")),
             }
         }
-        Err(Problem::new(format!("no node can be reached ({})", why.join("; ")))
+
+        Err(Problem::new(format!("no node can be reached ({})", errors.join("; ")))
             .hint("is it running? `quorate cluster` starts one; --client ADDRESS says where it is"))
     }
 
     pub async fn call<W: AsRef<[u8]>>(&mut self, words: &[W]) -> Result<Reply, CallError> {
-        let patience = self.patience;
-        let called = async {
+        let time_limit = self.time_limit;
+        let exchange = async {
             self.send(words).await?;
             self.receive().await
         };
-        within(patience, called).await
+        with_timeout(time_limit, exchange).await
     }
 
-    /// Pipelines several commands, and passes each reply to `told` when it arrives.
+    /// Pipelines several commands, and passes each reply to `on_reply` when it arrives.
     pub async fn pipeline<W: AsRef<[u8]>>(
         &mut self,
         commands: &[Vec<W>],
-        mut told: impl FnMut(Reply),
+        mut on_reply: impl FnMut(Reply),
     ) -> Result<(), CallError> {
-        let patience = self.patience;
-        let called = async {
+        let time_limit = self.time_limit;
+        let exchange = async {
             for words in commands {
                 self.send(words).await?;
             }
             for _ in commands {
-                told(self.receive().await?);
+                on_reply(self.receive().await?);
             }
             Ok(())
         };
-        within(patience, called).await
+        with_timeout(time_limit, exchange).await
     }
 
     async fn send<W: AsRef<[u8]>>(&mut self, words: &[W]) -> Result<(), RespError> {
@@ -166,18 +175,18 @@ impl Connection {
     }
 }
 
-async fn within<T>(
-    patience: Duration,
-    called: impl Future<Output = Result<T, RespError>>,
+async fn with_timeout<T>(
+    time_limit: Duration,
+    exchange: impl Future<Output = Result<T, RespError>>,
 ) -> Result<T, CallError> {
-    match timeout(patience, called).await {
-        Ok(answered) => answered.map_err(CallError::Broken),
+    match timeout(time_limit, exchange).await {
+        Ok(result) => result.map_err(CallError::Broken),
         Err(_) => Err(CallError::Late),
     }
 }
 
 /// Removes the error number of the operating system.
-fn plain(error: &io::Error) -> String {
+fn without_error_number(error: &io::Error) -> String {
     // The most common error gets the same text everywhere. On Windows it is a long sentence.
     if error.kind() == io::ErrorKind::ConnectionRefused {
         return error.kind().to_string();
@@ -193,6 +202,9 @@ mod tests {
     #[test]
     fn a_refused_connection_has_the_same_text_on_every_system() {
         let windows = "No connection could be made because the target machine actively refused it.";
-        assert_eq!(super::plain(&Error::new(ErrorKind::ConnectionRefused, windows)), "connection refused");
+        assert_eq!(
+            super::without_error_number(&Error::new(ErrorKind::ConnectionRefused, windows)),
+            "connection refused"
+        );
     }
 }

@@ -21,16 +21,18 @@ pub struct Interrupt(Arc<AtomicBool>);
 impl Interrupt {
     /// Catches Ctrl-C from now on.
     pub fn watch() -> Result<Self, Problem> {
-        let (interrupt, runtime) = (Self::default(), crate::runtime()?);
-        let mut pressed = {
-            let _inside = runtime.enter();
+        let interrupt = Self::default();
+        let runtime = crate::runtime()?;
+        let mut signals = {
+            let _runtime_guard = runtime.enter();
             let failed = |error| Problem::new(format!("signals cannot be caught: {error}"));
             platform::ctrl_c().map_err(failed)?
         };
+
         let noticed = interrupt.clone();
         thread::spawn(move || {
             runtime.block_on(async move {
-                while pressed.recv().await.is_some() {
+                while signals.recv().await.is_some() {
                     if noticed.0.swap(true, Ordering::Relaxed) {
                         process::exit(i32::from(EXIT_CODE));
                     }

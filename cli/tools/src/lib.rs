@@ -18,6 +18,7 @@ pub mod bench;
 pub mod check;
 pub mod columns;
 pub mod connection;
+pub mod exit_code;
 pub mod interrupt;
 pub mod platform;
 pub mod problem;

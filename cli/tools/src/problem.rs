@@ -1,6 +1,8 @@
+//! Errors for the user of the command, with hints.
+
 use std::{fmt, path::Path, process::ExitCode};
 
-use crate::terminal;
+use crate::{exit_code, terminal};
 
 /// An error, and perhaps advice for the user.
 #[derive(Debug)]
@@ -55,11 +57,11 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Prints an error and returns exit code 3, for commands without other codes for errors.
-pub fn told(done: Result<ExitCode, Problem>) -> ExitCode {
-    done.unwrap_or_else(|problem| {
+/// Returns the exit code of a result. An error is printed, and gives [`exit_code::BAD_INPUT`].
+pub fn told(result: Result<ExitCode, Problem>) -> ExitCode {
+    result.unwrap_or_else(|problem| {
         terminal::remark(problem);
-        ExitCode::from(3)
+        ExitCode::from(exit_code::BAD_INPUT)
     })
 }
 

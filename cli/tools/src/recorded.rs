@@ -61,13 +61,13 @@ pub struct Source {
 
 impl Source {
     pub fn open(file: &Path, format: FormatName) -> Result<Self, Problem> {
-        let (text, invalid) = text::open_lossy(file)?;
+        let (text, invalid_line) = text::open_lossy(file)?;
         let is_kv = format == FormatName::PorcupineKv;
         let format = format.format().unwrap_or_else(|| Format::guess(&text));
-        match invalid {
+        match invalid_line {
             // Java writes logs in the code page of the system. That only matters within operations.
             Some(line) if format != Format::Etcd => Err(text::not_utf8(file, line)),
-            _ => Ok(Self { file: file.to_owned(), text, format, is_kv, is_lossy: invalid.is_some() }),
+            _ => Ok(Self { file: file.to_owned(), text, format, is_kv, is_lossy: invalid_line.is_some() }),
         }
     }
 
@@ -82,11 +82,14 @@ impl Source {
             Err(error) if error.mistake == Mistake::Empty && reader.skipped().next().is_some() => None,
             read => Some(read.map_err(|error| self.problem(&error))?),
         };
+
         for (process, count) in reader.skipped() {
-            let (name, entries) = (self.file.display(), if count == 1 { "entry" } else { "entries" });
+            let name = self.file.display();
+            let entries = if count == 1 { "entry" } else { "entries" };
             let note = format!("note: {name}: skipped {count} {entries} of {process}, which is no client");
             terminal::remark(terminal::escaped(note));
         }
+
         let Some(mut recording) = read else { return Ok(None) };
         // Different values could have become equal.
         let is_altered =

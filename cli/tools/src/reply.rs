@@ -1,3 +1,5 @@
+//! Reads RESP replies.
+
 use bytes::Bytes;
 use respite::{RespError, RespFrame, RespReader};
 use tokio::io::AsyncRead;
@@ -59,18 +61,24 @@ where
         RespFrame::BlobString(bytes) => Reply::Bulk(bytes),
         RespFrame::Verbatim(_, bytes) => Reply::Text(bytes),
         RespFrame::Bignum(digits) => Reply::Number(digits),
-        RespFrame::Array(size) | RespFrame::Push(size) => Reply::List(several(reader, size, depth).await?),
-        RespFrame::Set(size) => Reply::Set(several(reader, size, depth).await?),
-        RespFrame::Map(size) => Reply::Map(pairs(reader, size, depth).await?),
+        RespFrame::Array(size) | RespFrame::Push(size) => {
+            Reply::List(read_elements(reader, size, depth).await?)
+        }
+        RespFrame::Set(size) => Reply::Set(read_elements(reader, size, depth).await?),
+        RespFrame::Map(size) => Reply::Map(read_pairs(reader, size, depth).await?),
         RespFrame::Attribute(size) => {
             // Attributes describe the reply that follows. Skip them.
-            pairs(reader, size, depth).await?;
+            read_pairs(reader, size, depth).await?;
             Box::pin(read(reader, depth)).await?
         }
     })
 }
 
-async fn several<R>(reader: &mut RespReader<R>, size: usize, depth: usize) -> Result<Vec<Reply>, RespError>
+async fn read_elements<R>(
+    reader: &mut RespReader<R>,
+    size: usize,
+    depth: usize,
+) -> Result<Vec<Reply>, RespError>
 where
     R: AsyncRead + Unpin + Send + 'static,
 {
@@ -82,7 +90,7 @@ where
     Ok(replies)
 }
 
-async fn pairs<R>(
+async fn read_pairs<R>(
     reader: &mut RespReader<R>,
     size: usize,
     depth: usize,
@@ -90,7 +98,7 @@ async fn pairs<R>(
 where
     R: AsyncRead + Unpin + Send + 'static,
 {
-    let mut replies = several(reader, size.saturating_mul(2), depth).await?.into_iter();
+    let mut replies = read_elements(reader, size.saturating_mul(2), depth).await?.into_iter();
     Ok(std::iter::from_fn(|| Some((replies.next()?, replies.next()?))).collect())
 }
 

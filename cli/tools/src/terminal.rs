@@ -27,19 +27,22 @@ pub fn detach() -> &'static Detached {
         Default::default()
     });
     if is_new {
-        thread::spawn(move || out.write_to(io::stdout(), |dropped| tell_dropped(dropped, "output")));
-        thread::spawn(move || err.write_to(io::stderr(), |dropped| tell_dropped(dropped, "error")));
+        thread::spawn(move || out.write_to(io::stdout(), |dropped| report_dropped(dropped, "output")));
+        thread::spawn(move || err.write_to(io::stderr(), |dropped| report_dropped(dropped, "error")));
     }
     err
 }
 
-fn tell_dropped(lines: usize, stream: &str) {
+fn report_dropped(lines: usize, stream: &str) {
     remark(format_args!("standard {stream} was blocked for a while, so {lines} lines of it were dropped"));
 }
 
 /// Writes what waits for the threads of [`detach`], if there is a reader.
 pub fn flush() {
-    DETACHED.get().into_iter().flatten().for_each(Detached::flush);
+    if let Some([out, err]) = DETACHED.get() {
+        out.flush();
+        err.flush();
+    }
 }
 
 /// Prints lines of the result on standard output. Control characters other than newlines and tabs are
@@ -61,7 +64,7 @@ pub fn say_verdict(file: impl Display, verdict: impl Display) {
 /// Prints data for other programs unchanged, unless standard output is a terminal.
 pub fn say_data(lines: impl Display) {
     let text = lines.to_string();
-    let needs_escapes = text.contains(|letter: char| letter.is_control() && !is_layout(letter));
+    let needs_escapes = text.contains(|character: char| character.is_control() && !is_layout(character));
     if needs_escapes && io::stdout().is_terminal() {
         say(text);
     } else {
@@ -90,29 +93,30 @@ pub fn escaped(text: impl Display) -> String {
     escape(text.to_string(), |_| false)
 }
 
-fn is_layout(letter: char) -> bool {
-    matches!(letter, '\n' | '\t')
+fn is_layout(character: char) -> bool {
+    matches!(character, '\n' | '\t')
 }
 
 /// Uses the escapes of JSON, so that a JSON text keeps its meaning.
 fn escape(text: String, is_kept: fn(char) -> bool) -> String {
-    let is_escaped = |letter: char| letter.is_control() && !is_kept(letter);
+    let is_escaped = |character: char| character.is_control() && !is_kept(character);
     if !text.contains(is_escaped) {
         return text;
     }
 
     let mut safe = String::new();
-    for letter in text.chars() {
-        match letter {
-            _ if !is_escaped(letter) => safe.push(letter),
+    for character in text.chars() {
+        match character {
+            _ if !is_escaped(character) => safe.push(character),
             '\n' => safe.push_str("\\n"),
             '\r' => safe.push_str("\\r"),
             '\t' => safe.push_str("\\t"),
             _ => {
-                let _ = write!(safe, "\\u{:04x}", u32::from(letter)); // cannot fail
+                let _ = write!(safe, "\\u{:04x}", u32::from(character)); // cannot fail
             }
         }
     }
+
     safe
 }
 
@@ -126,7 +130,7 @@ pub fn bar(length: u64, template: &str) -> ProgressBar {
     bar
 }
 
-/// `1.50 s`, `2.31 ms`, `870 µs`.
+/// Formats a duration, as in `1.50 s`, `2.31 ms`, `870 µs`.
 pub fn span(span: Duration) -> String {
     let micros = span.as_secs_f64() * 1e6;
     match micros {
@@ -136,16 +140,17 @@ pub fn span(span: Duration) -> String {
     }
 }
 
-/// `1,234,567`
+/// Formats a number with thousands separators, as in `1,234,567`.
 pub fn count(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
-    for (nth, digit) in digits.chars().enumerate() {
-        if nth > 0 && (digits.len() - nth).is_multiple_of(3) {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
             text.push(',');
         }
         text.push(digit);
     }
+
     text
 }
 
@@ -161,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn spans_have_the_unit_that_fits() {
+    fn a_duration_is_printed_in_a_fitting_unit() {
         let spans = [870, 2_310, 1_500_000].map(Duration::from_micros);
         assert_eq!(spans.map(span), ["870 µs", "2.31 ms", "1.50 s"]);
     }

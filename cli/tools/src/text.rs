@@ -23,14 +23,14 @@ pub fn open(file: &Path) -> Result<String, Problem> {
 /// Like [`open`], but replaces bytes that are not UTF-8 with U+FFFD. Also returns the line of the first.
 pub fn open_lossy(file: &Path) -> Result<(String, Option<usize>), Problem> {
     let bytes = fs::read(file).map_err(|error| Problem::new(error).of(file))?;
-    if let Some(what) = packed(&bytes) {
+    if let Some(what) = describe_archive(&bytes) {
         return Err(Problem::new(what).of(file));
     }
-    decoded_lossy(&bytes).map_err(|mistake| mistake.of(file).hint(SAVE_AS_UTF8))
+    decode_lossy(&bytes).map_err(|mistake| mistake.of(file).hint(SAVE_AS_UTF8))
 }
 
 /// Says what to do with a file that begins like a compressed one or an archive.
-fn packed(start: &[u8]) -> Option<String> {
+fn describe_archive(start: &[u8]) -> Option<String> {
     let program = match start {
         [0x1f, 0x8b, ..] => "gzip",
         [0x28, 0xb5, 0x2f, 0xfd, ..] => "zstd",
@@ -51,8 +51,8 @@ pub fn not_utf8(file: &Path, line: usize) -> Problem {
     Mistake { line, what: NOT_UTF8.into() }.of(file).hint(SAVE_AS_UTF8)
 }
 
-fn decoded(bytes: &[u8]) -> Result<String, Mistake> {
-    match decoded_lossy(bytes)? {
+fn decode_strict(bytes: &[u8]) -> Result<String, Mistake> {
+    match decode_lossy(bytes)? {
         (text, None) => Ok(text),
         (_, Some(line)) => Err(Mistake { line, what: NOT_UTF8.into() }),
     }
@@ -60,9 +60,9 @@ fn decoded(bytes: &[u8]) -> Result<String, Mistake> {
 
 /// Converts UTF-8 or UTF-16. Byte order marks are removed from the start of each line, where concatenated
 /// files have them.
-fn decoded_lossy(bytes: &[u8]) -> Result<(String, Option<usize>), Mistake> {
+fn decode_lossy(bytes: &[u8]) -> Result<(String, Option<usize>), Mistake> {
     let bytes = decode(bytes).map_err(|error| Mistake { line: 1, what: error.to_string() })?;
-    let (mut text, invalid) = match String::from_utf8(bytes.into_owned()) {
+    let (mut text, invalid_line) = match String::from_utf8(bytes.into_owned()) {
         Ok(text) => (text, None),
         Err(error) => {
             let valid = error.as_bytes().iter().take(error.utf8_error().valid_up_to());
@@ -70,6 +70,7 @@ fn decoded_lossy(bytes: &[u8]) -> Result<(String, Option<usize>), Mistake> {
             (String::from_utf8_lossy(error.as_bytes()).into_owned(), Some(line))
         }
     };
+
     // Some spreadsheets end lines as old Macs did.
     if text.contains('\r') && !text.contains('\n') {
         text = text.replace('\r', "\n");
@@ -77,10 +78,10 @@ fn decoded_lossy(bytes: &[u8]) -> Result<(String, Option<usize>), Mistake> {
     if text.contains('\u{feff}') {
         text = text.split_inclusive('\n').map(|line| line.trim_start_matches('\u{feff}')).collect();
     }
-    Ok((text, invalid))
+    Ok((text, invalid_line))
 }
 
-/// The same for a stream. UTF-8 with the usual line ends is passed on as it arrives. Anything else is read to
+/// Decodes a stream like a file. UTF-8 with the usual line ends is passed on as it arrives. Anything else is read to
 /// its end first.
 pub fn stream<'a>(mut source: impl BufRead + 'a) -> Result<Box<dyn BufRead + 'a>, Mistake> {
     let unreadable = |error: io::Error| Mistake { line: 1, what: error.to_string() };
@@ -89,14 +90,16 @@ pub fn stream<'a>(mut source: impl BufRead + 'a) -> Result<Box<dyn BufRead + 'a>
         // After Ctrl-D, a terminal would wait for more.
         return Ok(Box::new(io::empty()));
     }
-    if let Some(what) = packed(start) {
+    if let Some(what) = describe_archive(start) {
         return Err(Mistake { line: 1, what });
     }
+
     if is_utf16(start) || (start.contains(&b'\r') && !start.contains(&b'\n')) {
         let mut bytes = Vec::new();
         source.read_to_end(&mut bytes).map_err(unreadable)?;
-        return Ok(Box::new(Cursor::new(decoded(&bytes)?)));
+        return Ok(Box::new(Cursor::new(decode_strict(&bytes)?)));
     }
+
     if start.starts_with(BOM) {
         source.consume(BOM.len());
     }
@@ -106,7 +109,8 @@ pub fn stream<'a>(mut source: impl BufRead + 'a) -> Result<Box<dyn BufRead + 'a>
 /// The lines of standard input. Nothing is read before the first one is asked for.
 pub fn input_lines() -> impl Iterator<Item = Result<String, Problem>> {
     let failed = |Mistake { line, what }| Problem::new(format!("standard input, line {line}: {what}"));
-    let (mut lines, mut number) = (None, 0);
+    let mut lines = None;
+    let mut number = 0;
     std::iter::from_fn(move || {
         let lines = match &mut lines {
             Some(lines) => lines,
@@ -129,16 +133,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn encodings_and_line_ends_are_those_of_windows_and_spreadsheets() {
+    fn utf16_byte_order_marks_and_carriage_returns_are_decoded() {
         let text = "cache-1\nMüller 🦀\n";
         let units: Vec<u16> = "\u{feff}".encode_utf16().chain(text.encode_utf16()).collect();
         let little: Vec<u8> = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
         let big = units.iter().flat_map(|unit| unit.to_be_bytes()).collect();
         let marked = format!("\u{feff}{text}").into_bytes();
         for bytes in [little, big, marked, text.into(), text.replace('\n', "\r").into()] {
-            assert_eq!(decoded(&bytes).as_deref(), Ok(text));
+            assert_eq!(decode_strict(&bytes).as_deref(), Ok(text));
         }
-        assert_eq!(decoded(b"a\nb\xfc"), Err(Mistake { line: 2, what: "this is not UTF-8".into() }));
-        assert!(decoded(&[0xff, 0xfe, 0x41]).is_err());
+
+        assert_eq!(decode_strict(b"a\nb\xfc"), Err(Mistake { line: 2, what: "this is not UTF-8".into() }));
+        assert!(decode_strict(&[0xff, 0xfe, 0x41]).is_err());
     }
 }

@@ -19,6 +19,7 @@ pub fn bytes(text: &str) -> Result<u64, String> {
         "g" => 30,
         _ => return Err(format!("{unit:?} is not a unit of size; use K, M or G")),
     };
+
     let number: u64 = number.parse().map_err(|_| "write a size as 4096, 64K, 1M or 2G".to_owned())?;
     number.checked_mul(1 << shift).ok_or_else(|| "that is more than 64 bits can hold".to_owned())
 }
@@ -33,6 +34,7 @@ pub fn span(text: &str) -> Result<Duration, String> {
         "" => return Err("a duration needs a unit: 250ms, 2s or 1m".to_owned()),
         _ => return Err(format!("{unit:?} is not a unit of time; use ms, s or m")),
     };
+
     let number: u64 = number.parse().map_err(|_| "write a duration as 250ms, 2s or 1m".to_owned())?;
     number.checked_mul(millis).map(Duration::from_millis).ok_or_else(|| "that is too long".to_owned())
 }
@@ -52,6 +54,7 @@ pub fn reachable(text: &str) -> Result<String, String> {
     if let Some(address) = address(text) {
         return Ok(address.to_string());
     }
+
     let is_name = |host: &str| {
         !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte))
     };
@@ -116,7 +119,7 @@ pub fn numbered(text: &str) -> Result<(u64, String), String> {
 }
 
 fn split(text: &str) -> (&str, &str) {
-    let end = text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len());
+    let end = text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len());
     text.split_at(end)
 }
 
@@ -138,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn spans_need_units() {
+    fn a_duration_needs_a_unit() {
         assert_eq!(span("250ms"), Ok(Duration::from_millis(250)));
         assert_eq!(span("1m"), Ok(Duration::from_secs(60)));
         for wrong in ["", "5", "s", "1h", "18446744073709551615m"] {
@@ -147,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn peers_are_numbered() {
+    fn a_peer_needs_an_id_and_an_address() {
         assert_eq!(numbered("2=127.0.0.1:7102"), Ok((2, "127.0.0.1:7102".to_owned())));
         for wrong in ["127.0.0.1:7101", "a=127.0.0.1:7101", "1=localhost", "1="] {
             assert!(numbered(wrong).is_err(), "{wrong}");
@@ -155,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn other_machines_have_names() {
+    fn host_names_are_accepted_without_a_lookup() {
         for text in ["node-a:7001", "192.0.2.7:7001", "[2001:db8::7]:7001"] {
             assert_eq!(reachable(text).as_deref(), Ok(text));
         }
@@ -166,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_may_be_short() {
+    fn a_port_alone_or_localhost_means_loopback() {
         for written in ["7001", "localhost:7001", "LocalHost:7001", "127.0.0.1:7001"] {
             assert_eq!(local(written), Ok(([127, 0, 0, 1], 7001).into()), "{written}");
         }

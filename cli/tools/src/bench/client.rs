@@ -1,3 +1,5 @@
+//! A closed-loop client of the benchmark.
+
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
@@ -12,7 +14,7 @@ use crate::{
 };
 
 /// The pause before a client tries the next node, so that clients do not flood a cluster that is down.
-const RETRY_AFTER: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// The settings that all clients share.
 pub(super) struct Load {
@@ -23,7 +25,7 @@ pub(super) struct Load {
     keys: u64,
     pipeline: u64,
     readonly: bool,
-    patience: Duration,
+    timeout: Duration,
     end: Instant,
 }
 
@@ -37,7 +39,7 @@ impl Load {
             keys: options.keys,
             pipeline: options.pipeline,
             readonly: options.readonly,
-            patience: options.timeout,
+            timeout: options.timeout,
             end,
         }
     }
@@ -55,38 +57,39 @@ impl Load {
 /// A client that waits for each reply before the next request.
 pub(super) struct BenchClient {
     /// The index of the current node.
-    turn: usize,
+    node_index: usize,
     rng: Rng,
     load: Arc<Load>,
     tally: Arc<Mutex<Tally>>,
 }
 
 impl BenchClient {
-    pub(super) fn new(nth: u64, load: Arc<Load>, tally: Arc<Mutex<Tally>>) -> Self {
-        Self { turn: usize::try_from(nth).unwrap_or(0), rng: Rng::new(nth), load, tally }
+    pub(super) fn new(id: u64, load: Arc<Load>, tally: Arc<Mutex<Tally>>) -> Self {
+        Self { node_index: usize::try_from(id).unwrap_or(0), rng: Rng::new(id), load, tally }
     }
 
     /// Runs until the end. The last reply may take until the timeout.
     pub(super) async fn run(mut self) {
         while Instant::now() < self.load.end {
-            if let Err(error) = self.stay().await {
+            if let Err(error) = self.call_until_error().await {
                 self.tally().fail(error.to_string(), 1);
-                self.turn += 1;
-                tokio::time::sleep(RETRY_AFTER).await;
+                self.node_index += 1;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         }
     }
 
     /// Sends requests to one node until an error.
-    async fn stay(&mut self) -> Result<(), CallError> {
+    async fn call_until_error(&mut self) -> Result<(), CallError> {
         let load = Arc::clone(&self.load);
-        let Some(address) = load.addresses.get(self.turn % load.addresses.len()) else { return Ok(()) };
-        let mut connection = Connection::open(address, &load.pass, load.patience).await?;
+        let Some(address) = load.addresses.get(self.node_index % load.addresses.len()) else { return Ok(()) };
+        let mut connection = Connection::open(address, &load.pass, load.timeout).await?;
         if load.readonly
             && let Reply::Error(line) = connection.call(&["READONLY"]).await?
         {
             return Err(CallError::Refused(line));
         }
+
         while Instant::now() < load.end {
             let requests: Vec<_> = (0..load.pipeline).map(|_| load.request(&mut self.rng)).collect();
             let sent = Instant::now();
@@ -101,6 +104,7 @@ impl BenchClient {
                 })
                 .await?;
         }
+
         Ok(())
     }
 

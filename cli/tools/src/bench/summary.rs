@@ -1,3 +1,5 @@
+//! The results of a benchmark, as text or JSON.
+
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use serde::Serialize;
@@ -25,16 +27,16 @@ pub(super) struct Summary {
 }
 
 impl Summary {
-    pub(super) fn new(options: &Options, tally: &Tally, took: Duration) -> Self {
+    pub(super) fn new(options: &Options, tally: &Tally, elapsed: Duration) -> Self {
         let micros = |percent| tally.percentile(percent).as_micros();
         Self {
             clients: options.connections,
             pipeline: options.pipeline,
             value_bytes: options.value_bytes,
             write_percent: options.write_percent,
-            seconds: took.as_secs_f64(),
+            seconds: elapsed.as_secs_f64(),
             operations: tally.done(),
-            operations_per_second: per_second(tally.done(), took),
+            operations_per_second: per_second(tally.done(), elapsed),
             p50_us: micros(50.0),
             p90_us: micros(90.0),
             p99_us: micros(99.0),
@@ -47,8 +49,8 @@ impl Summary {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a rate is shown with three digits or so")]
-fn per_second(operations: u64, took: Duration) -> f64 {
-    operations as f64 / took.as_secs_f64().max(1e-9)
+fn per_second(operations: u64, elapsed: Duration) -> f64 {
+    operations as f64 / elapsed.as_secs_f64().max(1e-9)
 }
 
 impl fmt::Display for Summary {
@@ -59,6 +61,7 @@ impl fmt::Display for Summary {
         if *pipeline > 1 {
             write!(f, " with {pipeline} pipelined requests")?;
         }
+
         writeln!(f, ", {write_percent} % writes, values of {value_bytes} bytes, {seconds:.1} s")?;
         #[expect(
             clippy::cast_possible_truncation,

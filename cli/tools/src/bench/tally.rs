@@ -1,3 +1,5 @@
+//! Collects the latencies and the errors of the benchmark's clients.
+
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
@@ -10,7 +12,7 @@ use crate::problem::Problem;
 /// Longer latencies count as one hour.
 const MICROS_MAX: u64 = 3_600_000_000;
 /// The most kinds of errors that are counted separately.
-const TEXTS_MAX: usize = 100;
+const ERROR_KINDS_MAX: usize = 100;
 
 /// The results of all clients.
 pub(super) struct Tally {
@@ -34,7 +36,7 @@ impl Tally {
     }
 
     pub(super) fn fail(&mut self, text: String, times: u64) {
-        let text = if self.errors.len() < TEXTS_MAX { text } else { "other errors".to_owned() };
+        let text = if self.errors.len() < ERROR_KINDS_MAX { text } else { "other errors".to_owned() };
         *self.errors.entry(text).or_default() += times;
     }
 
@@ -84,9 +86,12 @@ mod tests {
         tally.fail("lost".to_owned(), 3);
         tally.succeed(at(30), at(40));
         assert_eq!(tally.longest_gap(), Duration::from_millis(30));
+
         tally.close(at(100));
         assert_eq!(tally.longest_gap(), Duration::from_millis(60));
-        assert_eq!((tally.done(), tally.failed()), (2, 3));
+        assert_eq!(tally.done(), 2);
+        assert_eq!(tally.failed(), 3);
+
         // The histogram keeps three digits.
         assert_eq!(tally.percentile(50.0).as_millis(), 10);
     }
@@ -94,7 +99,9 @@ mod tests {
     #[test]
     fn the_number_of_different_errors_is_bounded() {
         let mut tally = Tally::new(Instant::now()).unwrap();
-        (0..1_000).for_each(|nth| tally.fail(nth.to_string(), 1));
+        for number in 0..1_000 {
+            tally.fail(number.to_string(), 1);
+        }
         assert_eq!(tally.failed(), 1_000);
         assert!(tally.errors().len() <= 101);
     }

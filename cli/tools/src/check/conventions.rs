@@ -5,8 +5,8 @@ use quorate_consistency::format::{Entry, Value};
 use super::model::ModelName;
 
 /// A hint for an operation that no order explains, if another checker might accept it.
-pub(super) fn hint(model: ModelName, ended: &Entry) -> Option<&'static str> {
-    match (model, ended.f.as_str(), &ended.value) {
+pub(super) fn hint(model: ModelName, completion: &Entry) -> Option<&'static str> {
+    match (model, completion.f.as_str(), &completion.value) {
         (ModelName::Register | ModelName::CasRegister | ModelName::MultiRegister, "read", Value::Nil) => {
             Some(
                 "here a read of nil returned the value nil. Knossos accepts any such read, because Jepsen's clients may not know \

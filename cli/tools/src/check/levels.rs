@@ -9,9 +9,10 @@ use quorate_consistency::txn::{
 
 use crate::problem::Problem;
 
+/// The algorithm that checks a level.
 #[derive(Clone, Copy)]
-enum Judge {
-    /// By the anomalies in `READ_UNCOMMITTED`.
+enum Checker {
+    /// Looks for the anomalies in `READ_UNCOMMITTED`.
     Anomalies,
     Weak(Level),
     Solver(Isolation),
@@ -23,22 +24,22 @@ const READ_UNCOMMITTED: [Anomaly; 3] = [Anomaly::G0, Anomaly::CyclicVersions, An
 
 /// The levels of registers and how to check them. All but the first respect sessions, whatever their names
 /// say.
-const LEVELS: [(Model, Judge); 11] = [
-    (Model::ReadUncommitted, Judge::Anomalies),
-    (Model::ReadCommitted, Judge::Weak(Level::ReadCommitted)),
-    (Model::ReadAtomic, Judge::Weak(Level::ReadAtomic)),
-    (Model::Causal, Judge::Weak(Level::Causal)),
-    (Model::Prefix, Judge::Solver(Isolation::Prefix)),
-    (Model::SnapshotIsolation, Judge::Solver(Isolation::SnapshotIsolation)),
-    (Model::StrongSessionSnapshotIsolation, Judge::Solver(Isolation::SnapshotIsolation)),
-    (Model::StrongSnapshotIsolation, Judge::Solver(Isolation::StrongSnapshotIsolation)),
-    (Model::Serializable, Judge::Solver(Isolation::Serializable)),
-    (Model::StrongSessionSerializable, Judge::Solver(Isolation::Serializable)),
-    (Model::StrictSerializable, Judge::Solver(Isolation::StrictSerializable)),
+const LEVELS: [(Model, Checker); 11] = [
+    (Model::ReadUncommitted, Checker::Anomalies),
+    (Model::ReadCommitted, Checker::Weak(Level::ReadCommitted)),
+    (Model::ReadAtomic, Checker::Weak(Level::ReadAtomic)),
+    (Model::Causal, Checker::Weak(Level::Causal)),
+    (Model::Prefix, Checker::Solver(Isolation::Prefix)),
+    (Model::SnapshotIsolation, Checker::Solver(Isolation::SnapshotIsolation)),
+    (Model::StrongSessionSnapshotIsolation, Checker::Solver(Isolation::SnapshotIsolation)),
+    (Model::StrongSnapshotIsolation, Checker::Solver(Isolation::StrongSnapshotIsolation)),
+    (Model::Serializable, Checker::Solver(Isolation::Serializable)),
+    (Model::StrongSessionSerializable, Checker::Solver(Isolation::Serializable)),
+    (Model::StrictSerializable, Checker::Solver(Isolation::StrictSerializable)),
 ];
 
 /// The levels of `--weakest`. Weaker levels come first.
-const SEPARATE: [Model; 8] = [
+const DISTINCT_LEVELS: [Model; 8] = [
     Model::ReadCommitted,
     Model::ReadAtomic,
     Model::Causal,
@@ -50,49 +51,54 @@ const SEPARATE: [Model; 8] = [
 ];
 
 /// The result for one level.
-pub(super) struct Found {
+pub(super) struct LevelResult {
     pub(super) level: Model,
     /// `None` if the result is unknown.
     pub(super) holds: Option<bool>,
-    pub(super) why: Vec<String>,
+    pub(super) reasons: Vec<String>,
 }
 
-pub(super) fn judge<K, V>(
+pub(super) fn check<K, V>(
     history: &History<RegisterOp<K, V>>,
     level: Model,
     steps: u64,
-) -> Result<Found, Problem>
+) -> Result<LevelResult, Problem>
 where
     K: Clone + Eq + Hash + fmt::Display,
     V: Clone + Eq + Hash + fmt::Display,
 {
-    let judge = LEVELS.into_iter().find(|(model, _)| *model == level).map(|(_, judge)| judge);
-    match judge {
-        Some(Judge::Anomalies) => {
+    let checker = LEVELS.into_iter().find(|(model, _)| *model == level).map(|(_, checker)| checker);
+    match checker {
+        Some(Checker::Anomalies) => {
             let report = check_rw_register(history, Options::default()).map_err(Problem::new)?;
-            let forbidden = report.findings.iter().filter(|found| READ_UNCOMMITTED.contains(&found.anomaly));
-            let why: Vec<_> = forbidden.map(ToString::to_string).collect();
-            Ok(Found { level, holds: if why.is_empty() { report.holds(level) } else { Some(false) }, why })
+            let forbidden =
+                report.findings.iter().filter(|finding| READ_UNCOMMITTED.contains(&finding.anomaly));
+            let reasons: Vec<_> = forbidden.map(ToString::to_string).collect();
+            Ok(LevelResult {
+                level,
+                holds: if reasons.is_empty() { report.holds(level) } else { Some(false) },
+                reasons,
+            })
         }
-        Some(Judge::Weak(weak)) => {
+        Some(Checker::Weak(weak)) => {
             let report = check_weak(history, weak, WeakOptions::default()).map_err(Problem::new)?;
-            let why = report.violations.iter().map(ToString::to_string).collect();
-            Ok(Found { level, holds: Some(report.order.is_some()), why })
+            let reasons = report.violations.iter().map(ToString::to_string).collect();
+            Ok(LevelResult { level, holds: Some(report.order.is_some()), reasons })
         }
-        Some(Judge::Solver(isolation)) if isolation.is_real_time() && !history.has_real_time() => {
+        Some(Checker::Solver(isolation)) if isolation.is_real_time() && !history.has_real_time() => {
             Err(Problem::new(format!("{level} needs a real-time order, which this history lacks"))
                 .hint("without real time, the strongest level of registers is serializable"))
         }
-        Some(Judge::Solver(isolation)) => {
+        Some(Checker::Solver(isolation)) => {
             let options = SolverOptions::default();
             let mut solver = Solver::new(history, isolation, options).map_err(Problem::new)?;
             let solution = solver.run(steps);
-            let why = match solution {
+            let reasons = match solution {
                 Solution::Holds(_) => Vec::new(),
-                Solution::Violated(why) => vec![why.to_string()],
-                Solution::Unknown(why) => vec![why.to_string()],
+                Solution::Violated(reason) => vec![reason.to_string()],
+                Solution::Unknown(reason) => vec![reason.to_string()],
             };
-            Ok(Found { level, holds: solution.holds(), why })
+            Ok(LevelResult { level, holds: solution.holds(), reasons })
         }
         None => {
             let names: Vec<_> = LEVELS.iter().map(|(model, _)| model.name()).collect();
@@ -104,35 +110,43 @@ where
 
 /// Checks all levels, weaker ones first. Skips levels that are stronger than a violated one, because they are
 /// violated.
-pub(super) fn all<K, V>(history: &History<RegisterOp<K, V>>, steps: u64) -> Result<Vec<Found>, Problem>
+pub(super) fn all<K, V>(history: &History<RegisterOp<K, V>>, steps: u64) -> Result<Vec<LevelResult>, Problem>
 where
     K: Clone + Eq + Hash + fmt::Display,
     V: Clone + Eq + Hash + fmt::Display,
 {
-    let mut found: Vec<Found> = Vec::new();
-    let is_strong =
+    let mut results: Vec<LevelResult> = Vec::new();
+    let needs_real_time =
         |model: Model| matches!(model, Model::StrongSnapshotIsolation | Model::StrictSerializable);
-    for level in SEPARATE.into_iter().filter(|level| history.has_real_time() || !is_strong(*level)) {
-        let is_violated = |other: &Found| other.holds == Some(false) && level.implies(other.level);
-        let one = if found.iter().any(is_violated) {
-            Found { level, holds: Some(false), why: Vec::new() }
+
+    for level in DISTINCT_LEVELS {
+        if needs_real_time(level) && !history.has_real_time() {
+            continue;
+        }
+
+        let is_violated = |other: &LevelResult| other.holds == Some(false) && level.implies(other.level);
+        let result = if results.iter().any(is_violated) {
+            LevelResult { level, holds: Some(false), reasons: Vec::new() }
         } else {
-            judge(history, level, steps)?
+            check(history, level, steps)?
         };
-        found.push(one);
+        results.push(result);
     }
-    Ok(found)
+
+    Ok(results)
 }
 
 /// The strongest levels that hold.
-pub(super) fn strongest(found: &[Found]) -> Vec<&'static str> {
-    let held: Vec<Model> = found.iter().filter(|one| one.holds == Some(true)).map(|one| one.level).collect();
+pub(super) fn strongest(results: &[LevelResult]) -> Vec<&'static str> {
+    let held: Vec<Model> =
+        results.iter().filter(|result| result.holds == Some(true)).map(|result| result.level).collect();
     let is_implied = |level: Model| held.iter().any(|other| *other != level && other.implies(level));
     held.iter().filter(|level| !is_implied(**level)).map(|level| level.name()).collect()
 }
 
 /// The weakest levels that are violated.
-pub(super) fn weakest_violated(found: &[Found]) -> Vec<&'static str> {
-    let violated: Models = found.iter().filter(|one| one.holds == Some(false)).map(|one| one.level).collect();
+pub(super) fn weakest_violated(results: &[LevelResult]) -> Vec<&'static str> {
+    let violated: Models =
+        results.iter().filter(|result| result.holds == Some(false)).map(|result| result.level).collect();
     violated.weakest().iter().map(Model::name).collect()
 }

@@ -1,3 +1,5 @@
+//! The result of a linearizability check, as text or JSON.
+
 use std::fmt;
 
 use quorate_consistency::{
@@ -6,7 +8,7 @@ use quorate_consistency::{
 };
 use serde::Serialize;
 
-use super::explain::Explained;
+use super::explain::ViolationDetails;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
@@ -36,12 +38,12 @@ pub(super) struct Report {
     pub(super) violation: Option<Violation>,
     /// The return that no order explains.
     pub(super) returned: Option<Entry>,
-    pub(super) explained: Option<Explained>,
+    pub(super) details: Option<ViolationDetails>,
 }
 
-/// An operation, with the lines of its call and return.
+/// The invocation or the completion of an operation, with its line in the file.
 #[derive(Clone, Debug, Serialize)]
-struct Told {
+struct Call {
     line: usize,
     process: u64,
     operation: String,
@@ -53,21 +55,21 @@ pub(super) struct Violation {
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<String>,
     /// The return that no order explains.
-    returned: Told,
+    returned: Call,
     invoked_line: usize,
-    configurations: Vec<Held>,
+    configurations: Vec<Configuration>,
 }
 
 /// A state of the object that explains all earlier returns.
 #[derive(Debug, Serialize)]
-struct Held {
+struct Configuration {
     state: String,
-    waiting: Vec<Told>,
+    waiting: Vec<Call>,
 }
 
 /// The JSON object of a file.
 #[derive(Serialize)]
-pub(super) struct Line<'a> {
+pub(super) struct JsonReport<'a> {
     file: &'a str,
     /// `null` if the result is unknown.
     linearizable: Option<bool>,
@@ -78,10 +80,10 @@ pub(super) struct Line<'a> {
     violation: Option<&'a Violation>,
 }
 
-fn told(entry: &Entry) -> Told {
+fn describe(entry: &Entry) -> Call {
     let key = entry.key.as_ref().map(|key| format!(" {key}")).unwrap_or_default();
     let operation = format!("{}{key} {}", entry.f, entry.value);
-    Told { line: entry.line, process: entry.process, operation }
+    Call { line: entry.line, process: entry.process, operation }
 }
 
 impl Violation {
@@ -89,30 +91,30 @@ impl Violation {
     pub(super) fn new(
         object: &Object,
         case: &Case<'_>,
-        found: &Counterexample<ObjectKey, ObjectState>,
+        counterexample: &Counterexample<ObjectKey, ObjectState>,
     ) -> Option<Self> {
-        let (called, ended) = case.ends(found.op)?;
-        let held = found.configurations.iter().map(|at| Held {
-            state: object.shown(&at.state).to_string(),
-            waiting: at
+        let (invocation, completion) = case.ends(counterexample.op)?;
+        let configurations = counterexample.configurations.iter().map(|configuration| Configuration {
+            state: object.shown(&configuration.state).to_string(),
+            waiting: configuration
                 .waiting
                 .iter()
-                .filter(|id| **id != found.op)
-                .filter_map(|id| case.ends(*id).map(|(called, _)| told(called)))
+                .filter(|id| **id != counterexample.op)
+                .filter_map(|id| case.ends(*id).map(|(invocation, _)| describe(invocation)))
                 .collect(),
         });
         Some(Self {
-            key: object.shown_key(&found.key).map(|key| key.to_string()),
-            returned: told(ended.unwrap_or(called)),
-            invoked_line: called.line,
-            configurations: held.collect(),
+            key: object.shown_key(&counterexample.key).map(|key| key.to_string()),
+            returned: describe(completion.unwrap_or(invocation)),
+            invoked_line: invocation.line,
+            configurations: configurations.collect(),
         })
     }
 }
 
 impl Report {
-    pub(super) fn to_json<'a>(&'a self, file: &'a str) -> Line<'a> {
-        Line {
+    pub(super) fn to_json<'a>(&'a self, file: &'a str) -> JsonReport<'a> {
+        JsonReport {
             file,
             linearizable: match self.verdict {
                 Verdict::True => Some(true),
@@ -131,13 +133,16 @@ impl Report {
         let Some(Violation { key, returned, invoked_line, configurations }) = &self.violation else {
             return Vec::new();
         };
-        let Told { line, process, operation } = returned;
-        let of = key.as_ref().map(|key| format!(" of key {key}")).unwrap_or_default();
+        let Call { line, process, operation } = returned;
+        let key_suffix = key.as_ref().map(|key| format!(" of key {key}")).unwrap_or_default();
+
         let mut lines = vec![
-            format!("no order{of} explains line {line}: process {process} returns from `{operation}`"),
+            format!(
+                "no order{key_suffix} explains line {line}: process {process} returns from `{operation}`"
+            ),
             format!("(invoked in line {invoked_line}). Possible states after the earlier returns:"),
         ];
-        for (at, Held { state, waiting }) in configurations.iter().enumerate() {
+        for (index, Configuration { state, waiting }) in configurations.iter().enumerate() {
             let waiting: Vec<_> =
                 waiting.iter().map(|op| format!("`{}` (line {})", op.operation, op.line)).collect();
             let open = if waiting.is_empty() {
@@ -146,12 +151,13 @@ impl Report {
                 format!("still open: {}", waiting.join(", "))
             };
             lines.push(format!("  {state}; {open}"));
-            let reasons = self.explained.iter().flat_map(|explained| explained.reasons(at));
+            let reasons = self.details.iter().flat_map(|details| details.reasons(index));
             lines.extend(reasons.map(|reason| format!("    {reason}")));
         }
-        if let Some(explained) = &self.explained {
+
+        if let Some(details) = &self.details {
             lines.push(String::new());
-            lines.extend(explained.timeline());
+            lines.extend(details.timeline());
         }
         lines
     }

@@ -10,10 +10,10 @@ use quorate_consistency::{
 use super::{report::Verdict, weak::WeakReport};
 use crate::problem::Problem;
 
-pub(super) fn judge(file: &Path, entries: &[Entry]) -> Result<WeakReport, Problem> {
+pub(super) fn check(file: &Path, entries: &[Entry]) -> Result<WeakReport, Problem> {
     let name = file.display();
     let versions = assemble_versions(entries).map_err(|error| Problem::new(format!("{name}: {error}")))?;
-    let line = |place: usize| versions.lines.get(place).copied().unwrap_or_default();
+    let line = |index: usize| versions.lines.get(index).copied().unwrap_or_default();
     let history = VersionedHistory::new(&versions.ops).map_err(|error| {
         use quorate_consistency::VersionError::{InstalledTwice, NeverInstalled};
         Problem::new(match error {
@@ -26,14 +26,16 @@ pub(super) fn judge(file: &Path, entries: &[Entry]) -> Result<WeakReport, Proble
             other => format!("{name}: {other}"),
         })
     })?;
-    let why = history.check(Guarantees::ALL).err().map(|violations| {
-        let told = violations.iter().map(|found| {
-            let (read, write, because) = (line(found.read), line(found.write), line(found.because));
-            let guarantee = found.guarantee.name();
+    let reason = history.check(Guarantees::ALL).err().map(|violations| {
+        let descriptions = violations.iter().map(|violation| {
+let read = line(violation.read);
+let write = line(violation.write);
+let because = line(violation.because);
+            let guarantee = violation.guarantee.name();
             format!("not {guarantee}: line {read} does not cover line {write}, although line {because} requires it")
         });
-        told.collect::<Vec<_>>().join("\n  ")
+        descriptions.collect::<Vec<_>>().join("\n  ")
     });
-    let verdict = if why.is_none() { Verdict::True } else { Verdict::False };
-    Ok(WeakReport::new(verdict, why, versions.ops.len()))
+    let verdict = if reason.is_none() { Verdict::True } else { Verdict::False };
+    Ok(WeakReport::new(verdict, reason, versions.ops.len()))
 }

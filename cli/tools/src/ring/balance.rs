@@ -1,4 +1,4 @@
-//! `quorate ring balance`.
+//! `quorate ring balance`: compares each node's share of the keys with its fair share.
 
 use std::{fs, path::PathBuf, process::ExitCode};
 
@@ -6,7 +6,7 @@ use clap::Args;
 use serde::Serialize;
 
 use super::{
-    algorithm::Table,
+    algorithm::TableOptions,
     measure::{self, Balance, Share, balance, sampled},
     nodes,
     picture::{self, percent},
@@ -18,13 +18,13 @@ use crate::{
 };
 
 /// The width of the longest bar, in characters.
-const BAR: usize = 40;
+const BAR_WIDTH: usize = 40;
 
 /// Compare each node's share with its fair share by weight
 #[derive(Debug, Args)]
 pub(super) struct Options {
     #[command(flatten)]
-    table: Table,
+    table: TableOptions,
     /// Number of keys to place, for algorithms without exact shares
     #[arg(long, value_name = "N", default_value_t = 1_000_000)]
     keys: u32,
@@ -40,7 +40,7 @@ pub(super) struct Options {
 }
 
 #[derive(Serialize)]
-struct Answer<'a> {
+struct Report<'a> {
     algorithm: &'a str,
     /// The number of placed keys; `null` if the shares are exact.
     keys: Option<u32>,
@@ -54,45 +54,52 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
     if table.nodes().is_empty() {
         return Err(Problem::new("there are no nodes").of(&options.nodes));
     }
+
     let exact = table.exact_shares();
     let keys = exact.is_none().then_some(options.keys);
     let shares = exact.unwrap_or_else(|| sampled(&*table, measure::keys(options.keys)));
-    let answer = Answer { algorithm: options.table.name(), keys, balance: balance(&shares), nodes: &shares };
+    let report = Report { algorithm: options.table.name(), keys, balance: balance(&shares), nodes: &shares };
+
     if options.json {
-        terminal::say(serde_json::to_string(&answer).map_err(Problem::new)?);
+        terminal::say(serde_json::to_string(&report).map_err(Problem::new)?);
     } else {
-        answer.lines().iter().for_each(terminal::say);
+        for line in report.lines() {
+            terminal::say(line);
+        }
     }
+
     if let Some(out) = &options.svg {
-        fs::write(out, picture::draw(&answer.title(), &shares))
+        fs::write(out, picture::draw(&report.title(), &shares))
             .map_err(|error| Problem::new(error).of(out))?;
     }
     Ok(ExitCode::SUCCESS)
 }
 
-impl Answer<'_> {
+impl Report<'_> {
     fn title(&self) -> String {
-        let of = match self.keys {
+        let basis = match self.keys {
             None => "exact shares of all hashes".to_owned(),
             Some(keys) => format!("shares of {} keys", terminal::count(u64::from(keys))),
         };
-        format!("{}, {} nodes: {of}", self.algorithm, self.nodes.len())
+        format!("{}, {} nodes: {basis}", self.algorithm, self.nodes.len())
     }
 
     fn lines(&self) -> Vec<String> {
-        let most = self.nodes.iter().map(|share| share.has.max(share.fair)).fold(f64::MIN_POSITIVE, f64::max);
-        let head = ["node", "weight", "share", "fair", "of fair", ""].map(str::to_owned);
+        let largest =
+            self.nodes.iter().map(|share| share.actual.max(share.fair)).fold(f64::MIN_POSITIVE, f64::max);
+        let header = ["node", "weight", "share", "fair", "of fair", ""].map(str::to_owned);
         let row = |share: &Share| {
             [
                 share.node.clone(),
                 share.weight.to_string(),
-                percent(share.has),
+                percent(share.actual),
                 percent(share.fair),
-                format!("{:.2}", share.has / share.fair),
-                bar(share.has / most, share.fair / most),
+                format!("{:.2}", share.actual / share.fair),
+                bar(share.actual / largest, share.fair / largest),
             ]
         };
-        let rows: Vec<_> = [head].into_iter().chain(self.nodes.iter().map(row)).collect();
+
+        let rows: Vec<_> = [header].into_iter().chain(self.nodes.iter().map(row)).collect();
         let columns = [Align::Left, Align::Right, Align::Right, Align::Right, Align::Right, Align::Left];
         let Balance { most, least, deviation } = self.balance;
         let mut lines = vec![self.title()];
@@ -106,14 +113,19 @@ impl Answer<'_> {
 }
 
 /// A bar with a mark at the fair share. Both are relative to the longest bar.
-fn bar(has: f64, fair: f64) -> String {
-    let (has, fair) = (cells(has), cells(fair).saturating_sub(1));
-    let cell = |i| match (i == fair, i < has) {
-        (true, _) => '|',
-        (false, true) => '█',
-        (false, false) => ' ',
+fn bar(actual: f64, fair: f64) -> String {
+    let filled = cells(actual);
+    let mark = cells(fair).saturating_sub(1);
+    let cell = |index| {
+        if index == mark {
+            '|'
+        } else if index < filled {
+            '█'
+        } else {
+            ' '
+        }
     };
-    (0..BAR).map(cell).collect::<String>().trim_end().to_owned()
+    (0..BAR_WIDTH).map(cell).collect::<String>().trim_end().to_owned()
 }
 
 #[expect(
@@ -122,6 +134,6 @@ fn bar(has: f64, fair: f64) -> String {
     clippy::cast_precision_loss,
     reason = "between none and all cells"
 )]
-fn cells(part: f64) -> usize {
-    (part.clamp(0.0, 1.0) * BAR as f64).round() as usize
+fn cells(fraction: f64) -> usize {
+    (fraction.clamp(0.0, 1.0) * BAR_WIDTH as f64).round() as usize
 }

@@ -1,4 +1,4 @@
-//! `quorate ring compare`.
+//! `quorate ring compare`: measures all algorithms on one membership change.
 
 use std::{path::PathBuf, process::ExitCode};
 
@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::{
     algorithm::{Algorithm, Settings},
     limits,
-    measure::{self, Balance, balance, minimum, moved, number, sampled},
+    measure::{self, Balance, balance, minimum, moved, sampled, to_f64},
     nodes,
     picture::percent,
     servers::Naming,
@@ -53,14 +53,14 @@ enum Change {
 }
 
 #[derive(Serialize)]
-struct Answer {
+struct Report {
     nodes_before: usize,
     nodes_after: usize,
     keys: u32,
-    /// The least part of the keys that has to move.
+    /// The smallest fraction of the keys that has to move.
     minimum: f64,
     algorithms: Vec<Row>,
-    virtual_nodes: Vec<Virtual>,
+    virtual_nodes: Vec<TokenBalance>,
 }
 
 #[derive(Serialize)]
@@ -74,9 +74,9 @@ struct Row {
 #[serde(untagged)]
 enum Outcome {
     Measured {
-        /// Parts of the keys: those that moved, and those that moved needlessly between two nodes that did
-        /// not change.
+        /// The fraction of the keys that moved.
         moved: f64,
+        /// The fraction of the keys that moved between two nodes that did not change.
         needless: f64,
         balance: Balance,
         bytes: usize,
@@ -89,7 +89,7 @@ enum Outcome {
 
 /// The exact balance of rings, by the number of tokens per node.
 #[derive(Serialize)]
-struct Virtual {
+struct TokenBalance {
     tokens: u32,
     /// The number of rings, each with its own seed.
     rings: usize,
@@ -104,17 +104,20 @@ struct Virtual {
 pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let (before, after) = options.lists()?;
     let keys: Vec<_> = measure::keys(options.keys).collect();
-    let bar = terminal::bar(Algorithm::OWN.len() as u64, "{elapsed} [{bar:40}] {pos} of {len} algorithms");
+    let bar =
+        terminal::bar(Algorithm::COMPARED.len() as u64, "{elapsed} [{bar:40}] {pos} of {len} algorithms");
+
     let mut rows = Vec::new();
-    for algorithm in Algorithm::OWN {
+    for algorithm in Algorithm::COMPARED {
         rows.push(Row {
             algorithm: algorithm.name(),
             outcome: options.settings.outcome(*algorithm, &before, &after, &keys),
         });
         bar.inc(1);
     }
+
     bar.finish_and_clear();
-    let answer = Answer {
+    let report = Report {
         nodes_before: before.len(),
         nodes_after: after.len(),
         keys: options.keys,
@@ -122,30 +125,41 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
         algorithms: rows,
         virtual_nodes: options.settings.virtual_nodes(&before)?,
     };
+
     if options.json {
-        terminal::say(serde_json::to_string(&answer).map_err(Problem::new)?);
+        terminal::say(serde_json::to_string(&report).map_err(Problem::new)?);
     } else {
-        answer.lines().iter().for_each(terminal::say);
+        for line in report.lines() {
+            terminal::say(line);
+        }
     }
+
     Ok(ExitCode::SUCCESS)
 }
 
 impl Options {
     fn lists(&self) -> Result<(Vec<Node>, Vec<Node>), Problem> {
         if let [before, after] = self.lists.as_slice() {
-            let (before, after) = (nodes::read(before, Naming::Plain)?, nodes::read(after, Naming::Plain)?);
+            let before = nodes::read(before, Naming::Plain)?;
+            let after = nodes::read(after, Naming::Plain)?;
             if before.is_empty() || after.is_empty() {
                 return Err(Problem::new("a list is empty: there is nothing to compare"));
             }
             return Ok((before, after));
         }
+
         let before: Vec<_> = (1..=self.nodes).map(|i| Node::new(format!("node-{i}"))).collect();
         let mut after = before.clone();
         match self.change {
             Change::Add => after.push(Node::new(format!("node-{}", self.nodes + 1))),
-            Change::RemoveLast => drop(after.pop()),
-            Change::RemoveMiddle => drop(after.remove(after.len() / 2)),
+            Change::RemoveLast => {
+                after.pop();
+            }
+            Change::RemoveMiddle => {
+                after.remove(after.len() / 2);
+            }
         }
+
         Ok((before, after))
     }
 }
@@ -156,11 +170,12 @@ impl Settings {
             Ok(tables) => tables,
             Err(problem) => return Outcome::Refused { refused: problem.to_string() },
         };
-        let found = moved(&*before, &*after, keys);
-        let part = |count| number(count) / number(keys.len() as u64);
+
+        let moved_keys = moved(&*before, &*after, keys);
+        let fraction = |count| to_f64(count) / to_f64(keys.len() as u64);
         Outcome::Measured {
-            moved: part(found.keys),
-            needless: part(found.needless),
+            moved: fraction(moved_keys.keys),
+            needless: fraction(moved_keys.needless),
             balance: balance(&after.exact_shares().unwrap_or_else(|| sampled(&*after, keys.iter()))),
             bytes: after.table_bytes(),
             nanoseconds: measure::lookup(&*after, keys),
@@ -169,37 +184,41 @@ impl Settings {
 
     /// Measures rings with several numbers of tokens and several seeds. Omits the rings that the weights make
     /// too large.
-    fn virtual_nodes(&self, nodes: &[Node]) -> Result<Vec<Virtual>, Problem> {
+    fn virtual_nodes(&self, nodes: &[Node]) -> Result<Vec<TokenBalance>, Problem> {
         const ROUNDS_MAX: usize = 20;
         const TOKENS_MAX: usize = 1_000_000;
         let mut rows = Vec::new();
         for tokens in [1, 4, 16, 64, 256] {
-            let all = usize::try_from(limits::tokens(nodes, tokens)).unwrap_or(usize::MAX);
-            if all > TOKENS_MAX.max(nodes.len().min(100_000) * 256) {
+            let total_tokens = usize::try_from(limits::tokens(nodes, tokens)).unwrap_or(usize::MAX);
+            if total_tokens > TOKENS_MAX.max(nodes.len().min(100_000) * 256) {
                 break;
             }
-            let rounds = (TOKENS_MAX / all.max(1)).clamp(1, ROUNDS_MAX);
-            let mut row = Virtual {
+
+            let rounds = (TOKENS_MAX / total_tokens.max(1)).clamp(1, ROUNDS_MAX);
+            let mut row = TokenBalance {
                 tokens,
                 rings: rounds,
                 deviation: 0.0,
                 expected: f64::from(tokens).sqrt().recip(),
                 most: 0.0,
             };
+
             for round in (0..).take(rounds) {
                 let ring = self.with_tokens(tokens, round).build(Algorithm::Ring, nodes)?;
                 let balance = balance(&ring.exact_shares().unwrap_or_default());
-                row.deviation += balance.deviation.powi(2) / number(rounds as u64);
-                row.most += balance.most / number(rounds as u64);
+                row.deviation += balance.deviation.powi(2) / to_f64(rounds as u64);
+                row.most += balance.most / to_f64(rounds as u64);
             }
+
             row.deviation = row.deviation.sqrt();
             rows.push(row);
         }
+
         Ok(rows)
     }
 }
 
-impl Answer {
+impl Report {
     fn lines(&self) -> Vec<String> {
         let Self { nodes_before, nodes_after, keys, minimum, .. } = self;
         let mut lines = vec![
@@ -210,31 +229,34 @@ impl Answer {
             ),
             String::new(),
         ];
-        let head = ["algorithm", "moved", "needless", "most", "least", "deviation", "bytes", "ns"]
+        let header = ["algorithm", "moved", "needless", "most", "least", "deviation", "bytes", "ns"]
             .map(str::to_owned);
-        let rows: Vec<_> = [head].into_iter().chain(self.algorithms.iter().map(Row::cells)).collect();
+        let rows: Vec<_> = [header].into_iter().chain(self.algorithms.iter().map(Row::cells)).collect();
         let mut columns = [Align::Right; 8];
         columns[0] = Align::Left;
         lines.extend(aligned(columns, &rows));
         lines.extend(self.algorithms.iter().filter_map(Row::refusal));
-        let chance = (number(*nodes_after as u64) / f64::from(*keys)).sqrt();
+
+        let sampling_error = (to_f64(*nodes_after as u64) / f64::from(*keys)).sqrt();
         lines.extend([
             String::new(),
             "most, least: the largest and the smallest share as multiples of the fair one; bytes: the lookup table; ns: one lookup,"
                 .to_owned(),
             "including the hash of the key. Shares of ring, maglev and slots are exact; the others are sampled, and deviate".to_owned(),
-            format!("by {} by chance alone.", percent(chance)),
+            format!("by {} by chance alone.", percent(sampling_error)),
         ]);
         if self.virtual_nodes.is_empty() {
             return lines;
         }
+
         lines.extend([
             String::new(),
             format!("rings of the {nodes_before} nodes by number of virtual nodes (tokens): the deviation falls with its square root"),
             String::new(),
         ]);
-        let head = ["tokens", "deviation", "1/√tokens", "most", "rings"].map(str::to_owned);
-        let row = |row: &Virtual| {
+
+        let header = ["tokens", "deviation", "1/√tokens", "most", "rings"].map(str::to_owned);
+        let row = |row: &TokenBalance| {
             [
                 row.tokens.to_string(),
                 percent(row.deviation),
@@ -243,7 +265,8 @@ impl Answer {
                 row.rings.to_string(),
             ]
         };
-        let rows: Vec<_> = [head].into_iter().chain(self.virtual_nodes.iter().map(row)).collect();
+
+        let rows: Vec<_> = [header].into_iter().chain(self.virtual_nodes.iter().map(row)).collect();
         lines.extend(aligned([Align::Right; 5], &rows));
         lines
     }

@@ -27,41 +27,41 @@ pub(super) struct Share {
     pub(super) node: String,
     pub(super) weight: u32,
     #[serde(rename = "share")]
-    pub(super) has: f64,
+    pub(super) actual: f64,
     pub(super) fair: f64,
 }
 
-/// The shares of all nodes by name, where `has` computes the share of a node.
-pub(super) fn shares(place: &dyn Place, has: impl Fn(&Node) -> f64) -> Vec<Share> {
-    let weights = number(place.nodes().weight());
+/// The shares of all nodes by name, where `actual` computes the share of a node.
+pub(super) fn shares(table: &dyn Place, actual: impl Fn(&Node) -> f64) -> Vec<Share> {
+    let total_weight = to_f64(table.nodes().weight());
     let share = |node: &Node| Share {
         node: node.name().to_owned(),
         weight: node.weight().get(),
-        has: has(node),
-        fair: f64::from(node.weight().get()) / weights,
+        actual: actual(node),
+        fair: f64::from(node.weight().get()) / total_weight,
     };
-    place.nodes().by_name().map(|(_, node)| share(node)).collect()
+    table.nodes().by_name().map(|(_, node)| share(node)).collect()
 }
 
 /// The shares of the nodes in these keys.
-pub(super) fn sampled(place: &dyn Place, keys: impl ExactSizeIterator<Item: AsRef<str>>) -> Vec<Share> {
-    let all = number(keys.len() as u64).max(1.0);
+pub(super) fn sampled(table: &dyn Place, keys: impl ExactSizeIterator<Item: AsRef<str>>) -> Vec<Share> {
+    let total = to_f64(keys.len() as u64).max(1.0);
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
     for key in keys {
-        if let Some(node) = place.owner(key.as_ref().as_bytes()) {
+        if let Some(node) = table.owner(key.as_ref().as_bytes()) {
             *counts.entry(node.name()).or_default() += 1;
         }
     }
-    shares(place, |node| number(counts.get(node.name()).copied().unwrap_or(0)) / all)
+    shares(table, |node| to_f64(counts.get(node.name()).copied().unwrap_or(0)) / total)
 }
 
 pub(super) fn balance(shares: &[Share]) -> Balance {
-    let ratios: Vec<f64> = shares.iter().map(|share| share.has / share.fair).collect();
+    let ratios: Vec<f64> = shares.iter().map(|share| share.actual / share.fair).collect();
     let squares: f64 = ratios.iter().map(|ratio| (ratio - 1.0).powi(2)).sum();
     Balance {
         most: ratios.iter().copied().fold(0.0, f64::max),
         least: ratios.iter().copied().fold(f64::INFINITY, f64::min),
-        deviation: (squares / number(ratios.len() as u64).max(1.0)).sqrt(),
+        deviation: (squares / to_f64(ratios.len() as u64).max(1.0)).sqrt(),
     }
 }
 
@@ -69,57 +69,61 @@ pub(super) fn balance(shares: &[Share]) -> Balance {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Moved {
     pub(super) keys: u64,
-    /// Those that moved between two nodes that exist before and after the change, with the same weight.
+    /// The keys that moved between two nodes that exist before and after the change, with the same weight.
     pub(super) needless: u64,
 }
 
 pub(super) fn moved(before: &dyn Place, after: &dyn Place, keys: &[String]) -> Moved {
     let mut moved = Moved::default();
-    let stays = |node: &Node| {
-        let weight = |place: &dyn Place| {
-            let index = place.nodes().find(node.name())?;
-            Some(place.nodes().get(index)?.weight())
+    let is_unchanged = |node: &Node| {
+        let weight = |table: &dyn Place| {
+            let index = table.nodes().find(node.name())?;
+            Some(table.nodes().get(index)?.weight())
         };
         weight(before) == weight(after)
     };
+
     for key in keys {
         let (Some(from), Some(to)) = (before.owner(key.as_bytes()), after.owner(key.as_bytes())) else {
             continue;
         };
         if from.name() != to.name() {
             moved.keys += 1;
-            moved.needless += u64::from(stays(from) && stays(to));
+            moved.needless += u64::from(is_unchanged(from) && is_unchanged(to));
         }
     }
+
     moved
 }
 
-/// The least part of the keys that has to move: the growth of all nodes whose relative weight grows.
+/// The smallest fraction of the keys that has to move: the growth of all nodes whose relative weight grows.
 pub(super) fn minimum(before: &[Node], after: &[Node]) -> f64 {
-    let parts = |nodes: &[Node]| -> BTreeMap<String, f64> {
-        let all: f64 = nodes.iter().map(|node| f64::from(node.weight().get())).sum();
-        nodes.iter().map(|node| (node.name().to_owned(), f64::from(node.weight().get()) / all)).collect()
+    let weight_fractions = |nodes: &[Node]| -> BTreeMap<String, f64> {
+        let total: f64 = nodes.iter().map(|node| f64::from(node.weight().get())).sum();
+        nodes.iter().map(|node| (node.name().to_owned(), f64::from(node.weight().get()) / total)).collect()
     };
-    let (before, after) = (parts(before), parts(after));
-    after.iter().map(|(name, part)| (part - before.get(name).copied().unwrap_or(0.0)).max(0.0)).sum()
+    let before = weight_fractions(before);
+    let after = weight_fractions(after);
+    after.iter().map(|(name, fraction)| (fraction - before.get(name).copied().unwrap_or(0.0)).max(0.0)).sum()
 }
 
-/// The time in nanoseconds from the bytes of a key to its node, one lookup after the other. The best of
-/// several rounds.
-pub(super) fn lookup(place: &dyn Place, keys: &[String]) -> f64 {
+/// Measures the time in nanoseconds from the bytes of a key to its node, for sequential lookups. Returns the
+/// best of several rounds.
+pub(super) fn lookup(table: &dyn Place, keys: &[String]) -> f64 {
     const ROUNDS: u32 = 5;
     let round = || {
         let started = Instant::now();
         for key in keys {
-            black_box(place.locate(place.hash(black_box(key.as_bytes()))));
+            black_box(table.locate(table.hash(black_box(key.as_bytes()))));
         }
         started.elapsed()
     };
+
     let best = (0..ROUNDS).map(|_| round()).min().unwrap_or_default();
-    best.as_secs_f64() * 1e9 / number(keys.len() as u64).max(1.0)
+    best.as_secs_f64() * 1e9 / to_f64(keys.len() as u64).max(1.0)
 }
 
 #[expect(clippy::cast_precision_loss, reason = "for people")]
-pub(super) fn number(count: u64) -> f64 {
+pub(super) fn to_f64(count: u64) -> f64 {
     count as f64
 }

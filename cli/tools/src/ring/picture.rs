@@ -8,23 +8,28 @@ use super::measure::Share;
 
 const STYLE: &str = concat!("\n", include_str!("picture.css"));
 
-/// The height of a row and of the title; the widths of names, of the longest bar, and of the numbers after
-/// it.
-const ROW: usize = 22;
-const HEAD: usize = 64;
-const NAMES: usize = 200;
-const BARS: usize = 480;
-const NUMBERS: usize = 190;
+// These sizes are in pixels. A row has a name, a bar and numbers.
+const ROW_HEIGHT: usize = 22;
+const TITLE_HEIGHT: usize = 64;
+const NAMES_WIDTH: usize = 200;
+const BAR_WIDTH: usize = 480;
+const NUMBERS_WIDTH: usize = 190;
+/// Longer names are shortened to this many characters.
 const NAME_MAX: usize = 24;
 
 pub(super) fn draw(title: &str, shares: &[Share]) -> String {
-    let mut drawn = String::new();
-    write(title, shares, &mut drawn).unwrap_or_default(); // a string can always be written to
-    picture("ring", (NAMES + BARS + NUMBERS, HEAD + shares.len() * ROW + 12), STYLE, &drawn)
+    let mut svg = String::new();
+    write(title, shares, &mut svg).unwrap_or_default(); // a string can always be written to
+    picture(
+        "ring",
+        (NAMES_WIDTH + BAR_WIDTH + NUMBERS_WIDTH, TITLE_HEIGHT + shares.len() * ROW_HEIGHT + 12),
+        STYLE,
+        &svg,
+    )
 }
 
 fn write(title: &str, shares: &[Share], svg: &mut String) -> fmt::Result {
-    let most = shares.iter().map(|share| share.has.max(share.fair)).fold(f64::MIN_POSITIVE, f64::max);
+    let largest = shares.iter().map(|share| share.actual.max(share.fair)).fold(f64::MIN_POSITIVE, f64::max);
     writeln!(
         svg,
         "<text class=\"title\" x=\"12\" y=\"24\">{}</text>\n\
@@ -32,41 +37,41 @@ fn write(title: &str, shares: &[Share], svg: &mut String) -> fmt::Result {
         Escaped(title)
     )?;
     for (row, share) in shares.iter().enumerate() {
-        bar(row, share, most, svg)?;
+        bar(row, share, largest, svg)?;
     }
     Ok(())
 }
 
-fn bar(row: usize, share: &Share, most: f64, svg: &mut String) -> fmt::Result {
-    let y = HEAD + row * ROW;
-    let text = y + 15;
-    let pixels = |part: f64| part / most * 480.0;
-    let class = if share.has > share.fair { "much" } else { "few" };
+fn bar(row: usize, share: &Share, largest: f64, svg: &mut String) -> fmt::Result {
+    let y = TITLE_HEIGHT + row * ROW_HEIGHT;
+    let baseline = y + 15;
+    let pixels = |fraction: f64| fraction / largest * 480.0;
+    let class = if share.actual > share.fair { "much" } else { "few" };
     let name = shorten_inside(&share.node, NAME_MAX);
     let mark = 200.0 + pixels(share.fair);
     writeln!(
         svg,
         "<g><title>{}: {} of all, {} is fair</title>\
-         <text x=\"{}\" y=\"{text}\" text-anchor=\"end\">{}</text>\
-         <rect class=\"{class}\" x=\"{NAMES}\" y=\"{}\" width=\"{:.1}\" height=\"{}\"/>\
+         <text x=\"{}\" y=\"{baseline}\" text-anchor=\"end\">{}</text>\
+         <rect class=\"{class}\" x=\"{NAMES_WIDTH}\" y=\"{}\" width=\"{:.1}\" height=\"{}\"/>\
          <line class=\"fair\" x1=\"{mark:.1}\" x2=\"{mark:.1}\" y1=\"{y}\" y2=\"{}\"/>\
-         <text x=\"{}\" y=\"{text}\">{} ({:.2} of fair)</text></g>",
+         <text x=\"{}\" y=\"{baseline}\">{} ({:.2} of fair)</text></g>",
         Escaped(&share.node),
-        percent(share.has),
+        percent(share.actual),
         percent(share.fair),
-        NAMES - 10,
+        NAMES_WIDTH - 10,
         Escaped(&name),
         y + 3,
-        pixels(share.has),
-        ROW - 6,
-        y + ROW,
-        NAMES + BARS + 10,
-        percent(share.has),
-        share.has / share.fair,
+        pixels(share.actual),
+        ROW_HEIGHT - 6,
+        y + ROW_HEIGHT,
+        NAMES_WIDTH + BAR_WIDTH + 10,
+        percent(share.actual),
+        share.actual / share.fair,
     )
 }
 
 /// `9.09 %`
-pub(super) fn percent(part: f64) -> String {
-    format!("{:.2} %", part * 100.0)
+pub(super) fn percent(fraction: f64) -> String {
+    format!("{:.2} %", fraction * 100.0)
 }

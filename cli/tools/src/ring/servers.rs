@@ -59,6 +59,7 @@ impl Naming {
         let Some((mut name, weight)) = words.next().and_then(|server| self.split(server)) else {
             return Ok(line.to_owned());
         };
+
         if self == Self::Twemproxy
             && let Some(alias) = words.next_if(|word| !word.contains('='))
         {

@@ -11,7 +11,7 @@ use std::{
 /// The most bytes that wait. A longer backlog is dropped, and the newest lines are kept.
 const BYTES_MAX: usize = 1 << 20;
 /// How long the end of the process may wait for a reader.
-const FLUSH_MAX: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// One of the two outputs of a process.
 #[derive(Debug, Default)]
@@ -40,15 +40,15 @@ impl Detached {
         self.changed.notify_all();
     }
 
-    /// Writes lines forever. `tell` reports how many were dropped.
-    pub(super) fn write_to(&self, mut stream: impl Write, tell: impl Fn(usize)) {
+    /// Writes lines forever. `report_dropped` reports how many were dropped.
+    pub(super) fn write_to(&self, mut stream: impl Write, report_dropped: impl Fn(usize)) {
         let mut taken = Vec::new();
         loop {
             let dropped = self.take(&mut taken);
             // The reader of a pipe may have gone.
             let _ = stream.write_all(&taken).and_then(|()| stream.flush());
             if dropped > 0 {
-                tell(dropped);
+                report_dropped(dropped);
             }
         }
     }
@@ -59,6 +59,7 @@ impl Detached {
         let mut backlog = self.lock();
         backlog.is_writing = false;
         self.changed.notify_all();
+
         let waited = self.changed.wait_while(backlog, |backlog| backlog.lines.is_empty());
         backlog = waited.unwrap_or_else(PoisonError::into_inner);
         backlog.is_writing = true;
@@ -69,7 +70,7 @@ impl Detached {
     /// Waits until everything is written, but not for a reader that does not come back.
     pub(super) fn flush(&self) {
         let is_busy = |backlog: &mut Backlog| backlog.is_writing || !backlog.lines.is_empty();
-        drop(self.changed.wait_timeout_while(self.lock(), FLUSH_MAX, is_busy));
+        drop(self.changed.wait_timeout_while(self.lock(), FLUSH_TIMEOUT, is_busy));
     }
 
     fn lock(&self) -> MutexGuard<'_, Backlog> {
@@ -98,11 +99,14 @@ mod tests {
     use super::{BYTES_MAX, Detached};
 
     #[test]
-    fn a_backlog_that_nobody_reads_is_bounded_and_ends_with_the_newest_line() {
+    fn an_unread_backlog_is_bounded_and_keeps_the_newest_line() {
         let output = Detached::default();
         let line = [[b'x'; 1023].as_slice(), b"\n"].concat();
         let fit = BYTES_MAX / line.len();
-        (0..3 * fit).for_each(|_| output.push(&line));
+        for _ in 0..3 * fit {
+            output.push(&line);
+        }
+
         output.push(b"newest\n");
         let mut taken = Vec::new();
         assert_eq!(output.take(&mut taken), 3 * fit);

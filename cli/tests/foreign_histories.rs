@@ -1,66 +1,88 @@
 //! Histories as other programs write them, checked by `quorate check`.
 
-use crate::common::{Files, output, stderr, stdout};
+use crate::{
+    common::{Files, output, stderr, stdout},
+    exit_code::{BAD_INPUT, SUCCESS, UNKNOWN},
+};
 
-/// Checks a file with this text. Returns the verdict, the exit code, and standard error.
-fn check(name: &str, text: impl AsRef<[u8]>, arguments: &[&str]) -> (String, Option<i32>, String) {
+/// The result of `quorate check` for one file.
+struct Outcome {
+    verdict: String,
+    exit_code: Option<i32>,
+    errors: String,
+}
+
+/// Writes this text to a file, and checks it.
+fn check(name: &str, text: impl AsRef<[u8]>, arguments: &[&str]) -> Outcome {
     let files = Files::new();
-    let told = output(&[&["check"], arguments, &[&files.write(name, text)]].concat());
-    let verdict = stdout(&told).trim_end().rsplit('\t').next().unwrap_or_default().to_owned();
-    (verdict, told.status.code(), stderr(&told))
+    let result = output(&[&["check"], arguments, &[&files.write(name, text)]].concat());
+    let verdict = stdout(&result).trim_end().rsplit('\t').next().unwrap_or_default().to_owned();
+    Outcome { verdict, exit_code: result.status.code(), errors: stderr(&result) }
 }
 
 #[test]
-fn histories_of_jepsen_are_judged_as_it_prints_them() {
+fn jepsen_histories_are_checked_without_conversion() {
     let log = "2026-01-05 10:00:01,100{GMT}\tINFO\t[main] jepsen.core: Running test\n\
         2026-01-05 10:00:02,100{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:invoke\t:write\t1\n\
         2026-01-05 10:00:02,101{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:ok\t:write\t1\n";
     let bank = "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :ok, :f :read, :value {0 10.00M, 1 90N}}\n";
     let drain =
         "0\t:invoke\t:enqueue\t1\n0\t:ok\t:enqueue\t1\n1\t:invoke\t:drain\tnil\n1\t:ok\t:drain\t[1]\n";
+
     for (name, text, model) in [
         ("jepsen.log", log, "register"),
         ("bank.edn", bank, "bank"),
         ("history.txt", drain, "unordered-queue"),
     ] {
-        let found = check(name, text, &["--model", model]);
-        assert_eq!(found, ("true".to_owned(), Some(0), String::new()), "{name}");
+        let outcome = check(name, text, &["--model", model]);
+        assert_eq!(outcome.verdict, "true", "{name}");
+        assert_eq!(outcome.exit_code, Some(SUCCESS), "{name}");
+        assert_eq!(outcome.errors, "", "{name}");
     }
-    let wide: Vec<u8> = format!("\u{feff}{drain}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    assert_eq!(check("wide.txt", wide, &["--model", "queue"]).0, "true");
+
+    let utf16: Vec<u8> = format!("\u{feff}{drain}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(check("wide.txt", utf16, &["--model", "queue"]).verdict, "true");
 }
 
 #[test]
 fn a_history_without_operations_is_unknown_and_an_empty_file_an_error() {
     let nemesis = "{:process :nemesis, :type :info, :f :kill, :value nil}\n";
-    let (verdict, code, told) = check("nemesis.edn", nemesis, &["--model", "register"]);
-    assert_eq!((verdict.as_str(), code), ("unknown", Some(2)));
-    assert!(told.contains("nemesis.edn: there are no operations to check"), "{told}");
-    assert_eq!(check("empty.edn", "", &["--model", "register"]).1, Some(3));
+    let Outcome { verdict, exit_code, errors } = check("nemesis.edn", nemesis, &["--model", "register"]);
+    assert_eq!(verdict, "unknown");
+    assert_eq!(exit_code, Some(UNKNOWN));
+    assert!(errors.contains("nemesis.edn: there are no operations to check"), "{errors}");
+    assert_eq!(check("empty.edn", "", &["--model", "register"]).exit_code, Some(BAD_INPUT));
 }
 
 #[test]
-fn hints_tell_what_other_checkers_accept() {
+fn a_hint_names_the_conventions_of_other_checkers() {
     let read = "0 :invoke :write 3\n0 :ok :write 3\n1 :invoke :read nil\n1 :ok :read nil\n";
-    let (verdict, _, told) = check("nil.txt", read, &["--model", "register"]);
-    assert!(verdict == "false" && told.contains("Knossos accepts any such read"), "{told}");
+    let Outcome { verdict, errors, .. } = check("nil.txt", read, &["--model", "register"]);
+    assert_eq!(verdict, "false", "{errors}");
+    assert!(errors.contains("Knossos accepts any such read"), "{errors}");
+
     let stale = read.replace("1 :ok :read nil", "1 :ok :read 2");
-    assert_eq!(check("stale.txt", stale, &["--model", "register"]).2, "");
+    assert_eq!(check("stale.txt", stale, &["--model", "register"]).errors, "");
+
     let get = "{:process 0, :type :invoke, :f :get, :key \"a\"}\n{:process 0, :type :ok, :f :get, :key \"a\", :value \"\"}\n";
-    let (verdict, _, told) = check("get.edn", get, &["--model", "kv"]);
-    assert!(verdict == "false" && told.contains("--format porcupine-kv"), "{told}");
-    assert_eq!(check("get.edn", get, &["--model", "kv", "--init", "\"\""]).0, "true");
+    let Outcome { verdict, errors, .. } = check("get.edn", get, &["--model", "kv"]);
+    assert_eq!(verdict, "false", "{errors}");
+    assert!(errors.contains("--format porcupine-kv"), "{errors}");
+    assert_eq!(check("get.edn", get, &["--model", "kv", "--init", "\"\""]).verdict, "true");
 }
 
 #[test]
-fn transactions_that_cannot_be_judged_are_named_by_file_and_line() {
+fn ambiguous_transactions_are_reported_with_file_and_line() {
     let twice =
         "{:process 0, :type :invoke, :value [[:w :x 1]]}\n{:process 0, :type :ok, :value [[:w :x 1]]}\n"
             .repeat(2);
+
     for level in [&[][..], &["--level", "causal"], &["--weakest"]] {
         let arguments = [&["--model", "rw-register"], level].concat();
-        let (_, code, told) = check("twice.edn", &twice, &arguments);
-        assert!(code == Some(3) && told.contains("twice.edn: ") && told.contains("T1 line 3"), "{told}");
+        let Outcome { exit_code, errors, .. } = check("twice.edn", &twice, &arguments);
+        assert_eq!(exit_code, Some(BAD_INPUT), "{errors}");
+        assert!(errors.contains("twice.edn: "), "{errors}");
+        assert!(errors.contains("T1 line 3"), "{errors}");
     }
 }
 
@@ -80,24 +102,28 @@ fn a_history_in_which_nothing_succeeded_is_unknown() {
     ] {
         for outcome in ["fail", "info"] {
             let text = format!("0 :invoke :{f} {value}\n0 :{outcome} :{f} {value}\n");
-            let (verdict, code, told) = check("history.txt", &text, arguments);
-            assert_eq!((verdict.as_str(), code), ("unknown", Some(2)), "{arguments:?}: {told}");
-            assert!(told.contains("no operation succeeded"), "{told}");
+            let Outcome { verdict, exit_code, errors } = check("history.txt", &text, arguments);
+            assert_eq!(verdict, "unknown", "{arguments:?}: {errors}");
+            assert_eq!(exit_code, Some(UNKNOWN), "{arguments:?}: {errors}");
+            assert!(errors.contains("no operation succeeded"), "{errors}");
         }
     }
-    let (json, code, _) = check("aborted.plume", "w(1,1,0,-1)\n", &["--weakest", "--json"]);
-    assert!(code == Some(2) && json.contains(r#""strongest":[],"holds":null"#), "{json}");
+
+    let Outcome { verdict: json, exit_code, .. } =
+        check("aborted.plume", "w(1,1,0,-1)\n", &["--weakest", "--json"]);
+    assert_eq!(exit_code, Some(UNKNOWN), "{json}");
+    assert!(json.contains(r#""strongest":[],"holds":null"#), "{json}");
 }
 
 #[test]
-fn what_a_correct_history_does_not_show_is_printed() {
+fn gaps_in_a_correct_history_cause_warnings() {
     let text = "{:process :nemesis, :type :info, :f :kill}
         {:process 0, :type :invoke, :f :write, :val 1} {:process 0, :type :ok, :f :write, :val 1}
         {:process 0, :type :invoke, :f :read} {:process 0, :type :fail, :f :read}";
-    let (_, code, told) = check("gaps.edn", text, &["--model", "register"]);
-    assert_eq!(code, Some(0));
+    let Outcome { exit_code, errors, .. } = check("gaps.edn", text, &["--model", "register"]);
+    assert_eq!(exit_code, Some(SUCCESS));
     for part in ["skipped 1 entry of nemesis", "no `read` succeeded", "all values are nil"] {
-        assert!(told.contains(part), "{part} is not in {told}");
+        assert!(errors.contains(part), "{part} is not in {errors}");
     }
 }
 
@@ -105,10 +131,11 @@ fn what_a_correct_history_does_not_show_is_printed() {
 fn logs_may_have_another_encoding_outside_their_operations() {
     let log = b"INFO jepsen.core: \xcd\xea\n0 :invoke :write 1\n0 :ok :write 1\n\
         0 :invoke :write 2\n0 :info :write 2\tung\xfcltig\n";
-    assert_eq!(check("jepsen.log", log, &["--model", "register"]).1, Some(0));
+    assert_eq!(check("jepsen.log", log, &["--model", "register"]).exit_code, Some(SUCCESS));
     let value = [&log[..], b"1 :invoke :write \"\xfc\"\n"].concat();
-    let (_, code, told) = check("jepsen.log", value, &["--model", "register"]);
-    assert!(code == Some(3) && told.contains("line 6: this is not UTF-8"), "{told}");
+    let Outcome { exit_code, errors, .. } = check("jepsen.log", value, &["--model", "register"]);
+    assert_eq!(exit_code, Some(BAD_INPUT), "{errors}");
+    assert!(errors.contains("line 6: this is not UTF-8"), "{errors}");
 }
 
 #[test]
@@ -116,6 +143,7 @@ fn a_counter_may_read_as_nil_only_before_its_first_addition() {
     let read = |value| format!("0 :invoke :read nil\n0 :ok :read {value}\n");
     let add = |amount| format!("1 :invoke :add {amount}\n1 :ok :add {amount}\n");
     let concurrent = format!("1 :invoke :add 4\n{}1 :ok :add 4\n", read("nil"));
+
     for (history, init, expected) in [
         (read("nil") + &read("0") + &add(4) + &read("4"), &[][..], "true"),
         (read("nil") + &add(4) + &read("4"), &["--init", "nil"], "true"),
@@ -124,7 +152,8 @@ fn a_counter_may_read_as_nil_only_before_its_first_addition() {
         (add(4) + &add(-4) + &read("nil"), &[], "false"),
         (read("nil"), &["--init", "0"], "false"),
     ] {
-        let (verdict, _, errors) = check("counter.txt", &history, &[&["--model", "counter"], init].concat());
+        let Outcome { verdict, errors, .. } =
+            check("counter.txt", &history, &[&["--model", "counter"], init].concat());
         assert_eq!(verdict, expected, "{init:?}\n{history}{errors}");
     }
 }
@@ -138,8 +167,9 @@ fn the_error_for_a_compressed_history_says_to_decompress_it() {
         (b"BZh91AY&SY\xff", "`bzip2 -d`"),
         (b"PK\x03\x04\xff", "ZIP archive"),
     ] {
-        let (_, code, error) = check("history", start, &["--model", "register"]);
-        assert_eq!(code, Some(3));
-        assert!(error.contains(advice) && !error.contains("UTF-8"), "{error}");
+        let Outcome { exit_code, errors, .. } = check("history", start, &["--model", "register"]);
+        assert_eq!(exit_code, Some(BAD_INPUT));
+        assert!(errors.contains(advice), "{errors}");
+        assert!(!errors.contains("UTF-8"), "{errors}");
     }
 }

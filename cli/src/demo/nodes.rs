@@ -1,3 +1,5 @@
+//! Starts, kills, pauses and queries the nodes of the demo.
+
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use quorate_consistency::spec::KvOp;
@@ -11,32 +13,32 @@ use crate::{
     connection::{Connection, Pass},
     info::{self, NodeInfo},
     problem::Problem,
-    process::{Layout, News, NodeProcess},
+    process::{Layout, NodeEvent, NodeProcess},
 };
 
-/// Longer than any step of the tour takes, unless something is wrong.
-const PATIENCE: Duration = Duration::from_secs(15);
-const ASK_AGAIN: Duration = Duration::from_millis(30);
+/// No step of the demo takes this long, unless something is wrong.
+const TIMEOUT: Duration = Duration::from_secs(15);
+const POLL_INTERVAL: Duration = Duration::from_millis(30);
 
-/// The nodes of the tour.
-pub(super) struct Stage {
+/// The nodes of the demo.
+pub(super) struct Nodes {
     layout: Layout,
-    nodes: BTreeMap<u16, NodeProcess>,
-    tell: mpsc::UnboundedSender<(u16, News)>,
-    news: mpsc::UnboundedReceiver<(u16, News)>,
+    processes: BTreeMap<u16, NodeProcess>,
+    event_sender: mpsc::UnboundedSender<(u16, NodeEvent)>,
+    events: mpsc::UnboundedReceiver<(u16, NodeEvent)>,
 }
 
-impl Stage {
+impl Nodes {
     /// Starts all nodes, and waits for their first leader.
     pub(super) async fn open(layout: Layout) -> Result<Self, Problem> {
-        let (tell, news) = mpsc::unbounded_channel();
-        let mut stage = Self { layout, nodes: BTreeMap::new(), tell, news };
-        for id in stage.ids() {
-            stage.start(id).await?;
+        let (event_sender, events) = mpsc::unbounded_channel();
+        let mut nodes = Self { layout, processes: BTreeMap::new(), event_sender, events };
+        for id in nodes.ids() {
+            nodes.start(id).await?;
         }
-        let (leader, term) = stage.leader().await?;
+        let (leader, term) = nodes.leader().await?;
         crate::terminal::say(format_args!("   Node {leader} is the leader in term {term}."));
-        Ok(stage)
+        Ok(nodes)
     }
 
     pub(super) fn ids(&self) -> impl Iterator<Item = u16> + use<> {
@@ -48,45 +50,51 @@ impl Stage {
     }
 
     pub(super) async fn start(&mut self, id: u16) -> Result<(), Problem> {
-        self.nodes.insert(id, NodeProcess::start(&self.layout, id, self.tell.clone())?);
-        self.wait_for(id, |news| matches!(news, News::Ready)).await
+        self.processes.insert(id, NodeProcess::start(&self.layout, id, self.event_sender.clone())?);
+        self.wait_for(id, |event| matches!(event, NodeEvent::Ready)).await
     }
 
     pub(super) async fn kill(&mut self, id: u16) -> Result<(), Problem> {
-        if let Some(node) = self.nodes.get(&id) {
+        if let Some(node) = self.processes.get(&id) {
             node.kill();
         }
-        self.wait_for(id, |news| matches!(news, News::Ended(_))).await?;
-        self.nodes.remove(&id);
+        self.wait_for(id, |event| matches!(event, NodeEvent::Exited(_))).await?;
+        self.processes.remove(&id);
         Ok(())
     }
 
     pub(super) fn pause(&self, id: u16) {
-        self.nodes.get(&id).into_iter().for_each(NodeProcess::pause);
+        if let Some(node) = self.processes.get(&id) {
+            node.pause();
+        }
     }
 
     pub(super) fn resume(&self, id: u16) {
-        self.nodes.get(&id).into_iter().for_each(NodeProcess::resume);
+        if let Some(node) = self.processes.get(&id) {
+            node.resume();
+        }
     }
 
-    async fn wait_for(&mut self, id: u16, expected: impl Fn(&News) -> bool) -> Result<(), Problem> {
-        let mut complaint = None;
-        let deadline = Instant::now() + PATIENCE;
-        while let Ok(Some((from, news))) = tokio::time::timeout_at(deadline, self.news.recv()).await {
+    async fn wait_for(&mut self, id: u16, is_expected: impl Fn(&NodeEvent) -> bool) -> Result<(), Problem> {
+        let mut first_error = None;
+        let deadline = Instant::now() + TIMEOUT;
+        while let Ok(Some((from, event))) = tokio::time::timeout_at(deadline, self.events.recv()).await {
             if from != id {
                 continue;
             }
-            if expected(&news) {
+            if is_expected(&event) {
                 return Ok(());
             }
-            match news {
-                News::Complaint(line) => complaint = complaint.or(Some(line)),
-                News::Ended(_) => break,
-                News::Ready | News::Role { .. } => {}
+
+            match event {
+                NodeEvent::Stderr(line) => first_error = first_error.or(Some(line)),
+                NodeEvent::Exited(_) => break,
+                NodeEvent::Ready | NodeEvent::Role { .. } => {}
             }
         }
-        let why = complaint.unwrap_or_else(|| "it gave no reason".to_owned());
-        Err(Problem::new(format!("node {id} failed during the demo ({why})")))
+
+        let reason = first_error.unwrap_or_else(|| "it gave no reason".to_owned());
+        Err(Problem::new(format!("node {id} failed during the demo ({reason})")))
     }
 
     /// Waits for a leader that a majority follows. Returns it with its term.
@@ -96,39 +104,40 @@ impl Stage {
                 if let Some(leader) = self.try_leader().await {
                     return leader;
                 }
-                sleep(ASK_AGAIN).await;
+                sleep(POLL_INTERVAL).await;
             }
         };
-        timeout(PATIENCE, found).await.map_err(|_| Problem::new("no leader was elected"))
+        timeout(TIMEOUT, found).await.map_err(|_| Problem::new("no leader was elected"))
     }
 
     async fn try_leader(&self) -> Option<(u16, u64)> {
         let mut votes: BTreeMap<(u64, u64), u16> = BTreeMap::new();
-        for id in self.nodes.keys() {
+        for id in self.processes.keys() {
             if let Ok(NodeInfo { term, leader: Some(leader), .. }) = self.ask(*id).await {
                 *votes.entry((term, leader)).or_default() += 1;
             }
         }
+
         let ((term, leader), _) = votes.into_iter().find(|(_, votes)| *votes > self.layout.nodes / 2)?;
         let leader = u16::try_from(leader).ok()?;
-        self.nodes.contains_key(&leader).then_some((leader, term))
+        self.processes.contains_key(&leader).then_some((leader, term))
     }
 
     /// Waits until a node has applied everything that was committed when this was called.
     pub(super) async fn wait_until_caught_up(&self, id: u16) -> Result<(), Problem> {
         let (leader, _) = self.leader().await?;
         let caught_up = async {
-            let goal = loop {
+            let commit_index = loop {
                 match self.ask(leader).await {
                     Ok(info) => break info.committed,
-                    Err(_) => sleep(ASK_AGAIN).await,
+                    Err(_) => sleep(POLL_INTERVAL).await,
                 }
             };
-            while self.ask(id).await.map_or(0, |info| info.applied) < goal {
-                sleep(ASK_AGAIN).await;
+            while self.ask(id).await.map_or(0, |info| info.applied) < commit_index {
+                sleep(POLL_INTERVAL).await;
             }
         };
-        timeout(PATIENCE, caught_up).await.map_err(|_| Problem::new(format!("node {id} does not catch up")))
+        timeout(TIMEOUT, caught_up).await.map_err(|_| Problem::new(format!("node {id} does not catch up")))
     }
 
     async fn ask(&self, id: u16) -> Result<NodeInfo, String> {
@@ -136,33 +145,38 @@ impl Stage {
     }
 
     /// Reads all keys through each node.
-    pub(super) async fn read_everything(&self, recorder: &Recorder) -> Result<(), Problem> {
+    pub(super) async fn read_all_keys(&self, recorder: &Recorder) -> Result<(), Problem> {
         for address in self.clients() {
             let mut connection =
-                Connection::open_any(&[address.to_string()], &Pass::default(), PATIENCE).await?;
+                Connection::open_any(&[address.to_string()], &Pass::default(), TIMEOUT).await?;
             for key in recorder.keys() {
                 let call = recorder.begin(KvOp::Get(key.clone()));
                 let reply = connection.call(&["GET", &key]).await.map_err(Problem::new)?;
                 recorder.end(call, &reply);
             }
         }
+
         Ok(())
     }
 
     pub(super) async fn close(mut self) {
-        for node in self.nodes.values_mut() {
+        for node in self.processes.values_mut() {
             node.stop();
         }
-        let all_ended = async {
-            while !self.nodes.is_empty() {
-                match self.news.recv().await {
-                    Some((id, News::Ended(_))) => drop(self.nodes.remove(&id)),
+
+        let all_exited = async {
+            while !self.processes.is_empty() {
+                match self.events.recv().await {
+                    Some((id, NodeEvent::Exited(_))) => {
+                        self.processes.remove(&id);
+                    }
                     Some(_) => {}
                     None => return,
                 }
             }
         };
+
         // Nodes that do not stop in time are killed when this process ends.
-        let _ = timeout(PATIENCE, all_ended).await;
+        let _ = timeout(TIMEOUT, all_exited).await;
     }
 }
