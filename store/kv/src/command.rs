@@ -16,7 +16,7 @@ use bytes::Bytes;
 
 pub(crate) use self::scripts::{MANUAL_SHA1, sha1_if_of_manual};
 pub(crate) use self::{
-    conditional::{Conditional, Held},
+    conditional::{Conditional, KeyState},
     local::DEFAULT_USER,
     session::token,
 };

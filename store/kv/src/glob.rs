@@ -5,7 +5,10 @@
 /// The time is at most proportional to the product of the two lengths, because only the latest star is ever
 /// extended. An earlier one has already matched as little as possible.
 pub(crate) fn matches(pattern: &[u8], text: &[u8]) -> bool {
-    let (mut rest, mut at) = (pattern, 0);
+    let mut rest = pattern;
+    let mut at = 0;
+
+    // The pattern after the latest star, and the position in the text up to which that star matches.
     let mut star: Option<(&[u8], usize)> = None;
     loop {
         if let [b'*', after @ ..] = rest {
@@ -13,17 +16,19 @@ pub(crate) fn matches(pattern: &[u8], text: &[u8]) -> bool {
             rest = after;
             continue;
         }
+
         match text.get(at) {
             None if rest.is_empty() => return true,
             None => return false,
             Some(byte) => {
-                if let Some(after) = one(rest, *byte) {
+                if let Some(after) = match_element(rest, *byte) {
                     rest = after;
                     at += 1;
                     continue;
                 }
             }
         }
+
         let Some((after, from)) = star else { return false };
         star = Some((after, from + 1));
         rest = after;
@@ -32,13 +37,13 @@ pub(crate) fn matches(pattern: &[u8], text: &[u8]) -> bool {
 }
 
 /// The rest of the pattern after its first element, if that element matches `byte`.
-fn one(pattern: &[u8], byte: u8) -> Option<&[u8]> {
+fn match_element(pattern: &[u8], byte: u8) -> Option<&[u8]> {
     match pattern {
         [] => None,
         [b'?', rest @ ..] => Some(rest),
         [b'[', class @ ..] => {
-            let (within, rest) = class_has(class, byte);
-            within.then_some(rest)
+            let (is_in_class, rest) = class_has(class, byte);
+            is_in_class.then_some(rest)
         }
         [b'\\', literal, rest @ ..] | [literal, rest @ ..] => (*literal == byte).then_some(rest),
     }
@@ -51,6 +56,7 @@ fn class_has(class: &[u8], byte: u8) -> (bool, &[u8]) {
         [b'^', rest @ ..] => (true, rest),
         rest => (false, rest),
     };
+
     let mut found = false;
     loop {
         match rest {
@@ -79,7 +85,7 @@ mod tests {
     use super::{class_has, matches};
 
     #[test]
-    fn redis_patterns() {
+    fn patterns_match_as_in_redis() {
         let cases: [(&str, &str, bool); 26] = [
             ("", "", true),
             ("", "a", false),
@@ -121,8 +127,8 @@ mod tests {
             (_, []) => false,
             ([b'?', rest @ ..], [_, after @ ..]) => naive(rest, after),
             ([b'[', class @ ..], [byte, after @ ..]) => {
-                let (within, rest) = class_has(class, *byte);
-                within && naive(rest, after)
+                let (is_in_class, rest) = class_has(class, *byte);
+                is_in_class && naive(rest, after)
             }
             ([b'\\', literal, rest @ ..] | [literal, rest @ ..], [byte, after @ ..]) => {
                 literal == byte && naive(rest, after)
@@ -132,7 +138,7 @@ mod tests {
 
     #[test]
     #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes by value")]
-    fn agrees_with_the_definition() {
+    fn matching_agrees_with_the_naive_definition() {
         fn agrees(pattern: Vec<u8>, text: Vec<u8>) -> bool {
             let pattern: Vec<u8> = pattern.iter().map(|byte| b"ab*?[]^-\\"[usize::from(*byte) % 9]).collect();
             let text: Vec<u8> = text.iter().map(|byte| b"ab"[usize::from(*byte) % 2]).collect();

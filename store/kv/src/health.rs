@@ -34,8 +34,8 @@ impl Health {
             Err("this node is stopping".to_owned())
         } else if broken {
             Err("this node cannot read a snapshot, and has to be replaced".to_owned())
-        } else if let Some(why) = self.handle.why_rejoining() {
-            Err(why.to_owned())
+        } else if let Some(reason) = self.handle.why_rejoining() {
+            Err(reason.to_owned())
         } else if leader.is_none() {
             Err(self.leaderless())
         } else {
@@ -48,16 +48,16 @@ impl Health {
         self.check()?;
         // The event loop takes no requests while its disk's queue is full.
         let outcome = timeout(NotReady::unresponsive_after(election_timeout), self.ask_replica()).await;
-        outcome.unwrap_or(Err(NotReady::Unresponsive)).map_err(|why| why.to_string())
+        outcome.unwrap_or(Err(NotReady::Unresponsive)).map_err(|reason| reason.to_string())
     }
 
     async fn ask_replica(&self) -> Result<(), NotReady> {
-        let (outcome, answered) = oneshot::channel();
+        let (outcome, outcome_receiver) = oneshot::channel();
         let entered = self.handle.enter(|desk, _| desk.assign(Task::Admin(Admin::CheckReady), outcome)).await;
         entered.map_err(|_| NotReady::Stopped)?;
-        match answered.await {
+        match outcome_receiver.await {
             Ok(Ok(_)) => Ok(()),
-            Ok(Err(Failure::Members(quorate_replica::Failure::NotReady(why)))) => Err(why),
+            Ok(Err(Failure::Members(quorate_replica::Failure::NotReady(reason)))) => Err(reason),
             _ => Err(NotReady::Stopped),
         }
     }
@@ -85,10 +85,12 @@ impl Health {
             if timeout(LEADERLESS_MAX, role.wait_for(|view| view.leader.is_some())).await.is_ok() {
                 continue;
             }
+
             // The host logs why a node with an empty directory waits.
             if self.handle.why_rejoining().is_none() {
                 tracing::warn!("{}", self.leaderless());
             }
+
             let Ok(leader) = role.wait_for(|view| view.leader.is_some()).await.map(|view| view.leader) else {
                 return;
             };

@@ -8,6 +8,7 @@ pub(crate) fn integer(text: &[u8]) -> Option<i64> {
         [first, ..] => (b'1'..=b'9').contains(first) && digits.iter().all(u8::is_ascii_digit),
         [] => false,
     };
+
     if !canonical {
         return None;
     }
@@ -17,7 +18,10 @@ pub(crate) fn integer(text: &[u8]) -> Option<i64> {
 /// Parses an unsigned number in decimal digits, like a cursor.
 pub(crate) fn unsigned(text: &[u8]) -> Option<u64> {
     let digits_only = !text.is_empty() && text.iter().all(u8::is_ascii_digit);
-    core::str::from_utf8(text).ok().filter(|_| digits_only)?.parse().ok()
+    if !digits_only {
+        return None;
+    }
+    core::str::from_utf8(text).ok()?.parse().ok()
 }
 
 #[cfg(test)]
@@ -25,7 +29,7 @@ mod tests {
     use super::{integer, unsigned};
 
     #[test]
-    fn one_spelling_per_integer() {
+    fn an_integer_has_only_one_valid_spelling() {
         let spelled: [(&str, Option<i64>); 14] = [
             ("0", Some(0)),
             ("7", Some(7)),

@@ -197,7 +197,7 @@ impl Operation {
     }
 
     /// Converts a client's absolute time to log time, which is ahead of the wall clock by `ahead_ms`.
-    pub(crate) const fn follow_clock(&mut self, ahead_ms: u64) {
+    pub(crate) const fn shift_to_log_time(&mut self, ahead_ms: u64) {
         if let Self::Expire { end: End::AtMs(at), .. }
         | Self::Set(Set { expiry: Expiry::Ends(End::AtMs(at)), .. }) = self
         {

@@ -99,22 +99,23 @@ pub fn rescue_with_report(data: &Path, file: &Path) -> Result<Report, RescueErro
     if output::would_change(file, data).map_err(unreadable)? {
         return Err(RescueError::OutputInData { path: file.to_owned() });
     }
-    let (disk, dropped_tail) = folder.read_image::<Raft, Postcard>()?;
+
+    let (image, dropped_tail) = folder.read_image::<Raft, Postcard>()?;
     drop(folder); // a pipe may block for a long time
-    let summary = write_parts(file, &state(&disk, PART_BYTES_MAX)?)?;
-    let LogId { term, index } = last(&disk);
+    let summary = write_parts(file, &replay_to_snapshot(&image, PART_BYTES_MAX)?)?;
+    let LogId { term, index } = last_log_id(&image);
     Ok(Report { rescued: Rescued { summary, term: term.0, entries: index.0 }, dropped_tail })
 }
 
 /// The store after all of a node's log, as a snapshot.
-pub(crate) fn state(disk: &Image, part_bytes_max: usize) -> Result<Vec<Bytes>, Broken> {
+pub(crate) fn replay_to_snapshot(image: &Image, part_bytes_max: usize) -> Result<Vec<Bytes>, Broken> {
     let mut store = Store::new();
-    replay(&mut store, disk)?;
+    replay(&mut store, image)?;
     write_state(&mut store, part_bytes_max).map_err(Broken::State)
 }
 
 /// The last entry of a node's log.
-pub(crate) fn last(disk: &Image) -> LogId {
-    let term = disk.entries.back().map_or(disk.base.term, |entry| entry.term);
-    LogId { term, index: disk.last() }
+pub(crate) fn last_log_id(image: &Image) -> LogId {
+    let term = image.entries.back().map_or(image.base.term, |entry| entry.term);
+    LogId { term, index: image.last() }
 }

@@ -13,39 +13,45 @@ use quorate_wire::Postcard;
 
 use crate::{
     NodeConfig,
-    rescue::{RescueError, last, state},
+    rescue::{RescueError, last_log_id, replay_to_snapshot},
 };
 
 /// If the node is to continue alone, makes its data the initial state of a new cluster. The log is replaced
 /// by a snapshot, because its membership could prevent the election of a leader.
 pub(crate) fn begin_if_left(config: &NodeConfig) -> Result<(), RescueError> {
-    let own = config.identity.node;
+    let own_id = config.identity.node;
     // If the directory cannot be read, the host says why when it opens it.
-    if config.core.raft.voters.ids() != [own] || !lacks_founders(&config.data).unwrap_or(false) {
+    if config.core.raft.voters.ids() != [own_id] || !lacks_founders(&config.data).unwrap_or(false) {
         return Ok(());
     }
+
     tracing::warn!(
         "the data directory has no list of members, so this node bootstraps a new cluster with its data, without the others; \
          `quorate rescue` can dump such a directory without starting a node"
     );
-    begin(config, own)
+    begin(config, own_id)
 }
 
 /// The list of initial members is written last, when the node starts. After a crash, all of this is done
 /// again.
-fn begin(config: &NodeConfig, own: NodeId) -> Result<(), RescueError> {
+fn begin(config: &NodeConfig, own_id: NodeId) -> Result<(), RescueError> {
     let folder = Arc::new(Folder::open(&config.data, config.identity.clone())?);
-    let (raft, mut disk) = (&config.core.raft, Image::default());
+    let raft = &config.core.raft;
+    let mut image = Image::default();
     let recover = |found: Image| {
-        disk = found.clone();
+        image = found.clone();
         Raft::recover_member(raft.clone(), found, 0, Time::ZERO)
     };
+
     let (_, mut journal, _) =
         Journal::open::<Raft, Postcard>(Arc::clone(&folder), Limits::default(), recover, |_| {})?;
-    let (last, parts) = (last(&disk), state(&disk, raft.snapshot_part_bytes_max)?);
-    // First, so that no member of the old cluster mistakes this node for the original.
+    let last = last_log_id(&image);
+    let parts = replay_to_snapshot(&image, raft.snapshot_part_bytes_max)?;
+
+    // The new ids are written first, so that no member of the old cluster mistakes this node for the original.
     let unwritable = |source: io::Error| FolderError::Unwritable { path: config.data.clone(), source };
-    begin_apart(&folder, &[own].into(), parts.iter().map(|part| &part[..])).map_err(unwritable)?;
+    begin_apart(&folder, &[own_id].into(), parts.iter().map(|part| &part[..])).map_err(unwritable)?;
+
     if last.index > Index::ZERO {
         for (record, ticket) in snapshot_records(last, parts).zip(1..) {
             journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;

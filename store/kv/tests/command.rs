@@ -21,26 +21,28 @@ fn error_lines_are_those_of_redis() {
         assert_eq!(format!("{error}|"), format!("{expected}|"), "{line}");
         tried += 1;
     }
+
     assert!(tried > 50, "only {tried} cases");
 }
 
 /// Redis has no such error. There, a long pattern on a long key stops the server.
 #[test]
-fn a_pattern_has_a_limit() {
+fn a_pattern_over_the_length_limit_is_rejected() {
     for command in ["KEYS", "SCAN 0 MATCH"] {
         assert!(parse(&format!("{command} {}", "*".repeat(1_000))).is_ok());
-        let refused = parse(&format!("{command} {}", "*".repeat(1_001)));
-        assert_eq!(refused, Err(CommandError::PatternTooLong { max: 1_000 }), "{command}");
+        let rejected = parse(&format!("{command} {}", "*".repeat(1_001)));
+        assert_eq!(rejected, Err(CommandError::PatternTooLong { max: 1_000 }), "{command}");
     }
 }
 
 #[test]
-fn every_command_counts_its_words() {
+fn every_command_rejects_a_wrong_number_of_arguments() {
     for spec in TABLE {
         let (fewest, exact) = match spec.arity {
             Arity::Exactly(words) => (usize::from(words), true),
             Arity::AtLeast(words) => (usize::from(words), false),
         };
+
         let arity = Err(CommandError::Arity { command: spec.name });
         let words = |count: usize| {
             [spec.name].into_iter().chain(["1"].into_iter().cycle()).take(count).collect::<Vec<_>>()
@@ -64,7 +66,7 @@ fn names_are_unique_and_known_in_any_case() {
 }
 
 #[test]
-fn options_of_set() {
+fn set_options_select_the_expiry_and_the_reply() {
     let set = |line: &str| match parse(line) {
         Ok(Request::Write(Operation::Set(set))) => set,
         other => panic!("{line}: {other:?}"),
@@ -80,11 +82,12 @@ fn options_of_set() {
 }
 
 #[test]
-fn reads_writes_and_the_rest() {
+fn commands_are_parsed_as_reads_writes_or_local_replies() {
     assert_eq!(parse("GET k"), Ok(Request::Read(Query::Get { key: "k".into() })));
     assert_eq!(parse("decrby k 3"), Ok(Request::Write(Operation::Increment { key: "k".into(), by: -3 })));
     assert_eq!(parse("PING"), Ok(Request::Local(Local::Answer(Reply::Simple("PONG".into())))));
     assert_eq!(parse("COMMAND COUNT"), Ok(Request::Local(Local::Answer(Reply::count(TABLE.len())))));
+
     let described = parse("COMMAND INFO get nope");
     let Ok(Request::Local(Local::Answer(Reply::Array(described)))) = described else {
         panic!("{described:?}")

@@ -11,7 +11,7 @@ use tokio::{
 
 use crate::server::{any_port, connect, expect, page, send_concurrently, start};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A disk of 64 MB in memory.
 struct SmallDisk<'a>(&'a Path);
@@ -44,61 +44,75 @@ fn limit(config: &mut NodeConfig) {
 
 /// Sets a key to 50,000 bytes, and returns the reply. A command after it in the same pipeline needs no space.
 async fn set(client: &mut TcpStream, key: usize) -> String {
-    let (value, mut reply, mut removed) = ("x".repeat(50_000), String::new(), String::new());
+    let value = "x".repeat(50_000);
+    let mut reply = String::new();
+    let mut removed = String::new();
     client.write_all(format!("SET k{key} {value}\r\nDEL none\r\n").as_bytes()).await.unwrap();
+
     let mut client = BufReader::new(client);
     client.read_line(&mut reply).await.unwrap();
     client.read_line(&mut removed).await.unwrap();
     assert_eq!(removed, ":0\r\n");
+
     reply
 }
 
 #[tokio::test]
 #[ignore = "needs root, to mount a small file system"]
 pub(crate) async fn a_node_with_a_full_disk_reads_and_deletes_and_can_be_started() {
-    let holder = tempfile::tempdir().unwrap();
-    let _disk = SmallDisk::mount(holder.path());
-    let data = holder.path().join("data");
-    let begin = || {
+    let mount_point = tempfile::tempdir().unwrap();
+    let _disk = SmallDisk::mount(mount_point.path());
+    let data = mount_point.path().join("data");
+    let start_node = || {
         start(|config| {
             limit(config);
             config.data.clone_from(&data);
         })
     };
-    let (node, _unused) = begin().await;
+
+    let (node, _unused) = start_node().await;
     let mut client = connect(&node).await;
     expect(&mut client, b"SET lock mine PX 600000\r\nSET count 1\r\n", b"+OK\r\n+OK\r\n").await;
     assert!(page(&node, "/metrics").await.contains("\nquorate_disk_full 0\n"));
-    let (mut keys, mut reply) = (0, set(&mut client, 0).await);
+
+    let mut keys = 0;
+    let mut reply = set(&mut client, 0).await;
     while reply == "+OK\r\n" && keys < 1_000 {
         keys += 1;
         reply = set(&mut client, keys).await;
     }
-    assert!(keys > 50 && reply.starts_with("-OOM the disk of this node is full"), "{keys}: {reply}");
+
+    assert!(keys > 50, "{keys}: {reply}");
+    assert!(reply.starts_with("-OOM the disk of this node is full"), "{keys}: {reply}");
     assert!(page(&node, "/metrics").await.contains("\nquorate_disk_full 1\n"));
-    // What makes the store no larger.
+
+    // Writes that do not grow the store are still accepted.
     expect(&mut client, b"SET lock mine IFEQ mine PX 600000\r\nINCR count\r\n", b"+OK\r\n:2\r\n").await;
+
     // Another client's rejected write does not affect that.
     let mut both = send_concurrently(&node, &["SET new 1\r\n", "INCR count\r\n"].map(String::from)).await;
     expect(&mut both[0], b"", b"-OOM the disk").await;
     expect(&mut both[1], b"", b":3\r\n").await;
     node.stop().await.unwrap();
 
-    let (node, _unused) = begin().await;
+    let (node, _unused) = start_node().await;
     let mut client = connect(&node).await;
     expect(&mut client, b"STRLEN k0\r\n", b":50000\r\n").await;
     let names: Vec<_> = (0..keys).map(|key| format!("k{key}")).collect();
     let remove_all = format!("DEL {}\r\n", names.join(" "));
-    let (mut removed, begin) = (keys, Instant::now());
+    let mut removed = keys;
+    let started_at = Instant::now();
+
     for _ in 0..5 {
         expect(&mut client, remove_all.as_bytes(), format!(":{removed}\r\n").as_bytes()).await;
         removed = keys / 2;
         for key in 0..removed {
             // The old keys are on the disk until the next checkpoint.
             while set(&mut client, key).await != "+OK\r\n" {
-                assert!(begin.elapsed() < PATIENCE, "there was room for {keys} keys, and now for {key}");
+                assert!(started_at.elapsed() < TIMEOUT, "there was room for {keys} keys, and now for {key}");
             }
         }
     }
+
     node.stop().await.unwrap();
 }

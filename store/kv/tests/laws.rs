@@ -56,13 +56,15 @@ impl Scripted for Kv {
     fn message(&self, g: &mut Gen, core: &Core) -> Message {
         let status = core.raft().status();
         // Random inputs rarely elect a leader, and soon depose it.
-        let (term, wanted) = (status.term, below(g, 3) == 0);
+        let term = status.term;
+        let grants_vote = below(g, 3) == 0;
+
         match status.role {
-            Role::PreCandidate if wanted => Message {
+            Role::PreCandidate if grants_vote => Message {
                 term,
                 body: Body::PreVoted { campaign: Term(term.0.saturating_add(1)), granted: true },
             },
-            Role::Candidate if wanted => Message { term, body: Body::Voted { granted: true } },
+            Role::Candidate if grants_vote => Message { term, body: Body::Voted { granted: true } },
             Role::Leader if below(g, 16) > 0 => Message { term, body: body(g, &status) },
             _ => Message { term: Term(near(g, term.0)), body: body(g, &status) },
         }
@@ -88,6 +90,7 @@ impl Scripted for Kv {
             change(&mut bad);
             bad
         };
+
         vec![
             with(|config| config.commands_max = 0),
             with(|config| config.retry_after = Duration::ZERO),
@@ -105,6 +108,7 @@ impl Scripted for Kv {
             1 => below(g, 400),
             _ => sensible,
         };
+
         config.memory_bytes_max = size(1_000);
         config.snapshot_log_bytes_min = size(300);
         config.raft.log_keep_entries = size(2);
@@ -158,17 +162,17 @@ impl Scripted for Kv {
         }
     }
 
-    fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {
-        let (same, shown) = match what {
-            Encoded::Message(message) => (survives::<Message>(message), format!("{message:?}")),
-            Encoded::Record(record) => (survives::<Record>(record), format!("{record:?}")),
+    fn round_trip(&self, encoded: Encoded<'_, Self>) -> Option<Result<(), String>> {
+        let (same, shown) = match encoded {
+            Encoded::Message(message) => (survives_encoding::<Message>(message), format!("{message:?}")),
+            Encoded::Record(record) => (survives_encoding::<Record>(record), format!("{record:?}")),
             Encoded::Image(_) => return None,
         };
         Some(if same { Ok(()) } else { Err(format!("{shown} comes back as something else")) })
     }
 }
 
-fn survives<T: PartialEq + serde::Serialize + serde::de::DeserializeOwned>(value: &T) -> bool {
+fn survives_encoding<T: PartialEq + serde::Serialize + serde::de::DeserializeOwned>(value: &T) -> bool {
     let bytes = postcard::to_allocvec(value).unwrap();
     postcard::from_bytes::<T>(&bytes).is_ok_and(|back| back == *value)
 }
@@ -200,6 +204,7 @@ fn body(g: &mut Gen, status: &Status) -> Body {
     let index = Index(near(g, status.last.index.0) % (1 << 48));
     let last = LogId { term: Term(near(g, status.last.term.0)), index };
     let some_bytes: Bytes = (0..below(g, 30)).map(|_| u8::arbitrary(g)).collect();
+
     match below(g, 10) {
         0 => Body::Vote { last },
         1 => Body::Voted { granted: bool::arbitrary(g) },

@@ -13,24 +13,25 @@ use crate::{
     watch::line,
 };
 
-const REFUSED: &str = "-ERR a command that compares values cannot be part of a transaction";
+const NOT_IN_TRANSACTION: &str = "-ERR a command that compares values cannot be part of a transaction";
 const NO_SCRIPTS: &str = "-ERR scripts are not supported, except the locks of redis-py, redlock and redsync. Release a lock with DELEX key IFEQ \
     value, renew it with SET key value IFEQ value PX milliseconds, and use WATCH, MULTI and EXEC for other scripts";
 const NOT_LOADED: &str = "-NOSCRIPT No matching script. Please use EVAL.";
 
-/// Sends each command by itself, and expects these lines.
-async fn talk(client: &mut TcpStream, calls: &[(&str, &str)]) {
-    for (sent, heard) in calls {
-        let heard = heard.replace(' ', "\r\n");
-        let heard = if heard.starts_with('-') { heard.replace("\r\n", " ") } else { heard };
-        expect(client, format!("{sent}\r\n").as_bytes(), format!("{heard}\r\n").as_bytes()).await;
+/// Sends each command by itself, and expects its reply. A space in a reply stands for a line break, except
+/// in an error.
+async fn expect_replies(client: &mut TcpStream, calls: &[(&str, &str)]) {
+    for (sent, expected) in calls {
+        let expected =
+            if expected.starts_with('-') { (*expected).to_owned() } else { expected.replace(' ', "\r\n") };
+        expect(client, format!("{sent}\r\n").as_bytes(), format!("{expected}\r\n").as_bytes()).await;
     }
 }
 
 /// What Redis 8.4 answers, except for SET with both IFEQ and XX, which it takes in one order only.
 #[tokio::test]
 async fn a_value_is_replaced_or_removed_only_if_it_is_the_given_one() {
-    let (node, _folder) = start(|_| {}).await;
+    let (node, _directory) = start(|_| {}).await;
     let mut client = connect(&node).await;
     let calls = [
         ("SET k 1 IFEQ 0", "$-1"),
@@ -53,46 +54,46 @@ async fn a_value_is_replaced_or_removed_only_if_it_is_the_given_one() {
         ("DELEX k IFEQ", "-ERR wrong number of arguments for 'delex' command"),
         ("DELEX k IFNE 1", "-ERR Unsupported option IFNE"),
         ("MULTI", "+OK"),
-        ("DELEX k IFEQ 1", REFUSED),
+        ("DELEX k IFEQ 1", NOT_IN_TRANSACTION),
         ("EXEC", "-EXECABORT Transaction discarded because of previous errors."),
     ];
-    talk(&mut client, &calls).await;
+    expect_replies(&mut client, &calls).await;
     node.stop().await.unwrap();
 }
 
 /// The calls of redis-py, redlock and redsync.
 #[tokio::test]
-async fn scripts_that_keep_locks_do_what_they_mean() {
-    let (node, _folder) = start(|_| {}).await;
+async fn the_lock_scripts_of_client_libraries_are_emulated() {
+    let (node, _directory) = start(|_| {}).await;
     let mut client = connect(&node).await;
-    let [release, prolong, renew] = [
+    let [release, extend, renew] = [
         "EVALSHA c3f8721cbb97f72bc19e972846bd7aaf91901658 1 lock",
         "EVALSHA f335028e570b0f7f958d558097d9857b8dd9b09b 1 lock",
         "EVALSHA 86adac77e1e4eac7090cbbe12386ad98a2b4124c 1 lock",
     ];
-    let [take, release_all, expired] = [
+    let [acquire, release_all, expired] = [
         "EVALSHA e5a322e2634ef59a516e8ea150cb085afafee684 2 a b",
         "EVALSHA 0f0f23b9048b36752b5be114f357ba083449f908 2 a b",
         "EVALSHA e950836ed1e694540c503ef9972b8de518044d3b 1 lock",
     ];
     let calls = [
         ("SET lock me NX PXAT 9999999990000", "+OK"),
-        (&format!("{prolong} you 10000 0"), ":0"),
-        (&format!("{prolong} me 9000 0"), ":1"),
+        (&format!("{extend} you 10000 0"), ":0"),
+        (&format!("{extend} me 9000 0"), ":1"),
         ("PEXPIRETIME lock", ":9999999999000"),
         (&format!("{release} you"), ":0"),
         (&format!("{expired} you"), ":0"),
         (&format!("{renew} me 100000"), ":1"),
         ("EXPIRE lock 1000 LT", ":0"),
-        (&format!("{prolong} me 2000000 1"), ":1"),
+        (&format!("{extend} me 2000000 1"), ":1"),
         ("EXPIRE lock 1000 LT", ":1"),
         (&format!("{release} me"), ":1"),
         (&format!("{release} me"), ":0"),
         (&format!("{expired} me"), ":-1"),
         ("SET lock me", "+OK"),
-        (&format!("{prolong} me 9000 0"), ":0"),
-        (&format!("{take} me 100000"), ":2"),
-        (&format!("{take} you 100000"), ":0"),
+        (&format!("{extend} me 9000 0"), ":0"),
+        (&format!("{acquire} me 100000"), ":2"),
+        (&format!("{acquire} you 100000"), ":0"),
         ("SET a you", "+OK"),
         (&format!("{release_all} me"), ":1"),
         ("MGET a b", "*2 $3 you $-1"),
@@ -103,18 +104,20 @@ async fn scripts_that_keep_locks_do_what_they_mean() {
         ("SCRIPT LOAD return", NO_SCRIPTS),
         ("SCRIPT FLUSH", NO_SCRIPTS),
     ];
-    talk(&mut client, &calls).await;
+    expect_replies(&mut client, &calls).await;
     node.stop().await.unwrap();
 }
 
-/// People paste it into their programs, so each has another hash.
+/// Users paste the script into their programs, so each copy has another hash.
 #[tokio::test]
 pub(crate) async fn the_release_script_of_the_manual_is_accepted_in_any_layout() {
-    let (node, _folder) = start(|_| {}).await;
-    let (mut client, mut other) = (connect(&node).await, connect(&node).await);
+    let (node, _directory) = start(|_| {}).await;
+    let mut client = connect(&node).await;
+    let mut other = connect(&node).await;
     let line =
         "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
     let quoted = |script: &str| format!("{script:?}");
+
     for script in [
         line.to_owned(),
         line.replace('\'', "\"").replace(" return", "\r\n\treturn").replace(',', ", "),
@@ -127,21 +130,23 @@ pub(crate) async fn the_release_script_of_the_manual_is_accepted_in_any_layout()
             (&format!("{eval} me"), ":1"),
             ("MGET lock second", "*2 $-1 $2 me"),
         ];
-        talk(&mut client, &calls).await;
+        expect_replies(&mut client, &calls).await;
     }
+
     for (part, changed) in
         [("==", "~="), ("'del'", "'d el'"), ("KEYS", "keys"), ("return 0", "return0"), ("end", "end more")]
     {
         let eval = format!("EVAL {} 1 lock me", quoted(&line.replace(part, changed)));
-        talk(&mut client, &[(&eval, NO_SCRIPTS)]).await;
+        expect_replies(&mut client, &[(&eval, NO_SCRIPTS)]).await;
     }
 
     // Libraries try the hash first, then load the script, and may continue on another connection.
-    let (load, hash) =
-        (format!("SCRIPT LOAD {}", quoted(&format!(" {line}"))), "92f14be1e07f7cd33cd0f430d3d0b5e1b80076b6");
-    let (by_hash, loaded) = (format!("EVALSHA {hash} 1 lock me"), format!("$40 {hash}"));
-    talk(&mut client, &[("SET lock me", "+OK"), (&by_hash, NOT_LOADED), (&load, &loaded)]).await;
-    talk(&mut other, &[(&by_hash, ":1"), (&by_hash, ":0")]).await;
+    let load = format!("SCRIPT LOAD {}", quoted(&format!(" {line}")));
+    let hash = "92f14be1e07f7cd33cd0f430d3d0b5e1b80076b6";
+    let by_hash = format!("EVALSHA {hash} 1 lock me");
+    let loaded = format!("$40 {hash}");
+    expect_replies(&mut client, &[("SET lock me", "+OK"), (&by_hash, NOT_LOADED), (&load, &loaded)]).await;
+    expect_replies(&mut other, &[(&by_hash, ":1"), (&by_hash, ":0")]).await;
     node.stop().await.unwrap();
 }
 
@@ -149,15 +154,16 @@ pub(crate) async fn the_release_script_of_the_manual_is_accepted_in_any_layout()
 /// release has created.
 async fn two_of_three(folder: &std::path::Path, upgraded: &[usize]) -> (Vec<Node>, TcpStream) {
     let mut nodes = Vec::new();
-    for (nth, config) in configs(folder).into_iter().take(2).enumerate() {
-        if upgraded.contains(&nth) {
+    for (index, config) in configs(folder).into_iter().take(2).enumerate() {
+        if upgraded.contains(&index) {
             Node::start(config.clone()).await.unwrap().stop().await.unwrap();
             std::fs::remove_file(config.data.join("CLUSTER")).unwrap();
         }
         nodes.push(Node::start(config).await.unwrap());
     }
+
     let mut client = connect(&nodes[0]).await;
-    talk(&mut client, &[("SET lock me NX", "+OK")]).await;
+    expect_replies(&mut client, &[("SET lock me NX", "+OK")]).await;
     (nodes, client)
 }
 
@@ -165,7 +171,7 @@ async fn two_of_three(folder: &std::path::Path, upgraded: &[usize]) -> (Vec<Node
 async fn a_majority_of_a_new_cluster_releases_locks() {
     let folder = tempfile::tempdir().unwrap();
     let (_nodes, mut client) = two_of_three(folder.path(), &[]).await;
-    talk(&mut client, &[("DELEX lock IFEQ me", ":1"), ("WATCH lock", "+OK")]).await;
+    expect_replies(&mut client, &[("DELEX lock IFEQ me", ":1"), ("WATCH lock", "+OK")]).await;
 }
 
 #[tokio::test]
@@ -178,10 +184,10 @@ pub(crate) async fn in_an_upgraded_cluster_the_missing_node_may_be_older() {
     tokio::join!(check(&[0]), check(&[1]));
 }
 
-/// The log entry would have the value for each of the keys.
+/// The log entry would contain the value for each of the keys.
 #[tokio::test]
-async fn a_lock_on_many_keys_fits_into_a_log_entry_or_is_refused() {
-    let (node, _folder) = start(|_| {}).await;
+async fn a_lock_that_exceeds_a_log_entry_is_rejected() {
+    let (node, _directory) = start(|_| {}).await;
     let mut client = connect(&node).await;
     let keys = (100..200).map(|key| format!("$3\r\n{key}\r\n")).collect::<Vec<_>>().concat();
     let value = "x".repeat(500_000);
@@ -211,6 +217,7 @@ pub(crate) async fn clients_of_three_nodes_replace_each_value_once() {
     let folder = tempfile::tempdir().unwrap();
     let nodes = cluster(folder.path()).await;
     expect(&mut connect(&nodes[0]).await, b"SET n 10\r\n", b"+OK\r\n").await;
+
     let mut clients = JoinSet::new();
     for node in nodes.iter().chain(&nodes) {
         let mut client = BufReader::new(connect(node).await);
@@ -220,6 +227,7 @@ pub(crate) async fn clients_of_three_nodes_replace_each_value_once() {
             }
         });
     }
+
     clients.join_all().await;
     expect(&mut connect(&nodes[0]).await, b"GET n\r\n", b"$2\r\n70\r\n").await;
 }

@@ -17,29 +17,31 @@ use crate::server::{connect, start};
 #[ignore = "needs Redis"]
 async fn replies_are_those_of_redis() {
     let redis = Redis::start();
-    let (node, _folder) = start(|_| {}).await;
-    let mut different = Vec::new();
+    let (node, _directory) = start(|_| {}).await;
+    let mut differences = Vec::new();
     for greeting in ["HELLO 2", "HELLO 3"] {
-        let (mut ours, mut theirs) =
-            (BufReader::new(connect(&node).await), BufReader::new(redis.connect().await));
-        for both in [greeting, "FLUSHALL"] {
-            ask(&mut ours, both).await;
-            ask(&mut theirs, both).await;
+        let mut ours = BufReader::new(connect(&node).await);
+        let mut theirs = BufReader::new(redis.connect().await);
+        for setup in [greeting, "FLUSHALL"] {
+            ask(&mut ours, setup).await;
+            ask(&mut theirs, setup).await;
         }
+
         for line in include_str!("calls.txt").lines().filter(|line| !line.starts_with('#')) {
-            let ours = without_time(line, ask(&mut ours, line).await);
-            let theirs = without_time(line, ask(&mut theirs, line).await);
+            let ours = mask_ttl(line, ask(&mut ours, line).await);
+            let theirs = mask_ttl(line, ask(&mut theirs, line).await);
             if ours != theirs {
-                different.push(format!("{greeting}, {line}\n  ours:   {ours:?}\n  theirs: {theirs:?}"));
+                differences.push(format!("{greeting}, {line}\n  ours:   {ours:?}\n  theirs: {theirs:?}"));
             }
         }
     }
-    assert!(different.is_empty(), "{} replies differ:\n{}", different.len(), different.join("\n"));
+
+    assert!(differences.is_empty(), "{} replies differ:\n{}", differences.len(), differences.join("\n"));
     node.stop().await.unwrap();
 }
 
 /// The rest of a key's time depends on when each server was asked.
-fn without_time(line: &str, reply: String) -> String {
+fn mask_ttl(line: &str, reply: String) -> String {
     if line.starts_with("TTL") && !reply.starts_with(":-") { "some time".to_owned() } else { reply }
 }
 
@@ -79,24 +81,27 @@ async fn ask<S: AsyncRead + AsyncWrite + Unpin>(server: &mut BufReader<S>, line:
 
 /// The bytes of one reply.
 async fn reply<S: AsyncRead + Unpin>(server: &mut BufReader<S>) -> String {
-    let (mut reply, mut missing) = (String::new(), 1);
-    while missing > 0 {
+    let mut reply = String::new();
+    let mut remaining_values = 1;
+    while remaining_values > 0 {
         let mut line = String::new();
         server.read_line(&mut line).await.unwrap();
         let (kind, rest) = line.split_at_checked(1).unwrap_or_else(|| panic!("closed after {reply:?}"));
         let length = rest.trim_end().parse().unwrap_or(0_usize);
-        missing -= 1;
+        remaining_values -= 1;
         reply.push_str(&line);
+
         match kind {
             "$" | "=" if !rest.starts_with('-') => {
                 let mut bytes = vec![0; length + 2];
                 server.read_exact(&mut bytes).await.unwrap();
                 reply.push_str(&String::from_utf8_lossy(&bytes));
             }
-            "*" | "~" => missing += length,
-            "%" => missing += 2 * length,
+            "*" | "~" => remaining_values += length,
+            "%" => remaining_values += 2 * length,
             _ => {}
         }
     }
+
     reply
 }

@@ -7,8 +7,8 @@ use quorate_kv::rescue::{RescueError, rescue};
 
 #[test]
 pub(crate) fn a_dump_is_rejected_in_the_data_directory_and_accepted_beside_it() {
-    let holder = tempfile::tempdir().unwrap();
-    let data = holder.path().join("data");
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
     drop(Folder::open(&data, Identity { cluster: "test".into(), node: NodeId(1) }).unwrap());
     fs::create_dir(data.join("below")).unwrap();
     for name in ["ID", "journal-0", "below/dump", "../data/dump"] {

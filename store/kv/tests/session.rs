@@ -35,7 +35,7 @@ pub(crate) async fn cluster(folder: &Path) -> Vec<Node> {
 }
 
 /// The token of this connection.
-async fn seen(client: &mut TcpStream) -> String {
+async fn session_token(client: &mut TcpStream) -> String {
     client.write_all(b"QUORATE.SEEN\r\n").await.unwrap();
     let mut client = BufReader::new(client);
     let mut length = String::new();
@@ -55,38 +55,42 @@ pub(crate) async fn a_client_finds_its_writes_on_every_node_and_reads_without_th
         expect(&mut client, b"READONLY\r\n", b"+OK\r\n").await;
         clients.push(client);
     }
+
     for round in 100..130 {
         let writer = round % 3;
         expect(&mut clients[writer], format!("SET a {round}\r\n").as_bytes(), b"+OK\r\n").await;
-        let token = seen(&mut clients[writer]).await;
+        let token = session_token(&mut clients[writer]).await;
         for reader in &mut clients {
             let sent = format!("QUORATE.SEEN {token}\r\nGET a\r\nMGET a\r\n");
-            let heard = format!("+OK\r\n$3\r\n{round}\r\n*1\r\n$3\r\n{round}\r\n");
-            expect(reader, sent.as_bytes(), heard.as_bytes()).await;
+            let expected = format!("+OK\r\n$3\r\n{round}\r\n*1\r\n$3\r\n{round}\r\n");
+            expect(reader, sent.as_bytes(), expected.as_bytes()).await;
         }
     }
 
     for node in nodes.drain(1..) {
         node.stop().await.unwrap();
     }
-    let alone = &mut clients[0];
+
+    let isolated = &mut clients[0];
     let sent = b"GET a\r\nEXISTS a b\r\nKEYS *\r\nMULTI\r\nSTRLEN a\r\nEXEC\r\n";
-    let heard = b"$3\r\n129\r\n:1\r\n*1\r\n$1\r\na\r\n+OK\r\n+QUEUED\r\n*1\r\n:3\r\n";
-    expect(alone, sent, heard).await;
-    // All else needs the others.
-    let nobody = b"-CLUSTERDOWN no leader is known; the command had no effect\r\n";
-    expect(alone, b"READWRITE\r\nGET a\r\n", &[b"+OK\r\n", &nobody[..]].concat()).await;
+    let expected = b"$3\r\n129\r\n:1\r\n*1\r\n$1\r\na\r\n+OK\r\n+QUEUED\r\n*1\r\n:3\r\n";
+    expect(isolated, sent, expected).await;
+
+    // Linearizable reads, and reads with a token from the future, need the other nodes.
+    let no_leader = b"-CLUSTERDOWN no leader is known; the command had no effect\r\n";
+    expect(isolated, b"READWRITE\r\nGET a\r\n", &[b"+OK\r\n", &no_leader[..]].concat()).await;
     let sent = b"READONLY\r\nQUORATE.SEEN sffff\r\nGET a\r\n";
-    expect(alone, sent, &[b"+OK\r\n+OK\r\n", &nobody[..]].concat()).await;
-    assert_eq!(seen(alone).await, "sffff");
-    expect(alone, b"RESET\r\nREADONLY\r\nGET a\r\n", b"+RESET\r\n+OK\r\n$3\r\n129\r\n").await;
+    expect(isolated, sent, &[b"+OK\r\n+OK\r\n", &no_leader[..]].concat()).await;
+    assert_eq!(session_token(isolated).await, "sffff");
+
+    expect(isolated, b"RESET\r\nREADONLY\r\nGET a\r\n", b"+RESET\r\n+OK\r\n$3\r\n129\r\n").await;
 }
 
 #[tokio::test]
-async fn mistakes_get_an_error_and_change_nothing() {
-    let (node, _folder) = start(|_| {}).await;
+async fn invalid_session_commands_get_an_error_and_change_nothing() {
+    let (node, _directory) = start(|_| {}).await;
     let mut client = connect(&node).await;
-    for (sent, heard) in [
+    for (sent, expected) in [
         ("QUORATE.SEEN 1f", "-ERR invalid session token; use one that QUORATE.SEEN has returned\r\n"),
         ("QUORATE.SEEN s1f s20", "-ERR wrong number of arguments for 'quorate.seen' command\r\n"),
         ("READONLY now", "-ERR wrong number of arguments for 'readonly' command\r\n"),
@@ -95,7 +99,8 @@ async fn mistakes_get_an_error_and_change_nothing() {
         ("EXEC", "-EXECABORT Transaction discarded because of previous errors.\r\n"),
         ("GET a", "$-1\r\n"),
     ] {
-        expect(&mut client, format!("{sent}\r\n").as_bytes(), heard.as_bytes()).await;
+        expect(&mut client, format!("{sent}\r\n").as_bytes(), expected.as_bytes()).await;
     }
+
     node.stop().await.unwrap();
 }

@@ -10,13 +10,20 @@ use quorate_kv::{
 };
 use quorate_sim::depth::scaled;
 
-const PLENTY: u64 = u64::MAX;
+const NO_MEMORY_LIMIT: u64 = u64::MAX;
+const TTL_OF_MISSING_KEY: i64 = -2;
+const TTL_WITHOUT_EXPIRY: i64 = -1;
+/// The memory that the store counts for each key, and for each expiry.
+const ITEM_BYTES: u64 = 160;
+const EXPIRY_BYTES: u64 = 64;
+const SNAPSHOT_HEADER_BYTES: u64 = 17;
+const VERSION_BYTES: u64 = 8;
 
 /// A store that counts changes, or one that does not yet.
 fn new_store(counts_changes: bool) -> Store {
     let mut store = Store::new();
     if counts_changes {
-        store.transact(0, PLENTY, Transaction::default());
+        store.transact(0, NO_MEMORY_LIMIT, Transaction::default());
     }
     assert_eq!(store.counts_changes(), counts_changes);
     store
@@ -41,32 +48,33 @@ fn get(store: &Store, key: &Bytes) -> Reply {
 
 /// Random operations. There are few keys and short times, so that all combinations occur.
 #[derive(Clone, Debug)]
-struct Act {
+struct TimedOperation {
     wait_ms: u64,
     operation: Operation,
 }
 
-impl Arbitrary for Act {
+impl Arbitrary for TimedOperation {
     fn arbitrary(g: &mut Gen) -> Self {
         let any_key = key(u8::arbitrary(g));
         let value = match u8::arbitrary(g) % 13 {
             12 => i64::MAX.to_string(), // a counter that is full
             small => small.to_string(),
         };
+
         let value = Bytes::from(value);
-        let span = i64::from(u8::arbitrary(g) % 20) - 2;
+        let ttl = i64::from(u8::arbitrary(g) % 20) - 2;
         let operation = match u8::arbitrary(g) % 10 {
             0..=2 => Operation::Set(Set {
                 condition: *g.choose(&[Condition::Always, Condition::Absent, Condition::Present]).unwrap(),
-                expiry: *g.choose(&[Expiry::Never, Expiry::Keep, Expiry::Ends(End::AfterMs(span))]).unwrap(),
+                expiry: *g.choose(&[Expiry::Never, Expiry::Keep, Expiry::Ends(End::AfterMs(ttl))]).unwrap(),
                 answer: *g.choose(&[SetAnswer::Status, SetAnswer::Previous, SetAnswer::Flag]).unwrap(),
                 ..plain(any_key, value)
             }),
             3 => Operation::Del { keys: vec![any_key.clone(), any_key, key(u8::arbitrary(g))] },
-            4 => Operation::Increment { key: any_key, by: span },
+            4 => Operation::Increment { key: any_key, by: ttl },
             5 => Operation::Append { key: any_key, tail: value },
             6 => Operation::GetDel { key: any_key },
-            7 => Operation::Expire { key: any_key, end: End::AfterMs(span), when: ExpireWhen::default() },
+            7 => Operation::Expire { key: any_key, end: End::AfterMs(ttl), when: ExpireWhen::default() },
             8 => Operation::Persist { key: any_key },
             _ => Operation::SetAll {
                 pairs: vec![(any_key, value.clone()), (key(u8::arbitrary(g)), value)],
@@ -87,25 +95,25 @@ struct Model {
 impl Model {
     fn apply(&mut self, at_ms: u64, operation: Operation) -> Reply {
         self.now_ms = self.now_ms.max(at_ms);
-        self.sweep();
-        let reply = self.carry_out(operation);
-        self.sweep();
+        self.remove_expired();
+        let reply = self.execute(operation);
+        self.remove_expired();
         reply
     }
 
-    fn sweep(&mut self) {
+    fn remove_expired(&mut self) {
         let now_ms = self.now_ms;
         self.keys.retain(|_, (_, end)| end.is_none_or(|end| end > now_ms));
     }
 
     fn end(&self, end: End) -> u64 {
         match end {
-            End::AfterMs(span) => u64::try_from(i64::try_from(self.now_ms).unwrap() + span).unwrap_or(0),
+            End::AfterMs(ttl) => u64::try_from(i64::try_from(self.now_ms).unwrap() + ttl).unwrap_or(0),
             End::AtMs(at) => u64::try_from(at).unwrap_or(0),
         }
     }
 
-    fn carry_out(&mut self, operation: Operation) -> Reply {
+    fn execute(&mut self, operation: Operation) -> Reply {
         match operation {
             Operation::Set(set) => self.set(set),
             Operation::Del { keys } => {
@@ -144,7 +152,9 @@ impl Model {
             }
             Operation::Expire { key, end, when: _ } => {
                 let end = self.end(end);
-                Reply::flag(self.keys.get_mut(&key).map(|item| item.1 = Some(end)).is_some())
+                let Some((_, expiry)) = self.keys.get_mut(&key) else { return Reply::flag(false) };
+                *expiry = Some(end);
+                Reply::flag(true)
             }
             Operation::Persist { key } => {
                 Reply::flag(self.keys.get_mut(&key).and_then(|item| item.1.take()).is_some())
@@ -164,14 +174,17 @@ impl Model {
             Condition::Absent => before.is_none(),
             Condition::Present => before.is_some(),
         };
+
         let end = match set.expiry {
             Expiry::Never => None,
             Expiry::Keep => before.as_ref().and_then(|(_, end)| *end),
             Expiry::Ends(end) => Some(self.end(end)),
         };
+
         if holds {
             self.keys.insert(set.key, (set.value, end));
         }
+
         match set.answer {
             SetAnswer::Previous => Reply::optional(before.map(|(value, _)| value)),
             SetAnswer::Flag => Reply::flag(holds),
@@ -187,143 +200,162 @@ impl Model {
 }
 
 /// Compares everything that a client can see, and the counts of memory and of a snapshot's bytes.
-fn agree(store: &Store, model: &Model) -> bool {
-    let in_milliseconds = TtlShape { absolute: true, milliseconds: true };
-    let same_key = |key: &Bytes| {
-        let expected = model.keys.get(key);
-        let end = expected.map_or(-2, |(_, end)| end.map_or(-1, |end| i64::try_from(end).unwrap()));
-        get(store, key) == Reply::optional(expected.map(|(value, _)| value.clone()))
-            && store.answer(&Query::Ttl { key: key.clone(), shape: in_milliseconds }, 0)
-                == Reply::Integer(end)
-    };
+fn assert_agreement(store: &Store, model: &Model) {
+    let shape = TtlShape { absolute: true, milliseconds: true };
+    for key in (0..6).map(key) {
+        let expected = model.keys.get(&key);
+        let expiry = match expected {
+            None => TTL_OF_MISSING_KEY,
+            Some((_, None)) => TTL_WITHOUT_EXPIRY,
+            Some((_, Some(end))) => i64::try_from(*end).unwrap(),
+        };
+        assert_eq!(get(store, &key), Reply::optional(expected.map(|(value, _)| value.clone())));
+        assert_eq!(store.answer(&Query::Ttl { key, shape }, 0), Reply::Integer(expiry));
+    }
+
     let usage = store.usage();
-    let bytes: u64 = model
-        .keys
-        .iter()
-        .map(|(key, (value, end))| {
-            (key.len() + value.len()) as u64 + 160 + if end.is_some() { 64 } else { 0 }
-        })
-        .sum();
+    let expiring_keys = model.keys.values().filter(|(_, end)| end.is_some()).count() as u64;
+    let data_bytes: usize = model.keys.iter().map(|(key, (value, _))| key.len() + value.len()).sum();
+    assert_eq!(usage.keys, model.keys.len() as u64);
+    assert_eq!(usage.keys_with_end, expiring_keys);
+    assert_eq!(usage.bytes, data_bytes as u64 + usage.keys * ITEM_BYTES + expiring_keys * EXPIRY_BYTES);
+
+    // The estimate omits the snapshot's header, and includes a version that an item may not have.
     let written: u64 = store.parts(usize::MAX).iter().map(|part| part.len() as u64).sum();
-    (0..6).map(key).all(|key| same_key(&key))
-        && usage.keys == model.keys.len() as u64
-        && usage.keys_with_end == model.keys.values().filter(|(_, end)| end.is_some()).count() as u64
-        && usage.bytes == bytes
-        && usage.snapshot_bytes().abs_diff(written) <= 17 + 8 * usage.keys
+    assert!(usage.snapshot_bytes().abs_diff(written) <= SNAPSHOT_HEADER_BYTES + VERSION_BYTES * usage.keys);
 }
 
 #[test]
-pub(crate) fn the_store_does_what_the_model_does() {
-    fn agrees(acts: Vec<Act>) -> bool {
-        let (mut store, mut model, mut now_ms) = (Store::new(), Model::default(), 1_000);
-        acts.into_iter().all(|act| {
-            now_ms += act.wait_ms;
-            let reply = apply(&mut store, now_ms, PLENTY, act.operation.clone());
-            reply == model.apply(now_ms, act.operation) && agree(&store, &model)
-        })
+pub(crate) fn the_store_agrees_with_the_model() {
+    fn agrees(steps: Vec<TimedOperation>) {
+        let mut store = Store::new();
+        let mut model = Model::default();
+        let mut now_ms = 1_000;
+        for step in steps {
+            now_ms += step.wait_ms;
+            let reply = apply(&mut store, now_ms, NO_MEMORY_LIMIT, step.operation.clone());
+            assert_eq!(reply, model.apply(now_ms, step.operation));
+            assert_agreement(&store, &model);
+        }
     }
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(60, 7))
         .tests(scaled(2_000))
-        .quickcheck(agrees as fn(Vec<Act>) -> bool);
+        .quickcheck(agrees as fn(Vec<TimedOperation>));
 }
 
 #[test]
-pub(crate) fn a_snapshot_holds_the_whole_store_whatever_its_parts() {
-    fn comes_back(acts: Vec<Act>, part_bytes: u8, counts_changes: bool) -> bool {
+pub(crate) fn a_snapshot_restores_the_whole_store_for_any_chunk_size() {
+    fn comes_back(steps: Vec<TimedOperation>, part_bytes: u8, counts_changes: bool) {
         let mut store = new_store(counts_changes);
         let mut now_ms = 1_000;
-        for act in acts {
-            now_ms += act.wait_ms;
-            apply(&mut store, now_ms, PLENTY, act.operation);
+        for step in steps {
+            now_ms += step.wait_ms;
+            apply(&mut store, now_ms, NO_MEMORY_LIMIT, step.operation);
         }
+
         let part_bytes = usize::from(part_bytes).max(1);
         let parts = store.parts(part_bytes);
-        let cut = Store::restore(&parts[..parts.len() - 1]);
-        parts.iter().all(|part| part.len() <= part_bytes)
-            && Store::restore(&parts).as_ref() == Ok(&store)
-            && cut.is_err()
+        let truncated = Store::restore(&parts[..parts.len() - 1]);
+        assert!(parts.iter().all(|part| part.len() <= part_bytes));
+        assert_eq!(Store::restore(&parts).as_ref(), Ok(&store));
+        assert!(truncated.is_err());
     }
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(60, 8))
         .tests(scaled(1_000))
-        .quickcheck(comes_back as fn(Vec<Act>, u8, bool) -> bool);
+        .quickcheck(comes_back as fn(Vec<TimedOperation>, u8, bool));
 }
 
 #[test]
-fn a_snapshot_written_piece_by_piece_is_of_the_moment_at_which_it_was_begun() {
-    fn is_of_that_moment(before: Vec<Act>, during: Vec<(Act, u8)>, counts_changes: bool) -> bool {
-        let (mut store, mut now_ms) = (new_store(counts_changes), 1_000);
-        let mut act = |store: &mut Store, act: Act| {
-            now_ms += act.wait_ms;
-            apply(store, now_ms, PLENTY, act.operation);
+fn an_incremental_snapshot_shows_the_store_as_it_was_at_the_start() {
+    fn is_of_that_moment(
+        before: Vec<TimedOperation>,
+        during: Vec<(TimedOperation, u8)>,
+        counts_changes: bool,
+    ) {
+        let mut store = new_store(counts_changes);
+        let mut now_ms = 1_000;
+        let mut run = |store: &mut Store, step: TimedOperation| {
+            now_ms += step.wait_ms;
+            apply(store, now_ms, NO_MEMORY_LIMIT, step.operation);
         };
+
         for before in before {
-            act(&mut store, before);
+            run(&mut store, before);
         }
-        let as_begun = store.clone();
+
+        let expected = store.clone();
         store.begin_image(7);
         let mut parts = None;
-        for (during, die) in during {
-            if die % 16 == 0 {
-                apply(&mut store, 0, PLENTY, Operation::FlushAll);
+        for (during, roll) in during {
+            if roll % 16 == 0 {
+                apply(&mut store, 0, NO_MEMORY_LIMIT, Operation::FlushAll);
             }
-            act(&mut store, during);
-            if die % 2 == 0 {
-                parts = parts.or_else(|| store.continue_image(usize::from(die)));
+            run(&mut store, during);
+            if roll % 2 == 0 {
+                parts = parts.or_else(|| store.continue_image(usize::from(roll)));
             }
         }
+
         let parts = parts.or_else(|| store.continue_image(usize::MAX)).unwrap();
-        Store::restore(&parts).as_ref() == Ok(&as_begun) && store.continue_image(usize::MAX).is_none()
+        assert_eq!(Store::restore(&parts).as_ref(), Ok(&expected));
+        assert!(store.continue_image(usize::MAX).is_none());
     }
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(40, 9))
         .tests(scaled(3_000))
-        .quickcheck(is_of_that_moment as fn(Vec<Act>, Vec<(Act, u8)>, bool) -> bool);
+        .quickcheck(is_of_that_moment as fn(Vec<TimedOperation>, Vec<(TimedOperation, u8)>, bool));
 }
 
 #[test]
-fn an_emptied_store_gives_its_memory_back_bit_by_bit() {
+fn a_flushed_store_frees_its_memory_in_steps() {
     let mut store = Store::new();
     for number in 0..6 {
-        apply(&mut store, 1, PLENTY, Operation::Set(plain(key(number), Bytes::from_static(b"v"))));
+        apply(&mut store, 1, NO_MEMORY_LIMIT, Operation::Set(plain(key(number), Bytes::from_static(b"v"))));
     }
-    apply(&mut store, 1, PLENTY, Operation::FlushAll);
+
+    apply(&mut store, 1, NO_MEMORY_LIMIT, Operation::FlushAll);
     assert_eq!(store, Store::restore(&store.parts(1024)).unwrap());
-    assert!(store.usage().keys == 0 && store.has_discarded());
+    assert_eq!(store.usage().keys, 0);
+    assert!(store.has_discarded());
+
     store.give_back(6);
     assert!(store.has_discarded());
+
     store.give_back(1);
     assert!(!store.has_discarded());
 }
 
 #[test]
-fn a_snapshot_that_is_not_one_is_refused() {
+fn a_malformed_snapshot_is_rejected() {
     let mut parts = Store::new().parts(1024);
     assert!(Store::restore(&[]).is_err());
     parts.push(Bytes::from_static(b"x"));
     assert!(Store::restore(&parts).is_err(), "trailing bytes");
     assert!(Store::restore(&[Bytes::from_static(&[3; 64])]).is_err(), "another version");
-    let mut lying = Store::new().parts(1024).remove(0).to_vec();
-    lying[9..17].copy_from_slice(&u64::MAX.to_le_bytes());
-    assert!(Store::restore(&[lying.into()]).is_err(), "more items than bytes");
+    let mut wrong_count = Store::new().parts(1024).remove(0).to_vec();
+    wrong_count[9..17].copy_from_slice(&u64::MAX.to_le_bytes());
+    assert!(Store::restore(&[wrong_count.into()]).is_err(), "more items than bytes");
 }
 
 /// A scan with SCAN returns every key that exists from its start to its end, whatever else changes.
 #[test]
 fn a_scan_misses_no_key_that_stays() {
-    fn misses_none(stay: Vec<u16>, come_and_go: Vec<(u16, bool)>, count: u8) -> bool {
+    fn misses_none(stable_keys: Vec<u16>, churn: Vec<(u16, bool)>, count: u8) -> bool {
         let name = |number: &u16| Bytes::from(number.to_string());
         let set = |store: &mut Store, key| {
-            apply(store, 1, PLENTY, Operation::Set(plain(key, Bytes::new())));
+            apply(store, 1, NO_MEMORY_LIMIT, Operation::Set(plain(key, Bytes::new())));
         };
         let mut store = Store::new();
-        let stay: BTreeSet<Bytes> = stay.iter().map(name).collect();
-        for key in &stay {
+        let stable_keys: BTreeSet<Bytes> = stable_keys.iter().map(name).collect();
+        for key in &stable_keys {
             set(&mut store, key.clone());
         }
-        let mut changes = come_and_go.iter();
-        let (mut cursor, mut found) = (0, Vec::new());
+
+        let mut changes = churn.iter();
+        let mut cursor = 0;
+        let mut found = Vec::new();
         loop {
             let scan = Scan { cursor, pattern: None, count: usize::from(count % 7) + 1, type_name: None };
             let Reply::Array(answer) = store.answer(&Query::Scan(scan), 0) else { return false };
@@ -339,17 +371,19 @@ fn a_scan_misses_no_key_that_stays() {
             if cursor == 0 {
                 break;
             }
-            for (number, comes) in changes.by_ref().take(3) {
+
+            for (number, is_added) in changes.by_ref().take(3) {
                 let key = name(number);
-                if *comes {
+                if *is_added {
                     set(&mut store, key);
-                } else if !stay.contains(&key) {
-                    apply(&mut store, 1, PLENTY, Operation::Del { keys: vec![key] });
+                } else if !stable_keys.contains(&key) {
+                    apply(&mut store, 1, NO_MEMORY_LIMIT, Operation::Del { keys: vec![key] });
                 }
             }
         }
-        let once = stay.iter().all(|key| found.iter().filter(|other| *other == key).count() == 1);
-        once && stay.iter().all(|key| found.contains(key))
+
+        let once = stable_keys.iter().all(|key| found.iter().filter(|other| *other == key).count() == 1);
+        once && stable_keys.iter().all(|key| found.contains(key))
     }
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(100, 9))
@@ -358,17 +392,19 @@ fn a_scan_misses_no_key_that_stays() {
 }
 
 #[test]
-fn memory_is_refused_by_the_limit_that_came_with_the_batch() {
+fn the_memory_limit_of_a_batch_rejects_only_growth() {
     let mut store = Store::new();
     let set = |value: &'static [u8]| Operation::Set(plain(key(1), Bytes::from_static(value)));
     let full = Reply::error("OOM command not allowed when used memory > 'maxmemory'.");
     assert_eq!(apply(&mut store, 1, 166, set(b"12345")), full, "2 + 5 + 160 bytes are over 166");
     assert_eq!(store.usage().bytes, 0);
     assert_eq!(apply(&mut store, 1, 167, set(b"12345")), Reply::OK);
+
     let append = || Operation::Append { key: key(1), tail: Bytes::from_static(b"6") };
     assert_eq!(apply(&mut store, 1, 167, append()), full);
     assert_eq!(get(&store, &key(1)), Reply::bulk("12345"), "a refused append changes nothing");
     assert_eq!(apply(&mut store, 1, 10, set(b"123")), Reply::OK, "what gives memory back is never refused");
+
     let ended = Set { expiry: Expiry::Ends(End::AtMs(0)), ..plain(key(2), Bytes::new()) };
     assert_eq!(
         apply(&mut store, 1, 0, Operation::Set(ended)),
@@ -380,33 +416,37 @@ fn memory_is_refused_by_the_limit_that_came_with_the_batch() {
 }
 
 #[test]
-pub(crate) fn the_log_decides_when_a_key_ends_and_time_never_goes_back() {
+pub(crate) fn keys_expire_by_log_time_which_never_goes_back() {
     let mut store = Store::new();
     let ends = Set { expiry: Expiry::Ends(End::AfterMs(10)), ..plain(key(1), Bytes::from_static(b"v")) };
-    apply(&mut store, 1_000, PLENTY, Operation::Set(ends));
+    apply(&mut store, 1_000, NO_MEMORY_LIMIT, Operation::Set(ends));
     let pttl = Query::Ttl { key: key(1), shape: TtlShape { absolute: false, milliseconds: true } };
     assert_eq!(store.answer(&pttl, 1_004), Reply::Integer(6), "the asker's clock says how much is left");
     assert_eq!(store.answer(&pttl, 9_999), Reply::Integer(0), "but not that it is gone");
     assert_eq!(get(&store, &key(1)), Reply::bulk("v"));
-    apply(&mut store, 1_009, PLENTY, Operation::Tick);
+
+    apply(&mut store, 1_009, NO_MEMORY_LIMIT, Operation::Tick);
     assert_eq!(get(&store, &key(1)), Reply::bulk("v"));
-    apply(&mut store, 1_010, PLENTY, Operation::Tick);
+
+    apply(&mut store, 1_010, NO_MEMORY_LIMIT, Operation::Tick);
     assert_eq!(get(&store, &key(1)), Reply::Nil);
-    apply(&mut store, 5, PLENTY, Operation::Tick);
+
+    apply(&mut store, 5, NO_MEMORY_LIMIT, Operation::Tick);
     assert_eq!(store.log_time_ms(), 1_010);
     assert_eq!(store.usage().keys, 0, "its memory is given back");
 }
 
-/// Their memory is freed in steps, which must not show.
+/// The memory of expired keys is freed in steps, which clients must not notice.
 #[test]
-pub(crate) fn many_keys_end_at_once() {
+pub(crate) fn many_keys_expire_in_the_same_instant() {
     let mut store = Store::new();
     let keys: Vec<Bytes> = (0..3_000).map(|number: u32| number.to_string().into()).collect();
     for key in &keys {
         let ends = Set { expiry: Expiry::Ends(End::AtMs(10)), ..plain(key.clone(), Bytes::new()) };
-        apply(&mut store, 1, PLENTY, Operation::Set(ends));
+        apply(&mut store, 1, NO_MEMORY_LIMIT, Operation::Set(ends));
     }
-    apply(&mut store, 10, PLENTY, Operation::Tick);
+
+    apply(&mut store, 10, NO_MEMORY_LIMIT, Operation::Tick);
     assert!(store.usage().keys > 0, "too few keys for several steps");
     assert_eq!(store.answer(&Query::Exists { keys }, 10), Reply::Integer(0));
 }

@@ -22,7 +22,8 @@ use crate::{
 const KEY: Bytes = Bytes::from_static(b"k");
 
 fn set(value: &'static str, condition: Condition) -> Operation {
-    let (value, expiry) = (Bytes::from_static(value.as_bytes()), Expiry::Never);
+    let value = Bytes::from_static(value.as_bytes());
+    let expiry = Expiry::Never;
     Operation::Set(Set { key: KEY, value, condition, expiry, answer: SetAnswer::Status })
 }
 
@@ -36,7 +37,7 @@ fn apply(store: &mut Store, at_ms: u64, operation: Operation) {
     });
 }
 
-/// Another value is not needed for a change, and a key that comes and goes has changed, too.
+/// Writing the same value counts as a change, and so does creating and deleting a key.
 #[test]
 pub(crate) fn a_version_lasts_until_the_next_change_of_its_key() {
     let mut store = Store::new();
@@ -54,13 +55,15 @@ pub(crate) fn a_version_lasts_until_the_next_change_of_its_key() {
         ("the end of its time", 9, &[expire(5)]),
         ("SET and FLUSHALL", 9, &[set("v", Condition::Always), Operation::FlushAll]),
     ];
+
     for (name, at_ms, operations) in changes {
         let other = Operation::Increment { key: "other".into(), by: 1 };
-        for nothing in [other, Operation::Tick, Operation::Del { keys: vec!["missing".into()] }] {
+        for unrelated in [other, Operation::Tick, Operation::Del { keys: vec!["missing".into()] }] {
             let before = store.version(&KEY);
-            apply(&mut store, at_ms, nothing);
+            apply(&mut store, at_ms, unrelated);
             assert_eq!(store.version(&KEY), before, "before {name}");
         }
+
         let before = store.version(&KEY);
         for operation in operations {
             apply(&mut store, at_ms, operation.clone());
@@ -75,6 +78,7 @@ pub(crate) fn a_transaction_that_depends_on_an_older_version_does_nothing() {
     store.transact(1, u64::MAX, Transaction::default());
     let old = store.version(&KEY);
     apply(&mut store, 1, set("1", Condition::Always));
+
     let steps = || vec![Step::Write(set("2", Condition::Always)), Step::Read(Query::DbSize)];
     let mut transact = |version| {
         let transaction =
@@ -85,24 +89,31 @@ pub(crate) fn a_transaction_that_depends_on_an_older_version_does_nothing() {
             store.version(&KEY),
         )
     };
-    let (refused, value, version) = transact(old);
-    assert_eq!((refused, value), (None, Reply::bulk("1")));
+
+    let (rejected, value, version) = transact(old);
+    assert_eq!(rejected, None);
+    assert_eq!(value, Reply::bulk("1"));
+
     let (done, value, _) = transact(version);
-    assert_eq!((done, value), (Some(vec![Reply::OK, Reply::Integer(1)]), Reply::bulk("2")));
+    assert_eq!(done, Some(vec![Reply::OK, Reply::Integer(1)]));
+    assert_eq!(value, Reply::bulk("2"));
 }
 
 /// The usual loop of client libraries.
 #[tokio::test]
-async fn a_change_by_another_client_ends_a_transaction() {
-    let (node, _folder) = start(|_| {}).await;
-    let (mut client, mut other) = (connect(&node).await, connect(&node).await);
+async fn a_change_by_another_client_aborts_a_transaction() {
+    let (node, _directory) = start(|_| {}).await;
+    let mut client = connect(&node).await;
+    let mut other = connect(&node).await;
     expect(&mut client, b"SET a 1\r\nWATCH a b\r\nGET a\r\n", b"+OK\r\n+OK\r\n$1\r\n1\r\n").await;
     expect(&mut other, b"SET a 1\r\n", b"+OK\r\n").await;
+
     let attempt = b"MULTI\r\nSET a 2\r\nSET b 2\r\nEXEC\r\nMGET a b\r\n";
-    let refused = b"+OK\r\n+QUEUED\r\n+QUEUED\r\n*-1\r\n*2\r\n$1\r\n1\r\n$-1\r\n";
-    expect(&mut client, attempt, refused).await;
+    let rejected = b"+OK\r\n+QUEUED\r\n+QUEUED\r\n*-1\r\n*2\r\n$1\r\n1\r\n$-1\r\n";
+    expect(&mut client, attempt, rejected).await;
     expect(&mut client, b"WATCH a b\r\n", b"+OK\r\n").await;
     expect(&mut other, b"SET c 1\r\n", b"+OK\r\n").await;
+
     let done = b"+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n*2\r\n$1\r\n2\r\n$1\r\n2\r\n";
     expect(&mut client, attempt, done).await;
     node.stop().await.unwrap();
@@ -119,10 +130,12 @@ async fn add_one(client: &mut BufReader<TcpStream>) {
     loop {
         client.write_all(b"WATCH n\r\nGET n\r\n").await.unwrap();
         assert_eq!(line(client).await, "+OK");
+
         line(client).await;
         let next = line(client).await.parse::<u32>().unwrap() + 1;
         client.write_all(format!("MULTI\r\nSET n {next}\r\nEXEC\r\n").as_bytes()).await.unwrap();
         assert_eq!([line(client).await, line(client).await], ["+OK", "+QUEUED"]);
+
         if line(client).await == "*1" {
             assert_eq!(line(client).await, "+OK");
             return;
@@ -135,6 +148,7 @@ async fn clients_of_three_nodes_lose_no_update() {
     let folder = tempfile::tempdir().unwrap();
     let nodes = cluster(folder.path()).await;
     expect(&mut connect(&nodes[0]).await, b"SET n 0\r\n", b"+OK\r\n").await;
+
     let mut clients = JoinSet::new();
     for node in &nodes {
         let mut client = BufReader::new(connect(node).await);
@@ -144,27 +158,31 @@ async fn clients_of_three_nodes_lose_no_update() {
             }
         });
     }
+
     clients.join_all().await;
     let mut stores = Vec::new();
     for node in &nodes {
         expect(&mut connect(node).await, b"GET n\r\n", b"$2\r\n60\r\n").await;
         stores.push(node.handle().inspect(|core, _| core.store().clone()).await.unwrap());
     }
-    assert!(stores[0] == stores[1] && stores[1] == stores[2], "nodes differ in what has changed");
+
+    assert_eq!(stores[0], stores[1], "nodes differ in what has changed");
+    assert_eq!(stores[1], stores[2], "nodes differ in what has changed");
 }
 
 #[tokio::test]
-async fn watched_keys_fit_into_a_log_entry_or_are_refused() {
-    let (node, _folder) = start(|_| {}).await;
+async fn watched_keys_that_exceed_a_log_entry_are_rejected() {
+    let (node, _directory) = start(|_| {}).await;
     let mut client = connect(&node).await;
     let watch = |key: &str| format!("*2\r\n$5\r\nWATCH\r\n$600000\r\n{}\r\n", key.repeat(600_000));
     expect(&mut client, watch("a").as_bytes(), b"+OK\r\n").await;
-    let refused = b"-ERR the watched keys do not fit into one log entry\r\n";
-    expect(&mut client, watch("b").as_bytes(), refused).await;
+
+    let rejected = b"-ERR the watched keys do not fit into one log entry\r\n";
+    expect(&mut client, watch("b").as_bytes(), rejected).await;
     let set =
         format!("MULTI\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$600000\r\n{}\r\nEXEC\r\n", "x".repeat(600_000));
-    let heard = b"+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: it does not fit into one log entry\r\n";
-    expect(&mut client, set.as_bytes(), heard).await;
+    let expected = b"+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: it does not fit into one log entry\r\n";
+    expect(&mut client, set.as_bytes(), expected).await;
     expect(&mut client, b"GET a\r\nMULTI\r\nEXEC\r\n", b"$-1\r\n+OK\r\n*0\r\n").await;
     node.stop().await.unwrap();
 }
@@ -178,10 +196,11 @@ pub(crate) async fn a_node_that_may_be_older_keeps_such_transactions_out_of_the_
     let config = NodeConfig::new(identity, folder.path().join("data"), any_port(), peers).unwrap();
     let node = Node::start(config).await.unwrap();
     let mut client = connect(&node).await;
-    let refused = "-ERR node 2 may run an earlier version, which cannot take part in such a transaction; start or \
+    let rejected = "-ERR node 2 may run an earlier version, which cannot take part in such a transaction; start or \
         upgrade it, and try again\r\n";
-    expect(&mut client, b"WATCH a\r\n", refused.as_bytes()).await;
-    let heard = format!("+OK\r\n+QUEUED\r\n+QUEUED\r\n{refused}");
-    expect(&mut client, b"MULTI\r\nINCR a\r\nTTL a\r\nEXEC\r\n", heard.as_bytes()).await;
+    expect(&mut client, b"WATCH a\r\n", rejected.as_bytes()).await;
+
+    let expected = format!("+OK\r\n+QUEUED\r\n+QUEUED\r\n{rejected}");
+    expect(&mut client, b"MULTI\r\nINCR a\r\nTTL a\r\nEXEC\r\n", expected.as_bytes()).await;
     node.stop().await.unwrap();
 }

@@ -25,6 +25,7 @@ pub(super) fn list(filter: &[Bytes]) -> Result<Reply, CommandError> {
         },
         _ => return Err(CommandError::Syntax),
     };
+
     let wanted =
         |spec: &&Spec| pattern.as_ref().is_some_and(|pattern| glob::matches(pattern, spec.name.as_bytes()));
     Ok(Reply::Array(TABLE.iter().filter(wanted).map(|spec| Reply::bulk(spec.name)).collect()))
@@ -64,7 +65,7 @@ fn describe(spec: &Spec) -> Reply {
 }
 
 fn document(spec: &Spec) -> (Reply, Reply) {
-    let facts = [("summary", spec.summary), ("since", spec.since), ("group", spec.group)];
-    let facts = facts.map(|(name, fact)| (Reply::bulk(name), Reply::bulk(fact)));
-    (Reply::bulk(spec.name), Reply::Map(facts.into()))
+    let fields = [("summary", spec.summary), ("since", spec.since), ("group", spec.group)];
+    let fields = fields.map(|(name, value)| (Reply::bulk(name), Reply::bulk(value)));
+    (Reply::bulk(spec.name), Reply::Map(fields.into()))
 }

@@ -121,8 +121,8 @@ pub enum CommandError {
     NoScript,
 }
 
-/// The length at which unknown names and their arguments are cut.
-const SHOWN_BYTES_MAX: usize = 128;
+/// The length at which a client's text is cut in an error line.
+pub(super) const SHOWN_BYTES_MAX: usize = 128;
 
 pub(super) fn unknown_command(name: &Bytes, rest: &[Bytes]) -> CommandError {
     let mut arguments = String::new();
@@ -134,6 +134,7 @@ pub(super) fn unknown_command(name: &Bytes, rest: &[Bytes]) -> CommandError {
         // Writing to a string cannot fail.
         let _ = write!(arguments, "'{}' ", shown(argument, room));
     }
+
     CommandError::Unknown { name: shown(name, SHOWN_BYTES_MAX), arguments }
 }
 

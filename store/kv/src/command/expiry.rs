@@ -15,28 +15,28 @@ pub(super) struct ExpiryOptions<'a> {
 /// Different kinds exclude each other. The same one may be repeated, and then its last time counts.
 #[derive(Clone, Copy, PartialEq)]
 enum Kind {
-    Word,
+    WithoutTime,
     Time { milliseconds: bool, absolute: bool },
 }
 
 /// What the options mean together.
-pub(super) enum Chosen {
+pub(super) enum ExpiryChoice {
     /// There were none.
-    Nothing,
+    Unspecified,
     /// The option without a time: KEEPTTL or PERSIST.
-    Word,
+    WithoutTime,
     /// The key expires.
     Ends(End),
 }
 
 impl<'a> ExpiryOptions<'a> {
     /// Takes the option without a time.
-    pub(super) fn word(&mut self) -> Result<(), CommandError> {
-        self.choose(Kind::Word)
+    pub(super) fn add_without_time(&mut self) -> Result<(), CommandError> {
+        self.choose(Kind::WithoutTime)
     }
 
     /// Takes an option with a time, which is the next of `options`.
-    pub(super) fn time(
+    pub(super) fn add_with_time(
         &mut self,
         option: &[u8],
         options: &mut impl Iterator<Item = &'a Bytes>,
@@ -48,6 +48,7 @@ impl<'a> ExpiryOptions<'a> {
             b"PXAT" => (true, true),
             _ => return Err(CommandError::Syntax),
         };
+
         self.time = Some(options.next().ok_or(CommandError::Syntax)?);
         self.choose(Kind::Time { milliseconds, absolute })
     }
@@ -56,13 +57,13 @@ impl<'a> ExpiryOptions<'a> {
         if *self.kind.get_or_insert(kind) == kind { Ok(()) } else { Err(CommandError::Syntax) }
     }
 
-    pub(super) fn chosen(self, command: &'static str) -> Result<Chosen, CommandError> {
+    pub(super) fn resolve(self, command: &'static str) -> Result<ExpiryChoice, CommandError> {
         match (self.kind, self.time) {
             (Some(Kind::Time { milliseconds, absolute }), Some(time)) => {
-                positive_end(command, time, milliseconds, absolute).map(Chosen::Ends)
+                positive_end(command, time, milliseconds, absolute).map(ExpiryChoice::Ends)
             }
-            (Some(_), _) => Ok(Chosen::Word),
-            (None, _) => Ok(Chosen::Nothing),
+            (Some(_), _) => Ok(ExpiryChoice::WithoutTime),
+            (None, _) => Ok(ExpiryChoice::Unspecified),
         }
     }
 }

@@ -3,7 +3,10 @@
 
 use bytes::Bytes;
 
-use super::{CommandError, Request, error::shown};
+use super::{
+    CommandError, Request,
+    error::{SHOWN_BYTES_MAX, shown},
+};
 use crate::{
     number,
     operation::{Change, End, ExpireWhen, Operation},
@@ -39,16 +42,19 @@ pub(super) fn dump_all(_: &[Bytes]) -> Parsed {
 pub(super) fn flushall(rest: &[Bytes]) -> Parsed {
     match rest {
         [] => Ok(Request::Write(Operation::FlushAll)),
-        [mode] if is(mode, "SYNC") || is(mode, "ASYNC") => Ok(Request::Write(Operation::FlushAll)),
+        [mode] if is_keyword(mode, "SYNC") || is_keyword(mode, "ASYNC") => {
+            Ok(Request::Write(Operation::FlushAll))
+        }
         _ => Err(CommandError::Syntax),
     }
 }
 
 pub(super) fn scan(rest: &[Bytes]) -> Parsed {
     /// The default COUNT of SCAN.
-    const COUNT: usize = 10;
+    const DEFAULT_COUNT: usize = 10;
     let cursor = number::unsigned(&key(rest)?).ok_or(CommandError::InvalidCursor)?;
-    let mut scan = Scan { cursor, pattern: None, count: COUNT, type_name: None };
+
+    let mut scan = Scan { cursor, pattern: None, count: DEFAULT_COUNT, type_name: None };
     for option in rest.get(1..).unwrap_or_default().chunks(2) {
         let [name, value] = option else { return Err(CommandError::Syntax) };
         match name.to_ascii_uppercase().as_slice() {
@@ -64,6 +70,7 @@ pub(super) fn scan(rest: &[Bytes]) -> Parsed {
             _ => return Err(CommandError::Syntax),
         }
     }
+
     Ok(Request::Read(Query::Scan(scan)))
 }
 
@@ -73,22 +80,22 @@ fn pattern(text: Bytes) -> Result<Bytes, CommandError> {
 }
 
 pub(super) fn expire(rest: &[Bytes]) -> Parsed {
-    expiring("expire", false, false, rest)
+    parse_expire("expire", false, false, rest)
 }
 
 pub(super) fn pexpire(rest: &[Bytes]) -> Parsed {
-    expiring("pexpire", true, false, rest)
+    parse_expire("pexpire", true, false, rest)
 }
 
 pub(super) fn expireat(rest: &[Bytes]) -> Parsed {
-    expiring("expireat", false, true, rest)
+    parse_expire("expireat", false, true, rest)
 }
 
 pub(super) fn pexpireat(rest: &[Bytes]) -> Parsed {
-    expiring("pexpireat", true, true, rest)
+    parse_expire("pexpireat", true, true, rest)
 }
 
-fn expiring(command: &'static str, milliseconds: bool, absolute: bool, rest: &[Bytes]) -> Parsed {
+fn parse_expire(command: &'static str, milliseconds: bool, absolute: bool, rest: &[Bytes]) -> Parsed {
     let [key, time, options @ ..] = rest else { return Err(CommandError::Arity { command }) };
     let when = expire_when(options)?;
     let ms = time_ms(command, time, milliseconds, absolute)?;
@@ -97,19 +104,24 @@ fn expiring(command: &'static str, milliseconds: bool, absolute: bool, rest: &[B
 }
 
 fn expire_when(options: &[Bytes]) -> Result<ExpireWhen, CommandError> {
-    let (mut absent, mut present, mut later, mut earlier) = (false, false, false, false);
+    let mut absent = false;
+    let mut present = false;
+    let mut later = false;
+    let mut earlier = false;
     for option in options {
         match option.to_ascii_uppercase().as_slice() {
             b"NX" => absent = true,
             b"XX" => present = true,
             b"GT" => later = true,
             b"LT" => earlier = true,
-            _ => return Err(CommandError::UnsupportedOption { option: shown(option, 128) }),
+            _ => return Err(CommandError::UnsupportedOption { option: shown(option, SHOWN_BYTES_MAX) }),
         }
     }
+
     if absent && (present || later || earlier) {
         return Err(CommandError::ExpirePresence);
     }
+
     let has_end = if absent { Some(false) } else { present.then_some(true) };
     match (later, earlier) {
         (true, true) => Err(CommandError::ExpireDirection),
@@ -120,22 +132,22 @@ fn expire_when(options: &[Bytes]) -> Result<ExpireWhen, CommandError> {
 }
 
 pub(super) fn ttl(rest: &[Bytes]) -> Parsed {
-    end_of(rest, TtlShape { absolute: false, milliseconds: false })
+    ttl_query(rest, TtlShape { absolute: false, milliseconds: false })
 }
 
 pub(super) fn pttl(rest: &[Bytes]) -> Parsed {
-    end_of(rest, TtlShape { absolute: false, milliseconds: true })
+    ttl_query(rest, TtlShape { absolute: false, milliseconds: true })
 }
 
 pub(super) fn expiretime(rest: &[Bytes]) -> Parsed {
-    end_of(rest, TtlShape { absolute: true, milliseconds: false })
+    ttl_query(rest, TtlShape { absolute: true, milliseconds: false })
 }
 
 pub(super) fn pexpiretime(rest: &[Bytes]) -> Parsed {
-    end_of(rest, TtlShape { absolute: true, milliseconds: true })
+    ttl_query(rest, TtlShape { absolute: true, milliseconds: true })
 }
 
-fn end_of(rest: &[Bytes], shape: TtlShape) -> Parsed {
+fn ttl_query(rest: &[Bytes], shape: TtlShape) -> Parsed {
     Ok(Request::Read(Query::Ttl { key: key(rest)?, shape }))
 }
 
@@ -153,7 +165,8 @@ pub(super) fn time_ms(
     /// The latest possible time, in the year 10889.
     const LATEST_NOW_MS: i64 = 1 << 48;
     let time = number::integer(time).ok_or(CommandError::NotAnInteger)?;
-    let (unit, base) = (if milliseconds { 1 } else { 1_000 }, if absolute { 0 } else { LATEST_NOW_MS });
+    let unit = if milliseconds { 1 } else { 1_000 };
+    let base = if absolute { 0 } else { LATEST_NOW_MS };
     let ms = time.checked_mul(unit).filter(|ms| ms.checked_add(base).is_some());
     ms.ok_or(CommandError::InvalidExpireTime { command })
 }
@@ -162,6 +175,6 @@ fn key(rest: &[Bytes]) -> Result<Bytes, CommandError> {
     rest.first().cloned().ok_or(CommandError::Syntax)
 }
 
-fn is(argument: &[u8], word: &str) -> bool {
+fn is_keyword(argument: &[u8], word: &str) -> bool {
     argument.eq_ignore_ascii_case(word.as_bytes())
 }

@@ -3,7 +3,10 @@
 
 use bytes::Bytes;
 
-use super::{CommandError, Request, docs, error::shown};
+use super::{
+    CommandError, Request, docs,
+    error::{SHOWN_BYTES_MAX, shown},
+};
 use crate::{number, reply::Reply};
 
 type Parsed = Result<Request, CommandError>;
@@ -148,7 +151,7 @@ pub(super) fn client(rest: &[Bytes]) -> Parsed {
 fn set_info(attribute: &Bytes) -> Parsed {
     match attribute.to_ascii_uppercase().as_slice() {
         b"LIB-NAME" | b"LIB-VER" => answer(Reply::OK),
-        _ => Err(CommandError::ClientInfo { option: shown(attribute, 128) }),
+        _ => Err(CommandError::ClientInfo { option: shown(attribute, SHOWN_BYTES_MAX) }),
     }
 }
 
@@ -175,6 +178,7 @@ pub(super) fn hello(rest: &[Bytes]) -> Parsed {
         Some(_) => return Err(CommandError::UnsupportedProtocol),
         None => return Err(CommandError::ProtocolNotAnInteger),
     };
+
     let mut hello = Hello { protocol: Some(protocol), name: None };
     loop {
         options = match options {
@@ -190,7 +194,7 @@ pub(super) fn hello(rest: &[Bytes]) -> Parsed {
                 hello.name = Some(client_name(name)?);
                 more
             }
-            [option, ..] => return Err(CommandError::HelloOption { option: shown(option, 128) }),
+            [option, ..] => return Err(CommandError::HelloOption { option: shown(option, SHOWN_BYTES_MAX) }),
         };
     }
 }
@@ -212,7 +216,7 @@ fn subcommand(rest: &[Bytes]) -> (&'static [u8], &[Bytes]) {
 fn unknown(command: &'static str, rest: &[Bytes]) -> CommandError {
     CommandError::UnknownSubcommand {
         command,
-        name: rest.first().map(|name| shown(name, 128)).unwrap_or_default(),
+        name: rest.first().map(|name| shown(name, SHOWN_BYTES_MAX)).unwrap_or_default(),
     }
 }
 

@@ -8,14 +8,14 @@ const RELEASE: &str = "if redis . call ( 'get' , KEYS [ 1 ] ) == ARGV [ 1 ] then
 /// case of commands.
 pub(super) fn is_release(mut script: &[u8]) -> bool {
     for expected in RELEASE.split(' ').map(str::as_bytes) {
-        let Some(rest) = after(expected, skip_gap(script)) else { return false };
+        let Some(rest) = strip_token(expected, skip_gap(script)) else { return false };
         script = rest;
     }
     skip_gap(script).is_empty()
 }
 
 /// What follows this token, if the script begins with it.
-fn after<'a>(token: &[u8], script: &'a [u8]) -> Option<&'a [u8]> {
+fn strip_token<'a>(token: &[u8], script: &'a [u8]) -> Option<&'a [u8]> {
     let (found, rest) = script.split_at_checked(token.len())?;
     let is_word =
         |bytes: &[u8]| bytes.first().is_some_and(|byte| byte.is_ascii_alphanumeric() || *byte == b'_');

@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use super::{
     CommandError, Request,
-    expiry::{Chosen, ExpiryOptions, positive_end},
+    expiry::{ExpiryChoice, ExpiryOptions, positive_end},
 };
 use crate::{
     number,
@@ -29,39 +29,46 @@ pub(super) fn strlen(rest: &[Bytes]) -> Parsed {
 
 pub(super) fn set(rest: &[Bytes]) -> Parsed {
     let (set, token) = set_if(rest)?;
-    if token.is_none() { Ok(Request::Write(Operation::Set(set))) } else { Err(CommandError::Conditional) }
+    if token.is_some() {
+        return Err(CommandError::Conditional);
+    }
+    Ok(Request::Write(Operation::Set(set)))
 }
 
 /// Also returns the value that the key must have (IFEQ).
 pub(super) fn set_if(rest: &[Bytes]) -> Result<(Set, Option<Bytes>), CommandError> {
     let [key, value, options @ ..] = rest else { return Err(CommandError::Arity { command: "set" }) };
     let mut set = plain(key, value);
-    let (mut condition, mut token, mut expiry) = (None, None, ExpiryOptions::default());
+    let mut condition = None;
+    let mut token = None;
+    let mut expiry = ExpiryOptions::default();
     let mut options = options.iter();
     while let Some(option) = options.next() {
         match option.to_ascii_uppercase().as_slice() {
-            b"NX" => once(&mut condition, Condition::Absent)?,
-            b"XX" => once(&mut condition, Condition::Present)?,
+            b"NX" => set_exclusive(&mut condition, Condition::Absent)?,
+            b"XX" => set_exclusive(&mut condition, Condition::Present)?,
             b"IFEQ" => token = Some(options.next().cloned().ok_or(CommandError::Syntax)?),
             b"GET" => set.answer = SetAnswer::Previous,
-            b"KEEPTTL" => expiry.word()?,
-            option => expiry.time(option, &mut options)?,
+            b"KEEPTTL" => expiry.add_without_time()?,
+            option => expiry.add_with_time(option, &mut options)?,
         }
     }
+
     if condition.is_some() && token.is_some() {
         return Err(CommandError::Syntax);
     }
+
     set.condition = condition.unwrap_or_default();
-    set.expiry = match expiry.chosen("set")? {
-        Chosen::Nothing => Expiry::Never,
-        Chosen::Word => Expiry::Keep,
-        Chosen::Ends(end) => Expiry::Ends(end),
+    set.expiry = match expiry.resolve("set")? {
+        ExpiryChoice::Unspecified => Expiry::Never,
+        ExpiryChoice::WithoutTime => Expiry::Keep,
+        ExpiryChoice::Ends(end) => Expiry::Ends(end),
     };
     Ok((set, token))
 }
 
 /// Sets an option that excludes its alternatives. The same option may be repeated.
-fn once<T: PartialEq>(slot: &mut Option<T>, value: T) -> Result<(), CommandError> {
+fn set_exclusive<T: PartialEq>(slot: &mut Option<T>, value: T) -> Result<(), CommandError> {
     match slot {
         Some(before) if *before != value => Err(CommandError::Syntax),
         Some(_) | None => {
@@ -84,14 +91,14 @@ pub(super) fn getset(rest: &[Bytes]) -> Parsed {
 }
 
 pub(super) fn setex(rest: &[Bytes]) -> Parsed {
-    set_with_end("setex", false, rest)
+    set_with_expiry("setex", false, rest)
 }
 
 pub(super) fn psetex(rest: &[Bytes]) -> Parsed {
-    set_with_end("psetex", true, rest)
+    set_with_expiry("psetex", true, rest)
 }
 
-fn set_with_end(command: &'static str, milliseconds: bool, rest: &[Bytes]) -> Parsed {
+fn set_with_expiry(command: &'static str, milliseconds: bool, rest: &[Bytes]) -> Parsed {
     let [key, time, value] = rest else { return Err(CommandError::Arity { command }) };
     let end = positive_end(command, time, milliseconds, false)?;
     Ok(Request::Write(Operation::Set(Set { expiry: Expiry::Ends(end), ..plain(key, value) })))
@@ -105,17 +112,22 @@ pub(super) fn getdel(rest: &[Bytes]) -> Parsed {
 /// value](super::returns_value) before it.
 pub(super) fn getex(rest: &[Bytes]) -> Parsed {
     let [key, options @ ..] = rest else { return Err(CommandError::Arity { command: "getex" }) };
-    let (key, mut expiry, mut options) = (key.clone(), ExpiryOptions::default(), options.iter());
+    let key = key.clone();
+    let mut expiry = ExpiryOptions::default();
+    let mut options = options.iter();
     while let Some(option) = options.next() {
         match option.to_ascii_uppercase().as_slice() {
-            b"PERSIST" => expiry.word()?,
-            option => expiry.time(option, &mut options)?,
+            b"PERSIST" => expiry.add_without_time()?,
+            option => expiry.add_with_time(option, &mut options)?,
         }
     }
-    Ok(match expiry.chosen("getex")? {
-        Chosen::Nothing => Request::Read(Query::Get { key }),
-        Chosen::Word => Request::Write(Operation::Persist { key }),
-        Chosen::Ends(end) => Request::Write(Operation::Expire { key, end, when: ExpireWhen::default() }),
+
+    Ok(match expiry.resolve("getex")? {
+        ExpiryChoice::Unspecified => Request::Read(Query::Get { key }),
+        ExpiryChoice::WithoutTime => Request::Write(Operation::Persist { key }),
+        ExpiryChoice::Ends(end) => {
+            Request::Write(Operation::Expire { key, end, when: ExpireWhen::default() })
+        }
     })
 }
 

@@ -57,7 +57,8 @@ impl Core {
             // A checkpoint that does not fit would stop the node.
             Admin::Compact if self.free_space == FreeSpace::Little => {
                 let replies = vec![Reply::error("ERR the disk has too little free space for a snapshot")];
-                return out.emit(Event::Answered { tag, replies });
+                out.emit(Event::Answered { tag, replies });
+                return;
             }
             Admin::Compact => Command::Compact,
             Admin::CheckReady => Command::CheckReady,
@@ -73,7 +74,7 @@ impl Core {
         out: &mut OutboxOf<Self>,
     ) {
         let now = self.clock.advance(now);
-        self.feed(now, Input::Submit { tag, command }, out);
+        self.step_replica(now, Input::Submit { tag, command }, out);
         self.schedule_tick(now);
     }
 }
@@ -88,10 +89,12 @@ mod tests {
     #[test]
     fn a_compaction_needs_disk_space() {
         let raft = quorate_raft::Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
-        let (config, mut out) = (crate::core::Config::new(raft), OutboxOf::<Core>::new());
+        let config = crate::core::Config::new(raft);
+        let mut out = OutboxOf::<Core>::new();
         let mut core = Core::recover(config, quorate_raft::Image::default(), 1, Time::ZERO).unwrap();
         core.limit(FreeSpace::Little);
         core.administer(Time::ZERO, Tag(1), Admin::Compact, &mut out);
+
         let Some(Effect::Emit(Event::Answered { replies, .. })) = out.drain().next() else {
             panic!("no answer")
         };

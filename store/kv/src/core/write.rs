@@ -65,6 +65,7 @@ impl<'de> Visitor<'de> for Fields {
         let at_ms = fields.next_element()?.ok_or_else(missing)?;
         let memory_bytes_max = fields.next_element()?.ok_or_else(missing)?;
         let operations = fields.next_element()?.ok_or_else(missing)?;
+
         // A byte can only be unreadable because the entry has ended.
         let transaction = match fields.next_element::<u8>() {
             Err(_) | Ok(None) => None,
@@ -98,22 +99,26 @@ mod tests {
             unchanged: vec![(key.clone(), Version { exists: true, batch: 300 })],
             steps: vec![Step::Write(Operation::Persist { key }), Step::Read(Query::DbSize)],
         };
+
         let golden: [(_, &[u8]); 3] = [
             (write(None), &[3, 4, 1, 8]),
             (write(Some(Transaction::default())), &[3, 4, 0, 1, 0, 0]),
             (write(Some(transaction)), &[3, 4, 0, 1, 1, 1, b'k', 1, 0xac, 2, 2, 0, 7, 1, b'k', 1, 8]),
         ];
+
         for (write, bytes) in golden {
             assert_eq!(postcard::to_allocvec(&write).as_deref(), Ok(bytes));
             assert_eq!(read(bytes).as_ref(), Some(&write));
-            let is_cut = |length: &usize| read(&bytes[..*length]).is_some();
-            let whole = (0..bytes.len()).find(is_cut);
+
+            let is_valid_prefix = |length: &usize| read(&bytes[..*length]).is_some();
+            let shortest_valid_prefix = (0..bytes.len()).find(is_valid_prefix);
             assert_eq!(
-                whole,
+                shortest_valid_prefix,
                 write.transaction.is_some().then_some(3),
                 "only the released fields are an entry, too"
             );
         }
+
         assert_eq!(read(&[3, 4, 0, 2, 0, 0]), None, "something newer than a transaction");
     }
 }

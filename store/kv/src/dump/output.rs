@@ -24,6 +24,7 @@ pub(super) fn put(file: &Path, bytes: &[u8]) -> io::Result<()> {
         // A socket, or the pipe of another user, cannot be opened again.
         return write_into(platform::stdout()?, bytes);
     }
+
     match fs::metadata(file) {
         Ok(found) if found.is_file() && !links(file).any(|name| is_descriptor(&name)) => {
             replace(&target(file), Some(found.permissions()), bytes)
@@ -41,6 +42,7 @@ pub(crate) fn would_change(file: &Path, directory: &Path) -> io::Result<bool> {
             return Ok(true);
         }
     }
+
     for entry in fs::read_dir(directory)? {
         if is_same(&entry?.path(), file) {
             return Ok(true);
@@ -80,12 +82,14 @@ fn folder_of(file: &Path) -> &Path {
 fn replace(file: &Path, permissions: Option<Permissions>, bytes: &[u8]) -> io::Result<()> {
     let folder = folder_of(file);
     let name = file.file_name().unwrap_or_default().to_string_lossy();
+
     // The temporary file is readable by its owner only.
     let mut temporary = Builder::new().prefix(&format!(".{name}.")).tempfile_in(folder)?;
     temporary.write_all(bytes)?;
     if let Some(permissions) = permissions {
         temporary.as_file().set_permissions(permissions)?;
     }
+
     platform::sync(temporary.as_file())?;
     temporary.persist(file)?;
     sync_directory(folder)
@@ -97,6 +101,7 @@ fn write_into(mut file: File, bytes: &[u8]) -> io::Result<()> {
     if !file.metadata().is_ok_and(|found| platform::is_storage(&found)) {
         return Ok(());
     }
+
     match platform::sync(&file) {
         Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => Ok(()),
         synced => synced,

@@ -36,16 +36,17 @@ impl Access {
         if members::is_admin_command(words) {
             return (!self.granted).then_some(Reply::error(PASSWORD_FIRST));
         }
+
         let spec = command::find(words.first()?).filter(|spec| spec.arity.allows(words.len()))?;
         match (spec.name, words.get(1..).unwrap_or_default()) {
-            ("auth", [given]) => Some(answer(&mut self.granted, password, DEFAULT_USER, given)),
-            ("auth", [user, given]) => Some(answer(&mut self.granted, password, user, given)),
+            ("auth", [given]) => Some(authenticate(&mut self.granted, password, DEFAULT_USER, given)),
+            ("auth", [user, given]) => Some(authenticate(&mut self.granted, password, user, given)),
             // Wrong arguments have their own errors, which need no authentication.
             ("auth" | "quit", _) => None,
             ("hello", _) if command::parse(words).is_err() => None,
             ("hello", rest) => {
                 let rejection = credentials(rest)
-                    .map(|(user, given)| answer(&mut self.granted, password, user, given))
+                    .map(|(user, given)| authenticate(&mut self.granted, password, user, given))
                     .filter(|reply| *reply != Reply::OK);
                 rejection.or_else(|| (!self.granted).then_some(Reply::error(PASSWORD_BEFORE_HELLO)))
             }
@@ -58,8 +59,8 @@ impl Access {
     }
 }
 
-fn answer(granted: &mut bool, password: &Password, user: &[u8], given: &[u8]) -> Reply {
-    if user == DEFAULT_USER && password.is(given) {
+fn authenticate(granted: &mut bool, password: &Password, user: &[u8], given: &[u8]) -> Reply {
+    if user == DEFAULT_USER && password.accepts(given) {
         *granted = true;
         return Reply::OK;
     }

@@ -7,15 +7,17 @@ use crate::{core::Admin, reply::Reply};
 
 /// Replies once the command has its outcome.
 pub(super) async fn answer(shared: &Shared, command: Admin) -> Reply {
-    let (outcome, answered) = oneshot::channel();
+    let (outcome, outcome_receiver) = oneshot::channel();
     if shared.handle.enter(move |desk, _| desk.assign(Task::Admin(command), outcome)).await.is_err() {
         return Reply::error(STOPPED);
     }
-    let rejection = match answered.await {
+
+    let rejection = match outcome_receiver.await {
         Ok(Ok(replies)) => replies.into_iter().next(),
         Ok(Err(failure)) => Some(Reply::Error(failure.to_string().into())),
         Err(_) => Some(Reply::error(STOPPED)),
     };
+
     match rejection {
         Some(rejection) => rejection,
         None if command == Admin::Compact && shared.handle.checkpoint().await.is_err() => {

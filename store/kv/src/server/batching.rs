@@ -29,9 +29,9 @@ pub(super) struct Writes {
 /// The clients that wait for the outcome of one command, in the order of their operations.
 #[derive(Debug)]
 pub(super) struct Callers {
-    /// Each with its number of replies.
+    /// All clients but the last, each with its number of replies.
     earlier: Vec<(oneshot::Sender<Outcome>, usize)>,
-    /// Gets the remaining replies.
+    /// The last client, which gets the remaining replies.
     last: oneshot::Sender<Outcome>,
 }
 
@@ -61,9 +61,11 @@ pub(super) fn combine(
 ) -> Vec<Writes> {
     // On a full disk, the core rejects a whole entry if one of its operations needs space.
     let bytes_max = if core.is_disk_full() { 0 } else { core.combined_bytes_max().min(COMBINED_BYTES_MAX) };
-    let (mut entries, mut last_replies) = (Vec::<Writes>::new(), 0);
+    let mut entries = Vec::<Writes>::new();
+    let mut last_replies = 0;
     for (mut operations, caller) in writes {
-        let (bytes, replies) = (bytes_bound(&operations), operations.len());
+        let bytes = bytes_bound(&operations);
+        let replies = operations.len();
         match entries.last_mut().filter(|entry| entry.bytes + bytes <= bytes_max) {
             Some(entry) => {
                 let previous = core::mem::replace(&mut entry.callers.last, caller);
@@ -73,8 +75,10 @@ pub(super) fn combine(
             }
             None => entries.push(Writes { operations, callers: Callers::one(caller), bytes }),
         }
+
         last_replies = replies;
     }
+
     entries
 }
 
@@ -109,7 +113,8 @@ mod tests {
     /// Which nodes wait shortly after a write on each of the `writers`, if these have slow disks. The leader
     /// is first, and the first write is the submitted one.
     fn waiting(writers: &[usize], slow: &[usize], since_submission: Duration) -> [bool; 3] {
-        let (mut lab, mut ids) = (Lab::<Core>::new(), [1, 2, 3].map(NodeId));
+        let mut lab = Lab::<Core>::new();
+        let mut ids = [1, 2, 3].map(NodeId);
         for id in ids {
             lab.start(id, Config::new(quorate_raft::Config::new(id, Voters::majority(ids).unwrap())))
                 .unwrap();
@@ -125,7 +130,8 @@ mod tests {
             lab.submit(ids[*writer], Command::Write { at_ms: 1, operations });
             lab.run(Duration::from_millis(40));
         }
-        let (submission, now) = (Submission { at: Time::ZERO, upto }, Time::ZERO + since_submission);
+        let submission = Submission { at: Time::ZERO, upto };
+        let now = Time::ZERO + since_submission;
         ids.map(|id| submission.delays_next(now, lab.node(id).unwrap()))
     }
 

@@ -3,7 +3,7 @@
 use crate::platform;
 
 /// For the journal, snapshots, listening sockets, metrics and the rest of the program.
-const OWN: usize = 128;
+const RESERVED: usize = 128;
 
 /// The most clients that leave enough descriptors for the node's own files and for `peers` connections of
 /// other nodes.
@@ -17,7 +17,7 @@ pub(super) fn clients_max(wanted: usize, peers: usize) -> usize {
 }
 
 fn fitting(wanted: usize, peers: usize, open_max: usize) -> usize {
-    wanted.min(open_max.saturating_sub(OWN + peers).max(1))
+    wanted.min(open_max.saturating_sub(RESERVED + peers).max(1))
 }
 
 #[cfg(test)]

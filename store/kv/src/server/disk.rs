@@ -16,7 +16,7 @@ use crate::{
     platform,
 };
 
-/// The shortest pause between two looks at the disk.
+/// The shortest pause between two measurements.
 const MEASURE_EVERY: Duration = Duration::from_millis(20);
 /// How long a measured capacity is trusted if it seems to have shrunk. While the system deletes a file, its
 /// space is neither in the directory nor free.
@@ -25,26 +25,26 @@ const CAPACITY_VALID_FOR: Duration = Duration::from_secs(5);
 /// The disk with a node's data directory.
 #[derive(Debug)]
 pub(crate) struct Disk {
-    folder: PathBuf,
+    directory: PathBuf,
     /// The maximum disk space of the log, regardless of the size of the store.
     log_bytes_max: u64,
     /// The length of a short file of the journal, which is written again when the node starts.
     file_bytes: u64,
     /// When the latest measurement began.
-    looked: Option<Time>,
+    measured_at: Option<Time>,
     /// The measurement in progress.
     measuring: Option<oneshot::Receiver<io::Result<Space>>>,
-    /// What the directory has and could still get, and when that was.
+    /// The time of a measurement, and the used plus the free bytes that it found.
     capacity: Option<(Time, u64)>,
     /// Which writes the space allows.
-    left: FreeSpace,
+    allowed: FreeSpace,
 }
 
 /// What is on the disk, in bytes.
 #[derive(Clone, Copy, Debug)]
 struct Space {
     free: u64,
-    /// What the directory has.
+    /// The size of the data directory.
     used: u64,
 }
 
@@ -55,13 +55,13 @@ impl Disk {
         let log_bytes_max =
             (config.core.raft.log_bytes_max as u64).saturating_mul(2).saturating_add(file_bytes);
         Self {
-            folder: config.data.clone(),
+            directory: config.data.clone(),
             log_bytes_max,
             file_bytes,
-            looked: None,
+            measured_at: None,
             measuring: None,
             capacity: None,
-            left: FreeSpace::Enough,
+            allowed: FreeSpace::Enough,
         }
     }
 
@@ -72,6 +72,7 @@ impl Disk {
         let Some(space) = self.measure(now) else { return };
         let is_first = self.capacity.is_none();
         let capacity = self.capacity(now, space);
+
         if is_first && capacity < self.log_bytes_max {
             let needed = self.log_bytes_max;
             tracing::warn!(
@@ -80,53 +81,66 @@ impl Disk {
                 "the disk is small: lower --log-bytes-max, --snapshot-log-bytes-min and --checkpoint-bytes-min"
             );
         }
+
         let store_bytes = core.store().usage().snapshot_bytes();
         let checkpoint_bytes = store_bytes.saturating_add(core.raft().status().log_bytes as u64);
-        let left = if space.free < checkpoint_bytes.saturating_add(self.file_bytes.min(capacity / 8)) {
+        let allowed = if space.free < checkpoint_bytes.saturating_add(self.file_bytes.min(capacity / 8)) {
             FreeSpace::Little
         } else if store_bytes > self.store_bytes_max(capacity) {
             FreeSpace::SameSize
         } else {
             FreeSpace::Enough
         };
-        if (left == FreeSpace::Enough) != (self.left == FreeSpace::Enough) {
+
+        if (allowed == FreeSpace::Enough) != (self.allowed == FreeSpace::Enough) {
             let Space { free, used } = space;
-            let change = if left == FreeSpace::Enough {
+            let change = if allowed == FreeSpace::Enough {
                 "the disk has free space again"
             } else {
                 "the disk is full: writes that add data are rejected"
             };
-            tracing::warn!(free, used, store_bytes, folder = %self.folder.display(), "{change}");
+            tracing::warn!(free, used, store_bytes, folder = %self.directory.display(), "{change}");
         }
-        self.left = left;
-        core.limit(left);
+
+        self.allowed = allowed;
+        core.limit(allowed);
     }
 
     /// Returns a new measurement if there is one, and begins the next when it is due. Listing a directory can
     /// block, so only the first one runs on the event loop: a node that starts on a full disk must know it.
     fn measure(&mut self, now: Time) -> Option<Space> {
-        let Some(looked) = self.looked else {
-            self.looked = Some(now);
-            return Space::of(&self.folder).ok();
+        let Some(measured_at) = self.measured_at else {
+            self.measured_at = Some(now);
+            return Space::of(&self.directory).ok();
         };
+
         let measured = match self.measuring.as_mut().map(oneshot::Receiver::try_recv) {
             Some(Err(TryRecvError::Empty)) => return None,
             Some(Ok(space)) => space.ok(),
             Some(Err(TryRecvError::Closed)) | None => None,
         };
-        self.measuring = (now.since(looked) >= MEASURE_EVERY).then(|| {
-            self.looked = Some(now);
-            let (folder, (sender, receiver)) = (self.folder.clone(), oneshot::channel());
-            tokio::task::spawn_blocking(move || sender.send(Space::of(&folder)));
-            receiver
-        });
+
+        self.measuring = None;
+        if now.since(measured_at) >= MEASURE_EVERY {
+            self.measured_at = Some(now);
+            let directory = self.directory.clone();
+            let (sender, receiver) = oneshot::channel();
+            tokio::task::spawn_blocking(move || sender.send(Space::of(&directory)));
+            self.measuring = Some(receiver);
+        }
+
         measured
     }
 
     fn capacity(&mut self, now: Time, space: Space) -> u64 {
         let capacity = space.free.saturating_add(space.used);
-        let counts = |(at, bytes): &(Time, u64)| *bytes > capacity && now.since(*at) < CAPACITY_VALID_FOR;
-        self.capacity.insert(self.capacity.filter(counts).unwrap_or((now, capacity))).1
+        match self.capacity {
+            Some((at, earlier)) if earlier > capacity && now.since(at) < CAPACITY_VALID_FOR => earlier,
+            _ => {
+                self.capacity = Some((now, capacity));
+                capacity
+            }
+        }
     }
 
     /// The store is on the disk up to five times, when this node was far behind and gets a snapshot from the
@@ -139,14 +153,15 @@ impl Disk {
 }
 
 impl Space {
-    fn of(folder: &Path) -> io::Result<Self> {
+    fn of(directory: &Path) -> io::Result<Self> {
         let mut used = 0;
-        for file in fs::read_dir(folder)? {
+        for file in fs::read_dir(directory)? {
             // By path, because on Windows a directory entry has an outdated length while the file is open.
             // The file may have been deleted meanwhile.
             used += fs::symlink_metadata(file?.path()).map_or(0, |file| platform::bytes_on_disk(&file));
         }
-        let disk = fs4::statvfs(folder)?;
+
+        let disk = fs4::statvfs(directory)?;
         if disk.total_space() == 0 {
             return Err(io::Error::other("the file system reports no size"));
         }

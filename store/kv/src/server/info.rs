@@ -19,7 +19,7 @@ use crate::{
 pub(super) const REDIS_VERSION: &str = "7.0.0";
 
 /// The state of a node at one moment.
-struct Snapshot {
+struct NodeState {
     raft: Status,
     replication: Replication,
     committed: u64,
@@ -34,7 +34,7 @@ struct Snapshot {
 }
 
 /// The name of a section, and the function that writes it.
-type Section = (&'static str, fn(&mut String, &Shared, &Snapshot) -> core::fmt::Result);
+type Section = (&'static str, fn(&mut String, &Shared, &NodeState) -> core::fmt::Result);
 
 const SECTIONS: [Section; 6] = [
     ("Server", server),
@@ -47,11 +47,12 @@ const SECTIONS: [Section; 6] = [
 
 /// INFO: the named sections, or all.
 pub(super) async fn info(shared: &Shared, wanted: &[Bytes]) -> Reply {
-    let Some(snapshot) = Snapshot::take(shared).await else { return stopped() };
+    let Some(snapshot) = NodeState::take(shared).await else { return stopped() };
     let all = wanted.is_empty()
         || wanted.iter().any(|name| {
             [b"all".as_slice(), b"default", b"everything"].iter().any(|all| name.eq_ignore_ascii_case(all))
         });
+
     let mut text = String::new();
     for (name, section) in SECTIONS {
         if all || wanted.iter().any(|wanted| wanted.eq_ignore_ascii_case(name.as_bytes())) {
@@ -61,12 +62,13 @@ pub(super) async fn info(shared: &Shared, wanted: &[Bytes]) -> Reply {
             let _ = section(&mut text, shared, &snapshot);
         }
     }
+
     Reply::bulk(text)
 }
 
 /// CONFIG GET: the settings that match one of the patterns.
 pub(super) async fn config(shared: &Shared, patterns: &[Bytes]) -> Reply {
-    let Some(snapshot) = Snapshot::take(shared).await else { return stopped() };
+    let Some(snapshot) = NodeState::take(shared).await else { return stopped() };
     let settings = [
         ("appendfsync", "always".to_owned()),
         ("appendonly", "yes".to_owned()),
@@ -87,10 +89,10 @@ pub(super) async fn config(shared: &Shared, patterns: &[Bytes]) -> Reply {
     Reply::Map(matching.map(|(name, value)| (Reply::bulk(name), Reply::bulk(value))).collect())
 }
 
-impl Snapshot {
+impl NodeState {
     async fn take(shared: &Shared) -> Option<Self> {
         let known = shared.known.addresses.clone();
-        let look = move |core: &Core, _: &super::Desk| Self {
+        let read = move |core: &Core, _: &super::Desk| Self {
             raft: core.raft().status(),
             replication: Replication::of(core, &known),
             committed: core.committed().0,
@@ -103,7 +105,7 @@ impl Snapshot {
             outstanding: core.outstanding(),
             counters: core.counters(),
         };
-        shared.handle.inspect(look).await.ok()
+        shared.handle.inspect(read).await.ok()
     }
 }
 
@@ -111,7 +113,7 @@ fn stopped() -> Reply {
     Reply::error(super::STOPPED)
 }
 
-fn server(text: &mut String, shared: &Shared, _: &Snapshot) -> core::fmt::Result {
+fn server(text: &mut String, shared: &Shared, _: &NodeState) -> core::fmt::Result {
     write!(text, "redis_version:{REDIS_VERSION}\r\nquorate_version:{}\r\n", env!("CARGO_PKG_VERSION"))?;
     write!(text, "redis_mode:standalone\r\nprocess_id:{}\r\n", std::process::id())?;
     write!(text, "tcp_port:{}\r\n", shared.address.port())?;
@@ -119,21 +121,22 @@ fn server(text: &mut String, shared: &Shared, _: &Snapshot) -> core::fmt::Result
     write!(text, "uptime_in_seconds:{}\r\n", shared.started.elapsed().as_secs())
 }
 
-fn clients(text: &mut String, shared: &Shared, snapshot: &Snapshot) -> core::fmt::Result {
+fn clients(text: &mut String, shared: &Shared, snapshot: &NodeState) -> core::fmt::Result {
     write!(text, "connected_clients:{}\r\n", shared.counters.connected.load(Ordering::Relaxed))?;
     write!(text, "maxclients:{}\r\n", shared.limits.connections_max)?;
     write!(text, "blocked_clients:{}\r\n", snapshot.outstanding)
 }
 
-fn memory(text: &mut String, _: &Shared, snapshot: &Snapshot) -> core::fmt::Result {
+fn memory(text: &mut String, _: &Shared, snapshot: &NodeState) -> core::fmt::Result {
     write!(text, "used_memory:{}\r\n", snapshot.usage.bytes)?;
     write!(text, "maxmemory:{}\r\nmaxmemory_policy:noeviction\r\n", snapshot.memory_bytes_max)?;
     write!(text, "disk_full:{}\r\n", u8::from(snapshot.is_disk_full))?;
     write!(text, "log_bytes:{}\r\n", snapshot.raft.log_bytes)
 }
 
-fn stats(text: &mut String, shared: &Shared, snapshot: &Snapshot) -> core::fmt::Result {
-    let (counters, core) = (&shared.counters, &snapshot.counters);
+fn stats(text: &mut String, shared: &Shared, snapshot: &NodeState) -> core::fmt::Result {
+    let counters = &shared.counters;
+    let core = &snapshot.counters;
     write!(text, "total_connections_received:{}\r\n", counters.accepted.load(Ordering::Relaxed))?;
     write!(text, "rejected_connections:{}\r\n", counters.rejected.load(Ordering::Relaxed))?;
     write!(text, "total_commands_processed:{}\r\n", counters.commands.load(Ordering::Relaxed))?;
@@ -142,7 +145,7 @@ fn stats(text: &mut String, shared: &Shared, snapshot: &Snapshot) -> core::fmt::
     write!(text, "snapshots_taken:{}\r\nsnapshots_restored:{}\r\n", core.compactions, core.restores)
 }
 
-fn replication(text: &mut String, _: &Shared, snapshot: &Snapshot) -> core::fmt::Result {
+fn replication(text: &mut String, _: &Shared, snapshot: &NodeState) -> core::fmt::Result {
     let raft = &snapshot.raft;
     snapshot.replication.describe(text)?;
     let role = match raft.role {
@@ -151,6 +154,7 @@ fn replication(text: &mut String, _: &Shared, snapshot: &Snapshot) -> core::fmt:
         Role::Candidate => "candidate",
         Role::Leader => "leader",
     };
+
     write!(text, "raft_id:{}\r\nraft_role:{role}\r\nraft_term:{}\r\n", raft.id.0, raft.term.0)?;
     write!(text, "raft_leader:{}\r\n", raft.leader.map_or_else(|| "none".to_owned(), |id| id.0.to_string()))?;
     write!(text, "raft_committed:{}\r\nraft_applied:{}\r\n", snapshot.committed, snapshot.applied)?;
@@ -160,7 +164,7 @@ fn replication(text: &mut String, _: &Shared, snapshot: &Snapshot) -> core::fmt:
     write!(text, "raft_log_entries:{}\r\n", raft.last.index.next().distance_from(raft.first))
 }
 
-fn keyspace(text: &mut String, _: &Shared, snapshot: &Snapshot) -> core::fmt::Result {
+fn keyspace(text: &mut String, _: &Shared, snapshot: &NodeState) -> core::fmt::Result {
     let Usage { keys, keys_with_end, .. } = snapshot.usage;
     if keys > 0 {
         write!(text, "db0:keys={keys},expires={keys_with_end},avg_ttl=0\r\n")?;

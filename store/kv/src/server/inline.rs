@@ -23,8 +23,8 @@ fn word(mut rest: &[u8]) -> Option<(Bytes, &[u8])> {
         rest = match rest {
             [] => return Some((word.freeze(), rest)),
             [byte, ..] if byte.is_ascii_whitespace() => return Some((word.freeze(), rest)),
-            [b'"', after @ ..] => return closed(word, double_quoted, after),
-            [b'\'', after @ ..] => return closed(word, single_quoted, after),
+            [b'"', after @ ..] => return quoted_word(word, double_quoted, after),
+            [b'\'', after @ ..] => return quoted_word(word, single_quoted, after),
             [byte, after @ ..] => {
                 word.extend_from_slice(&[*byte]);
                 after
@@ -38,7 +38,7 @@ fn word(mut rest: &[u8]) -> Option<(Bytes, &[u8])> {
 type Next<'a> = Option<(Option<u8>, &'a [u8])>;
 
 /// The rest of a word after an opening quote. The closing quote must be followed by a space or the end.
-fn closed<'a>(
+fn quoted_word<'a>(
     mut word: BytesMut,
     next: fn(&'a [u8]) -> Next<'a>,
     mut rest: &'a [u8],
@@ -51,6 +51,7 @@ fn closed<'a>(
             None => break,
         }
     }
+
     rest.first().is_none_or(u8::is_ascii_whitespace).then(|| (word.freeze(), rest))
 }
 
@@ -60,7 +61,7 @@ fn double_quoted(rest: &[u8]) -> Next<'_> {
         [] => None,
         [b'"', after @ ..] => Some((None, after)),
         [b'\\', b'x', high, low, after @ ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit() => {
-            Some((Some(hex(*high) << 4 | hex(*low)), after))
+            Some((Some(hex_value(*high) << 4 | hex_value(*low)), after))
         }
         [b'\\', escaped, after @ ..] => {
             let byte = match escaped {
@@ -87,7 +88,7 @@ fn single_quoted(rest: &[u8]) -> Next<'_> {
     }
 }
 
-fn hex(digit: u8) -> u8 {
+fn hex_value(digit: u8) -> u8 {
     match digit {
         b'0'..=b'9' => digit - b'0',
         b'a'..=b'f' => digit - b'a' + 10,

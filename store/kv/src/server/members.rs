@@ -92,27 +92,32 @@ async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<
             return Reply::Error(format!("ERR {error}").into());
         }
     }
+
     let ids = shared.handle.inspect(|core, _| core.raft().members().target()).await;
     let Ok(ids) = ids else { return Reply::error(STOPPED) };
     let added = add.as_ref().map(|(id, _)| *id);
     let is_done = added.is_some_and(|id| ids.contains(&id)); // a replacement may be repeated
-    if let Some(stranger) = remove.filter(|id| !ids.contains(id) && !is_done) {
+
+    if let Some(non_member) = remove.filter(|id| !ids.contains(id) && !is_done) {
         let ids: Vec<_> = ids.iter().map(|id| id.0.to_string()).collect();
         return Reply::Error(
-            format!("ERR node {} is not a member; the members are {}", stranger.0, ids.join(", ")).into(),
+            format!("ERR node {} is not a member; the members are {}", non_member.0, ids.join(", ")).into(),
         );
     }
+
     if added.is_some() && added == remove {
         return Reply::error("ERR the new node needs another id: it cannot know the votes of the old one");
     }
+
     let add = add.map(|(id, address)| (id, address.to_string().into()));
     let change = Change { add: add.into_iter().collect(), remove: remove.into_iter().collect() };
-    let (outcome, answered) = oneshot::channel();
+    let (outcome, outcome_receiver) = oneshot::channel();
     let entered = shared.handle.enter(|desk, _| desk.assign(Task::Change(change), outcome)).await;
     if entered.is_err() {
         return Reply::error(STOPPED);
     }
-    match answered.await {
+
+    match outcome_receiver.await {
         Ok(Ok(_)) => Reply::OK,
         Ok(Err(failure)) => Reply::Error(failure.to_string().into()),
         Err(_) => Reply::error("UNKNOWN the node has stopped; the change may or may not have begun"),
@@ -121,10 +126,12 @@ async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<
 
 /// A line about the cluster, and one for each member.
 fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
-    let (raft, members) = (core.raft(), core.raft().members());
+    let raft = core.raft();
+    let members = core.raft().members();
     let status = raft.status();
     let mut text = String::new();
     let leader = status.leader.map_or_else(|| "none".to_owned(), |leader| leader.0.to_string());
+
     // Writing to a string cannot fail.
     let _ = writeln!(
         text,
@@ -136,11 +143,12 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
         u8::from(raft.are_members_settled()),
         status.last.index.0
     );
+
     for Member { id, role, progress, is_rejoining, .. } in core.members() {
         let state = if role == MemberRole::Voter { "member" } else { role.as_str() };
         let _ = write!(text, "id={id} state={state} address={}", address_of(NodeId(id), members, known));
-        if let Some(copied) = raft.copied_by(NodeId(id)) {
-            let _ = write!(text, " log={}", copied.0);
+        if let Some(matched) = raft.copied_by(NodeId(id)) {
+            let _ = write!(text, " log={}", matched.0);
         }
         if let Some(progress) = progress {
             let _ =
@@ -154,6 +162,7 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
         }
         text.push('\n');
     }
+
     text
 }
 

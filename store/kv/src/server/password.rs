@@ -1,3 +1,5 @@
+//! The passwords of clients, fixed or reloaded from a file.
+
 #![allow(clippy::disallowed_types, reason = "all connections share the passwords, which may change")]
 
 use std::{
@@ -19,16 +21,16 @@ use thiserror::Error;
 #[derive(Clone)]
 pub struct Password {
     hasher: SipHasher24,
-    latest: Arc<Mutex<Latest>>,
+    state: Arc<Mutex<State>>,
     /// Read again whenever a client shows a password, as certificates are for each connection.
     file: Option<Arc<Path>>,
 }
 
-struct Latest {
+struct State {
     /// The hash of each valid password.
     valid: Vec<u128>,
     /// The hash of the file as it was read last, even if it had no password.
-    seen: Option<u128>,
+    file_hash: Option<u128>,
 }
 
 /// An error from reading a password file.
@@ -62,8 +64,8 @@ impl Password {
     pub fn new(password: &[u8]) -> Self {
         let random = || RandomState::new().build_hasher().finish();
         let hasher = SipHasher24::new_with_keys(random(), random());
-        let latest = Latest { valid: vec![hash(hasher, password)], seen: None };
-        Self { hasher, latest: Arc::new(Mutex::new(latest)), file: None }
+        let state = State { valid: vec![hash(hasher, password)], file_hash: None };
+        Self { hasher, state: Arc::new(Mutex::new(state)), file: None }
     }
 
     /// Reads a file with one password per line. All are valid, so a password can be rotated without downtime.
@@ -80,52 +82,54 @@ impl Password {
         let text =
             fs::read(path).map_err(|source| PasswordError::Unreadable { path: path.to_owned(), source })?;
         let password = Self { file: Some(path.into()), ..Self::new(&[]) };
-        password.latest().take(path, &text, password.hasher)?;
+        password.state().update(path, &text, password.hasher)?;
         Ok(password)
     }
 
-    pub(super) fn is(&self, other: &[u8]) -> bool {
-        self.read_again();
+    pub(super) fn accepts(&self, given: &[u8]) -> bool {
+        self.reload();
         // A client that reads the file itself may take its byte order mark for a part of the password.
-        [other, without_bom(other)]
-            .iter()
-            .any(|other| self.latest().valid.contains(&hash(self.hasher, other)))
+        [given, without_bom(given)].iter().any(|given| self.state().valid.contains(&hash(self.hasher, given)))
     }
 
-    fn read_again(&self) {
+    fn reload(&self) {
         // Reading a pipe again could block.
         let Some(path) = self.file.as_deref().filter(|path| path.is_file()) else { return };
         let Ok(text) = fs::read(path) else { return };
-        let mut latest = self.latest();
-        if latest.seen == Some(hash(self.hasher, &text)) {
+
+        let mut state = self.state();
+        if state.file_hash == Some(hash(self.hasher, &text)) {
             return;
         }
-        match latest.take(path, &text, self.hasher) {
+
+        match state.update(path, &text, self.hasher) {
             Ok(()) => {
-                let passwords = latest.valid.len();
+                let passwords = state.valid.len();
                 tracing::info!(file = %path.display(), passwords, "the client password file has changed");
             }
             Err(error) => tracing::warn!("{error}; the former passwords stay valid"),
         }
     }
 
-    fn latest(&self) -> MutexGuard<'_, Latest> {
-        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Latest {
+impl State {
     /// Replaces the valid passwords by those of this file, if it has any.
-    fn take(&mut self, path: &Path, text: &[u8], hasher: SipHasher24) -> Result<(), PasswordError> {
-        self.seen = Some(hash(hasher, text));
+    fn update(&mut self, path: &Path, text: &[u8], hasher: SipHasher24) -> Result<(), PasswordError> {
+        self.file_hash = Some(hash(hasher, text));
         let found = Passwords::parse(text).map_err(|_| PasswordError::Encoding { path: path.to_owned() })?;
         for warning in &found.warnings {
             tracing::warn!("{}: {warning}", path.display());
         }
+
         let valid: Vec<u128> = found.passwords.iter().map(|password| hash(hasher, password)).collect();
         if valid.is_empty() {
             return Err(PasswordError::NotALine { path: path.to_owned() });
         }
+
         self.valid = valid;
         Ok(())
     }

@@ -11,8 +11,8 @@ use crate::{
     store::SCANNED_MAX,
 };
 
-/// The log entry would need the key twice.
-const TWICE_TOO_LONG: &str = "ERR the key is too long for this command";
+/// The error line if the key does not fit twice into a log entry, as GETEX with an option requires.
+const GETEX_KEY_TOO_LONG: &str = "ERR the key is too long for this command";
 
 /// The requests of a client, in order.
 #[derive(Debug)]
@@ -41,19 +41,19 @@ pub(super) enum Work {
     Session(session::Step),
     /// An operator's command.
     Members(members::Request),
-    /// The machine replies.
-    Ask(Group),
-    /// The machine replies, and its first reply counts.
-    AskForFirst(Group),
-    /// The machine finds all keys that match this pattern, in many steps.
+    /// The core replies.
+    Submit(Group),
+    /// The core replies, and its first reply counts.
+    SubmitForFirstReply(Group),
+    /// The core finds all keys that match this pattern, in many steps.
     Keys(Bytes),
-    /// The machine replies once a value has been compared.
+    /// The core replies once a value has been compared.
     Compare(Conditional),
     /// Notes the versions of these keys, so that the next transaction depends on them.
     Watch(Vec<Bytes>),
     /// The reply is already known, and no keys are watched any more.
     Unwatch(Reply),
-    /// The machine replies to all these commands at once.
+    /// The core replies to all these commands at once.
     Transaction(Vec<Request>),
 }
 
@@ -87,7 +87,7 @@ impl Pipeline {
         self.work.is_empty()
     }
 
-    /// Their total length.
+    /// The total length of the requests.
     pub(super) const fn bytes(&self) -> usize {
         self.bytes
     }
@@ -100,8 +100,8 @@ impl Pipeline {
         self.work
     }
 
-    /// Adds what a request has to do with transactions. `waiting_bytes` is the memory of the commands that
-    /// this one carries out.
+    /// Adds a request whose work is already known. `waiting_bytes` is the memory of the queued commands that it
+    /// executes, if it is EXEC.
     pub(super) fn push_work(&mut self, work: Work, request: &Decoded, waiting_bytes: usize) {
         self.count(request);
         self.bytes += waiting_bytes;
@@ -139,27 +139,32 @@ impl Pipeline {
 
     fn push_read(&mut self, query: Query, bytes: usize) {
         let keys = scanned_keys(&query);
-        if let Some(Work::Ask(Group::Reads(queries))) = self.work.last_mut() {
+        if let Some(Work::Submit(Group::Reads(queries))) = self.work.last_mut() {
             if self.scanned_keys.saturating_add(keys) <= SCANNED_MAX {
                 self.scanned_keys += keys;
                 self.read_bytes += bytes;
-                return queries.push(query);
+                queries.push(query);
+                return;
             }
         }
-        (self.scanned_keys, self.read_bytes) = (keys, bytes);
-        self.work.push(Work::Ask(Group::Reads(vec![query])));
+
+        self.scanned_keys = keys;
+        self.read_bytes = bytes;
+        self.work.push(Work::Submit(Group::Reads(vec![query])));
     }
 
     fn push_write(&mut self, operation: Operation, bytes: usize) {
         self.join_reads(bytes);
-        if let Some(Work::Ask(Group::Writes(operations))) = self.work.last_mut() {
+        if let Some(Work::Submit(Group::Writes(operations))) = self.work.last_mut() {
             if self.write_bytes + bytes <= self.batch_bytes_max {
                 self.write_bytes += bytes;
-                return operations.push(operation);
+                operations.push(operation);
+                return;
             }
         }
+
         self.write_bytes = bytes;
-        self.work.push(Work::Ask(Group::Writes(vec![operation])));
+        self.work.push(Work::Submit(Group::Writes(vec![operation])));
     }
 
     /// Adds an operation whose reply is the value before it.
@@ -168,24 +173,27 @@ impl Pipeline {
         let operations = vec![Operation::get(key), operation];
         let bytes: usize = operations.iter().map(Operation::bytes_bound).sum();
         self.work.push(if bytes > self.batch_bytes_max {
-            Work::Answer(Reply::error(TWICE_TOO_LONG))
+            Work::Answer(Reply::error(GETEX_KEY_TOO_LONG))
         } else {
-            Work::AskForFirst(Group::Writes(operations))
+            Work::SubmitForFirstReply(Group::Writes(operations))
         });
     }
 
     /// Moves the last reads into the group of writes before them, if the next write fits into that group,
     /// too.
     fn join_reads(&mut self, next_bytes: usize) {
-        let [.., Work::Ask(Group::Writes(operations)), Work::Ask(Group::Reads(queries))] = &mut *self.work
+        let [.., Work::Submit(Group::Writes(operations)), Work::Submit(Group::Reads(queries))] =
+            &mut *self.work
         else {
             return;
         };
+
         let bytes = self.write_bytes + self.read_bytes;
         if bytes + next_bytes > self.batch_bytes_max {
             return;
         }
-        let Some(reads) = queries.iter().map(in_log).collect::<Option<Vec<_>>>() else { return };
+
+        let Some(reads) = queries.iter().map(as_operations).collect::<Option<Vec<_>>>() else { return };
         operations.extend(reads);
         self.write_bytes = bytes;
         self.work.pop();
@@ -193,11 +201,11 @@ impl Pipeline {
 }
 
 /// The operation that answers this query, if there is one.
-fn in_log(query: &Query) -> Option<Operation> {
+fn as_operations(query: &Query) -> Option<Operation> {
     if let Query::Get { key } = query { Some(Operation::get(key.clone())) } else { None }
 }
 
-/// The number of keys that the machine looks at without getting their names. A dump on its own is written in
+/// The number of keys that the core looks at without getting their names. A dump on its own is written in
 /// many steps.
 fn scanned_keys(query: &Query) -> usize {
     match query {
@@ -224,7 +232,7 @@ impl Group {
 
     /// Splits the writes that store values from the others, in order, if there are both. On a full disk, the
     /// core would reject them together.
-    pub(super) fn divide(&self) -> Vec<Self> {
+    pub(super) fn split_by_disk_need(&self) -> Vec<Self> {
         let Self::Writes(operations) = self else { return Vec::new() };
         let has = |writes_value| operations.iter().any(|write| write.writes_value() == writes_value);
         if !(has(true) && has(false)) {

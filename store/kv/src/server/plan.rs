@@ -1,4 +1,5 @@
-//! How a transaction runs: one question to the machine, so that nothing comes between its commands.
+//! Plans how a transaction runs. It is a single submission to the core, so that nothing comes between its
+//! commands.
 
 use bytes::Bytes;
 
@@ -18,14 +19,14 @@ pub(super) struct TooLong;
 /// The commands of a transaction.
 #[derive(Debug)]
 pub(super) struct Plan {
-    pub(super) question: Question,
+    pub(super) submission: Submission,
     /// Where the reply to each command comes from.
     pub(super) sources: Vec<Source>,
 }
 
-/// What the machine is asked.
+/// What is submitted to the core.
 #[derive(Debug)]
-pub(super) enum Question {
+pub(super) enum Submission {
     Nothing,
     Group(Group),
     Transaction(Transaction),
@@ -34,7 +35,7 @@ pub(super) enum Question {
 /// Where a reply comes from.
 #[derive(Debug)]
 pub(super) enum Source {
-    /// The connection.
+    /// The connection replies itself.
     Local(Local),
     /// The next reply of the machine.
     Machine,
@@ -53,21 +54,23 @@ impl Plan {
         watched: Vec<(Bytes, Version)>,
         batch_bytes_max: usize,
     ) -> Result<Self, TooLong> {
-        let writes = requests.iter().any(|request| matches!(request, Request::Write(_)));
-        let reads_more =
+        let has_writes = requests.iter().any(|request| matches!(request, Request::Write(_)));
+        let reads_more_than_values =
             |request: &Request| matches!(request, Request::Read(query) if !is_answered_by_values(query));
-        let (plan, bytes) = if !watched.is_empty() || (writes && requests.iter().any(reads_more)) {
-            Self::transaction(requests, watched)
-        } else if writes {
-            Self::writing(requests)
-        } else {
-            (Self::reading(requests), 0)
-        };
+        let (plan, bytes) =
+            if !watched.is_empty() || (has_writes && requests.iter().any(reads_more_than_values)) {
+                Self::transaction(requests, watched)
+            } else if has_writes {
+                Self::with_writes(requests)
+            } else {
+                (Self::read_only(requests), 0)
+            };
         if bytes > batch_bytes_max { Err(TooLong) } else { Ok(plan) }
     }
 
     fn transaction(requests: Vec<Request>, unchanged: Vec<(Bytes, Version)>) -> (Self, usize) {
-        let (mut steps, mut sources) = (Vec::new(), Vec::new());
+        let mut steps = Vec::new();
+        let mut sources = Vec::new();
         for request in requests {
             let step = match request {
                 Request::Local(local) => {
@@ -77,16 +80,19 @@ impl Plan {
                 Request::Write(operation) => Step::Write(operation),
                 Request::Read(query) => Step::Read(query),
             };
+
             steps.push(step);
             sources.push(Source::Machine);
         }
+
         let transaction = Transaction { unchanged, steps };
         let bytes = transaction.bytes_bound();
-        (Self { question: Question::Transaction(transaction), sources }, bytes)
+        (Self { submission: Submission::Transaction(transaction), sources }, bytes)
     }
 
-    fn reading(requests: Vec<Request>) -> Self {
-        let (mut queries, mut sources) = (Vec::new(), Vec::new());
+    fn read_only(requests: Vec<Request>) -> Self {
+        let mut queries = Vec::new();
+        let mut sources = Vec::new();
         for request in requests {
             sources.push(match request {
                 Request::Local(local) => Source::Local(local),
@@ -97,13 +103,15 @@ impl Plan {
                 Request::Write(_) => continue, // there is none
             });
         }
-        let question =
-            if queries.is_empty() { Question::Nothing } else { Question::Group(Group::Reads(queries)) };
-        Self { question, sources }
+
+        let submission =
+            if queries.is_empty() { Submission::Nothing } else { Submission::Group(Group::Reads(queries)) };
+        Self { submission, sources }
     }
 
-    fn writing(requests: Vec<Request>) -> (Self, usize) {
-        let (mut operations, mut sources) = (Vec::new(), Vec::new());
+    fn with_writes(requests: Vec<Request>) -> (Self, usize) {
+        let mut operations = Vec::new();
+        let mut sources = Vec::new();
         for request in requests {
             sources.push(match request {
                 Request::Local(local) => Source::Local(local),
@@ -112,15 +120,16 @@ impl Plan {
                     Source::Machine
                 }
                 Request::Read(query) => {
-                    let reads = in_log(&query);
+                    let reads = as_operations(&query);
                     let count = reads.len();
                     operations.extend(reads);
                     Source::Values(query, count)
                 }
             });
         }
+
         let bytes = operations.iter().map(Operation::bytes_bound).sum();
-        (Self { question: Question::Group(Group::Writes(operations)), sources }, bytes)
+        (Self { submission: Submission::Group(Group::Writes(operations)), sources }, bytes)
     }
 }
 
@@ -130,7 +139,7 @@ const fn is_answered_by_values(query: &Query) -> bool {
 }
 
 /// The operations that read these values.
-fn in_log(query: &Query) -> Vec<Operation> {
+fn as_operations(query: &Query) -> Vec<Operation> {
     match query {
         Query::Get { key } | Query::Strlen { key } | Query::Type { key } => vec![Operation::get(key.clone())],
         Query::GetAll { keys } | Query::Exists { keys } => keys.iter().cloned().map(Operation::get).collect(),
@@ -143,6 +152,7 @@ pub(super) fn answer(query: &Query, values: Vec<Reply>) -> Reply {
     let lengths = values
         .iter()
         .filter_map(|value| if let Reply::Bulk(value) = value { Some(value.len()) } else { None });
+
     match query {
         Query::GetAll { .. } => Reply::Array(values),
         Query::Exists { .. } => Reply::count(lengths.count()),

@@ -1,7 +1,7 @@
 //! Decodes requests from a stream of bytes, with the same errors as Redis.
 //!
 //! Replies use a RESP crate, but requests do not. The correct error for a malformed request depends on the
-//! position of the mistake, which no crate reports.
+//! position of the error, which no crate reports.
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use thiserror::Error;
@@ -17,7 +17,7 @@ pub(super) struct Decoder {
     has_access: bool,
     words: Vec<Bytes>,
     /// The number of missing words; `None` between requests.
-    missing: Option<u64>,
+    remaining_words: Option<u64>,
     /// The length of the next word, if known.
     length: Option<usize>,
     /// The length of the received words, plus a fixed number for each.
@@ -76,7 +76,14 @@ const WORD_BYTES: usize = 8;
 impl Decoder {
     pub(super) const fn new(command_bytes_max: usize) -> Self {
         let words = Vec::new();
-        Self { command_bytes_max, has_access: true, words, missing: None, length: None, bytes: REQUEST_BYTES }
+        Self {
+            command_bytes_max,
+            has_access: true,
+            words,
+            remaining_words: None,
+            length: None,
+            bytes: REQUEST_BYTES,
+        }
     }
 
     /// The length of the received words of an incomplete request, plus a fixed number for each.
@@ -93,16 +100,18 @@ impl Decoder {
     ) -> Result<Option<Decoded>, ProtocolError> {
         self.has_access = has_access;
         loop {
-            let complete = match (self.missing, buffer.first()) {
+            let complete = match (self.remaining_words, buffer.first()) {
                 (Some(_), _) => self.take_words(buffer)?,
                 (None, None) => return Ok(None),
                 (None, Some(b'*')) => self.take_count(buffer)?,
                 (None, Some(_)) => self.take_inline(buffer)?,
             };
+
             if !complete {
                 return Ok(None);
             }
-            if self.missing.is_none() && !self.words.is_empty() {
+
+            if self.remaining_words.is_none() && !self.words.is_empty() {
                 let bytes = core::mem::replace(&mut self.bytes, REQUEST_BYTES);
                 let words = core::mem::take(&mut self.words);
                 return if is_http(&words) {
@@ -119,6 +128,7 @@ impl Decoder {
             let too_long = buffer.len() > LINE_BYTES_MAX;
             return if too_long { Err(ProtocolError::InlineTooLong) } else { Ok(false) };
         };
+
         let line = buffer.split_to(end);
         buffer.advance(1);
         let line = line.strip_suffix(b"\r").unwrap_or(&line);
@@ -131,29 +141,34 @@ impl Decoder {
     }
 
     fn take_count(&mut self, buffer: &mut BytesMut) -> Result<bool, ProtocolError> {
-        let (too_long, invalid) = (ProtocolError::CountTooLong, ProtocolError::WordCount);
+        let too_long = ProtocolError::CountTooLong;
+        let invalid = ProtocolError::WordCount;
         let Some(count) = take_number(buffer, too_long, invalid)? else { return Ok(false) };
         if count > WORDS_MAX {
             return Err(invalid);
         }
-        self.missing = u64::try_from(count).ok().filter(|count| *count > 0);
-        if !self.has_access && self.missing > Some(UNAUTHENTICATED_WORDS_MAX) {
+
+        self.remaining_words = u64::try_from(count).ok().filter(|count| *count > 0);
+        if !self.has_access && self.remaining_words > Some(UNAUTHENTICATED_WORDS_MAX) {
             return Err(ProtocolError::UnauthenticatedWordCount);
         }
         Ok(true)
     }
 
     fn take_words(&mut self, buffer: &mut BytesMut) -> Result<bool, ProtocolError> {
-        while let Some(missing) = self.missing {
+        while let Some(remaining_words) = self.remaining_words {
             let Some(length) = self.take_length(buffer)? else { return Ok(false) };
             if buffer.len() < length + 2 {
                 return Ok(false);
             }
+
             self.words.push(buffer.split_to(length).freeze());
             buffer.advance(2); // like Redis, accept any two bytes here
             self.length = None;
-            self.missing = missing.checked_sub(1).filter(|missing| *missing > 0);
+            self.remaining_words =
+                remaining_words.checked_sub(1).filter(|remaining_words| *remaining_words > 0);
         }
+
         Ok(true)
     }
 
@@ -164,12 +179,15 @@ impl Decoder {
         if let Some(other) = buffer.first().filter(|byte| **byte != b'$') {
             return Err(ProtocolError::NotAWord(*other));
         }
-        let (too_long, invalid) = (ProtocolError::LengthTooLong, ProtocolError::WordLength);
+
+        let too_long = ProtocolError::LengthTooLong;
+        let invalid = ProtocolError::WordLength;
         let Some(length) = take_number(buffer, too_long, invalid)? else { return Ok(None) };
         let length = usize::try_from(length).map_err(|_| invalid)?;
         if !self.has_access && length > UNAUTHENTICATED_WORD_BYTES_MAX {
             return Err(ProtocolError::UnauthenticatedWordLength);
         }
+
         self.charge(length)?;
         self.length = Some(length);
         Ok(self.length)
@@ -206,6 +224,7 @@ fn take_number(
     if buffer.len() < end + 2 {
         return Ok(None);
     }
+
     let number = buffer.get(1..end).and_then(number::integer).ok_or(invalid)?;
     buffer.advance(end + 2);
     Ok(Some(number))

@@ -10,7 +10,7 @@ use tokio::io::{AsyncWrite, AsyncWriteExt as _, BufWriter};
 
 use crate::reply::Reply;
 
-/// The way to the client.
+/// The sending side of a connection.
 pub(super) struct Output<W> {
     socket: BufWriter<W>,
     line: Vec<u8>,
@@ -25,7 +25,8 @@ impl<W: AsyncWrite + Unpin> Output<W> {
 
     /// Writes a reply. Nested replies use an explicit stack, so they can be of any depth.
     pub(super) async fn write(&mut self, reply: Reply) -> io::Result<()> {
-        let (mut first, mut stack) = (Some(reply), Vec::new());
+        let mut first = Some(reply);
+        let mut stack = Vec::new();
         while let Some(reply) = first.take().or_else(|| stack.pop()) {
             match reply {
                 Reply::Simple(line) => self.write_line('+', line).await?,
@@ -47,6 +48,7 @@ impl<W: AsyncWrite + Unpin> Output<W> {
                 }
             }
         }
+
         Ok(())
     }
 
@@ -55,9 +57,9 @@ impl<W: AsyncWrite + Unpin> Output<W> {
         self.write_line('*', length).await
     }
 
-    /// What is in the place of an array that does not exist. Version 2 distinguishes it from other values,
+    /// Writes a null array. Version 2 distinguishes it from other values,
     /// and some clients count on that.
-    pub(super) async fn write_no_array(&mut self) -> io::Result<()> {
+    pub(super) async fn write_null_array(&mut self) -> io::Result<()> {
         if self.protocol == 2 { self.write_line('*', -1).await } else { self.write_line('_', "").await }
     }
 

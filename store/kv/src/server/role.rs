@@ -14,68 +14,72 @@ use crate::{core::Core, reply::Reply};
 /// The replication state, for clients and monitoring. Offsets are indices of the log.
 #[derive(Debug)]
 pub(super) struct Replication {
-    leads: bool,
+    is_leader: bool,
     /// Where other nodes reach the leader, if it is known.
-    leader: Option<Place>,
+    leader: Option<PeerAddress>,
     /// The members that answer this leader, and how much of the log they have.
-    followers: Vec<(Place, u64)>,
+    followers: Vec<(PeerAddress, u64)>,
     offset: u64,
 }
 
 /// The address at which other nodes reach a node. No node knows where clients reach the others.
 #[derive(Debug)]
-struct Place {
+struct PeerAddress {
     host: String,
     port: String,
 }
 
 impl Replication {
     pub(super) fn of(core: &Core, known: &BTreeMap<NodeId, Address>) -> Self {
-        let (raft, status) = (core.raft(), core.raft().status());
-        let place = |id: NodeId| {
+        let raft = core.raft();
+        let status = core.raft().status();
+        let peer_address = |id: NodeId| {
             let address = members::address_of(id, raft.members(), known);
             let (host, port) = address.rsplit_once(':').unwrap_or((&address, "0"));
-            Place { host: host.trim_matches(['[', ']']).to_owned(), port: port.to_owned() }
+            PeerAddress { host: host.trim_matches(['[', ']']).to_owned(), port: port.to_owned() }
         };
-        let answering = raft.members().addresses().keys().filter(|id| raft.hears(**id));
-        let followers = answering.filter_map(|id| Some((place(*id), raft.copied_by(*id)?.0)));
+
+        let responsive = raft.members().addresses().keys().filter(|id| raft.hears(**id));
+        let followers = responsive.filter_map(|id| Some((peer_address(*id), raft.copied_by(*id)?.0)));
         Self {
-            leads: status.role == Role::Leader,
-            leader: status.leader.map(place),
+            is_leader: status.role == Role::Leader,
+            leader: status.leader.map(peer_address),
             followers: followers.collect(),
             offset: core.applied().0,
         }
     }
 
-    pub(super) async fn ask(shared: &Shared) -> Option<Self> {
+    pub(super) async fn fetch(shared: &Shared) -> Option<Self> {
         let known = shared.known.addresses.clone();
         shared.handle.inspect(move |core, _| Self::of(core, &known)).await.ok()
     }
 
     pub(super) const fn role(&self) -> &'static str {
-        if self.leads { "master" } else { "slave" }
+        if self.is_leader { "master" } else { "slave" }
     }
 
     /// The lines of INFO.
     pub(super) fn describe(&self, text: &mut String) -> core::fmt::Result {
         write!(text, "role:{}\r\n", self.role())?;
-        if !self.leads {
+        if !self.is_leader {
             let (host, port, link) = self.link();
             write!(text, "master_host:{host}\r\nmaster_port:{port}\r\nmaster_link_status:{link}\r\n")?;
             write!(text, "slave_repl_offset:{}\r\nslave_read_only:0\r\n", self.offset)?;
         }
+
         write!(text, "connected_slaves:{}\r\n", self.followers.len())?;
-        for (nth, (Place { host, port }, offset)) in self.followers.iter().enumerate() {
-            write!(text, "slave{nth}:ip={host},port={port},state=online,offset={offset}\r\n")?;
+        for (index, (PeerAddress { host, port }, offset)) in self.followers.iter().enumerate() {
+            write!(text, "slave{index}:ip={host},port={port},state=online,offset={offset}\r\n")?;
         }
         write!(text, "master_repl_offset:{}\r\n", self.offset)
     }
 
     /// The reply to ROLE.
     pub(super) fn into_reply(self) -> Reply {
-        let (role, offset) = (Reply::bulk(self.role()), Reply::count(self.offset));
-        if self.leads {
-            let follower = |(Place { host, port }, offset): (Place, u64)| {
+        let role = Reply::bulk(self.role());
+        let offset = Reply::count(self.offset);
+        if self.is_leader {
+            let follower = |(PeerAddress { host, port }, offset): (PeerAddress, u64)| {
                 Reply::Array([host, port, offset.to_string()].map(Reply::bulk).into())
             };
             return Reply::Array(vec![
@@ -84,6 +88,7 @@ impl Replication {
                 Reply::Array(self.followers.into_iter().map(follower).collect()),
             ]);
         }
+
         let (host, port, link) = self.link();
         let state = if link == "up" { "connected" } else { "connect" };
         let port = Reply::Integer(port.parse().unwrap_or(0));
@@ -91,6 +96,6 @@ impl Replication {
     }
 
     fn link(&self) -> (&str, &str, &'static str) {
-        self.leader.as_ref().map_or(("", "0", "down"), |Place { host, port }| (host, port, "up"))
+        self.leader.as_ref().map_or(("", "0", "down"), |PeerAddress { host, port }| (host, port, "up"))
     }
 }

@@ -33,6 +33,7 @@ impl Scripts {
             [name, load, script] if is(name, "SCRIPT") && is(load, "LOAD") => script,
             _ => return,
         };
+
         let Some(hash) = sha1_if_of_manual(script) else { return };
         let mut hashes = hashes();
         if hashes.len() >= HASHES_MAX {

@@ -52,6 +52,7 @@ impl Transaction {
         if self.is_open() {
             return None;
         }
+
         let (name, rest) = request.words.split_first()?;
         match (name.to_ascii_uppercase().as_slice(), rest) {
             (b"MULTI", []) => {
@@ -121,6 +122,7 @@ impl Open {
         if self.bytes + request.bytes > bytes_max {
             return self.reject(TOO_LONG.into());
         }
+
         let words = copied(&request.words);
         match command::parse(&words) {
             // These look at all keys, in many steps.
@@ -153,6 +155,7 @@ impl Open {
         if unknown {
             return self.reject(line);
         }
+
         let bytes = line.len();
         self.push(Request::Local(Local::Answer(Reply::Error(line.into()))), bytes)
     }

@@ -1,3 +1,5 @@
+//! Answers queries from the store.
+
 use bytes::Bytes;
 
 use super::{Slot, Store};
@@ -17,7 +19,7 @@ impl Store {
         self.answer_ahead(query, now_ms, 0)
     }
 
-    /// The same if the log's time is ahead of the wall clock: a key ends that much earlier than the log says.
+    /// Answers a query while the log's time is `ahead_ms` ahead of the wall clock. A key then expires that much earlier than the log says.
     pub(crate) fn answer_ahead(&self, query: &Query, now_ms: u64, ahead_ms: u64) -> Reply {
         match query {
             Query::Get { key } => Reply::optional(self.value(key)),
@@ -31,8 +33,8 @@ impl Store {
                 Reply::count(keys.iter().filter(|key| self.get(&Slot::of(key)).is_some()).count())
             }
             Query::Type { key } => {
-                let there = self.get(&Slot::of(key)).is_some();
-                Reply::Simple(if there { STRING } else { "none" }.into())
+                let exists = self.get(&Slot::of(key)).is_some();
+                Reply::Simple(if exists { STRING } else { "none" }.into())
             }
             Query::Ttl { key, shape } => self.ttl(key, *shape, now_ms, ahead_ms),
             Query::Keys { pattern } => self.keys(pattern),
@@ -48,7 +50,7 @@ impl Store {
 
     fn ttl(&self, key: &Bytes, shape: TtlShape, now_ms: u64, ahead_ms: u64) -> Reply {
         let Some(item) = self.get(&Slot::of(key)) else { return Reply::Integer(NO_KEY) };
-        let Some(at_ms) = item.ends_at_ms else { return Reply::Integer(NO_END) };
+        let Some(at_ms) = item.ends_at_ms else { return Reply::Integer(NO_EXPIRY) };
         let log_ms = now_ms.saturating_add(ahead_ms).max(self.log_time_ms);
         let milliseconds = at_ms.saturating_sub(if shape.absolute { ahead_ms } else { log_ms });
         Reply::count(if shape.milliseconds { milliseconds } else { milliseconds.saturating_add(500) / 1_000 })
@@ -64,31 +66,36 @@ impl Store {
     /// cursor passes every position. Keys with the same cursor are returned together, so the cursor need not
     /// distinguish them.
     fn scan(&self, scan: &Scan) -> Reply {
-        let (mut found, mut last, mut cursor) = (Vec::new(), None, 0);
+        let mut found = Vec::new();
+        let mut last = None;
+        let mut cursor = 0;
         let count = scan.count.min(SCANNED_MAX);
-        for (seen, (slot, item)) in self.items_from(place_of(scan.cursor)).enumerate() {
-            let here = cursor_of(slot.place);
-            if seen >= count && last != Some(here) {
-                cursor = here;
+
+        for (scanned, (slot, item)) in self.items_from(position_of(scan.cursor)).enumerate() {
+            let key_cursor = cursor_of(slot.position);
+            if scanned >= count && last != Some(key_cursor) {
+                cursor = key_cursor;
                 break;
             }
-            last = Some(here);
-            if self.is_live(item) && scan.wants(&slot.key) {
+
+            last = Some(key_cursor);
+            if self.is_live(item) && scan.matches_key(&slot.key) {
                 found.push(Reply::Bulk(slot.key.clone()));
             }
         }
+
         Reply::Array(vec![Reply::bulk(cursor.to_string()), Reply::Array(found)])
     }
 }
 
-/// The cursor that continues with the key at `place`. Clients in JavaScript store cursors in a double, so it
+/// The cursor that continues with the key at `position`. Clients in JavaScript store cursors in a double, so it
 /// has at most 53 bits. 0 would end the scan.
-const fn cursor_of(place: u64) -> u64 {
-    (place >> CURSOR_SHIFT) + 1
+const fn cursor_of(position: u64) -> u64 {
+    (position >> CURSOR_SHIFT) + 1
 }
 
 /// The first position of a cursor.
-const fn place_of(cursor: u64) -> u64 {
+const fn position_of(cursor: u64) -> u64 {
     cursor.saturating_sub(1) << CURSOR_SHIFT
 }
 
@@ -96,13 +103,15 @@ const fn place_of(cursor: u64) -> u64 {
 const CURSOR_SHIFT: u32 = 10;
 /// The most keys that one SCAN looks at, whatever its COUNT, because all other commands wait for it.
 pub(crate) const SCANNED_MAX: usize = 10_000;
+/// The reply to TTL for a missing key.
 const NO_KEY: i64 = -2;
-const NO_END: i64 = -1;
+/// The reply to TTL for a key that does not expire.
+const NO_EXPIRY: i64 = -1;
 /// The size of a dump's parts.
 const DUMP_PART_BYTES: usize = 256 << 10;
 
 impl Scan {
-    fn wants(&self, key: &[u8]) -> bool {
+    fn matches_key(&self, key: &[u8]) -> bool {
         self.pattern.as_ref().is_none_or(|pattern| glob::matches(pattern, key))
             && self.type_name.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(STRING.as_bytes()))
     }

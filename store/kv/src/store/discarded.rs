@@ -1,7 +1,9 @@
+//! Frees the memory of flushed or replaced items in small steps.
+
 use core::hint;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Item, Slot, Store, imaging::Imaging};
+use super::{Item, Slot, Store, snapshot_writer::IncrementalSnapshot};
 
 /// glibc's allocator keeps small freed blocks apart, and merges them all when a block of 64 KiB or more is
 /// freed. After a million keys this takes about a second. So free a large block after each step that frees
@@ -17,12 +19,12 @@ pub(super) fn merge_freed_blocks() {
 #[derive(Clone, Default)]
 pub(super) struct Discarded {
     items: Vec<BTreeMap<Slot, Item>>,
-    ends: Vec<BTreeSet<(u64, Slot)>>,
+    expiries: Vec<BTreeSet<(u64, Slot)>>,
 }
 
 impl Discarded {
     pub(super) const fn new() -> Self {
-        Self { items: Vec::new(), ends: Vec::new() }
+        Self { items: Vec::new(), expiries: Vec::new() }
     }
 
     pub(super) fn add_items(&mut self, items: BTreeMap<Slot, Item>) {
@@ -31,21 +33,21 @@ impl Discarded {
         }
     }
 
-    pub(super) fn add_ends(&mut self, ends: BTreeSet<(u64, Slot)>) {
-        if !ends.is_empty() {
-            self.ends.push(ends);
+    pub(super) fn add_expiries(&mut self, expiries: BTreeSet<(u64, Slot)>) {
+        if !expiries.is_empty() {
+            self.expiries.push(expiries);
         }
     }
 
     fn is_empty(&self) -> bool {
-        self.items.is_empty() && self.ends.is_empty()
+        self.items.is_empty() && self.expiries.is_empty()
     }
 
     fn free(&mut self, keys_max: usize) {
         for _ in 0..keys_max {
-            if let Some(ends) = self.ends.last_mut() {
-                if ends.pop_first().is_none() {
-                    self.ends.pop();
+            if let Some(expiries) = self.expiries.last_mut() {
+                if expiries.pop_first().is_none() {
+                    self.expiries.pop();
                 }
             } else if let Some(items) = self.items.last_mut() {
                 if items.pop_first().is_none() {
@@ -76,8 +78,9 @@ impl Store {
         self.operations = before.operations;
         self.discarded = before.discarded;
         self.discarded.add_items(before.items);
-        self.discarded.add_ends(before.ends);
-        let imaging = before.imaging.into_inner();
-        self.discarded.add_items(imaging.and_then(Imaging::into_emptied).unwrap_or_default());
+        self.discarded.add_expiries(before.expiries);
+        let snapshot = before.snapshot.into_inner();
+        self.discarded
+            .add_items(snapshot.and_then(IncrementalSnapshot::into_flushed_items).unwrap_or_default());
     }
 }

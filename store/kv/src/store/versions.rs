@@ -54,7 +54,7 @@ impl Versions {
 }
 
 fn group(slot: &Slot) -> usize {
-    usize::try_from(slot.place % GROUPS as u64).unwrap_or_default()
+    usize::try_from(slot.position % GROUPS as u64).unwrap_or_default()
 }
 
 impl Store {
