@@ -54,7 +54,7 @@ pub struct Operation<O, R> {
     pub(crate) returned: u32,
 }
 
-/// Operations that never returned count as returning after all others.
+/// The return of an operation that never returned. It is later than all other events.
 pub(crate) const NEVER: u32 = u32::MAX;
 
 impl<O, R> Operation<O, R> {
@@ -140,40 +140,43 @@ impl<O, R> History<O, R> {
     /// If an interval ends before it starts, or there are more than [`OPERATIONS_MAX`](Self::OPERATIONS_MAX)
     /// operations.
     pub fn from_intervals(intervals: impl IntoIterator<Item = Interval<O, R>>) -> Result<Self, Malformed> {
-        let mut dated = Vec::new();
+        let mut timed = Vec::new();
         for (nth, interval) in intervals.into_iter().enumerate() {
             if nth >= Self::OPERATIONS_MAX {
                 return Err(Malformed::TooLong);
             }
+
             let Interval { process, op, called, returned } = interval;
             let (ended, outcome) = match returned {
                 Some((ended, _)) if ended < called => return Err(Malformed::Backwards { nth }),
                 Some((ended, ret)) => (Some(ended), Outcome::Returned(ret)),
                 None => (None, Outcome::Unknown),
             };
-            dated.push((called, ended, Operation { process, op, outcome, called: 0, returned: NEVER }));
+            timed.push((called, ended, Operation { process, op, outcome, called: 0, returned: NEVER }));
         }
-        dated.sort_by_key(|(called, ..)| *called);
+        timed.sort_by_key(|(called, ..)| *called);
+
         // At equal times, invocations come first, so that intervals that touch are concurrent.
-        let mut marks = Vec::with_capacity(dated.len() * 2);
-        for (id, (called, ended, _)) in (0..).zip(&dated) {
-            marks.push((*called, false, id));
-            marks.extend(ended.map(|at| (at, true, id)));
+        let mut endpoints = Vec::with_capacity(timed.len() * 2);
+        for (id, (called, ended, _)) in (0..).zip(&timed) {
+            endpoints.push((*called, false, id));
+            endpoints.extend(ended.map(|time| (time, true, id)));
         }
-        marks.sort_unstable();
-        let event = |(_, is_end, id): &(u64, bool, u32)| {
-            if *is_end { Event::Return(OpId(*id)) } else { Event::Call(OpId(*id)) }
+        endpoints.sort_unstable();
+
+        let event = |(_, is_return, id): &(u64, bool, u32)| {
+            if *is_return { Event::Return(OpId(*id)) } else { Event::Call(OpId(*id)) }
         };
-        let events = marks.iter().map(event).collect();
-        Ok(Self::assemble(dated.into_iter().map(|(.., operation)| operation).collect(), events))
+        let events = endpoints.iter().map(event).collect();
+        Ok(Self::assemble(timed.into_iter().map(|(.., operation)| operation).collect(), events))
     }
 
     /// Sets the indexes of each operation's invocation and return.
     pub(crate) fn assemble(mut operations: Vec<Operation<O, R>>, events: Vec<Event>) -> Self {
-        for (place, event) in (0..).zip(&events) {
+        for (index, event) in (0..).zip(&events) {
             match event {
-                Event::Call(id) => operations[id.index()].called = place,
-                Event::Return(id) => operations[id.index()].returned = place,
+                Event::Call(id) => operations[id.index()].called = index,
+                Event::Return(id) => operations[id.index()].returned = index,
             }
         }
         Self { operations, events }

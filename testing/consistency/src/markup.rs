@@ -7,7 +7,7 @@ use quorate_page::Escaped;
 
 use crate::linear::explain::shorten;
 
-/// Longer texts are cut.
+/// A text is shortened to this many characters.
 pub(crate) const TEXT_MAX: usize = 2_000;
 
 pub(crate) fn escaped(text: &str) -> String {
@@ -17,8 +17,8 @@ pub(crate) fn escaped(text: &str) -> String {
 /// Escapes the text. Parts between backticks become code.
 pub(crate) fn coded(text: &str) -> String {
     let mut html = String::new();
-    for (nth, part) in escaped(text).split('`').enumerate() {
-        if nth % 2 == 1 {
+    for (index, part) in escaped(text).split('`').enumerate() {
+        if index % 2 == 1 {
             let _ = write!(html, "<code>{part}</code>");
         } else {
             html.push_str(part);

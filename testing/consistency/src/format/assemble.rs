@@ -1,3 +1,5 @@
+//! Pairs the invocations and completions of a recording, and builds a history of them.
+
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use super::{Entry, FormatError, Kind, Mistake, Recorded};
@@ -43,35 +45,40 @@ pub fn assemble<M: Recorded>(
     let mut builder = HistoryBuilder::new();
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     let mut places: Vec<(usize, Option<usize>)> = Vec::new();
-    for (place, entry) in entries.iter().enumerate() {
-        let at = |mistake| FormatError { line: entry.line, mistake };
+    for (index, entry) in entries.iter().enumerate() {
+        let with_line = |mistake| FormatError { line: entry.line, mistake };
         let process = entry.process;
         if entry.kind == Kind::Invoke {
-            let op = model.op(entry).map_err(at)?;
-            builder.invoke(process, op).map_err(|refused| at(refused.why.into()))?;
-            places.push((place, None));
-            open.insert(process, place);
+            let op = model.op(entry).map_err(with_line)?;
+            builder.invoke(process, op).map_err(|refused| with_line(refused.why.into()))?;
+            places.push((index, None));
+            open.insert(process, index);
             continue;
         }
-        let invoked = open.remove(&process).map(|place| &entries[place]);
-        if invoked.is_some_and(|invoked| invoked.f != entry.f) {
-            return Err(at(Mistake::OtherOperation));
+
+        let invocation = open.remove(&process).map(|index| &entries[index]);
+        if invocation.is_some_and(|invocation| invocation.f != entry.f) {
+            return Err(with_line(Mistake::OtherOperation));
         }
-        let op = invoked.map(|invoked| model.op(invoked)).transpose().map_err(at)?;
-        let refused = op.as_ref().filter(|_| failed_cas == FailedCas::Mismatch && !entry.is_error());
-        let ended = match (entry.kind, &op) {
+        let op = invocation.map(|invocation| model.op(invocation)).transpose().map_err(with_line)?;
+
+        let completed = match (entry.kind, &op) {
             (Kind::Ok, Some(op)) => {
-                builder.ok(process, model.ret(op, entry).map_err(at)?).map_err(Malformed::from)
+                builder.ok(process, model.ret(op, entry).map_err(with_line)?).map_err(Malformed::from)
             }
-            (Kind::Fail, _) => match refused.and_then(|op| model.refused(op)) {
-                Some(ret) => builder.ok(process, ret).map_err(Malformed::from),
-                None => builder.fail(process),
-            },
+            (Kind::Fail, Some(op)) if failed_cas == FailedCas::Mismatch && !entry.is_error() => {
+                match model.refused(op) {
+                    Some(ret) => builder.ok(process, ret).map_err(Malformed::from),
+                    None => builder.fail(process),
+                }
+            }
+            (Kind::Fail, _) => builder.fail(process),
             (Kind::Info | Kind::Invoke | Kind::Ok, _) => builder.info(process),
         };
-        let id = ended.map_err(|error| at(error.into()))?;
-        if let Some((_, end)) = places.get_mut(id.index()) {
-            *end = Some(place);
+
+        let id = completed.map_err(|error| with_line(error.into()))?;
+        if let Some((_, completion)) = places.get_mut(id.index()) {
+            *completion = Some(index);
         }
     }
     Ok(Assembled { history: builder.finish(), places })

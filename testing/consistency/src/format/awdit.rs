@@ -1,3 +1,5 @@
+//! AWDIT's text format for sessions of register transactions.
+
 use alloc::{borrow::ToOwned as _, string::String};
 use core::fmt::{self, Write as _};
 
@@ -8,32 +10,37 @@ use crate::txn::RegisterOp;
 /// transactions committed.
 pub(super) fn read(text: &str) -> Result<Sessions, FormatError> {
     let mut sessions = Sessions::default();
-    let (mut session, mut txn) = (0, 0);
+    let mut session = 0;
+    let mut txn = 0;
     for (line, content) in (1..).zip(text.lines()) {
         let content = content.trim();
         if content.is_empty() {
             continue;
         }
-        let is_of = |mark: char| content.len() >= 3 && content.chars().all(|c| c == mark);
-        if is_of('=') || is_of('-') {
+
+        let is_separator = |mark: char| content.len() >= 3 && content.chars().all(|c| c == mark);
+        if is_separator('=') || is_separator('-') {
             txn += 1;
-            session += u64::from(is_of('='));
+            if is_separator('=') {
+                session += 1;
+            }
             continue;
         }
-        let operation = operation(content).map_err(|mistake| FormatError { line, mistake })?;
+
+        let operation = parse_operation(content).map_err(|mistake| FormatError { line, mistake })?;
         sessions.add(line, session, txn, operation);
     }
     Ok(sessions)
 }
 
-fn operation(content: &str) -> Result<RegisterOp<u64, u64>, Mistake> {
+fn parse_operation(content: &str) -> Result<RegisterOp<u64, u64>, Mistake> {
     let mut words = content.split_whitespace();
     let f = words.next().unwrap_or("");
     let mut number = || words.next().and_then(|word| word.parse::<u64>().ok());
-    let (key, value, is_end) = (number(), number(), words.next().is_none());
-    let (Some(key), Some(value), true) = (key, value, is_end) else {
+    let (Some(key), Some(value), None) = (number(), number(), words.next()) else {
         return Err(Mistake::Part("to be `w KEY VALUE` or `r KEY VALUE`, with numbers"));
     };
+
     match f {
         "w" => Ok(RegisterOp::Write(key, value)),
         "r" => Ok(RegisterOp::Read(key, Some(value))),
@@ -45,10 +52,14 @@ fn operation(content: &str) -> Result<RegisterOp<u64, u64>, Mistake> {
 /// value, so these are omitted.
 pub(super) fn write(sessions: &Sessions) -> Result<String, fmt::Error> {
     let mut text = String::new();
-    for (nth, session) in sessions.by_session().iter().enumerate() {
-        text.write_str(if nth > 0 { "=====\n" } else { "" })?;
-        for (nth, txn) in session.iter().enumerate() {
-            text.write_str(if nth > 0 { "-----\n" } else { "" })?;
+    for (index, session) in sessions.by_session().iter().enumerate() {
+        if index > 0 {
+            text.write_str("=====\n")?;
+        }
+        for (index, txn) in session.iter().enumerate() {
+            if index > 0 {
+                text.write_str("-----\n")?;
+            }
             for op in &txn.ops {
                 match op {
                     RegisterOp::Write(key, value) => writeln!(text, "w {key} {value}")?,

@@ -7,7 +7,7 @@ use alloc::{
 
 use super::{
     Entry, FormatError, Mistake, Transactions, Value,
-    txn::{assemble_by, other},
+    txn::{assemble_by, unknown_operation},
 };
 use crate::txn::{BankOp, Places};
 
@@ -24,16 +24,17 @@ pub fn assemble_bank(entries: &[Entry]) -> Result<Transactions<BankOp<Value>>, F
 
 /// The largest number of decimal places in any amount or balance of these entries.
 pub fn bank_places(entries: &[Entry]) -> Places {
-    let of = |value: &Value| if let Value::Word(amount) = value { Places::of(amount) } else { None };
-    let of_entry = |entry: &Entry| {
+    let places_of = |value: &Value| if let Value::Word(amount) = value { Places::of(amount) } else { None };
+    let places_of_entry = |entry: &Entry| {
         let Value::Map(map) = &entry.value else { return None };
-        map.iter().filter_map(|(_, value)| of(value)).max()
+        map.iter().filter_map(|(_, value)| places_of(value)).max()
     };
-    entries.iter().filter_map(of_entry).max().unwrap_or_default()
+    entries.iter().filter_map(places_of_entry).max().unwrap_or_default()
 }
 
-/// Numbers with fractions are words, as [`Value`] has no type for them.
-fn count(amount: &Value, places: Places) -> Option<i64> {
+/// Converts an amount to fixed-point units. Numbers with fractions are words, because [`Value`] has no type
+/// for them.
+fn to_units(amount: &Value, places: Places) -> Option<i64> {
     if let Value::Word(amount) = amount {
         return places.count(amount);
     }
@@ -41,29 +42,29 @@ fn count(amount: &Value, places: Places) -> Option<i64> {
 }
 
 fn operation(entry: &Entry, places: Places) -> Result<BankOp<Value>, Mistake> {
-    let wrong = |needs| Mistake::WrongValue { f: entry.f.clone(), needs };
+    let wrong_value = |needs| Mistake::WrongValue { f: entry.f.clone(), needs };
     match (entry.f.as_str(), &entry.value) {
         ("read", Value::Nil) => Ok(BankOp::Read(Vec::new())),
         ("read", Value::Map(map)) => {
             let balance = |(name, balance): &(Value, Value)| {
                 let is_missing = *balance == Value::Nil;
-                Some((account(name), if is_missing { None } else { Some(count(balance, places)?) }))
+                Some((account(name), if is_missing { None } else { Some(to_units(balance, places)?) }))
             };
             let balances: Option<Vec<_>> = map.iter().map(balance).collect();
-            balances.map(BankOp::Read).ok_or_else(|| wrong("a map of accounts and balances"))
+            balances.map(BankOp::Read).ok_or_else(|| wrong_value("a map of accounts and balances"))
         }
-        ("read", _) => Err(wrong("a map of accounts and balances")),
+        ("read", _) => Err(wrong_value("a map of accounts and balances")),
         ("transfer", value) => {
-            let part = |name| value.get(name).filter(|part| **part != Value::Nil);
-            let amount = part("amount").and_then(|amount| count(amount, places));
-            match (part("from"), part("to"), amount) {
+            let field = |name| value.get(name).filter(|field| **field != Value::Nil);
+            let amount = field("amount").and_then(|amount| to_units(amount, places));
+            match (field("from"), field("to"), amount) {
                 (Some(from), Some(to), Some(amount)) => {
                     Ok(BankOp::Transfer { from: account(from), to: account(to), amount })
                 }
-                _ => Err(wrong("a map of :from, :to and :amount")),
+                _ => Err(wrong_value("a map of :from, :to and :amount")),
             }
         }
-        (f, _) => other(f),
+        (f, _) => unknown_operation(f),
     }
 }
 

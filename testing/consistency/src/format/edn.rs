@@ -1,3 +1,5 @@
+//! Jepsen's histories in EDN, the data notation of Clojure.
+
 use alloc::{borrow::ToOwned as _, format, string::ToString as _, vec::Vec};
 
 use clojure_reader::edn::{self, Edn};
@@ -8,41 +10,51 @@ use super::{Entry, FormatError, Mistake, Reader, Value, lines::newlines, nesting
 pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, FormatError> {
     nesting::check(text)?;
     let text = numbers::without_suffixes(text);
-    let mut place = Place { rest: &text, line: 1 };
+    let mut cursor = Cursor { rest: &text, line: 1 };
     let mut entries = Vec::new();
-    place.skip_blank();
-    let close = match place.rest.chars().next() {
+    cursor.skip_blank();
+
+    let close = match cursor.rest.chars().next() {
         Some('[') => Some(']'),
         Some('(') => Some(')'),
         _ => None,
     };
     if close.is_some() {
-        place.go_to(&place.rest[1..]);
+        cursor.advance_to(&cursor.rest[1..]);
     }
+
     loop {
-        place.skip_blank();
-        match (place.rest.chars().next(), close) {
+        cursor.skip_blank();
+        match (cursor.rest.chars().next(), close) {
             (None, None) => return Ok(entries),
-            (None, Some(close)) => return Err(place.syntax(format!("`{close}` is missing at the end"))),
+            (None, Some(close)) => {
+                return Err(cursor.syntax_error(format!("`{close}` is missing at the end")));
+            }
             (Some(next), Some(close)) if next == close => break,
             (Some(_), _) => {}
         }
-        let line = place.line;
-        let (form, rest) = edn::read(place.rest).map_err(|error| FormatError {
+
+        let line = cursor.line;
+        let (form, rest) = edn::read(cursor.rest).map_err(|error| FormatError {
             // The EDN reader also counts other characters than line feeds as line ends.
-            line: line + newlines(place.rest.as_bytes().get(..error.ptr.unwrap_or(0)).unwrap_or_default()),
+            line: line + newlines(cursor.rest.as_bytes().get(..error.ptr.unwrap_or(0)).unwrap_or_default()),
             mistake: Mistake::Syntax(format!("invalid EDN: {:?}", error.code)),
         })?;
-        entries.extend(entry(line, &form, reader)?);
-        place.go_to(rest);
+        entries.extend(parse_entry(line, &form, reader)?);
+        cursor.advance_to(rest);
     }
-    place.go_to(&place.rest[1..]);
-    place.skip_blank();
-    if place.rest.is_empty() { Ok(entries) } else { Err(place.syntax("unexpected trailing text".to_owned())) }
+
+    cursor.advance_to(&cursor.rest[1..]);
+    cursor.skip_blank();
+    if cursor.rest.is_empty() {
+        Ok(entries)
+    } else {
+        Err(cursor.syntax_error("unexpected trailing text".to_owned()))
+    }
 }
 
-#[expect(clippy::wildcard_enum_match_arm, reason = "whatever else there is or will be is no entry")]
-fn entry(line: usize, form: &Edn<'_>, reader: &mut Reader) -> Result<Option<Entry>, FormatError> {
+#[expect(clippy::wildcard_enum_match_arm, reason = "no other form, present or future, is an entry")]
+fn parse_entry(line: usize, form: &Edn<'_>, reader: &mut Reader) -> Result<Option<Entry>, FormatError> {
     let map = match form {
         Edn::Map(map) => Some(map),
         // A record, as Jepsen prints its operations.
@@ -55,6 +67,7 @@ fn entry(line: usize, form: &Edn<'_>, reader: &mut Reader) -> Result<Option<Entr
         }
         _ => None,
     };
+
     let map = map.ok_or(FormatError { line, mistake: Mistake::Part("to be a map") })?;
     Entry::from_fields(line, reader, |name| {
         let field = map.get(&Edn::Key(name.into())).or_else(|| map.get(&Edn::Str(name.into())));
@@ -70,9 +83,9 @@ pub(super) fn value(text: &str) -> Result<Value, Mistake> {
 /// Reads one value, which may be followed by `end` and anything else. Also returns what follows.
 pub(super) fn value_before(text: &str, end: Option<char>) -> Result<(Value, &str), Mistake> {
     nesting::check(text).map_err(|error| error.mistake)?;
-    let plain = numbers::without_suffixes(text);
-    let (form, rest) =
-        edn::read(&plain).map_err(|error| Mistake::Syntax(format!("invalid EDN: {:?}", error.code)))?;
+    let without_suffixes = numbers::without_suffixes(text);
+    let (form, rest) = edn::read(&without_suffixes)
+        .map_err(|error| Mistake::Syntax(format!("invalid EDN: {:?}", error.code)))?;
     if rest.trim().is_empty() || end.is_some_and(|end| rest.trim_start_matches(' ').starts_with(end)) {
         Ok((convert(&form, 0)?, &text[text.len() - rest.trim_start().len()..]))
     } else {
@@ -81,18 +94,19 @@ pub(super) fn value_before(text: &str, end: Option<char>) -> Result<(Value, &str
 }
 
 /// The tags that Jepsen's pairs of a key and a value may have, besides plain vectors.
-const TUPLES: [&str; 3] = ["jepsen.independent/tuple", "clojure.lang.MapEntry", "jepsen.independent.Tuple"];
+const TUPLE_TAGS: [&str; 3] =
+    ["jepsen.independent/tuple", "clojure.lang.MapEntry", "jepsen.independent.Tuple"];
 
-/// The position in the text.
-struct Place<'a> {
+/// A position in the text.
+struct Cursor<'a> {
     rest: &'a str,
     line: usize,
 }
 
-impl<'a> Place<'a> {
-    fn go_to(&mut self, rest: &'a str) {
-        let passed = &self.rest[..self.rest.len() - rest.len()];
-        self.line += newlines(passed.as_bytes());
+impl<'a> Cursor<'a> {
+    fn advance_to(&mut self, rest: &'a str) {
+        let skipped = &self.rest[..self.rest.len() - rest.len()];
+        self.line += newlines(skipped.as_bytes());
         self.rest = rest;
     }
 
@@ -102,21 +116,21 @@ impl<'a> Place<'a> {
             let rest = self.rest.trim_start_matches(|c: char| c.is_whitespace() || c == ',');
             let comment =
                 if rest.starts_with(';') { rest.find(['\n', '\r']).unwrap_or(rest.len()) } else { 0 };
-            self.go_to(&rest[comment..]);
+            self.advance_to(&rest[comment..]);
             if comment == 0 {
                 return;
             }
         }
     }
 
-    fn syntax(&self, what: alloc::string::String) -> FormatError {
-        FormatError { line: self.line, mistake: Mistake::Syntax(what) }
+    fn syntax_error(&self, message: alloc::string::String) -> FormatError {
+        FormatError { line: self.line, mistake: Mistake::Syntax(message) }
     }
 }
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "whatever else there is or will be has no use in a history"
+    reason = "no other form, present or future, has a use in a history"
 )]
 fn convert(form: &Edn<'_>, depth: usize) -> Result<Value, Mistake> {
     if depth > Value::DEPTH_MAX {
@@ -138,10 +152,11 @@ fn convert(form: &Edn<'_>, depth: usize) -> Result<Value, Mistake> {
             pairs.sort_unstable();
             Value::Map(pairs)
         }
+
         // A record becomes a map of its fields, and a pair of a key and a value becomes a list.
         Edn::Tagged(_, form) if matches!(**form, Edn::Map(_)) => inner(form)?,
         Edn::Tagged(tag, form)
-            if TUPLES.contains(&&**tag) && matches!(**form, Edn::Vector(_) | Edn::List(_)) =>
+            if TUPLE_TAGS.contains(&&**tag) && matches!(**form, Edn::Vector(_) | Edn::List(_)) =>
         {
             inner(form)?
         }

@@ -1,3 +1,5 @@
+//! The entries of a recording, which all formats have in common.
+
 use alloc::{
     borrow::ToOwned as _,
     string::{String, ToString as _},
@@ -66,39 +68,46 @@ impl Entry {
     pub(super) fn from_fields(
         line: usize,
         reader: &mut Reader,
-        mut field: impl FnMut(&str) -> Result<Option<Value>, Mistake>,
+        field: impl FnMut(&str) -> Result<Option<Value>, Mistake>,
     ) -> Result<Option<Self>, FormatError> {
-        let mut fields = || {
-            let kind = field("type")?.as_ref().and_then(Value::name).and_then(Kind::named);
-            let process = match field("process")? {
-                Some(Value::Int(process)) => u64::try_from(process).ok(),
-                Some(Value::Word(name) | Value::Text(name)) if name.parse::<f64>().is_err() => {
-                    let Some(process) = reader.client(&name, kind) else { return Ok(None) };
-                    Some(process)
-                }
-                None | Some(Value::Nil) => Some(UNNAMED),
-                _ => None,
-            };
-            let process = process.ok_or(Mistake::Part("a :process that is a number"))?;
-            let kind = kind.ok_or(Mistake::Part("a :type: :invoke, :ok, :fail or :info"))?;
-            let value = field("value")?.unwrap_or_default();
-            let f = match (field("f")?, &value) {
-                (Some(Value::Word(f) | Value::Text(f)), _) => Some(f),
-                // Elle's examples omit the name when all operations are transactions.
-                (None, Value::List(_)) => Some("txn".to_owned()),
-                _ => None,
-            };
-            let f = f.ok_or(Mistake::Part("an :f, its operation"))?;
-            let mut entry = Self { line, process, kind, f, value, key: field("key")? };
-            if entry.is_failed_cas() {
-                // An error may be of any type, even one that is no `Value`.
-                let error = field("error").unwrap_or_else(|mistake| Some(Value::Text(mistake.to_string())));
-                if let Some(error) = error.filter(|error| *error != Value::Nil) {
-                    reader.apply_error(&mut entry, &error.to_string(), FailedCas::NotDone);
-                }
+        Self::parse_fields(line, reader, field).map_err(|mistake| FormatError { line, mistake })
+    }
+
+    fn parse_fields(
+        line: usize,
+        reader: &mut Reader,
+        mut field: impl FnMut(&str) -> Result<Option<Value>, Mistake>,
+    ) -> Result<Option<Self>, Mistake> {
+        let kind = field("type")?.as_ref().and_then(Value::name).and_then(Kind::named);
+        let process = match field("process")? {
+            Some(Value::Int(process)) => u64::try_from(process).ok(),
+            Some(Value::Word(name) | Value::Text(name)) if name.parse::<f64>().is_err() => {
+                let Some(process) = reader.client(&name, kind) else { return Ok(None) };
+                Some(process)
             }
-            Ok(Some(entry))
+            None | Some(Value::Nil) => Some(UNNAMED),
+            _ => None,
         };
-        fields().map_err(|mistake| FormatError { line, mistake })
+        let process = process.ok_or(Mistake::Part("a :process that is a number"))?;
+        let kind = kind.ok_or(Mistake::Part("a :type: :invoke, :ok, :fail or :info"))?;
+
+        let value = field("value")?.unwrap_or_default();
+        let f = match (field("f")?, &value) {
+            (Some(Value::Word(f) | Value::Text(f)), _) => Some(f),
+            // Elle's examples omit the name when all operations are transactions.
+            (None, Value::List(_)) => Some("txn".to_owned()),
+            _ => None,
+        };
+        let f = f.ok_or(Mistake::Part("an :f, its operation"))?;
+
+        let mut entry = Self { line, process, kind, f, value, key: field("key")? };
+        if entry.is_failed_cas() {
+            // An error may be of any type, even one that is no `Value`.
+            let error = field("error").unwrap_or_else(|mistake| Some(Value::Text(mistake.to_string())));
+            if let Some(error) = error.filter(|error| *error != Value::Nil) {
+                reader.apply_error(&mut entry, &error.to_string(), FailedCas::NotDone);
+            }
+        }
+        Ok(Some(entry))
     }
 }

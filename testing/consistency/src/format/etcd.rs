@@ -1,8 +1,10 @@
+//! Jepsen's logs, and its `history.txt`.
+
 use alloc::{borrow::ToOwned as _, vec::Vec};
 
 use super::{Entry, FailedCas, FormatError, Header, Kind, Mistake, Reader, Recording, edn};
 
-/// The parts of Jepsen that log operations: the second one since 0.3.12.
+/// The namespaces of Jepsen that log operations. It uses the second one since 0.3.12.
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
 /// Reads the operations in a log of Jepsen, `INFO  jepsen.util - 3 :invoke :write 4`, or in its
@@ -13,23 +15,25 @@ pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Recording, FormatE
     // Messages and errors may have several lines. An operation without an error has only one.
     let mut may_continue = false;
     for (line, content) in (1..).zip(text.lines()).filter(|(_, content)| !content.trim().is_empty()) {
-        let at = |mistake| FormatError { line, mistake };
-        let columns = match said(content).map_err(at)? {
-            Said::Operation(columns) => columns,
-            Said::Other => {
+        let with_line = |mistake| FormatError { line, mistake };
+        let columns = match parse_line(content).map_err(with_line)? {
+            ParsedLine::Operation(columns) => columns,
+            ParsedLine::Other => {
                 may_continue = true;
                 continue;
             }
-            Said::Unknown if may_continue => continue,
-            Said::Unknown => {
-                return Err(at(Mistake::Part("to begin with `INFO jepsen.util -` or its process")));
+            ParsedLine::Unknown if may_continue => continue,
+            ParsedLine::Unknown => {
+                return Err(with_line(Mistake::Part("to begin with `INFO jepsen.util -` or its process")));
             }
         };
+
         if content.split_whitespace().take(3).eq(["INFO", "jepsen.util", "-"]) {
             // The tests of etcd, whose logs have this prefix, record a mismatch as a failure.
             recording.header.failed_cas = FailedCas::Mismatch;
         }
-        let Some((mut entry, error)) = entry(line, columns, reader).map_err(at)? else {
+
+        let Some((mut entry, error)) = parse_entry(line, columns, reader).map_err(with_line)? else {
             may_continue = true;
             continue;
         };
@@ -43,8 +47,8 @@ pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Recording, FormatE
 }
 
 /// What a line contains.
-enum Said<'a> {
-    /// Process, type, operation, value and perhaps an error.
+enum ParsedLine<'a> {
+    /// The columns of an operation: process, type, operation, value and perhaps an error.
     Operation(&'a str),
     /// The beginning of another message.
     Other,
@@ -52,11 +56,12 @@ enum Said<'a> {
     Unknown,
 }
 
-fn said(content: &str) -> Result<Said<'_>, Mistake> {
+fn parse_line(content: &str) -> Result<ParsedLine<'_>, Mistake> {
     let content = content.trim();
-    if is_row(content) || is_broken_row(content) {
-        return Ok(Said::Operation(content));
+    if is_row(content) || is_malformed_row(content) {
+        return Ok(ParsedLine::Operation(content));
     }
+
     if is_logged(content) {
         if let Some((before, message)) = LOGGERS.iter().find_map(|logger| content.split_once(logger)) {
             let message = message.trim_start_matches(':').trim_start();
@@ -66,20 +71,21 @@ fn said(content: &str) -> Result<Said<'_>, Mistake> {
                 .split_once(char::is_whitespace)
                 .is_some_and(|(process, rest)| is_process(process) && rest.trim_start().starts_with(':'));
             if is_info && is_operation {
-                return Ok(Said::Operation(message));
+                return Ok(ParsedLine::Operation(message));
             }
         }
     }
+
     let words = || content.split_whitespace();
     if words().zip(words().skip(1)).any(|(word, next)| kind(word).is_some() && next.starts_with(':')) {
         return Err(Mistake::Part(
             "its process in front of its type, logged by `INFO jepsen.util` or `INFO jepsen.print`",
         ));
     }
-    Ok(if is_logged(content) { Said::Other } else { Said::Unknown })
+    Ok(if is_logged(content) { ParsedLine::Other } else { ParsedLine::Unknown })
 }
 
-/// Whether a line begins like one of a log: with its level or a date.
+/// Whether a line begins like a log message, with a level or a date.
 pub(super) fn is_logged(line: &str) -> bool {
     let is_date = line
         .split_once('-')
@@ -98,13 +104,13 @@ pub(super) fn is_row(line: &str) -> bool {
 
 /// Whether a line looks like an operation with a wrong or truncated type. It must not be skipped as a part of
 /// a message.
-fn is_broken_row(line: &str) -> bool {
+fn is_malformed_row(line: &str) -> bool {
     let rest = line.trim_start_matches(|c: char| c.is_ascii_digit());
     let keywords = rest.split_whitespace().take_while(|word| word.starts_with(':') && !word.ends_with(','));
     rest.len() < line.len() && (rest.starts_with("\t:") || keywords.count() >= 2)
 }
 
-/// A number or a name.
+/// Whether a word is a number or a keyword, either of which can name a process.
 fn is_process(word: &str) -> bool {
     word.starts_with(':') || word.bytes().all(|byte| byte.is_ascii_digit())
 }
@@ -114,13 +120,14 @@ fn kind(word: &str) -> Option<Kind> {
 }
 
 /// The entry, and its error, which may be empty. Returns `None` for an entry that the reader skips.
-fn entry<'a>(
+fn parse_entry<'a>(
     line: usize,
     columns: &'a str,
     reader: &mut Reader,
 ) -> Result<Option<(Entry, &'a str)>, Mistake> {
     let mut rest = columns;
-    let (process, kind) = (next(&mut rest), kind(next(&mut rest)));
+    let process = take_word(&mut rest);
+    let kind = kind(take_word(&mut rest));
     let process = if let Some(name) = process.strip_prefix(':') {
         let Some(process) = reader.client(name, kind) else { return Ok(None) };
         process
@@ -128,15 +135,17 @@ fn entry<'a>(
         let number = process.parse::<i64>().map_err(|_| Mistake::Part("a process that is a number"))?;
         number.unsigned_abs()
     };
+
     let kind = kind.ok_or(Mistake::Part("a type: :invoke, :ok, :fail or :info"))?;
-    let f = next(&mut rest).strip_prefix(':').ok_or(Mistake::Part("an operation, like :read"))?.to_owned();
+    let f =
+        take_word(&mut rest).strip_prefix(':').ok_or(Mistake::Part("an operation, like :read"))?.to_owned();
     // A tab separates the value from an error.
     let (value, error) = edn::value_before(rest, Some('\t'))?;
     Ok(Some((Entry { line, process, kind, f, value, key: None }, error)))
 }
 
 /// Takes the next word.
-fn next<'a>(rest: &mut &'a str) -> &'a str {
+fn take_word<'a>(rest: &mut &'a str) -> &'a str {
     let (word, after) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
     *rest = after.trim_start();
     word

@@ -1,3 +1,5 @@
+//! Jepsen's histories of many independent objects, whose values are pairs of a key and a value.
+
 use alloc::vec::Vec;
 
 use super::{Entry, Kind, Value};
@@ -10,18 +12,18 @@ pub fn is_independent(entries: &[Entry]) -> bool {
     invocations.peek().is_some()
         && invocations.all(|entry| {
             let inner = pair(&entry.value).map(|(_, value)| value);
-            let is_fit = inner.is_some_and(|value| entry.f != "cas" || pair(value).is_some());
-            is_fit && entry.f != "txn" && entry.key.is_none()
+            let has_pair = inner.is_some_and(|value| entry.f != "cas" || pair(value).is_some());
+            has_pair && entry.f != "txn" && entry.key.is_none()
         })
 }
 
 /// Splits each pair into the entry's key and value.
 pub fn independent(entries: &[Entry]) -> Vec<Entry> {
-    let lift = |entry: &Entry| match (&entry.key, pair(&entry.value)) {
+    let split_pair = |entry: &Entry| match (&entry.key, pair(&entry.value)) {
         (None, Some((key, value))) => Entry { key: Some(key.clone()), value: value.clone(), ..entry.clone() },
         _ => entry.clone(),
     };
-    entries.iter().map(lift).collect()
+    entries.iter().map(split_pair).collect()
 }
 
 fn pair(value: &Value) -> Option<(&Value, &Value)> {

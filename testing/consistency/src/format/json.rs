@@ -1,3 +1,5 @@
+//! Jepsen's histories in JSON. This also recognizes those of Porcupine.
+
 use alloc::{borrow::ToOwned as _, format, string::ToString as _, vec::Vec};
 
 use serde_json::{Deserializer, Value as Json};
@@ -6,14 +8,18 @@ use super::{Entry, FormatError, Mistake, Reader, Value, lines::Lines, numbers, p
 
 /// Reads a sequence of entries, a single array of them, or porcupine's events.
 pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, FormatError> {
-    let (mut entries, mut operations) = (Vec::new(), Vec::new());
+    let mut entries = Vec::new();
+    let mut operations = Vec::new();
     let mut rest = text.trim_start();
     let mut lines = Lines::new(text);
+
     let is_array = rest.starts_with('[');
     if is_array {
         rest = rest[1..].trim_start();
     }
-    let (mut is_first, mut is_closed) = (true, !is_array);
+
+    let mut is_first = true;
+    let mut is_closed = !is_array;
     loop {
         if is_array && rest.starts_with(']') {
             rest = rest[1..].trim_start();
@@ -24,42 +30,46 @@ pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, Format
             break;
         }
         if is_array && !is_first {
-            let next =
-                rest.strip_prefix(',').ok_or_else(|| wrong(&mut lines, rest, "`,` or `]` is missing"))?;
+            let next = rest
+                .strip_prefix(',')
+                .ok_or_else(|| syntax_error_at(&mut lines, rest, "`,` or `]` is missing"))?;
             rest = next.trim_start();
         }
         is_first = false;
+
         let line = lines.of(rest);
         let mut stream = Deserializer::from_str(rest).into_iter::<Json>();
         let json = match stream.next() {
             Some(Ok(json)) => json,
             Some(Err(error)) => return Err(syntax(line, &error)),
-            None => return Err(wrong(&mut lines, rest, "an entry is missing")),
+            None => return Err(syntax_error_at(&mut lines, rest, "an entry is missing")),
         };
+
         let is_list = |name| json.get(name).is_some_and(Json::is_array);
         if json.get("process").is_some() {
-            entries.extend(entry(line, json, reader)?);
+            entries.extend(parse_entry(line, json, reader)?);
         } else if is_list("events") || is_list("operations") {
             let value = convert(json).map_err(|mistake| FormatError { line, mistake })?;
             entries.extend(porcupine::entries(line, &value)?);
         } else if json.get("Call").is_some() {
             operations.push((line, convert(json).map_err(|mistake| FormatError { line, mistake })?));
         } else {
-            entries.extend(entry(line, json, reader)?);
+            entries.extend(parse_entry(line, json, reader)?);
         }
         rest = rest[stream.byte_offset()..].trim_start();
     }
-    if rest.is_empty() && is_closed {
-        let operations: Vec<_> = operations.iter().map(|(line, operation)| (*line, operation)).collect();
-        entries.extend(porcupine::operations(&operations)?);
-        Ok(entries)
-    } else {
-        Err(wrong(&mut lines, rest, "the array does not end where it should"))
+
+    if !rest.is_empty() || !is_closed {
+        return Err(syntax_error_at(&mut lines, rest, "the array does not end where it should"));
     }
+
+    let operations: Vec<_> = operations.iter().map(|(line, operation)| (*line, operation)).collect();
+    entries.extend(porcupine::operations(&operations)?);
+    Ok(entries)
 }
 
-fn wrong(lines: &mut Lines<'_>, rest: &str, what: &str) -> FormatError {
-    FormatError { line: lines.of(rest), mistake: Mistake::Syntax(what.to_owned()) }
+fn syntax_error_at(lines: &mut Lines<'_>, rest: &str, message: &str) -> FormatError {
+    FormatError { line: lines.of(rest), mistake: Mistake::Syntax(message.to_owned()) }
 }
 
 /// Converts an error of the JSON reader, for a text that starts on this line.
@@ -68,7 +78,7 @@ pub(super) fn syntax(line: usize, error: &serde_json::Error) -> FormatError {
     FormatError { line: line + error.line().saturating_sub(1), mistake }
 }
 
-fn entry(line: usize, json: Json, reader: &mut Reader) -> Result<Option<Entry>, FormatError> {
+fn parse_entry(line: usize, json: Json, reader: &mut Reader) -> Result<Option<Entry>, FormatError> {
     let Json::Object(mut map) = json else {
         return Err(FormatError { line, mistake: Mistake::Part("to be an object") });
     };

@@ -1,6 +1,9 @@
+//! Finds the line numbers for error messages.
+
 /// Counts lines in one pass.
 pub(super) struct Lines<'a> {
     text: &'a str,
+    /// The offset up to which line ends have been counted.
     counted: usize,
     line: usize,
 }

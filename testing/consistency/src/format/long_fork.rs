@@ -2,7 +2,7 @@
 
 use super::{
     Entry, FormatError, Transactions, Value,
-    txn::{assemble_by, operations, other},
+    txn::{assemble_by, operations, unknown_operation},
 };
 use crate::txn::RegisterOp;
 
@@ -14,6 +14,6 @@ use crate::txn::RegisterOp;
 pub fn assemble_long_fork(entries: &[Entry]) -> Result<Transactions<RegisterOp<Value, Value>>, FormatError> {
     assemble_by(entries, |entry| match entry.f.as_str() {
         "txn" | "read" | "write" => operations(entry),
-        f => other(f),
+        f => unknown_operation(f),
     })
 }

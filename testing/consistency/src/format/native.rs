@@ -28,18 +28,19 @@ pub(super) fn read(text: &str) -> Result<Recording, FormatError> {
     for (line, content) in (1..).zip(text.lines()).filter(|(_, content)| !content.trim().is_empty()) {
         let object: Map<String, Json> =
             serde_json::from_str(content).map_err(|error| json::syntax(line, &error))?;
-        let at = |mistake| FormatError { line, mistake };
+        let with_line = |mistake| FormatError { line, mistake };
         match &mut recording {
             None => {
-                recording = Some(Recording { header: header_of(object).map_err(at)?, entries: Vec::new() });
+                recording =
+                    Some(Recording { header: parse_header(object).map_err(with_line)?, entries: Vec::new() });
             }
-            Some(Recording { entries, .. }) => entries.push(entry_of(line, object).map_err(at)?),
+            Some(Recording { entries, .. }) => entries.push(parse_entry(line, object).map_err(with_line)?),
         }
     }
     recording.ok_or(FormatError { line: 1, mistake: Mistake::Empty })
 }
 
-fn header_of(mut object: Map<String, Json>) -> Result<Header, Mistake> {
+fn parse_header(mut object: Map<String, Json>) -> Result<Header, Mistake> {
     if object.remove("quorate").as_ref().and_then(Json::as_str) != Some("history") {
         return Err(Mistake::Part("to begin with {\"quorate\": \"history\", \"version\": 1, …}"));
     }
@@ -47,27 +48,31 @@ fn header_of(mut object: Map<String, Json>) -> Result<Header, Mistake> {
         Some(Some(VERSION)) => {}
         _ => return Err(Mistake::Part("a `version` of 1: other versions are not known")),
     }
+
     let model = match object.remove("model") {
         None => None,
         Some(Json::String(model)) => Some(model),
         Some(_) => return Err(Mistake::Part("a `model` that is a string")),
     };
-    let init = object.remove("init").map(value_of).transpose()?;
+
+    let init = object.remove("init").map(parse_value).transpose()?;
     let order = match object.remove("order").as_ref().map(Json::as_str) {
         None | Some(Some("time")) => Order::Time,
         Some(Some("sessions")) => Order::Sessions,
         Some(_) => return Err(Mistake::Part("an `order` of \"time\" or \"sessions\"")),
     };
+
     let failed_cas = match object.remove("failed_cas").as_ref().map(Json::as_str) {
         None | Some(Some("not-done")) => FailedCas::NotDone,
         Some(Some("mismatch")) => FailedCas::Mismatch,
         Some(_) => return Err(Mistake::Part("a `failed_cas` of \"not-done\" or \"mismatch\"")),
     };
-    nothing_else(&object)?;
+
+    reject_other_fields(&object)?;
     Ok(Header { model, init, order, failed_cas })
 }
 
-fn entry_of(line: usize, mut object: Map<String, Json>) -> Result<Entry, Mistake> {
+fn parse_entry(line: usize, mut object: Map<String, Json>) -> Result<Entry, Mistake> {
     let process = object.remove("p").as_ref().and_then(Json::as_u64);
     let process = process.ok_or(Mistake::Part("a process `p` that is a number"))?;
     let kind = object.remove("t").as_ref().and_then(Json::as_str).and_then(Kind::named);
@@ -75,19 +80,19 @@ fn entry_of(line: usize, mut object: Map<String, Json>) -> Result<Entry, Mistake
     let Some(Json::String(f)) = object.remove("f") else {
         return Err(Mistake::Part("an operation `f`"));
     };
-    let value = object.remove("v").map(value_of).transpose()?.unwrap_or_default();
-    let key = object.remove("k").map(value_of).transpose()?;
-    nothing_else(&object)?;
+    let value = object.remove("v").map(parse_value).transpose()?.unwrap_or_default();
+    let key = object.remove("k").map(parse_value).transpose()?;
+    reject_other_fields(&object)?;
     Ok(Entry { line, process, kind, f, value, key })
 }
 
-fn nothing_else(object: &Map<String, Json>) -> Result<(), Mistake> {
+fn reject_other_fields(object: &Map<String, Json>) -> Result<(), Mistake> {
     object.keys().next().map_or(Ok(()), |name| Err(Mistake::Unsupported(name.clone())))
 }
 
 /// The recursion is safe, because the JSON reader limits the depth.
-fn value_of(json: Json) -> Result<Value, Mistake> {
-    let list = |list: Vec<Json>| list.into_iter().map(value_of);
+fn parse_value(json: Json) -> Result<Value, Mistake> {
+    let list = |list: Vec<Json>| list.into_iter().map(parse_value);
     Ok(match json {
         Json::Null => Value::Nil,
         Json::Bool(value) => Value::Bool(value),
@@ -110,10 +115,10 @@ fn value_of(json: Json) -> Result<Value, Mistake> {
                 }
                 (Some((name, Json::Array(pairs))), None) if name == "map" => {
                     let pairs: Result<Vec<(Value, Value)>, Mistake> =
-                        pairs.into_iter().map(pair_of).collect();
+                        pairs.into_iter().map(parse_pair).collect();
                     let mut pairs = pairs?;
                     pairs.sort_unstable();
-                    if pairs.windows(2).any(|two| two[0].0 == two[1].0) {
+                    if pairs.windows(2).any(|pair| pair[0].0 == pair[1].0) {
                         return Err(Mistake::Unsupported("a map that has a key twice".to_owned()));
                     }
                     Value::Map(pairs)
@@ -128,11 +133,11 @@ fn value_of(json: Json) -> Result<Value, Mistake> {
     })
 }
 
-fn pair_of(json: Json) -> Result<(Value, Value), Mistake> {
-    let wrong = Mistake::Part("pairs of a key and a value in a map");
-    let Json::Array(pair) = json else { return Err(wrong) };
-    let Ok([key, value]) = <[Json; 2]>::try_from(pair) else { return Err(wrong) };
-    Ok((value_of(key)?, value_of(value)?))
+fn parse_pair(json: Json) -> Result<(Value, Value), Mistake> {
+    let mistake = Mistake::Part("pairs of a key and a value in a map");
+    let Json::Array(pair) = json else { return Err(mistake) };
+    let Ok([key, value]) = <[Json; 2]>::try_from(pair) else { return Err(mistake) };
+    Ok((parse_value(key)?, parse_value(value)?))
 }
 
 pub(super) fn header(text: &mut String, header: &Header) -> fmt::Result {
@@ -168,10 +173,10 @@ pub(super) fn entry(text: &mut String, entry: &Entry) -> fmt::Result {
     text.write_str("}\n")
 }
 
-fn value(text: &mut String, shown: &Value) -> fmt::Result {
-    match shown {
+fn value(text: &mut String, item: &Value) -> fmt::Result {
+    match item {
         Value::Nil => text.write_str("null"),
-        Value::Bool(_) | Value::Int(_) => write!(text, "{shown}"),
+        Value::Bool(_) | Value::Int(_) => write!(text, "{item}"),
         Value::Text(string) => json_string(text, string),
         Value::List(list) => sequence(text, ("[", ", ", "]"), list, value),
         Value::Word(word) => {
@@ -180,8 +185,8 @@ fn value(text: &mut String, shown: &Value) -> fmt::Result {
             text.write_char('}')
         }
         Value::Set(set) => sequence(text, ("{\"set\": [", ", ", "]}"), set, value),
-        Value::Map(map) => sequence(text, ("{\"map\": [", ", ", "]}"), map, |text, (key, held)| {
-            sequence(text, ("[", ", ", "]"), [key, held], value)
+        Value::Map(map) => sequence(text, ("{\"map\": [", ", ", "]}"), map, |text, (key, item)| {
+            sequence(text, ("[", ", ", "]"), [key, item], value)
         }),
     }
 }

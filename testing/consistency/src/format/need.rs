@@ -27,8 +27,8 @@ pub(crate) fn pair(entry: &Entry) -> Result<(Value, Value), Mistake> {
     need(entry, "a pair", pair).map(|[one, other]| (one.clone(), other.clone()))
 }
 
-pub(crate) fn truth(entry: &Entry) -> Result<bool, Mistake> {
-    need(entry, "true or false", if let Value::Bool(truth) = entry.value { Some(truth) } else { None })
+pub(crate) fn boolean(entry: &Entry) -> Result<bool, Mistake> {
+    need(entry, "true or false", if let Value::Bool(boolean) = entry.value { Some(boolean) } else { None })
 }
 
 /// `nil` means that there is no value.

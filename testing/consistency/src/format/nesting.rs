@@ -61,6 +61,7 @@ fn end_form<'a>(first: char, after: &'a str, open: &mut Vec<Open>) -> &'a str {
         '\\' => skip_to(after.strip_prefix(|_| true).unwrap_or(after), is_delimiter),
         _ => skip_token(after),
     };
+
     while open.last() == Some(&Open::Tag) {
         open.pop();
     }

@@ -5,21 +5,24 @@ use super::{Entry, FormatError, Header, Kind, Mistake, Order, Recording, entry::
 /// Adds what is missing. Without processes, invocations and completions are those of a single process, and
 /// completions alone have one process each. Completions alone have no order in time.
 pub(super) fn completed(mut entries: alloc::vec::Vec<Entry>) -> Result<Recording, FormatError> {
-    let has_calls = entries.iter().any(|entry| entry.kind == Kind::Invoke);
+    let has_invocations = entries.iter().any(|entry| entry.kind == Kind::Invoke);
     let is_unnamed = |entry: &Entry| entry.process == UNNAMED;
     if let Some(first) = entries.iter().find(|entry| is_unnamed(entry)) {
         if !entries.iter().all(is_unnamed) {
             let mistake = Mistake::Part("a :process that is a number, as others here have");
             return Err(FormatError { line: first.line, mistake });
         }
-        for (nth, entry) in (0..).zip(&mut entries) {
-            entry.process = if has_calls { 0 } else { nth };
+        for (index, entry) in (0..).zip(&mut entries) {
+            entry.process = if has_invocations { 0 } else { index };
         }
     }
-    if has_calls || entries.is_empty() {
+
+    if has_invocations || entries.is_empty() {
         return Ok(Recording { header: Header::default(), entries });
     }
-    let both = |end: Entry| [Entry { kind: Kind::Invoke, ..end.clone() }, end];
+
+    let with_invocation =
+        |completion: Entry| [Entry { kind: Kind::Invoke, ..completion.clone() }, completion];
     let header = Header { order: Order::Sessions, ..Header::default() };
-    Ok(Recording { header, entries: entries.into_iter().flat_map(both).collect() })
+    Ok(Recording { header, entries: entries.into_iter().flat_map(with_invocation).collect() })
 }

@@ -1,3 +1,5 @@
+//! The text format of Plume and `PolySI` for sessions of register transactions.
+
 use alloc::{borrow::ToOwned as _, string::String};
 use core::fmt::{self, Write as _};
 
@@ -14,29 +16,34 @@ pub(super) fn read(text: &str) -> Result<Sessions, FormatError> {
             continue;
         }
         let (operation, session, txn) =
-            operation(content).map_err(|mistake| FormatError { line, mistake })?;
+            parse_operation(content).map_err(|mistake| FormatError { line, mistake })?;
         match u64::try_from(txn) {
             Ok(txn) => sessions.add(line, session, txn, operation),
             Err(_) => sessions.add_aborted(line, session, [operation]),
         }
     }
-    sessions.begin_with_zero();
+    sessions.treat_zero_as_initial();
     Ok(sessions)
 }
 
-fn operation(content: &str) -> Result<(RegisterOp<u64, u64>, u64, i64), Mistake> {
+/// Returns the operation, its session and its transaction.
+fn parse_operation(content: &str) -> Result<(RegisterOp<u64, u64>, u64, i64), Mistake> {
     let parts = content.strip_suffix(')').and_then(|content| content.split_once('('));
-    let needs =
+    let malformed =
         || Mistake::Part("to be `w(KEY,VALUE,SESSION,TXN)` or `r(KEY,VALUE,SESSION,TXN)`, with numbers");
-    let (f, numbers) = parts.ok_or_else(needs)?;
+    let (f, numbers) = parts.ok_or_else(malformed)?;
+
     let mut numbers = numbers.split(',').map(str::trim);
     let mut number = || numbers.next().and_then(|number| number.parse::<u64>().ok());
-    let (key, value, session) = (number(), number(), number());
+    let key = number();
+    let value = number();
+    let session = number();
     let txn = numbers.next().and_then(|number| number.parse::<i64>().ok()).filter(|txn| *txn >= -1);
     let (Some(key), Some(value), Some(session), Some(txn), None) = (key, value, session, txn, numbers.next())
     else {
-        return Err(needs());
+        return Err(malformed());
     };
+
     match f {
         "w" => Ok((RegisterOp::Write(key, value), session, txn)),
         "r" => Ok((RegisterOp::Read(key, Some(value)), session, txn)),
@@ -46,17 +53,19 @@ fn operation(content: &str) -> Result<(RegisterOp<u64, u64>, u64, i64), Mistake>
 
 pub(super) fn write(sessions: &Sessions) -> Result<String, fmt::Error> {
     let mut text = String::new();
-    let mut next = 0_i64;
-    for (nth, session) in (0_u64..).zip(sessions.by_session()) {
+    let mut next_id = 0_i64;
+    for (session_id, session) in (0_u64..).zip(sessions.by_session()) {
         for txn in session {
-            let id = if txn.is_aborted { -1 } else { next };
-            next += i64::from(!txn.is_aborted);
+            let id = if txn.is_aborted { -1 } else { next_id };
+            if !txn.is_aborted {
+                next_id += 1;
+            }
             for op in &txn.ops {
                 let (f, key, value) = match op {
                     RegisterOp::Write(key, value) => ('w', key, *value),
                     RegisterOp::Read(key, value) => ('r', key, value.unwrap_or(0)),
                 };
-                writeln!(text, "{f}({key},{value},{nth},{id})")?;
+                writeln!(text, "{f}({key},{value},{session_id},{id})")?;
             }
         }
     }

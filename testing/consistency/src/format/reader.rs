@@ -1,3 +1,5 @@
+//! The entry point of parsing, and the state that the parsers of all formats share.
+
 use alloc::{borrow::ToOwned as _, collections::BTreeMap, string::String};
 
 use super::{
@@ -24,7 +26,7 @@ pub struct Reader {
     clients: BTreeMap<String, u64>,
 }
 
-/// Above all process numbers in a file.
+/// The first provisional number of a named client. It is above all process numbers in a file.
 const NAMED: u64 = 1 << 63;
 
 impl Reader {
@@ -42,6 +44,7 @@ impl Reader {
     pub fn read(&mut self, text: &str, format: Format) -> Result<Recording, FormatError> {
         self.skipped.clear();
         self.clients.clear();
+
         let text = guess::without_mark(text);
         let mut recording = match format {
             Format::Edn => partial::completed(edn::read(text, self)?)?,
@@ -53,6 +56,7 @@ impl Reader {
                 Recording { header, entries: sessions::read(text, format)?.entries()? }
             }
         };
+
         if recording.entries.is_empty() {
             return Err(FormatError { line: 1, mistake: Mistake::Empty });
         }
@@ -85,8 +89,8 @@ impl Reader {
 
     /// Takes the error of an entry into account. Where a failed compare-and-set is a mismatch, one that has
     /// an error was not executed, which [`Entry::is_error`] expresses.
-    pub(super) fn apply_error(&self, entry: &mut Entry, error: &str, of_format: FailedCas) {
-        let is_mismatch = self.failed_cas.unwrap_or(of_format) == FailedCas::Mismatch;
+    pub(super) fn apply_error(&self, entry: &mut Entry, error: &str, format_default: FailedCas) {
+        let is_mismatch = self.failed_cas.unwrap_or(format_default) == FailedCas::Mismatch;
         // Maelstrom reports a mismatch as this error.
         if is_mismatch && entry.is_failed_cas() && !error.contains("precondition-failed") {
             entry.value = Value::Word("error".to_owned());

@@ -60,17 +60,19 @@ impl Recording {
     /// Returns the line of the first entry that the format cannot represent.
     pub fn write(&self, format: Format) -> Result<String, FormatError> {
         let first = self.entries.first().map_or(1, |entry| entry.line);
-        let at = |mistake| FormatError { line: first, mistake };
+        let with_line = |mistake| FormatError { line: first, mistake };
         if self.entries.is_empty() {
-            return Err(at(Mistake::Empty));
+            return Err(with_line(Mistake::Empty));
         }
+
         let order = if format.is_of_sessions() { Order::Sessions } else { Order::Time };
         if format != Format::Native && order != self.header.order {
-            return Err(at(Mistake::Unwritable(match order {
+            return Err(with_line(Mistake::Unwritable(match order {
                 Order::Time => "sessions without a real-time order",
                 Order::Sessions => "a real-time order",
             })));
         }
+
         let text = match format {
             Format::Native => {
                 let mut text = String::new();
@@ -79,36 +81,37 @@ impl Recording {
                 let _ = self.entries.iter().try_for_each(|entry| native::entry(&mut text, entry));
                 text
             }
-            Format::Awdit => awdit::write(&Sessions::of(&self.entries)?).unwrap_or_default(),
-            Format::Plume => plume::write(&Sessions::of(&self.entries)?).unwrap_or_default(),
-            Format::Dbcop => dbcop::write(&Sessions::of(&self.entries)?).unwrap_or_default(),
+            Format::Awdit => awdit::write(&Sessions::from_entries(&self.entries)?).unwrap_or_default(),
+            Format::Plume => plume::write(&Sessions::from_entries(&self.entries)?).unwrap_or_default(),
+            Format::Dbcop => dbcop::write(&Sessions::from_entries(&self.entries)?).unwrap_or_default(),
             Format::Edn | Format::Json | Format::Etcd => write(&self.entries, format),
         };
-        self.compare(&text, format)?;
+        self.check_round_trip(&text, format)?;
         Ok(text)
     }
 
     /// Reads the text again and compares. This finds what the format cannot express.
-    fn compare(&self, text: &str, format: Format) -> Result<(), FormatError> {
-        let again = Self::read(text, format).map(|again| again.entries).unwrap_or_default();
+    fn check_round_trip(&self, text: &str, format: Format) -> Result<(), FormatError> {
+        let reread = Self::read(text, format).map(|reread| reread.entries).unwrap_or_default();
         let mut expected = Cow::Borrowed(&self.entries);
         if format.is_of_sessions() {
-            let mut sessions = Sessions::of(&self.entries)?;
+            let mut sessions = Sessions::from_entries(&self.entries)?;
             if format == Format::Plume {
                 sessions = sessions.with_aborted_split();
             }
             expected = Cow::Owned(sessions.entries()?);
         }
+
         let is_same = |one: &Entry, other: &Entry| {
             let Entry { line: _, process, kind, f, value, key } = one;
             (process, kind, f, value, key)
                 == (&other.process, &other.kind, &other.f, &other.value, &other.key)
         };
         let mut pairs = (0..).zip(expected.iter());
-        let lost = pairs.find(|(place, entry)| again.get(*place).is_none_or(|other| !is_same(entry, other)));
+        let lost = pairs.find(|(index, entry)| reread.get(*index).is_none_or(|other| !is_same(entry, other)));
         match lost {
             Some((_, entry)) => Err(FormatError { line: entry.line, mistake: LOST }),
-            None if again.len() > expected.len() => Err(FormatError { line: 1, mistake: LOST }),
+            None if reread.len() > expected.len() => Err(FormatError { line: 1, mistake: LOST }),
             None => Ok(()),
         }
     }

@@ -1,3 +1,5 @@
+//! The common part of the formats that list register transactions by session: AWDIT, Plume and dbcop.
+
 use alloc::{borrow::ToOwned as _, collections::BTreeMap, collections::BTreeSet, vec, vec::Vec};
 
 use super::{Entry, Format, FormatError, Kind, Mistake, Transactions, Value, awdit, dbcop, guess, plume};
@@ -7,8 +9,8 @@ use crate::txn::{HistoryBuilder, Malformed, RegisterOp};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Sessions {
     transactions: Vec<Txn>,
-    /// The indexes of transactions that may continue.
-    places: BTreeMap<(u64, u64), usize>,
+    /// The index of each transaction that may get more operations, by its session and its number.
+    indexes: BTreeMap<(u64, u64), usize>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,8 +25,8 @@ impl Sessions {
     /// Adds an operation to the transaction with this name in this session.
     pub(super) fn add(&mut self, line: usize, session: u64, txn: u64, op: RegisterOp<u64, u64>) {
         let next = self.transactions.len();
-        let place = *self.places.entry((session, txn)).or_insert(next);
-        match self.transactions.get_mut(place) {
+        let index = *self.indexes.entry((session, txn)).or_insert(next);
+        match self.transactions.get_mut(index) {
             Some(txn) => txn.ops.push(op),
             None => self.transactions.push(Txn { line, session, ops: vec![op], is_aborted: false }),
         }
@@ -41,12 +43,12 @@ impl Sessions {
     }
 
     /// Adds a transaction that committed.
-    pub(super) fn add_whole(&mut self, line: usize, session: u64, ops: Vec<RegisterOp<u64, u64>>) {
+    pub(super) fn add_committed(&mut self, line: usize, session: u64, ops: Vec<RegisterOp<u64, u64>>) {
         self.transactions.push(Txn { line, session, ops, is_aborted: false });
     }
 
     /// Treats 0 as the initial value of each key to which it is never written.
-    pub(super) fn begin_with_zero(&mut self) {
+    pub(super) fn treat_zero_as_initial(&mut self) {
         let ops = self.transactions.iter().flat_map(|txn| &txn.ops);
         let written: BTreeSet<u64> =
             ops.filter_map(|op| if let RegisterOp::Write(key, 0) = op { Some(*key) } else { None }).collect();
@@ -63,30 +65,29 @@ impl Sessions {
     /// of its values.
     #[must_use]
     pub(super) fn with_aborted_split(self) -> Self {
-        let split = |txn: Txn| {
-            let parts = if txn.is_aborted { txn.ops.len() } else { 1 };
-            let mut ops = txn.ops;
-            (0..parts).map(move |nth| {
-                let ops = if txn.is_aborted { vec![ops[nth].clone()] } else { core::mem::take(&mut ops) };
-                Txn { line: txn.line, session: txn.session, ops, is_aborted: txn.is_aborted }
-            })
-        };
-        Self {
-            transactions: self.transactions.into_iter().flat_map(split).collect(),
-            places: BTreeMap::new(),
+        let mut transactions = Vec::new();
+        for txn in self.transactions {
+            if !txn.is_aborted {
+                transactions.push(txn);
+                continue;
+            }
+            for op in txn.ops {
+                transactions.push(Txn { ops: vec![op], ..txn });
+            }
         }
+        Self { transactions, indexes: BTreeMap::new() }
     }
 
     /// The transactions of each session in order. Sessions are sorted by their first transactions.
     pub(super) fn by_session(&self) -> Vec<Vec<&Txn>> {
-        let mut places: BTreeMap<u64, usize> = BTreeMap::new();
+        let mut indexes: BTreeMap<u64, usize> = BTreeMap::new();
         let mut sessions: Vec<Vec<&Txn>> = Vec::new();
         for txn in &self.transactions {
-            let place = *places.entry(txn.session).or_insert(sessions.len());
-            if place == sessions.len() {
+            let index = *indexes.entry(txn.session).or_insert(sessions.len());
+            if index == sessions.len() {
                 sessions.push(Vec::new());
             }
-            sessions[place].push(txn);
+            sessions[index].push(txn);
         }
         sessions
     }
@@ -96,14 +97,14 @@ impl Sessions {
         let mut lines = Vec::new();
         for (process, session) in (0..).zip(self.by_session()) {
             for txn in session {
-                let at = |error: Malformed| FormatError { line: txn.line, mistake: error.into() };
-                builder.invoke(process, txn.ops.clone()).map_err(|refused| at(refused.why))?;
-                let ended = if txn.is_aborted {
+                let with_line = |error: Malformed| FormatError { line: txn.line, mistake: error.into() };
+                builder.invoke(process, txn.ops.clone()).map_err(|refused| with_line(refused.why))?;
+                let completed = if txn.is_aborted {
                     builder.fail(process)
                 } else {
                     builder.ok(process, txn.ops.clone()).map_err(Malformed::from)
                 };
-                ended.map_err(at)?;
+                completed.map_err(with_line)?;
                 lines.push(txn.line);
             }
         }
@@ -115,15 +116,16 @@ impl Sessions {
         let mut entries = Vec::new();
         for (process, session) in (0..).zip(self.by_session()) {
             for txn in session {
-                let ends = [Kind::Invoke, if txn.is_aborted { Kind::Fail } else { Kind::Ok }];
-                for kind in ends {
-                    let is_known = kind == Kind::Ok;
-                    let ops = txn.ops.iter().map(|op| recorded(op, is_known)).collect::<Option<_>>();
+                let kinds = [Kind::Invoke, if txn.is_aborted { Kind::Fail } else { Kind::Ok }];
+                for kind in kinds {
+                    let has_results = kind == Kind::Ok;
+                    let ops = txn.ops.iter().map(|op| op_to_value(op, has_results)).collect::<Option<_>>();
                     let ops = ops.ok_or_else(|| FormatError {
                         line: txn.line,
                         mistake: Mistake::Unsupported("a number of 2⁶³ or more".to_owned()),
                     })?;
-                    let (f, value) = ("txn".to_owned(), Value::List(ops));
+                    let f = "txn".to_owned();
+                    let value = Value::List(ops);
                     entries.push(Entry { line: txn.line, process, kind, f, value, key: None });
                 }
             }
@@ -132,50 +134,60 @@ impl Sessions {
     }
 
     /// Converts transactions on registers to sessions. Keys and values must be numbers.
-    pub(super) fn of(entries: &[Entry]) -> Result<Self, FormatError> {
+    pub(super) fn from_entries(entries: &[Entry]) -> Result<Self, FormatError> {
         let mut sessions = Self::default();
         let mut open: BTreeMap<u64, usize> = BTreeMap::new();
-        for (place, entry) in entries.iter().enumerate() {
-            let at = |mistake| FormatError { line: entry.line, mistake };
+        for (index, entry) in entries.iter().enumerate() {
+            let with_line = |mistake| FormatError { line: entry.line, mistake };
             if entry.kind == Kind::Invoke {
-                open.insert(entry.process, place);
+                open.insert(entry.process, index);
                 continue;
             }
-            let invoked = open.remove(&entry.process).and_then(|place| entries.get(place));
-            let invoked =
-                invoked.ok_or_else(|| at(Mistake::Unwritable("a completion without an invocation")))?;
+
+            let invocation = open.remove(&entry.process).and_then(|index| entries.get(index));
+            let invocation = invocation
+                .ok_or_else(|| with_line(Mistake::Unwritable("a completion without an invocation")))?;
             match entry.kind {
-                Kind::Ok => sessions.add_whole(invoked.line, entry.process, numbers(entry).map_err(at)?),
+                Kind::Ok => sessions.add_committed(
+                    invocation.line,
+                    entry.process,
+                    numeric_ops(entry).map_err(with_line)?,
+                ),
                 Kind::Fail => {
-                    sessions.add_aborted(invoked.line, entry.process, numbers(invoked).map_err(at)?);
+                    sessions.add_aborted(
+                        invocation.line,
+                        entry.process,
+                        numeric_ops(invocation).map_err(with_line)?,
+                    );
                 }
-                Kind::Info | Kind::Invoke => return Err(at(OPEN)),
+                Kind::Info | Kind::Invoke => return Err(with_line(UNKNOWN_OUTCOME)),
             }
         }
-        match open.values().next().and_then(|place| entries.get(*place)) {
-            Some(entry) => Err(FormatError { line: entry.line, mistake: OPEN }),
+
+        match open.values().next().and_then(|index| entries.get(*index)) {
+            Some(entry) => Err(FormatError { line: entry.line, mistake: UNKNOWN_OUTCOME }),
             None => Ok(sessions),
         }
     }
 }
 
-const OPEN: Mistake = Mistake::Unwritable("a transaction whose outcome is unknown");
+const UNKNOWN_OUTCOME: Mistake = Mistake::Unwritable("a transaction whose outcome is unknown");
 
-fn recorded(op: &RegisterOp<u64, u64>, is_known: bool) -> Option<Value> {
+fn op_to_value(op: &RegisterOp<u64, u64>, has_results: bool) -> Option<Value> {
     let int = |number: &u64| i64::try_from(*number).ok().map(Value::Int);
     let (f, key, value) = match op {
         RegisterOp::Write(key, value) => ("w", key, int(value)?),
-        RegisterOp::Read(key, Some(value)) if is_known => ("r", key, int(value)?),
+        RegisterOp::Read(key, Some(value)) if has_results => ("r", key, int(value)?),
         RegisterOp::Read(key, _) => ("r", key, Value::Nil),
     };
     Some(Value::List(vec![Value::Word(f.to_owned()), int(key)?, value]))
 }
 
-fn numbers(entry: &Entry) -> Result<Vec<RegisterOp<u64, u64>>, Mistake> {
+fn numeric_ops(entry: &Entry) -> Result<Vec<RegisterOp<u64, u64>>, Mistake> {
     let number = |value: &Value| value.int().and_then(|number| u64::try_from(number).ok());
-    let needs =
+    let unwritable =
         || Mistake::Unwritable("anything but transactions of [:w KEY VALUE] and [:r KEY VALUE], of numbers");
-    let one = |op: &Value| {
+    let parse_op = |op: &Value| {
         let [f, key, value] = op.list()? else { return None };
         match (f.name()?, value) {
             ("w", value) => Some(RegisterOp::Write(number(key)?, number(value)?)),
@@ -184,8 +196,12 @@ fn numbers(entry: &Entry) -> Result<Vec<RegisterOp<u64, u64>>, Mistake> {
             _ => None,
         }
     };
-    let list = entry.value.list().filter(|_| entry.f == "txn" && entry.key.is_none()).ok_or_else(needs)?;
-    list.iter().map(one).collect::<Option<_>>().ok_or_else(needs)
+
+    if entry.f != "txn" || entry.key.is_some() {
+        return Err(unwritable());
+    }
+    let list = entry.value.list().ok_or_else(unwritable)?;
+    list.iter().map(parse_op).collect::<Option<_>>().ok_or_else(unwritable)
 }
 
 pub(super) fn read(text: &str, format: Format) -> Result<Sessions, FormatError> {

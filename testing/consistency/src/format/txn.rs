@@ -14,7 +14,7 @@ pub trait RecordedOp: Operation + Clone + Sized {
     fn recorded(f: &str, key: &Value, value: &Value) -> Result<Self, Mistake>;
 }
 
-pub(super) fn other<T>(f: &str) -> Result<T, Mistake> {
+pub(super) fn unknown_operation<T>(f: &str) -> Result<T, Mistake> {
     Err(Mistake::UnknownOperation(f.to_owned()))
 }
 
@@ -26,7 +26,7 @@ impl RecordedOp for ListOp<Value, Value> {
             ("r", Value::List(values)) => Ok(Self::Read(key.clone(), values.clone())),
             ("r", Value::Nil) => Ok(Self::Read(key.clone(), Vec::new())),
             ("r", _) => Err(Mistake::WrongValue { f: f.to_owned(), needs: "a list" }),
-            _ => other(f),
+            _ => unknown_operation(f),
         }
     }
 }
@@ -38,7 +38,7 @@ impl RecordedOp for RegisterOp<Value, Value> {
             ("w", value) => Ok(Self::Write(key.clone(), value.clone())),
             ("r", Value::Nil) => Ok(Self::Read(key.clone(), None)),
             ("r", value) => Ok(Self::Read(key.clone(), Some(value.clone()))),
-            _ => other(f),
+            _ => unknown_operation(f),
         }
     }
 }
@@ -69,29 +69,29 @@ pub(super) fn assemble_by<O: Operation>(
     let mut builder = HistoryBuilder::new();
     let mut lines = Vec::new();
     for entry in entries {
-        let at = |mistake| FormatError { line: entry.line, mistake };
+        let with_line = |mistake| FormatError { line: entry.line, mistake };
         let process = entry.process;
-        let done = match entry.kind {
+        let recorded = match entry.kind {
             Kind::Invoke => {
                 lines.push(entry.line);
-                builder.invoke(process, operations(entry).map_err(at)?).map_err(Malformed::from)
+                builder.invoke(process, operations(entry).map_err(with_line)?).map_err(Malformed::from)
             }
-            Kind::Ok => builder.ok(process, operations(entry).map_err(at)?).map_err(Malformed::from),
+            Kind::Ok => builder.ok(process, operations(entry).map_err(with_line)?).map_err(Malformed::from),
             Kind::Fail => builder.fail(process),
             Kind::Info => builder.info(process),
         };
-        done.map_err(|error| at(error.into()))?;
+        recorded.map_err(|error| with_line(error.into()))?;
     }
     Ok(Transactions { history: builder.finish(), lines })
 }
 
 pub(super) fn operations<O: RecordedOp>(entry: &Entry) -> Result<Vec<O>, Mistake> {
-    let needs = || Mistake::WrongValue { f: entry.f.clone(), needs: "a list of [f key value]" };
-    let list = entry.value.list().ok_or_else(needs)?;
+    let wrong_value = || Mistake::WrongValue { f: entry.f.clone(), needs: "a list of [f key value]" };
+    let list = entry.value.list().ok_or_else(wrong_value)?;
     let operation = |operation: &Value| match operation.list() {
-        Some([f, key, value]) => O::recorded(f.name().ok_or_else(needs)?, key, value),
+        Some([f, key, value]) => O::recorded(f.name().ok_or_else(wrong_value)?, key, value),
         Some([f, key]) if f.name() == Some("r") => O::recorded("r", key, &Value::Nil),
-        _ => Err(needs()),
+        _ => Err(wrong_value()),
     };
     list.iter().map(operation).collect()
 }

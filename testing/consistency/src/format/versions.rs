@@ -1,3 +1,5 @@
+//! Builds the input of the session guarantees from a recording whose responses report versions.
+
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use super::{Entry, FormatError, Kind, Mistake, Value};
@@ -23,58 +25,64 @@ pub struct Versions {
 pub fn assemble_versions(entries: &[Entry]) -> Result<Versions, FormatError> {
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     // Each invocation with its return, if there is one. `None` if the operation failed.
-    let mut done: Vec<Option<(&Entry, Option<&Entry>)>> = Vec::new();
+    let mut calls: Vec<Option<(&Entry, Option<&Entry>)>> = Vec::new();
     for entry in entries {
-        let at = |mistake| FormatError { line: entry.line, mistake };
+        let with_line = |mistake| FormatError { line: entry.line, mistake };
         let process = entry.process;
         match entry.kind {
             Kind::Invoke if !matches!(&*entry.f, "read" | "write") => {
-                return Err(at(Mistake::UnknownOperation(entry.f.clone())));
+                return Err(with_line(Mistake::UnknownOperation(entry.f.clone())));
             }
             Kind::Invoke => {
-                if open.insert(process, done.len()).is_some() {
-                    return Err(at(Mistake::Part("a process without an open operation")));
+                if open.insert(process, calls.len()).is_some() {
+                    return Err(with_line(Mistake::Part("a process without an open operation")));
                 }
-                done.push(Some((entry, None)));
+                calls.push(Some((entry, None)));
             }
             Kind::Ok | Kind::Fail | Kind::Info => {
-                let invoked = open.remove(&process).ok_or(Mistake::Part("a process with an open operation"));
-                let invoked = invoked.map_err(at)?;
-                let one = &mut done[invoked];
-                if one.is_some_and(|(invoked, _)| invoked.f != entry.f) {
-                    return Err(at(Mistake::OtherOperation));
+                let invocation =
+                    open.remove(&process).ok_or(Mistake::Part("a process with an open operation"));
+                let invocation = invocation.map_err(with_line)?;
+                let call = &mut calls[invocation];
+                if call.is_some_and(|(invocation, _)| invocation.f != entry.f) {
+                    return Err(with_line(Mistake::OtherOperation));
                 }
                 match entry.kind {
-                    Kind::Ok => *one = one.map(|(invoked, _)| (invoked, Some(entry))),
-                    Kind::Fail => *one = None,
+                    Kind::Ok => *call = call.map(|(invocation, _)| (invocation, Some(entry))),
+                    Kind::Fail => *call = None,
                     Kind::Info | Kind::Invoke => {}
                 }
             }
         }
     }
+
     let mut versions = Versions { ops: Vec::new(), lines: Vec::new() };
-    for (invoked, end) in done.into_iter().flatten() {
-        let Some(action) = action(invoked, end)? else { continue };
-        let key = invoked.key.clone().unwrap_or_default();
-        versions.ops.push(SessionOp { session: invoked.process, key, action });
-        versions.lines.push(invoked.line);
+    for (invocation, completion) in calls.into_iter().flatten() {
+        let Some(action) = action(invocation, completion)? else { continue };
+        let key = invocation.key.clone().unwrap_or_default();
+        versions.ops.push(SessionOp { session: invocation.process, key, action });
+        versions.lines.push(invocation.line);
     }
     Ok(versions)
 }
 
-fn action(invoked: &Entry, end: Option<&Entry>) -> Result<Option<SessionAction<Value>>, FormatError> {
-    if invoked.f == "write" {
-        let version = end.map_or(&invoked.value, |end| &end.value);
+fn action(
+    invocation: &Entry,
+    completion: Option<&Entry>,
+) -> Result<Option<SessionAction<Value>>, FormatError> {
+    if invocation.f == "write" {
+        let version = completion.map_or(&invocation.value, |completion| &completion.value);
         return Ok((*version != Value::Nil).then(|| SessionAction::Wrote(version.clone())));
     }
-    let Some(end) = end else { return Ok(None) };
-    let seen = match &end.value {
+
+    let Some(completion) = completion else { return Ok(None) };
+    let covered = match &completion.value {
         Value::List(versions) => versions.clone(),
         Value::Set(versions) => versions.iter().cloned().collect(),
         Value::Nil | Value::Bool(_) | Value::Int(_) | Value::Text(_) | Value::Word(_) | Value::Map(_) => {
-            let mistake = Mistake::WrongValue { f: end.f.clone(), needs: "a list of versions" };
-            return Err(FormatError { line: end.line, mistake });
+            let mistake = Mistake::WrongValue { f: completion.f.clone(), needs: "a list of versions" };
+            return Err(FormatError { line: completion.line, mistake });
         }
     };
-    Ok(Some(SessionAction::Saw(seen)))
+    Ok(Some(SessionAction::Saw(covered)))
 }

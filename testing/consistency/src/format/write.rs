@@ -1,3 +1,5 @@
+//! Writes entries in Jepsen's formats.
+
 use alloc::string::String;
 use core::fmt::{self, Write as _};
 
@@ -47,6 +49,7 @@ fn edn(text: &mut String, entry: &Entry) -> fmt::Result {
     } else {
         edn_value(text, &Value::Text(f.clone()))?;
     }
+
     text.write_str(", :value ")?;
     edn_value(text, value)?;
     if let Some(key) = key {
@@ -73,16 +76,18 @@ fn edn_value(text: &mut String, value: &Value) -> fmt::Result {
 
 pub(super) fn sequence<T>(
     text: &mut String,
-    (before, between, after): (&str, &str, &str),
+    (open, separator, close): (&str, &str, &str),
     values: impl IntoIterator<Item = T>,
-    one: impl Fn(&mut String, T) -> fmt::Result,
+    write_item: impl Fn(&mut String, T) -> fmt::Result,
 ) -> fmt::Result {
-    text.write_str(before)?;
-    for (nth, value) in values.into_iter().enumerate() {
-        text.write_str(if nth > 0 { between } else { "" })?;
-        one(text, value)?;
+    text.write_str(open)?;
+    for (index, value) in values.into_iter().enumerate() {
+        if index > 0 {
+            text.write_str(separator)?;
+        }
+        write_item(text, value)?;
     }
-    text.write_str(after)
+    text.write_str(close)
 }
 
 fn edn_string(text: &mut String, string: &str) -> fmt::Result {

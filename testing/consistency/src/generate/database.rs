@@ -1,4 +1,6 @@
-use alloc::{collections::BTreeMap, vec::Vec};
+//! A simulated multi-version database with a choice of isolation levels.
+
+use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use super::Rng;
 
@@ -45,7 +47,7 @@ impl Isolation {
 
 /// An operation in a transaction.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Step {
+pub(super) enum TxnOp {
     Read(usize),
     Write(usize, i64),
 }
@@ -56,124 +58,129 @@ type Values = Vec<i64>;
 /// A committed state: the number of values of each key. Values are only ever added at the end.
 type State = Vec<usize>;
 
-/// The keys, with the committed versions.
 #[derive(Debug)]
 pub(super) struct Database {
     isolation: Isolation,
     /// Whether reads return all values.
     has_lists: bool,
-    held: Vec<Values>,
-    /// The number of versions so far, and the version of each key.
-    version: usize,
-    changed: Vec<usize>,
+    values: Vec<Values>,
+    /// A logical clock, which counts the transactions that have ended.
+    clock: usize,
+    /// The time of the last commit that wrote each key.
+    last_commits: Vec<usize>,
     /// Whether an open transaction has written each key.
     is_locked: Vec<bool>,
     /// The states after the last commits, for transactions that read an older state.
-    past: Vec<State>,
+    recent_states: Vec<State>,
 }
 
 /// An open transaction.
 #[derive(Clone, Debug)]
-pub(super) struct Open {
+pub(super) struct OpenTxn {
     /// The snapshot from which it reads; `None` if it reads the current state.
     snapshot: Option<State>,
-    began: usize,
-    own: BTreeMap<usize, Values>,
+    start_time: usize,
+    writes: BTreeMap<usize, Values>,
     /// Whether it must abort because it conflicts with another write.
     is_doomed: bool,
 }
 
 /// How many commits an older state may be behind.
-const PAST_MAX: usize = 4;
+const RECENT_STATES_MAX: usize = 4;
 
 impl Database {
     pub(super) fn new(isolation: Isolation, keys: usize, has_lists: bool) -> Self {
         Self {
             isolation,
             has_lists,
-            past: alloc::vec![alloc::vec![0; keys]],
-            held: alloc::vec![Values::new(); keys],
-            version: 0,
-            changed: alloc::vec![0; keys],
-            is_locked: alloc::vec![false; keys],
+            recent_states: vec![vec![0; keys]],
+            values: vec![Values::new(); keys],
+            clock: 0,
+            last_commits: vec![0; keys],
+            is_locked: vec![false; keys],
         }
     }
 
     /// The number of values of a key.
     pub(super) fn count(&self, key: usize) -> usize {
-        self.held.get(key).map_or(0, Vec::len)
+        self.values.get(key).map_or(0, Vec::len)
     }
 
     fn state(&self) -> State {
-        self.held.iter().map(Vec::len).collect()
+        self.values.iter().map(Vec::len).collect()
     }
 
     /// Whether transactions are executed in one step.
-    pub(super) const fn is_whole(&self) -> bool {
+    pub(super) const fn is_serial(&self) -> bool {
         matches!(self.isolation, Isolation::StrictSerializable | Isolation::Serializable)
     }
 
-    pub(super) fn begin(&self, steps: &[Step], rng: &mut Rng) -> Open {
-        let only_reads = steps.iter().all(|step| matches!(step, Step::Read(_)));
+    pub(super) fn begin(&self, ops: &[TxnOp], rng: &mut Rng) -> OpenTxn {
+        let only_reads = ops.iter().all(|op| matches!(op, TxnOp::Read(_)));
         let snapshot = match self.isolation {
             Isolation::SnapshotIsolation => Some(self.state()),
-            Isolation::Serializable if only_reads => self.past.get(rng.below(self.past.len())).cloned(),
+            Isolation::Serializable if only_reads => {
+                self.recent_states.get(rng.below(self.recent_states.len())).cloned()
+            }
             Isolation::StrictSerializable
             | Isolation::Serializable
             | Isolation::ReadCommitted
             | Isolation::ReadUncommitted => None,
         };
-        Open { snapshot, began: self.version, own: BTreeMap::new(), is_doomed: false }
+        OpenTxn { snapshot, start_time: self.clock, writes: BTreeMap::new(), is_doomed: false }
     }
 
     /// Executes one operation. A read returns the current values.
-    pub(super) fn step(&mut self, open: &mut Open, step: Step) -> Values {
-        match step {
-            Step::Read(key) => {
-                let end = open.snapshot.as_ref().map_or(self.count(key), |state| state[key]);
+    pub(super) fn execute(&mut self, txn: &mut OpenTxn, op: TxnOp) -> Values {
+        match op {
+            TxnOp::Read(key) => {
+                let end = txn.snapshot.as_ref().map_or(self.count(key), |state| state[key]);
                 let start = if self.has_lists { 0 } else { end.saturating_sub(1) };
-                let mut seen = self.held[key][start..end].to_vec();
+                let mut result = self.values[key][start..end].to_vec();
                 if self.isolation != Isolation::ReadUncommitted {
-                    seen.extend(open.own.get(&key).into_iter().flatten());
+                    result.extend(txn.writes.get(&key).into_iter().flatten());
                 }
-                seen
+                result
             }
-            Step::Write(key, value) => {
+            TxnOp::Write(key, value) => {
                 let has_locks =
                     matches!(self.isolation, Isolation::ReadCommitted | Isolation::ReadUncommitted);
-                if has_locks && self.is_locked[key] && !open.own.contains_key(&key) {
-                    open.is_doomed = true;
+                if has_locks && self.is_locked[key] && !txn.writes.contains_key(&key) {
+                    txn.is_doomed = true;
                     return Values::new();
                 }
-                open.own.entry(key).or_default().push(value);
+
+                txn.writes.entry(key).or_default().push(value);
                 self.is_locked[key] = has_locks;
                 if self.isolation == Isolation::ReadUncommitted {
-                    self.held[key].push(value);
+                    self.values[key].push(value);
                 }
                 Values::new()
             }
         }
     }
 
-    /// Ends the transaction. Returns whether it has committed.
-    pub(super) fn end(&mut self, open: Open, is_wanted: bool) -> bool {
-        let is_first = |key: &usize| self.changed[*key] <= open.began;
-        let is_done =
-            is_wanted && !open.is_doomed && (open.snapshot.is_none() || open.own.keys().all(is_first));
-        let is_there = self.isolation == Isolation::ReadUncommitted;
-        for (key, own) in open.own {
+    /// Ends the transaction. Returns whether it has committed. It aborts unless `wants_commit`.
+    pub(super) fn end(&mut self, txn: OpenTxn, wants_commit: bool) -> bool {
+        let is_first_committer = |key: &usize| self.last_commits[*key] <= txn.start_time;
+        let wins_conflicts = txn.snapshot.is_none() || txn.writes.keys().all(is_first_committer);
+        let commits = wants_commit && !txn.is_doomed && wins_conflicts;
+
+        let are_writes_applied = self.isolation == Isolation::ReadUncommitted;
+        for (key, writes) in txn.writes {
             self.is_locked[key] = false;
-            if is_done && !is_there {
-                self.held[key].extend(own);
-                self.changed[key] = self.version + 1;
+            if commits && !are_writes_applied {
+                self.values[key].extend(writes);
+                self.last_commits[key] = self.clock + 1;
             }
         }
-        self.version += 1;
+
+        self.clock += 1;
         if self.isolation == Isolation::Serializable {
-            self.past.push(self.state());
-            let old = self.past.len().saturating_sub(PAST_MAX);
-            self.past.drain(..old);
+            self.recent_states.push(self.state());
+            let excess = self.recent_states.len().saturating_sub(RECENT_STATES_MAX);
+            self.recent_states.drain(..excess);
         }
-        is_done
+        commits
     }
 }

@@ -1,3 +1,6 @@
+//! Generates recordings of the built-in objects. It has its own implementation of each, which shares no code
+//! with the specifications.
+
 use alloc::{
     borrow::ToOwned as _,
     collections::{BTreeMap, BTreeSet},
@@ -26,90 +29,97 @@ const fn has_keys(kind: ObjectKind) -> bool {
 
 /// Generates a linearizable history of these objects.
 pub fn objects(objects: Objects, rng: &mut Rng, shape: Shape) -> Recording {
-    let mut server = Server { objects, holding: BTreeSet::new(), states: BTreeMap::new() };
+    let mut server = Server { objects, lock_holders: BTreeSet::new(), states: BTreeMap::new() };
     let mut recording = Recording { header: Header::default(), entries: Vec::new() };
     recording.header.model = Some(objects.kind.name().to_owned());
     let entries = &mut recording.entries;
     run(&mut server, rng, shape, |process, happening| {
         // A failed compare-and-set has an error instead of its value, which says that it had no effect.
-        let error = |ask: &Ask| (ask.f == "cas").then(|| Value::Word("unavailable".to_owned()));
-        let (kind, ask, value) = match happening {
-            Happening::Call(ask) => (Kind::Invoke, ask, None),
-            Happening::Return(ask, Answer::Done(value)) => (Kind::Ok, ask, Some(value)),
-            Happening::Return(ask, Answer::Refused) => (Kind::Fail, ask, None),
-            Happening::Fail(ask) => {
-                let error = error(&ask);
-                (Kind::Fail, ask, error)
+        let error = |request: &Request| (request.f == "cas").then(|| Value::Word("unavailable".to_owned()));
+        let (kind, request, value) = match happening {
+            Happening::Call(request) => (Kind::Invoke, request, None),
+            Happening::Return(request, Response::Done(value)) => (Kind::Ok, request, Some(value)),
+            Happening::Return(request, Response::Mismatch) => (Kind::Fail, request, None),
+            Happening::Fail(request) => {
+                let error = error(&request);
+                (Kind::Fail, request, error)
             }
-            Happening::Lose(ask) => (Kind::Info, ask, None),
+            Happening::Lose(request) => (Kind::Info, request, None),
         };
+
         let line = entries.len() + 2;
-        let value = value.unwrap_or(ask.value);
-        entries.push(Entry { line, process, kind, f: ask.f.to_owned(), value, key: ask.key });
+        let value = value.unwrap_or(request.value);
+        entries.push(Entry { line, process, kind, f: request.f.to_owned(), value, key: request.key });
     });
     recording
 }
 
+/// An operation as it is recorded. `f` is its name, as in Jepsen.
 #[derive(Clone, Debug)]
-struct Ask {
+struct Request {
     f: &'static str,
     value: Value,
     key: Option<Value>,
 }
 
-enum Answer {
+enum Response {
     Done(Value),
-    Refused,
+    /// A compare-and-set found another value.
+    Mismatch,
 }
 
 struct Server {
     objects: Objects,
     /// The processes that have acquired a mutex, and release it next.
-    holding: BTreeSet<usize>,
+    lock_holders: BTreeSet<usize>,
     /// The state of each object.
     states: BTreeMap<Value, Value>,
 }
 
 impl Server {
-    fn value(&self, rng: &mut Rng, nth: usize) -> i64 {
+    fn random_value(&self, rng: &mut Rng, nth: usize) -> i64 {
         let value = if self.objects.values == 0 { nth } else { rng.below(self.objects.values) };
         i64::try_from(value).unwrap_or(i64::MAX).saturating_add(1)
     }
 
-    fn key(&self, rng: &mut Rng) -> i64 {
+    fn random_key(&self, rng: &mut Rng) -> i64 {
         i64::try_from(rng.below(self.objects.keys.max(1))).unwrap_or_default()
     }
 
-    /// Reads and writes of some registers.
+    /// Random reads and writes of some registers.
     fn accesses(&self, rng: &mut Rng, nth: usize) -> Value {
-        let one = |rng: &mut Rng| {
-            let (f, value) =
-                if rng.chance(50) { ("r", Value::Nil) } else { ("w", Value::Int(self.value(rng, nth))) };
-            Value::List(vec![Value::Word(f.to_owned()), Value::Int(self.key(rng)), value])
+        let random_access = |rng: &mut Rng| {
+            let (f, value) = if rng.chance(50) {
+                ("r", Value::Nil)
+            } else {
+                ("w", Value::Int(self.random_value(rng, nth)))
+            };
+            Value::List(vec![Value::Word(f.to_owned()), Value::Int(self.random_key(rng)), value])
         };
-        Value::List((0..=rng.below(3)).map(|_| one(rng)).collect())
+        Value::List((0..=rng.below(3)).map(|_| random_access(rng)).collect())
     }
 }
 
 impl Object for Server {
-    type Op = Ask;
-    type Ret = Answer;
+    type Op = Request;
+    type Ret = Response;
 
-    fn ask(&mut self, rng: &mut Rng, process: usize, nth: usize) -> Ask {
+    fn ask(&mut self, rng: &mut Rng, process: usize, nth: usize) -> Request {
         let kind = self.objects.kind;
-        let value = Value::Int(self.value(rng, nth));
+        let value = Value::Int(self.random_value(rng, nth));
         let added = value.clone();
         let text = || Value::Text(format!("{added} "));
+
         let (f, value) = match (kind, rng.below(100)) {
             (ObjectKind::MultiRegister, _) => ("txn", self.accesses(rng, nth)),
-            (ObjectKind::Mutex, _) if self.holding.remove(&process) => ("release", Value::Nil),
+            (ObjectKind::Mutex, _) if self.lock_holders.remove(&process) => ("release", Value::Nil),
             (ObjectKind::Mutex, _) => {
-                self.holding.insert(process);
+                self.lock_holders.insert(process);
                 ("acquire", Value::Nil)
             }
             (ObjectKind::Register, 50..) | (ObjectKind::CasRegister, 67..) => ("write", value),
             (ObjectKind::CasRegister, 34..) => {
-                let from = self.value(rng, rng.clone().below(nth + 1));
+                let from = self.random_value(rng, rng.clone().below(nth + 1));
                 ("cas", Value::List(vec![Value::Int(from), value]))
             }
             (ObjectKind::Set | ObjectKind::Bag, 60..) => ("add", value),
@@ -139,149 +149,161 @@ impl Object for Server {
                 _,
             ) => ("read", Value::Nil),
         };
+
         let has_key = has_keys(kind) || self.objects.keys > 1 && kind != ObjectKind::MultiRegister;
-        let key = self.key(rng);
+        let key = self.random_key(rng);
         let key = if kind == ObjectKind::Kv { Value::Text(format!("{key}")) } else { Value::Int(key) };
         let key = has_key.then_some(key);
+
+        // Most reads of a long collection become additions.
         let (f, value) = match (kind, self.states.get(&key.clone().unwrap_or_default())) {
-            (ObjectKind::List, Some(Value::List(held)))
-                if f == "read" && !is_worth_reading(held.len(), rng) =>
+            (ObjectKind::List, Some(Value::List(contents)))
+                if f == "read" && !is_worth_reading(contents.len(), rng) =>
             {
                 ("append", added)
             }
-            (ObjectKind::Set, Some(Value::Set(held)))
-                if f == "read" && !is_worth_reading(held.len(), rng) =>
+            (ObjectKind::Set, Some(Value::Set(contents)))
+                if f == "read" && !is_worth_reading(contents.len(), rng) =>
             {
                 ("add", added)
             }
             _ => (f, value),
         };
-        Ask { f, value, key }
+        Request { f, value, key }
     }
 
-    fn answer(&mut self, rng: &mut Rng, ask: &Ask) -> Option<Answer> {
-        let state = self.states.entry(ask.key.clone().unwrap_or_default()).or_default();
+    fn answer(&mut self, rng: &mut Rng, request: &Request) -> Option<Response> {
+        let state = self.states.entry(request.key.clone().unwrap_or_default()).or_default();
         match self.objects.kind {
-            ObjectKind::Register | ObjectKind::CasRegister => Some(register(state, ask)),
-            ObjectKind::MultiRegister => Some(Answer::Done(registers(state, &ask.value))),
-            ObjectKind::Mutex => mutex(state, ask),
-            ObjectKind::Set => Some(Answer::Done(set(state, ask))),
-            ObjectKind::Counter => Some(Answer::Done(counter(state, ask))),
-            ObjectKind::Kv => Some(Answer::Done(kv(state, ask))),
-            ObjectKind::Queue => Some(Answer::Done(sequence(state, ask, |_| 0))),
+            ObjectKind::Register | ObjectKind::CasRegister => Some(apply_to_register(state, request)),
+            ObjectKind::MultiRegister => Some(Response::Done(apply_to_registers(state, &request.value))),
+            ObjectKind::Mutex => apply_to_mutex(state, request),
+            ObjectKind::Set => Some(Response::Done(apply_to_set(state, request))),
+            ObjectKind::Counter => Some(Response::Done(apply_to_counter(state, request))),
+            ObjectKind::Kv => Some(Response::Done(apply_to_kv(state, request))),
+            ObjectKind::Queue => Some(Response::Done(apply_to_sequence(state, request, |_| 0))),
             ObjectKind::UnorderedQueue => {
-                Some(Answer::Done(sequence(state, ask, |length| rng.below(length))))
+                Some(Response::Done(apply_to_sequence(state, request, |length| rng.below(length))))
             }
             ObjectKind::Stack | ObjectKind::List | ObjectKind::Bag => {
-                Some(Answer::Done(sequence(state, ask, |length| length - 1)))
+                Some(Response::Done(apply_to_sequence(state, request, |length| length - 1)))
             }
             ObjectKind::Log => {
-                let done = sequence(state, ask, |length| length - 1);
+                let result = apply_to_sequence(state, request, |length| length - 1);
                 let offset = state.list().map_or(0, |values| values.len().saturating_sub(1));
                 let offset = Value::Int(i64::try_from(offset).unwrap_or(i64::MAX));
                 // A log returns the offset of an append.
-                Some(Answer::Done(if ask.f == "append" { offset } else { done }))
+                Some(Response::Done(if request.f == "append" { offset } else { result }))
             }
         }
     }
 }
 
-fn register(state: &mut Value, ask: &Ask) -> Answer {
-    match (ask.f, ask.value.list()) {
+fn apply_to_register(state: &mut Value, request: &Request) -> Response {
+    match (request.f, request.value.list()) {
         ("cas", Some([from, to])) if state == from => *state = to.clone(),
-        ("cas", _) => return Answer::Refused,
-        ("write", _) => *state = ask.value.clone(),
-        _ => return Answer::Done(state.clone()),
+        ("cas", _) => return Response::Mismatch,
+        ("write", _) => *state = request.value.clone(),
+        _ => return Response::Done(state.clone()),
     }
-    Answer::Done(ask.value.clone())
+    Response::Done(request.value.clone())
 }
 
-fn registers(state: &mut Value, asked: &Value) -> Value {
-    let mut held: BTreeMap<Value, Value> =
+fn apply_to_registers(state: &mut Value, accesses: &Value) -> Value {
+    let mut contents: BTreeMap<Value, Value> =
         if let Value::Map(map) = state { map.drain(..).collect() } else { BTreeMap::new() };
-    let mut one = |access: &Value| {
+    let mut apply = |access: &Value| {
         let Some([f, key, value]) = access.list() else { return access.clone() };
         if f.name() == Some("w") {
-            held.insert(key.clone(), value.clone());
+            contents.insert(key.clone(), value.clone());
             return access.clone();
         }
-        Value::List(vec![f.clone(), key.clone(), held.get(key).cloned().unwrap_or_default()])
+        Value::List(vec![f.clone(), key.clone(), contents.get(key).cloned().unwrap_or_default()])
     };
-    let done = asked.list().unwrap_or_default().iter().map(&mut one).collect();
-    *state = Value::Map(held.into_iter().collect());
-    Value::List(done)
+
+    let result = accesses.list().unwrap_or_default().iter().map(&mut apply).collect();
+    *state = Value::Map(contents.into_iter().collect());
+    Value::List(result)
 }
 
-/// The mutex is held or free.
-fn mutex(state: &mut Value, ask: &Ask) -> Option<Answer> {
+/// Returns `None` if the operation has to wait.
+fn apply_to_mutex(state: &mut Value, request: &Request) -> Option<Response> {
     let is_held = *state == Value::Bool(true);
-    if is_held == (ask.f == "acquire") {
+    if is_held == (request.f == "acquire") {
         return None;
     }
     *state = Value::Bool(!is_held);
-    Some(Answer::Done(Value::Nil))
+    Some(Response::Done(Value::Nil))
 }
 
-fn set(state: &mut Value, ask: &Ask) -> Value {
+fn apply_to_set(state: &mut Value, request: &Request) -> Value {
     if *state == Value::Nil {
         *state = Value::Set(BTreeSet::new());
     }
     let Value::Set(elements) = state else { return Value::Nil };
-    match ask.f {
-        "add" => drop(elements.insert(ask.value.clone())),
-        "remove" => drop(elements.remove(&ask.value)),
-        "contains" => return Value::Bool(elements.contains(&ask.value)),
+    match request.f {
+        "add" => {
+            elements.insert(request.value.clone());
+        }
+        "remove" => {
+            elements.remove(&request.value);
+        }
+        "contains" => return Value::Bool(elements.contains(&request.value)),
         _ => return Value::Set(elements.clone()),
     }
-    ask.value.clone()
+    request.value.clone()
 }
 
-fn counter(state: &mut Value, ask: &Ask) -> Value {
-    let sum = state.int().unwrap_or_default().saturating_add(ask.value.int().unwrap_or_default());
+fn apply_to_counter(state: &mut Value, request: &Request) -> Value {
+    let sum = state.int().unwrap_or_default().saturating_add(request.value.int().unwrap_or_default());
     *state = Value::Int(sum);
-    if ask.f == "add" { ask.value.clone() } else { state.clone() }
+    if request.f == "add" { request.value.clone() } else { state.clone() }
 }
 
-fn kv(state: &mut Value, ask: &Ask) -> Value {
-    match ask.f {
+fn apply_to_kv(state: &mut Value, request: &Request) -> Value {
+    match request.f {
         "get" => return state.clone(),
-        "put" => *state = ask.value.clone(),
+        "put" => *state = request.value.clone(),
         "delete" => *state = Value::Nil,
         _ => {
             let text = |value: &Value| value.name().unwrap_or_default().to_owned();
-            *state = Value::Text(text(state) + &text(&ask.value));
+            *state = Value::Text(text(state) + &text(&request.value));
         }
     }
-    ask.value.clone()
+    request.value.clone()
 }
 
-/// A list of values. New ones are added at the end, and `out` selects the one that is removed.
-fn sequence(state: &mut Value, ask: &Ask, out: impl FnOnce(usize) -> usize) -> Value {
+/// A list of values. New ones are added at the end, and `choose_removed` selects the one that is removed.
+fn apply_to_sequence(
+    state: &mut Value,
+    request: &Request,
+    choose_removed: impl FnOnce(usize) -> usize,
+) -> Value {
     if *state == Value::Nil {
         *state = Value::List(Vec::new());
     }
     let Value::List(values) = state else { return Value::Nil };
-    let place = ask.value.int().and_then(|place| usize::try_from(place).ok());
+    let index = request.value.int().and_then(|index| usize::try_from(index).ok());
     let number = |count: usize| Value::Int(i64::try_from(count).unwrap_or(i64::MAX));
-    match (ask.f, place) {
+    match (request.f, index) {
         ("dequeue" | "pop", _) if values.is_empty() => Value::Nil,
-        ("dequeue" | "pop", _) => values.remove(out(values.len())),
-        ("remove", _) => match values.iter().position(|value| *value == ask.value) {
-            Some(place) => {
-                values.remove(place);
+        ("dequeue" | "pop", _) => values.remove(choose_removed(values.len())),
+        ("remove", _) => match values.iter().position(|value| *value == request.value) {
+            Some(index) => {
+                values.remove(index);
                 Value::Bool(true)
             }
             None => Value::Bool(false),
         },
-        ("count", _) => number(values.iter().filter(|value| **value == ask.value).count()),
+        ("count", _) => number(values.iter().filter(|value| **value == request.value).count()),
         ("len", _) => number(values.len()),
-        ("read", Some(place)) => {
-            Value::List(vec![ask.value.clone(), values.get(place).cloned().unwrap_or_default()])
+        ("read", Some(index)) => {
+            Value::List(vec![request.value.clone(), values.get(index).cloned().unwrap_or_default()])
         }
         ("read", None) => Value::List(values.clone()),
         _ => {
-            values.push(ask.value.clone());
-            ask.value.clone()
+            values.push(request.value.clone());
+            request.value.clone()
         }
     }
 }

@@ -1,3 +1,5 @@
+//! The random number generator of the generated histories.
+
 /// A pseudorandom number generator with a seed: `SplitMix64` (Steele, Lea and Flood, *Fast Splittable
 /// Pseudorandom Number Generators*, OOPSLA 2014).
 #[derive(Clone, Debug)]

@@ -1,3 +1,6 @@
+//! Simulates concurrent clients of an object. In each turn, a random client takes its next step: it invokes
+//! an operation, the operation takes effect, or it completes.
+
 use alloc::vec::Vec;
 
 use super::Rng;
@@ -44,13 +47,21 @@ pub enum Happening<O, R> {
 
 /// Whether to read a collection with this many elements. Long ones are read less often, so that the size of a
 /// history is linear in its operations.
+#[cfg(feature = "formats")]
 pub(super) fn is_worth_reading(count: usize, rng: &mut Rng) -> bool {
-    const OFTEN_MAX: usize = 32;
-    count <= OFTEN_MAX || rng.below(count) < OFTEN_MAX
+    const ALWAYS_READ_MAX: usize = 32;
+    count <= ALWAYS_READ_MAX || rng.below(count) < ALWAYS_READ_MAX
 }
 
+/// The process number with which a client continues after an operation of unknown outcome.
+pub(super) const fn replacement_process(client: usize, invoked: usize) -> u64 {
+    (invoked as u64 + 10) * 100 + client as u64
+}
+
+/// An operation that has been invoked and has not completed.
 struct Running<O, R> {
     op: O,
+    /// The result, once the operation has taken effect.
     ret: Option<R>,
     fails: bool,
 }
@@ -64,46 +75,55 @@ pub fn run<B: Object>(
     object: &mut B,
     rng: &mut Rng,
     shape: Shape,
-    mut happens: impl FnMut(u64, Happening<B::Op, B::Ret>),
+    mut report: impl FnMut(u64, Happening<B::Op, B::Ret>),
 ) where
     B::Op: Clone,
 {
     let mut running: Vec<Option<Running<B::Op, B::Ret>>> = Vec::new();
     running.resize_with(shape.processes, || None);
     let mut processes: Vec<u64> = (0..).take(shape.processes).collect();
-    let (mut invoked, mut open, mut stalled) = (0, 0, 0);
-    while shape.processes > 0 && (invoked < shape.operations || open > 0) && stalled < STALLED_MAX {
-        stalled += 1;
-        let at = rng.below(shape.processes);
-        let process = processes[at];
-        match running[at].take() {
+    let mut invoked = 0;
+    let mut open_count = 0;
+    let mut stalled_turns = 0;
+
+    while shape.processes > 0 && (invoked < shape.operations || open_count > 0) && stalled_turns < STALLED_MAX
+    {
+        stalled_turns += 1;
+        let client = rng.below(shape.processes);
+        let process = processes[client];
+        match running[client].take() {
             None if invoked < shape.operations => {
-                let op = object.ask(rng, at, invoked);
-                happens(process, Happening::Call(op.clone()));
-                running[at] = Some(Running { op, ret: None, fails: rng.chance(shape.failed_percent) });
-                (invoked, open, stalled) = (invoked + 1, open + 1, 0);
+                let op = object.ask(rng, client, invoked);
+                report(process, Happening::Call(op.clone()));
+                running[client] = Some(Running { op, ret: None, fails: rng.chance(shape.failed_percent) });
+                invoked += 1;
+                open_count += 1;
+                stalled_turns = 0;
             }
             None => {}
             Some(call) if call.fails => {
-                open -= 1;
-                happens(process, Happening::Fail(call.op));
+                open_count -= 1;
+                report(process, Happening::Fail(call.op));
             }
             Some(call) if call.ret.is_none() && rng.chance(shape.pending_percent) => {
                 if rng.chance(50) {
                     object.answer(rng, &call.op);
                 }
-                open -= 1;
-                happens(process, Happening::Lose(call.op));
-                processes[at] = (invoked as u64 + 10) * 100 + at as u64;
+                open_count -= 1;
+                report(process, Happening::Lose(call.op));
+                processes[client] = replacement_process(client, invoked);
             }
             Some(Running { op, ret: None, fails }) => {
                 let ret = object.answer(rng, &op);
-                stalled = if ret.is_some() { 0 } else { stalled };
-                running[at] = Some(Running { op, ret, fails });
+                if ret.is_some() {
+                    stalled_turns = 0;
+                }
+                running[client] = Some(Running { op, ret, fails });
             }
             Some(Running { op, ret: Some(ret), .. }) => {
-                happens(process, Happening::Return(op, ret));
-                (open, stalled) = (open - 1, 0);
+                report(process, Happening::Return(op, ret));
+                open_count -= 1;
+                stalled_turns = 0;
             }
         }
     }

@@ -1,3 +1,5 @@
+//! Generates histories from a specification, and changes their results.
+
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::fmt::Debug;
 
@@ -54,6 +56,7 @@ impl<D: Domain> Object for Server<'_, D> {
         let state = self.states.entry(spec.key(op)).or_insert_with_key(|key| spec.init(key));
         let mut rets: Vec<_> = self.domain.answer(state, op).into_iter().collect();
         rets.extend(self.domain.rets(op, 0));
+
         let start = rng.below(rets.len());
         let mut next = Vec::new();
         for ret in rets.iter().cycle().skip(start).take(rets.len()) {
@@ -87,13 +90,14 @@ pub fn right<D: Domain>(domain: &D, rng: &mut Rng, shape: Shape) -> HistoryOf<D>
 /// Replaces the result of one operation by another one. The history may still be correct.
 pub fn changed<D: Domain>(domain: &D, rng: &mut Rng, history: &HistoryOf<D>) -> HistoryOf<D> {
     let operations = history.operations();
-    let returned: Vec<usize> = (0..operations.len()).filter(|at| operations[*at].ret().is_some()).collect();
+    let returned: Vec<usize> =
+        (0..operations.len()).filter(|index| operations[*index].ret().is_some()).collect();
     let target = returned.get(rng.below(returned.len())).copied();
-    rebuild(history, |at, outcome| {
-        if Some(at) != target {
+    rebuild(history, |index, outcome| {
+        if Some(index) != target {
             return outcome.clone();
         }
-        let rets = domain.rets(&operations[at].op, at);
+        let rets = domain.rets(&operations[index].op, index);
         rets.get(rng.below(rets.len())).map_or_else(|| outcome.clone(), |ret| Outcome::Returned(ret.clone()))
     })
 }
@@ -106,8 +110,10 @@ pub fn rebuild<O: Clone, R: Clone>(
     let mut builder = HistoryBuilder::new();
     for event in history.events() {
         let (Event::Call(id) | Event::Return(id)) = *event;
-        let (process, Some(operation)) = (id.index() as u64, history.get(id)) else { continue };
+        let Some(operation) = history.get(id) else { continue };
+
         // Each operation has its own process.
+        let process = id.index() as u64;
         let _ = match event {
             Event::Call(_) => builder.invoke(process, operation.op.clone()).is_ok(),
             Event::Return(_) => match outcome(id.index(), &operation.outcome) {

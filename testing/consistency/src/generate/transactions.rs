@@ -1,9 +1,11 @@
+//! Generates histories of transactions on the simulated [database](super::database).
+
 use alloc::{borrow::ToOwned as _, vec, vec::Vec};
 
 use super::{
     Isolation, Rng, Shape,
-    database::{Database, Open, Step},
-    run::is_worth_reading,
+    database::{Database, OpenTxn, TxnOp},
+    run::{is_worth_reading, replacement_process},
 };
 use crate::format::{Entry, Header, Kind, Recording, Value};
 
@@ -34,13 +36,16 @@ pub struct Transactions {
     pub length: usize,
 }
 
-/// An open transaction: its progress, what it has read, and whether it will commit.
+/// A transaction that has been invoked, and whose completion is not recorded yet.
 struct Running {
-    steps: Vec<Step>,
-    done: Vec<Value>,
-    open: Option<Open>,
-    fate: Kind,
-    end: Option<Kind>,
+    ops: Vec<TxnOp>,
+    /// The executed operations, with their results.
+    results: Vec<Value>,
+    open: Option<OpenTxn>,
+    /// The completion that it gets, unless the database aborts it.
+    planned_completion: Kind,
+    /// Its actual completion, once the database has ended it.
+    completion: Option<Kind>,
 }
 
 /// Records the transactions of a simulated database.
@@ -51,10 +56,13 @@ pub fn transactions(what: Transactions, rng: &mut Rng, shape: Shape) -> Recordin
     let mut running: Vec<Option<Running>> = Vec::new();
     running.resize_with(shape.processes, || None);
     let mut processes: Vec<u64> = (0..).take(shape.processes).collect();
-    let (mut invoked, mut next, mut open) = (0, 0, 0);
-    while shape.processes > 0 && (invoked < shape.operations || open > 0) {
-        let at = rng.below(shape.processes);
-        let mut put = |process, kind, value| {
+    let mut invoked = 0;
+    let mut open_count = 0;
+    let mut last_value = 0;
+
+    while shape.processes > 0 && (invoked < shape.operations || open_count > 0) {
+        let client = rng.below(shape.processes);
+        let mut record = |process, kind, value| {
             let line = entries.len() + 2;
             entries.push(Entry {
                 line,
@@ -65,36 +73,51 @@ pub fn transactions(what: Transactions, rng: &mut Rng, shape: Shape) -> Recordin
                 key: None,
             });
         };
-        let Some(mut txn) = running[at].take() else {
+
+        let Some(mut txn) = running[client].take() else {
             if invoked < shape.operations {
-                let steps = asked(what, &database, &mut next, rng);
-                put(
-                    processes[at],
+                let ops = random_ops(what, &database, &mut last_value, rng);
+                record(
+                    processes[client],
                     Kind::Invoke,
-                    steps.iter().map(|step| written(what.kind, *step, None)).collect(),
+                    ops.iter().map(|op| recorded_op(what.kind, *op, None)).collect(),
                 );
-                let fate = match rng.below(100) {
+                let planned_completion = match rng.below(100) {
                     chance if chance < shape.failed_percent => Kind::Fail,
                     chance if chance < shape.failed_percent + shape.pending_percent => Kind::Info,
                     _ => Kind::Ok,
                 };
-                running[at] = Some(Running { steps, done: Vec::new(), open: None, fate, end: None });
-                (invoked, open) = (invoked + 1, open + 1);
+                running[client] = Some(Running {
+                    ops,
+                    results: Vec::new(),
+                    open: None,
+                    planned_completion,
+                    completion: None,
+                });
+                invoked += 1;
+                open_count += 1;
             }
             continue;
         };
-        if let Some(end) = txn.end {
-            let asked = txn.steps.iter().map(|step| written(what.kind, *step, None)).collect();
-            put(processes[at], end, if end == Kind::Ok { txn.done } else { asked });
-            open -= 1;
-            if end == Kind::Info {
-                processes[at] = (invoked as u64 + 10) * 100 + at as u64;
+
+        if let Some(completion) = txn.completion {
+            let requested = txn.ops.iter().map(|op| recorded_op(what.kind, *op, None)).collect();
+            record(
+                processes[client],
+                completion,
+                if completion == Kind::Ok { txn.results } else { requested },
+            );
+            open_count -= 1;
+            if completion == Kind::Info {
+                processes[client] = replacement_process(client, invoked);
             }
             continue;
         }
+
         advance(&mut database, &mut txn, what.kind, rng);
-        running[at] = Some(txn);
+        running[client] = Some(txn);
     }
+
     let header = Header { model: Some(what.kind.name().to_owned()), ..Header::default() };
     Recording { header, entries }
 }
@@ -111,64 +134,78 @@ impl TransactionKind {
 
 /// Executes one operation of a transaction, or all of them, and ends it after the last one.
 fn advance(database: &mut Database, txn: &mut Running, kind: TransactionKind, rng: &mut Rng) {
-    let mut open = txn.open.take().unwrap_or_else(|| database.begin(&txn.steps, rng));
-    while let Some(step) = txn.steps.get(txn.done.len()).copied() {
-        let seen = database.step(&mut open, step);
-        txn.done.push(written(kind, step, Some(&seen)));
-        if !database.is_whole() {
+    let mut open = txn.open.take().unwrap_or_else(|| database.begin(&txn.ops, rng));
+    while let Some(op) = txn.ops.get(txn.results.len()).copied() {
+        let result = database.execute(&mut open, op);
+        txn.results.push(recorded_op(kind, op, Some(&result)));
+        if !database.is_serial() {
             break;
         }
     }
-    if txn.done.len() < txn.steps.len() {
+
+    if txn.results.len() < txn.ops.len() {
         txn.open = Some(open);
         return;
     }
-    let is_wanted = txn.fate == Kind::Ok || txn.fate == Kind::Info && rng.chance(50);
-    let is_done = database.end(open, is_wanted);
-    txn.end = Some(if txn.fate == Kind::Ok && !is_done { Kind::Fail } else { txn.fate });
+
+    let wants_commit =
+        txn.planned_completion == Kind::Ok || txn.planned_completion == Kind::Info && rng.chance(50);
+    let has_committed = database.end(open, wants_commit);
+    txn.completion = Some(if txn.planned_completion == Kind::Ok && !has_committed {
+        Kind::Fail
+    } else {
+        txn.planned_completion
+    });
 }
 
-fn asked(what: Transactions, database: &Database, next: &mut i64, rng: &mut Rng) -> Vec<Step> {
+fn random_ops(what: Transactions, database: &Database, last_value: &mut i64, rng: &mut Rng) -> Vec<TxnOp> {
     let keys = what.keys.max(1);
     let mut write = |key| {
-        *next += 1;
-        Step::Write(key, *next)
+        *last_value += 1;
+        TxnOp::Write(key, *last_value)
     };
+
     if what.kind == TransactionKind::Mini {
-        let (one, other) = (rng.below(keys), rng.below(keys));
-        let mut steps = vec![Step::Read(one)];
+        let one = rng.below(keys);
+        let other = rng.below(keys);
+        let mut ops = vec![TxnOp::Read(one)];
         if rng.chance(60) && one != other {
-            steps.push(Step::Read(other));
+            ops.push(TxnOp::Read(other));
         }
         if rng.chance(70) {
-            steps.push(write(one));
+            ops.push(write(one));
         }
-        if steps.len() == 3 && rng.chance(30) {
-            steps.push(write(other));
+        if ops.len() == 3 && rng.chance(30) {
+            ops.push(write(other));
         }
-        return steps;
+        return ops;
     }
+
     let count = 1 + rng.below(what.length.max(1));
-    let one = |rng: &mut Rng| {
-        let (key, is_read) = (rng.below(keys), rng.chance(50));
+    let choose_access = |rng: &mut Rng| {
+        let key = rng.below(keys);
+        let is_read = rng.chance(50);
         let count = if what.kind == TransactionKind::ListAppend { database.count(key) } else { 0 };
         (key, is_read && is_worth_reading(count, rng))
     };
-    let keys: Vec<_> = (0..count).map(|_| one(rng)).collect();
-    keys.into_iter().map(|(key, is_read)| if is_read { Step::Read(key) } else { write(key) }).collect()
+
+    let keys: Vec<_> = (0..count).map(|_| choose_access(rng)).collect();
+    keys.into_iter().map(|(key, is_read)| if is_read { TxnOp::Read(key) } else { write(key) }).collect()
 }
 
-/// Records an operation. A read includes the values, if they are known.
-fn written(kind: TransactionKind, step: Step, seen: Option<&[i64]>) -> Value {
+/// Converts an operation to its recorded form. A read includes the values, if they are known.
+fn recorded_op(kind: TransactionKind, op: TxnOp, result: Option<&[i64]>) -> Value {
     let word = |word: &str| Value::Word(word.to_owned());
     let number = |key: usize| Value::Int(i64::try_from(key).unwrap_or(i64::MAX));
     let ints = |values: &[i64]| Value::List(values.iter().copied().map(Value::Int).collect());
-    let (f, key, value) = match step {
-        Step::Write(key, value) if kind == TransactionKind::ListAppend => ("append", key, Value::Int(value)),
-        Step::Write(key, value) => ("w", key, Value::Int(value)),
-        Step::Read(key) if kind == TransactionKind::ListAppend => ("r", key, seen.map_or(Value::Nil, ints)),
-        Step::Read(key) => {
-            ("r", key, seen.and_then(<[i64]>::last).map_or(Value::Nil, |value| Value::Int(*value)))
+    let (f, key, value) = match op {
+        TxnOp::Write(key, value) if kind == TransactionKind::ListAppend => ("append", key, Value::Int(value)),
+        TxnOp::Write(key, value) => ("w", key, Value::Int(value)),
+        TxnOp::Read(key) if kind == TransactionKind::ListAppend => {
+            ("r", key, result.map_or(Value::Nil, ints))
+        }
+        TxnOp::Read(key) => {
+            ("r", key, result.and_then(<[i64]>::last).map_or(Value::Nil, |value| Value::Int(*value)))
         }
     };
     Value::List(vec![word(f), number(key), value])

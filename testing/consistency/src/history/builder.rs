@@ -1,8 +1,12 @@
+//! Builds a history from invocations and completions, and checks that each process has one operation at a
+//! time.
+
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use thiserror::Error;
 
 use super::{Event, History, NEVER, OpId, Operation, Outcome, refused::Refused};
+use crate::index::to_u32;
 
 /// An event that contradicts the history so far. The builder is unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
@@ -42,7 +46,7 @@ pub enum Malformed {
     TooLong,
 }
 
-/// The state of a process. Operations and transactions are numbers.
+/// The state of a process. The number is that of its open operation or transaction.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Process {
     Idle,
@@ -59,10 +63,10 @@ impl Processes {
         self.0.get(&process).copied().unwrap_or(Process::Idle)
     }
 
-    pub(crate) fn set(&mut self, process: u64, at: Process) {
-        match at {
+    pub(crate) fn set(&mut self, process: u64, state: Process) {
+        match state {
             Process::Idle => self.0.remove(&process),
-            Process::Busy(_) | Process::Crashed(_) => self.0.insert(process, at),
+            Process::Busy(_) | Process::Crashed(_) => self.0.insert(process, state),
         };
     }
 
@@ -72,24 +76,28 @@ impl Processes {
             Process::Crashed(id) => return Err(Malformed::ProcessCrashed { process, crashed: OpId(id) }),
             Process::Idle => {}
         }
-        let id = u32::try_from(id).ok().filter(|id| *id < 1 << 30).ok_or(Malformed::TooLong)?;
+        if id >= History::<(), ()>::OPERATIONS_MAX {
+            return Err(Malformed::TooLong);
+        }
+
+        let id = to_u32(id);
         self.set(process, Process::Busy(id));
         Ok(OpId(id))
     }
 
     pub(crate) fn end(&mut self, process: u64) -> Result<OpId, Malformed> {
-        let id = self.busy(process)?;
+        let id = self.open_operation(process)?;
         self.set(process, Process::Idle);
         Ok(id)
     }
 
     pub(crate) fn crash(&mut self, process: u64) -> Result<OpId, Malformed> {
-        let id = self.busy(process)?;
+        let id = self.open_operation(process)?;
         self.set(process, Process::Crashed(id.0));
         Ok(id)
     }
 
-    fn busy(&self, process: u64) -> Result<OpId, Malformed> {
+    fn open_operation(&self, process: u64) -> Result<OpId, Malformed> {
         match self.get(process) {
             Process::Busy(open) => Ok(OpId(open)),
             Process::Crashed(id) => Err(Malformed::ProcessCrashed { process, crashed: OpId(id) }),
@@ -177,16 +185,16 @@ impl<O, R> HistoryBuilder<O, R> {
     /// Returns the history. Operations that are still open have an unknown outcome.
     pub fn finish(self) -> History<O, R> {
         let Self { mut operations, events, .. } = self;
-        let mut kept = Vec::with_capacity(events.len());
+        let mut kept_events = Vec::with_capacity(events.len());
         for event in events {
             match event {
                 Event::Call(id) if operations[id.index()].outcome_is_failed() => {
-                    operations[id.index()].called = u32::try_from(kept.len()).unwrap_or(NEVER);
+                    operations[id.index()].called = to_u32(kept_events.len());
                 }
-                Event::Call(_) | Event::Return(_) => kept.push(event),
+                Event::Call(_) | Event::Return(_) => kept_events.push(event),
             }
         }
-        History::assemble(operations, kept)
+        History::assemble(operations, kept_events)
     }
 }
 

@@ -1,3 +1,5 @@
+//! The error that returns the payload of a rejected event to the caller.
+
 use core::{error::Error, fmt};
 
 use super::builder::Malformed;

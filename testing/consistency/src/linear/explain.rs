@@ -124,8 +124,8 @@ impl Shown {
 
 impl Explanation {
     /// How many states of a set are listed.
-    const STATES_TOLD: usize = 3;
-    /// The limit for following an order whose operations lead to several states.
+    const LISTED_STATES_MAX: usize = 3;
+    /// How many states are tracked along an order whose operations may lead to several.
     const STATES_MAX: usize = 64;
 
     /// Explains a violation, showing about `operations_max` operations. Those that could come next are always
@@ -140,31 +140,36 @@ impl Explanation {
         words: &impl Words<S>,
         operations_max: usize,
     ) -> Option<Self> {
-        let end = history.get(found.op)?.returned()?;
+        let violation_time = history.get(found.op)?.returned()?;
         let mut left_out = LeftOut::default();
-        let mut before = Vec::new();
+        let mut relevant = Vec::new();
         for (id, operation) in (0..).map(OpId).zip(history.operations()) {
             if matches!(operation.outcome, Outcome::Failed) {
-            } else if spec.key(&operation.op) != found.key {
+                continue;
+            }
+            if spec.key(&operation.op) != found.key {
                 left_out.elsewhere += 1;
-            } else if operation.called() > end {
+            } else if operation.called() > violation_time {
                 left_out.later += 1;
             } else {
-                before.push(id);
+                relevant.push(id);
             }
         }
-        let shown = window(&before, found, operations_max);
-        left_out.earlier = before.len() - shown.len();
-        let teller = Teller { spec, history, words, shown: &shown };
-        let places = teller.places(found);
-        let place = |id| shown.binary_search(id).ok();
+
+        let shown = select_operations(&relevant, found, operations_max);
+        left_out.earlier = relevant.len() - shown.len();
+
+        let builder = ExplanationBuilder { spec, history, words, shown: &shown };
+        let places = builder.places(found);
+        let index_of = |id| shown.binary_search(id).ok();
         let operations = shown.iter().zip(places);
-        let operations = operations.map(|(id, place)| Some(teller.shown(*id, history.get(*id)?, place)));
+        let operations =
+            operations.map(|(id, place)| Some(builder.describe_operation(*id, history.get(*id)?, place)));
         Some(Self {
             key: words.key(&found.key),
             operations: operations.collect::<Option<_>>()?,
-            culprit: place(&found.op)?,
-            situations: teller.situations(found),
+            culprit: index_of(&found.op)?,
+            situations: builder.situations(found),
             has_all_situations: found.configurations.len() < Counterexample::<S::Key, S::State>::SHOWN_MAX,
             left_out,
         })
@@ -177,30 +182,32 @@ impl Explanation {
         let candidates = self.situations.iter().flat_map(|situation| &situation.candidates);
         let mut kept: BTreeSet<usize> = candidates.map(|candidate| candidate.operation).collect();
         kept.insert(self.culprit);
-        let number = |at: &usize| self.operations[*at].place.as_ref().map(|place| place.number);
-        let mut others: Vec<_> = (0..self.operations.len()).filter(|at| !kept.contains(at)).collect();
-        others.sort_by_key(|at| Reverse(number(at)));
+
+        let number = |index: &usize| self.operations[*index].place.as_ref().map(|place| place.number);
+        let mut others: Vec<_> = (0..self.operations.len()).filter(|index| !kept.contains(index)).collect();
+        others.sort_by_key(|index| Reverse(number(index)));
         kept.extend(others.into_iter().take(operations_max.saturating_sub(kept.len())));
+
         // `kept` is sorted, so the new index is the number of earlier ones.
-        let renamed = |at: usize| kept.range(..at).count();
-        let mut narrow = self.clone();
-        narrow.left_out.earlier += self.operations.len() - kept.len();
-        narrow.operations = kept.iter().map(|at| self.operations[*at].clone()).collect();
-        narrow.culprit = renamed(self.culprit);
-        for candidate in narrow.situations.iter_mut().flat_map(|situation| &mut situation.candidates) {
-            candidate.operation = renamed(candidate.operation);
+        let new_index = |index: usize| kept.range(..index).count();
+        let mut narrowed = self.clone();
+        narrowed.left_out.earlier += self.operations.len() - kept.len();
+        narrowed.operations = kept.iter().map(|index| self.operations[*index].clone()).collect();
+        narrowed.culprit = new_index(self.culprit);
+        for candidate in narrowed.situations.iter_mut().flat_map(|situation| &mut situation.candidates) {
+            candidate.operation = new_index(candidate.operation);
         }
-        narrow
+        narrowed
     }
 
     /// The violation in one sentence.
     pub fn headline(&self) -> String {
         let culprit = self.operations.get(self.culprit);
         let Some(Shown { process, op, ret, .. }) = culprit else { return String::new() };
-        let of = self.key.as_ref().map(|key| format!(" of key {key}")).unwrap_or_default();
+        let of_key = self.key.as_ref().map(|key| format!(" of key {key}")).unwrap_or_default();
         match ret {
-            Some(ret) => format!("no order{of} explains that `{op}` of process {process} returned {ret}"),
-            None => format!("no order{of} explains that `{op}` of process {process} returned"),
+            Some(ret) => format!("no order{of_key} explains that `{op}` of process {process} returned {ret}"),
+            None => format!("no order{of_key} explains that `{op}` of process {process} returned"),
         }
     }
 
@@ -218,13 +225,18 @@ impl Explanation {
 
 /// Selects the operations to show: the unexplained one, those that could come next, then the latest ones of
 /// the order.
-fn window<K, T>(before: &[OpId], found: &Counterexample<K, T>, operations_max: usize) -> Vec<OpId> {
+fn select_operations<K, T>(
+    relevant: &[OpId],
+    found: &Counterexample<K, T>,
+    operations_max: usize,
+) -> Vec<OpId> {
     let waiting = found.configurations.iter().flat_map(|configuration| &configuration.waiting);
     let mut shown: BTreeSet<OpId> = waiting.copied().chain([found.op]).collect();
-    let known: BTreeSet<OpId> = before.iter().copied().collect();
-    shown.retain(|id| known.contains(id));
-    let latest = found.order.iter().rev().chain(before.iter().rev());
-    for id in latest.filter(|id| known.contains(id)) {
+    let relevant_set: BTreeSet<OpId> = relevant.iter().copied().collect();
+    shown.retain(|id| relevant_set.contains(id));
+
+    let latest = found.order.iter().rev().chain(relevant.iter().rev());
+    for id in latest.filter(|id| relevant_set.contains(id)) {
         if shown.len() >= operations_max {
             break;
         }
@@ -233,15 +245,22 @@ fn window<K, T>(before: &[OpId], found: &Counterexample<K, T>, operations_max: u
     shown.into_iter().collect()
 }
 
-struct Teller<'a, S: Nondeterministic, W> {
+/// Describes the parts of a counterexample in the caller's words.
+struct ExplanationBuilder<'a, S: Nondeterministic, W> {
     spec: &'a S,
     history: &'a History<S::Op, S::Ret>,
     words: &'a W,
+    /// The operations to show, sorted.
     shown: &'a [OpId],
 }
 
-impl<S: Nondeterministic, W: Words<S>> Teller<'_, S, W> {
-    fn shown(&self, id: OpId, operation: &Operation<S::Op, S::Ret>, place: Option<Place>) -> Shown {
+impl<S: Nondeterministic, W: Words<S>> ExplanationBuilder<'_, S, W> {
+    fn describe_operation(
+        &self,
+        id: OpId,
+        operation: &Operation<S::Op, S::Ret>,
+        place: Option<Place>,
+    ) -> Shown {
         Shown {
             id,
             process: operation.process,
@@ -254,7 +273,7 @@ impl<S: Nondeterministic, W: Words<S>> Teller<'_, S, W> {
         }
     }
 
-    /// Where the operations that are shown are in the order, and what it holds there.
+    /// The position of each shown operation in the partial linearization, with the states around it.
     fn places(&self, found: &Counterexample<S::Key, S::State>) -> Vec<Option<Place>> {
         let mut places = vec![None; self.shown.len()];
         let mut states = vec![self.spec.init(&found.key)];
@@ -262,22 +281,26 @@ impl<S: Nondeterministic, W: Words<S>> Teller<'_, S, W> {
             let Some(operation) = self.history.get(id) else { return places };
             let mut after = step_each(self.spec, &states, operation);
             after.truncate(Explanation::STATES_MAX);
-            if let Ok(at) = self.shown.binary_search(&id) {
-                let (before, after) = (self.states(&states), self.states(&after));
-                places[at] = Some(Place { number, before, after });
+            if let Ok(index) = self.shown.binary_search(&id) {
+                places[index] = Some(Place {
+                    number,
+                    before: self.describe_states(&states),
+                    after: self.describe_states(&after),
+                });
             }
             states = after;
         }
         places
     }
 
-    fn states(&self, states: &[S::State]) -> String {
-        let told = states.iter().take(Explanation::STATES_TOLD).map(|state| self.words.state(state));
-        let mut told: Vec<_> = told.collect();
-        if states.len() > Explanation::STATES_TOLD {
-            told.push("…".into());
+    /// Lists the first few of these states.
+    fn describe_states(&self, states: &[S::State]) -> String {
+        let listed = states.iter().take(Explanation::LISTED_STATES_MAX).map(|state| self.words.state(state));
+        let mut listed: Vec<_> = listed.collect();
+        if states.len() > Explanation::LISTED_STATES_MAX {
+            listed.push("…".into());
         }
-        told.join(" or ")
+        listed.join(" or ")
     }
 
     fn situations(&self, found: &Counterexample<S::Key, S::State>) -> Vec<Situation> {
@@ -285,7 +308,7 @@ impl<S: Nondeterministic, W: Words<S>> Teller<'_, S, W> {
             let others = configuration.waiting.iter().filter(|id| **id != found.op);
             let candidates = [&found.op].into_iter().chain(others).filter_map(|id| {
                 let operation = self.shown.binary_search(id).ok()?;
-                Some(Candidate { operation, next: self.next(&configuration.state, *id)? })
+                Some(Candidate { operation, next: self.effect_of(&configuration.state, *id)? })
             });
             Situation {
                 state: self.words.state(&configuration.state),
@@ -296,18 +319,19 @@ impl<S: Nondeterministic, W: Words<S>> Teller<'_, S, W> {
         found.configurations.iter().map(situation).collect()
     }
 
-    fn next(&self, state: &S::State, id: OpId) -> Option<Next> {
+    /// What an operation would do in this state.
+    fn effect_of(&self, state: &S::State, id: OpId) -> Option<Next> {
         let operation = self.history.get(id)?;
         let mut next = Vec::new();
         self.spec.step_all(state, &operation.op, operation.ret(), &mut next);
         Some(match next.as_slice() {
-            [] => Next::Refused(self.refusal(state, id, operation)),
+            [] => Next::Refused(self.why_illegal(state, id, operation)),
             [only] if only == state => Next::Idle,
-            several => Next::Leads(self.states(several)),
+            several => Next::Leads(self.describe_states(several)),
         })
     }
 
-    fn refusal(&self, state: &S::State, id: OpId, operation: &Operation<S::Op, S::Ret>) -> String {
+    fn why_illegal(&self, state: &S::State, id: OpId, operation: &Operation<S::Op, S::Ret>) -> String {
         let op = self.words.op(id, &operation.op);
         let holds = self.words.holds(state);
         match operation.ret().map(|ret| self.words.ret(id, &operation.op, ret)) {

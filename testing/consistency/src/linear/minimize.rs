@@ -62,7 +62,8 @@ pub struct Minimized<O, R> {
 }
 
 impl Minimizer {
-    /// A single search gets only the remaining steps divided by this, so that a hard one does not use them up.
+    /// A single search gets only the remaining steps divided by this, so that a hard one does not use them
+    /// up.
     const BUDGET_DIVISOR: u64 = 16;
 
     /// Shrinks a violation. `found` must come from a search of this history.

@@ -1,13 +1,13 @@
 //! The depth-first search for a linearization of one key's calls (Wing and Gong, JPDC 1993).
 //!
 //! The search goes from return to return, and linearizes calls as late as possible (Lowe, *Testing for
-//! linearizability*, 2017). If a returning call is already linearized, it goes on. Otherwise it must choose an
-//! open call to linearize next, and again, until it has chosen the returning one. If no choice is legal, it
-//! backtracks.
+//! linearizability*, 2017). If a returning call is already linearized, it goes on. Otherwise it must choose
+//! an open call to linearize next, and again, until it has chosen the returning one. If no choice is legal,
+//! it backtracks.
 //!
 //! All calls that have returned are linearized. So the position and the set of linearized *open* calls
-//! identify all linearized calls, and that set is small ([`slots`]). With the state of the object, they form a
-//! *configuration*, and the [`memo`] ensures that the search explores each configuration only once.
+//! identify all linearized calls, and that set is small ([`slots`]). With the state of the object, they form
+//! a *configuration*, and the [`memo`] ensures that the search explores each configuration only once.
 
 mod bisection;
 mod events;

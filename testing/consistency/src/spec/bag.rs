@@ -1,10 +1,12 @@
+//! The specification of a multiset.
+
 use core::marker::PhantomData;
 
 use super::Spec;
 #[cfg(feature = "formats")]
 use crate::format::{
     Entry, Mistake, Recorded, Value,
-    need::{need, number, optional, truth, unknown},
+    need::{boolean, need, number, optional, unknown},
 };
 
 /// A bag (multiset), initially empty. Elements are independent, so each one is checked on its own.
@@ -59,7 +61,7 @@ impl<V: Clone + Ord> Spec for Bag<V> {
         let is_legal = match (op, ret) {
             (_, None) | (BagOp::Add(_), Some(BagRet::Added)) => true,
             (BagOp::Remove(_), Some(BagRet::Removed(removed))) => *removed == (*count > 0),
-            (BagOp::Count(_), Some(BagRet::Count(seen))) => seen == count,
+            (BagOp::Count(_), Some(BagRet::Count(observed))) => observed == count,
             (BagOp::Add(_), Some(BagRet::Removed(_) | BagRet::Count(_)))
             | (BagOp::Remove(_), Some(BagRet::Added | BagRet::Count(_)))
             | (BagOp::Count(_), Some(BagRet::Added | BagRet::Removed(_))) => false,
@@ -97,7 +99,7 @@ impl Recorded for Bag<Value> {
     fn ret(&self, op: &BagOp<Value>, entry: &Entry) -> Result<BagRet, Mistake> {
         match op {
             BagOp::Add(_) => Ok(BagRet::Added),
-            BagOp::Remove(_) => truth(entry).map(BagRet::Removed),
+            BagOp::Remove(_) => boolean(entry).map(BagRet::Removed),
             BagOp::Count(_) => {
                 let count = u64::try_from(number(entry)?).ok();
                 need(entry, "a count", count).map(BagRet::Count)

@@ -1,3 +1,5 @@
+//! An adapter that checks all keys of a specification together.
+
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::hash::Hash;
 
@@ -21,19 +23,20 @@ impl<S: Nondeterministic<Key: Hash>> Nondeterministic for Joint<S> {
 
     fn step_all(&self, state: &Self::State, op: &S::Op, ret: Option<&S::Ret>, next: &mut Vec<Self::State>) {
         let key = self.0.key(op);
-        let first = self.0.init(&key);
-        let mut parts = Vec::new();
-        self.0.step_all(state.get(&key).unwrap_or(&first), op, ret, &mut parts);
-        next.extend(parts.into_iter().map(|part| {
-            let mut whole = state.clone();
+        let initial = self.0.init(&key);
+        let mut next_of_key = Vec::new();
+        self.0.step_all(state.get(&key).unwrap_or(&initial), op, ret, &mut next_of_key);
+
+        for key_state in next_of_key {
+            let mut joint_state = state.clone();
             // An unused key is equal to one with the initial state.
-            if part == first {
-                whole.remove(&key)
+            if key_state == initial {
+                joint_state.remove(&key);
             } else {
-                whole.insert(key.clone(), part)
-            };
-            whole
-        }));
+                joint_state.insert(key.clone(), key_state);
+            }
+            next.push(joint_state);
+        }
     }
 
     fn key(&self, _: &S::Op) {}

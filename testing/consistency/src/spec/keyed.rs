@@ -1,3 +1,5 @@
+//! An adapter that makes one object into many independent ones.
+
 #[cfg(feature = "formats")]
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -1,3 +1,5 @@
+//! The specification of append-only lists.
+
 use alloc::vec::Vec;
 use core::{hash::Hash, marker::PhantomData};
 
@@ -55,7 +57,9 @@ impl<K: Clone + Ord, V: Clone + Eq + Hash> Spec for List<K, V> {
                 Some(next)
             }
             (ListOp::Read(_), None) => Some(state.clone()),
-            (ListOp::Read(_), Some(ListRet::Elements(seen))) => (seen == state).then(|| state.clone()),
+            (ListOp::Read(_), Some(ListRet::Elements(observed))) => {
+                (observed == state).then(|| state.clone())
+            }
             (ListOp::Append(..), Some(ListRet::Elements(_))) | (ListOp::Read(_), Some(ListRet::Appended)) => {
                 None
             }
@@ -85,7 +89,7 @@ impl<K: Clone + Ord, V: Clone + Eq + Hash> Spec for List<K, V> {
 
     fn may_show(&self, state: &Vec<V>, _: &ListOp<K, V>, ret: &ListRet<V>) -> bool {
         match ret {
-            ListRet::Elements(seen) => seen.starts_with(state),
+            ListRet::Elements(observed) => observed.starts_with(state),
             ListRet::Appended => true,
         }
     }

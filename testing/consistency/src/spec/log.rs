@@ -1,3 +1,5 @@
+//! The specification of logs that are read by offset.
+
 use alloc::vec::Vec;
 use core::{hash::Hash, marker::PhantomData};
 
@@ -55,8 +57,8 @@ impl<K: Clone + Ord, V: Clone + Eq + Hash> Spec for Log<K, V> {
             (LogOp::Append(..) | LogOp::Len(_), Some(LogRet::Offset(offset))) => {
                 *offset == state.len() as u64
             }
-            (LogOp::Read(_, offset), Some(LogRet::Value(seen))) => {
-                usize::try_from(*offset).ok().and_then(|at| state.get(at)) == seen.as_ref()
+            (LogOp::Read(_, offset), Some(LogRet::Value(observed))) => {
+                usize::try_from(*offset).ok().and_then(|index| state.get(index)) == observed.as_ref()
             }
             (LogOp::Append(..) | LogOp::Len(_), Some(LogRet::Value(_)))
             | (LogOp::Read(..), Some(LogRet::Offset(_))) => false,
@@ -91,9 +93,9 @@ impl<K: Clone + Ord, V: Clone + Eq + Hash> Spec for Log<K, V> {
     fn may_show(&self, state: &Vec<V>, op: &LogOp<K, V>, ret: &LogRet<V>) -> bool {
         match (op, ret) {
             // Values in a log never change.
-            (LogOp::Read(_, offset), LogRet::Value(seen)) => {
-                let held = usize::try_from(*offset).ok().and_then(|at| state.get(at));
-                held.is_none() || held == seen.as_ref()
+            (LogOp::Read(_, offset), LogRet::Value(observed)) => {
+                let held = usize::try_from(*offset).ok().and_then(|index| state.get(index));
+                held.is_none() || held == observed.as_ref()
             }
             (LogOp::Append(..) | LogOp::Len(_), LogRet::Offset(offset)) => *offset >= state.len() as u64,
             (LogOp::Append(..) | LogOp::Len(_), LogRet::Value(_)) | (LogOp::Read(..), LogRet::Offset(_)) => {
@@ -119,10 +121,11 @@ impl Recorded for Log<Value, Value> {
     fn ret(&self, op: &LogOp<Value, Value>, entry: &Entry) -> Result<LogRet<Value>, Mistake> {
         match op {
             LogOp::Append(..) | LogOp::Len(_) => offset(entry).map(LogRet::Offset),
-            LogOp::Read(_, asked) => {
+            LogOp::Read(_, requested) => {
                 let (offset, value) = pair(entry)?;
-                let is_asked = offset.int().and_then(|offset| u64::try_from(offset).ok()) == Some(*asked);
-                need(entry, "the offset it was invoked with", is_asked.then_some(()))?;
+                let is_requested =
+                    offset.int().and_then(|offset| u64::try_from(offset).ok()) == Some(*requested);
+                need(entry, "the offset it was invoked with", is_requested.then_some(()))?;
                 Ok(LogRet::Value(optional(&value)))
             }
         }

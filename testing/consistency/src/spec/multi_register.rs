@@ -1,3 +1,5 @@
+//! The specification of registers that are accessed together, atomically.
+
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::hash::Hash;
 
@@ -50,23 +52,22 @@ impl<K: Clone + Ord + Hash, V: Clone + Eq + Hash> Spec for MultiRegister<K, V> {
 
     fn step(&self, state: &Self::State, op: &Self::Op, ret: Option<&Self::Ret>) -> Option<Self::State> {
         let mut next = state.clone();
-        let mut seen = ret.map(|ret| ret.iter());
+        let mut observed = ret.map(|ret| ret.iter());
         for access in op {
             match access {
                 Access::Write(key, value) => {
                     next.insert(key.clone(), value.clone());
                 }
                 Access::Read(key) => {
-                    if seen
-                        .as_mut()
-                        .is_some_and(|seen| seen.next().map(Option::as_ref) != Some(next.get(key)))
-                    {
+                    let Some(results) = &mut observed else { continue };
+                    if results.next()?.as_ref() != next.get(key) {
                         return None;
                     }
                 }
             }
         }
-        let is_complete = seen.is_none_or(|mut seen| seen.next().is_none());
+
+        let is_complete = observed.is_none_or(|mut observed| observed.next().is_none());
         is_complete.then_some(next)
     }
 
@@ -106,11 +107,13 @@ impl Recorded for MultiRegister<Value, Value> {
             }
             _ => op.iter().map(|access| (access.clone(), None)).collect(),
         };
+
         let is_same =
             parts.len() == op.len() && parts.iter().zip(op).all(|((part, _), access)| part == access);
         need(entry, "what it was invoked with", is_same.then_some(()))?;
-        let seen = |(access, seen)| matches!(access, Access::Read(_)).then_some(seen);
-        Ok(parts.into_iter().filter_map(seen).collect())
+
+        let observed = |(access, observed)| matches!(access, Access::Read(_)).then_some(observed);
+        Ok(parts.into_iter().filter_map(observed).collect())
     }
 
     fn shown(&self, state: &Self::State) -> Value {

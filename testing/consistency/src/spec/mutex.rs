@@ -1,3 +1,5 @@
+//! The specification of a lock.
+
 #[cfg(feature = "formats")]
 use alloc::{borrow::ToOwned as _, string::String};
 

@@ -1,3 +1,5 @@
+//! The specification of a FIFO queue and of an unordered queue.
+
 use alloc::{
     collections::{BTreeMap, VecDeque},
     vec::Vec,
@@ -69,7 +71,9 @@ impl<V: Clone + Ord + Hash> Spec for FifoQueue<V> {
             let mut next = state.clone();
             match op {
                 QueueOp::Enqueue(value) => next.push_back(value.clone()),
-                QueueOp::Dequeue => drop(next.pop_front()),
+                QueueOp::Dequeue => {
+                    next.pop_front();
+                }
             }
             next
         })
@@ -112,22 +116,26 @@ impl<V: Clone + Ord> UnorderedQueue<V> {
         state: &BTreeMap<V, usize>,
         op: &QueueOp<V>,
         ret: Option<&QueueRet<V>>,
-        found: impl FnMut(BTreeMap<V, usize>),
+        mut visit: impl FnMut(BTreeMap<V, usize>),
     ) {
         match (op, ret) {
             (QueueOp::Enqueue(value), None | Some(QueueRet::Enqueued)) => {
-                let mut more = state.clone();
-                *more.entry(value.clone()).or_default() += 1;
-                Some(more).into_iter().for_each(found);
+                let mut next = state.clone();
+                *next.entry(value.clone()).or_default() += 1;
+                visit(next);
             }
             (QueueOp::Dequeue, None) if !state.is_empty() => {
-                state.keys().filter_map(|value| less(state, value)).for_each(found);
+                state.keys().filter_map(|value| without_one(state, value)).for_each(visit);
             }
             (QueueOp::Dequeue, Some(QueueRet::Dequeued(Some(value)))) => {
-                less(state, value).into_iter().for_each(found);
+                if let Some(next) = without_one(state, value) {
+                    visit(next);
+                }
             }
             (QueueOp::Dequeue, None | Some(QueueRet::Dequeued(None))) => {
-                state.is_empty().then(|| state.clone()).into_iter().for_each(found);
+                if state.is_empty() {
+                    visit(state.clone());
+                }
             }
             (QueueOp::Enqueue(_), Some(QueueRet::Dequeued(_)))
             | (QueueOp::Dequeue, Some(QueueRet::Enqueued)) => {}
@@ -171,8 +179,8 @@ impl<V: Clone + Ord + Hash> Nondeterministic for UnorderedQueue<V> {
     }
 }
 
-/// Removes one of this value.
-fn less<V: Clone + Ord>(state: &BTreeMap<V, usize>, value: &V) -> Option<BTreeMap<V, usize>> {
+/// The state without one occurrence of this value, or `None` if it has none.
+fn without_one<V: Clone + Ord>(state: &BTreeMap<V, usize>, value: &V) -> Option<BTreeMap<V, usize>> {
     let count = *state.get(value)?;
     let mut next = state.clone();
     if count > 1 {

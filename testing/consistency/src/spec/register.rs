@@ -1,8 +1,10 @@
+//! The specification of read-write registers.
+
 use core::{hash::Hash, marker::PhantomData};
 
 use super::{
     Access, Call, Decision, Spec, Unseen,
-    unseen::{Touch, unseen},
+    unseen::{ValueUse, unseen},
 };
 #[cfg(feature = "formats")]
 use crate::format::{
@@ -63,7 +65,7 @@ impl<V: Clone + Ord + Hash> Spec for Register<V> {
     }
 
     fn unseen(&self, calls: &[Call<'_, RegisterOp<V>, RegisterRet<V>>]) -> Unseen {
-        unseen(calls.iter().map(|call| touch(call.op.written(), call.ret)))
+        unseen(calls.iter().map(|call| value_use(call.op.written(), call.ret)))
     }
 
     fn decide(&self, (): &(), calls: &[Call<'_, RegisterOp<V>, RegisterRet<V>>]) -> Option<Decision> {
@@ -117,7 +119,7 @@ impl<K: Clone + Ord + Hash, V: Clone + Ord + Hash> Spec for Registers<K, V> {
     }
 
     fn unseen(&self, calls: &[Call<'_, Access<K, V>, RegisterRet<V>>]) -> Unseen {
-        unseen(calls.iter().map(|call| touch(call.op.written(), call.ret)))
+        unseen(calls.iter().map(|call| value_use(call.op.written(), call.ret)))
     }
 
     fn decide(&self, _: &K, calls: &[Call<'_, Access<K, V>, RegisterRet<V>>]) -> Option<Decision> {
@@ -148,17 +150,17 @@ impl<K, V> Access<K, V> {
 fn step<V: Clone + Eq>(state: &V, written: Option<&V>, ret: Option<&RegisterRet<V>>) -> Option<V> {
     match (written, ret) {
         (None, None) => Some(state.clone()),
-        (None, Some(RegisterRet::Value(seen))) => (seen == state).then(|| state.clone()),
+        (None, Some(RegisterRet::Value(observed))) => (observed == state).then(|| state.clone()),
         (Some(value), None | Some(RegisterRet::Written)) => Some(value.clone()),
         (None, Some(RegisterRet::Written)) | (Some(_), Some(RegisterRet::Value(_))) => None,
     }
 }
 
-fn touch<'a, V>(written: Option<&'a V>, ret: Option<&'a RegisterRet<V>>) -> Touch<'a, V> {
+fn value_use<'a, V>(written: Option<&'a V>, ret: Option<&'a RegisterRet<V>>) -> ValueUse<'a, V> {
     match (written, ret) {
-        (Some(value), _) => Touch::Write(value),
-        (None, Some(RegisterRet::Value(seen))) => Touch::Compare(seen),
-        (None, None | Some(RegisterRet::Written)) => Touch::Nothing,
+        (Some(value), _) => ValueUse::Write(value),
+        (None, Some(RegisterRet::Value(observed))) => ValueUse::Compare(observed),
+        (None, None | Some(RegisterRet::Written)) => ValueUse::Nothing,
     }
 }
 
@@ -166,7 +168,7 @@ fn touch<'a, V>(written: Option<&'a V>, ret: Option<&'a RegisterRet<V>>) -> Touc
 fn access<'a, V>(written: Option<&'a V>, ret: Option<&'a RegisterRet<V>>) -> Option<zones::Access<'a, V>> {
     match (written, ret) {
         (Some(value), None | Some(RegisterRet::Written)) => Some(zones::Access::Write(value)),
-        (None, Some(RegisterRet::Value(seen))) => Some(zones::Access::Read(seen)),
+        (None, Some(RegisterRet::Value(observed))) => Some(zones::Access::Read(observed)),
         (None, None) => Some(zones::Access::Nothing),
         (None, Some(RegisterRet::Written)) | (Some(_), Some(RegisterRet::Value(_))) => None,
     }
@@ -215,8 +217,8 @@ impl Recorded for Registers<Value, Value> {
     fn ret(&self, op: &Access<Value, Value>, entry: &Entry) -> Result<RegisterRet<Value>, Mistake> {
         let (key, value) = keyed(entry);
         match op {
-            Access::Read(asked) => {
-                need(entry, "the key that was asked for", (key == *asked).then_some(()))?;
+            Access::Read(requested) => {
+                need(entry, "the key that was asked for", (key == *requested).then_some(()))?;
                 Ok(RegisterRet::Value(value))
             }
             Access::Write(..) => Ok(RegisterRet::Written),

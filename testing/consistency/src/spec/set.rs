@@ -1,3 +1,5 @@
+//! The specification of a set.
+
 use alloc::collections::BTreeSet;
 use core::{hash::Hash, marker::PhantomData};
 
@@ -5,7 +7,7 @@ use super::{Call, Decision, Growth, Spec};
 #[cfg(feature = "formats")]
 use crate::format::{
     Entry, Mistake, Recorded, Value,
-    need::{list, truth, unknown},
+    need::{boolean, list, unknown},
 };
 use crate::linear::shortcut::{
     growing_set::{self, Access},
@@ -76,8 +78,12 @@ impl<V: Clone + Ord + Hash> Spec for Set<V> {
         is_legal.then(|| {
             let mut next = state.clone();
             match op {
-                SetOp::Add(value) => drop(next.insert(value.clone())),
-                SetOp::Remove(value) => drop(next.remove(value)),
+                SetOp::Add(value) => {
+                    next.insert(value.clone());
+                }
+                SetOp::Remove(value) => {
+                    next.remove(value);
+                }
                 SetOp::Contains(_) | SetOp::Read => {}
             }
             next
@@ -105,7 +111,7 @@ impl<V: Clone + Ord + Hash> Spec for Set<V> {
 
     fn may_show(&self, state: &BTreeSet<V>, _: &SetOp<V>, ret: &SetRet<V>) -> bool {
         match ret {
-            SetRet::Elements(seen) => state.is_subset(seen),
+            SetRet::Elements(observed) => state.is_subset(observed),
             SetRet::Done | SetRet::Changed(_) | SetRet::Contains(_) => true,
         }
     }
@@ -115,7 +121,7 @@ impl<V: Clone + Ord + Hash> Spec for Set<V> {
             (SetOp::Add(value), None | Some(SetRet::Done | SetRet::Changed(true))) => {
                 Some(Access::Add(value))
             }
-            (SetOp::Read, Some(SetRet::Elements(seen))) => Some(Access::Read(seen)),
+            (SetOp::Read, Some(SetRet::Elements(observed))) => Some(Access::Read(observed)),
             (SetOp::Read | SetOp::Contains(_), None) => Some(Access::Nothing),
             (SetOp::Add(_) | SetOp::Remove(_) | SetOp::Contains(_) | SetOp::Read, _) => None,
         });
@@ -139,7 +145,7 @@ impl Recorded for Set<Value> {
     fn ret(&self, op: &SetOp<Value>, entry: &Entry) -> Result<SetRet<Value>, Mistake> {
         match (op, &entry.value) {
             (SetOp::Add(_) | SetOp::Remove(_), _) => Ok(SetRet::Done),
-            (SetOp::Contains(_), _) => truth(entry).map(SetRet::Contains),
+            (SetOp::Contains(_), _) => boolean(entry).map(SetRet::Contains),
             (SetOp::Read, Value::Set(elements)) => Ok(SetRet::Elements(elements.clone())),
             (SetOp::Read, _) => Ok(SetRet::Elements(list(entry)?.iter().cloned().collect())),
         }

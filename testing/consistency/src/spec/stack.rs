@@ -1,3 +1,5 @@
+//! The specification of a stack.
+
 use alloc::vec::Vec;
 use core::{hash::Hash, marker::PhantomData};
 
@@ -64,7 +66,9 @@ impl<V: Clone + Ord + Hash> Spec for Stack<V> {
             let mut next = state.clone();
             match op {
                 StackOp::Push(value) => next.push(value.clone()),
-                StackOp::Pop => drop(next.pop()),
+                StackOp::Pop => {
+                    next.pop();
+                }
             }
             next
         })

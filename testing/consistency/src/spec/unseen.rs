@@ -1,3 +1,5 @@
+//! Finds the writes to a register whose values no call observes.
+
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher as _};
 
@@ -14,41 +16,50 @@ pub struct Unseen {
     pub superfluous: bool,
 }
 
-/// The effect of a call on a register.
+/// How a call uses the value of a register.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Touch<'a, V> {
+pub(super) enum ValueUse<'a, V> {
     /// Writes this value, whatever the old one is.
     Write(&'a V),
     /// Depends on whether the register has this value.
     Compare(&'a V),
     /// Is legal only if the register does **not** have this value.
-    Miss(&'a V),
+    Mismatch(&'a V),
     Nothing,
 }
 
 /// Returns the writes of values with which no call compares. To every comparison, one such value is like
-/// another, so these writes can be exchanged. If such a write is omitted, a [`Touch::Miss`] may find its
-/// value and become illegal. All other calls stay legal.
-pub(super) fn unseen<'a, V: Eq + Hash + 'a>(touches: impl Iterator<Item = Touch<'a, V>> + Clone) -> Unseen {
+/// another, so these writes can be exchanged. If such a write is omitted, a [`ValueUse::Mismatch`] may find
+/// its value and become illegal. All other calls stay legal.
+pub(super) fn unseen<'a, V: Eq + Hash + 'a>(
+    value_uses: impl Iterator<Item = ValueUse<'a, V>> + Clone,
+) -> Unseen {
     let hash = |value: &V| {
         let mut hasher = SipHasher13::new();
         value.hash(&mut hasher);
         hasher.finish()
     };
-    let (mut seen, mut superfluous) = (HashTable::new(), true);
-    for touch in touches.clone() {
-        if let Touch::Compare(value) | Touch::Miss(value) = touch {
-            superfluous &= matches!(touch, Touch::Compare(_));
-            let print = hash(value);
-            if seen.find(print, |other| *other == value).is_none() {
-                seen.insert_unique(print, value, |other| hash(other));
+
+    let mut compared = HashTable::new();
+    let mut superfluous = true;
+    for value_use in value_uses.clone() {
+        if let ValueUse::Compare(value) | ValueUse::Mismatch(value) = value_use {
+            superfluous &= matches!(value_use, ValueUse::Compare(_));
+            let value_hash = hash(value);
+            if compared.find(value_hash, |other| *other == value).is_none() {
+                compared.insert_unique(value_hash, value, |other| hash(other));
             }
         }
     }
-    let is_unseen = |touch: &Touch<'_, V>| match touch {
-        Touch::Write(value) => seen.find(hash(value), |other| other == value).is_none(),
-        Touch::Compare(_) | Touch::Miss(_) | Touch::Nothing => false,
+
+    let is_unseen = |value_use: &ValueUse<'_, V>| match value_use {
+        ValueUse::Write(value) => compared.find(hash(value), |other| other == value).is_none(),
+        ValueUse::Compare(_) | ValueUse::Mismatch(_) | ValueUse::Nothing => false,
     };
-    let calls = touches.enumerate().filter(|(_, touch)| is_unseen(touch)).map(|(at, _)| at).collect();
+    let calls = value_uses
+        .enumerate()
+        .filter(|(_, value_use)| is_unseen(value_use))
+        .map(|(index, _)| index)
+        .collect();
     Unseen { calls, superfluous }
 }

@@ -1,8 +1,8 @@
 //! The axioms of read committed, read atomic and causal consistency (Biswas and Enea, §2.2).
 //!
 //! All three have one form. If a transaction reads a key from t₁, and another writer t₂ of this key is
-//! *visible* to that read, then t₂ commits before t₁. The levels differ in which writers are visible. For each
-//! read, the functions here infer only as many of these edges as are needed to imply the others.
+//! *visible* to that read, then t₂ commits before t₁. The levels differ in which writers are visible. For
+//! each read, the functions here infer only as many of these edges as are needed to imply the others.
 
 use alloc::{vec, vec::Vec};
 use core::ops::Range;
@@ -60,9 +60,9 @@ impl Inference<'_> {
     /// Under read committed, a read sees the transactions from which its own transaction has read before.
     ///
     /// This goes backwards through the reads of a transaction. At the first read from t₂, it adds an edge for
-    /// each key that t₂ writes, to the writer of the nearest later read from another transaction. That writer's
-    /// own edge leads to the next one, so one edge per key is enough. It iterates over the keys that t₂ writes or
-    /// over those that the transaction reads, whichever are fewer. This gives O(n^1.5).
+    /// each key that t₂ writes, to the writer of the nearest later read from another transaction. That
+    /// writer's own edge leads to the next one, so one edge per key is enough. It iterates over the keys that
+    /// t₂ writes or over those that the transaction reads, whichever are fewer. This gives O(n^1.5).
     pub(super) fn read_committed(&mut self) {
         let history = self.history;
         let writes = SortedWrites::new(history);

@@ -11,7 +11,8 @@ use crate::{
 };
 
 index_type! {
-    /// An operation of a [`RegisterHistory`], as a node of a graph. The operations of a process are consecutive.
+    /// An operation of a [`RegisterHistory`], as a node of a graph. The operations of a process are
+    /// consecutive.
     pub(super) struct Node;
 }
 

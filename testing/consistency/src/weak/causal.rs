@@ -83,8 +83,8 @@ impl RegisterHistory {
         clocks
     }
 
-    /// Checks CC (§5, table 3). Returns the conflicts: pairs of writes of which the first is causally before a
-    /// read from the second.
+    /// Checks CC (§5, table 3). Returns the conflicts: pairs of writes of which the first is causally before
+    /// a read from the second.
     ///
     /// For each process, only its latest write before a read matters, because the earlier ones are before the
     /// latest. Along the reads of one process, this latest write only moves forward. So finding it takes

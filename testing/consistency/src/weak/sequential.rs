@@ -215,8 +215,8 @@ impl<'a, S: Nondeterministic> Sequencer<'a, S> {
         self.history.operations[id.index()].ret().is_some()
     }
 
-    /// Appends the states after the next operation of a process. For a pending operation, it omits the current
-    /// state.
+    /// Appends the states after the next operation of a process. For a pending operation, it omits the
+    /// current state.
     fn step_all(&self, process: usize, next_states: &mut Vec<S::State>) {
         let Some(op) = self.next_op(process) else { return };
         let operation = &self.history.operations[op.id.index()];

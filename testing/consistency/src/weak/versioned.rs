@@ -240,8 +240,8 @@ impl VersionedHistory {
         if violations.is_empty() { Ok(()) } else { Err(violations) }
     }
 
-    /// Finds a write that a read must cover because it covers another one. Of each session, the latest covered
-    /// write requires everything that the earlier ones do.
+    /// Finds a write that a read must cover because it covers another one. Of each session, the latest
+    /// covered write requires everything that the earlier ones do.
     fn missing_dependency(
         &self,
         guarantee: Guarantee,

@@ -7,7 +7,7 @@ use quorate_page::shorten_inside;
 
 use super::{Explanation, Shown};
 
-/// The smallest distance between two ends.
+/// The smallest number of columns between two marks.
 const GAP: usize = 3;
 
 pub(crate) struct Layout<'a> {
@@ -22,7 +22,7 @@ pub(crate) struct Layout<'a> {
     pub(crate) width: usize,
 }
 
-/// An operation.
+/// The bar of an operation, from its invocation to its return.
 pub(crate) struct Bar {
     pub(crate) lane: usize,
     pub(crate) from: usize,
@@ -31,9 +31,11 @@ pub(crate) struct Bar {
     pub(crate) label: String,
 }
 
+/// Something that needs a column. At the same time, the variants come in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Mark {
     Call,
+    /// The linearization point with this number.
     Point(usize),
     Return,
 }
@@ -44,66 +46,75 @@ impl<'a> Layout<'a> {
         let mut lanes: Vec<u64> = operations.iter().map(|operation| operation.process).collect();
         lanes.sort_unstable();
         lanes.dedup();
+
         let lane = |operation: &Shown| lanes.binary_search(&operation.process).unwrap_or(0);
         let bar = |operation: &Shown| {
             let label = shorten(&operation.label(), label_max);
             Bar { lane: lane(operation), from: 0, to: None, label }
         };
         let bars = operations.iter().map(bar).collect();
+
         let mut layout = Self { explanation, bars, points: Vec::new(), strip: Vec::new(), width: 0, lanes };
-        layout.place(state_max);
+        layout.assign_columns(state_max);
         layout
     }
 
-    fn place(&mut self, state_max: usize) {
+    /// Goes from left to right, and gives each mark the first column at which its texts fit.
+    fn assign_columns(&mut self, state_max: usize) {
         let operations = &self.explanation.operations;
-        let (mut x, mut free, mut state_free) = (0, vec![0; self.lanes.len()], 0);
-        let mut number = None;
-        let mut widest = 0;
-        for (at, mark) in marks(self.explanation) {
-            let bar = &mut self.bars[at];
+        let mut x = 0;
+        // The first column that is free in each lane, and in the strip of states.
+        let mut lane_free_from = vec![0; self.lanes.len()];
+        let mut strip_free_from = 0;
+        let mut previous_number = None;
+        let mut labels_end = 0;
+
+        for (index, mark) in marks(self.explanation) {
+            let bar = &mut self.bars[index];
             // The label is above the bar.
-            let label = bar.label.chars().count();
+            let label_width = bar.label.chars().count();
             match mark {
                 Mark::Call => {
-                    x = (x + GAP).max(free[bar.lane]);
+                    x = (x + GAP).max(lane_free_from[bar.lane]);
                     bar.from = x;
-                    widest = widest.max(x + label + GAP);
+                    labels_end = labels_end.max(x + label_width + GAP);
                 }
                 Mark::Return => {
-                    x = (x + GAP).max(bar.from + label);
-                    if at == self.explanation.culprit {
-                        x = x.max(state_free);
+                    x = (x + GAP).max(bar.from + label_width);
+                    if index == self.explanation.culprit {
+                        x = x.max(strip_free_from);
                     }
                     bar.to = Some(x);
-                    free[bar.lane] = x + GAP;
+                    lane_free_from[bar.lane] = x + GAP;
                 }
                 Mark::Point(_) => {
-                    let Some(place) = &operations[at].place else { continue };
+                    let Some(place) = &operations[index].place else { continue };
                     if self.strip.is_empty() {
                         let before = shorten(&place.before, state_max);
-                        state_free = before.chars().count() + 2;
+                        strip_free_from = before.chars().count() + 2;
                         self.strip.push((0, before));
                     }
-                    x = (x + GAP).max(state_free);
-                    if number.is_some_and(|number| number + 1 != place.number) {
+
+                    x = (x + GAP).max(strip_free_from);
+                    if previous_number.is_some_and(|previous| previous + 1 != place.number) {
                         // Some operations before this one are not shown, and have changed the state.
                         let before = shorten(&format!("… {}", place.before), state_max);
                         let width = before.chars().count() + 2;
                         self.strip.push((x, before));
                         x += width;
                     }
-                    self.points.push((at, x));
+
+                    self.points.push((index, x));
                     if place.before != place.after {
                         let after = shorten(&place.after, state_max);
-                        state_free = x + after.chars().count() + 2;
+                        strip_free_from = x + after.chars().count() + 2;
                         self.strip.push((x, after));
                     }
-                    number = Some(place.number);
+                    previous_number = Some(place.number);
                 }
             }
         }
-        self.width = (x + GAP).max(widest).max(state_free);
+        self.width = (x + GAP).max(labels_end).max(strip_free_from);
     }
 
     pub(crate) fn culprit(&self) -> &Bar {
@@ -111,29 +122,33 @@ impl<'a> Layout<'a> {
     }
 }
 
-/// The ends and effects of operations in the order of time. An operation takes effect when it and all earlier
-/// ones of the order have been invoked.
+/// The marks of all operations in the order of time, each with its operation. An operation takes effect when
+/// it and all earlier ones of the order have been invoked.
 fn marks(explanation: &Explanation) -> Vec<(usize, Mark)> {
     let operations = &explanation.operations;
     let mut marks = Vec::new();
     let mut order = BTreeMap::new();
-    let end = operations[explanation.culprit].returned;
-    for (at, operation) in operations.iter().enumerate() {
-        marks.push((operation.called, Mark::Call, at));
+    let violation_time = operations[explanation.culprit].returned;
+    for (index, operation) in operations.iter().enumerate() {
+        marks.push((operation.called, Mark::Call, index));
         // Operations that return after the unexplained return are not drawn to their end.
-        let drawn = operation.returned.filter(|returned| end.is_none_or(|end| *returned <= end));
-        marks.extend(drawn.map(|returned| (returned, Mark::Return, at)));
+        let drawn_return = operation
+            .returned
+            .filter(|returned| violation_time.is_none_or(|violation_time| *returned <= violation_time));
+        marks.extend(drawn_return.map(|returned| (returned, Mark::Return, index)));
         if let Some(place) = &operation.place {
-            order.insert(place.number, (at, operation.called));
+            order.insert(place.number, (index, operation.called));
         }
     }
+
     let mut latest = 0;
-    for (number, (at, called)) in order {
+    for (number, (index, called)) in order {
         latest = latest.max(called);
-        marks.push((latest, Mark::Point(number), at));
+        marks.push((latest, Mark::Point(number), index));
     }
+
     marks.sort_unstable();
-    marks.into_iter().map(|(_, mark, at)| (at, mark)).collect()
+    marks.into_iter().map(|(_, mark, index)| (index, mark)).collect()
 }
 
 /// Shortens a text in its middle, because growing values differ at their ends. Line breaks become blanks.

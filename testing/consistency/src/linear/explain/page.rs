@@ -14,17 +14,17 @@ const BODY: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 
-/// The largest length of a label, and of a state.
+/// How many characters of a label are shown.
 const LABEL_MAX: usize = 32;
+/// How many characters of a state are shown.
 const STATE_MAX: usize = 20;
 
-/// In pixels: the width of a column; the heights of the strip with the states, of a lane, and in a lane of
-/// the space above the bar and of the bar.
-const COLUMN: usize = 8;
-const STRIP: usize = 46;
-const LANE: usize = 54;
-const ABOVE: usize = 24;
-const BAR: usize = 18;
+// The sizes of the timeline's parts, in pixels.
+const COLUMN_WIDTH: usize = 8;
+const STRIP_HEIGHT: usize = 46;
+const LANE_HEIGHT: usize = 54;
+const LABEL_HEIGHT: usize = 24;
+const BAR_HEIGHT: usize = 18;
 
 impl Explanation {
     /// Draws the violation as a timeline, in a self-contained HTML page that opens offline.
@@ -40,6 +40,7 @@ impl Explanation {
         if let Some(remark) = self.remark() {
             shown = format!("{shown}; {remark}");
         }
+
         let page = Page {
             title: &format!("{}: not linearizable", shorten(title, TEXT_MAX)),
             style: STYLE,
@@ -51,88 +52,100 @@ impl Explanation {
             ("title", escaped(title)),
             ("headline", coded(&self.headline())),
             ("shown", escaped(&shown)),
-            ("names", names(&layout)),
-            ("body", body(&layout)),
-            ("why", why(self)),
+            ("names", process_names_svg(&layout)),
+            ("body", timeline_svg(&layout)),
+            ("why", overview(self)),
             ("details", details(self)),
         ])
     }
 }
 
-const fn x(column: usize) -> usize {
-    column * COLUMN
+const fn column_x(column: usize) -> usize {
+    column * COLUMN_WIDTH
 }
 
-const fn top(lane: usize) -> usize {
-    STRIP + lane * LANE
+const fn lane_top(lane: usize) -> usize {
+    STRIP_HEIGHT + lane * LANE_HEIGHT
 }
 
 fn height(layout: &Layout<'_>) -> usize {
-    top(layout.lanes.len()) + 12
+    lane_top(layout.lanes.len()) + 12
 }
 
-fn names(layout: &Layout<'_>) -> String {
+fn process_names_svg(layout: &Layout<'_>) -> String {
     let longest = layout.lanes.iter().map(|process| format!("process {process}").len()).max().unwrap_or(0);
-    let width = longest * COLUMN + 24;
+    let width = longest * COLUMN_WIDTH + 24;
     let mut svg = Markup(String::new());
     svg.put(format_args!("<svg id=\"names\" width=\"{width}\" height=\"{}\">", height(layout)));
+
     let right = width - 12;
     if !layout.strip.is_empty() {
         svg.put(format_args!("<text class=\"dim\" x=\"{right}\" y=\"21\">holds</text>"));
     }
     for (lane, process) in layout.lanes.iter().enumerate() {
         let class = if layout.culprit().lane == lane { "culprit" } else { "process" };
-        let y = top(lane) + ABOVE + 13;
+        let y = lane_top(lane) + LABEL_HEIGHT + 13;
         svg.put(format_args!("<text class=\"{class}\" x=\"{right}\" y=\"{y}\">process {process}</text>"));
     }
     svg.put(format_args!("</svg>"));
     svg.0
 }
 
-fn body(layout: &Layout<'_>) -> String {
-    let (width, height) = (x(layout.width + 3), height(layout));
+fn timeline_svg(layout: &Layout<'_>) -> String {
+    let width = column_x(layout.width + 3);
+    let height = height(layout);
     let mut svg = Markup(String::new());
     svg.put(format_args!("<svg id=\"body\" width=\"{width}\" height=\"{height}\">"));
+
     let culprit = layout.culprit();
-    let (from, to) = (x(culprit.from), x(culprit.to.unwrap_or(layout.width)));
-    let band = to - from;
-    svg.put(format_args!("<rect class=\"band\" x=\"{from}\" y=\"0\" width=\"{band}\" height=\"{height}\"/>"));
+    let from = column_x(culprit.from);
+    let to = column_x(culprit.to.unwrap_or(layout.width));
+    let band_width = to - from;
+    svg.put(format_args!(
+        "<rect class=\"band\" x=\"{from}\" y=\"0\" width=\"{band_width}\" height=\"{height}\"/>"
+    ));
+
     for lane in 0..layout.lanes.len() {
-        let y = top(lane) + ABOVE + BAR / 2;
+        let y = lane_top(lane) + LABEL_HEIGHT + BAR_HEIGHT / 2;
         svg.put(format_args!("<line class=\"lane\" x1=\"0\" y1=\"{y}\" x2=\"{width}\" y2=\"{y}\"/>"));
     }
-    strip(layout, &mut svg);
-    for (at, x_at) in &layout.points {
-        let (px, y) = (x(*x_at), top(layout.bars[*at].lane) + ABOVE);
-        svg.put(format_args!("<line class=\"drop\" x1=\"{px}\" y1=\"32\" x2=\"{px}\" y2=\"{y}\"/>"));
+
+    draw_states(layout, &mut svg);
+    for (index, column) in &layout.points {
+        let x = column_x(*column);
+        let y = lane_top(layout.bars[*index].lane) + LABEL_HEIGHT;
+        svg.put(format_args!("<line class=\"drop\" x1=\"{x}\" y1=\"32\" x2=\"{x}\" y2=\"{y}\"/>"));
     }
-    let end = top(culprit.lane) + ABOVE;
+
+    let end = lane_top(culprit.lane) + LABEL_HEIGHT;
     svg.put(format_args!("<line class=\"refused\" x1=\"{to}\" y1=\"28\" x2=\"{to}\" y2=\"{end}\"/>"));
-    for (at, bar) in layout.bars.iter().enumerate() {
-        operation(layout, at, bar, &mut svg);
+    for (index, bar) in layout.bars.iter().enumerate() {
+        draw_operation(layout, index, bar, &mut svg);
     }
-    for (at, x_at) in &layout.points {
-        let Some(place) = &layout.explanation.operations[*at].place else { continue };
-        let (px, y) = (x(*x_at), top(layout.bars[*at].lane) + ABOVE + BAR / 2);
+    for (index, column) in &layout.points {
+        let Some(place) = &layout.explanation.operations[*index].place else { continue };
+        let x = column_x(*column);
+        let y = lane_top(layout.bars[*index].lane) + LABEL_HEIGHT + BAR_HEIGHT / 2;
         let radius = if place.number < 100 { 10 } else { 14 };
         let number = place.number;
         svg.put(format_args!(
-            "<g class=\"number\"><circle cx=\"{px}\" cy=\"{y}\" r=\"{radius}\"/><text x=\"{px}\" y=\"{}\">{number}</text></g>",
+            "<g class=\"number\"><circle cx=\"{x}\" cy=\"{y}\" r=\"{radius}\"/><text x=\"{x}\" y=\"{}\">{number}</text></g>",
             y + 4
         ));
     }
-    self::end(to, top(culprit.lane) + ABOVE + BAR / 2, &mut svg);
+    draw_cross(to, lane_top(culprit.lane) + LABEL_HEIGHT + BAR_HEIGHT / 2, &mut svg);
     svg.put(format_args!("</svg>"));
     svg.0
 }
 
-/// The object's states, from one number to the next.
-fn strip(layout: &Layout<'_>, svg: &mut Markup) {
+/// Draws the object's states, from one linearization point to the next.
+fn draw_states(layout: &Layout<'_>, svg: &mut Markup) {
     let end = layout.culprit().to.unwrap_or(layout.width);
-    let ends = layout.strip.iter().skip(1).map(|(x, _)| *x).chain([end]);
+    let ends = layout.strip.iter().skip(1).map(|(column, _)| *column).chain([end]);
     for ((from, state), to) in layout.strip.iter().zip(ends) {
         // The last state before the unexplained return may be longer than its box.
-        let (left, width) = (x(*from), x(to.saturating_sub(*from)));
+        let left = column_x(*from);
+        let width = column_x(to.saturating_sub(*from));
         let state = escaped(state);
         svg.put(format_args!(
             "<rect class=\"held\" x=\"{left}\" y=\"8\" width=\"{width}\" height=\"20\"/><text class=\"state\" x=\"{}\" y=\"22\">{state}</text>",
@@ -140,23 +153,26 @@ fn strip(layout: &Layout<'_>, svg: &mut Markup) {
         ));
     }
     if !layout.strip.is_empty() {
-        self::end(x(end), 18, svg);
+        draw_cross(column_x(end), 18, svg);
     }
 }
 
-/// The mark at the end of an operation.
-fn end(px: usize, y: usize, svg: &mut Markup) {
-    let (left, right, up, down) = (px.saturating_sub(4), px + 4, y - 4, y + 4);
+/// Draws the cross that marks the violation.
+fn draw_cross(x: usize, y: usize, svg: &mut Markup) {
+    let left = x.saturating_sub(4);
+    let right = x + 4;
+    let up = y - 4;
+    let down = y + 4;
     svg.put(format_args!(
-        "<g class=\"end\"><circle cx=\"{px}\" cy=\"{y}\" r=\"10\"/>\
+        "<g class=\"end\"><circle cx=\"{x}\" cy=\"{y}\" r=\"10\"/>\
          <path d=\"M{left} {up}L{right} {down}M{right} {up}L{left} {down}\"/></g>"
     ));
 }
 
-fn operation(layout: &Layout<'_>, at: usize, bar: &Bar, svg: &mut Markup) {
-    let shown = &layout.explanation.operations[at];
+fn draw_operation(layout: &Layout<'_>, index: usize, bar: &Bar, svg: &mut Markup) {
+    let shown = &layout.explanation.operations[index];
     let mut class = String::from("op");
-    if at == layout.explanation.culprit {
+    if index == layout.explanation.culprit {
         class.push_str(" culprit");
     } else if shown.place.is_none() {
         class.push_str(" waiting");
@@ -164,27 +180,35 @@ fn operation(layout: &Layout<'_>, at: usize, bar: &Bar, svg: &mut Markup) {
     if shown.returned.is_none() {
         class.push_str(" endless");
     }
-    let (from, y) = (x(bar.from), top(bar.lane));
-    let to = x(bar.to.unwrap_or(layout.width));
-    let (width, middle) = (to - from, y + ABOVE + BAR / 2);
-    let label_width = x(bar.label.chars().count()).max(width);
-    let tell = escaped(&shown.label());
+
+    let from = column_x(bar.from);
+    let y = lane_top(bar.lane);
+    let to = column_x(bar.to.unwrap_or(layout.width));
+    let width = to - from;
+    let middle = y + LABEL_HEIGHT + BAR_HEIGHT / 2;
+    let label_width = column_x(bar.label.chars().count()).max(width);
+
+    let title = escaped(&shown.label());
     svg.put(format_args!(
-        "<g class=\"{class}\" data-op=\"{at}\" tabindex=\"0\" role=\"button\"><title>{tell}</title>"
+        "<g class=\"{class}\" data-op=\"{index}\" tabindex=\"0\" role=\"button\"><title>{title}</title>"
     ));
-    let bar_y = y + ABOVE;
+
+    let bar_y = y + LABEL_HEIGHT;
     svg.put(format_args!(
         "<rect class=\"hit\" x=\"{from}\" y=\"{y}\" width=\"{label_width}\" height=\"{}\"/>",
-        ABOVE + BAR
+        LABEL_HEIGHT + BAR_HEIGHT
     ));
     svg.put(format_args!(
-        "<rect class=\"bar\" x=\"{from}\" y=\"{bar_y}\" width=\"{width}\" height=\"{BAR}\" rx=\"4\"/><text x=\"{}\" y=\"{}\">{}</text>",
+        "<rect class=\"bar\" x=\"{from}\" y=\"{bar_y}\" width=\"{width}\" height=\"{BAR_HEIGHT}\" rx=\"4\"/><text x=\"{}\" y=\"{}\">{}</text>",
         from + 1,
         bar_y - 6,
         escaped(&bar.label)
     ));
+
     if bar.to.is_none() {
-        let (up, down, tip) = (middle - 7, middle + 7, to + 12);
+        let up = middle - 7;
+        let down = middle + 7;
+        let tip = to + 12;
         svg.put(format_args!(
             "<path class=\"tip\" d=\"M{} {up}L{tip} {middle}L{} {down}\"/>",
             to + 4,
@@ -194,11 +218,12 @@ fn operation(layout: &Layout<'_>, at: usize, bar: &Bar, svg: &mut Markup) {
     svg.put(format_args!("</g>"));
 }
 
-/// The first text in the panel.
-fn why(explanation: &Explanation) -> String {
+/// The text that the panel shows until an operation is selected.
+fn overview(explanation: &Explanation) -> String {
     let mut html = Markup(String::new());
     html.put(format_args!("<h2>Why</h2>"));
-    let told = match explanation.situations.len() {
+
+    let description = match explanation.situations.len() {
         0 => "The violation was found without a search, so there are no states to show.".into(),
         1 => "The earlier operations are linearizable, and lead to one state. \
               The red operation is not legal in it."
@@ -212,15 +237,16 @@ fn why(explanation: &Explanation) -> String {
             )
         }
     };
-    html.put(format_args!("<p>{told}</p>"));
+    html.put(format_args!("<p>{description}</p>"));
     for situation in &explanation.situations {
-        card(explanation, situation, None, &mut html);
+        write_situation(explanation, situation, None, &mut html);
     }
-    legend(explanation, &mut html);
+    write_legend(explanation, &mut html);
     html.0
 }
 
-fn card(explanation: &Explanation, situation: &Situation, only: Option<usize>, html: &mut Markup) {
+/// Describes what each candidate, or `only` one operation, would do in a situation.
+fn write_situation(explanation: &Explanation, situation: &Situation, only: Option<usize>, html: &mut Markup) {
     let candidates: Vec<_> = situation
         .candidates
         .iter()
@@ -236,21 +262,22 @@ fn card(explanation: &Explanation, situation: &Situation, only: Option<usize>, h
             Next::Idle => "idle",
             Next::Leads(_) => "leads",
         };
-        let told = explanation.tell(candidate.operation, &candidate.next);
-        html.put(format_args!("<li class=\"{class}\">{}</li>", coded(&told)));
+        let description = explanation.tell(candidate.operation, &candidate.next);
+        html.put(format_args!("<li class=\"{class}\">{}</li>", coded(&description)));
     }
     html.put(format_args!("</ul></div>"));
 }
 
-fn legend(explanation: &Explanation, html: &mut Markup) {
+fn write_legend(explanation: &Explanation, html: &mut Markup) {
     html.put(format_args!("<h3>Legend</h3><div class=\"key\">"));
     let has = |wanted: &dyn Fn(&Shown) -> bool| {
         explanation
             .operations
             .iter()
             .enumerate()
-            .any(|(at, shown)| at != explanation.culprit && wanted(shown))
+            .any(|(index, shown)| index != explanation.culprit && wanted(shown))
     };
+
     let entries = [
         (true, "culprit", "", "the operation that cannot be linearized"),
         (true, "band", "", "while it was open"),
@@ -264,8 +291,8 @@ fn legend(explanation: &Explanation, html: &mut Markup) {
         (has(&|shown| shown.place.is_none()), "waiting", "", "open, and not linearized yet"),
         (has(&|shown| shown.returned.is_none()), "endless", "", "pending: its outcome is unknown"),
     ];
-    for (_, class, text, told) in entries.into_iter().filter(|(is_there, ..)| *is_there) {
-        html.put(format_args!("<span class=\"swatch {class}\">{text}</span><span>{told}</span>"));
+    for (_, class, text, description) in entries.into_iter().filter(|(is_used, ..)| *is_used) {
+        html.put(format_args!("<span class=\"swatch {class}\">{text}</span><span>{description}</span>"));
     }
     html.put(format_args!("</div><p></p><p>Time runs to the right, not to scale. Click an operation, or <kbd>←</kbd> <kbd>→</kbd>; <kbd>v</kbd> the red one; <kbd>Esc</kbd> back here.</p>"));
 }
@@ -273,14 +300,16 @@ fn legend(explanation: &Explanation, html: &mut Markup) {
 /// The text for each operation, shown after a click.
 fn details(explanation: &Explanation) -> String {
     let mut html = Markup(String::new());
-    for (at, shown) in explanation.operations.iter().enumerate() {
+    for (index, shown) in explanation.operations.iter().enumerate() {
         html.put(format_args!(
-            "<template id=\"about-{at}\"><h2><code>{}</code></h2><dl>",
+            "<template id=\"about-{index}\"><h2><code>{}</code></h2><dl>",
             escaped(&shown.label())
         ));
+
         let mut row = |name: &str, value: &str| {
             html.put(format_args!("<dt>{name}</dt><dd>{}</dd>", escaped(value)));
         };
+
         row("process", &format!("{}", shown.process));
         row("operation", &format!("{}", shown.id));
         if let Some(whence) = &shown.whence {
@@ -291,18 +320,19 @@ fn details(explanation: &Explanation) -> String {
             Some(returned) => row("returned", &format!("event {returned}")),
             None => row("returned", "never: its outcome is unknown"),
         }
+
         match &shown.place {
             Some(place) => {
                 row("in the order", &format!("number {}", place.number));
                 row("before it", &place.before);
                 row("after it", &place.after);
             }
-            None if at == explanation.culprit => row("in the order", "cannot be linearized"),
+            None if index == explanation.culprit => row("in the order", "cannot be linearized"),
             None => row("in the order", "not linearized yet"),
         }
         html.put(format_args!("</dl>"));
         for situation in &explanation.situations {
-            card(explanation, situation, Some(at), &mut html);
+            write_situation(explanation, situation, Some(index), &mut html);
         }
         html.put(format_args!("</template>"));
     }

@@ -1,13 +1,16 @@
+//! Draws an explanation as text.
+
 use alloc::{format, string::String, vec, vec::Vec};
 use core::fmt;
 
 use super::{
-    Explanation, Next,
+    Explanation, Next, Shown,
     layout::{Bar, Layout},
 };
 
-/// The largest length of a label, and of a state.
+/// How many characters of a label are shown.
 const LABEL_MAX: usize = 24;
+/// How many characters of a state are shown.
 const STATE_MAX: usize = 16;
 /// The largest number of operations in a timeline.
 const TIMELINE_MAX: usize = 40;
@@ -32,29 +35,39 @@ fn name_width(layout: &Layout<'_>) -> usize {
 impl fmt::Display for Timeline<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let layout = Layout::new(self.0, LABEL_MAX, STATE_MAX);
-        let names = name_width(&layout);
+        let name_width = name_width(&layout);
         let end = layout.culprit().to;
-        let mut holds = Line::of(layout.width);
+
+        let mut states = Line::blank(layout.width);
         for (x, state) in &layout.strip {
-            holds.put(*x, state);
+            states.put(*x, state);
         }
         if !layout.strip.is_empty() {
-            holds.put(end.unwrap_or(layout.width), "✗");
-            holds.write(f, "holds", names)?;
+            states.put(end.unwrap_or(layout.width), "✗");
+            states.write(f, "holds", name_width)?;
         }
+
         for (lane, process) in layout.lanes.iter().enumerate() {
-            let (mut labels, mut bars) = (Line::of(layout.width), Line::of(layout.width));
-            for (at, bar) in layout.bars.iter().enumerate().filter(|(_, bar)| bar.lane == lane) {
+            let mut labels = Line::blank(layout.width);
+            let mut bars = Line::blank(layout.width);
+            for (index, bar) in layout.bars.iter().enumerate().filter(|(_, bar)| bar.lane == lane) {
                 labels.put(bar.from, &bar.label);
-                bars.bar(bar, layout.width, at == self.0.culprit, self.0.operations[at].returned.is_none());
+                bars.draw_bar(
+                    bar,
+                    layout.width,
+                    index == self.0.culprit,
+                    self.0.operations[index].returned.is_none(),
+                );
             }
-            for (at, x) in &layout.points {
-                if let (true, Some(place)) = (layout.bars[*at].lane == lane, &self.0.operations[*at].place) {
+            for (index, x) in &layout.points {
+                let Some(place) = &self.0.operations[*index].place else { continue };
+                if layout.bars[*index].lane == lane {
                     bars.put(*x, &format!("{}", place.number));
                 }
             }
-            labels.write(f, "", names)?;
-            bars.write(f, &format!("process {process}"), names)?;
+
+            labels.write(f, "", name_width)?;
+            bars.write(f, &format!("process {process}"), name_width)?;
         }
         Ok(())
     }
@@ -64,7 +77,7 @@ impl fmt::Display for Timeline<'_> {
 struct Line(Vec<char>);
 
 impl Line {
-    fn of(width: usize) -> Self {
+    fn blank(width: usize) -> Self {
         Self(vec![' '; width + 1])
     }
 
@@ -74,13 +87,14 @@ impl Line {
         }
     }
 
-    fn bar(&mut self, bar: &Bar, width: usize, is_culprit: bool, is_pending: bool) {
+    fn draw_bar(&mut self, bar: &Bar, width: usize, is_culprit: bool, is_pending: bool) {
         let (line, end) = match (is_culprit, bar.to) {
             (true, _) => ('═', '✗'),
             (false, Some(_)) => ('─', '┤'),
             (false, None) if is_pending => ('┄', '▷'),
             (false, None) => ('─', '▷'),
         };
+
         let to = bar.to.unwrap_or(width);
         for cell in self.0.iter_mut().take(to).skip(bar.from) {
             *cell = line;
@@ -89,9 +103,9 @@ impl Line {
         self.0[to] = end;
     }
 
-    fn write(&self, f: &mut fmt::Formatter<'_>, name: &str, names: usize) -> fmt::Result {
+    fn write(&self, f: &mut fmt::Formatter<'_>, name: &str, name_width: usize) -> fmt::Result {
         let line: String = self.0.iter().collect();
-        writeln!(f, "{}", format!("{name:<names$}{line}").trim_end())
+        writeln!(f, "{}", format!("{name:<name_width$}{line}").trim_end())
     }
 }
 
@@ -123,6 +137,7 @@ impl Explanation {
             }
             shown = fewer;
         }
+
         let mut text = format!("{}", Timeline(&shown));
         if let Some(remark) = shown.remark() {
             text.push_str(&remark);
@@ -133,7 +148,7 @@ impl Explanation {
 
     /// Describes what an operation would do, in one sentence.
     pub fn tell(&self, operation: usize, next: &Next) -> String {
-        let op = self.operations.get(operation).map(crate::linear::explain::Shown::label).unwrap_or_default();
+        let op = self.operations.get(operation).map(Shown::label).unwrap_or_default();
         match next {
             Next::Refused(reason) => reason.clone(),
             Next::Idle => format!("`{op}` changes nothing"),

@@ -1,3 +1,5 @@
+//! How an explanation names operations, results, states and keys.
+
 use alloc::{format, string::String};
 use core::fmt::Debug;
 

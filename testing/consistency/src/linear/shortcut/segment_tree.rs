@@ -1,5 +1,6 @@
-//! Two segment trees over a fixed number of positions. Each is a complete binary tree in an array: the root is
-//! node 1, the children of node `n` are `2n` and `2n + 1`, and the second half of the array has the leaves.
+//! Two segment trees over a fixed number of positions. Each is a complete binary tree in an array: the root
+//! is node 1, the children of node `n` are `2n` and `2n + 1`, and the second half of the array has the
+//! leaves.
 
 use alloc::{vec, vec::Vec};
 use core::ops::Range;
@@ -153,7 +154,8 @@ impl CoverageTree {
         count
     }
 
-    /// Whether a position below this node is covered, or is not. `above` is its [`count_above`](Self::count_above).
+    /// Whether a position below this node is covered, or is not. `above` is its
+    /// [`count_above`](Self::count_above).
     fn has_match(&self, node: usize, above: i32, is_covered: bool) -> bool {
         let Node { whole, min_below, max_below } = self.nodes[node];
         if is_covered { above + whole + max_below > 0 } else { above + whole + min_below == 0 }

@@ -1,15 +1,16 @@
 //! Stacks in which each value is pushed only once, in O(n log n). The rule is that of Abdulla et al.,
 //! *Efficient Linearizability Monitoring*, PLDI 2025. The algorithm with this running time is our own.
 //!
-//! A value is *present* from the end of its push to the beginning of its pop. During that time it is certainly on
-//! the stack.
+//! A value is *present* from the end of its push to the beginning of its pop. During that time it is
+//! certainly on the stack.
 //!
 //! 1. A value that is never present is pushed and popped at a single moment. Any moment that both calls allow
 //!    will do, and it does not affect other values.
 //! 2. At a moment at which no value is present, the stack may be empty. Every value can be pushed and popped
 //!    before that moment, or pushed and popped after it. If some order allows this, all orders do, so both
 //!    sides are checked on their own. Pops that found nothing are at such moments.
-//! 3. If some value is present at each moment from `a` to `b`, the stack is never empty in between, and one value
+//! 3. If some value is present at each moment from `a` to `b`, the stack is never empty in between, and one
+//! value
 //!    is at its bottom all that time. Its push can be before `a`, where the first of these pushes returns,
 //!    and its pop after `b`, where the last of these pops begins. Any value for which this holds will do,
 //!    because a stack does not depend on what is below. The other values are then checked in the same way.

@@ -2,10 +2,10 @@
 //! memories*, SIAM J. Comput. 1997, §4.
 //!
 //! The *cluster* of a value is its write with the reads that returned it. The zone of a cluster is between
-//! its first return and its last invocation. If the return comes first, the zone is *forward*: the register must
-//! have had the value all that time. If the invocation comes first, the zone is *backward*: a single moment is
-//! enough. The calls are linearizable if and only if no read precedes its write, no two forward zones
-//! overlap, and no backward zone is inside a forward one.
+//! its first return and its last invocation. If the return comes first, the zone is *forward*: the register
+//! must have had the value all that time. If the invocation comes first, the zone is *backward*: a single
+//! moment is enough. The calls are linearizable if and only if no read precedes its write, no two forward
+//! zones overlap, and no backward zone is inside a forward one.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
@@ -134,8 +134,8 @@ fn linearize(mut clusters: Vec<Cluster>) -> Option<Vec<usize>> {
     clusters.sort_unstable_by_key(Cluster::zone_start);
     let mut forward_zone_end = 0;
     for cluster in &clusters {
-        // The first return is the start of a forward zone, and the end of a backward zone. Zones that touch do
-        // not overlap, because there is a moment between any two events.
+        // The first return is the start of a forward zone, and the end of a backward zone. Zones that touch
+        // do not overlap, because there is a moment between any two events.
         if cluster.first_return < forward_zone_end {
             return None;
         }

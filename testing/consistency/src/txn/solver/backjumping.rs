@@ -148,8 +148,8 @@ impl Backjumping {
                 continue;
             }
 
-            // The reverse order follows from the other assumptions of the conflict. A bit that an earlier level
-            // may share must stay set.
+            // The reverse order follows from the other assumptions of the conflict. A bit that an earlier
+            // level may share must stay set.
             let mut other_assumptions = conflict.assumptions;
             if level < DISTINCT_LEVELS {
                 other_assumptions &= !level_bit(level);

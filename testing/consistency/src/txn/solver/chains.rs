@@ -45,7 +45,8 @@ impl Chains {
             has_predecessor[*next] = true;
         }
 
-        // A session with a predecessor starts a chain only if the links form a cycle, which is reported later.
+        // A session with a predecessor starts a chain only if the links form a cycle, which is reported
+        // later.
         let heads = sessions.indexes().filter(|session| !has_predecessor[*session]);
         let others = sessions.indexes().filter(|session| has_predecessor[*session]);
 

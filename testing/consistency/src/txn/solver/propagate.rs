@@ -97,7 +97,8 @@ fn derive_from_writes(
         }
 
         if polygraph.isolation.is_exclusive() {
-            // A commit directly follows its start in the chain, so this finds the latest writer that has started.
+            // A commit directly follows its start in the chain, so this finds the latest writer that has
+            // started.
             let Some(started) = latest_in_prefix(writers, prefix_len + 1) else { continue };
             if started.txn != txn {
                 let edge = polygraph.write_order_edge(started.txn, txn, Cause::WriteConflict { key });

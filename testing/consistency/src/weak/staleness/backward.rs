@@ -2,10 +2,10 @@
 //!
 //! A remaining write can be the last one unless another begins after its end. Then every remaining read that
 //! begins after its end must come after it, and is placed there. If such a read returned the value of another
-//! write, that write is *required*: it must be among the next `k - 1`. If no write is required, all placed writes are
-//! complete with their reads, so the rest does not depend on their order. The search therefore never goes
-//! back beyond such a point. With `k = 2`, the required write comes next, so there are choices only at these
-//! points.
+//! write, that write is *required*: it must be among the next `k - 1`. If no write is required, all placed
+//! writes are complete with their reads, so the rest does not depend on their order. The search therefore
+//! never goes back beyond such a point. With `k = 2`, the required write comes next, so there are choices
+//! only at these points.
 
 use alloc::{vec, vec::Vec};
 use core::cmp::Reverse;
