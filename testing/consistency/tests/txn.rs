@@ -1,18 +1,18 @@
 //! Transactions.
 
+mod anomaly_oracle;
+mod bank_and_long_fork;
 mod executions;
 mod generated;
 mod isolation;
+mod isolation_oracle;
 mod long;
-mod orders;
 mod page;
 mod proofs;
 mod recorded;
 mod registers;
-mod rw;
 mod solver;
 mod stores;
-mod valued;
 mod workloads;
 
 use crate::common;

@@ -10,18 +10,29 @@ use super::Rng;
 pub type Accesses = History<Access<char, u8>, RegisterRet<u8>>;
 
 pub const SPEC: Registers<char, u8> = Registers::new(0);
-pub const NOBODY: u8 = 99;
+pub const NEVER_WRITTEN: u8 = 99;
 
-/// What one process does: (is a write, key, value).
-pub type Step = (bool, char, u8);
+/// A write of a value, or a read that returns it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Step {
+    is_write: bool,
+    key: char,
+    value: u8,
+}
 
-/// Parses one process per line, such as `w x1, r y0`.
+impl Step {
+    fn is_source_of(self, read: Self) -> bool {
+        self.is_write && self.key == read.key && self.value == read.value
+    }
+}
+
+/// Parses processes that are separated by bars, such as `w x1, r y0 | r x1`.
 pub fn parse(text: &str) -> Vec<Vec<Step>> {
     let step = |word: &str| {
         let mut letters = word.trim().chars();
         let is_write = letters.next() == Some('w');
         let mut rest = letters.filter(|c| *c != ' ');
-        (is_write, rest.next().unwrap(), rest.collect::<String>().parse().unwrap())
+        Step { is_write, key: rest.next().unwrap(), value: rest.collect::<String>().parse().unwrap() }
     };
     text.split('|').map(|process| process.split(',').map(step).collect()).collect()
 }
@@ -29,88 +40,96 @@ pub fn parse(text: &str) -> Vec<Vec<Step>> {
 /// The nth operations of all processes are concurrent, and come before the next ones.
 pub fn in_rounds(processes: &[Vec<Step>]) -> Accesses {
     let mut builder = HistoryBuilder::new();
-    for nth in 0..processes.iter().map(Vec::len).max().unwrap_or(0) {
-        let round = || (0..).zip(processes).filter_map(|(at, steps)| Some((at, steps.get(nth)?)));
-        for (at, step) in round() {
-            builder.invoke(at, op(*step)).unwrap();
+    for number in 0..processes.iter().map(Vec::len).max().unwrap_or(0) {
+        let round = || (0..).zip(processes).filter_map(|(index, steps)| Some((index, steps.get(number)?)));
+        for (index, step) in round() {
+            builder.invoke(index, op(*step)).unwrap();
         }
-        for (at, step) in round() {
-            builder.ok(at, ret(*step)).unwrap();
+        for (index, step) in round() {
+            builder.ok(index, ret(*step)).unwrap();
         }
     }
     builder.finish()
 }
 
 /// All operations one after the other, process by process.
-pub fn one_by_one(processes: &[Vec<Step>]) -> Accesses {
+pub fn sequentially(processes: &[Vec<Step>]) -> Accesses {
     let mut builder = HistoryBuilder::new();
-    for (at, steps) in (0..).zip(processes) {
+    for (index, steps) in (0..).zip(processes) {
         for step in steps {
-            builder.invoke(at, op(*step)).unwrap();
-            builder.ok(at, ret(*step)).unwrap();
+            builder.invoke(index, op(*step)).unwrap();
+            builder.ok(index, ret(*step)).unwrap();
         }
     }
     builder.finish()
 }
 
 fn op(step: Step) -> Access<char, u8> {
-    if step.0 { Access::Write(step.1, step.2) } else { Access::Read(step.1) }
+    if step.is_write { Access::Write(step.key, step.value) } else { Access::Read(step.key) }
 }
 
 fn ret(step: Step) -> RegisterRet<u8> {
-    if step.0 { RegisterRet::Written } else { RegisterRet::Value(step.2) }
+    if step.is_write { RegisterRet::Written } else { RegisterRet::Value(step.value) }
 }
 
 /// Every history of processes with these numbers of operations, on two keys. Each write has its own value.
 /// Each read returns the initial value, one that is written to its key, or one that is never written.
-pub fn every(sizes: &[usize], mut each: impl FnMut(&[Vec<Step>])) {
+pub fn for_every_history(sizes: &[usize], mut each: impl FnMut(&[Vec<Step>])) {
     let count: usize = sizes.iter().sum();
     for kinds in 0..4_usize.pow(count as u32) {
-        let kind = |at: usize| kinds / 4_usize.pow(at as u32) % 4;
-        let key = |at: usize| if kind(at) % 2 == 0 { 'x' } else { 'y' };
-        let is_write = |at: usize| kind(at) < 2;
+        let kind = |index: usize| kinds / 4_usize.pow(index as u32) % 4;
+        let key = |index: usize| if kind(index) % 2 == 0 { 'x' } else { 'y' };
+        let is_write = |index: usize| kind(index) < 2;
         let choices: Vec<Vec<u8>> = (0..count)
-            .map(|at| {
-                if is_write(at) {
-                    return vec![at as u8 + 1];
+            .map(|index| {
+                if is_write(index) {
+                    return vec![index as u8 + 1];
                 }
                 let written = (0..count)
-                    .filter(|other| is_write(*other) && key(*other) == key(at))
-                    .map(|at| at as u8 + 1);
-                [0, NOBODY].into_iter().chain(written).collect()
+                    .filter(|other| is_write(*other) && key(*other) == key(index))
+                    .map(|index| index as u8 + 1);
+                [0, NEVER_WRITTEN].into_iter().chain(written).collect()
             })
             .collect();
         let mut choice = vec![0; count];
         loop {
-            let mut at = 0;
+            let mut index = 0;
             let mut step = || {
-                at += 1;
-                (is_write(at - 1), key(at - 1), choices[at - 1][choice[at - 1]])
+                index += 1;
+                Step {
+                    is_write: is_write(index - 1),
+                    key: key(index - 1),
+                    value: choices[index - 1][choice[index - 1]],
+                }
             };
             let processes: Vec<Vec<Step>> =
                 sizes.iter().map(|size| (0..*size).map(|_| step()).collect()).collect();
             each(&processes);
-            let Some(at) = (0..count).find(|at| choice[*at] + 1 < choices[*at].len()) else { break };
-            choice[at] += 1;
-            choice[..at].fill(0);
+            let Some(index) = (0..count).find(|index| choice[*index] + 1 < choices[*index].len()) else {
+                break;
+            };
+            choice[index] += 1;
+            choice[..index].fill(0);
         }
     }
 }
 
 /// A random history. Most reads return a value that was written.
-pub fn any(rng: &mut Rng, processes: usize, operations: usize, keys: usize) -> Vec<Vec<Step>> {
+pub fn random_programs(rng: &mut Rng, processes: usize, operations: usize, keys: usize) -> Vec<Vec<Step>> {
     let mut steps: Vec<(usize, Step)> = (0..operations)
-        .map(|at| {
+        .map(|index| {
             let key = ['x', 'y', 'z'][rng.below(keys)];
-            (rng.below(processes), (rng.chance(45), key, at as u8 + 1))
+            (rng.below(processes), Step { is_write: rng.chance(45), key, value: index as u8 + 1 })
         })
         .collect();
-    for at in 0..operations {
-        let (_, (is_write, key, _)) = steps[at];
+    for index in 0..operations {
+        let (_, Step { is_write, key, .. }) = steps[index];
         if !is_write {
-            let mut seen = vec![if rng.chance(5) { NOBODY } else { 0 }];
-            seen.extend(steps.iter().filter(|(_, step)| step.0 && step.1 == key).map(|(_, step)| step.2));
-            steps[at].1.2 = *rng.pick(&seen);
+            let mut seen = vec![if rng.chance(5) { NEVER_WRITTEN } else { 0 }];
+            seen.extend(
+                steps.iter().filter(|(_, step)| step.is_write && step.key == key).map(|(_, step)| step.value),
+            );
+            steps[index].1.value = *rng.pick(&seen);
         }
     }
     (0..processes)
@@ -118,98 +137,122 @@ pub fn any(rng: &mut Rng, processes: usize, operations: usize, keys: usize) -> V
         .collect()
 }
 
-/// A write in flight: its key, its value, and what its process had seen.
-type Sent = (char, u8, Vec<usize>);
+/// A write that is replicated to the other processes.
+#[derive(Clone)]
+struct Sent {
+    key: char,
+    value: u8,
+    /// How many writes of each process its writer had applied.
+    clock: Vec<usize>,
+}
+
+/// The write with this sequence number of this process.
+#[derive(Clone, Copy)]
+struct Dot {
+    process: usize,
+    sequence: usize,
+}
 
 /// Simulates processes with one replica each, exactly as weak as the model. Writes arrive in the order of
 /// each process (PRAM) or in causal order. A read returns the value that arrived last (PRAM, CM), the last
 /// one in a single order of all writes (CCv), or any value that no other seen write has replaced (CC).
-pub fn simulated(rng: &mut Rng, model: CausalModel, processes: usize, operations: usize) -> Vec<Vec<Step>> {
+pub fn simulate_replicas(
+    rng: &mut Rng,
+    model: CausalModel,
+    processes: usize,
+    operations: usize,
+) -> Vec<Vec<Step>> {
     let mut sent: Vec<Vec<Sent>> = vec![Vec::new(); processes];
     let mut seen = vec![vec![0; processes]; processes];
-    let mut arrived: Vec<Vec<(usize, usize)>> = vec![Vec::new(); processes];
+    let mut arrived: Vec<Vec<Dot>> = vec![Vec::new(); processes];
     let mut steps = vec![Vec::new(); processes];
-    for nth in 0..operations {
-        let me = rng.below(processes);
+    for number in 0..operations {
+        let process = rng.below(processes);
         for _ in 0..rng.below(4) {
             let from = rng.below(processes);
-            let Some((.., past)) = sent[from].get(seen[me][from]) else { continue };
-            let is_ready = past.iter().zip(&seen[me]).all(|(past, seen)| past <= seen);
-            if from != me && (model == CausalModel::Pram || is_ready) {
-                arrived[me].push((from, seen[me][from]));
-                seen[me][from] += 1;
+            let Some(Sent { clock: past, .. }) = sent[from].get(seen[process][from]) else { continue };
+            let is_ready = past.iter().zip(&seen[process]).all(|(past, seen)| past <= seen);
+            if from != process && (model == CausalModel::Pram || is_ready) {
+                arrived[process].push(Dot { process: from, sequence: seen[process][from] });
+                seen[process][from] += 1;
             }
         }
+
         let key = *rng.pick(&['x', 'y', 'z']);
         if rng.chance(40) {
-            let value = nth as u8 + 1;
-            arrived[me].push((me, sent[me].len()));
-            sent[me].push((key, value, seen[me].clone()));
-            seen[me][me] += 1;
-            steps[me].push((true, key, value));
+            let value = number as u8 + 1;
+            arrived[process].push(Dot { process, sequence: sent[process].len() });
+            sent[process].push(Sent { key, value, clock: seen[process].clone() });
+            seen[process][process] += 1;
+            steps[process].push(Step { is_write: true, key, value });
             continue;
         }
-        let write = |at: &(usize, usize)| &sent[at.0][at.1];
-        let of_key: Vec<_> = arrived[me].iter().copied().filter(|at| write(at).0 == key).collect();
-        let is_hidden = |at: &(usize, usize)| of_key.iter().any(|other| write(other).2[at.0] > at.1);
-        let order = |at: &&(usize, usize)| (write(at).2.iter().sum::<usize>(), at.0);
-        let shown: Vec<_> = of_key.iter().filter(|at| !is_hidden(at)).collect();
+
+        let write = |dot: &Dot| &sent[dot.process][dot.sequence];
+        let of_key: Vec<_> = arrived[process].iter().copied().filter(|dot| write(dot).key == key).collect();
+        let is_overwritten =
+            |dot: &Dot| of_key.iter().any(|other| write(other).clock[dot.process] > dot.sequence);
+        let timestamp = |dot: &&Dot| (write(dot).clock.iter().sum::<usize>(), dot.process);
+        let siblings: Vec<_> = of_key.iter().filter(|dot| !is_overwritten(dot)).collect();
         let read = match model {
             CausalModel::Pram | CausalModel::CausalMemory => of_key.last(),
-            CausalModel::CausalConvergent => of_key.iter().max_by_key(order),
-            CausalModel::Causal => (!shown.is_empty()).then(|| *rng.pick(&shown)),
+            CausalModel::CausalConvergent => of_key.iter().max_by_key(timestamp),
+            CausalModel::Causal => (!siblings.is_empty()).then(|| *rng.pick(&siblings)),
         };
-        steps[me].push((false, key, read.map_or(0, |at| write(at).1)));
+        steps[process].push(Step { is_write: false, key, value: read.map_or(0, |dot| write(dot).value) });
     }
     steps
 }
 
 /// Checks session guarantees by a definition that tries every order of all writes: one order for each read of
 /// a session, or with monotonic reads one for all of them.
-pub fn sessions(oracle: &Oracle, guarantees: Guarantees) -> bool {
-    let (steps, owner) = (&oracle.steps, &oracle.owner);
-    let write = |at: usize| steps[at].0;
-    let source = |read: usize| {
-        (0..oracle.len()).find(|at| write(*at) && steps[*at] == (true, steps[read].1, steps[read].2))
-    };
-    let must = |one: usize, other: usize, me: usize| {
-        let is_own = owner[one] == owner[other] && one < other;
+pub fn session_oracle(oracle: &Oracle, guarantees: Guarantees) -> bool {
+    let steps = &oracle.steps;
+    let process_of = &oracle.process_of;
+    let write = |index: usize| steps[index].is_write;
+    let source = |read: usize| (0..oracle.len()).find(|index| steps[*index].is_source_of(steps[read]));
+    let must_precede = |one: usize, other: usize, process: usize| {
+        let is_own = process_of[one] == process_of[other] && one < other;
         let has = |guarantee| guarantees.has(guarantee);
         match (write(one), write(other)) {
             (true, true) => {
-                let follows = (0..other)
-                    .any(|read| owner[read] == owner[other] && !write(read) && source(read) == Some(one));
+                let follows = (0..other).any(|read| {
+                    process_of[read] == process_of[other] && !write(read) && source(read) == Some(one)
+                });
                 is_own && has(Guarantee::MonotonicWrites) || follows && has(Guarantee::WritesFollowReads)
             }
             (true, false) => is_own && has(Guarantee::ReadYourWrites) || source(other) == Some(one),
-            (false, true) => is_own && owner[one] == me,
+            (false, true) => is_own && process_of[one] == process,
             (false, false) => is_own && has(Guarantee::MonotonicReads),
         }
     };
-    let holds = |me: usize, reads: u16| {
-        let of = reads | oracle.those(write);
-        let before: Vec<_> =
-            (0..oracle.len()).map(|at| oracle.those(|one| one != at && must(one, at, me))).collect();
-        oracle.has_order(of, &before, reads)
+
+    let holds = |process: usize, reads: u16| {
+        let members = reads | oracle.set_where(write);
+        let before: Vec<_> = (0..oracle.len())
+            .map(|index| oracle.set_where(|one| one != index && must_precede(one, index, process)))
+            .collect();
+        oracle.has_order(members, &before, reads)
     };
-    (0..oracle.len()).filter(|at| !write(*at)).all(|read| {
-        let me = owner[read];
-        let all = oracle.those(|at| !write(at) && owner[at] == me);
-        holds(me, if guarantees.has(Guarantee::MonotonicReads) { all } else { 1 << read })
+    (0..oracle.len()).filter(|index| !write(*index)).all(|read| {
+        let process = process_of[read];
+        let all = oracle.set_where(|index| !write(index) && process_of[index] == process);
+        holds(process, if guarantees.has(Guarantee::MonotonicReads) { all } else { 1 << read })
     })
 }
 
-/// Decides what a model allows by definitions that try all orders of a few operations. Sets of operations are
-/// bits.
+/// Decides what a model allows by definitions that try all orders of a few operations. A set of operations is
+/// a bit set.
 pub struct Oracle {
     pub steps: Vec<Step>,
-    pub owner: Vec<usize>,
+    pub process_of: Vec<usize>,
 }
 
 impl Oracle {
     pub fn new(processes: &[Vec<Step>]) -> Self {
-        let owner = processes.iter().enumerate().flat_map(|(at, steps)| steps.iter().map(move |_| at));
-        Self { steps: processes.iter().flatten().copied().collect(), owner: owner.collect() }
+        let process_of =
+            processes.iter().enumerate().flat_map(|(index, steps)| steps.iter().map(move |_| index));
+        Self { steps: processes.iter().flatten().copied().collect(), process_of: process_of.collect() }
     }
 
     pub fn len(&self) -> usize {
@@ -218,41 +261,45 @@ impl Oracle {
 
     /// For each operation, the earlier ones of its process.
     pub fn program_order(&self) -> Vec<u16> {
-        let before = |at: usize| {
-            (0..at).filter(|other| self.owner[*other] == self.owner[at]).fold(0, |set, at| set | 1 << at)
+        let before = |index: usize| {
+            (0..index)
+                .filter(|other| self.process_of[*other] == self.process_of[index])
+                .fold(0, |set, index| set | 1 << index)
         };
         (0..self.len()).map(before).collect()
     }
 
     /// Whether these operations have an order that agrees with `before`, and in which each of the reads in
     /// `seen` is legal.
-    pub fn has_order(&self, of: u16, before: &[u16], seen: u16) -> bool {
-        self.go(of, before, seen, [0; 3])
+    pub fn has_order(&self, members: u16, before: &[u16], seen: u16) -> bool {
+        self.extend_order(members, before, seen, [0; 3])
     }
 
-    fn go(&self, left: u16, before: &[u16], seen: u16, state: [u8; 3]) -> bool {
-        if left == 0 {
+    fn extend_order(&self, remaining: u16, before: &[u16], seen: u16, state: [u8; 3]) -> bool {
+        if remaining == 0 {
             return true;
         }
-        (0..self.len()).filter(|at| left >> at & 1 == 1 && before[*at] & left == 0).any(|at| {
-            let (is_write, key, value) = self.steps[at];
-            let place = key as usize - 'x' as usize;
-            let mut next = state;
-            if is_write {
-                next[place] = value;
-            } else if seen >> at & 1 == 1 && state[place] != value {
-                return false;
-            }
-            self.go(left & !(1 << at), before, seen, next)
-        })
+        (0..self.len()).filter(|index| remaining >> index & 1 == 1 && before[*index] & remaining == 0).any(
+            |index| {
+                let Step { is_write, key, value } = self.steps[index];
+                let key_index = key as usize - 'x' as usize;
+                let mut next = state;
+                if is_write {
+                    next[key_index] = value;
+                } else if seen >> index & 1 == 1 && state[key_index] != value {
+                    return false;
+                }
+                self.extend_order(remaining & !(1 << index), before, seen, next)
+            },
+        )
     }
 
     pub fn all(&self) -> u16 {
         (1 << self.len()) - 1
     }
 
-    pub fn those(&self, which: impl Fn(usize) -> bool) -> u16 {
-        (0..self.len()).filter(|at| which(*at)).fold(0, |set, at| set | 1 << at)
+    pub fn set_where(&self, predicate: impl Fn(usize) -> bool) -> u16 {
+        (0..self.len()).filter(|index| predicate(*index)).fold(0, |set, index| set | 1 << index)
     }
 
     pub fn sequential(&self) -> bool {
@@ -262,34 +309,37 @@ impl Oracle {
     /// Whether each process has an order of all writes and its own reads.
     pub fn pram(&self) -> bool {
         let order = self.program_order();
-        self.owner.iter().all(|process| {
-            let view = self.those(|at| self.steps[at].0 || self.owner[at] == *process);
+        self.process_of.iter().all(|process| {
+            let view =
+                self.set_where(|index| self.steps[index].is_write || self.process_of[index] == *process);
             self.has_order(view, &order, view)
         })
     }
 
     /// The smallest causal order; `None` if it has a cycle.
-    pub fn least(&self) -> Option<Vec<u16>> {
+    pub fn least_causal_order(&self) -> Option<Vec<u16>> {
         let mut past = self.program_order();
-        for (at, step) in self.steps.iter().enumerate().filter(|(_, step)| !step.0) {
-            past[at] |= self.those(|write| self.steps[write] == (true, step.1, step.2));
+        for (index, step) in self.steps.iter().enumerate().filter(|(_, step)| !step.is_write) {
+            past[index] |= self.set_where(|write| self.steps[write].is_source_of(*step));
         }
         for _ in 0..self.len() {
             let before = past.clone();
             for set in &mut past {
-                *set |= (0..self.len()).filter(|at| *set >> at & 1 == 1).fold(0, |all, at| all | before[at]);
+                *set |= (0..self.len())
+                    .filter(|index| *set >> index & 1 == 1)
+                    .fold(0, |all, index| all | before[index]);
             }
         }
-        (0..self.len()).all(|at| past[at] >> at & 1 == 0).then_some(past)
+        (0..self.len()).all(|index| past[index] >> index & 1 == 0).then_some(past)
     }
 
     /// Like [`Self::causal`], with only the smallest causal order. If any order satisfies the model, this one
     /// does.
-    pub fn causal_by_least(&self, model: CausalModel) -> bool {
+    pub fn holds_with_least_order(&self, model: CausalModel) -> bool {
         if model == CausalModel::Pram {
             self.pram()
         } else {
-            self.least().is_some_and(|past| self.causal_by(model, &past))
+            self.least_causal_order().is_some_and(|past| self.causal_by(model, &past))
         }
     }
 
@@ -297,13 +347,15 @@ impl Oracle {
     fn causal_by(&self, model: CausalModel, past: &[u16]) -> bool {
         let program = self.program_order();
         let each = |seen: &dyn Fn(usize) -> u16, order: &[u16]| {
-            (0..self.len()).all(|at| self.has_order(past[at] | 1 << at, order, seen(at)))
+            (0..self.len()).all(|index| self.has_order(past[index] | 1 << index, order, seen(index)))
         };
         match model {
             CausalModel::Pram => self.pram(),
-            CausalModel::Causal => each(&|at| 1 << at, past),
-            CausalModel::CausalMemory => each(&|at| program[at] | 1 << at, past),
-            CausalModel::CausalConvergent => self.total_orders(past, &mut |order| each(&|at| 1 << at, order)),
+            CausalModel::Causal => each(&|index| 1 << index, past),
+            CausalModel::CausalMemory => each(&|index| program[index] | 1 << index, past),
+            CausalModel::CausalConvergent => {
+                self.total_orders(past, &mut |order| each(&|index| 1 << index, order))
+            }
         }
     }
 
@@ -317,10 +369,10 @@ impl Oracle {
                 }
                 continue;
             }
-            for at in (0..self.len()).filter(|at| done >> at & 1 == 0 && past[*at] & !done == 0) {
+            for index in (0..self.len()).filter(|index| done >> index & 1 == 0 && past[*index] & !done == 0) {
                 let mut order = order.clone();
-                order[at] = done;
-                work.push((done | 1 << at, order));
+                order[index] = done;
+                work.push((done | 1 << index, order));
             }
         }
         false
@@ -342,15 +394,16 @@ pub fn partial_orders(count: usize) -> Vec<Vec<u16>> {
     let mut found = Vec::new();
     for set in 0..1_u32 << pairs.len() {
         let mut before = vec![0_u16; count];
-        for (nth, (one, other)) in pairs.iter().enumerate() {
-            if set >> nth & 1 == 1 {
+        for (number, (one, other)) in pairs.iter().enumerate() {
+            if set >> number & 1 == 1 {
                 before[*other] |= 1 << one;
             }
         }
-        let is_order = (0..count).all(|at| {
+
+        let is_order = (0..count).all(|index| {
             (0..count)
-                .filter(|other| before[at] >> other & 1 == 1)
-                .all(|other| before[other] >> at & 1 == 0 && before[other] & !before[at] == 0)
+                .filter(|other| before[index] >> other & 1 == 1)
+                .all(|other| before[other] >> index & 1 == 0 && before[other] & !before[index] == 0)
         });
         if is_order {
             found.push(before);

@@ -80,12 +80,14 @@ impl Domain for Registers {
         let value = if self.unique { u8::try_from(1 + nth % 255).unwrap() } else { small(rng, 3) };
         if rng.chance(50) { RegisterOp::Read } else { RegisterOp::Write(value) }
     }
+
     fn rets(&self, op: &RegisterOp<u8>, _: usize) -> Vec<RegisterRet<u8>> {
         match op {
             RegisterOp::Read => (0..if self.unique { 8 } else { 3 }).map(RegisterRet::Value).collect(),
             RegisterOp::Write(_) => vec![RegisterRet::Written],
         }
     }
+
     fn answer(&self, state: &u8, op: &RegisterOp<u8>) -> Option<RegisterRet<u8>> {
         (*op == RegisterOp::Read).then_some(RegisterRet::Value(*state))
     }
@@ -103,6 +105,7 @@ impl Domain for CasRegisters {
             _ => CasOp::Cas { from: small(rng, 3), to: small(rng, 3) },
         }
     }
+
     fn rets(&self, op: &CasOp<u8>, _: usize) -> Vec<CasRet<u8>> {
         match op {
             CasOp::Read => (0..3).map(CasRet::Value).collect(),
@@ -125,6 +128,7 @@ impl Domain for KeyedRegisters {
         let key = small(rng, 2);
         if rng.chance(50) { Access::Read(key) } else { Access::Write(key, small(rng, 3)) }
     }
+
     fn rets(&self, op: &Access<u8, u8>, _: usize) -> Vec<RegisterRet<u8>> {
         match op {
             Access::Read(_) => (0..3).map(RegisterRet::Value).collect(),
@@ -146,6 +150,7 @@ impl Domain for MultiRegisters {
             })
             .collect()
     }
+
     fn rets(&self, op: &Vec<Access<u8, u8>>, _: usize) -> Vec<Vec<Option<u8>>> {
         let mut rets = vec![vec![]];
         for _ in op.iter().filter(|access| matches!(access, Access::Read(_))) {
@@ -190,6 +195,7 @@ impl Domain for Sets {
             _ => SetOp::Read,
         }
     }
+
     fn rets(&self, op: &SetOp<u8>, nth: usize) -> Vec<SetRet<u8>> {
         match op {
             SetOp::Add(_) if self.growing => vec![SetRet::Done],
@@ -207,6 +213,7 @@ impl Domain for Sets {
                 .to_vec(),
         }
     }
+
     fn answer(&self, state: &BTreeSet<u8>, op: &SetOp<u8>) -> Option<SetRet<u8>> {
         (self.growing && *op == SetOp::Read).then(|| SetRet::Elements(state.clone()))
     }
@@ -226,10 +233,12 @@ impl Domain for Counters {
             CounterOp::Add(0),
         ])
     }
+
     fn rets(&self, op: &CounterOp, _: usize) -> Vec<CounterRet> {
         let added = matches!(op, CounterOp::Add(_)).then_some(CounterRet::Added);
         (-3..4).map(CounterRet::Value).chain(added).collect()
     }
+
     fn answer(&self, state: &i64, op: &CounterOp) -> Option<CounterRet> {
         (*op == CounterOp::Read).then_some(CounterRet::Value(*state))
     }
@@ -286,7 +295,8 @@ impl Domain for Kvs {
         Kv::new(None)
     }
     fn op(&self, rng: &mut Rng, _: usize) -> KvOp<u8> {
-        let (key, value) = (small(rng, 2), rng.pick(&["a", "b"]).to_string());
+        let key = small(rng, 2);
+        let value = rng.pick(&["a", "b"]).to_string();
         match rng.below(9) {
             0..3 => KvOp::Get(key),
             3 | 4 => KvOp::Put(key, value),
@@ -296,6 +306,7 @@ impl Domain for Kvs {
             _ => KvOp::Cas { key, from: Some("a".to_owned()), to: value },
         }
     }
+
     fn rets(&self, op: &KvOp<u8>, _: usize) -> Vec<KvRet> {
         match op {
             KvOp::Get(_) => [None, Some("a"), Some("b"), Some("ab"), Some("ba")]
@@ -305,6 +316,7 @@ impl Domain for Kvs {
             KvOp::Cas { .. } => [false, true].map(KvRet::Swapped).to_vec(),
         }
     }
+
     fn answer(&self, state: &Option<String>, op: &KvOp<u8>) -> Option<KvRet> {
         matches!(op, KvOp::Get(_)).then(|| KvRet::Value(state.clone()))
     }
@@ -319,6 +331,7 @@ impl Domain for Lists {
         let key = small(rng, 2);
         if rng.chance(50) { ListOp::Read(key) } else { ListOp::Append(key, u8::try_from(nth % 3).unwrap()) }
     }
+
     fn rets(&self, op: &ListOp<u8, u8>, _: usize) -> Vec<ListRet<u8>> {
         match op {
             ListOp::Append(..) => vec![ListRet::Appended],
@@ -327,6 +340,7 @@ impl Domain for Lists {
             }
         }
     }
+
     fn answer(&self, state: &Vec<u8>, op: &ListOp<u8, u8>) -> Option<ListRet<u8>> {
         matches!(op, ListOp::Read(_)).then(|| ListRet::Elements(state.clone()))
     }
@@ -345,6 +359,7 @@ impl Domain for Bags {
             _ => BagOp::Count(value),
         }
     }
+
     fn rets(&self, op: &BagOp<u8>, _: usize) -> Vec<BagRet> {
         match op {
             BagOp::Add(_) => vec![BagRet::Added],
@@ -352,6 +367,7 @@ impl Domain for Bags {
             BagOp::Count(_) => (0..4).map(BagRet::Count).collect(),
         }
     }
+
     fn answer(&self, state: &u64, op: &BagOp<u8>) -> Option<BagRet> {
         matches!(op, BagOp::Count(_)).then_some(BagRet::Count(*state))
     }
@@ -370,12 +386,14 @@ impl Domain for Logs {
             _ => LogOp::Len(key),
         }
     }
+
     fn rets(&self, op: &LogOp<u8, u8>, _: usize) -> Vec<LogRet<u8>> {
         match op {
             LogOp::Append(..) | LogOp::Len(_) => (0..4).map(LogRet::Offset).collect(),
             LogOp::Read(..) => [None, Some(0), Some(1)].map(LogRet::Value).to_vec(),
         }
     }
+
     fn answer(&self, state: &Vec<u8>, op: &LogOp<u8, u8>) -> Option<LogRet<u8>> {
         (!matches!(op, LogOp::Read(..))).then_some(LogRet::Offset(state.len() as u64))
     }
@@ -453,6 +471,7 @@ pub fn jepsen_fields(
         CasOp::Write(value) => ("write", value.to_string()),
         CasOp::Cas { from, to } => ("cas", format!("[{from} {to}]")),
     };
+
     let (kind, value) = match (event, operation.ret()) {
         (Event::Call(_), _) => ("invoke", asked),
         (Event::Return(_), Some(CasRet::Value(value))) => ("ok", value.to_string()),

@@ -21,52 +21,52 @@ pub struct Erased<'a>(pub &'a dyn AnyDomain);
 
 /// An operation or a result.
 #[derive(Clone)]
-pub struct Told(Rc<dyn AnyTold>);
+pub struct ErasedValue(Rc<dyn AnyValue>);
 
 /// A state.
 #[derive(Clone)]
-pub struct Held(Rc<dyn AnyHeld>);
+pub struct ErasedState(Rc<dyn AnyState>);
 
 /// A key.
 #[derive(Clone)]
-pub struct Named(Rc<dyn AnyNamed>);
+pub struct ErasedKey(Rc<dyn AnyKey>);
 
-trait AnyTold: fmt::Debug {
-    fn any(&self) -> &dyn Any;
+trait AnyValue: fmt::Debug {
+    fn as_any(&self) -> &dyn Any;
 }
 
-trait AnyHeld: AnyTold {
-    fn is(&self, other: &Held) -> bool;
-    fn feed(&self, hasher: &mut dyn Hasher);
+trait AnyState: AnyValue {
+    fn equals(&self, other: &ErasedState) -> bool;
+    fn hash_dyn(&self, hasher: &mut dyn Hasher);
 }
 
-trait AnyNamed: AnyTold {
-    fn compare(&self, other: &Named) -> Ordering;
-    fn feed(&self, hasher: &mut dyn Hasher);
+trait AnyKey: AnyValue {
+    fn compare(&self, other: &ErasedKey) -> Ordering;
+    fn hash_dyn(&self, hasher: &mut dyn Hasher);
 }
 
-impl<T: fmt::Debug + 'static> AnyTold for T {
-    fn any(&self) -> &dyn Any {
+impl<T: fmt::Debug + 'static> AnyValue for T {
+    fn as_any(&self) -> &dyn Any {
         self
     }
 }
 
-impl<T: fmt::Debug + Eq + Hash + 'static> AnyHeld for T {
-    fn is(&self, other: &Held) -> bool {
-        self == typed::<T>((*other.0).any())
+impl<T: fmt::Debug + Eq + Hash + 'static> AnyState for T {
+    fn equals(&self, other: &ErasedState) -> bool {
+        self == typed::<T>((*other.0).as_any())
     }
 
-    fn feed(&self, mut hasher: &mut dyn Hasher) {
+    fn hash_dyn(&self, mut hasher: &mut dyn Hasher) {
         self.hash(&mut hasher);
     }
 }
 
-impl<T: fmt::Debug + Ord + Hash + 'static> AnyNamed for T {
-    fn compare(&self, other: &Named) -> Ordering {
-        self.cmp(typed((*other.0).any()))
+impl<T: fmt::Debug + Ord + Hash + 'static> AnyKey for T {
+    fn compare(&self, other: &ErasedKey) -> Ordering {
+        self.cmp(typed((*other.0).as_any()))
     }
 
-    fn feed(&self, mut hasher: &mut dyn Hasher) {
+    fn hash_dyn(&self, mut hasher: &mut dyn Hasher) {
         self.hash(&mut hasher);
     }
 }
@@ -76,75 +76,75 @@ fn typed<T: 'static>(any: &dyn Any) -> &T {
     any.downcast_ref().unwrap()
 }
 
-impl Told {
-    pub fn new(told: impl fmt::Debug + 'static) -> Self {
-        Self(Rc::new(told))
+impl ErasedValue {
+    pub fn new(value: impl fmt::Debug + 'static) -> Self {
+        Self(Rc::new(value))
     }
 
     pub fn typed<T: 'static>(&self) -> &T {
-        typed((*self.0).any())
+        typed((*self.0).as_any())
     }
 }
 
-impl Held {
+impl ErasedState {
     pub fn typed<T: 'static>(&self) -> &T {
-        typed((*self.0).any())
+        typed((*self.0).as_any())
     }
 }
 
-impl fmt::Debug for Told {
+impl fmt::Debug for ErasedValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         (*self.0).fmt(f)
     }
 }
 
-impl fmt::Debug for Held {
+impl fmt::Debug for ErasedState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         (*self.0).fmt(f)
     }
 }
 
-impl fmt::Debug for Named {
+impl fmt::Debug for ErasedKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         (*self.0).fmt(f)
     }
 }
 
-impl PartialEq for Held {
+impl PartialEq for ErasedState {
     fn eq(&self, other: &Self) -> bool {
-        (*self.0).is(other)
+        (*self.0).equals(other)
     }
 }
 
-impl Eq for Held {}
+impl Eq for ErasedState {}
 
-impl Hash for Held {
+impl Hash for ErasedState {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (*self.0).feed(hasher);
+        (*self.0).hash_dyn(hasher);
     }
 }
 
-impl Hash for Named {
+impl Hash for ErasedKey {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (*self.0).feed(hasher);
+        (*self.0).hash_dyn(hasher);
     }
 }
 
-impl PartialEq for Named {
+impl PartialEq for ErasedKey {
     fn eq(&self, other: &Self) -> bool {
         self.cmp(other).is_eq()
     }
 }
 
-impl Eq for Named {}
+impl Eq for ErasedKey {}
 
-impl PartialOrd for Named {
+impl PartialOrd for ErasedKey {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for Named {
+impl Ord for ErasedKey {
     fn cmp(&self, other: &Self) -> Ordering {
         (*self.0).compare(other)
     }
@@ -153,9 +153,9 @@ impl Ord for Named {
 /// [`Domain`] without associated types.
 pub trait AnyDomain {
     fn spec(&self) -> ErasedSpec;
-    fn op(&self, rng: &mut Rng, nth: usize) -> Told;
-    fn rets(&self, op: &Told, nth: usize) -> Vec<Told>;
-    fn answer(&self, state: &Held, op: &Told) -> Option<Told>;
+    fn op(&self, rng: &mut Rng, nth: usize) -> ErasedValue;
+    fn rets(&self, op: &ErasedValue, nth: usize) -> Vec<ErasedValue>;
+    fn answer(&self, state: &ErasedState, op: &ErasedValue) -> Option<ErasedValue>;
 }
 
 impl<D> AnyDomain for D
@@ -166,16 +166,16 @@ where
         ErasedSpec::new(Domain::spec(self))
     }
 
-    fn op(&self, rng: &mut Rng, nth: usize) -> Told {
-        Told::new(Domain::op(self, rng, nth))
+    fn op(&self, rng: &mut Rng, nth: usize) -> ErasedValue {
+        ErasedValue::new(Domain::op(self, rng, nth))
     }
 
-    fn rets(&self, op: &Told, nth: usize) -> Vec<Told> {
-        Domain::rets(self, op.typed::<OpOf<D>>(), nth).into_iter().map(Told::new).collect()
+    fn rets(&self, op: &ErasedValue, nth: usize) -> Vec<ErasedValue> {
+        Domain::rets(self, op.typed::<OpOf<D>>(), nth).into_iter().map(ErasedValue::new).collect()
     }
 
-    fn answer(&self, state: &Held, op: &Told) -> Option<Told> {
-        Domain::answer(self, state.typed::<StateOf<D>>(), op.typed::<OpOf<D>>()).map(Told::new)
+    fn answer(&self, state: &ErasedState, op: &ErasedValue) -> Option<ErasedValue> {
+        Domain::answer(self, state.typed::<StateOf<D>>(), op.typed::<OpOf<D>>()).map(ErasedValue::new)
     }
 }
 
@@ -186,15 +186,15 @@ impl Domain for Erased<'_> {
         self.0.spec()
     }
 
-    fn op(&self, rng: &mut Rng, nth: usize) -> Told {
+    fn op(&self, rng: &mut Rng, nth: usize) -> ErasedValue {
         self.0.op(rng, nth)
     }
 
-    fn rets(&self, op: &Told, nth: usize) -> Vec<Told> {
+    fn rets(&self, op: &ErasedValue, nth: usize) -> Vec<ErasedValue> {
         self.0.rets(op, nth)
     }
 
-    fn answer(&self, state: &Held, op: &Told) -> Option<Told> {
+    fn answer(&self, state: &ErasedState, op: &ErasedValue) -> Option<ErasedValue> {
         self.0.answer(state, op)
     }
 }
@@ -231,7 +231,7 @@ impl ErasedSpec {
 }
 
 /// The same events with erased types. Failed operations have no events and are omitted.
-pub fn erased<O, R>(history: &History<O, R>) -> History<Told, Told>
+pub fn erased<O, R>(history: &History<O, R>) -> History<ErasedValue, ErasedValue>
 where
     O: Clone + fmt::Debug + 'static,
     R: Clone + fmt::Debug + 'static,
@@ -242,8 +242,12 @@ where
         let operation = history.get(id).unwrap();
         let process = operation.process;
         match (event, &operation.outcome) {
-            (Event::Call(_), _) => drop(builder.invoke(process, Told::new(operation.op.clone())).unwrap()),
-            (_, Outcome::Returned(ret)) => drop(builder.ok(process, Told::new(ret.clone())).unwrap()),
+            (Event::Call(_), _) => {
+                builder.invoke(process, ErasedValue::new(operation.op.clone())).unwrap();
+            }
+            (_, Outcome::Returned(ret)) => {
+                builder.ok(process, ErasedValue::new(ret.clone())).unwrap();
+            }
             (_, Outcome::Failed | Outcome::Unknown) => panic!("{id} has not returned"),
         }
     }
@@ -252,16 +256,22 @@ where
 
 /// All methods of [`Nondeterministic`]. If one were missing here, the search would use its default.
 trait AnySpec {
-    fn init(&self, key: &Named) -> Held;
-    fn step_all(&self, state: &Held, op: &Told, ret: Option<&Told>, next: &mut Vec<Held>);
-    fn key(&self, op: &Told) -> Named;
-    fn is_read_only(&self, op: &Told, ret: Option<&Told>) -> bool;
-    fn same(&self, one: &Told, other: &Told) -> bool;
-    fn unseen(&self, calls: &[Call<'_, Told, Told>]) -> Unseen;
-    fn growth(&self, op: &Told, ret: Option<&Told>) -> Growth;
-    fn may_show(&self, state: &Held, op: &Told, ret: &Told) -> bool;
-    fn may_show_after(&self, other: &Told, op: &Told, ret: &Told) -> bool;
-    fn decide(&self, key: &Named, calls: &[Call<'_, Told, Told>]) -> Option<Decision>;
+    fn init(&self, key: &ErasedKey) -> ErasedState;
+    fn step_all(
+        &self,
+        state: &ErasedState,
+        op: &ErasedValue,
+        ret: Option<&ErasedValue>,
+        next: &mut Vec<ErasedState>,
+    );
+    fn key(&self, op: &ErasedValue) -> ErasedKey;
+    fn is_read_only(&self, op: &ErasedValue, ret: Option<&ErasedValue>) -> bool;
+    fn same(&self, one: &ErasedValue, other: &ErasedValue) -> bool;
+    fn unseen(&self, calls: &[Call<'_, ErasedValue, ErasedValue>]) -> Unseen;
+    fn growth(&self, op: &ErasedValue, ret: Option<&ErasedValue>) -> Growth;
+    fn may_show(&self, state: &ErasedState, op: &ErasedValue, ret: &ErasedValue) -> bool;
+    fn may_show_after(&self, other: &ErasedValue, op: &ErasedValue, ret: &ErasedValue) -> bool;
+    fn decide(&self, key: &ErasedKey, calls: &[Call<'_, ErasedValue, ErasedValue>]) -> Option<Decision>;
 }
 
 struct Typed<S: Nondeterministic> {
@@ -271,54 +281,62 @@ struct Typed<S: Nondeterministic> {
 }
 
 impl<S: Erasable> AnySpec for Typed<S> {
-    fn init(&self, key: &Named) -> Held {
-        Held(Rc::new(self.spec.init(typed((*key.0).any()))))
+    fn init(&self, key: &ErasedKey) -> ErasedState {
+        ErasedState(Rc::new(self.spec.init(typed((*key.0).as_any()))))
     }
 
-    fn step_all(&self, state: &Held, op: &Told, ret: Option<&Told>, next: &mut Vec<Held>) {
+    fn step_all(
+        &self,
+        state: &ErasedState,
+        op: &ErasedValue,
+        ret: Option<&ErasedValue>,
+        next: &mut Vec<ErasedState>,
+    ) {
         let mut states = self.next.take();
-        self.spec.step_all(state.typed(), op.typed(), ret.map(Told::typed), &mut states);
-        next.extend(states.drain(..).map(|state| Held(Rc::new(state))));
+        self.spec.step_all(state.typed(), op.typed(), ret.map(ErasedValue::typed), &mut states);
+        next.extend(states.drain(..).map(|state| ErasedState(Rc::new(state))));
         self.next.set(states);
     }
 
-    fn key(&self, op: &Told) -> Named {
-        Named(Rc::new(self.spec.key(op.typed())))
+    fn key(&self, op: &ErasedValue) -> ErasedKey {
+        ErasedKey(Rc::new(self.spec.key(op.typed())))
     }
 
-    fn is_read_only(&self, op: &Told, ret: Option<&Told>) -> bool {
-        self.spec.is_read_only(op.typed(), ret.map(Told::typed))
+    fn is_read_only(&self, op: &ErasedValue, ret: Option<&ErasedValue>) -> bool {
+        self.spec.is_read_only(op.typed(), ret.map(ErasedValue::typed))
     }
 
-    fn same(&self, one: &Told, other: &Told) -> bool {
+    fn same(&self, one: &ErasedValue, other: &ErasedValue) -> bool {
         self.spec.same(one.typed(), other.typed())
     }
 
-    fn unseen(&self, calls: &[Call<'_, Told, Told>]) -> Unseen {
+    fn unseen(&self, calls: &[Call<'_, ErasedValue, ErasedValue>]) -> Unseen {
         self.spec.unseen(&typed_calls(calls))
     }
 
-    fn growth(&self, op: &Told, ret: Option<&Told>) -> Growth {
-        self.spec.growth(op.typed(), ret.map(Told::typed))
+    fn growth(&self, op: &ErasedValue, ret: Option<&ErasedValue>) -> Growth {
+        self.spec.growth(op.typed(), ret.map(ErasedValue::typed))
     }
 
-    fn may_show(&self, state: &Held, op: &Told, ret: &Told) -> bool {
+    fn may_show(&self, state: &ErasedState, op: &ErasedValue, ret: &ErasedValue) -> bool {
         self.spec.may_show(state.typed(), op.typed(), ret.typed())
     }
 
-    fn may_show_after(&self, other: &Told, op: &Told, ret: &Told) -> bool {
+    fn may_show_after(&self, other: &ErasedValue, op: &ErasedValue, ret: &ErasedValue) -> bool {
         self.spec.may_show_after(other.typed(), op.typed(), ret.typed())
     }
 
-    fn decide(&self, key: &Named, calls: &[Call<'_, Told, Told>]) -> Option<Decision> {
-        self.spec.decide(typed((*key.0).any()), &typed_calls(calls))
+    fn decide(&self, key: &ErasedKey, calls: &[Call<'_, ErasedValue, ErasedValue>]) -> Option<Decision> {
+        self.spec.decide(typed((*key.0).as_any()), &typed_calls(calls))
     }
 }
 
-fn typed_calls<'a, O: 'static, R: 'static>(calls: &[Call<'a, Told, Told>]) -> Vec<Call<'a, O, R>> {
+fn typed_calls<'a, O: 'static, R: 'static>(
+    calls: &[Call<'a, ErasedValue, ErasedValue>],
+) -> Vec<Call<'a, O, R>> {
     let typed = calls.iter().map(|call| Call {
         op: call.op.typed(),
-        ret: call.ret.map(Told::typed),
+        ret: call.ret.map(ErasedValue::typed),
         called: call.called,
         returned: call.returned,
     });
@@ -326,48 +344,54 @@ fn typed_calls<'a, O: 'static, R: 'static>(calls: &[Call<'a, Told, Told>]) -> Ve
 }
 
 impl Nondeterministic for ErasedSpec {
-    type Op = Told;
-    type Ret = Told;
-    type State = Held;
-    type Key = Named;
+    type Op = ErasedValue;
+    type Ret = ErasedValue;
+    type State = ErasedState;
+    type Key = ErasedKey;
 
-    fn init(&self, key: &Named) -> Held {
+    fn init(&self, key: &ErasedKey) -> ErasedState {
         self.0.init(key)
     }
 
-    fn step_all(&self, state: &Held, op: &Told, ret: Option<&Told>, next: &mut Vec<Held>) {
+    fn step_all(
+        &self,
+        state: &ErasedState,
+        op: &ErasedValue,
+        ret: Option<&ErasedValue>,
+        next: &mut Vec<ErasedState>,
+    ) {
         self.0.step_all(state, op, ret, next);
     }
 
-    fn key(&self, op: &Told) -> Named {
+    fn key(&self, op: &ErasedValue) -> ErasedKey {
         self.0.key(op)
     }
 
-    fn is_read_only(&self, op: &Told, ret: Option<&Told>) -> bool {
+    fn is_read_only(&self, op: &ErasedValue, ret: Option<&ErasedValue>) -> bool {
         self.0.is_read_only(op, ret)
     }
 
-    fn same(&self, one: &Told, other: &Told) -> bool {
+    fn same(&self, one: &ErasedValue, other: &ErasedValue) -> bool {
         self.0.same(one, other)
     }
 
-    fn unseen(&self, calls: &[Call<'_, Told, Told>]) -> Unseen {
+    fn unseen(&self, calls: &[Call<'_, ErasedValue, ErasedValue>]) -> Unseen {
         self.0.unseen(calls)
     }
 
-    fn growth(&self, op: &Told, ret: Option<&Told>) -> Growth {
+    fn growth(&self, op: &ErasedValue, ret: Option<&ErasedValue>) -> Growth {
         self.0.growth(op, ret)
     }
 
-    fn may_show(&self, state: &Held, op: &Told, ret: &Told) -> bool {
+    fn may_show(&self, state: &ErasedState, op: &ErasedValue, ret: &ErasedValue) -> bool {
         self.0.may_show(state, op, ret)
     }
 
-    fn may_show_after(&self, other: &Told, op: &Told, ret: &Told) -> bool {
+    fn may_show_after(&self, other: &ErasedValue, op: &ErasedValue, ret: &ErasedValue) -> bool {
         self.0.may_show_after(other, op, ret)
     }
 
-    fn decide(&self, key: &Named, calls: &[Call<'_, Told, Told>]) -> Option<Decision> {
+    fn decide(&self, key: &ErasedKey, calls: &[Call<'_, ErasedValue, ErasedValue>]) -> Option<Decision> {
         self.0.decide(key, calls)
     }
 }

@@ -10,7 +10,7 @@ use super::Rng;
 pub type RegisterInterval = Interval<RegisterOp<u8>, RegisterRet<u8>>;
 
 /// Reads and writes of a register with the initial value 0. No interval is shorter than `shortest`.
-pub fn drawn(rng: &mut Rng, shortest: u64) -> Vec<RegisterInterval> {
+pub fn random_intervals(rng: &mut Rng, shortest: u64) -> Vec<RegisterInterval> {
     let operations = 2 + rng.below(5) as u64;
     (0..operations)
         .map(|process| {
@@ -29,12 +29,12 @@ pub fn drawn(rng: &mut Rng, shortest: u64) -> Vec<RegisterInterval> {
 }
 
 /// Tries every order in which no operation comes after one that was called only after its return.
-pub fn explained(intervals: &[RegisterInterval], done: u8, state: u8) -> bool {
-    let is_open = |at: usize| done >> at & 1 == 0;
-    if intervals.iter().enumerate().all(|(at, one)| !is_open(at) || one.returned.is_none()) {
+pub fn interval_oracle(intervals: &[RegisterInterval], done: u8, state: u8) -> bool {
+    let is_open = |index: usize| done >> index & 1 == 0;
+    if intervals.iter().enumerate().all(|(index, one)| !is_open(index) || one.returned.is_none()) {
         return true;
     }
-    intervals.iter().enumerate().any(|(at, one)| {
+    intervals.iter().enumerate().any(|(index, one)| {
         let is_late = intervals.iter().enumerate().any(|(other, before)| {
             is_open(other) && before.returned.as_ref().is_some_and(|(ended, _)| *ended < one.called)
         });
@@ -43,6 +43,8 @@ pub fn explained(intervals: &[RegisterInterval], done: u8, state: u8) -> bool {
             (RegisterOp::Read, _) => Some(state),
             (RegisterOp::Write(value), _) => Some(*value),
         };
-        is_open(at) && !is_late && next.is_some_and(|state| explained(intervals, done | 1 << at, state))
+        is_open(index)
+            && !is_late
+            && next.is_some_and(|state| interval_oracle(intervals, done | 1 << index, state))
     })
 }

@@ -5,9 +5,9 @@ pub mod accesses;
 pub mod domains;
 pub mod erased;
 pub mod intervals;
-pub mod once;
 pub mod stale;
 pub mod txn;
+pub mod unique;
 pub mod versions;
 
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ pub const SMALL: Shape = Shape { processes: 3, operations: 7, pending_percent: 1
 /// linearizability.
 pub fn oracle<S: Nondeterministic>(spec: &S, history: &History<S::Op, S::Ret>) -> bool {
     let mut search = Oracle { spec, history, done: vec![false; history.operations().len()] };
-    search.go(&BTreeMap::new())
+    search.extend(&BTreeMap::new())
 }
 
 struct Oracle<'a, S: Nondeterministic> {
@@ -33,65 +33,67 @@ struct Oracle<'a, S: Nondeterministic> {
 }
 
 impl<S: Nondeterministic> Oracle<'_, S> {
-    fn go(&mut self, states: &BTreeMap<S::Key, S::State>) -> bool {
+    /// Whether the operations that are not `done` have a legal order from these states.
+    fn extend(&mut self, states: &BTreeMap<S::Key, S::State>) -> bool {
         let operations = self.history.operations();
         if operations.iter().zip(&self.done).all(|(op, done)| *done || op.ret().is_none()) {
             return true;
         }
-        for (at, operation) in operations.iter().enumerate() {
+        for (index, operation) in operations.iter().enumerate() {
             // Another operation returned before this one was invoked, so it must come first.
-            let is_late = operations.iter().zip(&self.done).any(|(other, done)| {
+            let is_blocked = operations.iter().zip(&self.done).any(|(other, done)| {
                 !done && other.returned().is_some_and(|returned| returned < operation.called())
             });
-            if self.done[at] || is_late || matches!(operation.outcome, Outcome::Failed) {
+            if self.done[index] || is_blocked || matches!(operation.outcome, Outcome::Failed) {
                 continue;
             }
             let key = self.spec.key(&operation.op);
             let mut next = Vec::new();
             let before = states.get(&key).cloned().unwrap_or_else(|| self.spec.init(&key));
             self.spec.step_all(&before, &operation.op, operation.ret(), &mut next);
-            self.done[at] = true;
+            self.done[index] = true;
             for state in next {
                 let mut states = states.clone();
                 states.insert(key.clone(), state);
-                if self.go(&states) {
+                if self.extend(&states) {
                     return true;
                 }
             }
-            self.done[at] = false;
+            self.done[index] = false;
         }
         false
     }
 }
 
-/// The beginning or the end of an operation.
+/// The invocation or the return of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
     Call(usize),
     Return(usize),
 }
 
-/// All orders of the beginnings and ends of this many operations. At most `open_max` are open at once, and
-/// some never return.
+/// All orders of the invocations and returns of this many operations. At most `open_max` are open at once,
+/// and some never return.
 pub fn shapes(operations: usize, open_max: usize) -> Vec<Vec<End>> {
-    let mut whole = Vec::new();
-    let mut work = vec![(Vec::new(), 0, Vec::new())];
-    while let Some((ends, called, open)) = work.pop() {
-        let mut go_on = |end: End, called: usize, open: Vec<usize>| {
+    let mut shapes = Vec::new();
+    let mut stack = vec![(Vec::new(), 0, Vec::new())];
+    while let Some((ends, called, open)) = stack.pop() {
+        let mut push = |end: End, called: usize, open: Vec<usize>| {
             let mut ends: Vec<End> = ends.clone();
             ends.push(end);
-            work.push((ends, called, open));
+            stack.push((ends, called, open));
         };
         if called == operations {
-            whole.push(ends.clone());
+            shapes.push(ends.clone());
         } else if open.len() < open_max {
-            go_on(End::Call(called), called + 1, open.iter().copied().chain([called]).collect());
+            push(End::Call(called), called + 1, open.iter().copied().chain([called]).collect());
         }
-        for at in 0..open.len() {
+
+        for index in 0..open.len() {
             let mut rest = open.clone();
-            let done = rest.remove(at);
-            go_on(End::Return(done), called, rest);
+            let done = rest.remove(index);
+            push(End::Return(done), called, rest);
         }
     }
-    whole
+    shapes
 }

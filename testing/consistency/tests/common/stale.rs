@@ -11,7 +11,7 @@ pub type StaleHistory = History<Access<u8, u8>, RegisterRet<u8>>;
 
 /// An operation: its value, its beginning and its return.
 #[derive(Clone, Copy, Debug)]
-pub struct Stay {
+pub struct TimedOp {
     pub is_write: bool,
     pub value: u8,
     pub from: usize,
@@ -20,37 +20,39 @@ pub struct Stay {
 
 /// A few operations on `keys` registers with the initial value 0. Reads usually return a value from a few
 /// writes before.
-pub fn drawn(rng: &mut Rng, operations: usize, keys: usize) -> StaleHistory {
+pub fn random_stale_history(rng: &mut Rng, operations: usize, keys: usize) -> StaleHistory {
     let mut builder = HistoryBuilder::new();
     let mut running: Vec<Option<(u8, Option<u8>)>> = vec![None; 1 + rng.below(4)];
-    let mut names: Vec<u64> = (0..).take(running.len()).collect();
+    let mut processes: Vec<u64> = (0..).take(running.len()).collect();
     let (mut invoked, mut written) = (0, vec![vec![0]; keys]);
     while invoked < operations || running.iter().any(Option::is_some) {
-        let at = rng.below(running.len());
-        match running[at].take() {
+        let index = rng.below(running.len());
+        match running[index].take() {
             None if invoked < operations => {
                 let key = rng.below(keys) as u8;
                 invoked += 1;
                 if rng.chance(50) {
-                    builder.invoke(names[at], Access::Write(key, invoked as u8)).unwrap();
+                    builder.invoke(processes[index], Access::Write(key, invoked as u8)).unwrap();
                     written[usize::from(key)].push(invoked as u8);
-                    running[at] = Some((key, None));
+                    running[index] = Some((key, None));
                 } else {
-                    builder.invoke(names[at], Access::Read(key)).unwrap();
-                    running[at] = Some((key, Some(0)));
+                    builder.invoke(processes[index], Access::Read(key)).unwrap();
+                    running[index] = Some((key, Some(0)));
                 }
             }
             None => {}
             Some((_, None)) if rng.chance(8) => {
-                builder.info(names[at]).unwrap();
-                names[at] = 100 + invoked as u64 * 8 + at as u64;
+                builder.info(processes[index]).unwrap();
+                processes[index] = 100 + invoked as u64 * 8 + index as u64;
             }
-            Some((_, None)) => drop(builder.ok(names[at], RegisterRet::Written).unwrap()),
+            Some((_, None)) => {
+                builder.ok(processes[index], RegisterRet::Written).unwrap();
+            }
             Some((key, Some(_))) => {
                 let written = &written[usize::from(key)];
-                let back = rng.below(4).min(rng.below(written.len()));
-                let value = if rng.chance(1) { 99 } else { written[written.len() - 1 - back] };
-                builder.ok(names[at], RegisterRet::Value(value)).unwrap();
+                let lag = rng.below(4).min(rng.below(written.len()));
+                let value = if rng.chance(1) { 99 } else { written[written.len() - 1 - lag] };
+                builder.ok(processes[index], RegisterRet::Value(value)).unwrap();
             }
         }
     }
@@ -58,44 +60,45 @@ pub fn drawn(rng: &mut Rng, operations: usize, keys: usize) -> StaleHistory {
 }
 
 /// The relevant operations on one key.
-pub fn stays(history: &StaleHistory, key: u8) -> Vec<Stay> {
-    let stay = |operation: &quorate_consistency::Operation<Access<u8, u8>, RegisterRet<u8>>| {
+pub fn timed_ops(history: &StaleHistory, key: u8) -> Vec<TimedOp> {
+    let timed_op = |operation: &quorate_consistency::Operation<Access<u8, u8>, RegisterRet<u8>>| {
         let from = operation.called() * 2 + 2;
         let to = operation.returned().map_or(usize::MAX, |place| place * 2 + 2);
         match (&operation.op, operation.ret()) {
-            (Access::Write(at, value), _) if *at == key => {
-                Some(Stay { is_write: true, value: *value, from, to })
+            (Access::Write(index, value), _) if *index == key => {
+                Some(TimedOp { is_write: true, value: *value, from, to })
             }
-            (Access::Read(at), Some(RegisterRet::Value(value))) if *at == key => {
-                Some(Stay { is_write: false, value: *value, from, to })
+            (Access::Read(index), Some(RegisterRet::Value(value))) if *index == key => {
+                Some(TimedOp { is_write: false, value: *value, from, to })
             }
             _ => None,
         }
     };
-    history.operations().iter().filter_map(stay).collect()
+    history.operations().iter().filter_map(timed_op).collect()
 }
 
 /// The smallest k, found by trying every order; `None` if there is none. `written` has the values so far.
-pub fn least_k(stays: &[Stay], done: u16, written: &mut Vec<u8>) -> Option<usize> {
-    let is_open = |at: usize| done >> at & 1 == 0;
-    let waits = |stay: &Stay| !stay.is_write || stay.to != usize::MAX;
-    if (0..stays.len()).all(|at| !is_open(at) || !waits(&stays[at])) {
+pub fn smallest_k(timed_ops: &[TimedOp], done: u16, written: &mut Vec<u8>) -> Option<usize> {
+    let is_open = |index: usize| done >> index & 1 == 0;
+    let is_required = |timed_op: &TimedOp| !timed_op.is_write || timed_op.to != usize::MAX;
+    if (0..timed_ops.len()).all(|index| !is_open(index) || !is_required(&timed_ops[index])) {
         return Some(1);
     }
     let mut best: Option<usize> = None;
-    for (at, stay) in stays.iter().enumerate() {
-        let is_late = stays.iter().enumerate().any(|(other, before)| is_open(other) && before.to < stay.from);
-        if !is_open(at) || is_late {
+    for (index, timed_op) in timed_ops.iter().enumerate() {
+        let is_late =
+            timed_ops.iter().enumerate().any(|(other, before)| is_open(other) && before.to < timed_op.from);
+        if !is_open(index) || is_late {
             continue;
         }
-        let found = if stay.is_write {
-            written.push(stay.value);
-            let rest = least_k(stays, done | 1 << at, written);
+        let found = if timed_op.is_write {
+            written.push(timed_op.value);
+            let rest = smallest_k(timed_ops, done | 1 << index, written);
             written.pop();
             rest
         } else {
-            let distance = written.iter().rev().position(|value| *value == stay.value).map(|back| back + 1);
-            distance.and_then(|k| Some(k.max(least_k(stays, done | 1 << at, written)?)))
+            let distance = written.iter().rev().position(|value| *value == timed_op.value).map(|lag| lag + 1);
+            distance.and_then(|k| Some(k.max(smallest_k(timed_ops, done | 1 << index, written)?)))
         };
         best = best.into_iter().chain(found).min();
         if best == Some(1) {
@@ -106,16 +109,16 @@ pub fn least_k(stays: &[Stay], done: u16, written: &mut Vec<u8>) -> Option<usize
 }
 
 /// The smallest number of events by which reads must begin earlier for the history to be linearizable.
-pub fn least_events(stays: &[Stay]) -> Option<usize> {
+pub fn smallest_delta(timed_ops: &[TimedOp]) -> Option<usize> {
     (0..64).find(|events| {
         let earlier = if *events == 0 { 0 } else { events * 2 + 1 };
-        let moved: Vec<_> = stays
+        let moved: Vec<_> = timed_ops
             .iter()
-            .map(|stay| Stay {
-                from: if stay.is_write { stay.from } else { stay.from.saturating_sub(earlier) },
-                ..*stay
+            .map(|timed_op| TimedOp {
+                from: if timed_op.is_write { timed_op.from } else { timed_op.from.saturating_sub(earlier) },
+                ..*timed_op
             })
             .collect();
-        least_k(&moved, 0, &mut vec![0]) == Some(1)
+        smallest_k(&moved, 0, &mut vec![0]) == Some(1)
     })
 }

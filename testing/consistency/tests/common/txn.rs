@@ -13,14 +13,17 @@ pub type Lists = History<ListOp<u8, u32>>;
 pub type Registers = History<RegisterOp<u8, u32>>;
 
 /// The committed transactions with every subset of those that have an unknown outcome.
-pub fn worlds<O>(history: &History<O>) -> Vec<Vec<usize>> {
-    let of = |status: Status| {
+pub fn commit_sets<O>(history: &History<O>) -> Vec<Vec<usize>> {
+    let with_status = |status: Status| {
         let txns = history.transactions().iter().enumerate();
-        txns.filter(move |(_, txn)| txn.status == status).map(|(at, _)| at).collect::<Vec<_>>()
+        txns.filter(move |(_, txn)| txn.status == status).map(|(index, _)| index).collect::<Vec<_>>()
     };
-    let (committed, unknown) = (of(Status::Committed), of(Status::Unknown));
+
+    let committed = with_status(Status::Committed);
+    let unknown = with_status(Status::Unknown);
     let subset = |bits: usize| {
-        let some = unknown.iter().enumerate().filter(|(nth, _)| bits >> nth & 1 == 1).map(|(_, at)| *at);
+        let some =
+            unknown.iter().enumerate().filter(|(nth, _)| bits >> nth & 1 == 1).map(|(_, index)| *index);
         committed.iter().copied().chain(some).collect()
     };
     (0..1 << unknown.len()).map(subset).collect()
@@ -31,10 +34,10 @@ pub fn permutations(items: &mut [usize], from: usize, each: &mut dyn FnMut(&[usi
     if from == items.len() {
         return each(items);
     }
-    for at in from..items.len() {
-        items.swap(from, at);
+    for index in from..items.len() {
+        items.swap(from, index);
         let found = permutations(items, from + 1, each);
-        items.swap(from, at);
+        items.swap(from, index);
         if found {
             return true;
         }
@@ -44,82 +47,85 @@ pub fn permutations(items: &mut [usize], from: usize, each: &mut dyn FnMut(&[usi
 
 /// The writers of each transaction's reads from others: the index of the read, the key, and the writer
 /// (`None` for the initial value). `Err` if a read is wrong in any order.
-type Origins = BTreeMap<usize, Vec<(usize, u8, Option<usize>)>>;
+type ReadsFrom = BTreeMap<usize, Vec<(usize, u8, Option<usize>)>>;
 
-fn origins(history: &Registers, world: &[usize]) -> Result<Origins, ()> {
+fn reads_from(history: &Registers, commit_set: &[usize]) -> Result<ReadsFrom, ()> {
     let last_write = |txn: &Transaction<RegisterOp<u8, u32>>, until: usize, key: u8| {
         txn.ops[..until].iter().rev().find_map(|op| match op {
-            RegisterOp::Write(of, value) if *of == key => Some(*value),
+            RegisterOp::Write(op_key, value) if *op_key == key => Some(*value),
             _ => None,
         })
     };
-    let mut origins = BTreeMap::new();
-    for at in world {
-        let txn = &history.transactions()[*at];
+
+    let mut reads_from = BTreeMap::new();
+    for index in commit_set {
+        let txn = &history.transactions()[*index];
         let mut reads = Vec::new();
-        for (place, op) in txn.ops.iter().enumerate() {
+        for (op_index, op) in txn.ops.iter().enumerate() {
             let RegisterOp::Read(key, value) = op else { continue };
             if txn.status != Status::Committed {
                 continue;
             }
-            match (last_write(txn, place, *key), value) {
+            match (last_write(txn, op_index, *key), value) {
                 (Some(own), Some(value)) if own == *value => {}
                 (Some(_), _) => return Err(()),
-                (None, None) => reads.push((place, *key, None)),
+                (None, None) => reads.push((op_index, *key, None)),
                 (None, Some(value)) => {
-                    let writer = world.iter().copied().find(|other| {
+                    let writer = commit_set.iter().copied().find(|other| {
                         let txn = &history.transactions()[*other];
-                        other != at && last_write(txn, txn.ops.len(), *key) == Some(*value)
+                        other != index && last_write(txn, txn.ops.len(), *key) == Some(*value)
                     });
-                    reads.push((place, *key, Some(writer.ok_or(())?)));
+                    reads.push((op_index, *key, Some(writer.ok_or(())?)));
                 }
             }
         }
-        origins.insert(*at, reads);
+        reads_from.insert(*index, reads);
     }
-    Ok(origins)
+    Ok(reads_from)
 }
 
 /// Whether this commit order explains the history at a level, directly by the axioms.
-pub fn explains(history: &Registers, level: Level, order: &[usize]) -> bool {
-    let Ok(origins) = origins(history, order) else { return false };
-    let rank: BTreeMap<usize, usize> = order.iter().enumerate().map(|(rank, at)| (*at, rank)).collect();
+pub fn satisfies_axioms(history: &Registers, level: Level, order: &[usize]) -> bool {
+    let Ok(reads_from) = reads_from(history, order) else { return false };
+    let rank: BTreeMap<usize, usize> = order.iter().enumerate().map(|(rank, index)| (*index, rank)).collect();
     let txns = history.transactions();
     let follows = |one: usize, other: usize| {
         let in_session = txns[one].process == txns[other].process && one < other;
-        in_session || origins[&other].iter().any(|(.., from)| *from == Some(one))
+        in_session || reads_from[&other].iter().any(|(.., from)| *from == Some(one))
     };
-    let mut leads: BTreeMap<(usize, usize), bool> = BTreeMap::new();
+
+    let mut precedes: BTreeMap<(usize, usize), bool> = BTreeMap::new();
     for one in order {
         for other in order {
-            leads.insert((*one, *other), one != other && follows(*one, *other));
+            precedes.insert((*one, *other), one != other && follows(*one, *other));
         }
     }
-    if leads.iter().any(|((one, other), leads)| *leads && rank[one] >= rank[other]) {
+    if precedes.iter().any(|((one, other), precedes)| *precedes && rank[one] >= rank[other]) {
         return false;
     }
     if level == Level::Causal {
         for middle in order {
             for one in order {
                 for other in order {
-                    if leads[&(*one, *middle)] && leads[&(*middle, *other)] {
-                        leads.insert((*one, *other), true);
+                    if precedes[&(*one, *middle)] && precedes[&(*middle, *other)] {
+                        precedes.insert((*one, *other), true);
                     }
                 }
             }
         }
     }
-    let writes = |at: usize, key: u8| {
-        txns[at].ops.iter().any(|op| matches!(op, RegisterOp::Write(of, _) if *of == key))
+
+    let writes = |index: usize, key: u8| {
+        txns[index].ops.iter().any(|op| matches!(op, RegisterOp::Write(op_key, _) if *op_key == key))
     };
     order.iter().all(|reader| {
-        origins[reader].iter().all(|(place, key, from)| {
+        reads_from[reader].iter().all(|(op_index, key, from)| {
             order.iter().filter(|other| Some(**other) != *from && writes(**other, *key)).all(|other| {
                 let is_seen = match level {
-                    Level::ReadCommitted => {
-                        origins[reader].iter().any(|(at, _, from)| at < place && *from == Some(*other))
-                    }
-                    Level::ReadAtomic | Level::Causal => leads[&(*other, *reader)],
+                    Level::ReadCommitted => reads_from[reader]
+                        .iter()
+                        .any(|(index, _, from)| index < op_index && *from == Some(*other)),
+                    Level::ReadAtomic | Level::Causal => precedes[&(*other, *reader)],
                 };
                 !is_seen || from.is_some_and(|from| rank[other] < rank[&from])
             })
@@ -129,12 +135,12 @@ pub fn explains(history: &Registers, level: Level, order: &[usize]) -> bool {
 
 /// Whether any commit order explains it.
 pub fn weak_oracle(history: &Registers, level: Level) -> bool {
-    worlds(history)
-        .into_iter()
-        .any(|mut world| permutations(&mut world, 0, &mut |order| explains(history, level, order)))
+    commit_sets(history).into_iter().any(|mut commit_set| {
+        permutations(&mut commit_set, 0, &mut |order| satisfies_axioms(history, level, order))
+    })
 }
 
-/// The order that must be kept besides the data.
+/// The order that a serial execution must respect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
     Any,
@@ -143,7 +149,8 @@ pub enum Order {
 }
 
 fn may_follow<O>(history: &History<O>, order: Order, one: usize, other: usize) -> bool {
-    let (one, other) = (&history.transactions()[one], &history.transactions()[other]);
+    let one = &history.transactions()[one];
+    let other = &history.transactions()[other];
     match order {
         Order::Any => true,
         Order::Session => one.process != other.process || one.invoked() < other.invoked(),
@@ -156,14 +163,14 @@ type State = BTreeMap<u8, Vec<u32>>;
 type Ops = Vec<ListOp<u8, u32>>;
 
 /// An operation that can be executed on a state.
-pub trait Replayed {
+pub trait Replayable {
     /// The value that it adds, with its key.
     fn added(&self) -> Option<(u8, u32)>;
     /// Whether its result agrees with the state.
     fn sees(&self, state: &State) -> bool;
 }
 
-impl Replayed for ListOp<u8, u32> {
+impl Replayable for ListOp<u8, u32> {
     fn added(&self) -> Option<(u8, u32)> {
         if let Self::Append(key, value) = self { Some((*key, *value)) } else { None }
     }
@@ -174,7 +181,7 @@ impl Replayed for ListOp<u8, u32> {
     }
 }
 
-impl Replayed for RegisterOp<u8, u32> {
+impl Replayable for RegisterOp<u8, u32> {
     fn added(&self) -> Option<(u8, u32)> {
         if let Self::Write(key, value) = self { Some((*key, *value)) } else { None }
     }
@@ -186,7 +193,7 @@ impl Replayed for RegisterOp<u8, u32> {
 }
 
 /// The state after a transaction; `None` if its reads do not agree with the state.
-fn run<O: Replayed>(txn: &Transaction<O>, mut state: State) -> Option<State> {
+fn run<O: Replayable>(txn: &Transaction<O>, mut state: State) -> Option<State> {
     for op in &txn.ops {
         if txn.status == Status::Committed && !op.sees(&state) {
             return None;
@@ -200,44 +207,52 @@ fn run<O: Replayed>(txn: &Transaction<O>, mut state: State) -> Option<State> {
 
 /// Whether any serial order of all committed transactions, and some with an unknown outcome, explains a
 /// history.
-pub fn serial_oracle<O: Replayed>(history: &History<O>, order: Order) -> bool {
-    fn go<O: Replayed>(history: &History<O>, order: Order, left: &[usize], state: &State) -> bool {
-        left.is_empty()
-            || left.iter().any(|at| {
-                let rest: Vec<_> = left.iter().copied().filter(|other| other != at).collect();
-                rest.iter().all(|other| may_follow(history, order, *at, *other))
-                    && run(&history.transactions()[*at], state.clone())
-                        .is_some_and(|state| go(history, order, &rest, &state))
+pub fn serial_oracle<O: Replayable>(history: &History<O>, order: Order) -> bool {
+    fn search<O: Replayable>(history: &History<O>, order: Order, remaining: &[usize], state: &State) -> bool {
+        remaining.is_empty()
+            || remaining.iter().any(|index| {
+                let rest: Vec<_> = remaining.iter().copied().filter(|other| other != index).collect();
+                rest.iter().all(|other| may_follow(history, order, *index, *other))
+                    && run(&history.transactions()[*index], state.clone())
+                        .is_some_and(|state| search(history, order, &rest, &state))
             })
     }
-    worlds(history).iter().any(|world| go(history, order, world, &State::new()))
+    commit_sets(history).iter().any(|commit_set| search(history, order, commit_set, &State::new()))
 }
 
 /// Whether any order of starts and commits explains it. Each transaction reads what had been committed at its
 /// start, and no transaction commits a key that another one has committed since (Berenson et al., SIGMOD
 /// 1995, §4.2).
-pub fn snapshot_oracle<O: Replayed>(history: &History<O>) -> bool {
-    struct Going {
-        at: usize,
+pub fn snapshot_oracle<O: Replayable>(history: &History<O>) -> bool {
+    struct Running {
+        index: usize,
         snapshot: State,
     }
-    fn go<O: Replayed>(history: &History<O>, waiting: &[usize], going: &[Going], state: &State) -> bool {
-        if waiting.is_empty() && going.is_empty() {
+
+    fn search<O: Replayable>(
+        history: &History<O>,
+        waiting: &[usize],
+        running: &[Running],
+        state: &State,
+    ) -> bool {
+        if waiting.is_empty() && running.is_empty() {
             return true;
         }
         let copy = |without: usize| {
-            let kept = going.iter().filter(|txn| txn.at != without);
-            kept.map(|txn| Going { at: txn.at, snapshot: txn.snapshot.clone() }).collect::<Vec<_>>()
+            let kept = running.iter().filter(|txn| txn.index != without);
+            kept.map(|txn| Running { index: txn.index, snapshot: txn.snapshot.clone() }).collect::<Vec<_>>()
         };
-        let starts = waiting.iter().any(|at| {
-            let rest: Vec<_> = waiting.iter().copied().filter(|other| other != at).collect();
-            let mut going = copy(usize::MAX);
-            going.push(Going { at: *at, snapshot: state.clone() });
-            run(&history.transactions()[*at], state.clone()).is_some() && go(history, &rest, &going, state)
+
+        let starts = waiting.iter().any(|index| {
+            let rest: Vec<_> = waiting.iter().copied().filter(|other| other != index).collect();
+            let mut running = copy(usize::MAX);
+            running.push(Running { index: *index, snapshot: state.clone() });
+            run(&history.transactions()[*index], state.clone()).is_some()
+                && search(history, &rest, &running, state)
         });
         starts
-            || going.iter().any(|txn| {
-                let ops = &history.transactions()[txn.at].ops;
+            || running.iter().any(|txn| {
+                let ops = &history.transactions()[txn.index].ops;
                 let mut next = state.clone();
                 for (key, value) in ops.iter().filter_map(O::added) {
                     if txn.snapshot.get(&key) != state.get(&key) {
@@ -245,21 +260,21 @@ pub fn snapshot_oracle<O: Replayed>(history: &History<O>) -> bool {
                     }
                     next.entry(key).or_default().push(value);
                 }
-                go(history, waiting, &copy(txn.at), &next)
+                search(history, waiting, &copy(txn.index), &next)
             })
     }
-    worlds(history).iter().any(|world| go(history, world, &[], &State::new()))
+    commit_sets(history).iter().any(|commit_set| search(history, commit_set, &[], &State::new()))
 }
 
 /// The kind of a small history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// Each transaction takes effect at one moment.
-    Right,
-    /// Like `Right`, with the result of one read changed.
+    Correct,
+    /// Like `Correct`, with the result of one read changed.
     Changed,
     /// Reads return any prefix of an order of versions.
-    Loose,
+    AnyPrefix,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -284,7 +299,7 @@ pub const SMALL: Shape = Shape {
     is_read_at_end: false,
 };
 
-fn asked(rng: &mut Rng, shape: Shape, next: &mut u32) -> Vec<ListOp<u8, u32>> {
+fn random_ops(rng: &mut Rng, shape: Shape, next: &mut u32) -> Vec<ListOp<u8, u32>> {
     let count = 1 + rng.below(shape.ops);
     let mut one = || {
         let key = u8::try_from(rng.below(usize::from(shape.keys))).unwrap();
@@ -299,7 +314,7 @@ fn asked(rng: &mut Rng, shape: Shape, next: &mut u32) -> Vec<ListOp<u8, u32>> {
 }
 
 /// Fills in the results of reads, and adds the appends to the state.
-fn filled(ops: &[ListOp<u8, u32>], state: &mut State) -> Vec<ListOp<u8, u32>> {
+fn execute(ops: &[ListOp<u8, u32>], state: &mut State) -> Vec<ListOp<u8, u32>> {
     let fill = |op: &ListOp<u8, u32>| match op {
         ListOp::Append(key, value) => {
             state.entry(*key).or_default().push(*value);
@@ -312,53 +327,55 @@ fn filled(ops: &[ListOp<u8, u32>], state: &mut State) -> Vec<ListOp<u8, u32>> {
 
 /// Fills in reads from known versions: a prefix of each list, the same in all reads of the transaction,
 /// followed by its own appends.
-fn loose(rng: &mut Rng, ops: &[ListOp<u8, u32>], versions: &State) -> Vec<ListOp<u8, u32>> {
+fn read_any_prefix(rng: &mut Rng, ops: &[ListOp<u8, u32>], versions: &State) -> Vec<ListOp<u8, u32>> {
     let mut view = State::new();
     for (key, values) in versions {
-        let stays = rng.chance(40);
-        let length = if stays { values.len() } else { rng.below(values.len() + 1) };
+        let is_current = rng.chance(40);
+        let length = if is_current { values.len() } else { rng.below(values.len() + 1) };
         view.insert(*key, values[..length].to_vec());
     }
-    filled(ops, &mut view)
+    execute(ops, &mut view)
 }
 
 fn shuffle(rng: &mut Rng, values: &mut [u32]) {
-    for at in (1..values.len()).rev() {
-        values.swap(at, rng.below(at + 1));
+    for index in (1..values.len()).rev() {
+        values.swap(index, rng.below(index + 1));
     }
 }
 
 /// A small history of lists.
 pub fn lists(rng: &mut Rng, kind: Kind, shape: Shape) -> Lists {
     let mut next = 0;
-    let plans: Vec<_> = (0..shape.transactions).map(|_| asked(rng, shape, &mut next)).collect();
-    let fates: Vec<_> = plans
+    let plans: Vec<_> = (0..shape.transactions).map(|_| random_ops(rng, shape, &mut next)).collect();
+    let outcomes: Vec<_> = plans
         .iter()
         .map(|_| match rng.below(100) {
-            at if at < shape.aborted_percent => Status::Aborted,
-            at if at < shape.aborted_percent + shape.unknown_percent => Status::Unknown,
+            index if index < shape.aborted_percent => Status::Aborted,
+            index if index < shape.aborted_percent + shape.unknown_percent => Status::Unknown,
             _ => Status::Committed,
         })
         .collect();
     let mut versions = State::new();
-    for (plan, fate) in plans.iter().zip(&fates) {
-        if *fate == Status::Committed || *fate == Status::Unknown && rng.chance(50) || rng.chance(5) {
-            filled(plan, &mut versions);
+    for (plan, outcome) in plans.iter().zip(&outcomes) {
+        if *outcome == Status::Committed || *outcome == Status::Unknown && rng.chance(50) || rng.chance(5) {
+            execute(plan, &mut versions);
         }
     }
+
     for values in versions.values_mut() {
         if rng.chance(60) {
             shuffle(rng, values);
         }
     }
+
     let mut builder = HistoryBuilder::new();
     let mut state = State::new();
     let mut open: BTreeMap<u64, (usize, Option<Ops>)> = BTreeMap::new();
-    let mut names: Vec<u64> = (0..).take(shape.processes).collect();
+    let mut processes_by_client: Vec<u64> = (0..).take(shape.processes).collect();
     let mut begun = 0;
     while begun < plans.len() || !open.is_empty() {
-        let at = rng.below(names.len());
-        let process = names[at];
+        let index = rng.below(processes_by_client.len());
+        let process = processes_by_client[index];
         match open.remove(&process) {
             None if begun < plans.len() => {
                 builder.invoke(process, plans[begun].clone()).unwrap();
@@ -368,58 +385,69 @@ pub fn lists(rng: &mut Rng, kind: Kind, shape: Shape) -> Lists {
             None => {}
             Some((txn, None)) => {
                 let is_done =
-                    fates[txn] == Status::Committed || fates[txn] == Status::Unknown && rng.chance(50);
+                    outcomes[txn] == Status::Committed || outcomes[txn] == Status::Unknown && rng.chance(50);
                 let done = match kind {
-                    Kind::Right | Kind::Changed if is_done => filled(&plans[txn], &mut state),
-                    Kind::Loose => loose(rng, &plans[txn], &versions),
-                    Kind::Right | Kind::Changed => plans[txn].clone(),
+                    Kind::Correct | Kind::Changed if is_done => execute(&plans[txn], &mut state),
+                    Kind::AnyPrefix => read_any_prefix(rng, &plans[txn], &versions),
+                    Kind::Correct | Kind::Changed => plans[txn].clone(),
                 };
                 open.insert(process, (txn, Some(done)));
             }
-            Some((txn, Some(done))) => match fates[txn] {
-                Status::Committed => drop(builder.ok(process, done).unwrap()),
-                Status::Aborted => drop(builder.fail(process).unwrap()),
+            Some((txn, Some(done))) => match outcomes[txn] {
+                Status::Committed => {
+                    builder.ok(process, done).unwrap();
+                }
+                Status::Aborted => {
+                    builder.fail(process).unwrap();
+                }
                 Status::Unknown => {
                     builder.info(process).unwrap();
-                    names[at] += 1_000;
+                    processes_by_client[index] += 1_000;
                 }
             },
         }
     }
     if shape.is_read_at_end {
-        let whole = if kind == Kind::Loose { &versions } else { &state };
+        let whole = if kind == Kind::AnyPrefix { &versions } else { &state };
         let all: Vec<_> = (0..shape.keys)
             .map(|key| ListOp::Read(key, whole.get(&key).cloned().unwrap_or_default()))
             .collect();
         builder.invoke(999_999, all.clone()).unwrap();
         builder.ok(999_999, all).unwrap();
     }
+
     let history = builder.finish();
-    if kind == Kind::Changed { changed(rng, &history, next, shape.is_read_at_end) } else { history }
+    if kind == Kind::Changed { with_changed_read(rng, &history, next, shape.is_read_at_end) } else { history }
 }
 
-/// Changes one read, but not in the last transaction if `last_stays` is set.
-fn changed(rng: &mut Rng, history: &Lists, values: u32, last_stays: bool) -> Lists {
-    let count = history.transactions().len() - usize::from(last_stays);
+/// Changes one read, but not in the last transaction if `keeps_last` is set.
+fn with_changed_read(rng: &mut Rng, history: &Lists, values: u32, keeps_last: bool) -> Lists {
+    let count = history.transactions().len() - usize::from(keeps_last);
     let mut reads = Vec::new();
-    for (at, txn) in history.transactions()[..count].iter().enumerate() {
-        for (place, op) in txn.ops.iter().enumerate() {
+    for (index, txn) in history.transactions()[..count].iter().enumerate() {
+        for (op_index, op) in txn.ops.iter().enumerate() {
             if txn.status == Status::Committed && matches!(op, ListOp::Read(..)) {
-                reads.push((at, place));
+                reads.push((index, op_index));
             }
         }
     }
+
     let target = if reads.is_empty() { (usize::MAX, 0) } else { *rng.pick(&reads) };
-    rebuilt(history, |at, ops| {
+    rebuilt(history, |index, ops| {
         let mut ops = ops.to_vec();
-        if at == target.0 {
+        if index == target.0 {
             if let ListOp::Read(_, seen) = &mut ops[target.1] {
                 match rng.below(5) {
-                    0 => drop(seen.pop()),
+                    0 => {
+                        seen.pop();
+                    }
                     1 => seen.clear(),
                     2 => seen.push(1 + u32::try_from(rng.below(values as usize + 1)).unwrap()),
                     3 => shuffle(rng, seen),
-                    _ => drop((!seen.is_empty()).then(|| seen.remove(0))),
+                    _ if seen.is_empty() => {}
+                    _ => {
+                        seen.remove(0);
+                    }
                 }
             }
         }
@@ -434,19 +462,28 @@ pub fn rebuilt<O: quorate_consistency::txn::Operation + Clone, P>(
 ) -> History<O> {
     let mut builder = HistoryBuilder::new();
     let mut events = Vec::new();
-    for (at, txn) in history.transactions().iter().enumerate() {
-        events.push((txn.invoked(), at, false));
-        events.push((txn.ended().unwrap_or(usize::MAX), at, true));
+    for (index, txn) in history.transactions().iter().enumerate() {
+        events.push((txn.invoked(), index, false));
+        events.push((txn.ended().unwrap_or(usize::MAX), index, true));
     }
     events.sort_unstable();
-    let done: Vec<_> = history.transactions().iter().enumerate().map(|(at, txn)| ops(at, &txn.ops)).collect();
-    for (_, at, is_end) in events {
-        let txn = &history.transactions()[at];
+    let done: Vec<_> =
+        history.transactions().iter().enumerate().map(|(index, txn)| ops(index, &txn.ops)).collect();
+    for (_, index, is_end) in events {
+        let txn = &history.transactions()[index];
         match (is_end, txn.status) {
-            (false, _) => drop(builder.invoke(txn.process, done[at].clone()).unwrap()),
-            (true, Status::Committed) => drop(builder.ok(txn.process, done[at].clone()).unwrap()),
-            (true, Status::Aborted) => drop(builder.fail(txn.process).unwrap()),
-            (true, Status::Unknown) => drop(builder.info(txn.process).unwrap()),
+            (false, _) => {
+                builder.invoke(txn.process, done[index].clone()).unwrap();
+            }
+            (true, Status::Committed) => {
+                builder.ok(txn.process, done[index].clone()).unwrap();
+            }
+            (true, Status::Aborted) => {
+                builder.fail(txn.process).unwrap();
+            }
+            (true, Status::Unknown) => {
+                builder.info(txn.process).unwrap();
+            }
         }
     }
     builder.finish()
@@ -464,13 +501,13 @@ pub fn as_registers(history: &Lists) -> Registers {
 }
 
 /// Describes the error of the checker for weak levels, if it disagrees with the oracle.
-pub fn weak_mistake(history: &Registers, options: WeakOptions) -> Option<&'static str> {
+pub fn weak_discrepancy(history: &Registers, options: WeakOptions) -> Option<&'static str> {
     for level in Level::ALL.into_iter().rev() {
         let report = check_weak(history, level, options).unwrap();
-        assert_eq!(report, check_weak(history, level, options).unwrap(), "it is not deterministic");
+        assert_eq!(report, check_weak(history, level, options).unwrap(), "the checker is not deterministic");
         match (&report.order, weak_oracle(history, level)) {
-            (Some(_), false) => return Some("`weak_oracle`: taken for right"),
-            (None, true) => return Some("`weak_oracle`: taken for wrong"),
+            (Some(_), false) => return Some("`weak_oracle`: a violation was missed"),
+            (None, true) => return Some("`weak_oracle`: a false violation"),
             _ => {}
         }
         if report.order.is_some() != report.violations.is_empty() {
@@ -478,18 +515,18 @@ pub fn weak_mistake(history: &Registers, options: WeakOptions) -> Option<&'stati
         }
         if let Some(order) = &report.order {
             let order: Vec<_> = order.iter().map(|id| id.index()).collect();
-            if !explains(history, level, &order) {
-                return Some("`explains`: the order that is given is none");
+            if !satisfies_axioms(history, level, &order) {
+                return Some("`explains`: an invalid order");
             }
         }
-        if stronger_held(history, level, options) && report.order.is_none() {
+        if stronger_level_holds(history, level, options) && report.order.is_none() {
             return Some("a stronger level holds, and a weaker one does not");
         }
     }
     None
 }
 
-fn stronger_held(history: &Registers, level: Level, options: WeakOptions) -> bool {
+fn stronger_level_holds(history: &Registers, level: Level, options: WeakOptions) -> bool {
     Level::ALL
         .into_iter()
         .filter(|other| *other > level)
@@ -498,15 +535,17 @@ fn stronger_held(history: &Registers, level: Level, options: WeakOptions) -> boo
 
 /// Whether the order of all versions is known: there are no unknown outcomes, and at most one append per key
 /// was never read.
-fn is_whole(history: &Lists) -> bool {
+fn is_version_order_known(history: &Lists) -> bool {
     let ops = |status: Status| {
         let txns = history.transactions().iter().filter(move |txn| txn.status == status);
         txns.flat_map(|txn| &txn.ops)
     };
+
     let is_seen = |key: u8, value: u32| {
         ops(Status::Committed)
-            .any(|op| matches!(op, ListOp::Read(of, values) if *of == key && values.contains(&value)))
+            .any(|op| matches!(op, ListOp::Read(op_key, values) if *op_key == key && values.contains(&value)))
     };
+
     let mut unseen: BTreeMap<u8, usize> = BTreeMap::new();
     for op in ops(Status::Committed) {
         if let ListOp::Append(key, value) = op {
@@ -518,18 +557,19 @@ fn is_whole(history: &Lists) -> bool {
 
 /// Describes the list checker's error, if it disagrees with the oracles. If the order of all versions is
 /// known, it must find every violation.
-pub fn list_mistake(history: &Lists, options: Options) -> Option<&'static str> {
-    let is_whole = is_whole(history);
+pub fn list_discrepancy(history: &Lists, options: Options) -> Option<&'static str> {
+    let is_version_order_known = is_version_order_known(history);
     let report = check_list_append(history, options).unwrap();
-    assert_eq!(report, check_list_append(history, options).unwrap(), "it is not deterministic");
+    assert_eq!(report, check_list_append(history, options).unwrap(), "the checker is not deterministic");
     assert!(!report.is_truncated);
     let appends = |ops: &[ListOp<u8, u32>], key, value| ops.contains(&ListOp::Append(key, value));
     let is_closed = cycles_are_closed(history, &report, appends, |_, _, _| true);
-    oracle_mistake(history, &report, is_whole).or((!is_closed).then_some("a cycle that is none"))
+    oracle_discrepancy(history, &report, is_version_order_known)
+        .or((!is_closed).then_some("an invalid cycle"))
 }
 
 /// Compares a report with the oracles. It may miss a violation, unless `is_complete` is set.
-pub fn oracle_mistake<O: Replayed>(
+pub fn oracle_discrepancy<O: Replayable>(
     history: &History<O>,
     report: &Report<u8, u32>,
     is_complete: bool,
@@ -541,8 +581,8 @@ pub fn oracle_mistake<O: Replayed>(
         (Model::SnapshotIsolation, snapshot_oracle(history)),
     ] {
         match (report.holds(model), holds) {
-            (Some(false), true) => return Some("an oracle: taken for wrong"),
-            (Some(true), false) if is_complete => return Some("an oracle: taken for right"),
+            (Some(false), true) => return Some("an oracle: a false violation"),
+            (Some(true), false) if is_complete => return Some("an oracle: a violation was missed"),
             _ => {}
         }
     }
@@ -563,7 +603,8 @@ pub fn cycles_are_closed<O>(
         let next = steps.iter().cycle().skip(1);
         steps.len() > 1
             && steps.iter().zip(next).all(|(step, next)| {
-                let (from, to) = (get(step.from), get(step.to));
+                let from = get(step.from);
+                let to = get(step.to);
                 step.to == next.from
                     && match step.why {
                         Dependency::Ww { key, before, after } => {

@@ -7,27 +7,33 @@ use super::Rng;
 pub type Ops = Vec<SessionOp<char, u32>>;
 
 /// Checks a guarantee directly by its definition, on one key at a time.
-pub fn defined(ops: &Ops, guarantee: Guarantee, read: usize) -> bool {
+pub fn holds_by_definition(ops: &Ops, guarantee: Guarantee, read: usize) -> bool {
     let SessionAction::Saw(context) = &ops[read].action else { return true };
-    let before = |at: usize| {
-        (0..at).filter(move |other| ops[*other].session == ops[at].session && ops[*other].key == ops[at].key)
+    let before = |index: usize| {
+        (0..index).filter(move |other| {
+            ops[*other].session == ops[index].session && ops[*other].key == ops[index].key
+        })
     };
+
     let covers = |version: &u32| context.contains(version);
-    let wrote = |at: usize| match &ops[at].action {
+    let wrote = |index: usize| match &ops[index].action {
         SessionAction::Wrote(version) => Some(*version),
         SessionAction::Saw(_) => None,
     };
-    let saw = |at: usize| match &ops[at].action {
+
+    let saw = |index: usize| match &ops[index].action {
         SessionAction::Saw(versions) => versions.clone(),
         SessionAction::Wrote(_) => Vec::new(),
     };
-    let mut covered = (0..ops.len())
-        .filter(|at| ops[*at].key == ops[read].key && wrote(*at).is_some_and(|version| covers(&version)));
+
+    let mut covered = (0..ops.len()).filter(|index| {
+        ops[*index].key == ops[read].key && wrote(*index).is_some_and(|version| covers(&version))
+    });
     match guarantee {
         Guarantee::ReadYourWrites => before(read).filter_map(wrote).all(|version| covers(&version)),
-        Guarantee::MonotonicReads => {
-            before(read).rfind(|at| wrote(*at).is_none()).is_none_or(|at| saw(at).iter().all(covers))
-        }
+        Guarantee::MonotonicReads => before(read)
+            .rfind(|index| wrote(*index).is_none())
+            .is_none_or(|index| saw(index).iter().all(covers)),
         Guarantee::MonotonicWrites => {
             covered.all(|write| before(write).filter_map(wrote).all(|version| covers(&version)))
         }
@@ -37,27 +43,29 @@ pub fn defined(ops: &Ops, guarantee: Guarantee, read: usize) -> bool {
     }
 }
 
-/// Replicas that exchange writes in causal order or in any order. Sessions stay at one replica or move.
-pub fn versions(rng: &mut Rng, is_right: bool) -> Ops {
+/// Simulates replicas that exchange writes. If `is_causal`, writes arrive in causal order and each
+/// session stays at one replica.
+pub fn versions(rng: &mut Rng, is_causal: bool) -> Ops {
     let mut ops: Ops = Vec::new();
     let mut replicas: Vec<Vec<(char, u32, Vec<u32>)>> = vec![Vec::new(); 3];
-    for nth in 0..30 {
+    for version_number in 0..30 {
         let session = rng.below(4);
-        let at = if is_right { session % 3 } else { rng.below(3) };
+        let index = if is_causal { session % 3 } else { rng.below(3) };
         let from = rng.below(3);
         for write in replicas[from].clone() {
-            let has = |version: &u32| replicas[at].iter().any(|(_, other, _)| other == version);
-            if !has(&write.1) && (is_right && write.2.iter().all(has) || !is_right && rng.chance(30)) {
-                replicas[at].push(write);
+            let has = |version: &u32| replicas[index].iter().any(|(_, other, _)| other == version);
+            if !has(&write.1) && (is_causal && write.2.iter().all(has) || !is_causal && rng.chance(30)) {
+                replicas[index].push(write);
             }
         }
+
         let key = *rng.pick(&['x', 'y']);
         let action = if rng.chance(50) {
-            let past = replicas[at].iter().map(|(_, version, _)| *version).collect();
-            replicas[at].push((key, nth, past));
-            SessionAction::Wrote(nth)
+            let past = replicas[index].iter().map(|(_, version, _)| *version).collect();
+            replicas[index].push((key, version_number, past));
+            SessionAction::Wrote(version_number)
         } else {
-            let seen = replicas[at].iter().filter(|(other, ..)| *other == key);
+            let seen = replicas[index].iter().filter(|(other, ..)| *other == key);
             SessionAction::Saw(seen.map(|(_, version, _)| *version).collect())
         };
         ops.push(SessionOp { session: session as u64, key, action });

@@ -7,15 +7,14 @@ use quorate_sim::depth;
 /// A history of a few operations in each format.
 fn samples() -> Vec<(Format, String)> {
     let ops = "[[:w 1 5] [:r 2 nil]]";
-    let of_time = format!(
+    let edn = format!(
         "{{:process 0, :type :invoke, :f :txn, :value {ops}}}\n{{:process 1, :type :invoke, :f :txn, :value [[:r 1 nil]]}}\n\
          {{:process 0, :type :ok, :f :txn, :value {ops}}}\n{{:process 1, :type :ok, :f :txn, :value [[:r 1 5]]}}\n"
     );
-    let mut recording = Recording::read(&of_time, Format::Edn).unwrap();
     let mut samples = Vec::new();
     for format in Format::ALL {
         let order = if format.is_of_sessions() { "[:r 2 5]" } else { "[:r 2 nil]" };
-        recording = Recording::read(&of_time.replace("[:r 2 nil]", order), Format::Edn).unwrap();
+        let mut recording = Recording::read(&edn.replace("[:r 2 nil]", order), Format::Edn).unwrap();
         if format.is_of_sessions() {
             recording.header.order = quorate_consistency::format::Order::Sessions;
         }
@@ -26,19 +25,18 @@ fn samples() -> Vec<(Format, String)> {
         });
         samples.push((format, text.unwrap()));
     }
-    drop(recording);
     samples
 }
 
 #[test]
-fn texts_that_end_early_are_refused_or_end_between_entries() {
+fn a_truncated_file_is_rejected_unless_it_ends_between_entries() {
     for (format, text) in samples() {
         let whole = Recording::read(&text, format).unwrap();
-        let mut refused = 0;
+        let mut rejected = 0;
         for end in (0..text.len()).filter(|end| text.is_char_boundary(*end)) {
             match Recording::read(&text[..end], format) {
                 Err(error) => {
-                    refused += 1;
+                    rejected += 1;
                     assert!((1..=text.lines().count() + 1).contains(&error.line), "{error}");
                 }
                 // If lines have no end marks, truncating a number can give another valid number.
@@ -47,26 +45,28 @@ fn texts_that_end_early_are_refused_or_end_between_entries() {
                 Ok(part) => assert_eq!(part.entries, whole.entries[..part.entries.len()], "{}", &text[..end]),
             }
         }
-        println!("{format:?}: {refused} of {} beginnings are refused", text.len());
-        assert!(refused > 0);
+
+        println!("{format:?}: {rejected} of {} beginnings are refused", text.len());
+        assert!(rejected > 0);
     }
 }
 
 #[test]
-fn texts_with_a_byte_changed_crash_nothing() {
-    let strange =
+fn an_inserted_character_causes_no_panic() {
+    let insertions =
         ["\0", "\u{feff}", "(", "[", "{", "\"", "#", "\\", "-", ";", "\r", "𝄞", "9999999999999999999999"];
-    let (mut held, mut refused) = (0, 0);
+    let mut accepted = 0;
+    let mut rejected = 0;
     for (format, text) in samples() {
         let stride = if depth::is_full() { 1 } else { 23 };
-        for at in (0..=text.len()).step_by(stride).filter(|at| text.is_char_boundary(*at)) {
-            for strange in strange {
-                let changed = format!("{}{strange}{}", &text[..at], &text[at..]);
+        for offset in (0..=text.len()).step_by(stride).filter(|offset| text.is_char_boundary(*offset)) {
+            for insertion in insertions {
+                let changed = format!("{}{insertion}{}", &text[..offset], &text[offset..]);
                 for format in [format, Format::guess(&changed)] {
                     match Recording::read(&changed, format) {
-                        Ok(_) => held += 1,
+                        Ok(_) => accepted += 1,
                         Err(error) => {
-                            refused += 1;
+                            rejected += 1;
                             assert!((1..=changed.lines().count() + 1).contains(&error.line), "{error}");
                         }
                     }
@@ -74,24 +74,26 @@ fn texts_with_a_byte_changed_crash_nothing() {
             }
         }
     }
-    println!("{held} are histories, {refused} are refused");
-    assert!(held > 0 && refused > 0);
+
+    println!("{accepted} are histories, {rejected} are refused");
+    assert!(accepted > 0 && rejected > 0);
 }
 
 #[test]
-fn marks_and_ends_of_lines_are_as_editors_leave_them() {
+fn byte_order_marks_and_crlf_line_ends_are_accepted() {
     for (format, text) in samples() {
         let whole = Recording::read(&text, format).unwrap();
         for other in [format!("\u{feff}{text}"), text.replace('\n', "\r\n"), format!("{text}\n\r\n \n")] {
             assert_eq!(Recording::read(&other, format).as_ref(), Ok(&whole), "{other:?}");
             assert_eq!(Format::guess(&other), format);
         }
+
         assert!(Recording::read(&text.replace('\n', "\n\0\n"), format).is_err(), "{format:?}");
     }
 }
 
 #[test]
-fn millions_of_brackets_and_of_bytes_are_survived() {
+fn huge_nesting_is_rejected_and_huge_strings_are_accepted() {
     const MANY: usize = 400_000;
     for format in Format::ALL {
         for part in ["[", "{", "(", "#{", "#x", "[[", "{\"a\":", "#_", "^", "'", "\"\\", "r(", "w ", ";"] {
@@ -101,6 +103,7 @@ fn millions_of_brackets_and_of_bytes_are_survived() {
             }
         }
     }
+
     let long = "x".repeat(depth::scaled(10 << 20));
     for (format, text) in [
         (Format::Edn, format!("{{:process 0, :type :invoke, :f :write, :value \"{long}\"}}")),
@@ -133,7 +136,7 @@ fn tags_count_as_nesting() {
 }
 
 #[test]
-fn lines_end_in_line_feeds_alone() {
+fn line_numbers_count_only_line_feeds() {
     for (bad, line) in
         [("{:process 0,\r \r", 1), ("{:process 0}\r{", 1), ("\r\n{:process 0\r\n", 3), ("{\n\r\n:a", 3)]
     {
@@ -142,14 +145,14 @@ fn lines_end_in_line_feeds_alone() {
 }
 
 #[test]
-fn bytes_that_are_no_text_are_named_by_their_line() {
+fn invalid_utf8_fails_with_its_line_number() {
     assert_eq!(text(b"one\ntwo"), Ok("one\ntwo"));
     let error = text(b"one\n\ntw\xffo\n").unwrap_err();
     assert_eq!((error.line, error.mistake), (3, Mistake::NotText));
 }
 
 #[test]
-fn whatever_else_jepsen_writes_beside_an_entry_is_of_no_concern() {
+fn additional_fields_of_jepsen_entries_are_ignored() {
     let text = "{:index 0, :time 1.5e9, :type :invoke, :process 0, :f :read, :value nil, :exception #error{:via [#object[java.lang.Thread 0x1f \"t\"]]}}
         {:process :nemesis, :type :info, :f :check-offsets, :value nil, :clock-offsets {\"n1\" -0.25}}
         {:process :nemesis, :type :info, :f :bump, :value {\"n1\" 0.5}}

@@ -22,7 +22,8 @@ fn line(process: usize, kind: &str, f: &str, value: &str) -> String {
 
 #[test]
 fn each_key_is_an_object_of_its_own() {
-    let (mut good, mut bad) = (0, 0);
+    let mut good = 0;
+    let mut bad = 0;
     for seed in 0..depth::scaled(400) {
         let mut rng = Rng(seed);
         let shape = Shape { operations: 6, processes: 2, pending_percent: 10, failed_percent: 0 };
@@ -31,6 +32,7 @@ fn each_key_is_an_object_of_its_own() {
             let history = right(&CasRegisters, &mut rng, shape);
             histories.push(if rng.chance(30) { changed(&CasRegisters, &mut rng, &history) } else { history });
         }
+
         let expected = histories.iter().all(|history| oracle(&CasRegisters.spec(), history));
         *if expected { &mut good } else { &mut bad } += 1;
         let mut text = String::new();
@@ -42,6 +44,7 @@ fn each_key_is_an_object_of_its_own() {
                 text += &line(key * 100 + nth, kind, f, &format!("{tag}[:k{key} {value}]"));
             }
         }
+
         let entries = read(&text, Format::guess(&text)).unwrap();
         assert!(is_independent(&entries));
         let entries = independent(&entries);
@@ -58,17 +61,19 @@ fn each_key_is_an_object_of_its_own() {
         );
         assert_eq!(by_key.values().copied().collect::<Vec<_>>(), [6, 6, 6]);
     }
+
     println!("{good} linearizable, {bad} not");
     assert!(!depth::is_full() || good > 50 && bad > 50);
 }
 
 #[test]
-fn single_objects_are_not_taken_for_many() {
+fn is_independent_is_false_for_histories_of_a_single_object() {
     let is_many = |lines: &[(&str, &str)]| {
         let text: String =
             lines.iter().enumerate().map(|(at, (f, value))| line(at, "invoke", f, value)).collect();
         is_independent(&read(&text, Format::Edn).unwrap())
     };
+
     assert!(is_many(&[("read", "[1 nil]"), ("cas", "[1 [2 3]]"), ("write", "[1 2]")]));
     assert!(!is_many(&[("cas", "[2 3]"), ("write", "[1 2]")]), "a compare-and-set is a pair itself");
     assert!(!is_many(&[("read", "nil"), ("write", "[1 2]")]), "a value may be a pair");
@@ -80,7 +85,7 @@ fn single_objects_are_not_taken_for_many() {
 }
 
 #[test]
-fn what_is_lifted_is_the_key_of_the_entry() {
+fn independent_moves_the_first_element_of_a_pair_into_the_key() {
     let entries =
         read(&(line(0, "invoke", "read", "[7 nil]") + &line(0, "info", "read", ":timeout")), Format::Edn);
     let lifted = independent(&entries.unwrap());

@@ -42,7 +42,7 @@ fn entry(rng: &mut Rng, line: usize) -> Entry {
 }
 
 #[test]
-fn it_holds_every_recording() {
+fn the_native_format_preserves_every_recording() {
     let (mut entries, mut others) = (0, [0; 4]);
     for seed in 0..depth::scaled(3_000) {
         let mut rng = Rng(seed);
@@ -55,6 +55,7 @@ fn it_holds_every_recording() {
             header: Header { model, init, order, failed_cas },
             entries: (0..count).map(|nth| entry(&mut rng, 2 + nth)).collect(),
         };
+
         let text = recording.write(Format::Native).unwrap();
         assert_eq!(Format::guess(&text), Format::Native);
         assert_eq!(Recording::read(&text, Format::Native).unwrap(), recording, "{text}");
@@ -74,13 +75,14 @@ fn it_holds_every_recording() {
             }
         }
     }
+
     println!("{entries} entries; held by EDN, JSON, logs and dbcop: {others:?}");
     assert!(!depth::is_full() || others[..3].iter().all(|held| *held > 20));
     assert_eq!(others[3], 0);
 }
 
 #[test]
-fn its_header_may_be_short() {
+fn the_native_header_needs_only_its_name_and_version() {
     let text = "\n{\"quorate\":\"history\",\"version\":1}\n\n{\"p\":0,\"t\":\"invoke\",\"f\":\"read\"}\r\n";
     let recording = Recording::read(text, Format::guess(text)).unwrap();
     assert_eq!(recording.header, Header::default());
@@ -91,7 +93,7 @@ fn its_header_may_be_short() {
 }
 
 #[test]
-fn what_is_not_understood_is_named_by_its_line() {
+fn a_malformed_file_fails_with_its_line_number() {
     let header = "{\"quorate\": \"history\", \"version\": 1}\n";
     let entry = "{\"p\": 0, \"t\": \"invoke\", \"f\": \"read\"}\n";
     let refused = |text: &str| Recording::read(text, Format::Native).unwrap_err();
@@ -130,7 +132,7 @@ fn what_is_not_understood_is_named_by_its_line() {
 }
 
 #[test]
-fn every_format_is_told_from_the_others() {
+fn guess_detects_every_format() {
     for (text, format) in [
         ("INFO  jepsen.util - 0\t:invoke\t:read\tnil", Format::Etcd),
         ("{:process 0}", Format::Edn),

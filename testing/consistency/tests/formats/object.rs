@@ -7,7 +7,8 @@ use quorate_consistency::{
 
 /// An operation that each kind has, and what it returns.
 fn sample(kind: ObjectKind) -> (&'static str, Value, Value) {
-    let (one, none) = (Value::Int(1), Value::Nil);
+    let one = Value::Int(1);
+    let none = Value::Nil;
     match kind {
         ObjectKind::Register | ObjectKind::CasRegister => ("read", none.clone(), none),
         ObjectKind::MultiRegister => ("read", Value::Map(Vec::new()), Value::Map(Vec::new())),
@@ -20,7 +21,7 @@ fn sample(kind: ObjectKind) -> (&'static str, Value, Value) {
     }
 }
 
-fn asked(object: &Object, kind: ObjectKind) -> (ObjectOp, ObjectRet) {
+fn sample_call(object: &Object, kind: ObjectKind) -> (ObjectOp, ObjectRet) {
     let (f, value, returned) = sample(kind);
     let entry = |kind, value| Entry {
         line: 1,
@@ -30,27 +31,29 @@ fn asked(object: &Object, kind: ObjectKind) -> (ObjectOp, ObjectRet) {
         value,
         key: Some(Value::Text("k".to_owned())),
     };
+
     let op = object.op(&entry(Kind::Invoke, value)).unwrap();
     let ret = object.ret(&op, &entry(Kind::Ok, returned)).unwrap();
     (op, ret)
 }
 
 #[test]
-fn what_is_of_another_kind_is_legal_nowhere() {
+fn an_operation_of_another_kind_of_object_is_never_legal() {
     let objects: Vec<_> = ObjectKind::ALL.map(|kind| (kind, Object::new(kind, None).unwrap())).into();
-    let mut refused = 0;
+    let mut rejected = 0;
     for (kind, object) in &objects {
-        let (op, ret) = asked(object, *kind);
+        let (op, ret) = sample_call(object, *kind);
         let state = object.init(&object.key(&op));
         let after = |object: &Object, op: &ObjectOp, ret: Option<&ObjectRet>| {
             let mut next = Vec::new();
             object.step_all(&state, op, ret, &mut next);
             next.len()
         };
+
         assert_eq!((after(object, &op, Some(&ret)), after(object, &op, None)), (1, 1), "{kind:?}");
         assert!(object.same(&op, &op) && object.shown_key(&object.key(&op)).is_some(), "{kind:?}");
         for (other_kind, other) in objects.iter().filter(|(other, _)| other != kind) {
-            let (foreign, returned) = asked(other, *other_kind);
+            let (foreign, returned) = sample_call(other, *other_kind);
             for ret in [None, Some(&ret), Some(&returned)] {
                 assert_eq!(after(object, &foreign, ret), 0, "{kind:?} {other_kind:?}");
             }
@@ -65,15 +68,16 @@ fn what_is_of_another_kind_is_legal_nowhere() {
             assert_eq!((object.shown_key(&key), object.shown(&object.init(&key))), (None, Value::Nil));
             assert_eq!(object.decide(&key, &[]), None);
             assert_eq!(object.refused(&foreign), None);
-            refused += 1;
+            rejected += 1;
         }
     }
-    println!("{refused} pairs of kinds");
-    assert_eq!(refused, 13 * 12);
+
+    println!("{rejected} pairs of kinds");
+    assert_eq!(rejected, 13 * 12);
 }
 
 #[test]
-fn a_first_value_fits_its_kind_or_is_refused() {
+fn an_initial_value_of_the_wrong_type_is_rejected() {
     let text = Value::Text("a".to_owned());
     for kind in ObjectKind::ALL {
         assert_eq!(ObjectKind::named(kind.name()), Some(kind));
@@ -87,6 +91,7 @@ fn a_first_value_fits_its_kind_or_is_refused() {
             ObjectKind::Kv => &[Value::Nil, text.clone()],
             _ => &[],
         };
+
         for init in [Value::Nil, Value::Int(1), text.clone(), Value::Map(Vec::new())] {
             match Object::new(kind, Some(&init)) {
                 Ok(_) => assert!(fitting.contains(&init), "{kind:?} {init}"),
@@ -98,13 +103,14 @@ fn a_first_value_fits_its_kind_or_is_refused() {
             }
         }
     }
+
     assert_eq!(ObjectKind::named("registers"), None);
 }
 
 #[test]
-fn another_end_than_that_of_its_operation_is_a_mistake() {
+fn a_completion_of_another_operation_is_rejected() {
     let [mutex, stack] = [ObjectKind::Mutex, ObjectKind::Stack].map(|kind| Object::new(kind, None).unwrap());
-    let (acquire, _) = asked(&mutex, ObjectKind::Mutex);
+    let (acquire, _) = sample_call(&mutex, ObjectKind::Mutex);
     let entry =
         Entry { line: 1, process: 0, kind: Kind::Ok, f: "pop".to_owned(), value: Value::Nil, key: None };
     assert_eq!(stack.ret(&acquire, &entry), Err(Mistake::OtherOperation));

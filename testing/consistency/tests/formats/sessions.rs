@@ -14,7 +14,8 @@ const FORMATS: [Format; 3] = [Format::Awdit, Format::Plume, Format::Dbcop];
 fn recording(rng: &mut Rng, has_aborted: bool) -> Recording {
     let mut recording = Recording::default();
     recording.header.order = Order::Sessions;
-    let (mut next, mut lines) = (0, 0);
+    let mut next = 0;
+    let mut lines = 0;
     // The values that were written to each key. Most reads return the last one.
     let mut written: [Vec<i64>; 3] = Default::default();
     for process in 0..3 {
@@ -67,7 +68,7 @@ fn verdicts<K: Clone + Eq + std::hash::Hash, V: Eq + std::hash::Hash>(
 }
 
 #[test]
-fn all_of_them_hold_the_same_and_are_judged_the_same() {
+fn all_session_formats_preserve_transactions_and_verdicts() {
     let mut seen = std::collections::BTreeMap::new();
     for seed in 0..depth::scaled(500) {
         let has_aborted = seed % 2 == 0;
@@ -97,6 +98,7 @@ fn all_of_them_hold_the_same_and_are_judged_the_same() {
             assert_eq!(Recording::read(&native, Format::Native).unwrap().entries.len(), again.entries.len());
         }
     }
+
     println!("read committed, read atomic, causal: {seen:?}");
     assert!(!depth::is_full() || seen.len() >= 3);
 }
@@ -109,7 +111,7 @@ fn ops(text: &str, format: Format) -> Vec<Done> {
 }
 
 #[test]
-fn plume_has_sessions_and_transactions_by_number() {
+fn plume_operations_are_grouped_by_session_and_transaction_number() {
     use RegisterOp::{Read, Write};
     let text = "w(1,5,7,0)\nr(2,0,9,1)\nw(2,6,7,0)\nr(1,5,7,2)\r\nw(3,8,9,-1)\nr(3,0,9,3)\n";
     let expected = [
@@ -119,6 +121,7 @@ fn plume_has_sessions_and_transactions_by_number() {
         (1, Status::Aborted, vec![Write(3, 8)]),
         (1, Status::Committed, vec![Read(3, None)]),
     ];
+
     assert_eq!(ops(text, Format::Plume), expected);
     // With a write of 0 to key 2, the value 0 is no longer the initial one.
     let zero = ops(&format!("{text}w(2,0,1,9)\n"), Format::Plume);
@@ -144,7 +147,7 @@ fn plume_has_sessions_and_transactions_by_number() {
 }
 
 #[test]
-fn dbcop_has_lists_of_lists() {
+fn dbcop_sessions_are_read_from_nested_lists() {
     use RegisterOp::{Read, Write};
     let data = r#"[
   [{"events": [{"Write": {"variable": 0, "version": 3}}, {"Read": {"variable": 1, "version": null}}],
@@ -161,6 +164,7 @@ fn dbcop_has_lists_of_lists() {
         (0, Status::Aborted, vec![Write(1, 4), Read(2, None)]),
         (1, Status::Committed, vec![Read(0, Some(3))]),
     ];
+
     assert_eq!(ops(data, Format::guess(data)), expected);
     assert_eq!(ops(&whole, Format::guess(&whole)), expected);
     assert_eq!(read_sessions(data, Format::Dbcop).unwrap().lines, [2, 4, 6]);
@@ -179,17 +183,19 @@ fn dbcop_has_lists_of_lists() {
         assert_ne!(bad, data);
         assert_eq!(read_sessions(&bad, Format::Dbcop).unwrap_err().line, line, "{bad}");
     }
+
     assert_eq!(read_sessions("[[], []]", Format::Dbcop).unwrap_err().mistake, Mistake::Empty);
     assert!(read_sessions("{\"params\": {}}", Format::Dbcop).is_err());
 }
 
 #[test]
-fn what_sessions_cannot_hold_is_refused() {
+fn session_formats_reject_recordings_that_they_cannot_represent() {
     let text = |ops: &str| {
         format!(
             "{{:process 0, :type :invoke, :f :txn, :value {ops}}}\n{{:process 0, :type :ok, :f :txn, :value {ops}}}\n"
         )
     };
+
     let refused = |text: &str, format: Format| {
         let mut recording = Recording::read(text, Format::Edn).unwrap();
         assert!(matches!(recording.write(format).unwrap_err().mistake, Mistake::Unwritable(_)), "time");
@@ -197,6 +203,7 @@ fn what_sessions_cannot_hold_is_refused() {
         assert!(recording.write(Format::Edn).is_err(), "the order in time is not known");
         recording.write(format).is_err()
     };
+
     for format in FORMATS {
         assert!(!refused(&text("[[:w 1 2] [:r 1 2]]"), format));
         assert!(refused(&text("[[:w 1 2] [:r 2 nil]]"), format) == (format == Format::Awdit));

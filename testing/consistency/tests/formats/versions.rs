@@ -17,7 +17,7 @@ fn broken(text: &str) -> Vec<(Guarantee, usize, usize)> {
 }
 
 #[test]
-fn guarantees_are_judged_by_lines() {
+fn violated_guarantees_are_reported_with_their_lines() {
     let write = line(0, "invoke", "write", "nil") + &line(0, "ok", "write", "[:a 1]");
     let read_of =
         |process, seen: &str| line(process, "invoke", "read", "nil") + &line(process, "ok", "read", seen);
@@ -29,7 +29,7 @@ fn guarantees_are_judged_by_lines() {
 }
 
 #[test]
-fn what_did_not_return_is_left_out_unless_its_version_is_known() {
+fn a_pending_operation_is_skipped_unless_its_version_is_known() {
     let actions = |text: &str| assemble_versions(&read(text, Format::Edn).unwrap()).unwrap().ops;
     let open = line(0, "invoke", "write", "nil") + &line(1, "invoke", "read", "nil");
     assert_eq!(actions(&(open.clone() + &line(0, "info", "write", "nil"))).len(), 0);

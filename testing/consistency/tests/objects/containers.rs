@@ -2,9 +2,9 @@
 
 use crate::common::{
     Domain, End, Rng, Shape, changed,
-    erased::{Erasable, Erased, ErasedSpec, Told, erased},
-    once::{OnceDeques, OncePools, OnceStacks},
+    erased::{Erasable, Erased, ErasedSpec, ErasedValue, erased},
     rebuild, right, shapes,
+    unique::{UniqueQueues, UniqueStacks, UniqueUnorderedQueues},
 };
 use quorate_consistency::{
     History, HistoryBuilder, Linearizer, Nondeterministic, Options, Verdict,
@@ -20,13 +20,17 @@ fn without_shortcuts() -> Options {
 
 /// How many histories the shortcuts decided, and how many were violations.
 #[derive(Debug, Default)]
-struct Reached {
-    at_once: usize,
-    bad: usize,
+struct Coverage {
+    without_search: usize,
+    violations: usize,
 }
 
 /// Compares verdicts, witnesses and unexplained operations.
-fn agree(spec: &ErasedSpec, history: &History<Told, Told>, reached: &mut Reached) {
+fn assert_agrees_with_search(
+    spec: &ErasedSpec,
+    history: &History<ErasedValue, ErasedValue>,
+    coverage: &mut Coverage,
+) {
     let mut shortcut = Linearizer::new(spec, history, Options::default());
     let search = Linearizer::new(spec, history, without_shortcuts()).run(u64::MAX);
     match (shortcut.run(u64::MAX), search) {
@@ -35,35 +39,37 @@ fn agree(spec: &ErasedSpec, history: &History<Told, Told>, reached: &mut Reached
         }
         (Verdict::Violation(one), Verdict::Violation(other)) => {
             assert_eq!(one.op, other.op, "{history:?}");
-            reached.bad += 1;
+            coverage.violations += 1;
         }
         (shortcut, search) => panic!("{shortcut:?} {search:?} {history:?}"),
     }
-    reached.at_once += usize::from(shortcut.steps() == 0);
+    coverage.without_search += usize::from(shortcut.steps() == 0);
 }
 
 /// Exchanges the results of two operations.
 fn swapped(
     rng: &mut Rng,
-    history: &History<Told, Told>,
-    kind: &dyn Fn(&Told) -> bool,
-) -> History<Told, Told> {
+    history: &History<ErasedValue, ErasedValue>,
+    kind: &dyn Fn(&ErasedValue) -> bool,
+) -> History<ErasedValue, ErasedValue> {
     let takes: Vec<_> =
         history.operations().iter().enumerate().filter(|(_, op)| op.ret().is_some_and(kind)).collect();
     if takes.is_empty() {
         return rebuild(history, |_, outcome| outcome.clone());
     }
-    let ((one, first), (other, second)) = (*rng.pick(&takes), *rng.pick(&takes));
-    rebuild(history, |at, outcome| match at {
-        at if at == one => second.outcome.clone(),
-        at if at == other => first.outcome.clone(),
+    let (one, first) = *rng.pick(&takes);
+    let (other, second) = *rng.pick(&takes);
+    rebuild(history, |index, outcome| match index {
+        index if index == one => second.outcome.clone(),
+        index if index == other => first.outcome.clone(),
         _ => outcome.clone(),
     })
 }
 
-fn beside_the_search(name: &str, domain: &Erased<'_>, is_take: &dyn Fn(&Told) -> bool) {
+fn compare_with_search(name: &str, domain: &Erased<'_>, is_take: &dyn Fn(&ErasedValue) -> bool) {
     const HISTORIES: u64 = 50_000;
-    let (spec, mut reached) = (domain.spec(), Reached::default());
+    let spec = domain.spec();
+    let mut coverage = Coverage::default();
     for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
         let shape = Shape {
@@ -72,6 +78,7 @@ fn beside_the_search(name: &str, domain: &Erased<'_>, is_take: &dyn Fn(&Told) ->
             pending_percent: if rng.chance(50) { 0 } else { 10 },
             failed_percent: 3,
         };
+
         let mut history = right(domain, &mut rng, shape);
         for _ in 0..rng.below(3) {
             history = if rng.chance(30) {
@@ -80,55 +87,62 @@ fn beside_the_search(name: &str, domain: &Erased<'_>, is_take: &dyn Fn(&Told) ->
                 swapped(&mut rng, &history, is_take)
             };
         }
-        agree(&spec, &history, &mut reached);
+
+        assert_agrees_with_search(&spec, &history, &mut coverage);
     }
-    println!("{name}: {reached:?}");
+
+    println!("{name}: {coverage:?}");
     assert!(
-        !depth::is_full() || reached.at_once > 45_000 && (5_000..45_000).contains(&reached.bad),
-        "{name}: {reached:?}"
+        !depth::is_full()
+            || coverage.without_search > 45_000 && (5_000..45_000).contains(&coverage.violations),
+        "{name}: {coverage:?}"
     );
 }
 
 #[test]
-fn a_queue_is_judged_at_once_as_the_search_does() {
-    beside_the_search("queue", &Erased(&OnceDeques), &|ret| {
+fn the_queue_shortcut_agrees_with_the_search() {
+    compare_with_search("queue", &Erased(&UniqueQueues), &|ret| {
         *ret.typed::<QueueRet<u8>>() != QueueRet::Enqueued
     });
 }
 
 #[test]
-fn a_queue_without_order_is_judged_at_once_as_the_search_does() {
-    let is_take = |ret: &Told| *ret.typed::<QueueRet<u8>>() != QueueRet::Enqueued;
-    beside_the_search("unordered queue", &Erased(&OncePools), &is_take);
+fn the_unordered_queue_shortcut_agrees_with_the_search() {
+    let is_take = |ret: &ErasedValue| *ret.typed::<QueueRet<u8>>() != QueueRet::Enqueued;
+    compare_with_search("unordered queue", &Erased(&UniqueUnorderedQueues), &is_take);
 }
 
 #[test]
-fn a_stack_is_judged_at_once_as_the_search_does() {
-    beside_the_search("stack", &Erased(&OnceStacks), &|ret| *ret.typed::<StackRet<u8>>() != StackRet::Pushed);
+fn the_stack_shortcut_agrees_with_the_search() {
+    compare_with_search("stack", &Erased(&UniqueStacks), &|ret| {
+        *ret.typed::<StackRet<u8>>() != StackRet::Pushed
+    });
 }
 
 /// The kind of an operation. It adds its own number, or takes one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum What {
+enum OpKind {
     Put,
     TakeNothing,
     Take(u8),
 }
 
 /// Every combination of kinds for this many operations. No operation takes a value that none adds.
-fn choices(operations: usize) -> Vec<Vec<What>> {
-    let (mut all, digits) = (Vec::new(), operations + 2);
+fn choices(operations: usize) -> Vec<Vec<OpKind>> {
+    let mut all = Vec::new();
+    let digits = operations + 2;
     for number in 0..digits.pow(operations as u32) {
-        let digit = |at: usize| number / digits.pow(at as u32) % digits;
-        let what = |at: usize| match digit(at) {
-            0 => What::Put,
-            1 => What::TakeNothing,
-            taken => What::Take(taken as u8 - 2),
+        let digit = |index: usize| number / digits.pow(index as u32) % digits;
+        let kind_of = |index: usize| match digit(index) {
+            0 => OpKind::Put,
+            1 => OpKind::TakeNothing,
+            taken => OpKind::Take(taken as u8 - 2),
         };
-        let choice: Vec<_> = (0..operations).map(what).collect();
-        let is_put = |what: &What| match what {
-            What::Take(taken) => choice[usize::from(*taken)] == What::Put,
-            What::Put | What::TakeNothing => true,
+
+        let choice: Vec<_> = (0..operations).map(kind_of).collect();
+        let is_put = |kind_of: &OpKind| match kind_of {
+            OpKind::Take(taken) => choice[usize::from(*taken)] == OpKind::Put,
+            OpKind::Put | OpKind::TakeNothing => true,
         };
         if choice.iter().all(is_put) {
             all.push(choice);
@@ -143,45 +157,54 @@ fn every_small_history<S: Erasable>(
     put: impl Fn(u8) -> (S::Op, S::Ret),
     take: impl Fn(Option<u8>) -> (S::Op, S::Ret),
 ) {
-    let told = |(op, ret): (S::Op, S::Ret)| (Told::new(op), Told::new(ret));
-    every_small(name, &ErasedSpec::new(spec), &|value| told(put(value)), &|taken| told(take(taken)));
+    let erase = |(op, ret): (S::Op, S::Ret)| (ErasedValue::new(op), ErasedValue::new(ret));
+    every_small(name, &ErasedSpec::new(spec), &|value| erase(put(value)), &|taken| erase(take(taken)));
 }
 
 fn every_small(
     name: &str,
     spec: &ErasedSpec,
-    put: &dyn Fn(u8) -> (Told, Told),
-    take: &dyn Fn(Option<u8>) -> (Told, Told),
+    put: &dyn Fn(u8) -> (ErasedValue, ErasedValue),
+    take: &dyn Fn(Option<u8>) -> (ErasedValue, ErasedValue),
 ) {
-    let (mut reached, mut count) = (Reached::default(), 0);
+    let mut coverage = Coverage::default();
+    let mut count = 0;
     let operations_max = if depth::is_full() { 4 } else { 3 };
     for operations in 1..=operations_max {
         let choices = choices(operations);
         for shape in shapes(operations, operations) {
             for choice in &choices {
-                let what = |at: usize| match choice[at] {
-                    What::Put => put(at as u8),
-                    What::TakeNothing => take(None),
-                    What::Take(taken) => take(Some(taken)),
+                let kind_of = |index: usize| match choice[index] {
+                    OpKind::Put => put(index as u8),
+                    OpKind::TakeNothing => take(None),
+                    OpKind::Take(taken) => take(Some(taken)),
                 };
                 let mut builder = HistoryBuilder::new();
                 for end in &shape {
                     match *end {
-                        End::Call(at) => drop(builder.invoke(at as u64, what(at).0).unwrap()),
-                        End::Return(at) => drop(builder.ok(at as u64, what(at).1).unwrap()),
+                        End::Call(index) => {
+                            builder.invoke(index as u64, kind_of(index).0).unwrap();
+                        }
+                        End::Return(index) => {
+                            builder.ok(index as u64, kind_of(index).1).unwrap();
+                        }
                     }
                 }
-                agree(spec, &builder.finish(), &mut reached);
+                assert_agrees_with_search(spec, &builder.finish(), &mut coverage);
                 count += 1;
             }
         }
     }
-    println!("{name}: {reached:?} of {count}");
-    assert!((count > 10_000 || !depth::is_full()) && reached.at_once * 2 > count, "{name}: {reached:?}");
+
+    println!("{name}: {coverage:?} of {count}");
+    assert!(
+        (count > 10_000 || !depth::is_full()) && coverage.without_search * 2 > count,
+        "{name}: {coverage:?}"
+    );
 }
 
 #[test]
-fn every_small_history_is_judged_at_once_as_the_search_does() {
+fn the_shortcuts_agree_with_the_search_on_all_small_histories() {
     let put = |value| (QueueOp::Enqueue(value), QueueRet::Enqueued);
     let take = |taken| (QueueOp::Dequeue, QueueRet::Dequeued(taken));
     every_small_history("queue", FifoQueue::new(), put, take);
@@ -191,14 +214,17 @@ fn every_small_history_is_judged_at_once_as_the_search_does() {
 }
 
 /// Operations of many processes, each with its effect at its return, and possibly one more that is wrong.
-fn long<S: Nondeterministic<Key = ()>>(
+fn long_history<S: Nondeterministic<Key = ()>>(
     spec: &S,
     put: impl Fn(u32) -> (S::Op, S::Ret),
     take: impl Fn(&S::State) -> (S::Op, S::Ret),
     wrong: Option<(S::Op, S::Ret)>,
 ) -> History<S::Op, S::Ret> {
-    let (mut builder, mut rng) = (HistoryBuilder::new(), Rng(7));
-    let (mut state, mut next, mut open) = (spec.init(&()), Vec::new(), Vec::new());
+    let mut builder = HistoryBuilder::new();
+    let mut rng = Rng(7);
+    let mut state = spec.init(&());
+    let mut next = Vec::new();
+    let mut open = Vec::new();
     let operations = depth::scaled(30_000);
     for nth in 0..operations + 20 {
         if nth < operations {
@@ -223,8 +249,8 @@ fn long<S: Nondeterministic<Key = ()>>(
 }
 
 #[test]
-fn long_histories_are_judged_at_once() {
-    fn one<S: Erasable + Nondeterministic<Op: Clone, Ret: Clone, Key = ()> + Clone>(
+fn long_queue_and_stack_histories_are_decided_without_a_search() {
+    fn check_domain<S: Erasable + Nondeterministic<Op: Clone, Ret: Clone, Key = ()> + Clone>(
         name: &str,
         spec: &S,
         put: impl Fn(u32) -> (S::Op, S::Ret),
@@ -233,10 +259,10 @@ fn long_histories_are_judged_at_once() {
     ) {
         for wrong in [None, Some(wrong)] {
             let is_wrong = wrong.is_some();
-            let history = erased(&long(spec, &put, &take, wrong));
+            let history = erased(&long_history(spec, &put, &take, wrong));
             let spec = &ErasedSpec::new(spec.clone());
-            let mut judge = Linearizer::new(spec, &history, Options::default());
-            match judge.run(1) {
+            let mut linearizer = Linearizer::new(spec, &history, Options::default());
+            match linearizer.run(1) {
                 Verdict::Ok(witness) => {
                     assert!(!is_wrong && witness.verify(spec, &history).is_ok(), "{name}");
                 }
@@ -245,20 +271,21 @@ fn long_histories_are_judged_at_once() {
                 }
                 Verdict::Unknown(why) => panic!("{name}: {why:?}"),
             }
-            assert_eq!(judge.steps(), 0, "{name} is judged at once");
+            assert_eq!(linearizer.steps(), 0, "{name} is judged at once");
         }
     }
+
     let run = || {
         let put = |value| (QueueOp::Enqueue(value), QueueRet::Enqueued);
         let wrong = (QueueOp::Dequeue, QueueRet::Dequeued(Some(1 << 30)));
         let first = |state: &std::collections::VecDeque<u32>| {
             (QueueOp::Dequeue, QueueRet::Dequeued(state.front().copied()))
         };
-        one("queue", &FifoQueue::new(), put, first, wrong);
+        check_domain("queue", &FifoQueue::new(), put, first, wrong);
         let push = |value| (StackOp::Push(value), StackRet::Pushed);
         let wrong = (StackOp::Pop, StackRet::Popped(Some(1 << 30)));
         let top = |state: &Vec<u32>| (StackOp::Pop, StackRet::Popped(state.last().copied()));
-        one("stack", &Stack::new(), push, top, wrong);
+        check_domain("stack", &Stack::new(), push, top, wrong);
     };
     std::thread::Builder::new().stack_size(256 << 10).spawn(run).unwrap().join().unwrap();
 }

@@ -24,7 +24,8 @@ fn returned() -> Vec<Variant> {
         Variant { op, ret: Some(ret), effect }
     }
     let cas = |from, to| CasOp::Cas { from, to };
-    let (yes, no) = (CasRet::Swapped(true), CasRet::Swapped(false));
+    let yes = CasRet::Swapped(true);
+    let no = CasRet::Swapped(false);
     vec![
         variant(CasOp::Read, CasRet::Value(0), |s| (s == 0).then_some(0)),
         variant(CasOp::Read, CasRet::Value(1), |s| (s == 1).then_some(1)),
@@ -60,41 +61,50 @@ struct Calls<'a> {
 
 /// Checks the definition by recursion. `done` is a set of bits.
 fn oracle(calls: &Calls<'_>, count: usize, done: u8, state: u8) -> bool {
-    let is_done = |at: usize| done >> at & 1 == 1;
-    if (0..count).all(|at| is_done(at) || calls.returned[at] == usize::MAX) {
+    let is_done = |index: usize| done >> index & 1 == 1;
+    if (0..count).all(|index| is_done(index) || calls.returned[index] == usize::MAX) {
         return true;
     }
-    let first = (0..count).filter(|at| !is_done(*at)).map(|at| calls.returned[at]).min().unwrap_or(0);
-    (0..count).any(|at| {
-        !is_done(at)
-            && calls.called[at] < first
-            && calls.effects[at]
+    let first =
+        (0..count).filter(|index| !is_done(*index)).map(|index| calls.returned[index]).min().unwrap_or(0);
+    (0..count).any(|index| {
+        !is_done(index)
+            && calls.called[index] < first
+            && calls.effects[index]
                 .and_then(|variant| (variant.effect)(state))
-                .is_some_and(|state| oracle(calls, count, done | 1 << at, state))
+                .is_some_and(|state| oracle(calls, count, done | 1 << index, state))
     })
 }
 
 /// Every combination of variants for the operations of the shape.
 fn every_history(operations: usize, mut each: impl FnMut(&[End], &[&Variant], bool)) {
-    let (returned, pending) = (returned(), pending());
+    let returned = returned();
+    let pending = pending();
     for shape in shapes(operations, 3) {
-        let place = |end| shape.iter().position(|other| *other == end).unwrap_or(usize::MAX);
+        let time_of = |end| shape.iter().position(|other| *other == end).unwrap_or(usize::MAX);
         let (mut called_at, mut returned_at) = ([0; 4], [usize::MAX; 4]);
-        for at in 0..operations {
-            (called_at[at], returned_at[at]) = (place(End::Call(at)), place(End::Return(at)));
+        for index in 0..operations {
+            called_at[index] = time_of(End::Call(index));
+            returned_at[index] = time_of(End::Return(index));
         }
-        let variants = |at: usize| if returned_at[at] == usize::MAX { &pending } else { &returned };
+
+        let variants = |index: usize| if returned_at[index] == usize::MAX { &pending } else { &returned };
         let mut choice = [0; 4];
         loop {
-            let chosen: Vec<_> = (0..operations).map(|at| &variants(at)[choice[at]]).collect();
+            let chosen: Vec<_> = (0..operations).map(|index| &variants(index)[choice[index]]).collect();
             let mut effects = [None; 4];
-            chosen.iter().zip(&mut effects).for_each(|(variant, effect)| *effect = Some(*variant));
+            for (variant, effect) in chosen.iter().zip(&mut effects) {
+                *effect = Some(*variant);
+            }
             let calls = Calls { effects, called: called_at, returned: returned_at };
             each(&shape, &chosen, oracle(&calls, operations, 0, 0));
             // Counts through all combinations, with one digit per operation.
-            let Some(at) = (0..operations).find(|at| choice[*at] + 1 < variants(*at).len()) else { break };
-            choice[at] += 1;
-            choice[..at].fill(0);
+            let Some(index) = (0..operations).find(|index| choice[*index] + 1 < variants(*index).len())
+            else {
+                break;
+            };
+            choice[index] += 1;
+            choice[..index].fill(0);
         }
     }
 }
@@ -103,19 +113,19 @@ fn history<O, R>(shape: &[End], op: impl Fn(usize) -> O, ret: impl Fn(usize) -> 
     let mut builder = HistoryBuilder::new();
     for end in shape {
         match *end {
-            End::Call(at) => builder.invoke(at as u64, op(at)).unwrap(),
-            End::Return(at) => builder.ok(at as u64, ret(at)).unwrap(),
+            End::Call(index) => builder.invoke(index as u64, op(index)).unwrap(),
+            End::Return(index) => builder.ok(index as u64, ret(index)).unwrap(),
         };
     }
     builder.finish()
 }
 
 fn cas_history(shape: &[End], chosen: &[&Variant]) -> History<CasOp<u8>, CasRet<u8>> {
-    history(shape, |at| chosen[at].op.clone(), |at| chosen[at].ret.clone().unwrap())
+    history(shape, |index| chosen[index].op.clone(), |index| chosen[index].ret.clone().unwrap())
 }
 
 #[test]
-fn every_small_history_is_what_the_oracle_says() {
+fn verdicts_on_all_small_histories_match_the_oracle() {
     let spec = CasRegister { initial: 0 };
     let mut counts = [0_u64; 2];
     let operations_max = if depth::is_full() { 4 } else { 2 };
@@ -132,31 +142,32 @@ fn every_small_history_is_what_the_oracle_says() {
             }
         });
     }
+
     println!("{} histories, {} of them linearizable", counts[0] + counts[1], counts[1]);
     assert!(!depth::is_full() || counts[0] + counts[1] > 2_000_000, "{counts:?}");
 }
 
 #[test]
-fn every_small_history_is_judged_the_same_without_reductions() {
+fn verdicts_without_reductions_match_the_oracle_on_all_small_histories() {
     let spec = CasRegister { initial: 0 };
-    let mut plain = Options::default();
-    plain.reductions = Reductions::NONE;
-    plain.exact = true;
+    let mut without_reductions = Options::default();
+    without_reductions.reductions = Reductions::NONE;
+    without_reductions.exact = true;
     let operations_max = if depth::is_full() { 3 } else { 2 };
     for operations in 1..=operations_max {
         every_history(operations, |shape, chosen, expected| {
             let history = cas_history(shape, chosen);
-            let verdict = Linearizer::new(&spec, &history, plain).run(u64::MAX);
+            let verdict = Linearizer::new(&spec, &history, without_reductions).run(u64::MAX);
             assert_eq!(verdict.is_linearizable(), Some(expected), "{history:?}");
         });
     }
 }
 
 #[test]
-fn every_small_history_of_a_register_is_judged_the_same_by_zones() {
+fn zones_and_the_search_agree_on_all_small_register_histories() {
     let spec = Register { initial: 0 };
-    let mut general = Options::default();
-    general.shortcuts = false;
+    let mut without_shortcuts = Options::default();
+    without_shortcuts.shortcuts = false;
     let mut count = 0_u64;
     let operations_max = if depth::is_full() { 4 } else { 3 };
     for operations in 1..=operations_max {
@@ -164,18 +175,18 @@ fn every_small_history_of_a_register_is_judged_the_same_by_zones() {
             // Each operation writes its own value, or reads one of these values or the initial one.
             let choices = operations + 2;
             for number in 0..choices.pow(operations as u32) {
-                let digit = |at: usize| number / choices.pow(at as u32) % choices;
-                let op = |at: usize| match digit(at) {
-                    0 => RegisterOp::Write(at as u8 + 1),
+                let digit = |index: usize| number / choices.pow(index as u32) % choices;
+                let op = |index: usize| match digit(index) {
+                    0 => RegisterOp::Write(index as u8 + 1),
                     _ => RegisterOp::Read,
                 };
-                let ret = |at: usize| match digit(at) {
+                let ret = |index: usize| match digit(index) {
                     0 => RegisterRet::Written,
                     seen => RegisterRet::Value(seen as u8 - 1),
                 };
                 let history = history(&shape, op, ret);
-                let (zones, search) =
-                    (check(&spec, &history), Linearizer::new(&spec, &history, general).run(u64::MAX));
+                let zones = check(&spec, &history);
+                let search = Linearizer::new(&spec, &history, without_shortcuts).run(u64::MAX);
                 match (&zones, &search) {
                     (Verdict::Ok(witness), Verdict::Ok(_)) => {
                         assert_eq!(witness.verify(&spec, &history), Ok(()), "{history:?}");
@@ -189,5 +200,6 @@ fn every_small_history_of_a_register_is_judged_the_same_by_zones() {
             }
         }
     }
+
     println!("{count} histories");
 }

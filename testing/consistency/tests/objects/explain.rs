@@ -19,9 +19,13 @@ use quorate_sim::depth;
 
 const HISTORIES: u64 = 1_500;
 
-type FoundOf<D> = Counterexample<<<D as Domain>::Spec as Nondeterministic>::Key, StateOf<D>>;
+type CounterexampleOf<D> = Counterexample<<<D as Domain>::Spec as Nondeterministic>::Key, StateOf<D>>;
 
-fn broken<D: Domain>(domain: &D, seed: u64, options: Options) -> Option<(HistoryOf<D>, FoundOf<D>)> {
+fn random_violation<D: Domain>(
+    domain: &D,
+    seed: u64,
+    options: Options,
+) -> Option<(HistoryOf<D>, CounterexampleOf<D>)> {
     let mut rng = Rng(seed ^ 0xe7 << 30);
     let mut history = right(domain, &mut rng, Shape { operations: 14, processes: 4, ..SMALL });
     for _ in 0..2 {
@@ -34,7 +38,7 @@ fn broken<D: Domain>(domain: &D, seed: u64, options: Options) -> Option<(History
 }
 
 /// Two kinds of searches, which store orders in different ways.
-fn ways() -> [Options; 2] {
+fn option_sets() -> [Options; 2] {
     let mut options = Options::default();
     options.shortcuts = false;
     let mut plain = options;
@@ -61,14 +65,14 @@ fn replay<S: Nondeterministic>(
 }
 
 #[test]
-fn the_order_leads_to_the_first_situation_and_explains_all_that_had_returned() {
-    fn one<D: Domain>(name: &str, domain: &D) {
+fn a_counterexample_linearizes_all_earlier_returns_and_reaches_its_first_state() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
         let spec = domain.spec();
-        let (mut violations, mut longest) = (0, 0);
-        for (history, found) in ways()
-            .iter()
-            .flat_map(|way| (0..depth::scaled(HISTORIES)).filter_map(|seed| broken(domain, seed, *way)))
-        {
+        let mut violations = 0;
+        let mut longest = 0;
+        for (history, found) in option_sets().iter().flat_map(|options| {
+            (0..depth::scaled(HISTORIES)).filter_map(|seed| random_violation(domain, seed, *options))
+        }) {
             let first = &found.configurations[0];
             let states = replay(&spec, &history, &found.key, &found.order);
             assert!(states.contains(&first.state), "{history:?} {found:?}");
@@ -91,24 +95,27 @@ fn the_order_leads_to_the_first_situation_and_explains_all_that_had_returned() {
             violations += 1;
             longest = longest.max(found.order.len());
         }
+
         println!("{name}: {violations} violations, orders of up to {longest} operations");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn the_culprit_is_refused_everywhere_and_nothing_is_forgotten() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let (mut refused, mut leads, mut idle) = (0, 0, 0);
+fn an_explanation_rejects_the_culprit_in_every_state_and_counts_all_operations() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let mut refused = 0;
+        let mut leads = 0;
+        let mut idle = 0;
         for (history, found) in
-            (0..depth::scaled(HISTORIES)).filter_map(|seed| broken(domain, seed, ways()[0]))
+            (0..depth::scaled(HISTORIES)).filter_map(|seed| random_violation(domain, seed, option_sets()[0]))
         {
             let spec = domain.spec();
-            let told = Explanation::new(&spec, &history, &found, &Debugged, 8).unwrap();
-            assert_eq!(told.operations[told.culprit].id, found.op);
-            assert_eq!(told.situations.len(), found.configurations.len());
-            for (situation, configuration) in told.situations.iter().zip(&found.configurations) {
-                assert_eq!(situation.candidates[0].operation, told.culprit);
+            let explanation = Explanation::new(&spec, &history, &found, &Debugged, 8).unwrap();
+            assert_eq!(explanation.operations[explanation.culprit].id, found.op);
+            assert_eq!(explanation.situations.len(), found.configurations.len());
+            for (situation, configuration) in explanation.situations.iter().zip(&found.configurations) {
+                assert_eq!(situation.candidates[0].operation, explanation.culprit);
                 assert!(matches!(situation.candidates[0].next, Next::Refused(_)), "{history:?}");
                 assert_eq!(situation.candidates.len(), configuration.waiting.len());
                 for candidate in &situation.candidates {
@@ -120,20 +127,21 @@ fn the_culprit_is_refused_everywhere_and_nothing_is_forgotten() {
                 }
             }
             let certain = history.operations().iter().filter(|op| !matches!(op.outcome, Outcome::Failed));
-            for told in [&told, &told.narrowed(4), &told.narrowed(1)] {
-                let out = told.left_out;
-                let counted = told.operations.len() + out.earlier + out.later + out.elsewhere;
+            for explanation in [&explanation, &explanation.narrowed(4), &explanation.narrowed(1)] {
+                let out = explanation.left_out;
+                let counted = explanation.operations.len() + out.earlier + out.later + out.elsewhere;
                 assert_eq!(counted, certain.clone().count(), "{history:?}");
-                assert_eq!(told.operations[told.culprit].id, found.op);
-                assert!(told.timeline(80).contains('✗'));
+                assert_eq!(explanation.operations[explanation.culprit].id, found.op);
+                assert!(explanation.timeline(80).contains('✗'));
             }
         }
+
         println!("{name}: {refused} refused, {leads} lead on, {idle} change nothing");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
-fn stale() -> History<CasOp<u64>, CasRet<u64>> {
+fn stale_read_history() -> History<CasOp<u64>, CasRet<u64>> {
     let mut history = HistoryBuilder::new();
     history.invoke(1, CasOp::Write(1)).unwrap();
     history.ok(1, CasRet::Written).unwrap();
@@ -145,9 +153,10 @@ fn stale() -> History<CasOp<u64>, CasRet<u64>> {
 
 #[test]
 fn a_stale_read_is_explained_in_words() {
-    let (spec, history) = (ErasedSpec::new(CasRegister { initial: 0_u64 }), erased(&stale()));
+    let spec = ErasedSpec::new(CasRegister { initial: 0_u64 });
+    let history = erased(&stale_read_history());
     let Verdict::Violation(found) = check(&spec, &history) else { panic!("it is stale") };
-    let told = Explanation::new(&spec, &history, &found, &Debugged, 20).unwrap();
+    let explanation = Explanation::new(&spec, &history, &found, &Debugged, 20).unwrap();
     let expected = "\
 no order explains that `Read` of process 2 returned Value(0)
 where the object holds 1:
@@ -163,23 +172,23 @@ process 2                             ╞═════════════
                                    Cas { from: 1, to: 7 }
 process 3                          ├┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄┄▷
 ";
-    println!("{told}");
-    assert_eq!(told.to_string(), expected);
-    assert_eq!(told.narrowed(1).remark().unwrap(), "operations not shown: 1 earlier");
+    println!("{explanation}");
+    assert_eq!(explanation.to_string(), expected);
+    assert_eq!(explanation.narrowed(1).remark().unwrap(), "operations not shown: 1 earlier");
     let elsewhere = HistoryBuilder::new().finish();
     assert_eq!(Explanation::new(&spec, &elsewhere, &found, &Debugged, 20), None);
 }
 
 #[test]
-fn what_was_decided_without_a_search_has_no_situations_and_is_still_told() {
+fn a_violation_found_by_a_shortcut_is_explained_without_situations() {
     let spec = ErasedSpec::new(Register { initial: 0_u64 });
     let mut history = HistoryBuilder::new();
     history.invoke(1, RegisterOp::<u64>::Read).unwrap();
     history.ok(1, RegisterRet::Value(3_u64)).unwrap();
     let history = erased(&history.finish());
     let Verdict::Violation(found) = check(&spec, &history) else { panic!("nobody wrote 3") };
-    let told = Explanation::new(&spec, &history, &found, &Debugged, 20).unwrap();
-    assert!(told.situations.is_empty() && told.to_string().contains("✗"), "{told}");
+    let explanation = Explanation::new(&spec, &history, &found, &Debugged, 20).unwrap();
+    assert!(explanation.situations.is_empty() && explanation.to_string().contains("✗"), "{explanation}");
 }
 
 const RECORDED: &str = "\
@@ -190,8 +199,8 @@ const RECORDED: &str = "\
 ";
 
 #[test]
-fn recorded_histories_are_told_in_their_own_words() {
-    fn told(kind: ObjectKind, init: Option<&Value>, text: &str) -> String {
+fn explanations_use_the_notation_of_the_recording() {
+    fn explain(kind: ObjectKind, init: Option<&Value>, text: &str) -> String {
         let entries = format::read(text, Format::Edn).unwrap();
         let object = Object::new(kind, init).unwrap();
         let case = Case::new(&object, &entries, FailedCas::Mismatch).unwrap();
@@ -199,22 +208,23 @@ fn recorded_histories_are_told_in_their_own_words() {
         let Verdict::Violation(found) = verdict else { panic!("this is wrong") };
         case.explain(&found, 20).unwrap().to_string()
     }
-    let text = told(ObjectKind::Mutex, None, RECORDED);
+
+    let text = explain(ObjectKind::Mutex, None, RECORDED);
     assert!(text.contains("`acquire` cannot return: the mutex is held"), "{text}");
-    let text = told(
+    let text = explain(
         ObjectKind::CasRegister,
         Some(&Value::Int(0)),
         "{:process 0, :type :invoke, :f :cas, :value [0 1]}\n{:process 0, :type :fail, :f :cas, :value [0 1]}",
     );
     assert!(text.contains("`cas [0 1]` cannot return false: the register holds 0"), "{text}");
     let key = "{:process 0, :type :invoke, :f :get, :key 7}\n{:process 0, :type :ok, :f :get, :key 7, :value \"x\"}";
-    let text = told(ObjectKind::Kv, None, key);
+    let text = explain(ObjectKind::Kv, None, key);
     assert!(text.contains("no order of key 7 explains that `get` of process 0 returned \"x\""), "{text}");
     assert!(text.contains("cannot return \"x\": the key holds nil"), "{text}");
 }
 
 #[test]
-fn what_is_written_down_is_read_again() {
+fn written_entries_are_read_back_unchanged() {
     let hostile = Value::Text("\" \\ \n \t \r é 🦀 </script> #{ :x".to_owned());
     let edn = Value::List(vec![
         Value::Nil,
@@ -243,6 +253,7 @@ fn what_is_written_down_is_read_again() {
             value: value.clone(),
             key: key.clone(),
         };
+
         let mut entries: Vec<_> = kinds.into_iter().enumerate().map(entry).collect();
         let mut again = format::read(&format::write(&entries, format), format).unwrap();
         // A string may be of several lines.
@@ -251,6 +262,7 @@ fn what_is_written_down_is_read_again() {
         }
         assert_eq!(again, entries, "{format:?}");
     }
+
     let odd = Entry {
         line: 1,
         process: 0,
@@ -259,6 +271,7 @@ fn what_is_written_down_is_read_again() {
         value: Value::Nil,
         key: None,
     };
+
     let again = format::read(&format::write(core::slice::from_ref(&odd), Format::Edn), Format::Edn).unwrap();
     assert_eq!(again, [odd]);
 }

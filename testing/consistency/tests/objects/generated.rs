@@ -13,13 +13,13 @@ use quorate_sim::depth;
 const HISTORIES: u64 = 1_500;
 
 /// The options that must all give the same verdict.
-fn ways() -> Vec<Options> {
-    let mut ways = vec![Options::default()];
+fn option_sets() -> Vec<Options> {
+    let mut option_sets = vec![Options::default()];
     let mut add = |change: &dyn Fn(&mut Options)| {
         let mut options = Options::default();
         options.shortcuts = false;
         change(&mut options);
-        ways.push(options);
+        option_sets.push(options);
     };
     add(&|_| {});
     add(&|options| options.exact = true);
@@ -28,14 +28,14 @@ fn ways() -> Vec<Options> {
         add(&|options| options.reductions = Reductions::ALL.without(reduction));
         add(&|options| options.reductions = Reductions::NONE.with(reduction));
     }
-    ways
+    option_sets
 }
 
 /// Checks this history with all these options.
-fn all_agree<D: Domain>(domain: &D, history: &HistoryOf<D>, expected: bool) {
+fn assert_all_options_agree<D: Domain>(domain: &D, history: &HistoryOf<D>, expected: bool) {
     let spec = domain.spec();
     let mut culprit = None;
-    for options in ways() {
+    for options in option_sets() {
         match Linearizer::new(&spec, history, options).run(u64::MAX) {
             Verdict::Ok(witness) => {
                 assert!(expected, "{options:?} explains {history:?}");
@@ -55,8 +55,8 @@ fn all_agree<D: Domain>(domain: &D, history: &HistoryOf<D>, expected: bool) {
 }
 
 #[test]
-fn what_a_correct_object_does_is_linearizable() {
-    fn one<D: Domain>(name: &str, domain: &D) {
+fn histories_of_a_correct_object_are_linearizable() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
         let mut operations = 0;
         for seed in 0..depth::scaled(HISTORIES) {
             let mut rng = Rng(seed);
@@ -64,17 +64,19 @@ fn what_a_correct_object_does_is_linearizable() {
                 crate::common::Shape { operations: 1 + rng.below(14), processes: 1 + rng.below(5), ..SMALL };
             let history = right(domain, &mut rng, shape);
             operations += history.operations().len();
-            all_agree(domain, &history, true);
+            assert_all_options_agree(domain, &history, true);
         }
+
         println!("{name}: {HISTORIES} histories, {operations} operations");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn changed_histories_are_what_the_oracle_says() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let (mut good, mut bad) = (0, 0);
+fn verdicts_on_changed_histories_match_the_oracle() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let mut linearizable = 0;
+        let mut violations = 0;
         for seed in 0..depth::scaled(HISTORIES) {
             let mut rng = Rng(seed ^ 0xc0_ffee << 20);
             let mut history = right(domain, &mut rng, SMALL);
@@ -82,19 +84,23 @@ fn changed_histories_are_what_the_oracle_says() {
                 history = changed(domain, &mut rng, &history);
             }
             let expected = oracle(&domain.spec(), &history);
-            *if expected { &mut good } else { &mut bad } += 1;
-            all_agree(domain, &history, expected);
+            *if expected { &mut linearizable } else { &mut violations } += 1;
+            assert_all_options_agree(domain, &history, expected);
         }
-        println!("{name}: {good} linearizable, {bad} not");
-        assert!(!depth::is_full() || good > 0 && (bad > 0 || name == "mutex"), "{name}: {good} {bad}");
+
+        println!("{name}: {linearizable} linearizable, {violations} not");
+        assert!(
+            !depth::is_full() || linearizable > 0 && (violations > 0 || name == "mutex"),
+            "{name}: {linearizable} {violations}"
+        );
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn keys_judged_together_and_one_by_one_agree() {
-    fn one(domain: &Erased<'_>) {
-        let mut bad = 0;
+fn checking_keys_together_and_separately_gives_the_same_verdict() {
+    fn check_domain(domain: &Erased<'_>) {
+        let mut violations = 0;
         for seed in 0..depth::scaled(HISTORIES) {
             let mut rng = Rng(seed ^ 0x1ce << 30);
             let history = right(domain, &mut rng, crate::common::Shape { operations: 10, ..SMALL });
@@ -107,15 +113,16 @@ fn keys_judged_together_and_one_by_one_agree() {
                 assert_eq!(witness.verify(&joint, &history), Ok(()));
                 assert_eq!(witness.verify(&domain.spec(), &history), Ok(()));
             }
-            bad += u64::from(!alone);
+            violations += u64::from(!alone);
         }
-        assert!(!depth::is_full() || (HISTORIES / 50..HISTORIES).contains(&bad), "{bad}");
+
+        assert!(!depth::is_full() || (HISTORIES / 50..HISTORIES).contains(&violations), "{violations}");
     }
     use crate::common::domains::{Bags, Kvs, Lists, Logs};
-    one(&Erased(&Kvs));
-    one(&Erased(&Lists));
-    one(&Erased(&Bags));
-    one(&Erased(&Logs));
+    check_domain(&Erased(&Kvs));
+    check_domain(&Erased(&Lists));
+    check_domain(&Erased(&Bags));
+    check_domain(&Erased(&Logs));
 }
 
 /// The operations as intervals. `instant` converts the index of an event to a time.
@@ -125,33 +132,35 @@ fn intervals<D: Domain>(history: &HistoryOf<D>, instant: impl Fn(usize) -> u64) 
         process: op.process,
         op: Clone::clone(&op.op),
         called: instant(op.called()),
-        returned: op.returned().and_then(|place| Some((instant(place), Clone::clone(op.ret()?)))),
+        returned: op.returned().and_then(|time| Some((instant(time), Clone::clone(op.ret()?)))),
     };
     History::from_intervals(kept.map(interval)).unwrap()
 }
 
 #[test]
-fn a_coarser_clock_explains_what_a_finer_one_does() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let (spec, mut more) = (domain.spec(), 0);
+fn a_linearizable_history_stays_so_with_a_coarser_clock() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let spec = domain.spec();
+        let mut more = 0;
         for seed in 0..depth::scaled(1_000) {
             let mut rng = Rng(seed ^ 0x7e_a5e << 24);
             let history = right(domain, &mut rng, SMALL);
             let history = changed(domain, &mut rng, &history);
-            let exact = check(&spec, &intervals::<D>(&history, |place| place as u64)).is_ok();
-            let coarse = check(&spec, &intervals::<D>(&history, |place| place as u64 / 3)).is_ok();
+            let exact = check(&spec, &intervals::<D>(&history, |time| time as u64)).is_ok();
+            let coarse = check(&spec, &intervals::<D>(&history, |time| time as u64 / 3)).is_ok();
             assert_eq!(exact, check(&spec, &history).is_ok(), "{history:?}");
             assert!(coarse || !exact, "{history:?}");
             more += u32::from(coarse && !exact);
         }
+
         println!("{name}: {more} of 1000 become linearizable");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn the_order_of_neighbouring_calls_and_of_neighbouring_returns_decides_nothing() {
-    fn one<D: Domain>(_: &str, domain: &D) {
+fn reordering_adjacent_invocations_or_adjacent_returns_keeps_the_verdict() {
+    fn check_domain<D: Domain>(_: &str, domain: &D) {
         let spec = domain.spec();
         for seed in 0..depth::scaled(500) {
             let mut rng = Rng(seed ^ 0x5a_17e << 24);
@@ -160,16 +169,16 @@ fn the_order_of_neighbouring_calls_and_of_neighbouring_returns_decides_nothing()
             // Neighbouring events of the same kind get random times, so that their order changes.
             let mut instants: Vec<u64> = Vec::new();
             let mut run = 0;
-            for (place, event) in history.events().iter().enumerate() {
-                let is_new = place > 0
+            for (time, event) in history.events().iter().enumerate() {
+                let is_new = time > 0
                     && matches!(event, Event::Call(_))
-                        != matches!(history.events()[place - 1], Event::Call(_));
+                        != matches!(history.events()[time - 1], Event::Call(_));
                 run += u64::from(is_new);
                 instants.push(run << 32 | rng.draw() >> 32);
             }
-            let shuffled = intervals::<D>(&history, |place| instants.get(place).copied().unwrap_or(u64::MAX));
+            let shuffled = intervals::<D>(&history, |time| instants.get(time).copied().unwrap_or(u64::MAX));
             assert_eq!(check(&spec, &shuffled).is_ok(), check(&spec, &history).is_ok(), "{history:?}");
         }
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }

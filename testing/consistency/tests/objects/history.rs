@@ -25,7 +25,7 @@ fn a_process_has_one_operation_at_a_time() {
 }
 
 #[test]
-fn an_end_needs_a_beginning() {
+fn a_completion_without_an_invocation_is_rejected() {
     let mut builder = Builder::new();
     let not_invoked = Err(Malformed::NotInvoked { process: 7 });
     let refused = builder.ok(7, RegisterRet::Value(5)).unwrap_err();
@@ -54,7 +54,7 @@ fn a_process_of_unknown_outcome_is_not_used_again() {
 }
 
 #[test]
-fn failed_operations_keep_their_name_and_leave_the_order() {
+fn failed_operations_keep_their_ids_and_have_no_events() {
     let mut builder = Builder::new();
     let [a, b, c] = ids(&mut builder, [1, 2, 3]);
     builder.fail(2).unwrap();
@@ -83,6 +83,7 @@ fn intervals_that_touch_are_concurrent() {
         ])
         .unwrap()
     };
+
     let spec = Register { initial: 0 };
     assert!(check(&spec, &stale(0)).is_ok());
     assert!(check(&spec, &stale(1)).is_violation());
@@ -102,7 +103,7 @@ fn intervals_of_no_length_at_one_instant_are_concurrent() {
 }
 
 #[test]
-fn intervals_are_named_by_their_call_and_never_end_early() {
+fn intervals_are_numbered_by_invocation_and_may_not_end_before_they_start() {
     let history = History::from_intervals([
         interval(RegisterOp::Read, 9, Some((12, RegisterRet::Value(0)))),
         interval(RegisterOp::Write(1), 3, None),

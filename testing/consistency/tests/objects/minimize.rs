@@ -3,7 +3,7 @@
 use crate::common::{
     Domain, HistoryOf, OpOf, RetOf, Rng, SMALL, Shape, changed,
     domains::for_every_domain,
-    erased::{ErasedSpec, Told, erased},
+    erased::{ErasedSpec, ErasedValue, erased},
     oracle, right,
 };
 use quorate_consistency::{
@@ -16,15 +16,19 @@ use quorate_sim::depth;
 const HISTORIES: u64 = 600;
 
 /// The same history without an operation.
-fn without<O: Clone, R: Clone>(history: &History<O, R>, gone: OpId) -> History<O, R> {
+fn without<O: Clone, R: Clone>(history: &History<O, R>, removed: OpId) -> History<O, R> {
     let mut builder = HistoryBuilder::new();
     for event in history.events() {
         let (Event::Call(id) | Event::Return(id)) = *event;
         let operation = history.get(id).unwrap();
         match (event, &operation.outcome) {
-            _ if id == gone => {}
-            (Event::Call(_), _) => drop(builder.invoke(id.index() as u64, operation.op.clone()).unwrap()),
-            (_, Outcome::Returned(ret)) => drop(builder.ok(id.index() as u64, ret.clone()).unwrap()),
+            _ if id == removed => {}
+            (Event::Call(_), _) => {
+                builder.invoke(id.index() as u64, operation.op.clone()).unwrap();
+            }
+            (_, Outcome::Returned(ret)) => {
+                builder.ok(id.index() as u64, ret.clone()).unwrap();
+            }
             _ => panic!("{id} has not returned"),
         }
     }
@@ -32,7 +36,7 @@ fn without<O: Clone, R: Clone>(history: &History<O, R>, gone: OpId) -> History<O
 }
 
 /// A violation for this object; `None` if this seed gives none.
-fn broken<D: Domain>(domain: &D, seed: u64) -> Option<HistoryOf<D>> {
+fn random_violation<D: Domain>(domain: &D, seed: u64) -> Option<HistoryOf<D>> {
     let mut rng = Rng(seed ^ 0xde17a << 24);
     let mut history = right(domain, &mut rng, Shape { operations: 10, ..SMALL });
     for _ in 0..2 {
@@ -44,56 +48,60 @@ fn broken<D: Domain>(domain: &D, seed: u64) -> Option<HistoryOf<D>> {
 /// Histories that are not linearizable. The quick tier takes the first few.
 fn violations<D: Domain>(name: &str, domain: &D) -> Vec<HistoryOf<D>> {
     let most = if depth::is_full() { usize::MAX } else { 3 };
-    let found: Vec<_> = (0..HISTORIES).filter_map(|seed| broken(domain, seed)).take(most).collect();
+    let found: Vec<_> = (0..HISTORIES).filter_map(|seed| random_violation(domain, seed)).take(most).collect();
     assert!(!found.is_empty() || name == "mutex", "{name}");
     found
 }
 
-fn small<D: Domain>(
+/// Minimizes a violation, and checks the properties that every result has.
+fn minimize<D: Domain>(
     domain: &D,
     history: &HistoryOf<D>,
     minimizer: Minimizer,
 ) -> Minimized<OpOf<D>, RetOf<D>> {
     let Verdict::Violation(found) = check(&domain.spec(), history) else { panic!("this is no violation") };
-    let small = minimizer.minimize(&domain.spec(), history, &found);
+    let shrunk = minimizer.minimize(&domain.spec(), history, &found);
     let again = minimizer.minimize(&domain.spec(), history, &found);
-    assert_eq!(format!("{small:?}"), format!("{again:?}"), "the same every time");
-    assert_eq!(small.history.operations().len(), small.kept.len());
-    for (operation, id) in small.history.operations().iter().zip(&small.kept) {
+    assert_eq!(format!("{shrunk:?}"), format!("{again:?}"), "the same every time");
+    assert_eq!(shrunk.history.operations().len(), shrunk.kept.len());
+    for (operation, id) in shrunk.history.operations().iter().zip(&shrunk.kept) {
         let before = history.get(*id).unwrap();
         assert_eq!(format!("{:?}", operation.op), format!("{:?}", before.op));
         assert_eq!(format!("{:?}", operation.outcome), format!("{:?}", before.outcome));
     }
-    assert!(small.steps <= minimizer.steps_max);
-    small
+
+    assert!(shrunk.steps <= minimizer.steps_max);
+    shrunk
 }
 
 #[test]
-fn without_any_one_operation_it_is_linearizable() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let (mut before, mut after) = (0, 0);
+fn a_minimized_violation_is_linearizable_without_any_one_operation() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let mut before = 0;
+        let mut after = 0;
         for history in violations(name, domain) {
             let minimizer = Minimizer { keep: Keep::Violation, ..Minimizer::default() };
-            let small = small(domain, &history, minimizer);
-            assert!(small.is_minimal);
-            assert!(!oracle(&domain.spec(), &small.history), "{history:?}");
-            for event in small.history.events() {
-                let Event::Call(gone) = *event else { continue };
-                let less = without(&small.history, gone);
-                assert!(oracle(&domain.spec(), &less), "{gone} of {:?}", small.history);
+            let shrunk = minimize(domain, &history, minimizer);
+            assert!(shrunk.is_minimal);
+            assert!(!oracle(&domain.spec(), &shrunk.history), "{history:?}");
+            for event in shrunk.history.events() {
+                let Event::Call(removed) = *event else { continue };
+                let less = without(&shrunk.history, removed);
+                assert!(oracle(&domain.spec(), &less), "{removed} of {:?}", shrunk.history);
             }
             before += history.operations().len();
-            after += small.kept.len();
+            after += shrunk.kept.len();
         }
+
         println!("{name}: {before} operations to {after}");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
-/// An object on which uncertain operations may have no effect.
-struct Doubtful<S>(S);
+/// An object whose operations have a flag. Without it, they may have no effect.
+struct WithOptionalOps<S>(S);
 
-impl<S: Nondeterministic> Nondeterministic for Doubtful<S> {
+impl<S: Nondeterministic> Nondeterministic for WithOptionalOps<S> {
     type Op = (S::Op, bool);
     type Ret = S::Ret;
     type State = S::State;
@@ -105,7 +113,9 @@ impl<S: Nondeterministic> Nondeterministic for Doubtful<S> {
 
     fn step_all(&self, state: &S::State, op: &Self::Op, ret: Option<&S::Ret>, next: &mut Vec<S::State>) {
         self.0.step_all(state, &op.0, ret, next);
-        next.extend((!op.1).then(|| state.clone()));
+        if !op.1 {
+            next.push(state.clone());
+        }
     }
 
     fn key(&self, op: &Self::Op) -> S::Key {
@@ -114,14 +124,15 @@ impl<S: Nondeterministic> Nondeterministic for Doubtful<S> {
 }
 
 #[test]
-fn the_evidence_is_enough_and_all_of_it_is_needed() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let (mut before, mut after) = (0, 0);
+fn the_minimized_evidence_is_sufficient_and_necessary() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let mut before = 0;
+        let mut after = 0;
         for history in violations(name, domain) {
-            let small = small(domain, &history, Minimizer::default());
-            assert!(small.is_minimal);
-            assert!(!oracle(&domain.spec(), &small.history), "{history:?}");
-            let doubt = |certain: &dyn Fn(OpId) -> bool| {
+            let shrunk = minimize(domain, &history, Minimizer::default());
+            assert!(shrunk.is_minimal);
+            assert!(!oracle(&domain.spec(), &shrunk.history), "{history:?}");
+            let check_with_optional = |certain: &dyn Fn(OpId) -> bool| {
                 let mut builder = HistoryBuilder::new();
                 for event in history.events() {
                     let (Event::Call(id) | Event::Return(id)) = *event;
@@ -134,44 +145,52 @@ fn the_evidence_is_enough_and_all_of_it_is_needed() {
                         _ => panic!("{id} has not returned"),
                     };
                 }
-                check(&Doubtful(domain.spec()), &builder.finish())
+                check(&WithOptionalOps(domain.spec()), &builder.finish())
             };
-            assert!(doubt(&|id| small.kept.contains(&id)).is_violation(), "{:?} of {history:?}", small.kept);
-            for needed in &small.kept {
-                let less = doubt(&|id| id != *needed && small.kept.contains(&id));
+            assert!(
+                check_with_optional(&|id| shrunk.kept.contains(&id)).is_violation(),
+                "{:?} of {history:?}",
+                shrunk.kept
+            );
+            for needed in &shrunk.kept {
+                let less = check_with_optional(&|id| id != *needed && shrunk.kept.contains(&id));
                 assert!(less.is_ok(), "{needed} of {history:?}");
             }
             before += history.operations().len();
-            after += small.kept.len();
+            after += shrunk.kept.len();
         }
+
         println!("{name}: {before} operations to {after}");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn too_few_steps_are_said_and_what_is_left_is_a_violation_still() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let mut said = 0;
-        for history in (0..HISTORIES).filter_map(|seed| broken(domain, seed)).take(depth::scaled(20)) {
-            let whole = small(domain, &history, Minimizer::default());
+fn minimizing_with_too_few_steps_keeps_a_violation_and_is_not_minimal() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let mut not_minimal = 0;
+        for history in
+            (0..HISTORIES).filter_map(|seed| random_violation(domain, seed)).take(depth::scaled(20))
+        {
+            let whole = minimize(domain, &history, Minimizer::default());
             let mut is_minimal = false;
             for steps_max in [0, 1, 7, 20, 60, 200, 600, 20_000 + whole.steps * 64] {
-                let part = small(domain, &history, Minimizer { steps_max, ..Minimizer::default() });
+                let part = minimize(domain, &history, Minimizer { steps_max, ..Minimizer::default() });
                 assert!(check(&domain.spec(), &part.history).is_violation());
                 assert!(steps_max > 0 || !part.is_minimal);
-                said += usize::from(!part.is_minimal);
+                not_minimal += usize::from(!part.is_minimal);
                 is_minimal = part.is_minimal;
             }
-            assert!(is_minimal, "{name}: enough is enough");
+            assert!(is_minimal, "{name}: the largest budget must suffice");
         }
-        println!("{name}: {said} times too few");
+
+        println!("{name}: {not_minimal} times too few");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 /// A stale read among many other operations.
-fn stale() -> (ErasedSpec, History<Told, Told>) {
+fn stale_read_history() -> (ErasedSpec, History<ErasedValue, ErasedValue>) {
     let mut history = HistoryBuilder::new();
     for value in 1..=100 {
         history.invoke(1, CasOp::<u64>::Write(value)).unwrap();
@@ -187,26 +206,27 @@ fn stale() -> (ErasedSpec, History<Told, Told>) {
 }
 
 #[test]
-fn of_a_stale_read_a_write_is_kept_that_makes_it_stale() {
-    let (spec, history) = stale();
+fn the_evidence_of_a_stale_read_includes_a_later_write() {
+    let (spec, history) = stale_read_history();
     let Verdict::Violation(found) = check(&spec, &history) else { panic!("it is stale") };
-    let small = Minimizer::default().minimize(&spec, &history, &found);
+    let shrunk = Minimizer::default().minimize(&spec, &history, &found);
     let kept: Vec<_> =
-        small.history.operations().iter().map(|operation| operation.op.typed::<CasOp<u64>>()).collect();
+        shrunk.history.operations().iter().map(|operation| operation.op.typed::<CasOp<u64>>()).collect();
     assert!(matches!(kept[..], [CasOp::Write(61..), CasOp::Read]), "{kept:?}");
     let any = Minimizer { keep: Keep::Violation, ..Minimizer::default() }.minimize(&spec, &history, &found);
     assert_eq!(any.kept, [found.op], "without the writes, nobody has written what was read");
-    assert!(small.is_minimal && any.is_minimal);
+    assert!(shrunk.is_minimal && any.is_minimal);
 }
 
 #[test]
-fn other_keys_and_what_came_later_are_left_out_without_a_step() {
+fn other_keys_and_later_operations_are_removed_without_a_search() {
     let spec = ErasedSpec::new(Kv::<u64>::new(None));
     let mut history = HistoryBuilder::new();
     for key in 0..50 {
         history.invoke(key, KvOp::Put(key, "a".to_owned())).unwrap();
         history.ok(key, KvRet::Done).unwrap();
     }
+
     let wrong = history.invoke(7, KvOp::Get(7)).unwrap();
     history.ok(7, KvRet::Value(None)).unwrap();
     history.invoke(7, KvOp::Get(7)).unwrap();
@@ -217,6 +237,6 @@ fn other_keys_and_what_came_later_are_left_out_without_a_step() {
     assert_eq!((none.kept.len(), none.is_minimal, none.steps), (2, false, 0));
     let mut options = Options::default();
     options.exact = true;
-    let small = Minimizer { options, ..Minimizer::default() }.minimize(&spec, &history, &found);
-    assert_eq!((small.kept, small.is_minimal), (none.kept, true));
+    let shrunk = Minimizer { options, ..Minimizer::default() }.minimize(&spec, &history, &found);
+    assert_eq!((shrunk.kept, shrunk.is_minimal), (none.kept, true));
 }

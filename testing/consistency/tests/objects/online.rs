@@ -8,10 +8,12 @@ use quorate_consistency::{
 };
 use quorate_sim::depth;
 
-/// Feeds the events of a history to both. Operations that never return are given up early, late or never, and
+/// Feeds the events of a history to the online and the batch checker, and returns the index of a violation.
+/// Operations that never return are given up early, late or never, and
 /// some that return are reported as failed.
-fn agrees<D: Domain>(domain: &D, seed: u64, shape: Shape, options: Options) -> Option<usize> {
-    let (spec, mut rng) = (domain.spec(), Rng(seed));
+fn compare_with_batch<D: Domain>(domain: &D, seed: u64, shape: Shape, options: Options) -> Option<usize> {
+    let spec = domain.spec();
+    let mut rng = Rng(seed);
     let mut history = right(domain, &mut rng, shape);
     for _ in 0..rng.below(3) {
         history = changed(domain, &mut rng, &history);
@@ -19,13 +21,15 @@ fn agrees<D: Domain>(domain: &D, seed: u64, shape: Shape, options: Options) -> O
     let mut online = Online::new(&spec, options);
     let mut builder = HistoryBuilder::new();
     let mut violated = None;
-    for (place, event) in history.events().iter().enumerate() {
+    for (index, event) in history.events().iter().enumerate() {
         match event {
             Event::Call(id) => {
-                let (process, op) = (id.index() as u64, &history.get(*id)?.op);
-                let (one, other) = (online.invoke(process, op.clone()), builder.invoke(process, op.clone()));
+                let process = id.index() as u64;
+                let op = &history.get(*id)?.op;
+                let one = online.invoke(process, op.clone());
+                let other = builder.invoke(process, op.clone());
                 assert_eq!(one.map_err(Malformed::from), other.map_err(Malformed::from));
-                if history.get(*id)?.outcome_is_unknown() && rng.chance(50) {
+                if matches!(history.get(*id)?.outcome, Outcome::Unknown) && rng.chance(50) {
                     assert_eq!(online.info(process), builder.info(process));
                 }
             }
@@ -33,62 +37,57 @@ fn agrees<D: Domain>(domain: &D, seed: u64, shape: Shape, options: Options) -> O
                 assert_eq!(online.fail(id.index() as u64), builder.fail(id.index() as u64));
             }
             Event::Return(id) => {
-                let (process, ret) = (id.index() as u64, history.get(*id)?.ret()?);
-                let (one, other) = (online.ok(process, ret.clone()), builder.ok(process, ret.clone()));
+                let process = id.index() as u64;
+                let ret = history.get(*id)?.ret()?;
+                let one = online.ok(process, ret.clone());
+                let other = builder.ok(process, ret.clone());
                 assert_eq!(one.map_err(Malformed::from), other.map_err(Malformed::from));
             }
         }
+
         // A failed operation disappears from the complete check, which may happen after a violation was
         // found.
         let so_far = builder.clone().finish();
         let expected = match check(&spec, &so_far) {
             Verdict::Ok(_) => Standing::Linearizable,
-            Verdict::Violation(_) if violated.is_some() => return Some(place),
+            Verdict::Violation(_) if violated.is_some() => return Some(index),
             Verdict::Violation(found) => Standing::Violation { op: found.op },
             Verdict::Unknown(why) => panic!("{why:?}"),
         };
+
         match (online.standing(), expected) {
-            (Standing::Violation { .. }, Standing::Violation { .. }) => violated = Some(place),
+            (Standing::Violation { .. }, Standing::Violation { .. }) => violated = Some(index),
             (found, expected) => assert_eq!(found, expected, "{so_far:?}"),
         }
     }
     violated
 }
 
-trait IsUnknown {
-    fn outcome_is_unknown(&self) -> bool;
-}
-
-impl<O, R> IsUnknown for quorate_consistency::Operation<O, R> {
-    fn outcome_is_unknown(&self) -> bool {
-        matches!(self.outcome, Outcome::Unknown)
-    }
-}
-
 #[test]
-fn online_is_batch_at_every_prefix() {
-    fn one<D: Domain>(name: &str, domain: &D) {
+fn the_online_verdict_matches_the_batch_verdict_at_every_prefix() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
         let mut violated = 0;
         for seed in 0..depth::scaled(500) {
             let shape = Shape { operations: 12, processes: 4, failed_percent: 0, ..SMALL };
-            violated += u32::from(agrees(domain, seed, shape, Options::default()).is_some());
+            violated += u32::from(compare_with_batch(domain, seed, shape, Options::default()).is_some());
         }
+
         println!("{name}: {violated} of 500 become a violation");
         assert!(!depth::is_full() || (5..495).contains(&violated), "{name}: {violated}");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn online_is_batch_without_reductions() {
-    fn one<D: Domain>(_: &str, domain: &D) {
+fn the_online_verdict_matches_the_batch_verdict_with_single_reductions() {
+    fn check_domain<D: Domain>(_: &str, domain: &D) {
         for seed in 0..depth::scaled(200).max(4) {
             let mut options = Options::default();
             options.reductions = Reductions::NONE.with(Reduction::ALL[usize::try_from(seed % 4).unwrap()]);
-            agrees(domain, seed, SMALL, options);
+            compare_with_batch(domain, seed, SMALL, options);
         }
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
@@ -101,6 +100,7 @@ fn a_long_run_keeps_a_short_window() {
         online.ok(1, RegisterRet::Written).unwrap();
         online.ok(2, RegisterRet::Value(nth)).unwrap();
     }
+
     assert_eq!(online.standing(), Standing::Linearizable);
     let op = online.invoke(3, RegisterOp::Read).unwrap();
     online.ok(3, RegisterRet::Value(5)).unwrap();
@@ -120,6 +120,7 @@ fn a_client_that_never_answers_does_not_slow_the_others_down() {
         online.ok(1, RegisterRet::Written).unwrap();
         online.ok(2, RegisterRet::Value(nth)).unwrap();
     }
+
     let mut late = online.clone();
     late.ok(9, RegisterRet::Value(writes / 40 * 39)).unwrap();
     assert_eq!(late.standing(), Standing::Linearizable);
@@ -128,7 +129,7 @@ fn a_client_that_never_answers_does_not_slow_the_others_down() {
 }
 
 #[test]
-fn what_is_no_event_is_refused_and_changes_nothing() {
+fn the_online_checker_rejects_malformed_events_and_stays_unchanged() {
     let spec = Register { initial: 0 };
     let mut online = Online::new(&spec, Options::default());
     let refused = online.ok(1, RegisterRet::Written).unwrap_err();
@@ -144,7 +145,7 @@ fn what_is_no_event_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn too_many_configurations_are_unknown_for_ever() {
+fn too_many_configurations_give_unknown() {
     let spec = Register { initial: 0 };
     let mut online = Online::new(&spec, Options::default()).configurations_max(10);
     for process in 0..6 {

@@ -28,7 +28,8 @@ fn stale(count: u64) -> History<CasOp<u64>, CasRet<u64>> {
 }
 
 fn explained(count: u64, operations_max: usize) -> Explanation {
-    let (spec, history) = (ErasedSpec::new(CasRegister { initial: 0_u64 }), erased(&stale(count)));
+    let spec = ErasedSpec::new(CasRegister { initial: 0_u64 });
+    let history = erased(&stale(count));
     let Verdict::Violation(found) = check(&spec, &history) else { panic!("it is stale") };
     Explanation::new(&spec, &history, &found, &Debugged, operations_max).unwrap()
 }
@@ -40,7 +41,7 @@ fn content(html: &str) -> &str {
 }
 
 #[test]
-fn every_operation_is_drawn_and_told() {
+fn the_page_draws_and_describes_every_operation() {
     let told = explained(5, 200);
     let html = told.page("a <stale> read");
     assert_eq!(html, explained(5, 200).page("a <stale> read"), "the same every time");
@@ -63,7 +64,7 @@ fn every_operation_is_drawn_and_told() {
 }
 
 #[test]
-fn hostile_text_stays_text() {
+fn the_page_escapes_markup_in_values() {
     const HOSTILE: &str = "</script><script>alert(1)</script><!--\"'&\u{0}\u{2028}\u{202e}{{script}}`";
     let page = |text: &str| {
         let spec = ErasedSpec::new(Kv::<String>::new(Some(text.to_owned())));
@@ -76,7 +77,9 @@ fn hostile_text_stays_text() {
         let Verdict::Violation(found) = check(&spec, &history) else { panic!("nobody wrote that") };
         Explanation::new(&spec, &history, &found, &Debugged, 200).unwrap().page(text)
     };
-    let (plain, hostile) = (page("x"), page(HOSTILE));
+
+    let plain = page("x");
+    let hostile = page(HOSTILE);
     for markup in ["<script", "</script", "<!--", "<template", "<g ", "<svg"] {
         assert_eq!(hostile.matches(markup).count(), plain.matches(markup).count(), "{markup}");
     }
@@ -85,7 +88,7 @@ fn hostile_text_stays_text() {
 }
 
 #[test]
-fn a_long_history_is_shown_where_it_went_wrong_and_the_page_says_so() {
+fn the_page_of_a_long_history_shows_the_violation_and_counts_the_omitted_operations() {
     let told = explained(20_000, 200);
     let html = told.page("long");
     println!("{} operations in {} bytes", told.operations.len(), html.len());
@@ -97,7 +100,7 @@ fn a_long_history_is_shown_where_it_went_wrong_and_the_page_says_so() {
 
 #[test]
 #[ignore = "needs Chromium"]
-fn a_browser_follows_addresses_clicks_and_keys() {
+fn the_page_responds_to_url_fragments_clicks_and_keys() {
     let script = "
         const tell = (name) => { told[name] = $('panel').textContent + '|' + location.hash + '|' + $('back').hidden; };
         tell('asked');

@@ -23,7 +23,7 @@ use quorate_consistency::{
 use quorate_sim::depth;
 
 /// How often each kind of entry occurs in the text, counted without the parsers.
-fn counted(text: &str) -> BTreeMap<&'static str, usize> {
+fn count_kinds(text: &str) -> BTreeMap<&'static str, usize> {
     let without_comments: String =
         text.lines().map(|line| line.split(';').next().unwrap_or("").to_owned() + "\n").collect();
     let words: Vec<_> = without_comments.split(|c: char| c.is_whitespace() || c == ',').collect();
@@ -45,18 +45,20 @@ fn read_all(text: &str, format: Format) -> Vec<Entry> {
         };
         *found.get_mut(kind).unwrap() += 1;
     }
-    assert_eq!(found, counted(text));
+
+    assert_eq!(found, count_kinds(text));
     entries
 }
 
-fn judged<M>(model: &M, entries: &[Entry], failed: FailedCas) -> (bool, usize)
+fn check_entries<M>(model: &M, entries: &[Entry], failed: FailedCas) -> (bool, usize)
 where
     M: Recorded<Op: Debug, Ret: Debug> + Erasable + Clone,
 {
     let Assembled { history, places } = assemble(model, entries, failed).unwrap();
     let operations = history.operations().len();
     assert_eq!(operations, places.len());
-    let (spec, history) = (ErasedSpec::new(model.clone()), erased(&history));
+    let spec = ErasedSpec::new(model.clone());
+    let history = erased(&history);
     let verdict = check(&spec, &history);
     if let quorate_consistency::Verdict::Ok(witness) = &verdict {
         assert_eq!(witness.verify(&spec, &history), Ok(()));
@@ -66,53 +68,58 @@ where
 
 #[test]
 #[ignore = "needs QUORATE_TEST_DATA"]
-fn recorded_histories_have_the_verdicts_that_are_known() {
-    let folder = quorate_subjects::test_data("histories");
-    let table = fs::read_to_string(folder.join("VERDICTS.tsv")).unwrap();
-    let (mut files, mut operations) = (0, 0);
+fn recorded_histories_get_their_published_verdicts() {
+    let directory = quorate_subjects::test_data("histories");
+    let table = fs::read_to_string(directory.join("VERDICTS.tsv")).unwrap();
+    let mut files = 0;
+    let mut operations = 0;
     for line in table.lines().filter(|line| !line.starts_with('#')) {
         let columns: Vec<_> = line.split('\t').collect();
         let [file, model, verdict] = columns[..] else { panic!("{line}") };
-        let text = fs::read_to_string(folder.join(file)).unwrap();
+        let text = fs::read_to_string(directory.join(file)).unwrap();
         let expected = verdict == "true";
         let format = Format::guess(&text);
-        let judged_as = match model {
+        let verdict_and_count = match model {
             "cas-register init nil" => {
                 let model = CasRegister { initial: Value::Nil };
                 let entries = read_all(&text, format);
-                let kept = judged(&model, &entries, FailedCas::NotDone);
-                assert_eq!(kept, judged(&model, &entries, FailedCas::Mismatch), "{file}");
+                let kept = check_entries(&model, &entries, FailedCas::NotDone);
+                assert_eq!(kept, check_entries(&model, &entries, FailedCas::Mismatch), "{file}");
                 kept
             }
             "cas-register init 0" => {
                 let model = CasRegister { initial: Value::Int(0) };
-                judged(&model, &read_all(&text, format), FailedCas::NotDone)
+                check_entries(&model, &read_all(&text, format), FailedCas::NotDone)
             }
             "kv get/put/append per key, missing \"\"" => {
-                judged(&Kv::new(Some(String::new())), &read_all(&text, format), FailedCas::NotDone)
+                check_entries(&Kv::new(Some(String::new())), &read_all(&text, format), FailedCas::NotDone)
             }
-            "set" => judged(&Set::new(), &read_all(&text, format), FailedCas::NotDone),
-            "counter" => judged(&Counter::default(), &read_all(&text, format), FailedCas::NotDone),
+            "set" => check_entries(&Set::new(), &read_all(&text, format), FailedCas::NotDone),
+            "counter" => check_entries(&Counter::default(), &read_all(&text, format), FailedCas::NotDone),
             // Transactions have their own tests.
             "list-append" | "weak isolation, strongest level that holds" => continue,
             other => panic!("{file} is of a model without a test: {other}"),
         };
-        assert_eq!(judged_as.0, expected, "{file}");
+
+        assert_eq!(verdict_and_count.0, expected, "{file}");
         files += 1;
-        operations += judged_as.1;
+        operations += verdict_and_count.1;
     }
+
     println!("{files} files, {operations} operations");
     assert_eq!(files, 46);
 }
 
 #[test]
 #[ignore = "needs QUORATE_TEST_DATA"]
-fn the_logs_of_etcd_have_as_many_operations_as_lines_say() {
-    let folder = quorate_subjects::test_data("histories");
-    let (mut logs, mut invoked, mut unknown) = (0, 0, 0);
-    for file in fs::read_dir(folder.join("etcd")).unwrap() {
+fn etcd_logs_have_one_operation_per_invocation_line() {
+    let directory = quorate_subjects::test_data("histories");
+    let mut logs = 0;
+    let mut invoked = 0;
+    let mut unknown = 0;
+    for file in fs::read_dir(directory.join("etcd")).unwrap() {
         let text = fs::read_to_string(file.unwrap().path()).unwrap();
-        let counts = counted(&text);
+        let counts = count_kinds(&text);
         let model = CasRegister { initial: Value::Nil };
         let history = assemble(&model, &read_all(&text, Format::Etcd), FailedCas::Mismatch).unwrap().history;
         logs += 1;
@@ -122,12 +129,13 @@ fn the_logs_of_etcd_have_as_many_operations_as_lines_say() {
         invoked += counts[":invoke"];
         unknown += pending;
     }
+
     println!("{logs} logs, {invoked} operations, {unknown} of them pending");
     assert_eq!((logs, invoked), (37, 3_089));
 }
 
 /// Writes a history in the format of the etcd logs.
-fn written(history: &HistoryOf<CasRegisters>, separator: &str) -> String {
+fn as_etcd_log(history: &HistoryOf<CasRegisters>, separator: &str) -> String {
     let mut text = String::new();
     for event in history.events() {
         let (process, kind, f, value) = jepsen_fields(history, *event);
@@ -161,9 +169,10 @@ fn as_json(log: &str) -> String {
 }
 
 #[test]
-fn generated_histories_survive_every_format() {
+fn generated_histories_keep_their_verdict_in_every_format() {
     let model = CasRegister { initial: Value::Int(0) };
-    let (mut good, mut bad) = (0, 0);
+    let mut good = 0;
+    let mut bad = 0;
     for seed in 0..depth::scaled(400) {
         let mut rng = Rng(seed);
         let shape = Shape { operations: 6, processes: 3, pending_percent: 10, failed_percent: 0 };
@@ -171,8 +180,10 @@ fn generated_histories_survive_every_format() {
         let history = changed(&CasRegisters, &mut rng, &history);
         let expected = oracle(&CasRegisters.spec(), &history);
         *if expected { &mut good } else { &mut bad } += 1;
-        let (tabs, spaces) = (written(&history, "\t"), written(&history, " "));
-        let (edn, json) = (as_edn(&tabs), as_json(&tabs));
+        let tabs = as_etcd_log(&history, "\t");
+        let spaces = as_etcd_log(&history, " ");
+        let edn = as_edn(&tabs);
+        let json = as_json(&tabs);
         let texts = [
             tabs,
             spaces,
@@ -182,22 +193,24 @@ fn generated_histories_survive_every_format() {
             edn,
             json,
         ];
+
         for text in texts {
             let entries = read(&text, Format::guess(&text)).unwrap();
             assert_eq!(entries.len(), history.events().len(), "{text}");
-            let found = judged(&model, &entries, FailedCas::Mismatch);
+            let found = check_entries(&model, &entries, FailedCas::Mismatch);
             assert_eq!(found, (expected, history.operations().len()), "{text}");
         }
     }
+
     assert!(!depth::is_full() || good > 50 && bad > 50, "{good} {bad}");
 }
 
-fn refused(text: &str, format: Format) -> FormatError {
+fn rejection(text: &str, format: Format) -> FormatError {
     read(text, format).expect_err(text)
 }
 
 #[test]
-fn what_is_not_understood_is_named_by_its_line() {
+fn a_malformed_file_fails_with_its_line_number() {
     let good = "INFO  jepsen.util - 0\t:invoke\t:read\tnil\n";
     for bad in [
         "WARN  jepsen.util - 0 :invoke :read nil",
@@ -211,7 +224,7 @@ fn what_is_not_understood_is_named_by_its_line() {
         "INFO  jepsen.util - 0 :invoke :write 1/2",
         "jepsen",
     ] {
-        assert_eq!(refused(&format!("{good}{bad}\n{good}"), Format::Etcd).line, 2, "{bad}");
+        assert_eq!(rejection(&format!("{good}{bad}\n{good}"), Format::Etcd).line, 2, "{bad}");
     }
     let good = "{:process 0, :type :invoke, :f :read, :value nil}\n";
     for bad in [
@@ -225,15 +238,16 @@ fn what_is_not_understood_is_named_by_its_line() {
         "]",
         "}",
     ] {
-        let error = refused(&format!("{good}{bad}"), Format::Edn);
+        let error = rejection(&format!("{good}{bad}"), Format::Edn);
         assert!(error.line >= 2, "{bad}: {error}");
     }
+
     for (text, line) in [
         ("[{:process 0, :type :invoke, :f :read}\n", 2),
         ("[{:process 0, :type :invoke, :f :read}]\n\n7", 3),
         ("(\n\n{:process 0 :type 1})", 3),
     ] {
-        assert_eq!(refused(text, Format::Edn).line, line, "{text}");
+        assert_eq!(rejection(text, Format::Edn).line, line, "{text}");
     }
     let good = "{\"process\": 0, \"type\": \"invoke\", \"f\": \"read\"}";
     for (text, line) in [
@@ -244,23 +258,24 @@ fn what_is_not_understood_is_named_by_its_line() {
         (format!("{good}\n{{\"process\": 1.5}}"), 2),
         (format!("{good}\n\n[1]"), 3),
     ] {
-        assert_eq!(refused(&text, Format::Json).line, line, "{text}");
+        assert_eq!(rejection(&text, Format::Json).line, line, "{text}");
     }
 }
 
 #[test]
-fn nothing_is_no_history() {
+fn a_file_without_entries_is_rejected() {
     for format in [Format::Edn, Format::Json, Format::Etcd] {
-        assert_eq!(refused("", format).mistake, Mistake::Empty);
-        assert_eq!(refused("\n \n", format).mistake, Mistake::Empty);
+        assert_eq!(rejection("", format).mistake, Mistake::Empty);
+        assert_eq!(rejection("\n \n", format).mistake, Mistake::Empty);
     }
-    assert_eq!(refused("[]", Format::Edn).mistake, Mistake::Empty);
-    assert_eq!(refused("[]", Format::Json).mistake, Mistake::Empty);
-    assert_eq!(refused("{:process :nemesis, :type :info, :f :start}", Format::Edn).mistake, Mistake::Empty);
+
+    assert_eq!(rejection("[]", Format::Edn).mistake, Mistake::Empty);
+    assert_eq!(rejection("[]", Format::Json).mistake, Mistake::Empty);
+    assert_eq!(rejection("{:process :nemesis, :type :info, :f :start}", Format::Edn).mistake, Mistake::Empty);
 }
 
 #[test]
-fn deep_nesting_and_long_lines_are_errors_or_values_and_no_crash() {
+fn deep_nesting_is_rejected_and_long_lines_are_accepted() {
     let deep = |open: &str, close: &str| {
         format!(
             "{{:process 0, :type :invoke, :f :write, :value {}{}}}",
@@ -268,9 +283,10 @@ fn deep_nesting_and_long_lines_are_errors_or_values_and_no_crash() {
             close.repeat(100_000)
         )
     };
-    assert_eq!(refused(&deep("[", "]"), Format::Edn).mistake, Mistake::Deep);
+
+    assert_eq!(rejection(&deep("[", "]"), Format::Edn).mistake, Mistake::Deep);
     let json = deep("[", "]").replace(":process 0, :type :invoke, :f :write, :value", "\"value\":");
-    assert!(matches!(refused(&json, Format::Json).mistake, Mistake::Syntax(_)));
+    assert!(matches!(rejection(&json, Format::Json).mistake, Mistake::Syntax(_)));
     let long = format!(
         "{{:process 0, :type :invoke, :f :write, :value \"{}\"}}",
         "x".repeat(depth::scaled(10 << 20))
@@ -279,7 +295,7 @@ fn deep_nesting_and_long_lines_are_errors_or_values_and_no_crash() {
 }
 
 #[test]
-fn what_does_not_fit_the_model_or_the_history_is_named_by_its_line() {
+fn an_entry_that_contradicts_the_model_or_the_history_fails_with_its_line_number() {
     let line = |process: u64, kind: &str, f: &str, value: &str| {
         format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")
     };
@@ -290,6 +306,7 @@ fn what_does_not_fit_the_model_or_the_history_is_named_by_its_line() {
         assert_eq!(error.line, 2, "{error}");
         error.mistake
     };
+
     let unknown = mistake(&(invoke.clone() + &line(1, "invoke", "acquire", "nil")));
     assert_eq!(unknown, Mistake::UnknownOperation("acquire".to_owned()));
     let wrong = mistake(&(invoke.clone() + &line(1, "invoke", "cas", "[1]")));
@@ -297,45 +314,47 @@ fn what_does_not_fit_the_model_or_the_history_is_named_by_its_line() {
     assert_eq!(mistake(&(invoke.clone() + &line(0, "ok", "read", "1"))), Mistake::OtherOperation);
     let twice = mistake(&(invoke.clone() + &invoke));
     assert!(matches!(twice, Mistake::Malformed(Malformed::DoubleInvoke { process: 0, .. })));
-    let nobody = mistake(&(invoke + &line(1, "ok", "read", "1")));
-    assert_eq!(nobody, Mistake::Malformed(Malformed::NotInvoked { process: 1 }));
+    let not_invoked = mistake(&(invoke + &line(1, "ok", "read", "1")));
+    assert_eq!(not_invoked, Mistake::Malformed(Malformed::NotInvoked { process: 1 }));
 }
 
 #[test]
-fn the_nemesis_and_records_of_jepsen_are_understood() {
+fn nemesis_entries_are_skipped_and_clojure_records_are_parsed() {
     let text = "#jepsen.history.Op{:index 0, :time 5, :type :invoke, :process 0, :f :read, :value nil}
         {:process :nemesis, :type :info, :f :start, :value [:isolated #{1 2}]}
         {:process 0, :type :ok, :f :read, :value nil, :error [:a \"b\"]}";
     let entries = read(text, Format::Edn).unwrap();
     assert_eq!(entries.iter().map(|entry| entry.line).collect::<Vec<_>>(), [1, 3]);
-    assert!(judged(&CasRegister { initial: Value::Nil }, &entries, FailedCas::NotDone).0);
+    assert!(check_entries(&CasRegister { initial: Value::Nil }, &entries, FailedCas::NotDone).0);
 }
 
 #[test]
-fn other_models_read_their_operations() {
+fn other_models_parse_their_operations() {
     let verdict = |text: &str| Format::guess(text) == Format::Edn && !text.is_empty();
     let entries = |text: &str| {
         assert!(verdict(text));
         read(text, Format::Edn).unwrap()
     };
-    let op = |process: u64, f: &str, asked: &str, returned: &str| {
+
+    let op = |process: u64, f: &str, argument: &str, returned: &str| {
         format!(
-            "{{:process {process} :type :invoke :f :{f} :value {asked}}} {{:process {process} :type :ok :f :{f} :value {returned}}}\n"
+            "{{:process {process} :type :invoke :f :{f} :value {argument}}} {{:process {process} :type :ok :f :{f} :value {returned}}}\n"
         )
     };
+
     let multi = MultiRegister::new([(Value::Word("x".to_owned()), Value::Int(0))].into());
     let txn = |seen: &str| {
         op(0, "txn", "[[:r :x nil] [:w :x 1] [:r :x nil]]", &format!("[[:r :x {seen}] [:w :x 1] [:r :x 1]]"))
     };
-    assert!(judged(&multi, &entries(&txn("0")), FailedCas::NotDone).0);
-    assert!(!judged(&multi, &entries(&txn("1")), FailedCas::NotDone).0);
+    assert!(check_entries(&multi, &entries(&txn("0")), FailedCas::NotDone).0);
+    assert!(!check_entries(&multi, &entries(&txn("1")), FailedCas::NotDone).0);
     let locks = op(0, "acquire", "nil", "nil") + &op(1, "acquire", "nil", "nil");
-    assert!(!judged(&Mutex, &entries(&locks), FailedCas::NotDone).0);
+    assert!(!check_entries(&Mutex, &entries(&locks), FailedCas::NotDone).0);
     let list =
         |seen: &str| op(0, "append", "1", "1") + &op(1, "append", "2", "2") + &op(0, "read", "nil", seen);
-    assert!(judged(&List::new(), &entries(&list("[1 2]")), FailedCas::NotDone).0);
-    assert!(!judged(&List::new(), &entries(&list("[2 1]")), FailedCas::NotDone).0);
+    assert!(check_entries(&List::new(), &entries(&list("[1 2]")), FailedCas::NotDone).0);
+    assert!(!check_entries(&List::new(), &entries(&list("[2 1]")), FailedCas::NotDone).0);
     let set = |seen: &str| op(0, "add", "1", "1") + &op(0, "read", "nil", seen);
-    assert!(judged(&Set::new(), &entries(&set("#{1}")), FailedCas::NotDone).0);
-    assert!(!judged(&Set::new(), &entries(&set("#{1 2}")), FailedCas::NotDone).0);
+    assert!(check_entries(&Set::new(), &entries(&set("#{1}")), FailedCas::NotDone).0);
+    assert!(!check_entries(&Set::new(), &entries(&set("#{1 2}")), FailedCas::NotDone).0);
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::common::{
     Domain, HistoryOf, Rng, SMALL, Shape, changed,
     domains::{Bags, CasRegisters, Kvs, Registers, Sets, for_every_domain},
-    erased::{Erased, ErasedSpec, Told, erased},
+    erased::{Erased, ErasedSpec, ErasedValue, erased},
     rebuild, right,
 };
 use quorate_consistency::{
@@ -22,50 +22,54 @@ fn without_shortcuts() -> Options {
 }
 
 #[test]
-fn steps_one_by_one_and_all_at_once_agree() {
-    let (kvs, spec) = (Erased(&Kvs), Erased(&Kvs).spec());
+fn the_verdict_does_not_depend_on_how_the_steps_are_divided() {
+    let kvs = Erased(&Kvs);
+    let spec = Erased(&Kvs).spec();
     for seed in 0..depth::scaled(500) {
         let mut rng = Rng(seed);
         let shape = Shape { operations: 40, processes: 6, ..SMALL };
         let history = right(&kvs, &mut rng, shape);
         let history = changed(&kvs, &mut rng, &history);
-        let mut whole = Linearizer::new(&spec, &history, Options::default());
-        let verdict = whole.run(u64::MAX);
-        for part in [1, 7, 1_000] {
-            let mut parts = Linearizer::new(&spec, &history, Options::default());
+        let mut uninterrupted = Linearizer::new(&spec, &history, Options::default());
+        let verdict = uninterrupted.run(u64::MAX);
+        for budget in [1, 7, 1_000] {
+            let mut stepwise = Linearizer::new(&spec, &history, Options::default());
             let mut calls = 0;
             let last = loop {
                 calls += 1;
-                match parts.run(part) {
+                match stepwise.run(budget) {
                     Verdict::Unknown(why) => assert_eq!(why, Unknown::Steps),
                     last => break last,
                 }
-                assert!(parts.steps() <= calls * part);
+                assert!(stepwise.steps() <= calls * budget);
             };
             assert_eq!(last, verdict);
-            assert_eq!(parts.steps(), whole.steps());
-            assert_eq!(parts.run(1), verdict, "it stays");
+            assert_eq!(stepwise.steps(), uninterrupted.steps());
+            assert_eq!(stepwise.run(1), verdict, "the verdict is final");
         }
     }
 }
 
 #[test]
-fn too_few_steps_are_unknown_and_never_a_verdict() {
+fn too_few_steps_give_unknown_and_never_a_wrong_verdict() {
     let spec = CasRegisters.spec();
     for seed in 0..depth::scaled(300) {
         let mut rng = Rng(seed);
         let history = right(&CasRegisters, &mut rng, SMALL);
         let history = changed(&CasRegisters, &mut rng, &history);
-        let truth = check(&spec, &history);
+        let expected = check(&spec, &history);
         for steps in 0..30 {
             let verdict = Linearizer::new(&spec, &history, Options::default()).run(steps);
-            assert!(verdict == truth || verdict == Verdict::Unknown(Unknown::Steps), "{verdict:?} {truth:?}");
+            assert!(
+                verdict == expected || verdict == Verdict::Unknown(Unknown::Steps),
+                "{verdict:?} {expected:?}"
+            );
         }
     }
 }
 
 #[test]
-fn a_full_memo_is_unknown_and_more_room_is_a_verdict() {
+fn a_full_memo_gives_unknown_and_never_a_wrong_verdict() {
     let spec = CasRegister { initial: 0 };
     let mut unknown = 0;
     for seed in 0..200 {
@@ -73,7 +77,7 @@ fn a_full_memo_is_unknown_and_more_room_is_a_verdict() {
         let shape = Shape { operations: 40, processes: 8, ..SMALL };
         let history = right(&CasRegisters, &mut rng, shape);
         let history = changed(&CasRegisters, &mut rng, &history);
-        let truth = check(&spec, &history);
+        let expected = check(&spec, &history);
         let mut options = Options::default();
         options.memo_entries_max = 4;
         match Linearizer::new(&spec, &history, options).run(u64::MAX) {
@@ -81,14 +85,15 @@ fn a_full_memo_is_unknown_and_more_room_is_a_verdict() {
                 assert_eq!(why, Unknown::Memo);
                 unknown += 1;
             }
-            verdict => assert_eq!(verdict, truth),
+            verdict => assert_eq!(verdict, expected),
         }
     }
+
     assert!((20..200).contains(&unknown), "{unknown}");
 }
 
 #[test]
-fn more_open_operations_than_there_may_be_are_unknown() {
+fn too_many_open_operations_give_unknown() {
     let mut builder = HistoryBuilder::new();
     for process in 0..=quorate_consistency::OPEN_MAX as u64 {
         builder.invoke(process, RegisterOp::Write(process)).unwrap();
@@ -124,31 +129,34 @@ fn hundreds_of_open_operations_are_searched() {
 
 #[test]
 fn a_hundred_thousand_operations_do_not_overflow_the_stack() {
-    fn one(domain: &Erased<'_>, seed: u64, shape: Shape) {
-        let (spec, history) = (domain.spec(), right(domain, &mut Rng(seed), shape));
+    fn check_domain(domain: &Erased<'_>, seed: u64, shape: Shape) {
+        let spec = domain.spec();
+        let history = right(domain, &mut Rng(seed), shape);
         let mut search = Linearizer::new(&spec, &history, without_shortcuts());
         match search.run(20_000_000) {
             Verdict::Ok(witness) => assert_eq!(witness.verify(&spec, &history), Ok(())),
             verdict => panic!("{:?}", verdict.is_linearizable()),
         }
+
         println!("{} operations, {} steps", history.operations().len(), search.steps());
     }
+
     let shape =
         Shape { processes: 10, operations: depth::scaled(100_000), pending_percent: 0, failed_percent: 1 };
     let small_stack = std::thread::Builder::new().stack_size(256 << 10);
     let run = move || {
-        one(&Erased(&CasRegisters), 1, shape);
-        one(&Erased(&Registers { unique: false }), 2, shape);
-        one(&Erased(&Kvs), 3, Shape { operations: depth::scaled(3_000), ..shape });
-        one(&Erased(&Bags), 4, shape);
+        check_domain(&Erased(&CasRegisters), 1, shape);
+        check_domain(&Erased(&Registers { unique: false }), 2, shape);
+        check_domain(&Erased(&Kvs), 3, Shape { operations: depth::scaled(3_000), ..shape });
+        check_domain(&Erased(&Bags), 4, shape);
     };
     small_stack.spawn(run).unwrap().join().unwrap();
 }
 
 /// Lists to which each value is appended only once.
-struct OnceAppended;
+struct UniqueAppends;
 
-impl Domain for OnceAppended {
+impl Domain for UniqueAppends {
     type Spec = List<u8, usize>;
     fn spec(&self) -> List<u8, usize> {
         List::new()
@@ -157,64 +165,70 @@ impl Domain for OnceAppended {
         let key = rng.below(8) as u8;
         if rng.chance(30) { ListOp::Read(key) } else { ListOp::Append(key, nth) }
     }
+
     fn rets(&self, op: &ListOp<u8, usize>, _: usize) -> Vec<ListRet<usize>> {
         match op {
             ListOp::Append(..) => vec![ListRet::Appended],
             ListOp::Read(_) => vec![ListRet::Elements(vec![usize::MAX])],
         }
     }
+
     fn answer(&self, state: &Vec<usize>, op: &ListOp<u8, usize>) -> Option<ListRet<usize>> {
         matches!(op, ListOp::Read(_)).then(|| ListRet::Elements(state.clone()))
     }
 }
 
 #[test]
-fn appends_of_many_are_judged_by_what_is_read_later() {
+fn lookahead_decides_many_concurrent_appends_within_the_budget() {
     let operations = if depth::is_full() { 2_000 } else { 200 };
     let shape = Shape { processes: 50, operations, pending_percent: 0, failed_percent: 0 };
-    let domain = Erased(&OnceAppended);
+    let domain = Erased(&UniqueAppends);
     for seed in 0..depth::scaled(10) {
         let mut rng = Rng(seed);
         let history = right(&domain, &mut rng, shape);
         let wrong = loop {
             let wrong = changed(&domain, &mut rng, &history);
             let mut pairs = history.operations().iter().zip(wrong.operations());
-            let ret = |operation: &Operation<Told, Told>| {
-                operation.ret().map(Told::typed::<ListRet<usize>>).cloned()
+            let ret = |operation: &Operation<ErasedValue, ErasedValue>| {
+                operation.ret().map(ErasedValue::typed::<ListRet<usize>>).cloned()
             };
             if pairs.any(|(one, other)| ret(one) != ret(other)) {
                 break wrong;
             }
         };
+
         let spec = domain.spec();
         let mut steps = Vec::new();
-        for (history, is_right) in [(&history, true), (&wrong, false)] {
+        for (history, is_linearizable) in [(&history, true), (&wrong, false)] {
             let mut search = Linearizer::new(&spec, history, Options::default());
-            assert_eq!(search.run(1_000_000).is_linearizable(), Some(is_right), "seed {seed}");
+            assert_eq!(search.run(1_000_000).is_linearizable(), Some(is_linearizable), "seed {seed}");
             steps.push(search.steps());
         }
+
         println!("seed {seed}: {steps:?} steps for right and wrong");
     }
 }
 
 #[test]
-fn a_history_of_unique_writes_is_judged_at_once() {
+fn a_register_with_unique_writes_is_decided_without_a_search() {
     let mut builder = HistoryBuilder::new();
     for nth in 0..depth::scaled(100_000_u64) {
-        let (writer, reader) = (nth % 5, 10 + nth % 3);
+        let writer = nth % 5;
+        let reader = 10 + nth % 3;
         builder.invoke(writer, RegisterOp::Write(nth + 1)).unwrap();
         builder.invoke(reader, RegisterOp::Read).unwrap();
         builder.ok(writer, RegisterRet::Written).unwrap();
         builder.ok(reader, RegisterRet::Value(nth + u64::from(nth % 2 == 0))).unwrap();
     }
+
     let good = builder.clone().finish();
     let spec = Register { initial: 0 };
     let mut linearizer = Linearizer::new(&spec, &good, Options::default());
     assert!(matches!(linearizer.run(1_000), Verdict::Ok(witness) if witness.verify(&spec, &good).is_ok()));
     let stale = builder.invoke(20, RegisterOp::Read).unwrap();
     builder.ok(20, RegisterRet::Value(77)).unwrap();
-    let bad = builder.finish();
-    match Linearizer::new(&spec, &bad, Options::default()).run(1_000) {
+    let violating = builder.finish();
+    match Linearizer::new(&spec, &violating, Options::default()).run(1_000) {
         Verdict::Violation(found) => assert_eq!(found.op, stale),
         verdict => panic!("{verdict:?}"),
     }
@@ -222,8 +236,9 @@ fn a_history_of_unique_writes_is_judged_at_once() {
 
 #[test]
 fn shortcuts_and_the_search_agree() {
-    fn one(name: &str, domain: &Erased<'_>) {
-        let (spec, mut bad) = (domain.spec(), 0);
+    fn check_domain(name: &str, domain: &Erased<'_>) {
+        let spec = domain.spec();
+        let mut violations = 0;
         for seed in 0..depth::scaled(20_000) {
             let mut rng = Rng(seed);
             let shape = Shape { operations: 3 + rng.below(20), processes: 1 + rng.below(6), ..SMALL };
@@ -237,28 +252,31 @@ fn shortcuts_and_the_search_agree() {
                 (Verdict::Ok(witness), Verdict::Ok(_)) => assert_eq!(witness.verify(&spec, &history), Ok(())),
                 (Verdict::Violation(shortcut), Verdict::Violation(search)) => {
                     assert_eq!(shortcut.op, search.op, "{history:?}");
-                    bad += 1;
+                    violations += 1;
                 }
                 (shortcut, search) => panic!("{shortcut:?} {search:?} {history:?}"),
             }
-            assert_eq!(shortcut.steps(), 0, "it was decided at once");
+            assert_eq!(shortcut.steps(), 0, "the shortcut has decided");
         }
-        println!("{name}: {bad} of 20000 are violations");
-        assert!(!depth::is_full() || (2_000..18_000).contains(&bad), "{name}: {bad}");
+
+        println!("{name}: {violations} of 20000 are violations");
+        assert!(!depth::is_full() || (2_000..18_000).contains(&violations), "{name}: {violations}");
     }
-    one("register", &Erased(&Registers { unique: true }));
-    one("set", &Erased(&Sets { growing: true }));
+    check_domain("register", &Erased(&Registers { unique: true }));
+    check_domain("set", &Erased(&Sets { growing: true }));
 }
 
 #[test]
-fn a_large_set_is_judged_at_once() {
+fn a_large_growing_set_is_decided_without_a_search() {
     let mut builder = HistoryBuilder::new();
     for value in 0..20_000_u32 {
         builder.invoke(u64::from(value % 7), SetOp::Add(value)).unwrap();
         builder.ok(u64::from(value % 7), SetRet::Done).unwrap();
     }
+
     let lost = builder.invoke(9, SetOp::Read).unwrap();
-    let (spec, all) = (ErasedSpec::new(Set::<u32>::new()), (0..20_000_u32).collect::<BTreeSet<_>>());
+    let spec = ErasedSpec::new(Set::<u32>::new());
+    let all = (0..20_000_u32).collect::<BTreeSet<_>>();
     let mut one_less = all.clone();
     one_less.remove(&11);
     for (seen, expected) in [(all, None), (one_less, Some(lost))] {
@@ -274,7 +292,7 @@ fn a_large_set_is_judged_at_once() {
 }
 
 /// The events up to this index.
-fn beginning<D: Domain>(history: &HistoryOf<D>, until: usize) -> HistoryOf<D> {
+fn prefix<D: Domain>(history: &HistoryOf<D>, until: usize) -> HistoryOf<D> {
     let mut builder = HistoryBuilder::new();
     for event in &history.events()[..until] {
         match event {
@@ -290,12 +308,12 @@ fn beginning<D: Domain>(history: &HistoryOf<D>, until: usize) -> HistoryOf<D> {
 }
 
 /// The same events, followed by the later results of the open operations.
-fn closed<D: Domain>(history: &HistoryOf<D>, until: usize) -> HistoryOf<D> {
+fn prefix_with_later_results<D: Domain>(history: &HistoryOf<D>, until: usize) -> HistoryOf<D> {
     let called = |id: OpId| history.get(id).unwrap().called() < until;
     let mut builder = HistoryBuilder::new();
-    for (place, event) in history.events().iter().enumerate() {
+    for (time, event) in history.events().iter().enumerate() {
         match event {
-            Event::Call(id) if place < until => {
+            Event::Call(id) if time < until => {
                 builder.invoke(id.index() as u64, history.get(*id).unwrap().op.clone()).unwrap();
             }
             Event::Return(id) if called(*id) => {
@@ -308,8 +326,8 @@ fn closed<D: Domain>(history: &HistoryOf<D>, until: usize) -> HistoryOf<D> {
 }
 
 #[test]
-fn beginnings_of_linearizable_histories_are_linearizable() {
-    fn one<D: Domain>(_: &str, domain: &D) {
+fn prefixes_of_linearizable_histories_are_linearizable() {
+    fn check_domain<D: Domain>(_: &str, domain: &D) {
         let spec = domain.spec();
         for seed in 0..depth::scaled(150) {
             let mut rng = Rng(seed);
@@ -317,37 +335,42 @@ fn beginnings_of_linearizable_histories_are_linearizable() {
             let history = right(domain, &mut rng, shape);
             let history = changed(domain, &mut rng, &history);
             let verdicts: Vec<_> = (0..=history.events().len())
-                .map(|until| check(&spec, &beginning::<D>(&history, until)).is_ok())
+                .map(|until| check(&spec, &prefix::<D>(&history, until)).is_ok())
                 .collect();
             assert!(verdicts.windows(2).all(|pair| pair[0] || !pair[1]), "{history:?}");
         }
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn the_culprit_is_the_first_return_that_nothing_explains() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let (spec, mut bad) = (domain.spec(), 0);
+fn the_culprit_is_the_first_return_that_cannot_be_linearized() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let spec = domain.spec();
+        let mut violations = 0;
         for seed in 0..depth::scaled(500) {
             let mut rng = Rng(seed);
             let shape = Shape { operations: 15, processes: 4, failed_percent: 0, ..SMALL };
             let history = right(domain, &mut rng, shape);
             let history = changed(domain, &mut rng, &history);
             if let Verdict::Violation(found) = check(&spec, &history) {
-                let place = history.get(found.op).unwrap().returned().unwrap();
-                assert!(check(&spec, &beginning::<D>(&history, place)).is_ok(), "{history:?}");
-                assert!(check(&spec, &closed::<D>(&history, place)).is_violation(), "{history:?}");
-                bad += 1;
+                let time = history.get(found.op).unwrap().returned().unwrap();
+                assert!(check(&spec, &prefix::<D>(&history, time)).is_ok(), "{history:?}");
+                assert!(
+                    check(&spec, &prefix_with_later_results::<D>(&history, time)).is_violation(),
+                    "{history:?}"
+                );
+                violations += 1;
             }
         }
-        assert!(!depth::is_full() || bad > 10 || name == "mutex", "{name}: {bad}");
+
+        assert!(!depth::is_full() || violations > 10 || name == "mutex", "{name}: {violations}");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn a_counterexample_names_the_call_the_states_and_what_waits() {
+fn a_counterexample_lists_the_culprit_the_states_and_the_open_calls() {
     let mut builder = HistoryBuilder::new();
     builder.invoke(1, RegisterOp::Write(1)).unwrap();
     builder.ok(1, RegisterRet::Written).unwrap();
@@ -362,12 +385,15 @@ fn a_counterexample_names_the_call_the_states_and_what_waits() {
         panic!("that is a violation");
     };
     assert_eq!(op, stuck);
-    let seen: Vec<_> = configurations.iter().map(|at| (at.state, at.waiting.clone())).collect();
+    let seen: Vec<_> = configurations
+        .iter()
+        .map(|configuration| (configuration.state, configuration.waiting.clone()))
+        .collect();
     assert_eq!(seen, [(1, vec![open, stuck]), (2, vec![stuck])]);
 }
 
 #[test]
-fn a_hard_key_does_not_hide_a_wrong_one() {
+fn a_hard_key_does_not_hide_a_violation_on_another_key() {
     use quorate_consistency::spec::{Kv, KvOp, KvRet};
     let mut builder = HistoryBuilder::new();
     // Appends in all orders, and a read that none of them explains. This takes a long search.
@@ -381,7 +407,8 @@ fn a_hard_key_does_not_hide_a_wrong_one() {
     builder.ok(50, KvRet::Value(Some("nonsense".to_owned()))).unwrap();
     let wrong = builder.invoke(51, KvOp::Get("wrong")).unwrap();
     builder.ok(51, KvRet::Value(Some("nonsense".to_owned()))).unwrap();
-    let (spec, history) = (ErasedSpec::new(Kv::<&str>::new(None)), erased(&builder.finish()));
+    let spec = ErasedSpec::new(Kv::<&str>::new(None));
+    let history = erased(&builder.finish());
     match Linearizer::new(&spec, &history, Options::default()).run(10_000) {
         Verdict::Violation(found) => {
             assert_eq!((format!("{:?}", found.key), found.op), ("\"wrong\"".to_owned(), wrong));
@@ -391,34 +418,36 @@ fn a_hard_key_does_not_hide_a_wrong_one() {
 }
 
 #[test]
-fn pending_operations_bind_nobody_until_they_are_seen() {
+fn a_pending_write_is_optional_until_a_read_observes_it() {
     type Builder = HistoryBuilder<RegisterOp<u8>, RegisterRet<u8>>;
     fn read(builder: &mut Builder, process: u64, value: u8) {
         builder.invoke(process, RegisterOp::Read).unwrap();
         builder.ok(process, RegisterRet::Value(value)).unwrap();
     }
-    let judge = |history: &History<_, _>| {
+
+    let verdict_of = |history: &History<_, _>| {
         let spec = Register { initial: 0 };
-        let (zones, search) =
-            (check(&spec, history), Linearizer::new(&spec, history, without_shortcuts()).run(u64::MAX));
+        let zones = check(&spec, history);
+        let search = Linearizer::new(&spec, history, without_shortcuts()).run(u64::MAX);
         assert_eq!(zones.is_ok(), search.is_ok());
         zones.is_ok()
     };
+
     let mut builder = Builder::new();
     builder.invoke(1, RegisterOp::Write(1)).unwrap();
     builder.invoke(2, RegisterOp::Read).unwrap();
     builder.info(1).unwrap();
     builder.info(2).unwrap();
     read(&mut builder, 3, 0);
-    assert!(judge(&builder.clone().finish()), "never");
+    assert!(verdict_of(&builder.clone().finish()), "the write may never take effect");
     read(&mut builder, 3, 1);
-    assert!(judge(&builder.clone().finish()), "late");
+    assert!(verdict_of(&builder.clone().finish()), "the write may take effect late");
     read(&mut builder, 3, 0);
-    assert!(!judge(&builder.finish()), "undone");
+    assert!(!verdict_of(&builder.finish()), "an observed write cannot be undone");
 }
 
 #[test]
-fn a_witness_with_a_flaw_is_refused() {
+fn a_witness_with_a_flaw_is_rejected() {
     let spec = Register { initial: 0_u8 };
     let mut builder = HistoryBuilder::new();
     builder.invoke(1, RegisterOp::Write(1)).unwrap();

@@ -6,8 +6,8 @@ use crate::common::{
     Domain, Rng, SMALL, Shape, StateOf, changed,
     domains::{Kvs, Registers, for_every_domain},
     erased::{Erasable, Erased},
-    once::ManyValues,
     right,
+    unique::ManyValues,
 };
 use quorate_consistency::{
     Growth, Linearizer, Nondeterministic, Options, Spec,
@@ -19,14 +19,15 @@ use quorate_consistency::{
 use quorate_sim::depth;
 
 /// The reachable states of each key.
-type Reached<D> = BTreeMap<<<D as Domain>::Spec as Nondeterministic>::Key, Vec<StateOf<D>>>;
+type ReachableStates<D> = BTreeMap<<<D as Domain>::Spec as Nondeterministic>::Key, Vec<StateOf<D>>>;
 
-fn reached<D: Domain>(domain: &D, seed: u64) -> Reached<D> {
-    let (spec, mut rng) = (domain.spec(), Rng(seed));
-    let mut reached: Reached<D> = BTreeMap::new();
+fn reachable_states<D: Domain>(domain: &D, seed: u64) -> ReachableStates<D> {
+    let spec = domain.spec();
+    let mut rng = Rng(seed);
+    let mut reachable: ReachableStates<D> = BTreeMap::new();
     for nth in 0..400 {
         let op = domain.op(&mut rng, nth);
-        let states = reached.entry(spec.key(&op)).or_insert_with_key(|key| vec![spec.init(key)]);
+        let states = reachable.entry(spec.key(&op)).or_insert_with_key(|key| vec![spec.init(key)]);
         let from = rng.below(states.len());
         let mut next = Vec::new();
         spec.step_all(&states[from], &op, None, &mut next);
@@ -35,17 +36,20 @@ fn reached<D: Domain>(domain: &D, seed: u64) -> Reached<D> {
             states.append(&mut next);
         }
     }
-    reached
+    reachable
 }
 
 #[test]
-fn what_is_read_only_changes_no_state() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let (spec, mut rng, reached) = (domain.spec(), Rng(1), reached(domain, 1));
-        let (mut claims, mut legal) = (0, 0);
+fn read_only_operations_change_no_state() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let spec = domain.spec();
+        let mut rng = Rng(1);
+        let reachable = reachable_states(domain, 1);
+        let mut claims = 0;
+        let mut legal = 0;
         for nth in 0..depth::scaled(300).max(30) {
             let op = domain.op(&mut rng, nth);
-            let Some(states) = reached.get(&spec.key(&op)) else { continue };
+            let Some(states) = reachable.get(&spec.key(&op)) else { continue };
             let rets = domain.rets(&op, nth);
             for ret in rets.iter().map(Some).chain([None]).filter(|ret| spec.is_read_only(&op, *ret)) {
                 claims += 1;
@@ -57,16 +61,19 @@ fn what_is_read_only_changes_no_state() {
                 }
             }
         }
+
         println!("{name}: {claims} claims, legal in {legal} states");
         assert!(!depth::is_full() || name == "mutex" || legal > 100, "{name}: {claims} {legal}");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn what_is_the_same_does_the_same_and_is_an_equivalence() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let (spec, mut rng, reached) = (domain.spec(), Rng(2), reached(domain, 2));
+fn same_is_an_equivalence_of_operations_with_equal_effects() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let spec = domain.spec();
+        let mut rng = Rng(2);
+        let reachable = reachable_states(domain, 2);
         let ops: Vec<_> = (0..depth::scaled(40).max(12)).map(|nth| domain.op(&mut rng, nth)).collect();
         let mut pairs = 0;
         for one in &ops {
@@ -79,9 +86,10 @@ fn what_is_the_same_does_the_same_and_is_an_equivalence() {
                 pairs += 1;
                 assert!(spec.key(one) == spec.key(other), "{name}: {one:?} {other:?}");
                 assert!(ops.iter().all(|third| spec.same(one, third) == spec.same(other, third)));
-                for state in reached.get(&spec.key(one)).into_iter().flatten() {
+                for state in reachable.get(&spec.key(one)).into_iter().flatten() {
                     for ret in domain.rets(one, 0).iter().map(Some).chain([None]) {
-                        let (mut after_one, mut after_other) = (Vec::new(), Vec::new());
+                        let mut after_one = Vec::new();
+                        let mut after_other = Vec::new();
                         spec.step_all(state, one, ret, &mut after_one);
                         spec.step_all(state, other, ret, &mut after_other);
                         assert!(after_one == after_other, "{name}: {one:?} {other:?} {ret:?} in {state:?}");
@@ -89,19 +97,23 @@ fn what_is_the_same_does_the_same_and_is_an_equivalence() {
                 }
             }
         }
+
         assert!(pairs >= ops.len(), "{name}");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn an_unknown_return_leads_where_some_return_leads() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let (spec, mut rng, reached) = (domain.spec(), Rng(3), reached(domain, 3));
+fn an_unknown_result_leads_to_the_states_of_all_possible_results() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let spec = domain.spec();
+        let mut rng = Rng(3);
+        let reachable = reachable_states(domain, 3);
         for nth in 0..depth::scaled(200).max(20) {
             let op = domain.op(&mut rng, nth);
-            for state in reached.get(&spec.key(&op)).into_iter().flatten() {
-                let (mut any, mut some) = (Vec::new(), Vec::new());
+            for state in reachable.get(&spec.key(&op)).into_iter().flatten() {
+                let mut any = Vec::new();
+                let mut some = Vec::new();
                 spec.step_all(state, &op, None, &mut any);
                 let answer = domain.answer(state, &op);
                 for ret in domain.rets(&op, nth).iter().chain(&answer) {
@@ -117,20 +129,21 @@ fn an_unknown_return_leads_where_some_return_leads() {
             }
         }
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn equal_states_are_reached_by_equal_steps() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let (one, other) = (reached(domain, 4), reached(domain, 4));
+fn specifications_are_deterministic_functions() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let one = reachable_states(domain, 4);
+        let other = reachable_states(domain, 4);
         assert!(one == other, "{name} is not a function");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn objects_do_what_they_are_known_for() {
+fn specifications_accept_legal_steps_and_reject_illegal_ones() {
     let queue = FifoQueue::new();
     let two = [1, 2].into_iter().collect();
     let took = |value| Some(QueueRet::Dequeued(value));
@@ -169,13 +182,16 @@ fn objects_do_what_they_are_known_for() {
 }
 
 #[test]
-fn what_is_shown_was_added_before() {
-    fn one<D: Domain>(name: &str, domain: &D) {
-        let (spec, mut rng) = (domain.spec(), Rng(4));
-        let (mut shown, mut ruled_out) = (0, 0);
+fn lookahead_hints_never_rule_out_a_legal_result() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
+        let spec = domain.spec();
+        let mut rng = Rng(4);
+        let mut shown = 0;
+        let mut ruled_out = 0;
         for nth in 0..400 {
             let key = spec.key(&domain.op(&mut rng, nth));
-            let (mut states, mut other) = (vec![spec.init(&key)], None);
+            let mut states = vec![spec.init(&key)];
+            let mut other = None;
             for _ in 0..8 {
                 let op = domain.op(&mut rng, nth);
                 if spec.key(&op) != key {
@@ -218,16 +234,17 @@ fn what_is_shown_was_added_before() {
                 states.push(next.clone());
             }
         }
+
         println!("{name}: {shown} states before what is shown, {ruled_out} ruled out");
         let looks_ahead = ["set", "growing set", "kv", "list", "log"].contains(&name);
         assert_eq!(looks_ahead, shown > 100 && ruled_out > 100, "{name}: {shown} {ruled_out}");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
-fn a_domain_without_its_types_is_judged_step_by_step_as_with_them() {
-    fn told<D: Domain>(domain: &D, seed: u64, options: Options) -> (String, String, u64) {
+fn an_erased_domain_gets_the_same_verdicts_and_step_counts() {
+    fn run_search<D: Domain>(domain: &D, seed: u64, options: Options) -> (String, String, u64) {
         let mut rng = Rng(seed);
         let history = right(domain, &mut rng, Shape { operations: 15, pending_percent: 30, ..SMALL });
         let history = changed(domain, &mut rng, &history);
@@ -236,22 +253,25 @@ fn a_domain_without_its_types_is_judged_step_by_step_as_with_them() {
         let verdict = format!("{:?}", search.run(u64::MAX));
         (format!("{history:?}"), verdict, search.steps())
     }
-    fn one<D: Domain<Spec: Erasable>>(name: &str, domain: &D) {
-        let mut at_once = 0;
+
+    fn check_domain<D: Domain<Spec: Erasable>>(name: &str, domain: &D) {
+        let mut without_search = 0;
         for seed in 0..depth::scaled(1_000) {
             for shortcuts in [false, true] {
                 let mut options = Options::default();
                 options.shortcuts = shortcuts;
-                let typed = told(domain, seed, options);
-                assert_eq!(typed, told(&Erased(domain), seed, options), "{name}");
-                at_once += usize::from(typed.2 == 0);
+                let typed = run_search(domain, seed, options);
+                assert_eq!(typed, run_search(&Erased(domain), seed, options), "{name}");
+                without_search += usize::from(typed.2 == 0);
             }
         }
-        println!("{name}: {at_once} of 2000 are judged at once");
+
+        println!("{name}: {without_search} of 2000 are judged at once");
     }
+
     // These have everything that a specification can provide: unseen calls, shortcuts, keys, and states that
     // only grow.
-    one("cas-register of many values", &ManyValues);
-    one("register", &Registers { unique: true });
-    one("kv", &Kvs);
+    check_domain("cas-register of many values", &ManyValues);
+    check_domain("register", &Registers { unique: true });
+    check_domain("kv", &Kvs);
 }

@@ -4,8 +4,8 @@
 use crate::common::{
     Domain, HistoryOf, Rng, Shape, changed,
     erased::{ErasedSpec, erased},
-    once::ManyValues,
     oracle, right,
+    unique::ManyValues,
 };
 use quorate_consistency::{
     HistoryBuilder, Linearizer, Operation, Options, Reduction, Reductions, Verdict, check,
@@ -17,14 +17,18 @@ const HISTORIES: u64 = 40_000;
 const MANY_PENDING: Shape = Shape { processes: 5, operations: 8, pending_percent: 45, failed_percent: 0 };
 
 #[test]
-fn what_nobody_sees_is_judged_as_the_oracle_does() {
-    let (spec, mut bad, mut unseen, mut left_out) = (ManyValues.spec(), 0, 0, 0);
-    let ways = [
+fn verdicts_with_unseen_pending_writes_match_the_oracle() {
+    let spec = ManyValues.spec();
+    let mut violations = 0;
+    let mut unseen = 0;
+    let mut left_out = 0;
+    let option_sets = [
         Reductions::ALL,
         Reductions::ALL.without(Reduction::UnseenPending),
         Reductions::NONE.with(Reduction::UnseenPending),
         Reductions::NONE.with(Reduction::UnseenPending).with(Reduction::Domination),
     ];
+
     for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
         let mut history = right(&ManyValues, &mut rng, MANY_PENDING);
@@ -33,7 +37,7 @@ fn what_nobody_sees_is_judged_as_the_oracle_does() {
         }
         let expected = oracle(&spec, &history);
         let mut culprit = None;
-        for reductions in ways {
+        for reductions in option_sets {
             let mut options = Options::default();
             options.reductions = reductions;
             match Linearizer::new(&spec, &history, options).run(u64::MAX) {
@@ -48,18 +52,21 @@ fn what_nobody_sees_is_judged_as_the_oracle_does() {
                 Verdict::Unknown(why) => panic!("{why:?}"),
             }
         }
-        bad += u64::from(!expected);
+        violations += u64::from(!expected);
         let (pending, superfluous) = pending_unseen(&history);
         unseen += u64::from(pending > 1);
         left_out += u64::from(pending > 1 && superfluous);
     }
-    println!("{bad} of {HISTORIES} are violations, {unseen} have unseen writes, {left_out} leave them out");
+
+    println!(
+        "{violations} of {HISTORIES} are violations, {unseen} have unseen writes, {left_out} leave them out"
+    );
     assert!(
         !depth::is_full()
-            || (HISTORIES / 10..HISTORIES / 10 * 9).contains(&bad)
+            || (HISTORIES / 10..HISTORIES / 10 * 9).contains(&violations)
                 && unseen > HISTORIES / 10
                 && left_out > HISTORIES / 20,
-        "{bad} {unseen} {left_out}"
+        "{violations} {unseen} {left_out}"
     );
 }
 
@@ -67,23 +74,24 @@ fn what_nobody_sees_is_judged_as_the_oracle_does() {
 /// failed.
 fn pending_unseen(history: &HistoryOf<ManyValues>) -> (usize, bool) {
     let operations = history.operations();
-    let asks = |value: u8| {
+    let is_compared = |value: u8| {
         operations.iter().any(|operation| match (&operation.op, operation.ret()) {
             (CasOp::Read, Some(CasRet::Value(seen))) => *seen == value,
             (CasOp::Cas { from, .. }, _) => *from == value,
             _ => false,
         })
     };
+
     let is_unseen = |operation: &&Operation<CasOp<u8>, CasRet<u8>>| {
-        operation.ret().is_none() && matches!(operation.op, CasOp::Write(value) if !asks(value))
+        operation.ret().is_none() && matches!(operation.op, CasOp::Write(value) if !is_compared(value))
     };
-    let misses = operations.iter().any(|operation| operation.ret() == Some(&CasRet::Swapped(false)));
-    (operations.iter().filter(is_unseen).count(), !misses)
+    let has_mismatches = operations.iter().any(|operation| operation.ret() == Some(&CasRet::Swapped(false)));
+    (operations.iter().filter(is_unseen).count(), !has_mismatches)
 }
 
 #[test]
-fn a_hundred_writes_that_nobody_sees_cost_next_to_nothing() {
-    for misses in [false, true] {
+fn a_hundred_unseen_pending_writes_need_few_steps() {
+    for has_mismatches in [false, true] {
         let mut builder = HistoryBuilder::new();
         for process in 0..100 {
             builder.invoke(1_000 + process, CasOp::Write(100 + process)).unwrap();
@@ -91,7 +99,7 @@ fn a_hundred_writes_that_nobody_sees_cost_next_to_nothing() {
         for nth in 0..300 {
             builder.invoke(1, CasOp::Write(nth % 5)).unwrap();
             builder.ok(1, CasRet::Written).unwrap();
-            if misses {
+            if has_mismatches {
                 builder.invoke(1, CasOp::Cas { from: nth % 5 + 1, to: 9 }).unwrap();
                 builder.ok(1, CasRet::Swapped(false)).unwrap();
             }
@@ -100,7 +108,8 @@ fn a_hundred_writes_that_nobody_sees_cost_next_to_nothing() {
         }
         builder.invoke(1, CasOp::Read).unwrap();
         builder.ok(1, CasRet::Value(77)).unwrap();
-        let (spec, history) = (ErasedSpec::new(CasRegister { initial: 0_u64 }), erased(&builder.finish()));
+        let spec = ErasedSpec::new(CasRegister { initial: 0_u64 });
+        let history = erased(&builder.finish());
         assert!(check(&spec, &history).is_violation());
         let mut search = Linearizer::new(&spec, &history, Options::default());
         assert!(search.run(100_000).is_violation(), "too many steps");

@@ -23,8 +23,10 @@ fn wing_gong_gives_the_verdict_of_the_crate() {
         let mut history: Vec<Operation> = Vec::new();
         let mut running = [None; 3];
         for time in 0..4 + rng.draw() % 16 {
-            let (client, value) = (rng.below(3), rng.draw() % 3);
-            let (process, slot) = (client as u64, &mut running[client]);
+            let client = rng.below(3);
+            let value = rng.draw() % 3;
+            let process = client as u64;
+            let slot = &mut running[client];
             if let Some(at) = slot.take() {
                 let operation: &mut Operation = &mut history[at];
                 operation.returned = Some(time);
@@ -49,6 +51,7 @@ fn wing_gong_gives_the_verdict_of_the_crate() {
         assert_eq!(is_linearizable(&history), expected, "seed {seed}: {history:#?}");
         verdicts[usize::from(expected)] += 1;
     }
+
     assert!(
         !depth::is_full() || verdicts.iter().all(|count| *count > 1_000),
         "wrong and right histories: {verdicts:?}"

@@ -2,7 +2,7 @@
 
 use crate::common::{
     Rng,
-    txn::{Kind, SMALL, Shape, as_registers, list_mistake, lists, weak_mistake},
+    txn::{Kind, SMALL, Shape, as_registers, list_discrepancy, lists, weak_discrepancy},
 };
 use quorate_consistency::txn::{Level, Model, Options, WeakOptions, check_list_append, check_weak};
 use quorate_sim::depth;
@@ -10,19 +10,22 @@ use quorate_sim::depth;
 const HISTORIES: u64 = 6_000;
 
 #[test]
-fn registers_are_what_the_oracle_says() {
+fn weak_isolation_verdicts_match_the_oracle() {
     let mut held = [0; 3];
     for seed in 0..depth::scaled(HISTORIES * 3) {
         let mut rng = Rng(seed);
-        let kind = [Kind::Changed, Kind::Loose, Kind::Loose][rng.below(3)];
-        let (transactions, ops, keys) = (3 + rng.below(3), 2 + rng.below(3), 2 + u8::from(rng.chance(30)));
+        let kind = [Kind::Changed, Kind::AnyPrefix, Kind::AnyPrefix][rng.below(3)];
+        let transactions = 3 + rng.below(3);
+        let ops = 2 + rng.below(3);
+        let keys = 2 + u8::from(rng.chance(30));
         let shape = Shape { transactions, keys, ops, ..SMALL };
         let history = as_registers(&lists(&mut rng, kind, shape));
-        assert_eq!(weak_mistake(&history, WeakOptions::default()), None, "seed {seed}: {history:?}");
+        assert_eq!(weak_discrepancy(&history, WeakOptions::default()), None, "seed {seed}: {history:?}");
         for (level, held) in Level::ALL.into_iter().zip(&mut held) {
             *held += u64::from(check_weak(&history, level, WeakOptions::default()).unwrap().order.is_some());
         }
     }
+
     println!("of {} histories hold {held:?}", HISTORIES * 3);
     assert!(
         !depth::is_full() || held[0] > held[1] + 50 && held[1] > held[2] + 50 && held[2] > HISTORIES / 10,
@@ -31,27 +34,28 @@ fn registers_are_what_the_oracle_says() {
 }
 
 #[test]
-fn lists_are_what_the_oracles_say() {
+fn list_append_verdicts_match_the_oracles() {
     let mut seen = std::collections::BTreeMap::new();
     for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
-        let kind = [Kind::Changed, Kind::Loose][rng.below(2)];
+        let kind = [Kind::Changed, Kind::AnyPrefix][rng.below(2)];
         let is_read_at_end = rng.chance(50);
         let unknown_percent = if rng.chance(50) { 0 } else { SMALL.unknown_percent };
         let transactions = 2 + rng.below(3);
         let shape = Shape { transactions, unknown_percent, is_read_at_end, ..SMALL };
         let history = lists(&mut rng, kind, shape);
-        assert_eq!(list_mistake(&history, Options::default()), None, "seed {seed}: {history:?}");
+        assert_eq!(list_discrepancy(&history, Options::default()), None, "seed {seed}: {history:?}");
         for anomaly in check_list_append(&history, Options::default()).unwrap().anomalies() {
             *seen.entry(anomaly.name()).or_insert(0) += 1;
         }
     }
+
     println!("{seen:?}");
     assert!(!depth::is_full() || seen.len() > 15, "{seen:?}");
 }
 
 #[test]
-fn what_a_serializable_store_does_is_clean() {
+fn histories_of_a_serializable_store_have_no_anomalies() {
     for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
         let shape = Shape {
@@ -61,7 +65,8 @@ fn what_a_serializable_store_does_is_clean() {
             is_read_at_end: rng.chance(50),
             ..SMALL
         };
-        let history = lists(&mut rng, Kind::Right, shape);
+
+        let history = lists(&mut rng, Kind::Correct, shape);
         let report = check_list_append(&history, Options::default()).unwrap();
         assert_eq!(report.findings, [], "seed {seed}: {history:?}");
         assert_eq!(report.holds(Model::StrictSerializable), Some(true));

@@ -4,9 +4,9 @@ use std::fs;
 
 use super::{
     common::{Rng, txn::Registers},
-    executions::{Long, long},
-    orders::{axiom_oracle, store_oracle},
-    proofs::proves,
+    executions::{LongShape, long_history},
+    isolation_oracle::{axiom_oracle, store_oracle},
+    proofs::is_valid_refutation,
 };
 use quorate_consistency::{
     format::{Format, read_sessions},
@@ -21,23 +21,25 @@ type Op = RegisterOp<u8, u32>;
 
 /// Parses transactions such as `r x0, w y1`. Bars separate concurrent ones of different processes, and `;`
 /// begins the next transaction of the same process.
-fn history(text: &str) -> Registers {
+fn parse(text: &str) -> Registers {
     let op = |op: &str| {
-        let (kind, key) = (op.as_bytes()[0], op.as_bytes()[2]);
+        let kind = op.as_bytes()[0];
+        let key = op.as_bytes()[2];
         let value: u32 = op[3..].parse().unwrap();
         match kind {
             b'w' => Op::Write(key, value),
             _ => Op::Read(key, (value > 0).then_some(value)),
         }
     };
+
     let txn = |txn: &str| txn.split(", ").map(|text| op(text.trim())).collect::<Vec<_>>();
     History::from_sessions(text.split('|').map(|session| session.split(';').map(txn).collect::<Vec<_>>()))
         .unwrap()
 }
 
-fn in_turn(text: &str) -> Registers {
+fn sequentially(text: &str) -> Registers {
     let mut builder = HistoryBuilder::new();
-    for txn in history(text).transactions() {
+    for txn in parse(text).transactions() {
         builder.invoke(txn.process, txn.ops.clone()).unwrap();
         builder.ok(txn.process, txn.ops.clone()).unwrap();
     }
@@ -46,7 +48,7 @@ fn in_turn(text: &str) -> Registers {
 
 /// The levels that hold: causal consistency, prefix consistency, snapshot isolation without and with real
 /// time, serializability without and with real time.
-fn held(history: &Registers) -> String {
+fn levels_that_hold(history: &Registers) -> String {
     let causal = check_weak(history, Level::Causal, WeakOptions::default()).unwrap().order.is_some();
     let mut held = String::from(if causal { "c" } else { "-" });
     for (isolation, letter) in Isolation::ALL.into_iter().zip(["p", "s", "S", "z", "Z"]) {
@@ -54,7 +56,7 @@ fn held(history: &Registers) -> String {
         assert_eq!(solution.holds(), Some(axiom_oracle(history, isolation)), "{isolation}: {history:?}");
         assert_eq!(solution.holds(), Some(store_oracle(history, isolation)), "{isolation}: {history:?}");
         if let Solution::Violated(why) = &solution {
-            assert!(proves(history, isolation, why), "{isolation}: {why:?}");
+            assert!(is_valid_refutation(history, isolation, why), "{isolation}: {why:?}");
         }
         held += if solution.holds() == Some(true) { letter } else { "-" };
     }
@@ -62,8 +64,8 @@ fn held(history: &Registers) -> String {
 }
 
 #[test]
-fn small_histories_tell_the_levels_apart() {
-    for (what, text, expected) in [
+fn litmus_tests_distinguish_the_isolation_levels() {
+    for (name, text, expected) in [
         ("nothing wrong", "w x1, w y1 | r x1, r y1", "cpsSzZ"),
         ("write skew", "r x0, r y0, w y1 | r x0, r y0, w x1", "cpsS--"),
         ("a read-only transaction sees it", "r y0, w y1 | r x0, r y0, w x2 | r x0, r y1", "cpsS--"),
@@ -78,27 +80,28 @@ fn small_histories_tell_the_levels_apart() {
         ("blind writes in two orders", "w x1, w y1 | w x2, w y2 | r x1, r y2", "------"),
         ("a version skipped", "w x1; w x2 | r x2; r x1", "------"),
     ] {
-        let history = history(text);
-        assert_eq!(held(&history), expected, "{what}");
-        println!("| {what} | `{text}` | {expected} |");
+        let history = parse(text);
+        assert_eq!(levels_that_hold(&history), expected, "{name}");
+        println!("| {name} | `{text}` | {expected} |");
     }
-    assert_eq!(held(&HistoryBuilder::new().finish()), "cpsSzZ", "nothing at all");
-    for (what, text, expected) in [
+
+    assert_eq!(levels_that_hold(&HistoryBuilder::new().finish()), "cpsSzZ", "nothing at all");
+    for (name, text, expected) in [
         ("stale read", "w x1 | r x0", "cps-z-"),
         ("write skew one after the other", "r x0, w y1 | r y0, w x1", "cps---"),
         ("nothing wrong", "w x1 | r x1, w x2 | r x2", "cpsSzZ"),
     ] {
-        let history = in_turn(text);
-        assert_eq!(held(&history), expected, "{what}");
-        println!("| {what}, in time | `{text}` | {expected} |");
+        let history = sequentially(text);
+        assert_eq!(levels_that_hold(&history), expected, "{name}");
+        println!("| {name}, in time | `{text}` | {expected} |");
     }
 }
 
 #[test]
 #[ignore = "needs QUORATE_TEST_DATA"]
-fn recorded_transactions_are_what_the_oracles_say() {
-    let folder = quorate_subjects::test_data("histories/awdit");
-    let mut files: Vec<_> = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()).collect();
+fn solver_verdicts_on_recorded_transactions_match_the_oracles() {
+    let directory = quorate_subjects::test_data("histories/awdit");
+    let mut files: Vec<_> = fs::read_dir(directory).unwrap().map(|file| file.unwrap().path()).collect();
     files.sort();
     for file in &files {
         let recorded = read_sessions(&fs::read_to_string(file).unwrap(), Format::Awdit).unwrap().history;
@@ -106,15 +109,16 @@ fn recorded_transactions_are_what_the_oracles_say() {
         let key = |key: &u64| u8::try_from(*key).unwrap();
         let ops = |ops: &[RegisterOp<u64, u64>]| {
             let one = |op: &RegisterOp<u64, u64>| match op {
-                RegisterOp::Write(of, value) => Op::Write(key(of), small(value)),
-                RegisterOp::Read(of, value) => Op::Read(key(of), value.as_ref().map(small)),
+                RegisterOp::Write(op_key, value) => Op::Write(key(op_key), small(value)),
+                RegisterOp::Read(op_key, value) => Op::Read(key(op_key), value.as_ref().map(small)),
             };
             ops.iter().map(one).collect::<Vec<_>>()
         };
+
         let all = recorded.transactions();
         let sessions = all.chunk_by(|one, other| one.process == other.process);
         let sessions = sessions.map(|session| session.iter().map(|txn| ops(&txn.ops)).collect::<Vec<_>>());
-        let held = held(&History::from_sessions(sessions).unwrap());
+        let held = levels_that_hold(&History::from_sessions(sessions).unwrap());
         let name = file.file_stem().unwrap().to_str().unwrap();
         println!("{name}: {held}");
         let expected = match name {
@@ -122,12 +126,14 @@ fn recorded_transactions_are_what_the_oracles_say() {
             _ if name.starts_with("causal") => "c-----",
             _ => "------",
         };
+
         assert_eq!(held, expected, "{name}");
     }
+
     assert_eq!(files.len(), 7);
 }
 
-const LONG: Long = Long {
+const LONG: LongShape = LongShape {
     transactions: 10_000,
     processes: 8,
     keys: 200,
@@ -139,7 +145,7 @@ const LONG: Long = Long {
 };
 
 /// The verdict, after it was verified.
-fn judged(history: &Registers, isolation: Isolation, shortcuts: bool) -> bool {
+fn verified_verdict(history: &Registers, isolation: Isolation, shortcuts: bool) -> bool {
     let mut options = SolverOptions::default();
     options.shortcuts = shortcuts;
     let mut solver = Solver::new(history, isolation, options).unwrap();
@@ -149,7 +155,7 @@ fn judged(history: &Registers, isolation: Isolation, shortcuts: bool) -> bool {
             true
         }
         Solution::Violated(why) => {
-            assert!(proves(history, isolation, why), "{why:?}");
+            assert!(is_valid_refutation(history, isolation, why), "{why:?}");
             false
         }
         Solution::Unknown(why) => panic!("{isolation}: {why}"),
@@ -157,40 +163,42 @@ fn judged(history: &Registers, isolation: Isolation, shortcuts: bool) -> bool {
 }
 
 #[test]
-fn what_a_serial_store_does_holds_at_every_level() {
+fn histories_of_a_serial_store_satisfy_every_level() {
     for (seed, shape) in [
         LONG,
-        Long { keys: 10, ..LONG },
-        Long { processes: 16, unknown_percent: 1, ..LONG },
-        Long { is_mini: true, keys: 50, ..LONG },
+        LongShape { keys: 10, ..LONG },
+        LongShape { processes: 16, unknown_percent: 1, ..LONG },
+        LongShape { is_mini: true, keys: 50, ..LONG },
     ]
     .into_iter()
     .enumerate()
     {
-        let history =
-            long(&mut Rng(seed as u64), Long { transactions: depth::scaled(shape.transactions), ..shape });
+        let history = long_history(
+            &mut Rng(seed as u64),
+            LongShape { transactions: depth::scaled(shape.transactions), ..shape },
+        );
         for isolation in Isolation::ALL {
-            assert!(judged(&history, isolation, true), "{isolation}: {shape:?}");
+            assert!(verified_verdict(&history, isolation, true), "{isolation}: {shape:?}");
         }
     }
 }
 
 #[test]
-fn what_a_store_with_snapshots_does_holds_up_to_snapshot_isolation() {
+fn histories_of_a_snapshot_store_satisfy_the_levels_up_to_snapshot_isolation() {
     let transactions = if depth::is_full() { 2_000 } else { 200 };
     for (seed, shape) in [
-        Long { keys: 10, has_snapshots: true, transactions, ..LONG },
-        Long { keys: 10, has_snapshots: true, is_mini: true, transactions, ..LONG },
+        LongShape { keys: 10, has_snapshots: true, transactions, ..LONG },
+        LongShape { keys: 10, has_snapshots: true, is_mini: true, transactions, ..LONG },
     ]
     .into_iter()
     .enumerate()
     {
-        let history = long(&mut Rng(seed as u64), shape);
+        let history = long_history(&mut Rng(seed as u64), shape);
         for isolation in Isolation::ALL {
             let expected = Isolation::StrongSnapshotIsolation.implies(isolation);
             // A short history may happen to hold at a stronger level.
             if expected || depth::is_full() {
-                assert_eq!(judged(&history, isolation, true), expected, "{isolation}: {shape:?}");
+                assert_eq!(verified_verdict(&history, isolation, true), expected, "{isolation}: {shape:?}");
             }
         }
     }
@@ -200,24 +208,26 @@ fn what_a_store_with_snapshots_does_holds_up_to_snapshot_isolation() {
 fn stale_reads_are_found_in_long_histories() {
     let mut found = [0; 5];
     for seed in 0..depth::scaled(30) {
-        let shape = Long { transactions: 400, keys: 5, stale_every: 60, is_mini: seed % 2 == 0, ..LONG };
-        let history = long(&mut Rng(seed), shape);
+        let shape = LongShape { transactions: 400, keys: 5, stale_every: 60, is_mini: seed % 2 == 0, ..LONG };
+        let history = long_history(&mut Rng(seed), shape);
         for (isolation, found) in Isolation::ALL.into_iter().zip(&mut found) {
-            let holds = judged(&history, isolation, true);
-            assert_eq!(holds, judged(&history, isolation, false), "{isolation}, seed {seed}");
+            let holds = verified_verdict(&history, isolation, true);
+            assert_eq!(holds, verified_verdict(&history, isolation, false), "{isolation}, seed {seed}");
             *found += u64::from(!holds);
         }
     }
+
     println!("violated: {found:?} of 30");
     assert!(!depth::is_full() || found[4] > 20 && found[2] > 20, "{found:?}");
 }
 
 #[test]
-fn mini_transactions_are_judged_without_a_search() {
-    let (mut without, mut held) = (0, 0);
+fn mini_transactions_are_decided_without_a_search() {
+    let mut total = 0;
+    let mut held = 0;
     for seed in 0..depth::scaled(200) {
         let mut rng = Rng(seed);
-        let shape = Long {
+        let shape = LongShape {
             transactions: 10 + rng.below(60),
             keys: 3,
             is_mini: true,
@@ -227,30 +237,32 @@ fn mini_transactions_are_judged_without_a_search() {
             processes: 2 + rng.below(5),
             ..LONG
         };
-        let history = long(&mut rng, shape);
+
+        let history = long_history(&mut rng, shape);
         for isolation in Isolation::ALL {
-            let holds = judged(&history, isolation, true);
-            assert_eq!(holds, judged(&history, isolation, false), "{isolation}, seed {seed}");
+            let holds = verified_verdict(&history, isolation, true);
+            assert_eq!(holds, verified_verdict(&history, isolation, false), "{isolation}, seed {seed}");
             let solver = Solver::new(&history, isolation, SolverOptions::default()).unwrap();
             assert!(isolation == Isolation::Prefix || solver.solution().holds().is_some());
-            without += 1;
+            total += 1;
             held += u64::from(holds);
         }
     }
-    println!("{held} of {without} hold");
-    assert!(!depth::is_full() || held > without / 4 && held < without * 3 / 4);
+
+    println!("{held} of {total} hold");
+    assert!(!depth::is_full() || held > total / 4 && held < total * 3 / 4);
 }
 
 #[test]
 fn long_histories_do_not_overflow_the_stack() {
     let run = || {
         for (seed, has_snapshots) in [(1, false), (2, true)] {
-            let history = long(
+            let history = long_history(
                 &mut Rng(seed),
-                Long { transactions: depth::scaled(20_000), keys: 30, has_snapshots, ..LONG },
+                LongShape { transactions: depth::scaled(20_000), keys: 30, has_snapshots, ..LONG },
             );
             for isolation in [Isolation::SnapshotIsolation, Isolation::StrictSerializable] {
-                let holds = judged(&history, isolation, false);
+                let holds = verified_verdict(&history, isolation, false);
                 println!("{isolation}: {holds}");
             }
         }

@@ -22,19 +22,20 @@ const LONG: Shape = Shape {
 #[test]
 fn long_histories_do_not_overflow_the_stack() {
     let run = || {
-        for kind in [Kind::Right, Kind::Loose] {
+        for kind in [Kind::Correct, Kind::AnyPrefix] {
             let history =
                 lists(&mut Rng(1), kind, Shape { transactions: depth::scaled(LONG.transactions), ..LONG });
             let report = check_list_append(&history, Options::default()).unwrap();
             println!("{kind:?}: {:?}", report.anomalies());
-            assert_eq!(report.findings.is_empty(), kind == Kind::Right);
+            assert_eq!(report.findings.is_empty(), kind == Kind::Correct);
             let registers = as_registers(&history);
             for keys in 0..3 {
                 let mut options = Options::default();
-                (options.sequential_keys, options.linearizable_keys) = (keys == 1, keys == 2);
+                options.sequential_keys = keys == 1;
+                options.linearizable_keys = keys == 2;
                 let report = check_rw_register(&registers, options).unwrap();
                 println!("{kind:?}, {options:?}: {:?}", report.anomalies());
-                assert_eq!(report.findings.is_empty(), kind == Kind::Right);
+                assert_eq!(report.findings.is_empty(), kind == Kind::Correct);
                 assert!(!report.is_truncated);
             }
             for level in Level::ALL {

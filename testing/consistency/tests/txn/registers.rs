@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 use quorate_consistency::txn::{
-    Ambiguous, Anomaly, Evidence, HistoryBuilder, Isolation as Exact, Model, Options, RegisterOp, Solver,
-    SolverOptions, check_rw_register,
+    Ambiguous, Anomaly, Evidence, HistoryBuilder, Isolation as SolverIsolation, Model, Options, RegisterOp,
+    Solver, SolverOptions, check_rw_register,
 };
 use quorate_sim::depth;
 
 use super::{
+    anomaly_oracle::register_discrepancy,
     common::{
         Rng,
         txn::{Kind, SMALL, Shape, as_registers, lists},
     },
-    rw::register_mistake,
     stores::{self, Isolation},
 };
 
@@ -28,32 +28,39 @@ fn options() -> [Options; 3] {
 }
 
 #[test]
-fn registers_are_what_the_definitions_say() {
+fn register_anomalies_match_the_definitions() {
     let mut seen = BTreeMap::new();
     for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
-        let kind = [Kind::Changed, Kind::Loose, Kind::Loose][rng.below(3)];
-        let (transactions, ops) = (2 + rng.below(4), 2 + rng.below(3));
-        let (keys, processes) = (1 + u8::from(rng.chance(70)), 1 + rng.below(4));
+        let kind = [Kind::Changed, Kind::AnyPrefix, Kind::AnyPrefix][rng.below(3)];
+        let transactions = 2 + rng.below(4);
+        let ops = 2 + rng.below(3);
+        let keys = 1 + u8::from(rng.chance(70));
+        let processes = 1 + rng.below(4);
         let shape = Shape { transactions, keys, ops, processes, ..SMALL };
         let history = as_registers(&lists(&mut rng, kind, shape));
         let options = options()[rng.below(3)];
-        assert_eq!(register_mistake(&history, options), None, "seed {seed}, {options:?}: {history:?}");
+        assert_eq!(register_discrepancy(&history, options), None, "seed {seed}, {options:?}: {history:?}");
         for anomaly in check_rw_register(&history, options).unwrap().anomalies() {
             *seen.entry(anomaly.name()).or_insert(0) += 1;
         }
     }
+
     println!("{seen:?}");
     assert!(!depth::is_full() || seen.len() > 20, "{seen:?}");
 }
 
 #[test]
-fn what_a_serializable_store_does_is_clean() {
+fn histories_of_a_serializable_store_have_no_anomalies() {
     for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
-        let (transactions, processes) = (3 + rng.below(40), 1 + rng.below(6));
-        let history =
-            as_registers(&lists(&mut rng, Kind::Right, Shape { transactions, processes, keys: 4, ..SMALL }));
+        let transactions = 3 + rng.below(40);
+        let processes = 1 + rng.below(6);
+        let history = as_registers(&lists(
+            &mut rng,
+            Kind::Correct,
+            Shape { transactions, processes, keys: 4, ..SMALL },
+        ));
         for options in options() {
             let report = check_rw_register(&history, options).unwrap();
             assert_eq!(report.findings, [], "seed {seed}, {options:?}: {history:?}");
@@ -63,16 +70,17 @@ fn what_a_serializable_store_does_is_clean() {
 }
 
 #[test]
-fn what_a_store_of_a_level_does_satisfies_it() {
+fn histories_of_a_store_satisfy_its_isolation_level() {
     for isolation in Isolation::ALL {
         let mut seen = BTreeMap::new();
         for seed in 0..depth::scaled(HISTORIES / 4) {
             let mut rng = Rng(seed);
-            let (transactions, keys) = (5 + rng.below(40), 2 + rng.below(3));
+            let transactions = 5 + rng.below(40);
+            let keys = 2 + rng.below(3);
             let history = stores::run(&mut rng, isolation, transactions, keys);
             for options in options() {
                 let report = check_rw_register(&history, options).unwrap();
-                let kept = match isolation {
+                let model = match isolation {
                     Isolation::ReadUncommitted => Model::StrongReadUncommitted,
                     Isolation::ReadCommitted => Model::StrongReadCommitted,
                     Isolation::Snapshot => Model::StrongSnapshotIsolation,
@@ -80,7 +88,7 @@ fn what_a_store_of_a_level_does_satisfies_it() {
                 };
                 let found = report.anomalies();
                 assert_eq!(
-                    report.holds(kept),
+                    report.holds(model),
                     Some(true),
                     "seed {seed}, {options:?}: {found:?} in {history:?}"
                 );
@@ -89,43 +97,47 @@ fn what_a_store_of_a_level_does_satisfies_it() {
                 }
             }
         }
+
         println!("{isolation:?}: {seen:?}");
-        let shows: &[&str] = match isolation {
+        let expected_anomalies: &[&str] = match isolation {
             Isolation::ReadUncommitted => &["G1a", "G1b", "G1c", "dirty-update", "G-single"],
             Isolation::ReadCommitted => &["internal", "lost-update", "G-single", "G2-item"],
             Isolation::Snapshot => &["G2-item"],
             Isolation::Serializable => &[],
         };
+
         assert!(
-            !depth::is_full() || shows.iter().all(|anomaly| seen.contains_key(anomaly)),
+            !depth::is_full() || expected_anomalies.iter().all(|anomaly| seen.contains_key(anomaly)),
             "{isolation:?}: {seen:?}"
         );
-        assert!(!shows.is_empty() || seen.is_empty());
+        assert!(!expected_anomalies.is_empty() || seen.is_empty());
     }
 }
 
 #[test]
-fn what_anomalies_rule_out_the_solver_rules_out() {
+fn the_solver_refutes_every_level_that_an_anomaly_rules_out() {
     let mut counts = BTreeMap::new();
     for seed in 0..depth::scaled(HISTORIES / 4) {
         let mut rng = Rng(seed);
         let isolation = Isolation::ALL[rng.below(4)];
-        let (transactions, keys) = (5 + rng.below(20), 2 + rng.below(3));
+        let transactions = 5 + rng.below(20);
+        let keys = 2 + rng.below(3);
         let history = stores::run(&mut rng, isolation, transactions, keys);
         let report = check_rw_register(&history, Options::default()).unwrap();
-        for (model, exact) in [
-            (Model::StrongSessionSnapshotIsolation, Exact::SnapshotIsolation),
-            (Model::StrongSnapshotIsolation, Exact::StrongSnapshotIsolation),
-            (Model::StrongSessionSerializable, Exact::Serializable),
-            (Model::StrictSerializable, Exact::StrictSerializable),
+        for (model, level) in [
+            (Model::StrongSessionSnapshotIsolation, SolverIsolation::SnapshotIsolation),
+            (Model::StrongSnapshotIsolation, SolverIsolation::StrongSnapshotIsolation),
+            (Model::StrongSessionSerializable, SolverIsolation::Serializable),
+            (Model::StrictSerializable, SolverIsolation::StrictSerializable),
         ] {
-            let mut solver = Solver::new(&history, exact, SolverOptions::default()).unwrap();
+            let mut solver = Solver::new(&history, level, SolverOptions::default()).unwrap();
             let holds = solver.run(1_000_000).holds();
             let found = (report.holds(model), holds);
             assert_ne!(found, (Some(false), Some(true)), "seed {seed}, {model}: {history:?}");
             *counts.entry((model, found.0 == Some(true), holds == Some(true))).or_insert(0) += 1;
         }
     }
+
     println!("model, nothing found, holds: {counts:?}");
 }
 
@@ -146,22 +158,22 @@ fn ops(text: &str) -> Vec<Op> {
 /// `?` one with an unknown outcome.
 fn overlapping(text: &str) -> Vec<Anomaly> {
     let mut builder = HistoryBuilder::new();
-    let bare = |txn: &str| ops(txn.trim_matches(|c| "!? ".contains(c)));
+    let without_marks = |txn: &str| ops(txn.trim_matches(|c| "!? ".contains(c)));
     for (process, txn) in (0..).zip(text.split('|')) {
-        builder.invoke(process, bare(txn)).unwrap();
+        builder.invoke(process, without_marks(txn)).unwrap();
     }
     for (process, txn) in (0..).zip(text.split('|')) {
         match txn.trim().chars().next() {
             Some('!') => builder.fail(process).unwrap(),
             Some('?') => builder.info(process).unwrap(),
-            _ => builder.ok(process, bare(txn)).unwrap(),
+            _ => builder.ok(process, without_marks(txn)).unwrap(),
         };
     }
     check_rw_register(&builder.finish(), Options::default()).unwrap().anomalies()
 }
 
 #[test]
-fn every_anomaly_has_a_small_history() {
+fn each_anomaly_is_found_in_a_minimal_history() {
     use Anomaly as A;
     let table: &[(&str, &[Anomaly])] = &[
         // No anomalies: own reads, initial values, writes without reads in any order, and values that no
@@ -208,6 +220,7 @@ fn every_anomaly_has_a_small_history() {
         ("rx_ ry_ wx1 | rx_ ry_ wy1", &[A::G2Item]),
         ("rx_ wy1 | ry_ wz1 | rz_ wx1", &[A::G2Item]),
     ];
+
     for (text, anomalies) in table {
         assert_eq!(overlapping(text), *anomalies, "{text}");
     }
@@ -215,31 +228,32 @@ fn every_anomaly_has_a_small_history() {
 
 /// The anomalies of transactions one after the other, with these processes, with each assumption about keys
 /// and without.
-fn in_turn(txns: &[(u64, &str)]) -> [Vec<Anomaly>; 3] {
+fn sequentially(txns: &[(u64, &str)]) -> [Vec<Anomaly>; 3] {
     let mut builder = HistoryBuilder::new();
     for (process, txn) in txns {
         builder.invoke(*process, ops(txn)).unwrap();
         builder.ok(*process, ops(txn)).unwrap();
     }
+
     let history = builder.finish();
     options().map(|options| check_rw_register(&history, options).unwrap().anomalies())
 }
 
 #[test]
-fn sessions_and_real_time_order_versions_if_keys_keep_to_them() {
+fn sequential_and_linearizable_keys_order_blind_writes() {
     use Anomaly as A;
     // A stale read needs no assumption here, because the initial value is always the first.
-    let stale = |process| in_turn(&[(0, "wx1"), (process, "rx_")]);
+    let stale = |process| sequentially(&[(0, "wx1"), (process, "rx_")]);
     assert_eq!(stale(0), [vec![A::GSingleProcess], vec![A::CyclicVersions], vec![A::CyclicVersions]]);
     assert_eq!(stale(1), [vec![A::GSingleRealtime], vec![A::GSingleRealtime], vec![A::CyclicVersions]]);
     // Writes without reads are in order if their key agrees with sessions or real time.
-    let skew = |process| in_turn(&[(0, "wx1 wy1"), (process, "wx2 wy2"), (2, "rx1 ry2")]);
+    let skew = |process| sequentially(&[(0, "wx1 wy1"), (process, "wx2 wy2"), (2, "rx1 ry2")]);
     assert_eq!(skew(0), [vec![], vec![A::GSingle], vec![A::CyclicVersions]]);
     assert_eq!(skew(1), [vec![], vec![], vec![A::CyclicVersions]]);
 }
 
 #[test]
-fn a_value_that_is_written_twice_is_refused() {
+fn a_value_that_is_written_twice_is_rejected() {
     let mut builder = HistoryBuilder::new();
     let first = builder.invoke(0, ops("wx1 wy1")).unwrap();
     let second = builder.invoke(1, ops("wy2 wx1")).unwrap();
@@ -249,7 +263,7 @@ fn a_value_that_is_written_twice_is_refused() {
 }
 
 #[test]
-fn findings_say_what_is_wrong() {
+fn a_cyclic_version_order_is_reported_with_its_values() {
     let mut builder = HistoryBuilder::new();
     for (process, txn) in [(0, "rx2 wx1"), (1, "rx1 wx2"), (2, "ry_ wy1"), (3, "ry_ wy2")] {
         builder.invoke(process, ops(txn)).unwrap();
@@ -260,7 +274,7 @@ fn findings_say_what_is_wrong() {
     let report = check_rw_register(&builder.finish(), Options::default()).unwrap();
     let versions = Evidence::Versions { key: 'x', versions: vec![Some('1'), Some('2')] };
     assert!(report.findings.iter().any(|finding| finding.evidence == versions), "{report:?}");
-    let told: Vec<String> = report.findings.iter().map(ToString::to_string).collect();
-    println!("{}", told.join("\n"));
-    assert_eq!(told[1], "cyclic-versions: the versions of x form a cycle: 1, 2, 1");
+    let messages: Vec<String> = report.findings.iter().map(ToString::to_string).collect();
+    println!("{}", messages.join("\n"));
+    assert_eq!(messages[1], "cyclic-versions: the versions of x form a cycle: 1, 2, 1");
 }

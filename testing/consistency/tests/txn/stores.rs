@@ -29,11 +29,12 @@ type Op = RegisterOp<u8, u32>;
 
 struct Running {
     plan: Vec<Op>,
-    done: Vec<Op>,
+    executed: Vec<Op>,
     /// For each key, the number of committed versions when the transaction began.
     began: BTreeMap<u8, usize>,
     written: BTreeMap<u8, u32>,
-    is_over: Option<bool>,
+    /// Whether it has committed, once the store has ended it.
+    has_committed: Option<bool>,
 }
 
 struct Store {
@@ -53,15 +54,16 @@ impl Store {
             Isolation::ReadUncommitted | Isolation::ReadCommitted => self.count(key),
             Isolation::Snapshot | Isolation::Serializable => txn.began.get(&key).copied().unwrap_or(0),
         };
-        let committed = || count.checked_sub(1).map(|at| self.versions[&key][at]);
+
+        let committed = || count.checked_sub(1).map(|index| self.versions[&key][index]);
         txn.written.get(&key).copied().or_else(committed)
     }
 
     /// Executes one operation. Returns whether the transaction can continue.
     fn step(&mut self, process: u64, txn: &mut Running) -> bool {
-        let op = txn.plan[txn.done.len()].clone();
+        let op = txn.plan[txn.executed.len()].clone();
         match op {
-            RegisterOp::Read(key, _) => txn.done.push(RegisterOp::Read(key, self.read(txn, key))),
+            RegisterOp::Read(key, _) => txn.executed.push(RegisterOp::Read(key, self.read(txn, key))),
             RegisterOp::Write(key, value) => {
                 if self.isolation == Isolation::ReadUncommitted {
                     let count = self.count(key);
@@ -71,7 +73,7 @@ impl Store {
                     self.versions.entry(key).or_default().push(value);
                 }
                 txn.written.insert(key, value);
-                txn.done.push(RegisterOp::Write(key, value));
+                txn.executed.push(RegisterOp::Write(key, value));
             }
         }
         true
@@ -87,7 +89,7 @@ impl Store {
     /// Commits the transaction if the level allows it.
     fn commit(&mut self, process: u64, txn: &Running) -> bool {
         let is_unchanged = |key: &u8| txn.began.get(key).copied().unwrap_or(0) == self.count(*key);
-        let may = match self.isolation {
+        let may_commit = match self.isolation {
             Isolation::ReadUncommitted => {
                 self.locks.retain(|_, (owner, _)| *owner != process);
                 return true;
@@ -99,10 +101,12 @@ impl Store {
                 is_unchanged(key)
             }),
         };
-        if may {
-            txn.written.iter().for_each(|(key, value)| self.versions.entry(*key).or_default().push(*value));
+        if may_commit {
+            for (key, value) in &txn.written {
+                self.versions.entry(*key).or_default().push(*value);
+            }
         }
-        may
+        may_commit
     }
 }
 
@@ -111,11 +115,12 @@ pub(super) fn run(rng: &mut Rng, isolation: Isolation, transactions: usize, keys
     let mut store = Store { isolation, versions: BTreeMap::new(), locks: BTreeMap::new() };
     let mut builder = HistoryBuilder::new();
     let mut running: BTreeMap<u64, Running> = BTreeMap::new();
-    let mut names: Vec<u64> = (0..4).collect();
-    let (mut invoked, mut next) = (0, 0);
+    let mut processes: Vec<u64> = (0..4).collect();
+    let mut invoked = 0;
+    let mut next = 0;
     while invoked < transactions || !running.is_empty() {
-        let at = rng.below(names.len());
-        let process = names[at];
+        let index = rng.below(processes.len());
+        let process = processes[index];
         let Some(mut txn) = running.remove(&process) else {
             if invoked < transactions {
                 invoked += 1;
@@ -124,29 +129,40 @@ pub(super) fn run(rng: &mut Rng, isolation: Isolation, transactions: usize, keys
                 let began = BTreeMap::new();
                 running.insert(
                     process,
-                    Running { plan, done: Vec::new(), began, written: BTreeMap::new(), is_over: None },
+                    Running {
+                        plan,
+                        executed: Vec::new(),
+                        began,
+                        written: BTreeMap::new(),
+                        has_committed: None,
+                    },
                 );
             }
             continue;
         };
-        match txn.is_over {
+
+        match txn.has_committed {
             Some(_) if rng.chance(4) => {
                 builder.info(process).unwrap();
-                names[at] += 1_000;
+                processes[index] += 1_000;
             }
-            Some(true) => drop(builder.ok(process, txn.done).unwrap()),
-            Some(false) => drop(builder.fail(process).unwrap()),
+            Some(true) => {
+                builder.ok(process, txn.executed).unwrap();
+            }
+            Some(false) => {
+                builder.fail(process).unwrap();
+            }
             None => {
-                if txn.done.is_empty() {
+                if txn.executed.is_empty() {
                     txn.began = store.versions.iter().map(|(key, versions)| (*key, versions.len())).collect();
                 }
-                let may_go_on =
-                    !rng.chance(3) && (txn.done.len() == txn.plan.len() || store.step(process, &mut txn));
-                if !may_go_on {
+                let may_continue =
+                    !rng.chance(3) && (txn.executed.len() == txn.plan.len() || store.step(process, &mut txn));
+                if !may_continue {
                     store.undo(process);
-                    txn.is_over = Some(false);
-                } else if txn.done.len() == txn.plan.len() && rng.chance(50) {
-                    txn.is_over = Some(store.commit(process, &txn));
+                    txn.has_committed = Some(false);
+                } else if txn.executed.len() == txn.plan.len() && rng.chance(50) {
+                    txn.has_committed = Some(store.commit(process, &txn));
                 }
                 running.insert(process, txn);
             }

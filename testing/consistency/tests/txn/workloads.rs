@@ -19,9 +19,8 @@ pub(super) type BankHistory = History<BankOp<u8>>;
 
 /// A seeded bug of a bank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Banking {
-    /// No bug.
-    Right,
+pub(super) enum BankBug {
+    None,
     /// Reads happen between the two halves of a transfer.
     Torn,
     /// Transfers do not check whether the account has enough.
@@ -29,7 +28,7 @@ pub(super) enum Banking {
 }
 
 /// A bank whose clients transfer money and read balances.
-pub(super) fn bank(rng: &mut Rng, banking: Banking, transactions: usize) -> BankHistory {
+pub(super) fn bank(rng: &mut Rng, bug: BankBug, transactions: usize) -> BankHistory {
     let mut builder = HistoryBuilder::new();
     let mut balances: BTreeMap<u8, i64> = (0..ACCOUNTS).map(|account| (account, TOTAL / 4)).collect();
     let read = |balances: &BTreeMap<u8, i64>| {
@@ -41,17 +40,19 @@ pub(super) fn bank(rng: &mut Rng, banking: Banking, transactions: usize) -> Bank
             builder.ok(0, read(&balances)).unwrap();
             continue;
         }
+
         let mut account = || u8::try_from(rng.below(usize::from(ACCOUNTS))).unwrap();
-        let (from, to) = (account(), account());
+        let from = account();
+        let to = account();
         let amount = i64::try_from(1 + rng.below(8)).unwrap();
         let transfer = vec![BankOp::Transfer { from, to, amount }];
         builder.invoke(1, transfer.clone()).unwrap();
-        if balances[&from] < amount && banking != Banking::Overdrawn {
+        if balances[&from] < amount && bug != BankBug::Overdrawn {
             builder.fail(1).unwrap();
             continue;
         }
         *balances.get_mut(&from).unwrap() -= amount;
-        if banking == Banking::Torn && rng.chance(50) {
+        if bug == BankBug::Torn && rng.chance(50) {
             builder.invoke(0, vec![BankOp::Read(Vec::new())]).unwrap();
             builder.ok(0, read(&balances)).unwrap();
         }
@@ -62,7 +63,7 @@ pub(super) fn bank(rng: &mut Rng, banking: Banking, transactions: usize) -> Bank
 }
 
 /// Describes the bank checker's error, if there is one.
-pub(super) fn bank_mistake(history: &BankHistory, bank: &Bank<u8>) -> Option<&'static str> {
+pub(super) fn bank_discrepancy(history: &BankHistory, bank: &Bank<u8>) -> Option<&'static str> {
     let mut expected = Vec::new();
     for (txn, transaction) in history.transactions().iter().enumerate() {
         let [BankOp::Read(balances)] = &transaction.ops[..] else { continue };
@@ -74,6 +75,7 @@ pub(super) fn bank_mistake(history: &BankHistory, bank: &Bank<u8>) -> Option<&'s
             expected.push((txn, BankFault::WrongTotal { total, expected: i128::from(TOTAL) }));
         }
     }
+
     let found = bank.check(history).into_iter();
     let found: Vec<_> = found.map(|finding| (finding.reader.index(), finding.fault)).collect();
     (found != expected).then_some("definitions: other findings")
@@ -82,7 +84,7 @@ pub(super) fn bank_mistake(history: &BankHistory, bank: &Bank<u8>) -> Option<&'s
 /// Transactions that write one key each or read a whole group. All of them overlap.
 pub(super) fn groups(rng: &mut Rng, transactions: usize) -> Registers {
     let (groups, size) = [(1, 2), (1, 3), (2, 2)][rng.below(3)];
-    let key = |group: usize, at: usize| u8::try_from(group * size + at).unwrap();
+    let key = |group: usize, index: usize| u8::try_from(group * size + index).unwrap();
     let mut unwritten: Vec<u8> = (0..u8::try_from(groups * size).unwrap()).collect();
     let mut plans = Vec::new();
     for _ in 0..transactions {
@@ -90,18 +92,22 @@ pub(super) fn groups(rng: &mut Rng, transactions: usize) -> Registers {
             plans.push(vec![RegisterOp::Write(unwritten.swap_remove(rng.below(unwritten.len())), 1)]);
             continue;
         }
+
         let group = rng.below(groups);
         let value = |rng: &mut Rng| rng.chance(45).then(|| if rng.chance(3) { 2 } else { 1 });
-        let mut reads: Vec<_> = (0..size).map(|at| RegisterOp::Read(key(group, at), value(rng))).collect();
+        let mut reads: Vec<_> =
+            (0..size).map(|index| RegisterOp::Read(key(group, index), value(rng))).collect();
         reads.rotate_left(rng.below(size));
         plans.push(reads);
     }
+
     // Most values that were read must also have been written.
     for key in unwritten {
         if rng.chance(90) {
             plans.push(vec![RegisterOp::Write(key, 1)]);
         }
     }
+
     let mut builder = HistoryBuilder::new();
     for (process, plan) in (0..).zip(&plans) {
         builder.invoke(process, plan.clone()).unwrap();
@@ -113,12 +119,13 @@ pub(super) fn groups(rng: &mut Rng, transactions: usize) -> Registers {
 }
 
 /// Describes the long-fork checker's error, if it disagrees with the brute-force oracle.
-pub(super) fn long_fork_mistake(history: &Registers, options: Options) -> Option<&'static str> {
+pub(super) fn long_fork_discrepancy(history: &Registers, options: Options) -> Option<&'static str> {
     let findings = check_long_fork(history, options).unwrap();
     let saw = |id: TxnId, key: u8| {
         let ops = &history.get(id).unwrap().ops;
-        ops.iter().any(|op| matches!(op, RegisterOp::Read(of, Some(_)) if *of == key))
+        ops.iter().any(|op| matches!(op, RegisterOp::Read(op_key, Some(_)) if *op_key == key))
     };
+
     let is_real = |finding: &LongForkFinding<u8>| match finding {
         LongForkFinding::Fork { one, other, first, second } => {
             saw(*one, *first) && !saw(*other, *first) && saw(*other, *second) && !saw(*one, *second)
@@ -126,11 +133,11 @@ pub(super) fn long_fork_mistake(history: &Registers, options: Options) -> Option
         _ => true,
     };
     if !findings.iter().all(is_real) {
-        return Some("a fork that is none");
+        return Some("an invalid fork");
     }
     match (findings.is_empty(), serial_oracle(history, Order::Any)) {
-        (true, false) => Some("an oracle: taken for right"),
-        (false, true) => Some("an oracle: taken for wrong"),
+        (true, false) => Some("an oracle: a violation was missed"),
+        (false, true) => Some("an oracle: a false violation"),
         _ => None,
     }
 }

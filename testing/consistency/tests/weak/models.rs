@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use crate::common::{
     Domain, HistoryOf, Rng, SMALL, Shape,
     accesses::{
-        Accesses, Oracle, SPEC, Step, any, every, in_rounds, one_by_one, parse, partial_orders, simulated,
+        Accesses, Oracle, SPEC, Step, for_every_history, in_rounds, parse, partial_orders, random_programs,
+        sequentially, simulate_replicas,
     },
     domains::{Kvs, for_every_domain},
     right,
@@ -38,6 +39,7 @@ fn verdicts(history: &Accesses) -> [bool; 6] {
         SequentialVerdict::Violation(_) => false,
         SequentialVerdict::Unknown(why) => panic!("{why:?}"),
     };
+
     let registers = RegisterHistory::new(&SPEC, history).unwrap();
     let causal = |model| registers.check_causal(model).is_ok();
     [
@@ -53,14 +55,14 @@ fn verdicts(history: &Accesses) -> [bool; 6] {
 /// Pairs of indexes, of which the first model implies the second.
 const IMPLIES: [(usize, usize); 6] = [(0, 1), (1, 2), (1, 3), (2, 4), (3, 4), (3, 5)];
 
-fn assert_lattice(held: [bool; 6], history: &Accesses) {
+fn assert_lattice(holds: [bool; 6], history: &Accesses) {
     for (strong, weak) in IMPLIES {
-        assert!(!held[strong] || held[weak], "{strong} without {weak}: {history:?}");
+        assert!(!holds[strong] || holds[weak], "{strong} without {weak}: {history:?}");
     }
 }
 
 #[test]
-fn litmus_tests_have_the_verdicts_that_are_known() {
+fn litmus_tests_get_their_known_verdicts() {
     let table = [
         // Store buffering, message passing, write-to-read causality, independent reads of independent writes.
         ("w x1, r y0 | w y1, r x0", "nnyyyy"),
@@ -78,31 +80,34 @@ fn litmus_tests_have_the_verdicts_that_are_known() {
         // Load buffering.
         ("r x1, w y1 | r y1, w x1", "nnnnny"),
     ];
+
     for (text, expected) in table {
         let processes = parse(text);
         let history = in_rounds(&processes);
-        let told: String = verdicts(&history).iter().map(|held| if *held { 'y' } else { 'n' }).collect();
-        assert_eq!(told, expected, "{text}");
+        let actual: String = verdicts(&history).iter().map(|holds| if *holds { 'y' } else { 'n' }).collect();
+        assert_eq!(actual, expected, "{text}");
     }
-    let stale = one_by_one(&parse("w x1 | r x0"));
+
+    let stale = sequentially(&parse("w x1 | r x0"));
     assert_eq!(verdicts(&stale), [false, true, true, true, true, true], "a stale read");
 }
 
-fn assert_defined(processes: &[Vec<Step>], orders: &[Vec<u16>]) -> [bool; 6] {
+fn assert_matches_definitions(processes: &[Vec<Step>], orders: &[Vec<u16>]) -> [bool; 6] {
     let history = in_rounds(processes);
     let oracle = Oracle::new(processes);
-    let held = verdicts(&history);
-    assert_eq!(held[SEQUENTIAL], oracle.sequential(), "{processes:?}");
-    for (at, model) in CAUSAL {
-        assert_eq!(held[at], oracle.causal(model, orders), "{model:?} {processes:?}");
-        assert_eq!(held[at], oracle.causal_by_least(model), "{model:?} {processes:?}");
+    let holds = verdicts(&history);
+    assert_eq!(holds[SEQUENTIAL], oracle.sequential(), "{processes:?}");
+    for (index, model) in CAUSAL {
+        assert_eq!(holds[index], oracle.causal(model, orders), "{model:?} {processes:?}");
+        assert_eq!(holds[index], oracle.holds_with_least_order(model), "{model:?} {processes:?}");
     }
-    assert_lattice(held, &history);
-    held
+
+    assert_lattice(holds, &history);
+    holds
 }
 
 #[test]
-fn every_small_history_is_what_the_definitions_say() {
+fn verdicts_on_all_small_histories_match_the_definitions() {
     let mut counts = [0_u64; 7];
     let count_max = if depth::is_full() { 4 } else { 3 };
     for count in 1..=count_max {
@@ -113,29 +118,36 @@ fn every_small_history_is_what_the_definitions_say() {
             3 => &[&[3], &[2, 1], &[1, 1, 1]],
             _ => &[&[4], &[3, 1], &[2, 2], &[2, 1, 1]],
         };
+
         for sizes in shapes {
-            every(sizes, |processes| {
-                let held = assert_defined(processes, &orders);
+            for_every_history(sizes, |processes| {
+                let holds = assert_matches_definitions(processes, &orders);
                 counts[6] += 1;
-                held.iter().zip(&mut counts).for_each(|(held, count)| *count += u64::from(*held));
+                for (holds, count) in holds.iter().zip(&mut counts) {
+                    *count += u64::from(*holds);
+                }
             });
         }
     }
+
     println!("LIN SC CCv CM CC PRAM of all: {counts:?}");
     assert!(!depth::is_full() || counts[6] > 10_000, "{counts:?}");
 }
 
 #[test]
-fn larger_histories_are_what_the_definitions_say() {
+fn verdicts_on_five_operations_match_the_definitions() {
     let orders = partial_orders(5);
     let mut counts = [0_u64; 6];
     for seed in 0..depth::scaled(6_000) {
         let mut rng = Rng(seed);
-        let shape = 2 + rng.below(2);
-        let processes = any(&mut rng, shape, 5, 2);
-        let held = assert_defined(&processes, &orders);
-        held.iter().zip(&mut counts).for_each(|(held, count)| *count += u64::from(*held));
+        let process_count = 2 + rng.below(2);
+        let processes = random_programs(&mut rng, process_count, 5, 2);
+        let holds = assert_matches_definitions(&processes, &orders);
+        for (holds, count) in holds.iter().zip(&mut counts) {
+            *count += u64::from(*holds);
+        }
     }
+
     println!("LIN SC CCv CM CC PRAM: {counts:?}");
     let [_, sequential, convergent, memory, causal, pram] = counts;
     assert!(
@@ -146,18 +158,19 @@ fn larger_histories_are_what_the_definitions_say() {
 }
 
 #[test]
-fn eight_operations_are_what_every_order_says() {
+fn verdicts_on_eight_operations_match_the_brute_force_oracle() {
     for seed in 0..depth::scaled(4_000) {
         let mut rng = Rng(seed);
-        let shape = 2 + rng.below(3);
-        let processes = any(&mut rng, shape, 8, 3);
+        let process_count = 2 + rng.below(3);
+        let processes = random_programs(&mut rng, process_count, 8, 3);
         let history = in_rounds(&processes);
-        let (oracle, held) = (Oracle::new(&processes), verdicts(&history));
-        assert_eq!(held[SEQUENTIAL], oracle.sequential(), "{processes:?}");
-        for (at, model) in CAUSAL {
-            assert_eq!(held[at], oracle.causal_by_least(model), "{model:?} {processes:?}");
+        let oracle = Oracle::new(&processes);
+        let holds = verdicts(&history);
+        assert_eq!(holds[SEQUENTIAL], oracle.sequential(), "{processes:?}");
+        for (index, model) in CAUSAL {
+            assert_eq!(holds[index], oracle.holds_with_least_order(model), "{model:?} {processes:?}");
         }
-        assert_lattice(held, &history);
+        assert_lattice(holds, &history);
     }
 }
 
@@ -165,14 +178,15 @@ fn eight_operations_are_what_every_order_says() {
 /// pending operations.
 fn has_sequential_order<S: Nondeterministic>(spec: &S, history: &History<S::Op, S::Ret>) -> bool {
     let mut processes: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
-    for (at, operation) in history.operations().iter().enumerate() {
+    for (index, operation) in history.operations().iter().enumerate() {
         if !matches!(operation.outcome, Outcome::Failed) {
-            processes.entry(operation.process).or_default().push(at);
+            processes.entry(operation.process).or_default().push(index);
         }
     }
+
     let mut work = vec![(processes.into_values().collect::<Vec<_>>(), BTreeMap::new())];
     while let Some((left, states)) = work.pop() {
-        if left.iter().flatten().all(|at| history.operations()[*at].ret().is_none()) {
+        if left.iter().flatten().all(|index| history.operations()[*index].ret().is_none()) {
             return true;
         }
         for (process, ids) in left.iter().enumerate().filter(|(_, ids)| !ids.is_empty()) {
@@ -182,7 +196,8 @@ fn has_sequential_order<S: Nondeterministic>(spec: &S, history: &History<S::Op, 
             let mut next = Vec::new();
             spec.step_all(&before, &operation.op, operation.ret(), &mut next);
             for state in next {
-                let (mut left, mut states) = (left.clone(), states.clone());
+                let mut left = left.clone();
+                let mut states = states.clone();
                 left[process].remove(0);
                 states.insert(key.clone(), state);
                 work.push((left, states));
@@ -193,7 +208,7 @@ fn has_sequential_order<S: Nondeterministic>(spec: &S, history: &History<S::Op, 
 }
 
 /// The same processes, with the result of one operation changed in some histories.
-fn mixed<D: Domain>(domain: &D, rng: &mut Rng, shape: Shape) -> HistoryOf<D> {
+fn possibly_changed<D: Domain>(domain: &D, rng: &mut Rng, shape: Shape) -> HistoryOf<D> {
     let history = right(domain, rng, shape);
     let target = rng.below(history.operations().len() * 2);
     let mut builder = HistoryBuilder::new();
@@ -217,30 +232,31 @@ fn mixed<D: Domain>(domain: &D, rng: &mut Rng, shape: Shape) -> HistoryOf<D> {
 }
 
 #[test]
-fn sequential_consistency_of_any_object_is_what_every_order_says() {
-    fn one<D: Domain>(name: &str, domain: &D) {
+fn sequential_consistency_of_any_object_matches_the_brute_force_oracle() {
+    fn check_domain<D: Domain>(name: &str, domain: &D) {
         let spec = domain.spec();
         let mut counts = [0; 2];
         let mut plain = Options::default();
         plain.reductions = quorate_consistency::Reductions::NONE;
         plain.exact = true;
         for seed in 0..depth::scaled(600) {
-            let history = mixed(domain, &mut Rng(seed ^ 0x5e9 << 20), SMALL);
+            let history = possibly_changed(domain, &mut Rng(seed ^ 0x5e9 << 20), SMALL);
             let verdict = check_sequential(&spec, &history).unwrap();
-            let held = verdict.is_sequential().unwrap();
-            assert_eq!(held, has_sequential_order(&spec, &history), "{history:?}");
-            assert!(held || !check(&spec, &history).is_ok(), "{history:?}");
+            let holds = verdict.is_sequential().unwrap();
+            assert_eq!(holds, has_sequential_order(&spec, &history), "{history:?}");
+            assert!(holds || !check(&spec, &history).is_ok(), "{history:?}");
             if let SequentialVerdict::Ok(witness) = &verdict {
                 assert_eq!(witness.verify_sequential(&spec, &history), Ok(()));
             }
             let plain = Sequencer::new(&spec, &history, plain).unwrap().run(u64::MAX);
-            assert_eq!(plain.is_sequential(), Some(held), "{history:?}");
-            counts[usize::from(held)] += 1;
+            assert_eq!(plain.is_sequential(), Some(holds), "{history:?}");
+            counts[usize::from(holds)] += 1;
         }
+
         println!("{name}: {counts:?}");
         assert!(!depth::is_full() || counts[1] > 100, "{name}: {counts:?}");
     }
-    for_every_domain!(one);
+    for_every_domain!(check_domain);
 }
 
 #[test]
@@ -256,11 +272,11 @@ fn sequential_consistency_is_not_local() {
 
 #[test]
 fn a_sequential_witness_is_verified() {
-    let good = one_by_one(&parse("w x1, w x2 | r x1"));
+    let good = sequentially(&parse("w x1, w x2 | r x1"));
     let SequentialVerdict::Ok(witness) = check_sequential(&SPEC, &good).unwrap() else { panic!() };
     assert_eq!(witness.verify_sequential(&SPEC, &good), Ok(()));
     assert!(matches!(witness.verify(&SPEC, &good), Err(Flaw::RealTime { .. })), "not linearizable");
-    let other = one_by_one(&parse("w x1, w x2 | r x2"));
+    let other = sequentially(&parse("w x1, w x2 | r x2"));
     assert!(matches!(witness.verify_sequential(&SPEC, &other), Err(Flaw::Illegal { .. })));
 }
 
@@ -275,9 +291,10 @@ fn a_violation_shows_the_longest_order() {
 #[test]
 fn sequential_steps_can_be_divided_and_limited() {
     let spec = Kvs.spec();
-    let (mut unknown, mut full) = (0, 0);
+    let mut unknown = 0;
+    let mut full = 0;
     for seed in 0..300 {
-        let history = mixed(&Kvs, &mut Rng(seed), Shape { operations: 14, ..SMALL });
+        let history = possibly_changed(&Kvs, &mut Rng(seed), Shape { operations: 14, ..SMALL });
         let mut whole = Sequencer::new(&spec, &history, Options::default()).unwrap();
         let verdict = whole.run(u64::MAX);
         let mut parts = Sequencer::new(&spec, &history, Options::default()).unwrap();
@@ -288,6 +305,7 @@ fn sequential_steps_can_be_divided_and_limited() {
             }
             unknown += 1;
         }
+
         assert_eq!((parts.steps(), parts.run(1)), (whole.steps(), verdict.clone()));
         let mut options = Options::default();
         options.memo_entries_max = 12;
@@ -299,25 +317,28 @@ fn sequential_steps_can_be_divided_and_limited() {
             other => assert_eq!(other, verdict),
         }
     }
+
     assert!(unknown > 300 && full > 30, "{unknown} {full}");
 }
 
 #[test]
-fn what_replicas_of_a_model_show_satisfies_it() {
-    for (at, model) in CAUSAL {
+fn histories_of_simulated_replicas_satisfy_their_model() {
+    for (index, model) in CAUSAL {
         let mut weaker = 0;
         for seed in 0..depth::scaled(1_500) {
             let mut rng = Rng(seed);
-            let (processes, operations) = (2 + rng.below(5), 10 + rng.below(80));
-            let steps = simulated(&mut rng, model, processes, operations);
+            let processes = 2 + rng.below(5);
+            let operations = 10 + rng.below(80);
+            let steps = simulate_replicas(&mut rng, model, processes, operations);
             let history = in_rounds(&steps);
             let registers = RegisterHistory::new(&SPEC, &history).unwrap();
-            assert_eq!(registers.check_causal(model), Ok(()), "{at} {steps:?}");
-            let held = CausalModel::ALL.map(|model| registers.check_causal(model).is_ok());
-            let [pram, causal, convergent, memory] = held;
+            assert_eq!(registers.check_causal(model), Ok(()), "{index} {steps:?}");
+            let holds = CausalModel::ALL.map(|model| registers.check_causal(model).is_ok());
+            let [pram, causal, convergent, memory] = holds;
             assert!((!memory || causal && pram) && (!convergent || causal), "{steps:?}");
-            weaker += u64::from(held.contains(&false));
+            weaker += u64::from(holds.contains(&false));
         }
+
         println!("{model:?}: {weaker} of 1500 are none of another model");
         assert!(!depth::is_full() || weaker > 0, "{model:?}");
     }
@@ -329,18 +350,19 @@ fn bad_patterns_name_their_operations() {
         let history = in_rounds(&parse(text));
         RegisterHistory::new(&SPEC, &history).unwrap().check_causal(model).unwrap_err()
     };
-    let told = |text: &str, model| found(text, model).to_string();
+
+    let message = |text: &str, model| found(text, model).to_string();
     // Operations are numbered round by round.
-    assert_eq!(told("r x7", CausalModel::Pram), "#0 reads a value that was never written");
+    assert_eq!(message("r x7", CausalModel::Pram), "#0 reads a value that was never written");
     assert!(
         matches!(found("r x1, w y1 | r y1, w x1", CausalModel::Causal), BadPattern::CyclicCo { cycle } if cycle.len() == 4)
     );
     assert_eq!(
-        told("w x1, w y1 | r y1, r x0", CausalModel::Causal),
+        message("w x1, w y1 | r y1, r x0", CausalModel::Causal),
         "#3 reads the initial value although #0 is causally before it"
     );
     assert_eq!(
-        told("w x1, w x2, w y3 | r y3, r x1", CausalModel::Causal),
+        message("w x1, w x2, w y3 | r y3, r x1", CausalModel::Causal),
         "#3 reads from #0 although #2 is causally between them"
     );
     assert!(matches!(
@@ -348,7 +370,7 @@ fn bad_patterns_name_their_operations() {
         BadPattern::CyclicCf { cycle } if cycle.len() == 2
     ));
     assert_eq!(
-        told("w z1, w x1, w y1 | w x2, r z0, r y1, r x2", CausalModel::CausalMemory),
+        message("w z1, w x1, w y1 | w x2, r z0, r y1, r x2", CausalModel::CausalMemory),
         "for process 1, #0 is before #3, which reads the initial value"
     );
     assert!(matches!(
@@ -358,10 +380,11 @@ fn bad_patterns_name_their_operations() {
 }
 
 #[test]
-fn what_tells_nothing_is_refused_and_nothing_is_judged() {
-    let refused = |text: &str| RegisterHistory::new(&SPEC, &in_rounds(&parse(text))).unwrap_err().to_string();
-    assert_eq!(refused("w x1, r x1 | w x1"), "operations #0 and #1 write the same value to the same key");
-    assert_eq!(refused("w x1, w x0"), "operation #1 writes the initial value of its key");
+fn unsuitable_histories_are_rejected() {
+    let rejection =
+        |text: &str| RegisterHistory::new(&SPEC, &in_rounds(&parse(text))).unwrap_err().to_string();
+    assert_eq!(rejection("w x1, r x1 | w x1"), "operations #0 and #1 write the same value to the same key");
+    assert_eq!(rejection("w x1, w x0"), "operation #1 writes the initial value of its key");
     RegisterHistory::new(&SPEC, &in_rounds(&parse("w x1 | w y1"))).unwrap();
 
     let interval = |process, op, called, returned| Interval { process, op, called, returned };
@@ -372,14 +395,15 @@ fn what_tells_nothing_is_refused_and_nothing_is_judged() {
         interval(7, Access::Write('x', 1), 0, Some((5, RegisterRet::Written))),
         interval(7, Access::Read('x'), 3, Some((9, RegisterRet::Value(1)))),
     ];
+
     let twice = History::from_intervals(twice).unwrap();
-    let told = RegisterHistory::new(&SPEC, &twice).unwrap_err();
-    assert!(matches!(told, Unsuitable::Overlapping { process: 7, .. }));
-    assert_eq!(check_sequential(&SPEC, &twice).unwrap_err(), told);
+    let error = RegisterHistory::new(&SPEC, &twice).unwrap_err();
+    assert!(matches!(error, Unsuitable::Overlapping { process: 7, .. }));
+    assert_eq!(check_sequential(&SPEC, &twice).unwrap_err(), error);
 }
 
 #[test]
-fn what_failed_was_not_written_and_what_is_pending_may_have_been() {
+fn a_pending_write_may_be_read_and_a_failed_one_may_not() {
     let history = |is_failed: bool| {
         let mut builder = HistoryBuilder::new();
         builder.invoke(0, Access::Write('x', 1)).unwrap();
@@ -394,46 +418,50 @@ fn what_failed_was_not_written_and_what_is_pending_may_have_been() {
         builder.info(2).unwrap();
         builder.finish()
     };
+
     assert_eq!(verdicts(&history(true)), [false; 6]);
     assert_eq!(verdicts(&history(false)), [true; 6]);
 }
 
 #[test]
-fn long_histories_need_no_deep_stack() {
-    let judge = || {
+fn long_histories_do_not_overflow_the_stack() {
+    let check_history = || {
         let mut rng = Rng(1);
         let mut builder = HistoryBuilder::new();
-        let mut held = [0_u64; 16];
+        let mut values = [0_u64; 16];
         for nth in 0..depth::scaled(100_000_u64) {
-            let (process, key) = (nth % 10, rng.below(16));
+            let process = nth % 10;
+            let key = rng.below(16);
             if rng.chance(50) {
-                held[key] = nth + 1;
+                values[key] = nth + 1;
                 builder.invoke(process, Access::Write(key, nth + 1)).unwrap();
                 builder.ok(process, RegisterRet::Written).unwrap();
             } else {
                 builder.invoke(process, Access::Read(key)).unwrap();
-                builder.ok(process, RegisterRet::Value(held[key])).unwrap();
+                builder.ok(process, RegisterRet::Value(values[key])).unwrap();
             }
         }
-        let (spec, history) = (quorate_consistency::spec::Registers::new(0), builder.finish());
+
+        let spec = quorate_consistency::spec::Registers::new(0);
+        let history = builder.finish();
         let registers = RegisterHistory::new(&spec, &history).unwrap();
         for model in CausalModel::ALL {
             assert_eq!(registers.check_causal(model), Ok(()), "{model:?}");
         }
         assert_eq!(check_sequential(&spec, &history).unwrap().is_sequential(), Some(true));
     };
-    std::thread::Builder::new().stack_size(256 << 10).spawn(judge).unwrap().join().unwrap();
+    std::thread::Builder::new().stack_size(256 << 10).spawn(check_history).unwrap().join().unwrap();
 }
 
 #[test]
-fn replicas_converge_or_two_reads_tell_that_they_do_not() {
-    let told = |text: &str| check_convergence(&one_by_one(&parse(text)));
-    let agreed = told("w x1, w y2 | r x1 | r x1, r y2").unwrap();
+fn check_convergence_counts_agreeing_keys_and_reports_divergent_reads() {
+    let converge = |text: &str| check_convergence(&sequentially(&parse(text)));
+    let agreed = converge("w x1, w y2 | r x1 | r x1, r y2").unwrap();
     assert_eq!((agreed.agreed, agreed.unread, agreed.unsettled), (1, 1, 0));
-    let diverged = told("w x1 | w x2 | r x1, r x2 | r x2, r x1").unwrap_err();
+    let diverged = converge("w x1 | w x2 | r x1, r x2 | r x2, r x1").unwrap_err();
     assert_eq!((diverged.one.index(), diverged.other.index()), (3, 5));
     // Reads before the return of the last write do not count.
-    assert_eq!(told("r x0 | w x1 | r x1").unwrap().agreed, 0);
+    assert_eq!(converge("r x0 | w x1 | r x1").unwrap().agreed, 0);
     let mut builder = HistoryBuilder::new();
     builder.invoke(0, Access::Write('x', 1)).unwrap();
     builder.info(0).unwrap();
@@ -441,5 +469,6 @@ fn replicas_converge_or_two_reads_tell_that_they_do_not() {
         builder.invoke(process, Access::Read('x')).unwrap();
         builder.ok(process, RegisterRet::Value(seen)).unwrap();
     }
+
     assert_eq!(check_convergence(&builder.finish()).unwrap().unsettled, 1);
 }

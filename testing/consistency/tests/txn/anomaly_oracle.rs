@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use quorate_consistency::txn::{Anomaly, Models, Options, RegisterOp, Status, check_rw_register};
 
-use super::common::txn::{Registers, cycles_are_closed, oracle_mistake};
+use super::common::txn::{Registers, cycles_are_closed, oracle_discrepancy};
 
 /// A version of a key: its writer, `None` for the initial one.
 type Version = Option<usize>;
@@ -21,8 +21,8 @@ enum Kind {
 
 type Edge = (usize, usize, Kind);
 
-/// A history with everything that is known about it.
-struct Facts<'a> {
+/// A history with its dependencies and anomalies.
+struct Analysis<'a> {
     history: &'a Registers,
     options: Options,
     edges: BTreeSet<Edge>,
@@ -31,18 +31,19 @@ struct Facts<'a> {
     is_total: bool,
 }
 
-impl<'a> Facts<'a> {
+impl<'a> Analysis<'a> {
     fn new(history: &'a Registers, options: Options) -> Self {
-        let (edges, anomalies) = (BTreeSet::new(), BTreeSet::new());
-        let mut facts = Self { history, options, edges, anomalies, is_total: true };
-        facts.reads();
-        let keys: BTreeSet<u8> = facts.all().flat_map(|at| facts.ops(at)).map(key_of).collect();
+        let edges = BTreeSet::new();
+        let anomalies = BTreeSet::new();
+        let mut analysis = Self { history, options, edges, anomalies, is_total: true };
+        analysis.check_reads();
+        let keys: BTreeSet<u8> = analysis.txns().flat_map(|txn| analysis.ops(txn)).map(key_of).collect();
         for key in keys {
-            facts.key(key);
+            analysis.check_key(key);
         }
-        facts.orders();
-        facts.cycles();
-        facts
+        analysis.add_order_edges();
+        analysis.classify_cycles();
+        analysis
     }
 
     fn violated(&self) -> Models {
@@ -51,43 +52,45 @@ impl<'a> Facts<'a> {
         weakest.collect::<Models>().and_stronger()
     }
 
-    fn all(&self) -> std::ops::Range<usize> {
+    fn txns(&self) -> std::ops::Range<usize> {
         0..self.history.transactions().len()
     }
 
-    fn ops(&self, at: usize) -> &'a [RegisterOp<u8, u32>] {
-        &self.history.transactions()[at].ops
+    fn ops(&self, txn: usize) -> &'a [RegisterOp<u8, u32>] {
+        &self.history.transactions()[txn].ops
     }
 
-    fn is(&self, at: usize, status: Status) -> bool {
-        self.history.transactions()[at].status == status
+    fn has_status(&self, txn: usize, status: Status) -> bool {
+        self.history.transactions()[txn].status == status
     }
 
-    fn writes(&self, at: usize, key: u8) -> Vec<u32> {
+    fn writes(&self, txn: usize, key: u8) -> Vec<u32> {
         let write = |op: &RegisterOp<u8, u32>| match op {
-            RegisterOp::Write(of, value) if *of == key => Some(*value),
+            RegisterOp::Write(op_key, value) if *op_key == key => Some(*value),
             _ => None,
         };
-        self.ops(at).iter().filter_map(write).collect()
+        self.ops(txn).iter().filter_map(write).collect()
     }
 
     fn writer(&self, key: u8, value: u32) -> Option<usize> {
-        self.all().find(|at| self.writes(*at, key).contains(&value))
+        self.txns().find(|txn| self.writes(*txn, key).contains(&value))
     }
 
-    fn is_live(&self, at: usize) -> bool {
+    fn has_committed(&self, txn: usize) -> bool {
         let is_seen = |reader: usize| {
-            self.is(reader, Status::Committed)
+            self.has_status(reader, Status::Committed)
                 && self.ops(reader).iter().any(|op| match op {
-                    RegisterOp::Read(key, Some(value)) => self.writer(*key, *value) == Some(at),
+                    RegisterOp::Read(key, Some(value)) => self.writer(*key, *value) == Some(txn),
                     _ => false,
                 })
         };
-        self.is(at, Status::Committed) || self.is(at, Status::Unknown) && self.all().any(is_seen)
+        self.has_status(txn, Status::Committed)
+            || self.has_status(txn, Status::Unknown) && self.txns().any(is_seen)
     }
 
     fn ended_before(&self, one: usize, other: usize) -> bool {
-        let (one, other) = (&self.history.transactions()[one], &self.history.transactions()[other]);
+        let one = &self.history.transactions()[one];
+        let other = &self.history.transactions()[other];
         one.status == Status::Committed && one.ended().is_some_and(|ended| ended < other.invoked())
     }
 
@@ -97,25 +100,25 @@ impl<'a> Facts<'a> {
     }
 
     /// The version that a committed transaction read before it wrote the key, if it has a writer.
-    fn seen(&self, at: usize, key: u8) -> Option<Version> {
-        let first = self.ops(at).iter().find(|op| key_of(op) == key)?;
+    fn version_read(&self, txn: usize, key: u8) -> Option<Version> {
+        let first = self.ops(txn).iter().find(|op| key_of(op) == key)?;
         match first {
-            RegisterOp::Read(_, None) if self.is(at, Status::Committed) => Some(None),
-            RegisterOp::Read(_, Some(value)) if self.is(at, Status::Committed) => {
-                self.writer(key, *value).filter(|writer| *writer != at).map(Some)
+            RegisterOp::Read(_, None) if self.has_status(txn, Status::Committed) => Some(None),
+            RegisterOp::Read(_, Some(value)) if self.has_status(txn, Status::Committed) => {
+                self.writer(key, *value).filter(|writer| *writer != txn).map(Some)
             }
             _ => None,
         }
     }
 
-    fn reads(&mut self) {
-        for at in self.all() {
-            if !self.is(at, Status::Committed) {
+    fn check_reads(&mut self) {
+        for txn in self.txns() {
+            if !self.has_status(txn, Status::Committed) {
                 continue;
             }
-            for (place, op) in self.ops(at).iter().enumerate() {
+            for (op_index, op) in self.ops(txn).iter().enumerate() {
                 let RegisterOp::Read(key, value) = op else { continue };
-                let before = self.ops(at)[..place].iter().rfind(|op| key_of(op) == *key);
+                let before = self.ops(txn)[..op_index].iter().rfind(|op| key_of(op) == *key);
                 let expected = match before {
                     Some(RegisterOp::Write(_, value)) => Some(Some(*value)),
                     Some(RegisterOp::Read(_, value)) => Some(*value),
@@ -126,14 +129,16 @@ impl<'a> Facts<'a> {
                 }
                 let Some(value) = value else { continue };
                 match self.writer(*key, *value) {
-                    None => drop(self.anomalies.insert(Anomaly::GarbageRead)),
-                    Some(writer) if writer == at => {
-                        if self.ops(at)[place..].contains(&RegisterOp::Write(*key, *value)) {
+                    None => {
+                        self.anomalies.insert(Anomaly::GarbageRead);
+                    }
+                    Some(writer) if writer == txn => {
+                        if self.ops(txn)[op_index..].contains(&RegisterOp::Write(*key, *value)) {
                             self.anomalies.insert(Anomaly::FutureRead);
                         }
                     }
                     Some(writer) => {
-                        if self.is(writer, Status::Aborted) {
+                        if self.has_status(writer, Status::Aborted) {
                             self.anomalies.insert(Anomaly::G1a);
                         }
                         if self.writes(writer, *key).last() != Some(value) {
@@ -146,77 +151,87 @@ impl<'a> Facts<'a> {
     }
 
     /// The first and the last version of a key that a transaction used.
-    fn touched(&self, at: usize, key: u8) -> Option<(Version, Version)> {
-        let is_real = |version: &Version| version.is_none_or(|writer| self.is_live(writer));
-        let seen = self.seen(at, key).filter(is_real);
-        let own = (!self.writes(at, key).is_empty()).then_some(Some(at));
-        self.is_live(at).then_some((seen.or(own)?, own.or(seen)?))
+    fn versions_used(&self, txn: usize, key: u8) -> Option<(Version, Version)> {
+        let is_real = |version: &Version| version.is_none_or(|writer| self.has_committed(writer));
+        let seen = self.version_read(txn, key).filter(is_real);
+        let own = (!self.writes(txn, key).is_empty()).then_some(Some(txn));
+        self.has_committed(txn).then_some((seen.or(own)?, own.or(seen)?))
     }
 
-    fn said(&self, key: u8) -> BTreeSet<(Version, Version)> {
-        let mut said = BTreeSet::new();
-        let live: Vec<usize> = self.all().filter(|at| self.is_live(*at)).collect();
-        for at in live.iter().copied().filter(|at| !self.writes(*at, key).is_empty()) {
-            said.insert((None, Some(at)));
-            said.extend(self.seen(at, key).map(|seen| (seen, Some(at))));
+    /// The pairs of versions whose order is known directly.
+    fn version_edges(&self, key: u8) -> BTreeSet<(Version, Version)> {
+        let mut version_edges = BTreeSet::new();
+        let committed: Vec<usize> = self.txns().filter(|txn| self.has_committed(*txn)).collect();
+        for txn in committed.iter().copied().filter(|txn| !self.writes(*txn, key).is_empty()) {
+            version_edges.insert((None, Some(txn)));
+            version_edges.extend(self.version_read(txn, key).map(|seen| (seen, Some(txn))));
         }
+
         let follows = |one: usize, other: usize| match self.options {
             Options { linearizable_keys: true, .. } => self.ended_before(one, other),
             Options { sequential_keys: true, .. } => self.in_session(one, other),
             _ => false,
         };
-        let touching: Vec<usize> = live.into_iter().filter(|at| self.touched(*at, key).is_some()).collect();
-        for one in &touching {
-            for other in touching.iter().filter(|other| follows(*one, **other)) {
-                if touching.iter().any(|third| follows(*one, *third) && follows(*third, *other)) {
+
+        let users: Vec<usize> =
+            committed.into_iter().filter(|txn| self.versions_used(*txn, key).is_some()).collect();
+        for one in &users {
+            for other in users.iter().filter(|other| follows(*one, **other)) {
+                if users.iter().any(|third| follows(*one, *third) && follows(*third, *other)) {
                     continue;
                 }
-                said.insert((self.touched(*one, key).unwrap().1, self.touched(*other, key).unwrap().0));
+                version_edges.insert((
+                    self.versions_used(*one, key).unwrap().1,
+                    self.versions_used(*other, key).unwrap().0,
+                ));
             }
         }
-        said.retain(|(one, other)| one != other);
-        said
+        version_edges.retain(|(one, other)| one != other);
+        version_edges
     }
 
-    fn key(&mut self, key: u8) {
-        let mut said = self.said(key);
-        let all = closed(&said);
+    /// Finds the dependencies and the anomalies on one key.
+    fn check_key(&mut self, key: u8) {
+        let mut version_edges = self.version_edges(key);
+        let all = transitive_closure(&version_edges);
         if all.iter().any(|(one, other)| one == other) {
             self.anomalies.insert(Anomaly::CyclicVersions);
         }
-        said.retain(|(one, other)| !all.contains(&(*other, *one)));
-        let before = closed(&said);
+        version_edges.retain(|(one, other)| !all.contains(&(*other, *one)));
+        let before = transitive_closure(&version_edges);
         let next: Vec<(Version, usize)> = before
             .iter()
             .filter(|(one, other)| !before.iter().any(|(a, b)| a == one && before.contains(&(*b, *other))))
             .filter_map(|(one, other)| Some((*one, (*other)?)))
             .collect();
-        let live: Vec<usize> = self.all().filter(|at| self.is_live(*at)).collect();
+        let committed: Vec<usize> = self.txns().filter(|txn| self.has_committed(*txn)).collect();
         for (one, other) in &next {
-            if let Some(one) = one.filter(|one| self.is_live(*one)) {
+            if let Some(one) = one.filter(|one| self.has_committed(*one)) {
                 self.edges.insert((one, *other, Kind::Ww));
             }
         }
+
         let mut updated = BTreeSet::new();
-        for at in live.iter().copied() {
-            let Some(seen) = self.seen(at, key) else { continue };
-            if let Some(writer) = seen.filter(|writer| !self.is(*writer, Status::Aborted)) {
-                self.edges.insert((writer, at, Kind::Wr));
+        for txn in committed.iter().copied() {
+            let Some(seen) = self.version_read(txn, key) else { continue };
+            if let Some(writer) = seen.filter(|writer| !self.has_status(*writer, Status::Aborted)) {
+                self.edges.insert((writer, txn, Kind::Wr));
             }
-            let after = next.iter().filter(|(one, other)| *one == seen && *other != at);
-            self.edges.extend(after.map(|(_, other)| (at, *other, Kind::Rw)));
-            if self.writes(at, key).is_empty() {
+            let after = next.iter().filter(|(one, other)| *one == seen && *other != txn);
+            self.edges.extend(after.map(|(_, other)| (txn, *other, Kind::Rw)));
+            if self.writes(txn, key).is_empty() {
                 continue;
             }
             if !updated.insert(seen) {
                 self.anomalies.insert(Anomaly::LostUpdate);
             }
-            if seen.is_some_and(|writer| self.is(writer, Status::Aborted)) {
+            if seen.is_some_and(|writer| self.has_status(writer, Status::Aborted)) {
                 self.anomalies.insert(Anomaly::DirtyUpdate);
             }
         }
-        let writers = live.iter().filter(|at| !self.writes(**at, key).is_empty());
-        let writers: Vec<Version> = writers.map(|at| Some(*at)).chain([None]).collect();
+
+        let writers = committed.iter().filter(|txn| !self.writes(**txn, key).is_empty());
+        let writers: Vec<Version> = writers.map(|txn| Some(*txn)).chain([None]).collect();
         self.is_total &= writers.iter().all(|one| {
             writers.iter().all(|other| {
                 one == other || before.contains(&(*one, *other)) || before.contains(&(*other, *one))
@@ -224,13 +239,13 @@ impl<'a> Facts<'a> {
         });
     }
 
-    fn orders(&mut self) {
-        let live: Vec<usize> = self.all().filter(|at| self.is_live(*at)).collect();
-        for one in &live {
-            for other in &live {
+    fn add_order_edges(&mut self) {
+        let committed: Vec<usize> = self.txns().filter(|txn| self.has_committed(*txn)).collect();
+        for one in &committed {
+            for other in &committed {
                 let next = |follows: &dyn Fn(usize, usize) -> bool| {
                     follows(*one, *other)
-                        && !live.iter().any(|third| follows(*one, *third) && follows(*third, *other))
+                        && !committed.iter().any(|third| follows(*one, *third) && follows(*third, *other))
                 };
                 if next(&|one, other| self.in_session(one, other)) {
                     self.edges.insert((*one, *other, Kind::Process));
@@ -243,16 +258,17 @@ impl<'a> Facts<'a> {
     }
 
     /// Classifies the cycles of each strongly connected component.
-    fn cycles(&mut self) {
-        let reach = closed(&self.edges.iter().map(|(from, to, _)| (*from, *to)).collect());
-        let mut left: BTreeSet<usize> = self.all().filter(|at| reach.contains(&(*at, *at))).collect();
-        while let Some(first) = left.first().copied() {
-            let component: BTreeSet<usize> = left
+    fn classify_cycles(&mut self) {
+        let reach = transitive_closure(&self.edges.iter().map(|(from, to, _)| (*from, *to)).collect());
+        let mut remaining: BTreeSet<usize> =
+            self.txns().filter(|txn| reach.contains(&(*txn, *txn))).collect();
+        while let Some(first) = remaining.first().copied() {
+            let component: BTreeSet<usize> = remaining
                 .iter()
                 .copied()
-                .filter(|at| reach.contains(&(first, *at)) && reach.contains(&(*at, first)))
+                .filter(|txn| reach.contains(&(first, *txn)) && reach.contains(&(*txn, first)))
                 .collect();
-            left.retain(|at| !component.contains(at));
+            remaining.retain(|txn| !component.contains(txn));
             let inside =
                 self.edges.iter().filter(|(from, to, _)| component.contains(from) && component.contains(to));
             let edges: Vec<Edge> = inside.copied().collect();
@@ -260,7 +276,7 @@ impl<'a> Facts<'a> {
             for start in &component {
                 simple_cycles(&edges, *start, &mut vec![], &mut walks);
             }
-            self.anomalies.extend(named(&edges, &walks));
+            self.anomalies.extend(classify(&edges, &walks));
         }
     }
 }
@@ -270,7 +286,7 @@ fn key_of(op: &RegisterOp<u8, u32>) -> u8 {
     *key
 }
 
-fn closed<T: Copy + Ord>(pairs: &BTreeSet<(T, T)>) -> BTreeSet<(T, T)> {
+fn transitive_closure<T: Copy + Ord>(pairs: &BTreeSet<(T, T)>) -> BTreeSet<(T, T)> {
     let mut all = pairs.clone();
     loop {
         let more: Vec<(T, T)> = all
@@ -287,8 +303,8 @@ fn closed<T: Copy + Ord>(pairs: &BTreeSet<(T, T)>) -> BTreeSet<(T, T)> {
 
 /// All cycles that start at `start`, pass no transaction twice, and have no smaller transaction.
 fn simple_cycles(edges: &[Edge], start: usize, walk: &mut Vec<Edge>, found: &mut Vec<Vec<Kind>>) {
-    let at = walk.last().map_or(start, |(_, to, _)| *to);
-    for edge in edges.iter().filter(|(from, to, _)| *from == at && *to >= start) {
+    let txn = walk.last().map_or(start, |(_, to, _)| *to);
+    for edge in edges.iter().filter(|(from, to, _)| *from == txn && *to >= start) {
         if edge.1 == start {
             found.push(walk.iter().chain([edge]).map(|(.., kind)| *kind).collect());
         } else if walk.iter().all(|(_, to, _)| *to != edge.1) {
@@ -300,7 +316,7 @@ fn simple_cycles(edges: &[Edge], start: usize, walk: &mut Vec<Edge>, found: &mut
 }
 
 /// The additional edges of each variant, and the one that it needs.
-const FLAVOURS: [(&[Kind], Option<Kind>); 3] = [
+const VARIANTS: [(&[Kind], Option<Kind>); 3] = [
     (&[], None),
     (&[Kind::Process], Some(Kind::Process)),
     (&[Kind::Process, Kind::Realtime], Some(Kind::Realtime)),
@@ -331,40 +347,40 @@ fn is_of_class(class: usize, walk: &[Kind]) -> bool {
 }
 
 /// The anomalies of a component: for each class, the first variant that occurs.
-fn named(edges: &[Edge], walks: &[Vec<Kind>]) -> Vec<Anomaly> {
+fn classify(edges: &[Edge], walks: &[Vec<Kind>]) -> Vec<Anomaly> {
     let mut names = Vec::new();
-    let is_allowed = |kind: &Kind, flavour: usize| *kind <= Kind::Rw || FLAVOURS[flavour].0.contains(kind);
-    let needs = |flavour: usize, walk: &[Kind]| FLAVOURS[flavour].1.is_none_or(|kind| walk.contains(&kind));
+    let is_allowed = |kind: &Kind, variant: usize| *kind <= Kind::Rw || VARIANTS[variant].0.contains(kind);
+    let needs = |variant: usize, walk: &[Kind]| VARIANTS[variant].1.is_none_or(|kind| walk.contains(&kind));
     for (class, anomalies) in CLASSES.into_iter().enumerate() {
-        let first = (0..3).find(|flavour| {
-            let is_single_shown = CLASSES[2][..=*flavour].iter().any(|anomaly| names.contains(anomaly));
+        let first = (0..3).find(|variant| {
+            let is_single_shown = CLASSES[2][..=*variant].iter().any(|anomaly| names.contains(anomaly));
             let is_simple = walks.iter().any(|walk| {
                 is_of_class(class, walk)
-                    && walk.iter().all(|kind| is_allowed(kind, *flavour))
-                    && needs(*flavour, walk)
+                    && walk.iter().all(|kind| is_allowed(kind, *variant))
+                    && needs(*variant, walk)
             });
-            let allowed = edges.iter().filter(|(.., kind)| is_allowed(kind, *flavour)).copied();
+            let allowed = edges.iter().filter(|(.., kind)| is_allowed(kind, *variant)).copied();
             is_simple
-                || class == 3 && !is_single_shown && nonadjacent_walk(&allowed.collect::<Vec<_>>(), *flavour)
+                || class == 3 && !is_single_shown && nonadjacent_walk(&allowed.collect::<Vec<_>>(), *variant)
         });
-        names.extend(first.map(|flavour| anomalies[flavour]));
+        names.extend(first.map(|variant| anomalies[variant]));
     }
     names
 }
 
 /// Whether there is a closed walk with two rw edges that are not adjacent. It may pass transactions twice.
-fn nonadjacent_walk(edges: &[Edge], flavour: usize) -> bool {
+fn nonadjacent_walk(edges: &[Edge], variant: usize) -> bool {
     edges.iter().filter(|(.., kind)| *kind == Kind::Rw).any(|(start, to, _)| {
-        let mut seen = BTreeSet::from([(*to, true, false, FLAVOURS[flavour].1.is_none())]);
+        let mut seen = BTreeSet::from([(*to, true, false, VARIANTS[variant].1.is_none())]);
         let mut waiting: Vec<_> = seen.iter().copied().collect();
-        while let Some((at, is_after_rw, is_second, is_flavoured)) = waiting.pop() {
-            if at == *start && !is_after_rw && is_second && is_flavoured {
+        while let Some((txn, is_after_rw, is_second, has_order_edge)) = waiting.pop() {
+            if txn == *start && !is_after_rw && is_second && has_order_edge {
                 return true;
             }
-            for (_, to, kind) in edges.iter().filter(|(from, ..)| *from == at) {
+            for (_, to, kind) in edges.iter().filter(|(from, ..)| *from == txn) {
                 let is_rw = *kind == Kind::Rw;
                 let next =
-                    (*to, is_rw, is_second || is_rw, is_flavoured || FLAVOURS[flavour].1 == Some(*kind));
+                    (*to, is_rw, is_second || is_rw, has_order_edge || VARIANTS[variant].1 == Some(*kind));
                 if !(is_rw && is_after_rw) && seen.insert(next) {
                     waiting.push(next);
                 }
@@ -375,37 +391,39 @@ fn nonadjacent_walk(edges: &[Edge], flavour: usize) -> bool {
 }
 
 /// Describes the register checker's error, if it disagrees with the definitions or the brute-force oracles.
-pub(super) fn register_mistake(history: &Registers, options: Options) -> Option<&'static str> {
+pub(super) fn register_discrepancy(history: &Registers, options: Options) -> Option<&'static str> {
     let report = check_rw_register(history, options).unwrap();
-    assert_eq!(report, check_rw_register(history, options).unwrap(), "it is not deterministic");
+    assert_eq!(report, check_rw_register(history, options).unwrap(), "the checker is not deterministic");
     assert!(!report.is_truncated);
-    let facts = Facts::new(history, options);
+    let analysis = Analysis::new(history, options);
     let anomalies: BTreeSet<Anomaly> = report.anomalies().into_iter().collect();
-    if let Some(extra) = anomalies.difference(&facts.anomalies).next() {
+    if let Some(extra) = anomalies.difference(&analysis.anomalies).next() {
         return Some(if is_cycle(*extra) {
-            "definitions: a cycle too many"
+            "definitions: a false cycle"
         } else {
-            "definitions: one too many"
+            "definitions: a false anomaly"
         });
     }
+
     // A component with a cycle that has one rw edge may also have one with several, which only a longer walk
     // shows.
-    let is_extra = |anomaly: Anomaly| CLASSES[3].contains(&anomaly) && facts.violated() == report.violated();
-    if let Some(missed) = facts.anomalies.difference(&anomalies).find(|anomaly| !is_extra(**anomaly)) {
+    let is_extra =
+        |anomaly: Anomaly| CLASSES[3].contains(&anomaly) && analysis.violated() == report.violated();
+    if let Some(missed) = analysis.anomalies.difference(&anomalies).find(|anomaly| !is_extra(**anomaly)) {
         return Some(if is_cycle(*missed) {
             "definitions: a cycle missed"
         } else {
-            "definitions: one missed"
+            "definitions: a missed anomaly"
         });
     }
     if !cycles_are_closed(history, &report, writes, reads) {
-        return Some("a cycle that is none");
+        return Some("an invalid cycle");
     }
     if options.sequential_keys || options.linearizable_keys {
         return None;
     }
     let is_known = history.transactions().iter().all(|txn| txn.status != Status::Unknown);
-    oracle_mistake(history, &report, facts.is_total && is_known)
+    oracle_discrepancy(history, &report, analysis.is_total && is_known)
 }
 
 fn is_cycle(anomaly: Anomaly) -> bool {
@@ -418,6 +436,6 @@ fn writes(ops: &[RegisterOp<u8, u32>], key: u8, value: u32) -> bool {
 
 fn reads(ops: &[RegisterOp<u8, u32>], key: u8, value: Option<u32>) -> bool {
     ops.iter().any(
-        |op| matches!(op, RegisterOp::Read(of, read) if *of == key && (value.is_none() || *read == value)),
+        |op| matches!(op, RegisterOp::Read(op_key, read) if *op_key == key && (value.is_none() || *read == value)),
     )
 }

@@ -12,50 +12,55 @@ use quorate_sim::depth;
 
 use super::{
     common::Rng,
-    workloads::{ACCOUNTS, Banking, TOTAL, bank, bank_mistake, groups, long_fork_mistake},
+    workloads::{ACCOUNTS, BankBug, TOTAL, bank, bank_discrepancy, groups, long_fork_discrepancy},
 };
 
 const HISTORIES: u64 = 2_000;
 
-fn judge() -> Bank<u8> {
-    let mut judge = Bank::default();
-    (judge.total, judge.accounts) = (Some(TOTAL), Some((0..ACCOUNTS).collect::<BTreeSet<_>>()));
-    judge
+fn strict_checker() -> Bank<u8> {
+    let mut checker = Bank::default();
+    checker.total = Some(TOTAL);
+    checker.accounts = Some((0..ACCOUNTS).collect::<BTreeSet<_>>());
+    checker
 }
 
 #[test]
-fn banks_are_what_the_definitions_say() {
-    for banking in [Banking::Right, Banking::Torn, Banking::Overdrawn] {
+fn bank_findings_match_the_definitions() {
+    for bug in [BankBug::None, BankBug::Torn, BankBug::Overdrawn] {
         let mut found = 0;
         for seed in 0..depth::scaled(HISTORIES) {
-            let history = bank(&mut Rng(seed), banking, 40);
-            assert_eq!(bank_mistake(&history, &judge()), None, "seed {seed}: {history:?}");
-            found += u64::from(!judge().check(&history).is_empty());
-            if banking == Banking::Right {
+            let history = bank(&mut Rng(seed), bug, 40);
+            assert_eq!(bank_discrepancy(&history, &strict_checker()), None, "seed {seed}: {history:?}");
+            found += u64::from(!strict_checker().check(&history).is_empty());
+            if bug == BankBug::None {
                 // Without an expected total, reads are compared with each other.
                 assert_eq!(Bank::default().check(&history), []);
             }
         }
-        println!("{banking:?}: something is wrong with {found} of {HISTORIES}");
-        assert_eq!(found > depth::scaled(HISTORIES) / 2, banking != Banking::Right);
-        assert!(banking != Banking::Right || found == 0);
+
+        println!("{bug:?}: something is wrong with {found} of {HISTORIES}");
+        assert_eq!(found > depth::scaled(HISTORIES) / 2, bug != BankBug::None);
+        assert!(bug != BankBug::None || found == 0);
     }
 }
 
 #[test]
-fn each_fault_of_a_bank_is_named() {
-    let judge = judge();
+fn each_kind_of_bank_fault_is_reported() {
+    let checker = strict_checker();
     let faults = |balances: Vec<(u8, Option<i64>)>| {
         let mut builder = HistoryBuilder::new();
         builder.invoke(0, vec![BankOp::Read(Vec::new())]).unwrap();
         builder.ok(0, vec![BankOp::Read(balances)]).unwrap();
-        let findings = judge.check(&builder.finish());
+        let findings = checker.check(&builder.finish());
         for finding in &findings {
             println!("{finding}");
         }
         findings.into_iter().map(|finding| finding.fault).collect::<Vec<_>>()
     };
-    let (a, b, c) = ((0, Some(10)), (1, Some(10)), (2, Some(10)));
+
+    let a = (0, Some(10));
+    let b = (1, Some(10));
+    let c = (2, Some(10));
     assert_eq!(faults(vec![a, b, c, (3, Some(10))]), []);
     assert_eq!(faults(vec![a, b, c]), [BankFault::WrongTotal { total: 30, expected: 40 }]);
     assert_eq!(faults(vec![a, b, c, (3, None)]), [BankFault::NilBalance(3)]);
@@ -71,58 +76,64 @@ fn each_fault_of_a_bank_is_named() {
         builder.invoke(0, vec![BankOp::Read(Vec::new())]).unwrap();
         builder.ok(0, vec![BankOp::Read(vec![('a', Some(-1)), ('b', Some(total + 1))])]).unwrap();
     }
+
     let found = lenient.check(&builder.finish());
-    let told: Vec<_> = found.iter().map(ToString::to_string).collect();
-    assert_eq!(told, ["wrong-total: operation 0 of T2 reads a total of 4 instead of 3"]);
+    let messages: Vec<_> = found.iter().map(ToString::to_string).collect();
+    assert_eq!(messages, ["wrong-total: operation 0 of T2 reads a total of 4 instead of 3"]);
 }
 
 #[test]
-fn long_forks_are_what_the_oracle_says() {
+fn long_fork_verdicts_match_the_oracle() {
     let mut forked = 0;
     for seed in 0..HISTORIES {
         let mut rng = Rng(seed);
         let transactions = 2 + rng.below(3);
         let history = groups(&mut rng, transactions);
-        assert_eq!(long_fork_mistake(&history, Options::default()), None, "seed {seed}: {history:?}");
+        assert_eq!(long_fork_discrepancy(&history, Options::default()), None, "seed {seed}: {history:?}");
         forked += u64::from(!check_long_fork(&history, Options::default()).unwrap().is_empty());
     }
+
     println!("something is wrong with {forked} of {HISTORIES}");
     assert!((HISTORIES / 20..HISTORIES / 2).contains(&forked), "{forked}");
 }
 
 #[test]
-fn what_is_no_history_of_long_forks_is_refused() {
+fn check_long_fork_rejects_histories_of_another_shape() {
     type Op = RegisterOp<char, u8>;
-    let (w, r, none) = (|key| Op::Write(key, 1), |key| Op::Read(key, Some(1)), |key| Op::Read(key, None));
-    let judge = |txns: Vec<Vec<Op>>| {
+    let w = |key| Op::Write(key, 1);
+    let r = |key| Op::Read(key, Some(1));
+    let none = |key| Op::Read(key, None);
+    let check = |txns: Vec<Vec<Op>>| {
         let mut builder = HistoryBuilder::new();
         let ids: Vec<_> =
-            (0..).zip(&txns).map(|(at, ops)| builder.invoke(at, ops.clone()).unwrap()).collect();
-        for (at, ops) in (0..).zip(txns) {
-            builder.ok(at, ops).unwrap();
+            (0..).zip(&txns).map(|(process, ops)| builder.invoke(process, ops.clone()).unwrap()).collect();
+        for (process, ops) in (0..).zip(txns) {
+            builder.ok(process, ops).unwrap();
         }
         let found = check_long_fork(&builder.finish(), Options::default());
         (found.map(|found| found.iter().map(ToString::to_string).collect::<Vec<_>>()), ids)
     };
-    let (mixed, ids) = judge(vec![vec![w('x')], vec![w('y'), r('x')]]);
+
+    let (mixed, ids) = check(vec![vec![w('x')], vec![w('y'), r('x')]]);
     assert_eq!(mixed, Err(NoLongFork::Shape(ids[1])));
-    let (twice, ids) = judge(vec![vec![r('x'), r('x')]]);
+    let (twice, ids) = check(vec![vec![r('x'), r('x')]]);
     assert_eq!(twice, Err(NoLongFork::Shape(ids[0])));
-    let (twice, ids) = judge(vec![vec![w('x')], vec![r('x')], vec![w('x')]]);
+    let (twice, ids) = check(vec![vec![w('x')], vec![r('x')], vec![w('x')]]);
     assert_eq!(twice, Err(NoLongFork::WrittenTwice { first: ids[0], second: ids[2] }));
     for other in [vec![r('x')], vec![r('x'), r('z')], vec![r('z'), r('y')]] {
-        let (other, ids) = judge(vec![vec![r('x'), r('y')], other]);
+        let (other, ids) = check(vec![vec![r('x'), r('y')], other]);
         assert_eq!(other, Err(NoLongFork::OtherKeys { one: ids[0], other: ids[1] }));
     }
+
     let (forked, _) =
-        judge(vec![vec![w('x')], vec![w('y')], vec![r('x'), none('y')], vec![r('y'), none('x')]]);
+        check(vec![vec![w('x')], vec![w('y')], vec![r('x'), none('y')], vec![r('y'), none('x')]]);
     assert_eq!(forked.unwrap(), ["long-fork: T2 sees x written and y not, T3 sees y written and x not"]);
-    let (garbage, _) = judge(vec![vec![r('x')]]);
+    let (garbage, _) = check(vec![vec![r('x')]]);
     assert_eq!(garbage.unwrap(), ["garbage-read: T0 reads a value that was never written to x"]);
 }
 
 #[test]
-fn recorded_workloads_are_read_and_judged() {
+fn recorded_bank_and_long_fork_histories_are_parsed_and_checked() {
     let edn = |lines: &[&str]| read(&lines.join("\n"), Format::Edn).unwrap();
     let bank = |last: &str| {
         let history = assemble_bank(&edn(&[
@@ -131,10 +142,11 @@ fn recorded_workloads_are_read_and_judged() {
             "{:process 1, :type :invoke, :f :read, :value nil}",
             &format!("{{:process 1, :type :ok, :f :read, :value {last}}}"),
         ]));
-        let mut judge = Bank::default();
-        judge.total = Some(10);
-        history.map(|found| judge.check(&found.history).len()).map_err(|error| error.line)
+        let mut checker = Bank::default();
+        checker.total = Some(10);
+        history.map(|found| checker.check(&found.history).len()).map_err(|error| error.line)
     };
+
     assert_eq!(bank("{0 2, 1 8}"), Ok(0));
     assert_eq!(bank("{0 5, 1 8}"), Ok(1));
     assert_eq!(bank("{0 5, 1 nil}"), Ok(1));
@@ -145,11 +157,13 @@ fn recorded_workloads_are_read_and_judged() {
             "{:process 0, :type :invoke, :f :read, :value nil}",
             "{:process 0, :type :ok, :f :read, :value {0 2.25M, 1 7.9, 2 -0.15}}",
         ]);
-        let mut judge = Bank::default();
-        (judge.total, judge.may_be_negative) = (Some(total), true);
-        let findings = judge.check(&assemble_bank(&history).unwrap().history);
+        let mut checker = Bank::default();
+        checker.total = Some(total);
+        checker.may_be_negative = true;
+        let findings = checker.check(&assemble_bank(&history).unwrap().history);
         findings.iter().map(|finding| finding.shown(bank_places(&history))).collect::<Vec<_>>()
     };
+
     assert_eq!(total(1_000), [""; 0], "hundredths are counted, so sums are exact");
     assert_eq!(total(-5), ["wrong-total: operation 0 of T0 reads a total of 10.00 instead of -0.05"]);
     // JSON keys are strings.
@@ -173,9 +187,11 @@ fn recorded_workloads_are_read_and_judged() {
             lines.push(format!("{{:process 2, :type :{kind}, :f :read, :value [[:r 0 1] [:r 1 nil]]}}"));
             lines.push(format!("{{:process 3, :type :{kind}, :f {f}, :value {last}}}"));
         }
+
         let found = assemble_long_fork(&read(&lines.join("\n"), Format::Edn).unwrap());
         found.map(|found| check_long_fork(&found.history, Options::default()).unwrap().len())
     };
+
     assert_eq!(fork(":read", "[[:r 1 1] [:r 0 nil]]"), Ok(1));
     assert_eq!(fork(":txn", "[[:r 1 1] [:r 0 1]]"), Ok(0));
     assert_eq!(fork(":scan", "[[:r 1 1] [:r 0 1]]").unwrap_err().line, 4);
@@ -190,10 +206,12 @@ fn amounts_are_counted_in_their_smallest_unit() {
         ("-0.05", 2, Some(-5)),
         ("1.005", 3, None),
     ];
+
     for (amount, places, hundredths) in cases {
         assert_eq!(Places::of(amount), Some(Places(places)), "{amount}");
         assert_eq!(Places(2).count(amount), hundredths, "{amount}");
     }
+
     for wrong in ["", "-", ".5", "5.", "1.2.3", "1e3", "+1", "x", "1.-5"] {
         assert_eq!((Places::of(wrong), Places(2).count(wrong)), (None, None), "{wrong}");
     }

@@ -8,17 +8,17 @@ use quorate_consistency::spec::{
 use super::{Domain, Rng};
 
 #[derive(Clone, Copy, Debug)]
-pub struct OnceDeques;
+pub struct UniqueQueues;
 #[derive(Clone, Copy, Debug)]
-pub struct OncePools;
+pub struct UniqueUnorderedQueues;
 #[derive(Clone, Copy, Debug)]
-pub struct OnceStacks;
+pub struct UniqueStacks;
 
 fn taken() -> impl Iterator<Item = Option<u8>> {
     [None].into_iter().chain((0..16).map(Some))
 }
 
-impl Domain for OnceDeques {
+impl Domain for UniqueQueues {
     type Spec = FifoQueue<u8>;
     fn spec(&self) -> FifoQueue<u8> {
         FifoQueue::new()
@@ -34,20 +34,20 @@ impl Domain for OnceDeques {
     }
 }
 
-impl Domain for OncePools {
+impl Domain for UniqueUnorderedQueues {
     type Spec = UnorderedQueue<u8>;
     fn spec(&self) -> UnorderedQueue<u8> {
         UnorderedQueue::new()
     }
     fn op(&self, rng: &mut Rng, nth: usize) -> QueueOp<u8> {
-        OnceDeques.op(rng, nth)
+        UniqueQueues.op(rng, nth)
     }
     fn rets(&self, op: &QueueOp<u8>, nth: usize) -> Vec<QueueRet<u8>> {
-        OnceDeques.rets(op, nth)
+        UniqueQueues.rets(op, nth)
     }
 }
 
-impl Domain for OnceStacks {
+impl Domain for UniqueStacks {
     type Spec = Stack<u8>;
     fn spec(&self) -> Stack<u8> {
         Stack::new()
@@ -80,6 +80,7 @@ impl Domain for ManyValues {
             _ => CasOp::Cas { from: u8::try_from(rng.below(2)).unwrap(), to: value },
         }
     }
+
     fn rets(&self, op: &CasOp<u8>, _: usize) -> Vec<CasRet<u8>> {
         match op {
             CasOp::Read => (0..3).map(CasRet::Value).collect(),
@@ -87,6 +88,7 @@ impl Domain for ManyValues {
             CasOp::Cas { .. } => vec![CasRet::Swapped(false), CasRet::Swapped(true)],
         }
     }
+
     fn answer(&self, state: &u8, op: &CasOp<u8>) -> Option<CasRet<u8>> {
         (*op == CasOp::Read).then_some(CasRet::Value(*state))
     }

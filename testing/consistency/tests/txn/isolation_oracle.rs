@@ -9,33 +9,36 @@ use quorate_consistency::txn::{
 };
 
 use super::{
-    common::txn::{Registers, permutations, worlds},
-    proofs::proves,
+    common::txn::{Registers, commit_sets, permutations},
+    proofs::is_valid_refutation,
 };
 
 /// The information that an oracle needs about a transaction.
-struct Known {
-    at: usize,
+struct TxnSummary {
+    /// Its index in the history.
+    index: usize,
     /// Each key that it reads from others, with the writer.
     reads: Vec<(u8, Option<usize>)>,
     writes: Vec<u8>,
 }
 
 /// The operations of these transactions; `None` if a read is wrong in any order.
-fn known(history: &Registers, world: &[usize]) -> Option<Vec<Known>> {
+fn summarize(history: &Registers, commit_set: &[usize]) -> Option<Vec<TxnSummary>> {
     let mut last: BTreeMap<(u8, u32), usize> = BTreeMap::new();
-    for at in world {
+    for index in commit_set {
         let mut own = BTreeMap::new();
-        for op in &history.transactions()[*at].ops {
+        for op in &history.transactions()[*index].ops {
             if let RegisterOp::Write(key, value) = op {
                 own.insert(*key, *value);
             }
         }
-        last.extend(own.into_iter().map(|written| (written, *at)));
+        last.extend(own.into_iter().map(|written| (written, *index)));
     }
-    let one = |at: &usize| {
-        let txn = &history.transactions()[*at];
-        let (mut reads, mut own) = (Vec::new(), BTreeMap::new());
+
+    let summary = |index: &usize| {
+        let txn = &history.transactions()[*index];
+        let mut reads = Vec::new();
+        let mut own = BTreeMap::new();
         for op in &txn.ops {
             match op {
                 RegisterOp::Write(key, value) => {
@@ -48,7 +51,7 @@ fn known(history: &Registers, world: &[usize]) -> Option<Vec<Known>> {
                     (None, None) => reads.push((*key, None)),
                     (None, Some(value)) => {
                         let from = *last.get(&(*key, *value))?;
-                        if from == *at {
+                        if from == *index {
                             return None;
                         }
                         reads.push((*key, Some(from)));
@@ -56,9 +59,9 @@ fn known(history: &Registers, world: &[usize]) -> Option<Vec<Known>> {
                 },
             }
         }
-        Some(Known { at: *at, reads, writes: own.into_keys().collect() })
+        Some(TxnSummary { index: *index, reads, writes: own.into_keys().collect() })
     };
-    world.iter().map(one).collect()
+    commit_set.iter().map(summary).collect()
 }
 
 fn is_in_session(history: &Registers, one: usize, other: usize) -> bool {
@@ -66,80 +69,90 @@ fn is_in_session(history: &Registers, one: usize, other: usize) -> bool {
     txns[one].process == txns[other].process && one < other
 }
 
-fn is_ended(history: &Registers, one: usize, other: usize) -> bool {
+fn ended_before(history: &Registers, one: usize, other: usize) -> bool {
     let txns = history.transactions();
     history.has_real_time()
         && txns[one].status == Status::Committed
         && txns[one].ended().is_some_and(|ended| ended < txns[other].invoked())
 }
 
-pub(crate) const REAL_TIME: [Isolation; 2] =
+pub(crate) const REAL_TIME_LEVELS: [Isolation; 2] =
     [Isolation::StrongSnapshotIsolation, Isolation::StrictSerializable];
-pub(crate) const SNAPSHOT: [Isolation; 2] =
+pub(crate) const SNAPSHOT_LEVELS: [Isolation; 2] =
     [Isolation::SnapshotIsolation, Isolation::StrongSnapshotIsolation];
 
 /// Whether there is a commit order by the axioms of Biswas and Enea.
 pub(crate) fn axiom_oracle(history: &Registers, isolation: Isolation) -> bool {
-    worlds(history).into_iter().any(|world| {
-        known(history, &world).is_some_and(|known| {
+    commit_sets(history).into_iter().any(|commit_set| {
+        summarize(history, &commit_set).is_some_and(|summaries| {
             let mut order = Vec::new();
-            extend(history, isolation, &known, &mut order)
+            extend(history, isolation, &summaries, &mut order)
         })
     })
 }
 
-fn extend(history: &Registers, isolation: Isolation, known: &[Known], order: &mut Vec<usize>) -> bool {
-    if order.len() == known.len() {
+fn extend(
+    history: &Registers,
+    isolation: Isolation,
+    summaries: &[TxnSummary],
+    order: &mut Vec<usize>,
+) -> bool {
+    if order.len() == summaries.len() {
         return true;
     }
-    (0..known.len()).any(|next| {
-        if order.contains(&next) || !may_come(history, isolation, known, order, next) {
+    (0..summaries.len()).any(|next| {
+        if order.contains(&next) || !may_commit_next(history, isolation, summaries, order, next) {
             return false;
         }
         order.push(next);
-        let found = extend(history, isolation, known, order);
+        let found = extend(history, isolation, summaries, order);
         order.pop();
         found
     })
 }
 
-fn may_come(
+/// Whether the axioms allow `next` to commit after `order`. The names `t1` to `t4` and `phi` are those of
+/// Biswas and Enea: `t3` reads from `t1`, and `phi` says whether the writer `t2` is visible to it.
+fn may_commit_next(
     history: &Registers,
     isolation: Isolation,
-    known: &[Known],
+    summaries: &[TxnSummary],
     order: &[usize],
     next: usize,
 ) -> bool {
-    let t3 = &known[next];
-    let base = |one: &Known, other: &Known| {
-        is_in_session(history, one.at, other.at)
-            || other.reads.iter().any(|(_, from)| *from == Some(one.at))
-            || REAL_TIME.contains(&isolation) && is_ended(history, one.at, other.at)
+    let t3 = &summaries[next];
+    let must_precede = |one: &TxnSummary, other: &TxnSummary| {
+        is_in_session(history, one.index, other.index)
+            || other.reads.iter().any(|(_, from)| *from == Some(one.index))
+            || REAL_TIME_LEVELS.contains(&isolation) && ended_before(history, one.index, other.index)
     };
+
     // The commit order agrees with sessions, reads and, at strong levels, real time.
-    let is_placed = |at: usize| order.contains(&at);
-    if (0..known.len()).any(|at| at != next && !is_placed(at) && base(&known[at], t3)) {
+    let is_placed = |index: usize| order.contains(&index);
+    if (0..summaries.len())
+        .any(|index| index != next && !is_placed(index) && must_precede(&summaries[index], t3))
+    {
         return false;
     }
-    let position = |at: usize| order.iter().position(|placed| *placed == at).unwrap();
+    let position = |index: usize| order.iter().position(|placed| *placed == index).unwrap();
     let phi = |t2: usize| {
         order.iter().any(|t4| {
             let up_to = position(t2) <= position(*t4);
-            let conflict = known[*t4].writes.iter().any(|key| t3.writes.contains(key));
+            let conflict = summaries[*t4].writes.iter().any(|key| t3.writes.contains(key));
             match isolation {
                 Isolation::Serializable | Isolation::StrictSerializable => true,
-                Isolation::Prefix => up_to && base(&known[*t4], t3),
+                Isolation::Prefix => up_to && must_precede(&summaries[*t4], t3),
                 Isolation::SnapshotIsolation | Isolation::StrongSnapshotIsolation => {
-                    up_to && (base(&known[*t4], t3) || conflict)
+                    up_to && (must_precede(&summaries[*t4], t3) || conflict)
                 }
             }
         })
     };
     t3.reads.iter().all(|(key, from)| {
-        let t1 = from.map(|from| known.iter().position(|txn| txn.at == from).unwrap());
+        let t1 = from.map(|from| summaries.iter().position(|txn| txn.index == from).unwrap());
         order.iter().all(|t2| {
-            let concerns = Some(*t2) != t1 && known[*t2].writes.contains(key) && phi(*t2);
-            !concerns || t1.is_some_and(|t1| position(*t2) < position(t1))
+            let is_visible_writer = Some(*t2) != t1 && summaries[*t2].writes.contains(key) && phi(*t2);
+            !is_visible_writer || t1.is_some_and(|t1| position(*t2) < position(t1))
         })
     })
 }
@@ -147,10 +160,10 @@ fn may_come(
 /// Simulates a store instead: transactions start and commit one after the other, and read what had been
 /// committed when they started. At serializable levels they do everything at one moment.
 pub(crate) fn store_oracle(history: &Registers, isolation: Isolation) -> bool {
-    worlds(history).into_iter().any(|world| {
-        known(history, &world).is_some_and(|known| {
-            let states = vec![None; known.len()];
-            play(history, isolation, &known, &states, &BTreeMap::new())
+    commit_sets(history).into_iter().any(|commit_set| {
+        summarize(history, &commit_set).is_some_and(|summaries| {
+            let states = vec![None; summaries.len()];
+            simulate(history, isolation, &summaries, &states, &BTreeMap::new())
         })
     })
 }
@@ -164,51 +177,53 @@ enum Stage {
     Done,
 }
 
-fn play(
+fn simulate(
     history: &Registers,
     isolation: Isolation,
-    known: &[Known],
+    summaries: &[TxnSummary],
     stages: &[Option<Stage>],
     store: &Store,
 ) -> bool {
     if stages.iter().all(|stage| matches!(stage, Some(Stage::Done))) {
         return true;
     }
-    let is_done = |at: usize| matches!(stages[at], Some(Stage::Done));
-    let is_whole = matches!(isolation, Isolation::Serializable | Isolation::StrictSerializable);
-    (0..known.len()).any(|at| {
-        let txn = &known[at];
+    let is_done = |index: usize| matches!(stages[index], Some(Stage::Done));
+    let is_serial = matches!(isolation, Isolation::Serializable | Isolation::StrictSerializable);
+    (0..summaries.len()).any(|index| {
+        let txn = &summaries[index];
         let mut after = stages.to_vec();
         let written = || {
             let mut store = store.clone();
-            store.extend(txn.writes.iter().map(|key| (*key, txn.at)));
+            store.extend(txn.writes.iter().map(|key| (*key, txn.index)));
             store
         };
-        match &stages[at] {
+
+        match &stages[index] {
             None => {
-                let may_start = (0..known.len()).all(|other| {
-                    let is_before = is_in_session(history, known[other].at, txn.at)
-                        || REAL_TIME.contains(&isolation) && is_ended(history, known[other].at, txn.at);
+                let may_start = (0..summaries.len()).all(|other| {
+                    let is_before = is_in_session(history, summaries[other].index, txn.index)
+                        || REAL_TIME_LEVELS.contains(&isolation)
+                            && ended_before(history, summaries[other].index, txn.index);
                     !is_before || is_done(other)
                 });
                 let sees = txn.reads.iter().all(|(key, from)| store.get(key) == from.as_ref());
                 if !may_start || !sees {
                     return false;
                 }
-                if is_whole {
-                    after[at] = Some(Stage::Done);
-                    return play(history, isolation, known, &after, &written());
+                if is_serial {
+                    after[index] = Some(Stage::Done);
+                    return simulate(history, isolation, summaries, &after, &written());
                 }
-                after[at] = Some(Stage::Started(store.clone()));
-                play(history, isolation, known, &after, store)
+                after[index] = Some(Stage::Started(store.clone()));
+                simulate(history, isolation, summaries, &after, store)
             }
             Some(Stage::Started(snapshot)) => {
                 let is_unchanged = txn.writes.iter().all(|key| snapshot.get(key) == store.get(key));
-                if SNAPSHOT.contains(&isolation) && !is_unchanged {
+                if SNAPSHOT_LEVELS.contains(&isolation) && !is_unchanged {
                     return false;
                 }
-                after[at] = Some(Stage::Done);
-                play(history, isolation, known, &after, &written())
+                after[index] = Some(Stage::Done);
+                simulate(history, isolation, summaries, &after, &written())
             }
             Some(Stage::Done) => false,
         }
@@ -216,7 +231,7 @@ fn play(
 }
 
 /// Describes the solver's error, if it gets a history with a known verdict wrong.
-pub(crate) fn puzzle_mistake(
+pub(crate) fn sat_discrepancy(
     history: &Registers,
     holds: bool,
     options: SolverOptions,
@@ -224,13 +239,13 @@ pub(crate) fn puzzle_mistake(
     Isolation::ALL.into_iter().find_map(|isolation| {
         let mut solver = Solver::new(history, isolation, options).unwrap();
         match solver.run(u64::MAX) {
-            Solution::Holds(_) if !holds => Some("`puzzle`: taken for right"),
-            Solution::Violated(_) if holds => Some("`puzzle`: taken for wrong"),
+            Solution::Holds(_) if !holds => Some("SAT: a violation was missed"),
+            Solution::Violated(_) if holds => Some("SAT: a false violation"),
             Solution::Holds(order) if order.verify(history, isolation).is_err() => {
-                Some("`CommitOrder::verify`: the order that is given is none")
+                Some("`CommitOrder::verify`: an invalid order")
             }
-            Solution::Violated(why) if !proves(history, isolation, why) => {
-                Some("`proves`: the reason that is given is none")
+            Solution::Violated(why) if !is_valid_refutation(history, isolation, why) => {
+                Some("`proves`: an invalid refutation")
             }
             Solution::Unknown(_) => Some("unknown"),
             Solution::Holds(_) | Solution::Violated(_) => None,
@@ -239,26 +254,27 @@ pub(crate) fn puzzle_mistake(
 }
 
 /// Describes the solver's error, if it disagrees with the oracle.
-pub(crate) fn solver_mistake(history: &Registers, options: SolverOptions) -> Option<&'static str> {
+pub(crate) fn solver_discrepancy(history: &Registers, options: SolverOptions) -> Option<&'static str> {
     let mut verdicts = BTreeMap::new();
     for isolation in Isolation::ALL {
         let mut solver = Solver::new(history, isolation, options).unwrap();
         let solution = solver.run(u64::MAX).clone();
-        let is_right = axiom_oracle(history, isolation);
+        let holds = axiom_oracle(history, isolation);
         match &solution {
-            Solution::Holds(_) if !is_right => return Some("`axiom_oracle`: taken for right"),
+            Solution::Holds(_) if !holds => return Some("`axiom_oracle`: a violation was missed"),
             Solution::Holds(order) if order.verify(history, isolation).is_err() => {
-                return Some("`CommitOrder::verify`: the order that is given is none");
+                return Some("`CommitOrder::verify`: an invalid order");
             }
-            Solution::Violated(_) if is_right => return Some("`axiom_oracle`: taken for wrong"),
-            Solution::Violated(why) if !proves(history, isolation, why) => {
-                return Some("`proves`: the reason that is given is none");
+            Solution::Violated(_) if holds => return Some("`axiom_oracle`: a false violation"),
+            Solution::Violated(why) if !is_valid_refutation(history, isolation, why) => {
+                return Some("`proves`: an invalid refutation");
             }
             Solution::Unknown(_) => return Some("unknown"),
             Solution::Holds(_) | Solution::Violated(_) => {}
         }
-        verdicts.insert(isolation, is_right);
+        verdicts.insert(isolation, holds);
     }
+
     let causal = check_weak(history, Level::Causal, WeakOptions::default()).unwrap().order.is_some();
     let is_broken =
         |one: Isolation, other: Isolation| one.implies(other) && verdicts[&one] && !verdicts[&other];
@@ -269,20 +285,18 @@ pub(crate) fn solver_mistake(history: &Registers, options: SolverOptions) -> Opt
 }
 
 /// Whether the verification of some order gives the wrong result. It tries all orders of a small history.
-pub(crate) fn verify_mistake(history: &Registers, isolation: Isolation) -> bool {
-    let names: Vec<TxnId> = (0..history.transactions().len()).filter_map(|at| id(history, at)).collect();
-    worlds(history).into_iter().any(|world| {
-        let known = known(history, &world);
-        permutations(&mut (0..world.len()).collect::<Vec<_>>(), 0, &mut |order| {
-            let is_right = known.as_ref().is_some_and(|known| {
-                (0..order.len()).all(|at| may_come(history, isolation, known, &order[..at], order[at]))
+pub(crate) fn verify_disagrees_with_axioms(history: &Registers, isolation: Isolation) -> bool {
+    let ids: Vec<TxnId> = history.ids().collect();
+    commit_sets(history).into_iter().any(|commit_set| {
+        let summaries = summarize(history, &commit_set);
+        permutations(&mut (0..commit_set.len()).collect::<Vec<_>>(), 0, &mut |order| {
+            let holds = summaries.as_ref().is_some_and(|summaries| {
+                (0..order.len()).all(|index| {
+                    may_commit_next(history, isolation, summaries, &order[..index], order[index])
+                })
             });
-            let given = CommitOrder::new(order.iter().map(|at| names[world[*at]]).collect());
-            given.verify(history, isolation).is_ok() != is_right
+            let given = CommitOrder::new(order.iter().map(|index| ids[commit_set[*index]]).collect());
+            given.verify(history, isolation).is_ok() != holds
         })
     })
-}
-
-fn id(history: &Registers, at: usize) -> Option<TxnId> {
-    history.ids().nth(at)
 }
