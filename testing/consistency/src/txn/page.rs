@@ -99,7 +99,7 @@ fn draw_finding<K: Display + PartialEq, V: Display, O: Display + OnKey<K>>(
         }
     }
     html.put(format_args!("</div>"));
-    for step in steps.iter().skip(involved.len() - 1) {
+    if let Some(step) = steps.last() {
         draw_arrow("back", step, html);
     }
     html.put(format_args!("</div></section>"));

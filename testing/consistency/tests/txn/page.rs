@@ -100,3 +100,14 @@ fn a_browser_draws_the_cycle() {
     let dom = browse("anomalies", &page, "").expect("chromium is on the PATH");
     assert!(dom.contains("<pre id=\"checks\">2 true true true</pre>"), "{dom}");
 }
+
+#[test]
+fn the_page_describes_a_cycle_of_versions_without_drawing_transactions() {
+    let one = vec![RegisterOp::Read('x', Some(2)), RegisterOp::Write('x', 1)];
+    let other = vec![RegisterOp::Read('x', Some(1)), RegisterOp::Write('x', 2)];
+    let history = History::from_sessions([[one], [other]]).unwrap();
+
+    let report = check_rw_register(&history, Options::default()).unwrap();
+    let page = report.page(&history, "two", location);
+    assert!(page.contains("<li>the versions of x form a cycle: 1, 2, 1</li>"), "{page}");
+}
