@@ -1,3 +1,5 @@
+//! Checks a recorded history against a model that is chosen at run time.
+
 use super::{
     Assembled, Entry, FailedCas, FormatError, Noted, Object, ObjectKey, ObjectOp, ObjectRet, ObjectState,
     assemble,
@@ -25,19 +27,19 @@ use crate::{
 ///      {:process 2, :type :ok,     :f :read,  :value 0}",
 ///     Format::Edn,
 /// )?;
-/// let kind = ObjectKind::named("register").expect("there is one");
+/// let kind = ObjectKind::named("register").expect("this is a built-in model");
 /// let object = Object::new(kind, Some(&Value::Int(0)))?;
 /// let case = Case::new(&object, &entries, FailedCas::NotDone)?;
 ///
 /// let mut options = Options::default();
-/// options.shortcuts = false; // to have the states in which the read would have to return
-/// let Verdict::Violation(found) = case.trial(options).run(1_000) else { panic!("it is stale") };
-/// let (called, returned) = case.ends(found.op).expect("it is of this history");
+/// options.shortcuts = false; // Only the search finds the states in which the read would have to return.
+/// let Verdict::Violation(found) = case.trial(options).run(1_000) else { panic!("the read is stale") };
+/// let (called, returned) = case.ends(found.op).expect("the counterexample belongs to this history");
 /// assert_eq!((called.line, returned.map(|entry| entry.line)), (3, Some(4)));
 ///
-/// let told = case.explain(&found, 10).expect("it is of this history");
-/// assert_eq!(told.headline(), "no order explains that `read` of process 2 returned 0");
-/// assert_eq!(told.situations[0].holds, "the register holds 1");
+/// let explanation = case.explain(&found, 10).expect("the counterexample belongs to this history");
+/// assert_eq!(explanation.headline(), "no order explains that `read` of process 2 returned 0");
+/// assert_eq!(explanation.situations[0].holds, "the register holds 1");
 /// assert_eq!(case.minimize(&Minimizer::default(), &found).kept.len(), 2);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```

@@ -1,3 +1,5 @@
+//! The errors of reading and writing recorded histories.
+
 use alloc::string::String;
 
 use thiserror::Error;

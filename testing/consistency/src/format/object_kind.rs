@@ -1,3 +1,5 @@
+//! The names of the built-in models.
+
 /// The built-in models that a recorded history can be checked against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]

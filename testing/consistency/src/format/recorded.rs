@@ -1,3 +1,5 @@
+//! The trait that connects a specification to the entries of a recording.
+
 use alloc::{format, string::String};
 
 use super::{Entry, Mistake, Value};

@@ -1,3 +1,5 @@
+//! A recording, which is a header and a list of entries, whatever the format of its file.
+
 use alloc::{borrow::Cow, string::String, vec::Vec};
 
 use super::{

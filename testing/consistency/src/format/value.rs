@@ -1,3 +1,5 @@
+//! The values in recorded histories, which cover those of EDN and JSON.
+
 use alloc::{collections::BTreeSet, string::String, vec::Vec};
 use core::fmt;
 
@@ -29,7 +31,7 @@ impl Value {
     pub const DEPTH_MAX: usize = 64;
 
     #[inline(never)]
-    fn is_same(&self, other: &Self) -> bool {
+    fn eq_uninlined(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Nil, Self::Nil) => true,
             (Self::Bool(one), Self::Bool(other)) => one == other,
@@ -83,7 +85,7 @@ impl PartialEq for Value {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Int(one), Self::Int(other)) => one == other,
-            _ => self.is_same(other),
+            _ => self.eq_uninlined(other),
         }
     }
 }
@@ -97,12 +99,12 @@ impl fmt::Display for Value {
             Self::Int(number) => write!(f, "{number}"),
             Self::Text(text) => write!(f, "{text:?}"),
             Self::Word(word) => write!(f, ":{word}"),
-            Self::List(list) => sequence(f, "[", list, "]"),
-            Self::Set(set) => sequence(f, "#{", set, "}"),
+            Self::List(list) => write_sequence(f, "[", list, "]"),
+            Self::Set(set) => write_sequence(f, "#{", set, "}"),
             Self::Map(map) => {
                 f.write_str("{")?;
-                for (nth, (key, value)) in map.iter().enumerate() {
-                    write!(f, "{}{key} {value}", if nth > 0 { ", " } else { "" })?;
+                for (index, (key, value)) in map.iter().enumerate() {
+                    write!(f, "{}{key} {value}", if index > 0 { ", " } else { "" })?;
                 }
                 f.write_str("}")
             }
@@ -110,17 +112,17 @@ impl fmt::Display for Value {
     }
 }
 
-fn sequence<'a>(
+fn write_sequence<'a>(
     f: &mut fmt::Formatter<'_>,
-    before: &str,
+    open: &str,
     values: impl IntoIterator<Item = &'a Value>,
-    after: &str,
+    close: &str,
 ) -> fmt::Result {
-    f.write_str(before)?;
-    for (nth, value) in values.into_iter().enumerate() {
-        write!(f, "{}{value}", if nth > 0 { " " } else { "" })?;
+    f.write_str(open)?;
+    for (index, value) in values.into_iter().enumerate() {
+        write!(f, "{}{value}", if index > 0 { " " } else { "" })?;
     }
-    f.write_str(after)
+    f.write_str(close)
 }
 
 impl core::str::FromStr for Value {

@@ -1,3 +1,5 @@
+//! Describes operations and states for an explanation, as the recording has them.
+
 use alloc::{format, string::String};
 
 use super::{Entry, Kind, Recorded, Value};
@@ -15,27 +17,31 @@ pub struct Noted<'a, M> {
 }
 
 impl<M> Noted<'_, M> {
-    fn ends(&self, id: OpId) -> Option<(&Entry, Option<&Entry>)> {
-        let (called, ended) = *self.places.get(id.index())?;
-        Some((self.entries.get(called)?, ended.and_then(|ended| self.entries.get(ended))))
+    fn entries_of(&self, id: OpId) -> Option<(&Entry, Option<&Entry>)> {
+        let (invocation, completion) = *self.places.get(id.index())?;
+        Some((self.entries.get(invocation)?, completion.and_then(|completion| self.entries.get(completion))))
     }
 }
 
 impl<M: Recorded> Words<M> for Noted<'_, M> {
     fn op(&self, id: OpId, _: &M::Op) -> String {
-        let Some((called, _)) = self.ends(id) else { return String::new() };
-        if called.value == Value::Nil { called.f.clone() } else { format!("{} {}", called.f, called.value) }
+        let Some((invocation, _)) = self.entries_of(id) else { return String::new() };
+        if invocation.value == Value::Nil {
+            invocation.f.clone()
+        } else {
+            format!("{} {}", invocation.f, invocation.value)
+        }
     }
 
     /// The result, unless it is equal to the argument.
     fn ret(&self, id: OpId, _: &M::Op, _: &M::Ret) -> Option<String> {
-        let (called, ended) = self.ends(id)?;
-        let ended = ended?;
-        if ended.kind == Kind::Fail {
+        let (invocation, completion) = self.entries_of(id)?;
+        let completion = completion?;
+        if completion.kind == Kind::Fail {
             return Some("false".into());
         }
-        let says_something = ended.value != called.value || is_question(&called.f);
-        says_something.then(|| format!("{}", ended.value))
+        let is_informative = completion.value != invocation.value || may_return_nil(&invocation.f);
+        is_informative.then(|| format!("{}", completion.value))
     }
 
     fn state(&self, state: &M::State) -> String {
@@ -51,15 +57,15 @@ impl<M: Recorded> Words<M> for Noted<'_, M> {
     }
 
     fn whence(&self, id: OpId) -> Option<String> {
-        let (called, ended) = self.ends(id)?;
-        Some(match ended {
-            Some(ended) => format!("lines {} and {}", called.line, ended.line),
-            None => format!("line {}", called.line),
+        let (invocation, completion) = self.entries_of(id)?;
+        Some(match completion {
+            Some(completion) => format!("lines {} and {}", invocation.line, completion.line),
+            None => format!("line {}", invocation.line),
         })
     }
 }
 
-/// Whether `nil` can be an answer to this operation.
-fn is_question(f: &str) -> bool {
+/// Whether `nil` can be the result of this operation.
+fn may_return_nil(f: &str) -> bool {
     matches!(f, "read" | "get" | "dequeue" | "pop")
 }

@@ -1,3 +1,5 @@
+//! The specification of a counter.
+
 use super::Spec;
 #[cfg(feature = "formats")]
 use crate::format::{

@@ -1,3 +1,5 @@
+//! A step function that passes the next states to a callback.
+
 use crate::{
     format::Value,
     spec::{Keyed, Nondeterministic, Spec, UnorderedQueue},
@@ -10,13 +12,15 @@ pub(super) trait Step: Nondeterministic {
         state: &Self::State,
         op: &Self::Op,
         ret: Option<&Self::Ret>,
-        found: impl FnMut(Self::State),
+        visit: impl FnMut(Self::State),
     );
 }
 
 impl<S: Spec> Step for S {
-    fn step_each(&self, state: &S::State, op: &S::Op, ret: Option<&S::Ret>, found: impl FnMut(S::State)) {
-        self.step(state, op, ret).into_iter().for_each(found);
+    fn step_each(&self, state: &S::State, op: &S::Op, ret: Option<&S::Ret>, mut visit: impl FnMut(S::State)) {
+        if let Some(next) = self.step(state, op, ret) {
+            visit(next);
+        }
     }
 }
 
@@ -26,9 +30,9 @@ impl<S: Spec> Step for Keyed<Value, S> {
         state: &S::State,
         (_, op): &(Value, S::Op),
         ret: Option<&S::Ret>,
-        found: impl FnMut(S::State),
+        visit: impl FnMut(S::State),
     ) {
-        self.each.step_each(state, op, ret, found);
+        self.each.step_each(state, op, ret, visit);
     }
 }
 
@@ -38,8 +42,8 @@ impl Step for Keyed<Value, UnorderedQueue<Value>> {
         state: &Self::State,
         (_, op): &Self::Op,
         ret: Option<&Self::Ret>,
-        found: impl FnMut(Self::State),
+        visit: impl FnMut(Self::State),
     ) {
-        UnorderedQueue::step_each(state, op, ret, found);
+        UnorderedQueue::step_each(state, op, ret, visit);
     }
 }

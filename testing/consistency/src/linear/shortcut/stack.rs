@@ -10,10 +10,10 @@
 //!    before that moment, or pushed and popped after it. If some order allows this, all orders do, so both
 //!    sides are checked on their own. Pops that found nothing are at such moments.
 //! 3. If some value is present at each moment from `a` to `b`, the stack is never empty in between, and one
-//! value
-//!    is at its bottom all that time. Its push can be before `a`, where the first of these pushes returns,
-//!    and its pop after `b`, where the last of these pops begins. Any value for which this holds will do,
-//!    because a stack does not depend on what is below. The other values are then checked in the same way.
+//!    value is at its bottom all that time. Its push can be before `a`, where the first of these pushes
+//!    returns, and its pop after `b`, where the last of these pops begins. Any value for which this holds
+//!    will do, because a stack does not depend on what is below. The other values are then checked in the
+//!    same way.
 //!
 //! A pop that is open at the end ends after all others. It is optional: it is omitted if a value below it is
 //! never popped, and otherwise put at the end.
