@@ -37,28 +37,29 @@ pub fn parse(text: &str) -> Vec<Vec<Step>> {
     text.split('|').map(|process| process.split(',').map(step).collect()).collect()
 }
 
-/// The nth operations of all processes are concurrent, and come before the next ones.
-pub fn in_rounds(processes: &[Vec<Step>]) -> Accesses {
+/// A history in which the nth operations of all processes are concurrent, and precede the next ones.
+pub fn in_rounds(programs: &[Vec<Step>]) -> Accesses {
     let mut builder = HistoryBuilder::new();
-    for number in 0..processes.iter().map(Vec::len).max().unwrap_or(0) {
-        let round = || (0..).zip(processes).filter_map(|(index, steps)| Some((index, steps.get(number)?)));
-        for (index, step) in round() {
-            builder.invoke(index, op(*step)).unwrap();
+    for round in 0..programs.iter().map(Vec::len).max().unwrap_or(0) {
+        let steps =
+            (0..).zip(programs).filter_map(|(process, program)| Some((process, *program.get(round)?)));
+        for (process, step) in steps.clone() {
+            builder.invoke(process, op(step)).unwrap();
         }
-        for (index, step) in round() {
-            builder.ok(index, ret(*step)).unwrap();
+        for (process, step) in steps {
+            builder.ok(process, ret(step)).unwrap();
         }
     }
     builder.finish()
 }
 
-/// All operations one after the other, process by process.
-pub fn sequentially(processes: &[Vec<Step>]) -> Accesses {
+/// A history without concurrency, in which the processes run one after the other.
+pub fn sequentially(programs: &[Vec<Step>]) -> Accesses {
     let mut builder = HistoryBuilder::new();
-    for (index, steps) in (0..).zip(processes) {
-        for step in steps {
-            builder.invoke(index, op(*step)).unwrap();
-            builder.ok(index, ret(*step)).unwrap();
+    for (process, program) in (0..).zip(programs) {
+        for step in program {
+            builder.invoke(process, op(*step)).unwrap();
+            builder.ok(process, ret(*step)).unwrap();
         }
     }
     builder.finish()
@@ -72,69 +73,69 @@ fn ret(step: Step) -> RegisterRet<u8> {
     if step.is_write { RegisterRet::Written } else { RegisterRet::Value(step.value) }
 }
 
-/// Every history of processes with these numbers of operations, on two keys. Each write has its own value.
+/// Visits every history of processes with these numbers of operations, on two keys. Each write has its own
+/// value.
 /// Each read returns the initial value, one that is written to its key, or one that is never written.
-pub fn for_every_history(sizes: &[usize], mut each: impl FnMut(&[Vec<Step>])) {
+pub fn for_every_history(sizes: &[usize], mut visit: impl FnMut(&[Vec<Step>])) {
     let count: usize = sizes.iter().sum();
     for kinds in 0..4_usize.pow(count as u32) {
-        let kind = |index: usize| kinds / 4_usize.pow(index as u32) % 4;
-        let key = |index: usize| if kind(index) % 2 == 0 { 'x' } else { 'y' };
-        let is_write = |index: usize| kind(index) < 2;
-        let choices: Vec<Vec<u8>> = (0..count)
-            .map(|index| {
-                if is_write(index) {
-                    return vec![index as u8 + 1];
-                }
-                let written = (0..count)
-                    .filter(|other| is_write(*other) && key(*other) == key(index))
-                    .map(|index| index as u8 + 1);
-                [0, NEVER_WRITTEN].into_iter().chain(written).collect()
-            })
-            .collect();
-        let mut choice = vec![0; count];
+        // Each digit of `kinds` in base 4 selects a write or a read, and a key.
+        let mut steps = Vec::new();
+        for index in 0..count {
+            let digit = kinds / 4_usize.pow(index as u32) % 4;
+            steps.push(Step { is_write: digit < 2, key: ['x', 'y'][digit % 2], value: index as u8 + 1 });
+        }
+
+        let possible_values = |step: &Step| -> Vec<u8> {
+            if step.is_write {
+                return vec![step.value];
+            }
+            [0, NEVER_WRITTEN].into_iter().chain(written_values(&steps, step.key)).collect()
+        };
+        let values: Vec<Vec<u8>> = steps.iter().map(possible_values).collect();
+
+        // Count through all combinations, with one digit per step.
+        let mut digits = vec![0; count];
         loop {
-            let mut index = 0;
-            let mut step = || {
-                index += 1;
-                Step {
-                    is_write: is_write(index - 1),
-                    key: key(index - 1),
-                    value: choices[index - 1][choice[index - 1]],
-                }
-            };
-            let processes: Vec<Vec<Step>> =
-                sizes.iter().map(|size| (0..*size).map(|_| step()).collect()).collect();
-            each(&processes);
-            let Some(index) = (0..count).find(|index| choice[*index] + 1 < choices[*index].len()) else {
+            let mut chosen =
+                (0..count).map(|index| Step { value: values[index][digits[index]], ..steps[index] });
+            let programs: Vec<Vec<Step>> =
+                sizes.iter().map(|size| chosen.by_ref().take(*size).collect()).collect();
+            visit(&programs);
+
+            let Some(index) = (0..count).find(|index| digits[*index] + 1 < values[*index].len()) else {
                 break;
             };
-            choice[index] += 1;
-            choice[..index].fill(0);
+            digits[index] += 1;
+            digits[..index].fill(0);
         }
     }
 }
 
-/// A random history. Most reads return a value that was written.
+fn written_values(steps: &[Step], key: char) -> impl Iterator<Item = u8> {
+    steps.iter().filter(move |step| step.is_write && step.key == key).map(|step| step.value)
+}
+
+/// Random operations for each process. Most reads return a value that was written.
 pub fn random_programs(rng: &mut Rng, processes: usize, operations: usize, keys: usize) -> Vec<Vec<Step>> {
-    let mut steps: Vec<(usize, Step)> = (0..operations)
-        .map(|index| {
-            let key = ['x', 'y', 'z'][rng.below(keys)];
-            (rng.below(processes), Step { is_write: rng.chance(45), key, value: index as u8 + 1 })
-        })
-        .collect();
+    let mut steps = Vec::new();
+    let mut process_of = Vec::new();
     for index in 0..operations {
-        let (_, Step { is_write, key, .. }) = steps[index];
-        if !is_write {
-            let mut seen = vec![if rng.chance(5) { NEVER_WRITTEN } else { 0 }];
-            seen.extend(
-                steps.iter().filter(|(_, step)| step.is_write && step.key == key).map(|(_, step)| step.value),
-            );
-            steps[index].1.value = *rng.pick(&seen);
-        }
+        let key = ['x', 'y', 'z'][rng.below(keys)];
+        process_of.push(rng.below(processes));
+        steps.push(Step { is_write: rng.chance(45), key, value: index as u8 + 1 });
     }
-    (0..processes)
-        .map(|process| steps.iter().filter(|(by, _)| *by == process).map(|(_, step)| *step).collect())
-        .collect()
+
+    let mut programs = vec![Vec::new(); processes];
+    for (mut step, process) in steps.iter().copied().zip(process_of) {
+        if !step.is_write {
+            let mut values = vec![if rng.chance(5) { NEVER_WRITTEN } else { 0 }];
+            values.extend(written_values(&steps, step.key));
+            step.value = *rng.pick(&values);
+        }
+        programs[process].push(step);
+    }
+    programs
 }
 
 /// A write that is replicated to the other processes.

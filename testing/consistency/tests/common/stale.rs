@@ -9,7 +9,7 @@ use super::Rng;
 
 pub type StaleHistory = History<Access<u8, u8>, RegisterRet<u8>>;
 
-/// An operation: its value, its beginning and its return.
+/// An operation with its value, and the times of its invocation and its return.
 #[derive(Clone, Copy, Debug)]
 pub struct TimedOp {
     pub is_write: bool,
@@ -26,33 +26,33 @@ pub fn random_stale_history(rng: &mut Rng, operations: usize, keys: usize) -> St
     let mut processes: Vec<u64> = (0..).take(running.len()).collect();
     let (mut invoked, mut written) = (0, vec![vec![0]; keys]);
     while invoked < operations || running.iter().any(Option::is_some) {
-        let index = rng.below(running.len());
-        match running[index].take() {
+        let client = rng.below(running.len());
+        match running[client].take() {
             None if invoked < operations => {
                 let key = rng.below(keys) as u8;
                 invoked += 1;
                 if rng.chance(50) {
-                    builder.invoke(processes[index], Access::Write(key, invoked as u8)).unwrap();
+                    builder.invoke(processes[client], Access::Write(key, invoked as u8)).unwrap();
                     written[usize::from(key)].push(invoked as u8);
-                    running[index] = Some((key, None));
+                    running[client] = Some((key, None));
                 } else {
-                    builder.invoke(processes[index], Access::Read(key)).unwrap();
-                    running[index] = Some((key, Some(0)));
+                    builder.invoke(processes[client], Access::Read(key)).unwrap();
+                    running[client] = Some((key, Some(0)));
                 }
             }
             None => {}
             Some((_, None)) if rng.chance(8) => {
-                builder.info(processes[index]).unwrap();
-                processes[index] = 100 + invoked as u64 * 8 + index as u64;
+                builder.info(processes[client]).unwrap();
+                processes[client] = 100 + invoked as u64 * 8 + client as u64;
             }
             Some((_, None)) => {
-                builder.ok(processes[index], RegisterRet::Written).unwrap();
+                builder.ok(processes[client], RegisterRet::Written).unwrap();
             }
             Some((key, Some(_))) => {
                 let written = &written[usize::from(key)];
                 let lag = rng.below(4).min(rng.below(written.len()));
                 let value = if rng.chance(1) { 99 } else { written[written.len() - 1 - lag] };
-                builder.ok(processes[index], RegisterRet::Value(value)).unwrap();
+                builder.ok(processes[client], RegisterRet::Value(value)).unwrap();
             }
         }
     }
@@ -63,12 +63,12 @@ pub fn random_stale_history(rng: &mut Rng, operations: usize, keys: usize) -> St
 pub fn timed_ops(history: &StaleHistory, key: u8) -> Vec<TimedOp> {
     let timed_op = |operation: &quorate_consistency::Operation<Access<u8, u8>, RegisterRet<u8>>| {
         let from = operation.called() * 2 + 2;
-        let to = operation.returned().map_or(usize::MAX, |place| place * 2 + 2);
+        let to = operation.returned().map_or(usize::MAX, |time| time * 2 + 2);
         match (&operation.op, operation.ret()) {
-            (Access::Write(index, value), _) if *index == key => {
+            (Access::Write(op_key, value), _) if *op_key == key => {
                 Some(TimedOp { is_write: true, value: *value, from, to })
             }
-            (Access::Read(index), Some(RegisterRet::Value(value))) if *index == key => {
+            (Access::Read(op_key), Some(RegisterRet::Value(value))) if *op_key == key => {
                 Some(TimedOp { is_write: false, value: *value, from, to })
             }
             _ => None,

@@ -350,8 +350,8 @@ pub fn lists(rng: &mut Rng, kind: Kind, shape: Shape) -> Lists {
     let outcomes: Vec<_> = plans
         .iter()
         .map(|_| match rng.below(100) {
-            index if index < shape.aborted_percent => Status::Aborted,
-            index if index < shape.aborted_percent + shape.unknown_percent => Status::Unknown,
+            roll if roll < shape.aborted_percent => Status::Aborted,
+            roll if roll < shape.aborted_percent + shape.unknown_percent => Status::Unknown,
             _ => Status::Committed,
         })
         .collect();
@@ -374,8 +374,8 @@ pub fn lists(rng: &mut Rng, kind: Kind, shape: Shape) -> Lists {
     let mut processes_by_client: Vec<u64> = (0..).take(shape.processes).collect();
     let mut begun = 0;
     while begun < plans.len() || !open.is_empty() {
-        let index = rng.below(processes_by_client.len());
-        let process = processes_by_client[index];
+        let client = rng.below(processes_by_client.len());
+        let process = processes_by_client[client];
         match open.remove(&process) {
             None if begun < plans.len() => {
                 builder.invoke(process, plans[begun].clone()).unwrap();
@@ -402,7 +402,7 @@ pub fn lists(rng: &mut Rng, kind: Kind, shape: Shape) -> Lists {
                 }
                 Status::Unknown => {
                     builder.info(process).unwrap();
-                    processes_by_client[index] += 1_000;
+                    processes_by_client[client] += 1_000;
                 }
             },
         }
@@ -472,19 +472,11 @@ pub fn rebuilt<O: quorate_consistency::txn::Operation + Clone, P>(
     for (_, index, is_end) in events {
         let txn = &history.transactions()[index];
         match (is_end, txn.status) {
-            (false, _) => {
-                builder.invoke(txn.process, done[index].clone()).unwrap();
-            }
-            (true, Status::Committed) => {
-                builder.ok(txn.process, done[index].clone()).unwrap();
-            }
-            (true, Status::Aborted) => {
-                builder.fail(txn.process).unwrap();
-            }
-            (true, Status::Unknown) => {
-                builder.info(txn.process).unwrap();
-            }
-        }
+            (false, _) => builder.invoke(txn.process, done[index].clone()).unwrap(),
+            (true, Status::Committed) => builder.ok(txn.process, done[index].clone()).unwrap(),
+            (true, Status::Aborted) => builder.fail(txn.process).unwrap(),
+            (true, Status::Unknown) => builder.info(txn.process).unwrap(),
+        };
     }
     builder.finish()
 }

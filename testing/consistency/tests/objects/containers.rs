@@ -182,13 +182,9 @@ fn every_small(
                 let mut builder = HistoryBuilder::new();
                 for end in &shape {
                     match *end {
-                        End::Call(index) => {
-                            builder.invoke(index as u64, kind_of(index).0).unwrap();
-                        }
-                        End::Return(index) => {
-                            builder.ok(index as u64, kind_of(index).1).unwrap();
-                        }
-                    }
+                        End::Call(index) => builder.invoke(index as u64, kind_of(index).0).unwrap(),
+                        End::Return(index) => builder.ok(index as u64, kind_of(index).1).unwrap(),
+                    };
                 }
                 assert_agrees_with_search(spec, &builder.finish(), &mut coverage);
                 count += 1;

@@ -16,8 +16,9 @@ pub(crate) struct SmallShape {
     pub(crate) processes: usize,
     pub(crate) keys: u8,
     pub(crate) ops: usize,
-    /// The percentage of snapshots that are old, and of reads that return any value.
+    /// The percentage of snapshots that are old.
     pub(crate) old_percent: usize,
+    /// The percentage of reads that return any value.
     pub(crate) wrong_percent: usize,
     /// The percentage of transactions with a separate snapshot for each key.
     pub(crate) torn_percent: usize,
@@ -29,7 +30,6 @@ pub(crate) struct SmallShape {
     pub(crate) is_mini: bool,
 }
 
-/// A random shape.
 pub(crate) fn random_shape(rng: &mut Rng) -> SmallShape {
     SmallShape {
         transactions: 2 + rng.below(4),
@@ -61,66 +61,71 @@ struct PlannedOp {
     value: u32,
 }
 
+impl Plan {
+    /// The values that it writes to a key, in their order.
+    fn writes(&self, key: u8) -> impl Iterator<Item = u32> {
+        self.ops.iter().filter(move |op| op.is_write && op.key == key).map(|op| op.value)
+    }
+}
+
 /// A history with a hidden commit order, and reads from snapshots of it.
 pub(crate) fn random_history(rng: &mut Rng, shape: SmallShape) -> Registers {
     let plans = plans(rng, shape);
-    let mut order: Vec<(usize, usize)> = plans
-        .iter()
-        .enumerate()
-        .filter(|(_, plan)| plan.status != Status::Aborted)
-        .map(|(index, plan)| {
-            let moved = rng.chance(shape.moved_percent);
-            (
-                if moved {
-                    rng.below(plans.len() * 2)
-                } else {
-                    plan.invoked + rng.below(plan.ended - plan.invoked + 1)
-                },
-                index,
-            )
-        })
-        .collect();
-    order.sort_unstable();
-    let order: Vec<usize> = order.into_iter().map(|(_, index)| index).collect();
-    let values = |key: u8| {
-        let written = |plan: &Plan| {
-            let own = plan.ops.iter().filter(|op| op.is_write && op.key == key);
-            own.map(|op| op.value).collect::<Vec<_>>()
-        };
-        plans.iter().flat_map(written).collect::<Vec<_>>()
-    };
+    let order = commit_order(rng, shape, &plans);
 
     let mut executed = Vec::new();
-    for (index, plan) in plans.iter().enumerate() {
-        let rank = order.iter().position(|other| *other == index).unwrap_or(0);
-        let mut snapshot = if rng.chance(shape.old_percent) { rng.below(rank + 1) } else { rank };
+    for (txn, plan) in plans.iter().enumerate() {
+        let rank = order.iter().position(|other| *other == txn).unwrap_or(0);
+        let mut snapshot_len = if rng.chance(shape.old_percent) { rng.below(rank + 1) } else { rank };
         let is_torn = rng.chance(shape.torn_percent);
-        let mut own: BTreeMap<u8, u32> = BTreeMap::new();
+
+        let mut own_writes: BTreeMap<u8, u32> = BTreeMap::new();
         let mut ops = Vec::new();
-        for PlannedOp { is_write, key, value } in &plan.ops {
-            if *is_write {
-                own.insert(*key, *value);
-                ops.push(Op::Write(*key, *value));
+        for &PlannedOp { is_write, key, value } in &plan.ops {
+            if is_write {
+                own_writes.insert(key, value);
+                ops.push(Op::Write(key, value));
                 continue;
             }
+
             if is_torn {
-                snapshot = rng.below(rank + 1);
+                snapshot_len = rng.below(rank + 1);
             }
-            let last = |other: &usize| {
-                let written = plans[*other].ops.iter().rev();
-                written.clone().find(|op| op.is_write && op.key == *key).map(|op| op.value)
-            };
-            let seen = own.get(key).copied().or_else(|| order[..snapshot].iter().rev().find_map(last));
-            let all = values(*key);
+            let in_snapshot =
+                order[..snapshot_len].iter().flat_map(|writer| plans[*writer].writes(key)).last();
+            let correct_value = own_writes.get(&key).copied().or(in_snapshot);
+
             let is_wrong = rng.chance(shape.wrong_percent);
-            let any = if rng.chance(30) || all.is_empty() { None } else { Some(*rng.pick(&all)) };
-            ops.push(Op::Read(*key, if is_wrong { any } else { seen }));
+            let all_values: Vec<u32> = plans.iter().flat_map(|writer| writer.writes(key)).collect();
+            let any_value =
+                if rng.chance(30) || all_values.is_empty() { None } else { Some(*rng.pick(&all_values)) };
+            ops.push(Op::Read(key, if is_wrong { any_value } else { correct_value }));
         }
         executed.push(ops);
     }
     build_history(&plans, &executed)
 }
 
+/// Orders the transactions that do not abort. Most take effect between their invocation and their end.
+fn commit_order(rng: &mut Rng, shape: SmallShape, plans: &[Plan]) -> Vec<usize> {
+    let mut commits = Vec::new();
+    for (txn, plan) in plans.iter().enumerate() {
+        if plan.status == Status::Aborted {
+            continue;
+        }
+        let time = if rng.chance(shape.moved_percent) {
+            rng.below(plans.len() * 2)
+        } else {
+            plan.invoked + rng.below(plan.ended - plan.invoked + 1)
+        };
+        commits.push((time, txn));
+    }
+
+    commits.sort_unstable();
+    commits.into_iter().map(|(_, txn)| txn).collect()
+}
+
+/// Random transactions of concurrent clients, in the order of their invocations.
 fn plans(rng: &mut Rng, shape: SmallShape) -> Vec<Plan> {
     let mut next = 0;
     let mut plan = |rng: &mut Rng, process: u64| {
@@ -135,8 +140,8 @@ fn plans(rng: &mut Rng, shape: SmallShape) -> Vec<Plan> {
         }
 
         let status = match rng.below(100) {
-            index if index < shape.aborted_percent => Status::Aborted,
-            index if index < shape.aborted_percent + shape.unknown_percent => Status::Unknown,
+            roll if roll < shape.aborted_percent => Status::Aborted,
+            roll if roll < shape.aborted_percent + shape.unknown_percent => Status::Unknown,
             _ => Status::Committed,
         };
         Plan { process, ops, status, invoked: 0, ended: 0 }
@@ -147,12 +152,12 @@ fn plans(rng: &mut Rng, shape: SmallShape) -> Vec<Plan> {
     let mut plans: Vec<Plan> = Vec::new();
     let mut now = 0;
     while plans.len() < shape.transactions || !open.is_empty() {
-        let index = rng.below(processes_by_client.len());
-        let process = processes_by_client[index];
+        let client = rng.below(processes_by_client.len());
+        let process = processes_by_client[client];
         if let Some(txn) = open.remove(&process) {
             plans[txn].ended = now;
             if plans[txn].status == Status::Unknown {
-                processes_by_client[index] += 1_000;
+                processes_by_client[client] += 1_000;
             }
         } else if plans.len() < shape.transactions {
             let mut plan = plan(rng, process);
@@ -168,33 +173,28 @@ fn plans(rng: &mut Rng, shape: SmallShape) -> Vec<Plan> {
 }
 
 fn build_history(plans: &[Plan], executed: &[Vec<Op>]) -> Registers {
-    let mut events: Vec<_> =
-        plans.iter().enumerate().map(|(index, plan)| (plan.invoked, index, false)).collect();
-    events.extend(plans.iter().enumerate().map(|(index, plan)| (plan.ended, index, true)));
+    let mut events = Vec::new();
+    for (txn, plan) in plans.iter().enumerate() {
+        events.push((plan.invoked, txn));
+        events.push((plan.ended, txn));
+    }
     events.sort_unstable();
+
     let mut builder = HistoryBuilder::new();
-    for (_, index, is_end) in events {
-        let plan = &plans[index];
-        let ops = executed[index].clone();
-        match (is_end, plan.status) {
-            (false, _) => {
-                builder.invoke(plan.process, ops).unwrap();
-            }
-            (true, Status::Committed) => {
-                builder.ok(plan.process, ops).unwrap();
-            }
-            (true, Status::Aborted) => {
-                builder.fail(plan.process).unwrap();
-            }
-            (true, Status::Unknown) => {
-                builder.info(plan.process).unwrap();
-            }
-        }
+    for (time, txn) in events {
+        let plan = &plans[txn];
+        let ops = executed[txn].clone();
+        match plan.status {
+            _ if time == plan.invoked => builder.invoke(plan.process, ops).unwrap(),
+            Status::Committed => builder.ok(plan.process, ops).unwrap(),
+            Status::Aborted => builder.fail(plan.process).unwrap(),
+            Status::Unknown => builder.info(plan.process).unwrap(),
+        };
     }
     builder.finish()
 }
 
-/// A long history of a store that executes one transaction at a time, or uses snapshots.
+/// The shape of a long history of a store that executes one transaction at a time, or uses snapshots.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LongShape {
     pub(crate) transactions: usize,
@@ -213,7 +213,8 @@ pub(crate) struct LongShape {
 
 enum Execution {
     Invoked(Vec<Op>),
-    Started(Vec<Op>, Vec<u32>),
+    /// The transaction has read a snapshot, in which each key had this many versions.
+    Started(Vec<Op>, Vec<usize>),
     Committed(Vec<Op>),
 }
 
@@ -222,7 +223,7 @@ fn random_ops(rng: &mut Rng, shape: LongShape, next: &mut u32) -> Vec<Op> {
     let mut ops = Vec::new();
     for _ in 0..=rng.below(shape.ops) {
         let key = u8::try_from(rng.below(usize::from(shape.keys))).unwrap();
-        let is_read = ops.iter().any(|op| matches!(op, Op::Read(of, _) if *of == key));
+        let is_read = ops.iter().any(|op| matches!(op, Op::Read(read_key, _) if *read_key == key));
         if !rng.chance(50) || shape.is_mini && !is_read {
             ops.push(Op::Read(key, None));
         }
@@ -234,76 +235,106 @@ fn random_ops(rng: &mut Rng, shape: LongShape, next: &mut u32) -> Vec<Op> {
     ops
 }
 
+/// The versions of each key, with the latest last.
+struct Store(Vec<Vec<u32>>);
+
+impl Store {
+    /// Fills in the results of a transaction's reads. If `is_stale`, the first read of a key with several
+    /// versions gets the previous one. Returns whether a read did.
+    fn execute_reads(&self, ops: &mut [Op], is_stale: bool) -> bool {
+        let mut own_writes: BTreeMap<u8, u32> = BTreeMap::new();
+        let mut has_stale_read = false;
+        for op in ops {
+            match op {
+                Op::Write(key, value) => {
+                    own_writes.insert(*key, *value);
+                }
+                Op::Read(key, result) => {
+                    let mut versions = &self.0[usize::from(*key)][..];
+                    if is_stale && !has_stale_read && versions.len() > 1 {
+                        has_stale_read = true;
+                        versions = &versions[..versions.len() - 1];
+                    }
+                    *result = own_writes.get(key).or(versions.last()).copied();
+                }
+            }
+        }
+        has_stale_read
+    }
+
+    fn snapshot(&self) -> Vec<usize> {
+        self.0.iter().map(Vec::len).collect()
+    }
+
+    /// Whether another transaction has written one of the same keys since the snapshot.
+    fn has_write_conflict(&self, ops: &[Op], snapshot: &[usize]) -> bool {
+        final_writes(ops).into_keys().any(|key| self.0[key].len() != snapshot[key])
+    }
+
+    fn commit(&mut self, ops: &[Op]) {
+        for (key, value) in final_writes(ops) {
+            self.0[key].push(value);
+        }
+    }
+}
+
+/// The last value that a transaction writes to each key.
+fn final_writes(ops: &[Op]) -> BTreeMap<usize, u32> {
+    let mut writes = BTreeMap::new();
+    for op in ops {
+        if let Op::Write(key, value) = op {
+            writes.insert(usize::from(*key), *value);
+        }
+    }
+    writes
+}
+
 pub(crate) fn long_history(rng: &mut Rng, shape: LongShape) -> Registers {
     let mut builder = HistoryBuilder::new();
-    let keys = usize::from(shape.keys);
-    // For each key, all values so far.
-    let mut store: Vec<Vec<u32>> = vec![Vec::new(); keys];
+    let mut store = Store(vec![Vec::new(); usize::from(shape.keys)]);
     let mut open: BTreeMap<usize, Execution> = BTreeMap::new();
     let mut processes_by_client: Vec<u64> = (0..).take(shape.processes).collect();
-    let mut begun = 0;
-    let mut next = 0;
+    let mut invoked = 0;
+    let mut last_value = 0;
     let mut last_stale = 0;
-    while begun < shape.transactions || !open.is_empty() {
-        let index = rng.below(shape.processes);
-        let process = processes_by_client[index];
-        match open.remove(&index) {
-            None if begun < shape.transactions => {
-                let ops = random_ops(rng, shape, &mut next);
+
+    while invoked < shape.transactions || !open.is_empty() {
+        let client = rng.below(shape.processes);
+        let process = processes_by_client[client];
+        match open.remove(&client) {
+            None if invoked < shape.transactions => {
+                let ops = random_ops(rng, shape, &mut last_value);
                 builder.invoke(process, ops.clone()).unwrap();
-                open.insert(index, Execution::Invoked(ops));
-                begun += 1;
+                open.insert(client, Execution::Invoked(ops));
+                invoked += 1;
             }
             None => {}
             Some(Execution::Invoked(mut ops)) => {
-                let is_stale = shape.stale_every > 0 && begun % shape.stale_every == 0 && last_stale != begun;
-                let mut own: BTreeMap<u8, u32> = BTreeMap::new();
-                for op in &mut ops {
-                    match op {
-                        Op::Write(key, value) => {
-                            own.insert(*key, *value);
-                        }
-                        Op::Read(key, seen) => {
-                            let values = &store[usize::from(*key)];
-                            let skipped = usize::from(is_stale && values.len() > 1 && last_stale != begun);
-                            last_stale = if skipped > 0 { begun } else { last_stale };
-                            *seen =
-                                own.get(key).copied().or_else(|| values.iter().rev().nth(skipped).copied());
-                        }
-                    }
+                let is_stale =
+                    shape.stale_every > 0 && invoked % shape.stale_every == 0 && last_stale != invoked;
+                if store.execute_reads(&mut ops, is_stale) {
+                    last_stale = invoked;
                 }
-                let versions = store.iter().map(|values| u32::try_from(values.len()).unwrap()).collect();
-                open.insert(index, Execution::Started(ops, versions));
-                if !shape.has_snapshots {
-                    let Some(Execution::Started(ops, _)) = open.remove(&index) else { continue };
-                    for (key, value) in own {
-                        store[usize::from(key)].push(value);
-                    }
-                    open.insert(index, Execution::Committed(ops));
+
+                if shape.has_snapshots {
+                    open.insert(client, Execution::Started(ops, store.snapshot()));
+                } else {
+                    store.commit(&ops);
+                    open.insert(client, Execution::Committed(ops));
                 }
             }
-            Some(Execution::Started(ops, versions)) => {
-                let mut own: BTreeMap<u8, u32> = BTreeMap::new();
-                for op in &ops {
-                    if let Op::Write(key, value) = op {
-                        own.insert(*key, *value);
-                    }
-                }
-                let is_same =
-                    |key: &u8| store[usize::from(*key)].len() == versions[usize::from(*key)] as usize;
-                if own.keys().all(is_same) {
-                    for (key, value) in own {
-                        store[usize::from(key)].push(value);
-                    }
-                    open.insert(index, Execution::Committed(ops));
-                } else {
+            Some(Execution::Started(ops, snapshot)) => {
+                if store.has_write_conflict(&ops, &snapshot) {
                     builder.fail(process).unwrap();
+                } else {
+                    store.commit(&ops);
+                    open.insert(client, Execution::Committed(ops));
                 }
             }
             Some(Execution::Committed(ops)) => {
                 if rng.chance(shape.unknown_percent) {
                     builder.info(process).unwrap();
-                    processes_by_client[index] += 1_000;
+                    processes_by_client[client] += 1_000;
                 } else {
                     builder.ok(process, ops).unwrap();
                 }
@@ -318,27 +349,27 @@ pub(crate) fn long_history(rng: &mut Rng, shape: LongShape) -> Registers {
 /// one from each. If one writer comes first, its reader comes before the other writer. For each clause, these
 /// are connected to a cycle that closes if all literals are false. So every level gives the same answer, and
 /// trying all assignments finds it.
-pub(crate) fn sat_history(rng: &mut Rng, shapes: &[(usize, usize)]) -> (Registers, bool) {
+pub(crate) fn sat_history(rng: &mut Rng, sizes: &[(usize, usize)]) -> (Registers, bool) {
     let mut builder = HistoryBuilder::new();
-    let mut keys = 0_u8;
-    let mut values = 0_u32;
-    let mut holds = true;
-    for (variables, clauses) in shapes.iter().copied() {
+    let mut next_key = 0_u8;
+    let mut last_value = 0_u32;
+    let mut is_satisfiable = true;
+    for (variables, clauses) in sizes.iter().copied() {
         let mut txns: Vec<Vec<Op>> = Vec::new();
         for _ in 0..variables {
-            let one = values + 1;
-            let other = values + 2;
-            txns.push(vec![Op::Write(keys, one)]);
-            txns.push(vec![Op::Write(keys, other)]);
-            txns.push(vec![Op::Read(keys, Some(one))]);
-            txns.push(vec![Op::Read(keys, Some(other))]);
-            keys += 1;
-            values = other;
+            let one = last_value + 1;
+            let other = last_value + 2;
+            txns.push(vec![Op::Write(next_key, one)]);
+            txns.push(vec![Op::Write(next_key, other)]);
+            txns.push(vec![Op::Read(next_key, Some(one))]);
+            txns.push(vec![Op::Read(next_key, Some(other))]);
+            next_key += 1;
+            last_value = other;
         }
 
         // For each literal, the next ones in some clause. A false literal is an edge from its reader to its
         // writer.
-        let mut next = vec![Vec::new(); variables * 2];
+        let mut successors = vec![Vec::new(); variables * 2];
         for _ in 0..clauses {
             let mut literals: Vec<usize> = Vec::new();
             while literals.len() < 3.min(variables) {
@@ -348,14 +379,15 @@ pub(crate) fn sat_history(rng: &mut Rng, shapes: &[(usize, usize)]) -> (Register
                 }
             }
             for (index, literal) in literals.iter().enumerate() {
-                let after = literals[(index + 1) % literals.len()];
+                let successor = literals[(index + 1) % literals.len()];
+                // Each variable has four transactions: two writers, and then their readers.
                 let writer = literal / 2 * 4 + 1 - literal % 2;
-                let reader = after / 2 * 4 + 2 + after % 2;
-                values += 1;
-                txns[writer].push(Op::Write(keys, values));
-                txns[reader].push(Op::Read(keys, Some(values)));
-                next[*literal].push(after);
-                keys += 1;
+                let reader = successor / 2 * 4 + 2 + successor % 2;
+                last_value += 1;
+                txns[writer].push(Op::Write(next_key, last_value));
+                txns[reader].push(Op::Read(next_key, Some(last_value)));
+                successors[*literal].push(successor);
+                next_key += 1;
             }
         }
 
@@ -365,18 +397,18 @@ pub(crate) fn sat_history(rng: &mut Rng, shapes: &[(usize, usize)]) -> (Register
         for (process, ops) in (0..).zip(&txns) {
             builder.ok(process, ops.clone()).unwrap();
         }
-        holds &= (0..1 << variables).any(|assignment| satisfies(assignment, &next));
+        is_satisfiable &= (0..1 << variables).any(|assignment| satisfies(assignment, &successors));
     }
-    (builder.finish(), holds)
+    (builder.finish(), is_satisfiable)
 }
 
 /// Whether the false literals form no cycle.
-fn satisfies(assignment: usize, next: &[Vec<usize>]) -> bool {
+fn satisfies(assignment: usize, successors: &[Vec<usize>]) -> bool {
     let is_false = |literal: &usize| assignment >> (literal / 2) & 1 == literal % 2;
-    let mut remaining: Vec<usize> = (0..next.len()).filter(is_false).collect();
+    let mut remaining: Vec<usize> = (0..successors.len()).filter(is_false).collect();
     loop {
         let kept = remaining.clone();
-        remaining.retain(|literal| next[*literal].iter().any(|after| kept.contains(after)));
+        remaining.retain(|literal| successors[*literal].iter().any(|successor| kept.contains(successor)));
         if remaining.is_empty() || remaining.len() == kept.len() {
             return remaining.is_empty();
         }

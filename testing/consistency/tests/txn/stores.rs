@@ -55,7 +55,7 @@ impl Store {
             Isolation::Snapshot | Isolation::Serializable => txn.began.get(&key).copied().unwrap_or(0),
         };
 
-        let committed = || count.checked_sub(1).map(|index| self.versions[&key][index]);
+        let committed = || count.checked_sub(1).map(|client| self.versions[&key][client]);
         txn.written.get(&key).copied().or_else(committed)
     }
 
@@ -119,8 +119,8 @@ pub(super) fn run(rng: &mut Rng, isolation: Isolation, transactions: usize, keys
     let mut invoked = 0;
     let mut next = 0;
     while invoked < transactions || !running.is_empty() {
-        let index = rng.below(processes.len());
-        let process = processes[index];
+        let client = rng.below(processes.len());
+        let process = processes[client];
         let Some(mut txn) = running.remove(&process) else {
             if invoked < transactions {
                 invoked += 1;
@@ -144,7 +144,7 @@ pub(super) fn run(rng: &mut Rng, isolation: Isolation, transactions: usize, keys
         match txn.has_committed {
             Some(_) if rng.chance(4) => {
                 builder.info(process).unwrap();
-                processes[index] += 1_000;
+                processes[client] += 1_000;
             }
             Some(true) => {
                 builder.ok(process, txn.executed).unwrap();
