@@ -2,7 +2,7 @@
 //! checkers and other tools.
 //!
 //! The result depends only on the seed and the [`Shape`]. [`right`] generates correct histories of any
-//! specification. With the feature `formats`, [`objects`] and [`transactions`] generate recordings, and
+//! specification. With the feature `formats`, [`objects()`] and [`transactions()`] generate recordings, and
 //! `plant` adds a violation. A simulated database shows only anomalies that its isolation level allows, and
 //! not all of those.
 
