@@ -6,7 +6,7 @@ use quorate_machine::Rng;
 use quorate_sim::depth;
 use quorate_vclock::{
     CausalContext, DenseClock, Dot, DotRange, HlcStamp, LamportStamp, Siblings, VClock,
-    wire::{Actor, Limits, Wire},
+    wire::{Actor, Limits, Malformed, Reader, Wire, put_varint, varint_len},
 };
 
 /// If the bytes can be decoded, encoding the value must return the same bytes. Returns that value.
@@ -145,4 +145,44 @@ fn contexts_come_back() {
             assert_canonical_context(&flipped);
         }
     }
+}
+
+#[test]
+fn numbers_of_every_length_round_trip() {
+    for bits in 0..=64 {
+        let greatest = u64::MAX.checked_shr(64 - bits).unwrap_or(0);
+        for value in [greatest, greatest.wrapping_add(1), greatest / 3] {
+            let mut bytes = Vec::new();
+            put_varint(value, &mut bytes);
+            let len = bytes.len();
+            assert_eq!(varint_len(value), len, "{value}");
+
+            bytes.extend([0xff; 10]);
+            for end in len..bytes.len() {
+                let mut reader = Reader::new(&bytes[..end], &Limits::default());
+                assert_eq!((reader.varint(), reader.offset()), (Ok(value), len));
+            }
+        }
+    }
+}
+
+#[test]
+fn malformed_numbers_are_rejected_with_their_reason() {
+    let error = |bytes: &[u8]| {
+        let error = Reader::new(bytes, &Limits::default()).varint().unwrap_err();
+        (error.offset, error.why)
+    };
+
+    for len in 1..=9 {
+        let mut bytes = vec![0x81; len];
+        assert_eq!(error(&bytes), (len, Malformed::Ends));
+        bytes.push(0);
+        assert_eq!(error(&bytes), (0, Malformed::NotMinimal));
+        bytes.extend([1; 10]);
+        assert_eq!(error(&bytes), (0, Malformed::NotMinimal));
+    }
+
+    assert_eq!(error(&[0x81; 10]), (10, Malformed::Ends));
+    assert_eq!(error(&[0x81; 11]), (0, Malformed::TooLarge));
+    assert_eq!(error(&[0x82; 10]), (0, Malformed::TooLarge));
 }
