@@ -50,7 +50,8 @@ fn intervals_out_of_range_are_named_in_the_error() {
 
 #[test]
 pub(crate) fn availability_ends_when_phi_reaches_the_threshold() {
-    for phi in [0.5, 3.0, 8.0, 100.0] {
+    // Below 0.3, the deadline is before the expected heartbeat.
+    for phi in [0.01, 0.3, 0.31, 0.5, 3.0, 8.0, 100.0] {
         let mut peer = Detector::for_interval(SECOND).unwrap();
         let threshold = Threshold::new(phi).unwrap();
         assert!(peer.is_available(Time::MAX, &threshold), "φ is 0 before the first heartbeat");
