@@ -82,7 +82,7 @@ pub(crate) fn a_response_from_another_id_fails_the_probe_without_indirect_probes
 }
 
 #[test]
-pub(crate) fn the_dead_are_forgotten_although_their_addresses_are_reused() {
+pub(crate) fn dead_members_are_forgotten_although_their_addresses_are_reused() {
     let mut fleet = Fleet::new(1, 4, |config| config.forget_after = 100 * SECOND);
     let dead = fleet.members[3];
     let id = fleet.unused();
@@ -252,12 +252,20 @@ fn zombie_yields(seed: u64, freeze: bool, overlap: u32) {
 
 #[test]
 pub(crate) fn a_frozen_process_yields_although_no_member_remembers_its_death() {
-    (0..5).for_each(|seed| [2, 60].into_iter().for_each(|overlap| zombie_yields(seed, true, overlap)));
+    for seed in 0..5 {
+        for overlap in [2, 60] {
+            zombie_yields(seed, true, overlap);
+        }
+    }
 }
 
 #[test]
 pub(crate) fn an_isolated_process_yields_although_no_member_remembers_its_death() {
-    (0..5).for_each(|seed| [2, 60].into_iter().for_each(|overlap| zombie_yields(seed, false, overlap)));
+    for seed in 0..5 {
+        for overlap in [2, 60] {
+            zombie_yields(seed, false, overlap);
+        }
+    }
 }
 
 /// The duplicate is in a group of its own at first, and has the lower version.

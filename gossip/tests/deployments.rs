@@ -64,7 +64,7 @@ impl History {
         let leave = self.below(4) == 0;
         self.fleet.stop(&[old], leave);
         let [id, address] =
-            [old.id, old.address].map(|it| if self.flip() { it } else { self.fleet.unused() });
+            [old.id, old.address].map(|previous| if self.flip() { previous } else { self.fleet.unused() });
         if !leave && id != old.id && address == old.address {
             self.marks.insert(Mark::AddressReusedByAnotherId);
         }

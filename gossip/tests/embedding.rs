@@ -32,7 +32,7 @@ fn node_among(builder: Builder, others: u64) -> Stepper<Gossip> {
 fn sent_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Message> {
     let effects = core::iter::from_fn(|| node.poll(Time::ZERO + Duration::from_millis(millis)));
     effects
-        .filter_map(|it| if let Effect::Send { message, .. } = it { Some(message) } else { None })
+        .filter_map(|effect| if let Effect::Send { message, .. } = effect { Some(message) } else { None })
         .collect()
 }
 
@@ -47,7 +47,9 @@ pub(crate) fn a_round_of_gossip_reaches_as_many_members_as_the_fanout() {
         sent_at(&mut node, 0);
         node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some("value".into()) });
         let mut sent = sent_at(&mut node, 500);
-        sent.retain(|it| it.body == Body::News && it.claims.iter().any(|claim| claim.node == NodeId(1)));
+        sent.retain(|message| {
+            message.body == Body::News && message.claims.iter().any(|claim| claim.node == NodeId(1))
+        });
         assert_eq!(sent.len(), fanout);
     }
 }
@@ -89,7 +91,7 @@ pub(crate) fn a_failed_probe_is_repeated_by_the_configured_number_of_members() {
         let mut node = node_among(builder, 15);
         sent_at(&mut node, 0);
         let sent = sent_at(&mut node, 300);
-        assert_eq!(sent.iter().filter(|it| matches!(it.body, Body::Relay { .. })).count(), count);
+        assert_eq!(sent.iter().filter(|message| matches!(message.body, Body::Relay { .. })).count(), count);
     }
 }
 
@@ -191,7 +193,8 @@ pub(crate) fn the_route_of_a_member_survives_a_message_from_its_old_address() {
 pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
     let id = u64::MAX - 100;
     let address = "x".repeat(260);
-    let builder = Builder::lan(NodeId(id), address.clone()).configure(|it| it.message_bytes_max = 1_100);
+    let builder =
+        Builder::lan(NodeId(id), address.clone()).configure(|config| config.message_bytes_max = 1_100);
     let mut node = Stepper::new(builder.start(1, Time::ZERO).expect("valid settings"));
     assert!((0..1_100).rev().any(|bytes| {
         node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some(vec![0; bytes].into()) });
@@ -206,8 +209,10 @@ pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
         receive(&mut node, member(1), body, Vec::new());
     }
     let sent = sent_at(&mut node, 0);
-    assert!(sent.iter().any(|it| matches!(it.body, Body::Compare(_))));
-    assert!(sent.iter().any(|it| matches!(&it.body, Body::Keys { entries, .. } if entries.len() == 1)));
+    assert!(sent.iter().any(|message| matches!(message.body, Body::Compare(_))));
+    assert!(
+        sent.iter().any(|message| matches!(&message.body, Body::Keys { entries, .. } if entries.len() == 1))
+    );
     let largest = sent.iter().map(Message::bytes_bound).max();
     assert!(largest.is_some_and(|bytes| bytes <= 1_100), "{largest:?}");
 }
@@ -244,7 +249,7 @@ pub(crate) fn a_comparison_continues_only_while_it_finds_members() {
             receive(&mut node, claim(2, 0, "address"), Body::Compared { more: true }, vec![found]);
         }
         let sent = sent_at(&mut node, 0);
-        assert_eq!(sent.iter().filter(|it| matches!(it.body, Body::Compare(_))).count(), rounds);
+        assert_eq!(sent.iter().filter(|message| matches!(message.body, Body::Compare(_))).count(), rounds);
     }
 }
 

@@ -29,8 +29,8 @@ struct Peer {
 impl Peer {
     /// Only the publisher has a TTL.
     fn new(id: u64, state_bytes_max: usize) -> Self {
-        let builder =
-            Builder::lan(NodeId(id), id.to_string()).configure(|it| it.state_bytes_max = state_bytes_max);
+        let builder = Builder::lan(NodeId(id), id.to_string())
+            .configure(|config| config.state_bytes_max = state_bytes_max);
         let builder = if NodeId(id) == PUBLISHER { builder.tombstone_ttl(TTL) } else { builder };
         let gossip = builder.start(id, Time::ZERO).expect("valid settings");
         Self { gossip, now: Time::ZERO, want: None, changes: Vec::new(), refusal: None }
@@ -49,7 +49,9 @@ impl Peer {
                 sent.push(message);
             } else if let Effect::Emit(Event::Set { key, value, .. }) = effect {
                 let change = format!("{}{}", if value.is_some() { '+' } else { '-' }, text(&key));
-                self.changes.extend((!key.starts_with(b"0")).then_some(change));
+                if !key.starts_with(b"0") {
+                    self.changes.push(change);
+                }
             } else if let Effect::Emit(Event::Refused { refusal, .. }) = effect {
                 self.refusal = Some(refusal);
             }
@@ -406,7 +408,8 @@ pub(crate) fn an_old_node_cannot_mistake_a_resync_for_a_complete_page() {
     publisher.set(&["job"], None);
     publisher.expire();
     member.receive(publisher.ping());
-    let bodies = [member.want.clone(), publisher.page_for(&member)].map(|it| it.map(|message| message.body));
+    let bodies =
+        [member.want.clone(), publisher.page_for(&member)].map(|sent| sent.map(|message| message.body));
     let [Some(Body::Want { after: has, .. }), Some(Body::Keys { after, entries, .. })] = bodies else {
         unreachable!("{bodies:?}")
     };
@@ -483,7 +486,7 @@ pub(crate) fn the_goal_of_a_resync_travels_with_the_largest_value() {
     let key = publisher.fill();
     let mut fourth = Peer::new(4, 4_000);
     third.fetch_all(&mut publisher);
-    publisher.set(&["large"], largest.map(|it| it - 1));
+    publisher.set(&["large"], largest.map(|bytes| bytes - 1));
     for peer in [&mut member, &mut third] {
         peer.receive(publisher.ping());
     }
@@ -526,7 +529,7 @@ pub(crate) fn a_member_serves_no_keys_while_it_fetches_them_again() {
 /// Members fetch single pages from each other in a random order, and sometimes consider the publisher dead.
 /// Each key is set once, so the model is simple: it is reported as deleted only if it is, and never returns.
 #[test]
-pub(crate) fn members_report_only_what_the_publisher_did() {
+pub(crate) fn members_report_only_changes_that_the_publisher_made() {
     for seed in 0..depth::scaled(600) {
         let mut rng = Rng::new(seed);
         let mut below = |limit: usize| usize::try_from(rng.below(limit as u64)).expect("an index");
@@ -551,10 +554,15 @@ pub(crate) fn members_report_only_what_the_publisher_did() {
             }
             for change in member.take_changes() {
                 let (sign, key) = change.split_at(1);
-                let is_right =
-                    if sign == "-" { !keys.iter().any(|it| it == key) } else { !deleted[at].contains(key) };
+                let is_right = if sign == "-" {
+                    !keys.iter().any(|other| other == key)
+                } else {
+                    !deleted[at].contains(key)
+                };
                 assert!(is_right, "seed {seed}, step {step}: {change}");
-                deleted[at].extend((sign == "-").then(|| key.to_owned()));
+                if sign == "-" {
+                    deleted[at].insert(key.to_owned());
+                }
             }
             peers[at] = member;
         }

@@ -112,7 +112,7 @@ impl Lab {
 }
 
 #[test]
-pub(crate) fn a_broken_link_is_no_broken_node() {
+pub(crate) fn a_broken_link_causes_no_false_positive() {
     let mut lab = Lab::of(6);
     lab.lose(|from, to| from + to == 1);
     lab.0.run_for(60 * SECOND);
@@ -122,7 +122,7 @@ pub(crate) fn a_broken_link_is_no_broken_node() {
 }
 
 #[test]
-pub(crate) fn all_detect_a_crash_without_false_positives() {
+pub(crate) fn all_members_detect_a_crash_without_false_positives() {
     let mut lab = Lab::of(8);
     lab.0.stop(3);
     lab.0.run_for(10 * SECOND);
@@ -382,7 +382,7 @@ pub(crate) fn a_joining_node_learns_only_of_live_members() {
 }
 
 #[test]
-pub(crate) fn the_last_one_soon_knows_that_it_is_alone() {
+pub(crate) fn the_last_member_soon_knows_that_it_is_alone() {
     let mut lab = Lab::of(2);
     lab.0.stop(0);
     lab.0.run_for(10 * SECOND);
@@ -427,7 +427,7 @@ pub(crate) fn halves_that_have_forgotten_each_other_meet_again() {
 }
 
 #[test]
-pub(crate) fn more_state_than_a_datagram_holds_arrives() {
+pub(crate) fn state_that_exceeds_a_datagram_is_delivered() {
     let mut lab = Lab::of(4);
     let value = |key: u64| Bytes::from(vec![u8::try_from(key).expect("a small key"); 1_000]);
     for key in 0..60 {
@@ -440,7 +440,9 @@ pub(crate) fn more_state_than_a_datagram_holds_arrives() {
     for process in [0, 1, 3, late] {
         let gossip = lab.gossip(process);
         assert_eq!(gossip.published(NodeId(2)).count(), 60);
-        assert!((0..60).all(|key| gossip.published(NodeId(2)).any(|(_, it)| *it == value(key))));
+        assert!(
+            (0..60).all(|key| gossip.published(NodeId(2)).any(|(_, published)| *published == value(key)))
+        );
     }
     let command = Command::Set { key: "full".into(), value: Some(Bytes::from(vec![0; 60_000])) };
     let tag = lab.submit(2, command.clone());

@@ -14,7 +14,7 @@ use example::{Member, State};
 const CHAOS: Duration = Duration::from_secs(60);
 
 #[test]
-fn swim_ends_up_with_exactly_the_live_ones() {
+fn swim_converges_to_exactly_the_live_members() {
     for seed in 0..depth::scaled(300) {
         let mut rng = Rng::new(seed);
         let all: Vec<_> = (1..=2 + rng.below(6)).map(NodeId).collect();

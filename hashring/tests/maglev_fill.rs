@@ -18,7 +18,7 @@ fn filled(size: u32, permutations: &[(u32, u32, u32)]) -> Vec<u32> {
 /// Permutations and results of a Go implementation that hashes with SipHash: three nodes, and then two of
 /// them.
 #[test]
-fn permutations_of_go_maglev_fill_as_there() {
+fn the_permutations_of_go_maglev_give_its_table() {
     assert_eq!(filled(7, &[(2, 4, 1), (0, 5, 1), (1, 2, 1)]), [1, 2, 0, 2, 0, 1, 0]);
     assert_eq!(filled(7, &[(2, 4, 1), (1, 2, 1)]), [0, 1, 0, 1, 0, 1, 0]);
     assert_eq!(filled(7, &[]), [VACANT; 7], "terminates without nodes");

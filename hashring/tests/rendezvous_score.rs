@@ -62,7 +62,7 @@ fn costs_fall_as_numbers_rise() {
 }
 
 #[test]
-fn what_is_surely_worse_is_worse() {
+fn the_quick_bound_never_skips_a_better_score() {
     for number in numbers() {
         assert!(least_cost(number) <= cost(number), "{number:x}");
     }
@@ -85,7 +85,7 @@ fn what_is_surely_worse_is_worse() {
 }
 
 #[test]
-fn logarithms_are_those_of_books() {
+fn logarithms_match_reference_values() {
     // 3/2, 5/4, 7/4.
     for (step, exact) in
         [(128, 0.584_962_500_721_156), (64, 0.321_928_094_887_362), (192, 0.807_354_922_057_604)]

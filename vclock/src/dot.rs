@@ -37,7 +37,7 @@ impl<A> Dot<A> {
 /// Consecutive events of one actor, from `first` to `last`, inclusive.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "serde", serde(try_from = "crate::serial::Claimed<A>"))]
+#[cfg_attr(feature = "serde", serde(try_from = "crate::serial::UncheckedRange<A>"))]
 pub struct DotRange<A> {
     /// The actor.
     pub actor: A,

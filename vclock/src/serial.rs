@@ -11,5 +11,5 @@ mod range;
 pub(crate) use self::map::tree;
 pub(crate) use self::{
     map::{by_actor, write_by_actor},
-    range::Claimed,
+    range::UncheckedRange,
 };

@@ -20,7 +20,7 @@ fn hash_of(clock: &VClock<&str>) -> u64 {
 }
 
 #[test]
-fn the_first_examples_of_everybody() {
+fn textbook_examples_compare_as_expected() {
     let clock = |entries: &[(&'static str, u64)]| -> VClock<&str> { entries.iter().copied().collect() };
     for (left, right, expected) in [
         (clock(&[("a", 1)]), clock(&[]), Causality::After),
@@ -93,7 +93,7 @@ fn zero_is_no_event_and_ranges_are_not_empty() {
 
 /// The dropped actor continues under its name. Its next event looks old, which only `Pruned` can detect.
 #[test]
-fn pruning_is_unsafe_and_says_what_it_has_forgotten() {
+fn pruning_is_unsafe_and_returns_the_dropped_entries() {
     let whole = VClock::from([("a", 7), ("b", 3), ("c", 5)]);
     let mut pruned = whole.clone();
     let dropped = pruned.truncate_lossy(2, |dot| dot.counter);
@@ -142,7 +142,7 @@ fn the_frontier_is_the_maximal_antichain_of_every_three_small_clocks() {
 }
 
 #[test]
-fn sorting_puts_nothing_before_what_led_to_it() {
+fn sorting_puts_no_clock_before_its_causes() {
     let mut clocks = checks::small();
     clocks.reverse();
     sort_causally(&mut clocks, |clock| clock);
@@ -177,7 +177,7 @@ fn a_dense_clock_is_a_vector_clock_of_its_slots() {
 }
 
 #[test]
-fn a_dense_clock_rejects_slots_it_has_not() {
+fn a_dense_clock_rejects_slots_out_of_range() {
     let mut clock = DenseClock::from([u64::MAX, 0]);
     assert_eq!(clock.increment(0), Err(SlotError::Overflow { slot: 0 }));
     assert_eq!(clock.increment(2), Err(SlotError::NoSlot { slot: 2, slots: 2 }));

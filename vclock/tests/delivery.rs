@@ -29,7 +29,7 @@ fn a_full_buffer_gives_the_message_back_and_changes_nothing() {
 }
 
 #[test]
-fn nonsense_and_repetitions_are_ignored() {
+fn invalid_and_duplicate_messages_are_ignored() {
     let mut buffer = CausalBuffer::new(10);
     assert_eq!(buffer.receive(message("a", 1, &[("a", 1)]), drop), Ok(Received::Nonsense));
     assert_eq!(buffer.receive(message("a", 1, &[("a", 7)]), drop), Ok(Received::Nonsense));
@@ -51,7 +51,7 @@ fn missing_names_the_ranges_between_those_that_wait() {
 }
 
 #[test]
-fn a_state_that_is_handed_over_frees_what_waited_for_it() {
+fn a_state_transfer_releases_the_messages_that_waited_for_it() {
     let mut buffer = CausalBuffer::new(10);
     let mut delivered = Vec::new();
     for early in [message("a", 3, &[]), message("b", 2, &[("a", 3)]), message("c", 1, &[("d", 1)])] {
@@ -72,7 +72,7 @@ fn the_last_counter_is_rejected_with_the_payload() {
 }
 
 #[test]
-fn a_silent_member_holds_everything_back_until_it_is_removed() {
+fn an_unresponsive_member_blocks_stability_until_it_is_removed() {
     let mut matrix = MatrixClock::new(["a", "b", "c"]);
     for member in ["a", "b"] {
         assert_eq!(matrix.observe(&member, &VClock::from([("a", 5), ("b", 5)])), Ok(false));

@@ -16,7 +16,7 @@ fn range(actor: char, first: u64, last: u64) -> DotRange<char> {
 }
 
 #[test]
-fn a_context_does_not_claim_what_a_dot_skips() {
+fn a_context_does_not_contain_the_events_that_a_dot_skips() {
     let mut clock = VClock::from([('a', 1)]);
     assert_eq!(clock.observe_next(dot('a', 3)), Err(Gap { expected: 2, got: 3 }));
     let mut context = CausalContext::from(clock);
@@ -38,7 +38,7 @@ fn a_new_dot_is_above_gaps() {
 }
 
 #[test]
-fn the_last_counters_are_counters() {
+fn a_context_accepts_the_highest_counters() {
     let mut context = CausalContext::from(VClock::from([('a', u64::MAX - 2)]));
     context.insert(dot('a', u64::MAX));
     assert_eq!(

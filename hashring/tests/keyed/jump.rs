@@ -40,7 +40,7 @@ fn jump_and_jump_back_agree_with_the_reference_implementations() {
 /// Values from the tests of other implementations, and values that differ in implementations that round only
 /// once.
 #[test]
-pub(crate) fn jump_agrees_with_what_others_publish() {
+pub(crate) fn jump_matches_published_test_vectors() {
     const FIRST_TWENTY: [u32; 20] =
         [0, 55, 62, 8, 45, 59, 86, 97, 82, 59, 73, 37, 17, 56, 86, 21, 90, 37, 38, 83];
     const SINGLE: &[(u64, u32, u32)] = &[
@@ -145,7 +145,7 @@ pub(crate) fn jump_back_is_the_loop_of_the_paper() {
 /// Consistency: an additional bucket takes keys from the others, and no other key moves. Checked for many
 /// keys, and for the lowest and highest hashes.
 #[test]
-fn one_bucket_more_takes_keys_and_moves_no_others() {
+fn keys_move_only_to_an_added_bucket() {
     let mut rng = Rng::new(2);
     let edges = [0, 1, u64::MAX, i64::MAX.unsigned_abs(), i64::MIN.unsigned_abs()];
     let keys: Vec<_> = edges.into_iter().chain((0..1_000).map(|_| rng.draw())).map(KeyHash::new).collect();

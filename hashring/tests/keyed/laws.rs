@@ -20,7 +20,7 @@ use super::kinds::{KINDS, Kind, hashes, name, owners, preferences, tables};
 
 /// The preferences of a key start with its owner, list every node once, and end.
 #[test]
-pub(crate) fn preferences_are_all_nodes_once() {
+pub(crate) fn a_preference_list_has_each_node_once() {
     let hashes = hashes(6, depth::scaled(100));
     for count in (0..=10).chain([40, 100]) {
         for (kind, table) in tables(count) {

@@ -119,7 +119,7 @@ fn a_table_of_many_nodes_is_wide() {
 
 /// At most a few slots in a thousand move between nodes that stay.
 #[test]
-fn few_slots_move_without_need() {
+fn few_slots_move_unnecessarily() {
     for count in [10_u32, 100, 655] {
         let all: Vec<_> =
             (0..count).map(|number| Node::new(format!("10.0.{}.{}", number / 256, number % 256))).collect();

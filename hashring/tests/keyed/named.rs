@@ -31,7 +31,7 @@ macro_rules! compare {
 }
 
 #[test]
-fn methods_without_traits_do_the_same() {
+fn inherent_methods_agree_with_the_trait_methods() {
     let hashing = Hashing::default();
     compare!(
         Ring::new(hashing, Ring::TOKENS),

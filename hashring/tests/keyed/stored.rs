@@ -65,7 +65,7 @@ pub(crate) fn tables_round_trip_with_their_history() {
 
 /// The serialized form, which must never change.
 #[test]
-fn what_is_written_stays() {
+fn the_serialized_form_of_tables_is_stable() {
     fn written<T: Serialize>(table: &T, expected: &str) {
         let json = serde_json::to_string(table).unwrap();
         assert_eq!(json, expected);

@@ -186,7 +186,7 @@ impl World {
 }
 
 #[test]
-fn spans_and_clocks_that_go_backwards() {
+fn load_splitting_handles_range_requests_and_backward_clocks() {
     // Every request covers both sides of each possible split point, so there is no split.
     let mut load = LoadSplit::new(LoadLimits::default(), 1).unwrap();
     let mut now = SECOND;
@@ -301,7 +301,7 @@ pub(crate) fn counts_are_within_their_errors() {
 }
 
 #[test]
-fn hot_keys_are_served_by_several() {
+fn hot_keys_are_served_by_several_replicas() {
     let slots = table(SlotSpec { copies: 3, ..SlotSpec::default() }, nodes(&[1, 1, 1, 1, 1], &[]));
     let mut keys = HotKeys::new(8).unwrap();
     for request in 0..100_u8 {
@@ -338,7 +338,7 @@ fn hot_keys_are_served_by_several() {
 /// A range is split or merged only after its load was high or low for the configured time. A short
 /// interruption restarts that time.
 #[test]
-fn nothing_is_done_in_a_hurry() {
+fn splits_and_merges_wait_for_sustained_load() {
     let limits = low_limits();
     for (rate, other, least) in [(400, 0, limits.sustained), (10, 70, limits.calm)] {
         for interrupted in [None, Some(7)] {

@@ -131,7 +131,7 @@ pub(crate) fn plans_are_the_exact_difference() {
 /// The arcs of a plan and the unchanged ones add up to 2⁶⁴, and adjacent arcs with the same change are
 /// merged.
 #[test]
-fn arcs_of_plans_go_all_around() {
+fn the_arcs_of_a_plan_cover_exactly_the_changed_hashes() {
     let [a, b] = ["a", "b"].map(|name| ring_of(Hashing::default(), [Node::new(name)]));
     let plan = Plan::between(&a, &b, 1).unwrap();
     assert_eq!(plan.changes().len(), 1, "one owner for another is {:?}", plan.changes());
@@ -185,7 +185,7 @@ pub(crate) fn ring_of(hashing: Hashing, nodes: impl IntoIterator<Item = Node>) -
 }
 
 #[test]
-fn what_moves_is_at_least_what_has_to() {
+fn a_plan_moves_at_least_the_unavoidable_fraction() {
     let mut rng = Rng::new(6);
     for _ in 0..200 {
         let old = ring(&mut rng);

@@ -194,7 +194,7 @@ fn check_shares(table: &Slots, weights: &[u32], zones: &[&str]) {
 
 /// In larger tables, a single replica moves exactly the excess, and several replicas hardly ever more.
 #[test]
-fn larger_tables_move_what_is_too_much() {
+fn larger_tables_move_about_the_excess_of_their_nodes() {
     for copies in 1..=3 {
         for apart in [None, Some(0)] {
             let all: Vec<Node> =
@@ -215,7 +215,7 @@ fn larger_tables_move_what_is_too_much() {
 }
 
 #[test]
-fn pins_stay_and_the_drained_have_nothing() {
+fn pinned_slots_stay_and_drained_nodes_own_none() {
     let mut rng = Rng::new(2);
     for _ in 0..100 {
         let (weights, zones) = world(&mut rng);

@@ -109,7 +109,7 @@ fn ranges_and_counts_round_trip() {
 
 /// The exact serialized form. Every later release must be able to read it.
 #[test]
-fn what_is_stored_is_the_same_in_every_release() {
+fn stored_formats_are_the_same_in_every_release() {
     let spec = SlotSpec { count: 4, copies: 2, ..SlotSpec::default() };
     let old = table(spec, [node("a", 1).within(["n"]), node("b", 2)]);
     let mut new = old.clone();

@@ -61,7 +61,7 @@ fn pairs(count: u32) -> Vec<Pair> {
 /// standard deviations (6 · 10⁻⁷ for each of 12 tables). No other keys move, except `n / (n + 1)` of all keys
 /// in `ModN`, and up to one percent of the slots in `Maglev`.
 #[test]
-fn as_many_keys_move_as_have_to() {
+fn only_the_minimum_of_keys_moves() {
     let hashes = hashes(9, 0, depth::scaled(KEYS));
     for count in [10_u32, 100] {
         for (name, before, after) in pairs(count) {
@@ -88,7 +88,7 @@ fn as_many_keys_move_as_have_to() {
 /// If one of 20 nodes changes its weight from 2 to 3, 3/41 − 2/40 of the keys move, all of them to that node,
 /// within 5 standard deviations.
 #[test]
-fn a_weight_that_changes_moves_as_many_keys_as_have_to() {
+fn a_weight_change_moves_the_minimum_of_keys() {
     let hashes = hashes(9, 1, depth::scaled(KEYS));
     let [two, three] = [2, 3].map(|weight| Weight::new(weight).expect("not zero"));
     let mut table = Hrw::new(hashing(9));

@@ -30,7 +30,7 @@ pub(crate) fn nodes_have_equal_shares_of_any_keys() {
 /// With `n` nodes and `K` keys, no node has more than `1 + 1.25 √(2 n ln n / K)` times the mean. The false
 /// alarm rate is `n · P(z > 1.25 √(2 ln n))`: 2 · 10⁻³ for 1000 nodes, and 7 · 10⁻³ for 100.
 #[test]
-fn the_most_that_a_node_has_is_near_the_mean() {
+fn the_largest_share_is_near_the_mean() {
     for (nodes, keys, slots) in
         [(100_u32, if depth::is_full() { 100_000_u64 } else { 10_000 }, 10_007), (1_000, 1_000_000, 655_373)]
             .into_iter()

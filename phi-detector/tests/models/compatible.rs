@@ -52,7 +52,7 @@ fn logistic(y: f64) -> f64 {
 }
 
 #[test]
-fn phi_is_what_akka_means() {
+fn phi_matches_the_reference_values_of_akka() {
     let later = |y: f64| 1.0 - 10_f64.powf(-gauss::phi(y));
     for (y, cdf) in [
         (0.0, 0.5),
@@ -88,7 +88,7 @@ fn phi_is_what_akka_means() {
 }
 
 #[test]
-fn akka_suspects_when_it_would() {
+fn the_akka_model_suspects_when_akka_would() {
     for threshold in [0.1, 0.301_03, 0.5, 1.0, 3.0, 5.0, 8.0, 10.0, 12.0, 16.0] {
         let settings = Akka { threshold, ..Akka::default() };
         let y = settings.threshold().unwrap().deviations();
@@ -103,7 +103,7 @@ fn akka_suspects_when_it_would() {
 }
 
 #[test]
-fn akka_cases() {
+fn the_akka_model_passes_the_cases_of_akka() {
     let threshold = |settings: Akka| settings.threshold().expect("a threshold");
     let is_available = |peer: &Detector<Normal>, settings: Akka, millis: u64| {
         peer.deadline(&threshold(settings)).is_some_and(|deadline| at(millis) < deadline)
@@ -191,7 +191,7 @@ fn excuse_gives_akkas_timeouts() {
 
 /// Means and variances from the tests of Akka's heartbeat history.
 #[test]
-fn windows_are_what_akka_remembers() {
+fn windows_keep_the_same_intervals_as_akka() {
     let remembered = |samples: u16, intervals: &[u64]| {
         let window = Window::new(samples, ms(1_000)).expect("a window");
         let mut stats = WindowStats::default();
@@ -215,7 +215,7 @@ fn windows_are_what_akka_remembers() {
 }
 
 #[test]
-pub(crate) fn cassandra_cases() {
+pub(crate) fn the_cassandra_model_passes_the_cases_of_cassandra() {
     let settings = Cassandra { sample_size: 4, ..Cassandra::default() };
     let peer = heard(settings.model().expect("a model"), &[111, 222, 333, 444, 555]);
     near("φ after one mean", peer.phi(at(666)), 0.4342, 1e-4);
@@ -236,7 +236,7 @@ pub(crate) fn cassandra_cases() {
 }
 
 #[test]
-fn chitchat_cases() {
+fn the_chitchat_model_passes_the_cases_of_chitchat() {
     // Versions without a prior: the initial interval is one of those in the window.
     let settings = Chitchat {
         sampling_window_size: 10,

@@ -85,7 +85,7 @@ pub(crate) fn the_mean_is_time_per_heartbeat() {
 /// phi-detector 0.4 reports a mean of 878 ms after twenty thousand intervals of a second, and never forgets
 /// the first value.
 #[test]
-fn the_window_forgets() {
+fn the_window_forgets_old_intervals() {
     let window = window(1000, ms(10_000));
     let mut ring = vec![0; 1000];
     let mut stats = WindowStats::default();
@@ -119,7 +119,7 @@ fn the_window_forgets() {
 /// Akka's formula is infinite from 21.6 deviations on, and returns a sixtieth of the right value below the
 /// mean.
 #[test]
-pub(crate) fn phi_has_no_end_and_no_noise() {
+pub(crate) fn phi_stays_finite_and_accurate_far_from_the_mean() {
     let mut peer = Peer::new(normal().into());
     for _ in 0..1_000 {
         peer.receives(1_000_000_000);
@@ -212,7 +212,7 @@ fn regular_heartbeats_are_missed_soon() {
 
 /// For intervals of up to a day, the resolution of a window is exactly its unit.
 #[test]
-fn units_are_the_finest() {
+fn the_resolution_of_a_window_is_its_unit() {
     for (longest, unit) in
         [(67, 1), (68, 2), (1_000, 16), (10_000, 256), (60_000, 1_024), (86_400_000, 2_097_152)]
     {

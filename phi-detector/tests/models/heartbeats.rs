@@ -89,7 +89,7 @@ pub(crate) fn stale_heartbeats_change_nothing() {
 }
 
 #[test]
-fn heartbeats_are_what_their_stamps_say() {
+fn heartbeats_are_classified_by_their_stamps() {
     let mut heard = Heard::default();
     deliveries(2, |peer, now, stamp, _| {
         if peer.last().is_none() {

@@ -15,7 +15,7 @@ use super::kinds::{Trace, ms, window};
 /// The sums and deviations of a window equal those of its intervals, recomputed.
 #[allow(clippy::cast_precision_loss, reason = "the oracle is compared with a bound on that")]
 #[test]
-fn windows_are_what_went_in() {
+fn window_statistics_match_the_recorded_intervals() {
     let pushes: usize = depth::scaled(1_000_000);
     let mut chance = Rng::new(1);
     for (samples, longest, beyond) in [
@@ -105,7 +105,7 @@ fn decaying_memories_are_weighted_means() {
 }
 
 #[test]
-fn empty_windows_know_nothing() {
+fn empty_windows_have_no_statistics() {
     let window = window(10, ms(1_000));
     let mut stats = WindowStats::default();
     let mut ring = vec![0; 10];

@@ -86,7 +86,7 @@ fn phi_is_finite_and_never_falls() {
 }
 
 #[test]
-fn horizons_are_the_least_silences() {
+fn a_horizon_is_the_shortest_silence_that_reaches_its_threshold() {
     peers(|peer, _| {
         for threshold in thresholds() {
             let horizon = peer.horizon(&threshold);
@@ -146,7 +146,7 @@ fn rings_that_are_too_short_do_no_harm() {
 
 /// The statistics of one model mean nothing to another.
 #[test]
-fn stats_of_another_kind_say_nothing() {
+fn stats_of_another_model_are_ignored() {
     let all = all();
     let threshold = &thresholds()[0];
     for (name, model) in &all {

@@ -108,7 +108,7 @@ fn stalling(chance: &mut Rng) -> Sample {
 
 #[allow(clippy::cast_precision_loss, reason = "spans of seconds")]
 #[test]
-pub(crate) fn outliers_do_not_hide_what_is_usual() {
+pub(crate) fn outliers_do_not_distort_the_normal_intervals() {
     let normal = Normal::new(window(1000, ms(10_000)), ms(1), ms(100)).expect("a model");
     let [mut clean, mut tailed, mut plain] =
         [tail(1000).into(), tail(1000).into(), normal.into()].map(Peer::new);
@@ -130,7 +130,7 @@ pub(crate) fn outliers_do_not_hide_what_is_usual() {
 
 /// One heartbeat in six is lost. The heartbeat after a loss counts as a normal one.
 #[test]
-fn lost_ones_do_not_lengthen_the_usual() {
+fn lost_heartbeats_do_not_lengthen_the_normal_interval() {
     let mut peer = Peer::new(tail(1000).into());
     for nth in 0..3_000_u32 {
         let missed = u32::from(nth % 5 == 0);
@@ -179,7 +179,7 @@ fn slower_senders_are_followed() {
 /// However regular heartbeats are, n of them can only show that later ones are rarer than one in n.
 #[allow(clippy::cast_precision_loss, reason = "a few thousand")]
 #[test]
-pub(crate) fn few_heartbeats_support_little() {
+pub(crate) fn phi_is_limited_by_the_number_of_samples() {
     let mut peer = Peer::new(tail(4096).into());
     for heartbeats in 0..5_000_u64 {
         let remembered = (heartbeats + 2).min(4096) as f64;

@@ -118,7 +118,7 @@ fn assert_agrees(quality: &Quality, looked: &Looked) {
 }
 
 #[test]
-pub(crate) fn quality_is_what_each_nanosecond_says() {
+pub(crate) fn quality_metrics_match_a_count_of_each_nanosecond() {
     let mut rng = Rng::new(1);
     for _ in 0..depth::scaled(4_000) {
         let run = run(&mut rng);
@@ -133,7 +133,7 @@ pub(crate) fn quality_is_what_each_nanosecond_says() {
 
 /// Equal times, clocks that go back, and the limits of representable time.
 #[test]
-fn accounts_stay_sound_whatever_is_said() {
+fn quality_metrics_stay_consistent_for_any_times() {
     let mut rng = Rng::new(2);
     for _ in 0..4_000 {
         let any = |rng: &mut Rng| match rng.below(4) {

@@ -90,7 +90,7 @@ fn models_that_fit_are_calibrated() {
 /// One seed is enough. If intervals are exponential, a normal model is wrong 17 times as often as it claims
 /// at φ 3. If they are normal, an exponential model is never wrong.
 #[test]
-fn models_that_do_not_fit_are_found_out() {
+fn calibration_detects_models_that_do_not_fit() {
     let rash = calibrate(normal(), exponential_intervals(), 1);
     let slow = calibrate(exponential(), normal_intervals(), 1);
     let limits = rash.levels()[2].limits(1.0 - 1e-6);

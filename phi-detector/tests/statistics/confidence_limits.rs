@@ -76,7 +76,7 @@ const GREAT: [(u64, u64, f64, Option<f64>); 6] = [
 ];
 
 #[test]
-fn limits_of_great_numbers_are_those_of_others() {
+fn limits_for_large_counts_match_reference_values() {
     for (hits, trials, low, high) in GREAT {
         let limits = Limits::of(hits, trials, 0.95);
         let near = |found: f64, wanted: f64| (found - wanted).abs() < 1e-10;

@@ -52,7 +52,7 @@ fn traces_are_the_same_from_the_same_seed() {
 
 /// Means and deviations, each within five standard errors. One in a million seeds would fail.
 #[test]
-fn traces_are_distributed_as_they_say() {
+fn traces_have_the_configured_distribution() {
     let ms = Duration::from_millis;
     let half = 0.5_f64;
     // Each distribution with its mean and standard deviation in milliseconds.
@@ -106,7 +106,7 @@ fn heartbeats_leave_in_order() {
 }
 
 #[test]
-pub(crate) fn losses_and_stalls_are_as_frequent_as_they_say() {
+pub(crate) fn losses_and_stalls_have_the_configured_frequency() {
     let gilbert = Loss { begins: Chance::ppm(50_000), goes_on: Chance::ppm(750_000) };
     let config = TraceConfig { loss: gilbert, ..TraceConfig::default() };
     let sequences: Vec<u64> = arrivals(&config, 3).iter().map(|heartbeat| heartbeat.stamp.sequence).collect();
@@ -141,7 +141,7 @@ pub(crate) fn losses_and_stalls_are_as_frequent_as_they_say() {
 }
 
 #[test]
-fn crashes_drift_and_nonsense_are_met() {
+fn traces_handle_crashes_drift_and_extreme_settings() {
     let seconds = |count| Time::ZERO + Duration::from_secs(count);
     let drifting = TraceConfig { drift_ppm: -50_000, crash: Some(seconds(950)), ..TraceConfig::default() };
     let heartbeats = arrivals(&drifting, 1);

@@ -61,7 +61,7 @@ pub(super) fn inflation(id: &Tree, history: &Tree) -> Option<Inflation> {
             None if !history.is_leaf() => return Some(Inflation::Fill),
             None => {
                 // Of two leaves with the same cost, the later one wins, which is further right.
-                if cheapest.is_none_or(|held| (expansions, depth) <= (held.expansions, held.depth)) {
+                if cheapest.is_none_or(|best| (expansions, depth) <= (best.expansions, best.depth)) {
                     cheapest = Some(Growth { expansions, depth, owner_index: id.at, counter: history.low() });
                 }
             }
@@ -85,14 +85,14 @@ pub(super) fn inflation(id: &Tree, history: &Tree) -> Option<Inflation> {
 
 /// Fills gaps in the owned part: the rule `fill`.
 pub(super) fn fill(id: &Tree, history: &Tree) -> Tree {
-    let mut built = Builder::with_capacity(history.nodes.len());
+    let mut builder = Builder::with_capacity(history.nodes.len());
     let mut pending = Vec::new();
     let mut next = Some((id.cursor(), history.cursor()));
     while let Some((id, history)) = next.take().or_else(|| pending.pop()) {
         match (id.halves(), history.halves()) {
-            (None, _) if owns_nothing(id) => built.copy(history),
-            (None, _) => built.leaf(history.high()),
-            (Some(_), None) => built.leaf(history.low()),
+            (None, _) if owns_nothing(id) => builder.copy(history),
+            (None, _) => builder.leaf(history.high()),
+            (Some(_), None) => builder.leaf(history.low()),
             (Some((id_left, id_right)), Some((left, right))) => {
                 let raise = if owns_all(id_left) {
                     Some(Half::Left)
@@ -101,51 +101,53 @@ pub(super) fn fill(id: &Tree, history: &Tree) -> Tree {
                 } else {
                     None
                 };
-                built.open(raise);
+                builder.open(raise);
                 pending.push((id_right, right));
                 next = Some((id_left, left));
             }
         }
     }
-    built.finish()
+    builder.finish()
 }
 
 /// Increments the leaf: the rule `grow`.
 ///
-/// The tree stays in normal form. This relies on `fill` having nothing to do, so an owned leaf is above its
-/// sibling, or is part of a chain that starts here.
+/// The tree stays in normal form, because this is called only if `fill` changes nothing. Then an owned leaf
+/// is not below its sibling, so incrementing it cannot make the two equal.
 pub(super) fn grow(id: &Tree, history: &mut Tree, growth: Growth) {
-    // Descends to the leaf that grows. Its ancestors get the new nodes.
-    let mut id_part = id.cursor();
-    let mut at = 0;
-    while let Some(parent) = history.nodes.get_mut(at).filter(|node| !node.is_leaf()) {
+    // Descends to the leaf that grows, and adds the new nodes to the sizes of its ancestors. The nodes are in
+    // preorder: a left child follows its parent, and a right child follows the left subtree.
+    let mut id_subtree = id.cursor();
+    let mut index = 0;
+    while let Some(parent) = history.nodes.get_mut(index).filter(|node| !node.is_leaf()) {
         parent.size += growth.added();
-        let (inner, half) = half_containing(id_part, growth.owner_index);
-        id_part = inner;
-        at += 1;
+        let (inner, half) = half_containing(id_subtree, growth.owner_index);
+        id_subtree = inner;
+        index += 1;
         if half == Half::Right {
-            at += history.nodes[at].size;
+            index += history.nodes[index].size;
         }
     }
 
-    // Replaces that leaf by a path down to the owner, with zero leaves beside it.
+    // Replaces that leaf by a path down to the owner. The sibling of each node on the path is a zero leaf.
+    // In preorder, the right siblings come after the whole path.
     let mut chain = Vec::with_capacity(1 + growth.added());
-    let mut base = history.nodes[at].base;
-    let mut after = 0;
+    let mut base = history.nodes[index].base;
+    let mut right_siblings = 0;
     for remaining in (1..=growth.expansions).rev() {
         chain.push(Node { base, size: 1 + 2 * remaining });
         base = 0;
-        let (inner, half) = half_containing(id_part, growth.owner_index);
-        id_part = inner;
+        let (inner, half) = half_containing(id_subtree, growth.owner_index);
+        id_subtree = inner;
         match half {
-            Half::Left => after += 1,
+            Half::Left => right_siblings += 1,
             Half::Right => chain.push(Node::leaf(0)),
         }
     }
 
     chain.push(Node::leaf(base + 1));
-    chain.extend(iter::repeat_n(Node::leaf(0), after));
-    history.nodes.splice(at..=at, chain);
+    chain.extend(iter::repeat_n(Node::leaf(0), right_siblings));
+    history.nodes.splice(index..=index, chain);
 }
 
 /// Whether this part of an id owns none of its interval.

@@ -7,7 +7,8 @@ use crate::DotRange;
 
 /// A range of events that has not been checked yet.
 #[derive(Deserialize)]
-pub(crate) struct Claimed<A> {
+#[serde(rename = "Claimed")] // the name that deserializers get
+pub(crate) struct UncheckedRange<A> {
     actor: A,
     first: NonZeroU64,
     last: NonZeroU64,
@@ -17,10 +18,10 @@ pub(crate) struct Claimed<A> {
 #[error("the last event is before the first")]
 pub(crate) struct Reversed;
 
-impl<A> TryFrom<Claimed<A>> for DotRange<A> {
+impl<A> TryFrom<UncheckedRange<A>> for DotRange<A> {
     type Error = Reversed;
 
-    fn try_from(Claimed { actor, first, last }: Claimed<A>) -> Result<Self, Reversed> {
+    fn try_from(UncheckedRange { actor, first, last }: UncheckedRange<A>) -> Result<Self, Reversed> {
         if first <= last { Ok(Self { actor, first, last }) } else { Err(Reversed) }
     }
 }

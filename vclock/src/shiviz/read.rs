@@ -17,22 +17,24 @@ impl FromStr for Log {
         // Some editors start UTF-8 files with a byte order mark.
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         if let Some(Header { layout, delimiter, lines }) = header(text)? {
-            return read(text, layout, delimiter, lines);
+            return parse_with(text, layout, delimiter, lines);
         }
 
         // If no fallback fits either, report the error of the usual layout.
-        let usual = guess(text).and_then(|form| read(text, Layout::new(form), Delimiter::Customary, 0));
+        let usual =
+            guess_form(text).and_then(|form| parse_with(text, Layout::new(form), Delimiter::Customary, 0));
         usual.or_else(|error| {
-            let read = |layout| read(text, layout, Delimiter::Customary, 0).ok();
-            Layout::FALLBACKS.into_iter().find_map(read).ok_or(error)
+            let try_layout = |layout| parse_with(text, layout, Delimiter::Customary, 0).ok();
+            Layout::FALLBACKS.into_iter().find_map(try_layout).ok_or(error)
         })
     }
 }
 
-fn read(text: &str, layout: Layout, delimiter: Delimiter<'_>, skipped: usize) -> Result<Log, LogError> {
+/// Parses a log in a known layout, after the `skipped` lines of its header.
+fn parse_with(text: &str, layout: Layout, delimiter: Delimiter<'_>, skipped: usize) -> Result<Log, LogError> {
     let mut parser = Parser::new(layout);
-    for (at, line) in text.lines().enumerate().skip(skipped) {
-        parser.line(at + 1, line, delimiter)?;
+    for (index, line) in text.lines().enumerate().skip(skipped) {
+        parser.on_line(index + 1, line, delimiter)?;
     }
     parser.end_execution()?;
 
@@ -43,22 +45,22 @@ fn read(text: &str, layout: Layout, delimiter: Delimiter<'_>, skipped: usize) ->
 }
 
 /// Guesses the form of a log from its first and last lines.
-fn guess(text: &str) -> Result<Form, LogError> {
+fn guess_form(text: &str) -> Result<Form, LogError> {
     let is_content = |line: &str| !line.trim().is_empty() && Delimiter::Customary.label(line).is_none();
     let first = text.lines().enumerate().find(|(_, line)| is_content(line));
-    let Some((at, line)) = first else { return Ok(Form::TextFirst) };
+    let Some((index, line)) = first else { return Ok(Form::TextFirst) };
     let Some(clock) = read_line(line) else { return Ok(Form::TextFirst) };
 
     let last = text.lines().rev().find(|line| is_content(line)).and_then(read_line);
     let ends_in_clock = matches!(last, Some(Ok(_)));
     match clock {
         // An empty line before the first clock is that event's text.
-        Ok(_) if ends_in_clock && at > 0 && text.lines().nth(at - 1).is_some_and(str::is_empty) => {
+        Ok(_) if ends_in_clock && index > 0 && text.lines().nth(index - 1).is_some_and(str::is_empty) => {
             Ok(Form::TextFirst)
         }
         Ok(_) => Ok(Form::ClockFirst),
         Err(_) if ends_in_clock => Ok(Form::TextFirst),
-        Err(mistake) => Err(LogError { line: at + 1, mistake }),
+        Err(mistake) => Err(LogError { line: index + 1, mistake }),
     }
 }
 
@@ -78,7 +80,7 @@ struct Parser<'a> {
     /// The line where that text starts.
     text_line: usize,
     /// The clock whose text follows.
-    open: Option<ClockLine>,
+    pending_clock: Option<ClockLine>,
 }
 
 impl<'a> Parser<'a> {
@@ -89,15 +91,15 @@ impl<'a> Parser<'a> {
             execution: Execution::default(),
             text: Vec::new(),
             text_line: 0,
-            open: None,
+            pending_clock: None,
         }
     }
 
-    fn line(&mut self, number: usize, line: &'a str, delimiter: Delimiter<'a>) -> Result<(), LogError> {
+    fn on_line(&mut self, number: usize, line: &'a str, delimiter: Delimiter<'a>) -> Result<(), LogError> {
         // The customary delimiter is only a guess, so it does not count within the text of an event.
-        let is_inside = self.layout.form == Form::TextFirst && !self.text.is_empty();
-        let is_certain = !matches!(delimiter, Delimiter::Customary);
-        let label = if is_certain || !is_inside { delimiter.label(line) } else { None };
+        let is_inside_text = self.layout.form == Form::TextFirst && !self.text.is_empty();
+        let is_declared = !matches!(delimiter, Delimiter::Customary);
+        let label = if is_declared || !is_inside_text { delimiter.label(line) } else { None };
         if let Some(label) = label {
             self.end_execution()?;
             label.clone_into(&mut self.execution.label);
@@ -108,10 +110,12 @@ impl<'a> Parser<'a> {
             return self.read_single_line(number, line);
         }
         match read_line(skip_words(line, self.layout.before_host)) {
-            Some(Ok((host, clock))) => self.clock(ClockLine { line: number, host: host.to_owned(), clock }),
+            Some(Ok((host, clock))) => {
+                self.on_clock_line(ClockLine { line: number, host: host.to_owned(), clock });
+            }
             Some(Err(mistake)) if !self.text.is_empty() => return Err(LogError { line: number, mistake }),
             Some(Err(_)) | None => {
-                self.text(number, skip_words(line, self.layout.before_text).trim_end());
+                self.on_text_line(number, skip_words(line, self.layout.before_text).trim_end());
             }
         }
         Ok(())
@@ -129,11 +133,11 @@ impl<'a> Parser<'a> {
         let (host, clock) = parsed.map_err(error)?;
 
         self.text.push(text);
-        self.event(ClockLine { line: number, host: host.to_owned(), clock });
+        self.push_event(ClockLine { line: number, host: host.to_owned(), clock });
         Ok(())
     }
 
-    fn text(&mut self, number: usize, line: &'a str) {
+    fn on_text_line(&mut self, number: usize, line: &'a str) {
         if self.text.is_empty() {
             self.text_line = number;
         }
@@ -143,25 +147,26 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn clock(&mut self, clocked: ClockLine) {
+    fn on_clock_line(&mut self, clocked: ClockLine) {
         match self.layout.form {
-            Form::TextFirst | Form::TextThenClock => self.event(clocked),
+            Form::TextFirst | Form::TextThenClock => self.push_event(clocked),
             Form::ClockFirst | Form::ClockThenText => {
-                if let Some(before) = self.open.replace(clocked) {
-                    self.event(before);
+                if let Some(before) = self.pending_clock.replace(clocked) {
+                    self.push_event(before);
                 }
             }
         }
     }
 
-    fn event(&mut self, ClockLine { line, host, clock }: ClockLine) {
+    /// Completes an event from its clock and the collected text.
+    fn push_event(&mut self, ClockLine { line, host, clock }: ClockLine) {
         let text = mem::take(&mut self.text).join("\n").trim_end().to_owned();
         self.execution.events.push(Event { host, clock, text, line });
     }
 
     fn end_execution(&mut self) -> Result<(), LogError> {
-        match self.open.take() {
-            Some(open) => self.event(open),
+        match self.pending_clock.take() {
+            Some(pending) => self.push_event(pending),
             None if self.text.is_empty() => {}
             None => return Err(LogError { line: self.text_line, mistake: LogMistake::NoClock }),
         }

@@ -163,7 +163,7 @@ pub(crate) fn a_burst_does_not_overflow_the_send_queue() {
 }
 
 #[test]
-pub(crate) fn digests_omit_what_waits_for_the_send_window() {
+pub(crate) fn digests_omit_messages_that_wait_for_the_send_window() {
     let mut lab = Lab::new();
     for id in IDS {
         Causal::default().start(&mut lab, id);

@@ -126,7 +126,7 @@ fn a_broadcast_is_done_and_delivered_once_it_is_on_disk() {
 }
 
 #[test]
-fn what_is_too_long_too_much_or_of_no_member_comes_back() {
+fn broadcasts_beyond_a_limit_or_from_a_non_member_are_rejected() {
     let mut rig = Rig::new(|config| {
         config.payload_bytes_max = 4;
         config.snapshot_bytes_max = 4;
@@ -168,7 +168,7 @@ fn a_snapshot_must_be_of_a_cut() {
 }
 
 #[test]
-fn what_is_stable_and_in_the_snapshot_is_forgotten_and_comes_back_as_a_state() {
+fn stable_compacted_messages_are_dropped_and_served_as_a_snapshot() {
     let mut rig = Rig::new(|_| ());
     rig.submit(say("one"));
     rig.receive_digest(&[(origin(ONE), 1)]);
@@ -191,7 +191,7 @@ fn what_is_stable_and_in_the_snapshot_is_forgotten_and_comes_back_as_a_state() {
 /// If a snapshot lacks messages that exist only in this node's own snapshot, they must come with it.
 /// Otherwise installing it would lose them.
 #[test]
-pub(crate) fn a_state_that_would_take_something_back_is_not_taken_without_it() {
+pub(crate) fn a_snapshot_that_would_lose_delivered_messages_is_not_installed_without_them() {
     let mut rig = Rig::new(|config| config.founders = vec![ONE, TWO]);
     rig.submit(say("ours"));
     let ours = rig.image.entries().next().cloned().expect("it is on disk");
@@ -218,7 +218,7 @@ pub(crate) fn a_state_that_would_take_something_back_is_not_taken_without_it() {
 }
 
 #[test]
-fn what_is_early_waits_and_what_is_nonsense_is_counted() {
+fn early_messages_wait_and_invalid_ones_are_counted() {
     let mut rig = Rig::new(|config| config.payload_bytes_max = 8);
     assert_eq!(texts(&rig.hear(heard(2, &[], "second"))), [b""; 0]);
     assert_eq!(rig.node.waiting(), 1);
@@ -235,7 +235,7 @@ fn what_is_early_waits_and_what_is_nonsense_is_counted() {
 
 /// Otherwise a link that holds one message at a time would lose the requested messages again and again.
 #[test]
-fn what_is_asked_for_goes_before_the_answer() {
+fn requested_messages_are_sent_before_the_digest() {
     let mut rig = Rig::new(|_| ());
     rig.submit(say("one"));
     rig.sent.clear();
@@ -258,7 +258,7 @@ fn a_node_that_detects_an_impostor_stops_sending() {
 }
 
 #[test]
-fn a_former_life_is_not_heard() {
+fn digests_of_an_earlier_incarnation_are_ignored() {
     let mut rig = Rig::new(|_| ());
     let digest = |birth, counter| {
         let delivered = [(origin(TWO), counter)].into_iter().collect();
@@ -272,7 +272,7 @@ fn a_former_life_is_not_heard() {
 /// Nodes with the same messages have the same members, in whatever order concurrent messages arrived. An
 /// admission wins over a concurrent removal.
 #[test]
-fn concurrent_changes_of_members_end_alike() {
+fn concurrent_membership_changes_converge() {
     let about = |node, counter, payload| Entry { dot: dot(node, counter), after: VClock::new(), payload };
     let changes = [
         about(TWO, 1, Content::Remove(NodeId(3))),

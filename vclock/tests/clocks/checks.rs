@@ -31,7 +31,7 @@ fn relation(left: &BTreeMap<u8, u64>, right: &BTreeMap<u8, u64>) -> Causality {
 
 /// For every pair of small clocks, `compare` agrees with a comparison of their entries.
 #[test]
-pub(crate) fn comparing_is_what_entries_say() {
+pub(crate) fn comparison_agrees_with_the_entrywise_order() {
     let clocks = small();
     for left in &clocks {
         for right in &clocks {
@@ -106,7 +106,7 @@ fn small_clocks_are_a_distributive_lattice() {
 
 /// `diff` agrees with the difference of the two clocks as functions.
 #[test]
-fn a_diff_is_what_the_other_lacks() {
+fn a_diff_has_exactly_the_events_that_the_other_clock_lacks() {
     let clocks = small();
     for left in &clocks {
         for right in &clocks {
@@ -122,7 +122,7 @@ fn a_diff_is_what_the_other_lacks() {
 /// In random executions, one event happened before another exactly if its clock is before the other's.
 /// Compared with the transitive closure of program order and messages (Mattern 1988, theorem 10; Fidge 1988).
 #[test]
-fn clocks_are_happened_before() {
+fn clock_order_equals_happened_before() {
     let mut found = BTreeMap::new();
     for seed in 0..40 {
         for (left, right) in Execution::random(seed, 5, 60).pairs() {

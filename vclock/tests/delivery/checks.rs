@@ -105,7 +105,7 @@ pub(crate) fn delivery_is_a_linear_extension() {
 /// After any arrivals, `missing` returns exactly the events that a message waits for and that have not
 /// arrived.
 #[test]
-fn missing_is_what_is_lacking() {
+fn missing_lists_exactly_the_absent_dependencies() {
     let mut asked = 0;
     for seed in 0..300 {
         let mut rng = Rng::new(seed);
@@ -139,7 +139,7 @@ fn missing_is_what_is_lacking() {
 /// The stable events are those in every member's row, in whatever order observations arrive, and never
 /// decrease.
 #[test]
-pub(crate) fn stable_is_what_every_row_has() {
+pub(crate) fn the_stable_clock_is_the_minimum_of_all_rows() {
     for seed in 0..400 {
         let mut rng = Rng::new(seed);
         let mut matrix = MatrixClock::new(0..4_u8);

@@ -18,7 +18,7 @@ fn comes_back<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T, js
 }
 
 #[test]
-fn values_come_back() {
+fn values_round_trip() {
     let named: VClock<String> = [("b".to_owned(), 2), ("a".to_owned(), 1)].into();
     comes_back(&named, r#"{"a":1,"b":2}"#);
     // `serde_json::Value` sorts its keys as text: 10 before 9.
@@ -37,7 +37,7 @@ fn values_come_back() {
 }
 
 #[test]
-fn contexts_come_back_and_nothing_else() {
+fn contexts_round_trip_and_invalid_ones_are_rejected() {
     let dots = [(7, 1), (7, 2), (7, 4), (7, 64), (7, 65), (9, 3)];
     let context: CausalContext<u8> = dots.into_iter().filter_map(|(actor, at)| Dot::new(actor, at)).collect();
     comes_back(&context, r#"{"7":{"floor":2,"above":[4,64,65]},"9":{"floor":0,"above":[3]}}"#);
@@ -60,7 +60,7 @@ fn contexts_come_back_and_nothing_else() {
 }
 
 #[test]
-fn siblings_come_back_and_nothing_else() {
+fn siblings_round_trip_and_invalid_ones_are_rejected() {
     let mut key = Siblings::new();
     for value in ["x", "y"] {
         key.update(&VClock::new(), 7_u8, value.to_owned()).unwrap();
@@ -98,7 +98,7 @@ fn inconsistent_input_is_rejected() {
 }
 
 #[test]
-fn json_has_no_order() {
+fn the_order_of_json_keys_does_not_matter() {
     let clock: VClock<String> = serde_json::from_str(r#"{"b":2,"a":1}"#).unwrap();
     assert_eq!(clock.to_string(), "{a:1, b:2}");
 }

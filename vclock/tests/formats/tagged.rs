@@ -39,7 +39,7 @@ enum Site {
 }
 
 #[test]
-fn actors_that_are_keys_of_json_objects() {
+fn actors_that_can_be_json_keys_round_trip() {
     clock_round_trips([9_u64, u64::MAX]);
     clock_round_trips([-3_i8, 10]);
     clock_round_trips([9_u128, u128::MAX]);
@@ -52,7 +52,7 @@ fn actors_that_are_keys_of_json_objects() {
 }
 
 #[test]
-fn actors_that_are_no_keys_of_json_objects() {
+fn actors_that_cannot_be_json_keys_round_trip() {
     clock_round_trips([("a".to_owned(), 2_u32), ("a".to_owned(), 10)]);
     clock_round_trips([[1_u8; 16], [2; 16]]);
     clock_round_trips([None, Some(7_u8)]);
@@ -73,7 +73,7 @@ fn untagged_actors_survive_only_as_dots() {
 }
 
 #[test]
-fn adjacently_tagged_enums() {
+fn adjacently_tagged_enums_round_trip() {
     let keys = VClock::from([(NodeId(9), 1), (NodeId(10), u64::MAX)]);
     through_json(&Adjacent::Write((keys, VClock::from([(Origin { node: NodeId(1), birth: 2 }, 3)]))));
 }
@@ -92,7 +92,7 @@ fn pairs_are_checked_like_objects() {
 }
 
 #[test]
-fn values_without_maps() {
+fn values_without_maps_round_trip() {
     round_trips(Dot::new((1_u8, 2_u8), 3).unwrap());
     round_trips(DotRange::new(7_u64, 3, 4).unwrap());
     round_trips(Causality::Concurrent);
@@ -105,7 +105,7 @@ fn values_without_maps() {
 }
 
 #[test]
-fn messages_and_records_of_the_broadcast() {
+fn broadcast_messages_and_records_round_trip() {
     let origin = Origin { node: NodeId(10), birth: 1 };
     let dot = Dot::new(origin, 2).unwrap();
     let cut = VClock::from([(origin, 1)]);

@@ -15,7 +15,7 @@ fn returns<T: Value>(value: &T, json: &str) {
 }
 
 #[test]
-fn clocks_come_back_from_json_and_postcard() -> Result<(), Box<dyn Error>> {
+fn clocks_round_trip_through_json_and_postcard() -> Result<(), Box<dyn Error>> {
     returns(&Lamport::after(7), "7");
     returns(&LamportStamp::new(7, "a".to_owned()), r#"{"time":7,"actor":"a"}"#);
     returns(&HlcStamp::new(10, 3), r#"{"wall":10,"logical":3}"#);
@@ -74,7 +74,7 @@ fn with_uneven_history(stamp: Stamp, depth: u32) -> Stamp {
 }
 
 #[test]
-fn a_large_stamp_comes_back_from_a_streaming_format() {
+fn a_large_stamp_round_trips_through_a_streaming_format() {
     let stamp = with_uneven_history(Stamp::seed(), 13);
     let bytes = stamp.encode();
     assert!(bytes.len() > SCRATCH_BYTES, "only {} bytes", bytes.len());

@@ -168,7 +168,7 @@ fn contexts_are_sets_of_dots() {
 
 /// Nine thousand events in random order, some of them twice, give the clock that has seen them all.
 #[test]
-pub(crate) fn gaps_close() {
+pub(crate) fn the_gaps_of_a_context_close_when_they_are_filled() {
     for seed in 0..4 {
         let mut rng = Rng::new(seed);
         let mut order: Vec<u64> = (1..=9000).collect();

@@ -32,7 +32,7 @@ fn synced(left: &Key, right: &Key) -> Key {
 }
 
 #[test]
-fn what_was_not_read_becomes_a_sibling() {
+fn an_unread_value_becomes_a_sibling() {
     let mut key = Key::new();
     assert_eq!(put(&mut key, &clock([]), "a", "v1"), "a:1");
     assert_eq!(put(&mut key, &clock([]), "a", "v2"), "a:2");
@@ -73,7 +73,7 @@ fn syncing_an_older_stage_changes_nothing() {
 }
 
 #[test]
-fn syncing_keeps_what_one_side_has_not_seen() {
+fn syncing_keeps_values_that_one_side_has_not_seen() {
     let first = written([(0, "v1")]);
     let mut left = first.clone();
     let mut right = first.clone();
@@ -90,7 +90,7 @@ fn syncing_keeps_what_one_side_has_not_seen() {
 }
 
 #[test]
-fn syncing_drops_what_either_side_has_discarded() {
+fn syncing_drops_values_that_either_side_has_discarded() {
     let older = written([(0, "v1"), (0, "v2"), (0, "v3")]);
     let mut newer = older.clone();
     put(&mut newer, &clock([("a", 2)]), "a", "v4");

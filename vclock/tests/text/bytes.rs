@@ -96,7 +96,7 @@ fn no_flipped_bit_goes_unnoticed() {
 
 /// `encoded_len` is the length of the encoding.
 #[test]
-fn a_length_is_what_is_written() {
+fn the_encoded_length_equals_the_bytes_written() {
     for clock in samples() {
         same_length(&clock);
         for dot in &clock {
@@ -119,7 +119,7 @@ fn same_length<T: Wire + Debug>(value: &T) {
 /// Contexts with many gaps survive encoding, and `encoded_len` is correct. After a flipped bit, decoding
 /// fails or returns a different context. The order in which events were inserted does not affect the bytes.
 #[test]
-fn contexts_come_back() {
+fn contexts_round_trip_through_bytes() {
     let mut rng = Rng::new(11);
     for round in 0..depth::scaled(300).max(8) {
         // Counters around the ends of blocks and near the maximum.

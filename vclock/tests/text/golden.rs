@@ -16,7 +16,7 @@ fn named(entries: &[(&str, u64)]) -> VClock<String> {
 }
 
 #[test]
-fn the_bytes_as_they_are() {
+fn clocks_match_their_golden_bytes() {
     has_bytes(&VClock::<u64>::new(), &[0]);
     has_bytes(&VClock::from([(1_u64, 5), (2, 3), (9, 200)]), &[3, 1, 5, 1, 3, 7, 0xc8, 1]);
     has_bytes(&VClock::from([(NodeId(300), 1)]), &[1, 0xac, 2, 1]);
@@ -39,7 +39,7 @@ fn seen(events: &[(u8, u64)]) -> CausalContext<u8> {
 }
 
 #[test]
-fn the_bytes_of_contexts_and_stamps_as_they_are() {
+fn contexts_and_stamps_match_their_golden_bytes() {
     has_bytes(&CausalContext::<u8>::new(), &[0]);
     has_bytes(&seen(&[(7, 1), (7, 2)]), &[1, 7, 2, 0]);
     // 3 is missing. 4 and 6 are bits 0 and 2 of the rest of the first block.
@@ -84,7 +84,7 @@ fn siblings() -> Siblings<u8, String> {
 }
 
 #[test]
-fn the_bytes_of_siblings_and_messages_as_they_are() {
+fn siblings_and_messages_match_their_golden_bytes() {
     // The writes of 7 have been overwritten; both writes of 9 have values.
     has_bytes(&siblings(), &[2, 7, 2, 0, 2, 2, 2, 0, 1, b'w']);
     let message =

@@ -55,7 +55,7 @@ fn event(host: &str, entries: &[(&str, u64)], line: usize) -> Event {
 /// `check` reports exactly the impossible logs, among all logs of four events at two hosts and of three
 /// events at three, with entries up to 2.
 #[test]
-pub(crate) fn exactly_what_cannot_happen_is_broken() {
+pub(crate) fn exactly_the_impossible_executions_fail_the_check() {
     for number in 0..9_u64.pow(4) {
         let entry = |at: u32| number / 3_u64.pow(at) % 3;
         let of = |host, at: u32| event(host, &[("a", entry(2 * at)), ("b", entry(2 * at + 1))], 1);
@@ -134,7 +134,7 @@ fn a_log_is_read_as_it_was_written() {
 /// The reconstructed messages, together with the order at each host, give exactly the real causes of each
 /// event, and no message is redundant.
 #[test]
-pub(crate) fn messages_are_what_clocks_tell() {
+pub(crate) fn inferred_messages_explain_the_clocks_without_redundancy() {
     let mut rng = Rng::new(5);
     for round in 0..150 {
         let made = make(&mut rng, 2 + round % 5, 2 + round % 30);

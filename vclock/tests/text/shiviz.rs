@@ -20,7 +20,7 @@ fn events(lines: &[(usize, &str)]) -> Vec<(usize, String)> {
 }
 
 #[test]
-fn spaces_empty_lines_and_zeros_are_no_matter() {
+fn spaces_empty_lines_and_zeros_are_ignored() {
     let log = "\n\nstarts\nmain {\"main\" : 1 , \"other\":0}  \n\n\nsays hello \nmain {\"main\":2}\r\n";
     let execution = one(log);
     assert_eq!(told(&execution), events(&[(4, "main:1 starts"), (8, "main:2 says hello")]));
@@ -49,7 +49,7 @@ fn clocks_may_stand_first() {
 }
 
 #[test]
-fn a_file_may_say_what_it_is() {
+fn a_header_determines_the_layout_and_the_delimiter() {
     let text_first = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n\n=== x ===\na {\"a\":1}\n";
     assert_eq!(told(&one(text_first)), events(&[(4, "a:1 === x ===")]), "it says that it has no delimiter");
     let clock_first = "(?<host>\\w+) (?<clock>\\{.*\\})\\n(?<event>.*)\n\na {\"a\":1}\na {\"a\":2}\ntext\n";
@@ -162,7 +162,7 @@ fn violations_are_reported_with_their_line() {
 }
 
 #[test]
-fn what_would_not_be_read_is_not_written() {
+fn a_log_that_could_not_be_parsed_is_not_written() {
     let clock: VClock<&str> = VClock::from([("a b", 1)]);
     let mut log = String::new();
     assert!(write_event(&mut log, &"a b", &clock, "").is_err());

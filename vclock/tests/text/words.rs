@@ -10,7 +10,7 @@ fn read(text: &str) -> Result<String, (usize, TextMistake)> {
 /// Every small clock can be parsed from its own output, with every character that a name without quotes may
 /// contain.
 #[test]
-fn what_is_shown_is_read() {
+fn displayed_values_are_parsed() {
     let names = ["a", "10.0.0.1:7001", "n=1:", "日本", "-", "[::1]:80", "1", "a.b/c"];
     for number in 0..3_u64.pow(8) {
         let counter = |at| number / 3_u64.pow(at) % 3 * (u64::MAX / 2);

@@ -8,7 +8,7 @@ use quorate_sim::laws::{
 use quorate_vclock::{BloomCausality, BloomClock};
 
 #[test]
-fn a_clock_with_one_counter_admits_that_it_knows_nothing() -> Result<(), quorate_vclock::Overflow> {
+fn a_clock_with_one_counter_reports_a_high_false_positive_rate() -> Result<(), quorate_vclock::Overflow> {
     let mut left = BloomClock::<1, 1>::new();
     let mut right = BloomClock::new();
     left.increment(b"a")?;

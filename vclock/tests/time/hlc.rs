@@ -6,7 +6,7 @@ use quorate_vclock::{Hlc, HlcError, HlcStamp, PackError};
 /// the lead. Here the counter increases until the physical clocks catch up (Kulkarni et al. 2014, figures 4
 /// and 6).
 #[test]
-fn the_papers_run_of_four_nodes() -> Result<(), HlcError> {
+fn the_papers_run_of_four_nodes_gives_its_stamps() -> Result<(), HlcError> {
     let stamp = HlcStamp::new;
     let [mut node0, mut node1, mut node2, mut node3] = [(); 4].map(|()| Hlc::new(10));
     let first = node0.now(10)?;
@@ -74,7 +74,7 @@ fn a_clock_may_stand_at_its_first_and_at_its_last_tick() {
 }
 
 #[test]
-fn nothing_is_issued_before_the_first_bound_is_persisted() {
+fn no_stamp_is_issued_before_the_first_bound_is_persisted() {
     let mut clock = Hlc::restore(0, 100);
     assert_eq!(clock.now(7), Err(HlcError::BeyondBound { wall: 7, bound: 0 }));
     assert_eq!(clock.needs_persist(7, 10), Some(17));
@@ -118,7 +118,7 @@ fn a_million_packed_stamps_compare_as_the_stamps_do() -> Result<(), PackError> {
 }
 
 #[test]
-fn what_does_not_fit_is_not_packed() {
+fn a_stamp_that_does_not_fit_is_not_packed() {
     let epoch = 1000;
     let last = 1000 + (1 << 48) - 1;
     assert_eq!(HlcStamp::new(last, 0xffff).pack(epoch), Ok(u64::MAX));

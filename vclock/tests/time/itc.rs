@@ -17,7 +17,7 @@ use super::checks;
 
 /// The paper's example (Almeida, Baquero, Fonte 2008, §5), with each stamp computed by hand.
 #[test]
-fn the_papers_run() -> Result<(), Box<dyn Error>> {
+fn the_papers_run_gives_its_stamps() -> Result<(), Box<dyn Error>> {
     let seed = Stamp::seed();
     assert_eq!(seed.to_string(), "(1, 0)");
     let (mut a, mut b) = seed.fork()?;
@@ -167,7 +167,7 @@ fn the_last_counter_is_not_passed() -> Result<(), Box<dyn Error>> {
 }
 
 #[test]
-fn what_would_pass_a_limit_is_rejected_and_nothing_changes() -> Result<(), Box<dyn Error>> {
+fn an_operation_beyond_a_limit_is_rejected_without_effect() -> Result<(), Box<dyn Error>> {
     let limits = Limits { nodes_max: 5, depth_max: 2 };
     let (a, mut b) = Stamp::seed().fork_within(limits)?;
     let (mut c, mut d) = a.fork_within(limits)?;
@@ -198,7 +198,7 @@ fn what_would_pass_a_limit_is_rejected_and_nothing_changes() -> Result<(), Box<d
 }
 
 #[test]
-fn a_hundred_thousand_levels_are_rejected_and_within_limits_no_danger() -> Result<(), Box<dyn Error>> {
+fn very_deep_stamps_are_rejected_or_handled_without_a_stack_overflow() -> Result<(), Box<dyn Error>> {
     let levels = if depth::is_full() { 100_000 } else { 20_000 };
     let deep = bytes(&format!("{} 001 1000", "01".repeat(levels)));
     let max = Limits::default().depth_max;

@@ -12,7 +12,8 @@ use quorate_vclock::{HlcStamp, SystemHlc};
 fn threads_never_get_the_same_stamp() {
     let clock = SystemHlc::with_clock(Duration::ZERO, || UNIX_EPOCH + Duration::from_secs(1));
     let work = || (0..5_000).map(|_| clock.now()).collect::<Vec<_>>();
-    let stamps = thread::scope(|scope| [(); 4].map(|()| scope.spawn(work)).map(|it| it.join().unwrap()));
+    let stamps =
+        thread::scope(|scope| [(); 4].map(|()| scope.spawn(work)).map(|worker| worker.join().unwrap()));
     assert!(stamps.iter().all(|own| own.is_sorted()));
     let mut all = stamps.concat();
     all.sort();

@@ -7,7 +7,7 @@ use crate::memory::VALUE_BITS;
 pub(super) struct Slot {
     /// The interval in units, divided by the number of heartbeats that were sent in it.
     pub(super) value: u32,
-    /// The number of lost heartbeats before it, rounded by [`run`].
+    /// The number of lost heartbeats before it, rounded by [`round_losses`].
     pub(super) lost: u32,
     /// Whether it was an outlier.
     pub(super) is_outlier: bool,
@@ -32,7 +32,7 @@ impl Slot {
 
 /// Rounds the number of lost heartbeats for storage: exact below 16, then the nearest power of two, at most
 /// 2¹⁹.
-pub(super) const fn run(lost: u32) -> u32 {
+pub(super) const fn round_losses(lost: u32) -> u32 {
     length(code(lost))
 }
 

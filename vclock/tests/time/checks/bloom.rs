@@ -64,7 +64,7 @@ impl Hiding {
 
 /// Checks several sizes, and few and many events on the other side.
 #[test]
-pub(crate) fn false_positives_are_as_the_formula_says() {
+pub(crate) fn the_false_positive_rate_matches_the_formula() {
     let trials = if depth::is_full() { 6000 } else { 300 };
     Hiding { others: 1, trials }.measure::<8, 2>();
     Hiding { others: 5, trials }.measure::<32, 1>();

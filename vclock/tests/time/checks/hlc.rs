@@ -68,7 +68,7 @@ pub(crate) fn stamps_stay_near_the_physical_clock() {
 
 /// The events up to any timestamp include all causes of each of them (§6.1).
 #[test]
-pub(crate) fn what_is_up_to_a_stamp_is_a_consistent_cut() {
+pub(crate) fn the_events_up_to_a_stamp_form_a_consistent_cut() {
     for seed in 0..depth::scaled(20) {
         let Stamped { execution, stamps, .. } = Stamped::random(seed);
         for cut in &stamps {
@@ -311,7 +311,7 @@ fn figure_5(
 
 /// Every step of every small clock follows figure 5, and rejected steps change nothing.
 #[test]
-fn every_small_step_is_the_papers() {
+fn every_small_step_matches_the_paper() {
     let stamps: Vec<HlcStamp> = (0..4)
         .flat_map(|wall| [0, 1, 2, u32::MAX - 1, u32::MAX].map(|logical| HlcStamp::new(wall, logical)))
         .collect();

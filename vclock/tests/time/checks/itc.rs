@@ -236,7 +236,7 @@ pub(crate) fn joining_undoes_forking() {
 /// All strings of up to two bytes, and many longer ones, are rejected or equal the encoding of the decoded
 /// stamp.
 #[test]
-pub(crate) fn only_what_is_encoded_is_decoded() {
+pub(crate) fn only_canonical_encodings_are_decoded() {
     let mut rng = Rng::new(7);
     let short = (0..=u16::MAX).map(|bits| bits.to_be_bytes().to_vec());
     let shorter = (0..=u8::MAX).map(|bits| vec![bits]);

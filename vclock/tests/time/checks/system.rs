@@ -26,7 +26,7 @@ fn clock_at_noon(max_drift: Duration) -> SystemHlc {
 
 /// The wall clock jumps by up to an hour in both directions. The model is an `Hlc` without a drift limit.
 #[test]
-pub(crate) fn stamps_increase_whatever_the_wall_clock_does() {
+pub(crate) fn stamps_increase_with_any_wall_clock() {
     let clock = clock_at_noon(Duration::from_millis(500));
     let mut model = Hlc::new(u64::MAX);
     let mut rng = Rng::new(47);
