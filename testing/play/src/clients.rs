@@ -10,203 +10,247 @@ use quorate_consistency::{
 use quorate_machine::{Durable, NodeId, Tag};
 
 use crate::{
-    film::{News, Ruling},
-    show::Context,
+    demo::Context,
+    recording::{ConsistencyVerdict, Importance, micros},
 };
 
 /// The key that all clients use.
 pub(crate) const KEY: &str = "x";
 /// The requests of a register.
-pub(crate) const CALLS: &[&str] = &["write", "read"];
+pub(crate) const REQUESTS: &[&str] = &["write", "read"];
 
 /// The difference between the process numbers of consecutive clients of one node.
-const NEXT: u64 = 100;
+const PROCESS_STRIDE: u64 = 100;
 
 /// The search budget of a consistency check, in steps.
-const STEPS: u64 = 20_000;
+const SEARCH_STEPS: u64 = 20_000;
 
-type Answers = History<Access<(), String>, RegisterRet<String>>;
+type ClientHistory = History<Access<(), String>, RegisterRet<String>>;
 
 #[derive(Default)]
 pub(crate) struct Clients {
+    /// The number of writes so far, which determines the next value.
     writes: u32,
-    waiting: BTreeMap<Tag, (NodeId, u64, Wish)>,
-    /// The current client process of each node. A new one starts if the last is waiting or got no response.
+    pending: BTreeMap<Tag, PendingRequest>,
+    /// The current client process of each node. A new process starts if the previous one still waits, or
+    /// never got a response.
     processes: BTreeMap<NodeId, u64>,
     history: HistoryBuilder<Access<(), String>, RegisterRet<String>>,
-    ruling: Option<Ruling>,
+    /// The verdict that was recorded last.
+    verdict: Option<ConsistencyVerdict>,
+}
+
+/// A request that has had no response yet.
+struct PendingRequest {
+    node: NodeId,
+    /// The client's process number in the history.
+    process: u64,
+    request: ClientRequest,
 }
 
 /// A client's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Wish {
+pub(crate) enum ClientRequest {
     Write(String),
     Read,
 }
 
 impl Clients {
     /// Sends a client's request to the node.
-    pub(crate) fn ask<M: Durable>(
+    pub(crate) fn send<M: Durable>(
         &mut self,
-        call: &str,
+        name: &str,
         context: &mut Context<'_, M>,
-        command: impl FnOnce(&Wish) -> M::Command,
+        to_command: impl FnOnce(&ClientRequest) -> M::Command,
     ) {
         let node = context.node;
-        let (wish, op) = if call == "write" {
-            let value = letter(self.writes);
+        let (request, access) = if name == "write" {
+            let value = value_name(self.writes);
             self.writes += 1;
-            context.say(News::Big, format_args!("A client asks {node} to write {value}."));
-            (Wish::Write(value.clone()), Access::Write((), value))
+            context.add_caption(Importance::Major, format_args!("A client asks {node} to write {value}."));
+            (ClientRequest::Write(value.clone()), Access::Write((), value))
         } else {
-            context.say(News::Big, format_args!("A client asks {node} to read."));
-            (Wish::Read, Access::Read(()))
+            context.add_caption(Importance::Major, format_args!("A client asks {node} to read."));
+            (ClientRequest::Read, Access::Read(()))
         };
-        let tag = context.submit(command(&wish));
+
+        let tag = context.submit(to_command(&request));
+
         let process = self.processes.entry(node).or_insert(node.0);
-        if self.waiting.values().any(|(_, busy, _)| busy == process) {
-            *process += NEXT;
+        if self.pending.values().any(|pending| pending.process == *process) {
+            *process += PROCESS_STRIDE;
         }
-        self.waiting.insert(tag, (node, *process, wish));
-        drop(self.history.invoke(*process, op));
+        self.pending.insert(tag, PendingRequest { node, process: *process, request });
+        drop(self.history.invoke(*process, access));
     }
 
     /// The pending request with this tag.
-    pub(crate) fn wish(&self, tag: Tag) -> Option<&Wish> {
-        self.waiting.get(&tag).map(|(_, _, wish)| wish)
+    pub(crate) fn pending_request(&self, tag: Tag) -> Option<&ClientRequest> {
+        self.pending.get(&tag).map(|pending| &pending.request)
     }
 
     /// Continues a request with another command.
-    pub(crate) fn go_on<M: Durable>(&mut self, tag: Tag, command: M::Command, context: &mut Context<'_, M>) {
+    pub(crate) fn continue_with<M: Durable>(
+        &mut self,
+        tag: Tag,
+        command: M::Command,
+        context: &mut Context<'_, M>,
+    ) {
         let next = context.submit(command);
-        if let Some(client) = self.waiting.remove(&tag) {
-            self.waiting.insert(next, client);
+        if let Some(client) = self.pending.remove(&tag) {
+            self.pending.insert(next, client);
         }
     }
 
-    /// A write is done.
-    pub(crate) fn written<M: Durable>(&mut self, tag: Tag, context: &mut Context<'_, M>, text: impl Display) {
-        self.end(tag, Some(RegisterRet::Written), context, News::Good, text);
+    /// Records that a write has succeeded.
+    pub(crate) fn complete_write<M: Durable>(
+        &mut self,
+        tag: Tag,
+        context: &mut Context<'_, M>,
+        text: impl Display,
+    ) {
+        self.finish(tag, Some(RegisterRet::Written), context, Importance::Success, text);
     }
 
-    pub(crate) fn has_read<M: Durable>(
+    /// Records that a read has returned `value`.
+    pub(crate) fn complete_read<M: Durable>(
         &mut self,
         tag: Tag,
         value: String,
         context: &mut Context<'_, M>,
         text: impl Display,
     ) {
-        self.end(tag, Some(RegisterRet::Value(value)), context, News::Good, text);
+        self.finish(tag, Some(RegisterRet::Value(value)), context, Importance::Success, text);
     }
 
-    /// The request was rejected and has no effect.
-    pub(crate) fn refused<M: Durable>(&mut self, tag: Tag, context: &mut Context<'_, M>, text: impl Display) {
-        let Some((_, process, _)) = self.waiting.remove(&tag) else { return };
+    /// Records that the request was rejected and has no effect.
+    pub(crate) fn reject<M: Durable>(&mut self, tag: Tag, context: &mut Context<'_, M>, text: impl Display) {
+        let Some(PendingRequest { process, .. }) = self.pending.remove(&tag) else { return };
         _ = self.history.fail(process);
-        context.say(News::Bad, text);
+        context.add_caption(Importance::Failure, text);
     }
 
-    /// The outcome of the request is unknown.
-    pub(crate) fn unanswered<M: Durable>(
+    /// Records that the outcome of the request is unknown.
+    pub(crate) fn mark_unknown<M: Durable>(
         &mut self,
         tag: Tag,
         context: &mut Context<'_, M>,
         text: impl Display,
     ) {
-        self.end(tag, None, context, News::Bad, text);
+        self.finish(tag, None, context, Importance::Failure, text);
     }
 
-    /// The node has crashed.
+    /// Ends the pending requests of a node that has crashed.
     pub(crate) fn crash<M: Durable>(&mut self, context: &mut Context<'_, M>) {
-        let of_node = self.waiting.iter().filter(|(_, (node, ..))| *node == context.node);
-        for tag in of_node.map(|(tag, _)| *tag).collect::<Vec<_>>() {
-            let text = format!(
-                "The client of {} gets no response, so the outcome of its request is unknown.",
-                context.node
-            );
-            self.unanswered(tag, context, text);
+        let node = context.node;
+        let tags: Vec<Tag> =
+            self.pending.iter().filter(|(_, pending)| pending.node == node).map(|(tag, _)| *tag).collect();
+
+        for tag in tags {
+            let text =
+                format!("The client of {node} gets no response, so the outcome of its request is unknown.");
+            self.mark_unknown(tag, context, text);
         }
     }
 
-    fn end<M: Durable>(
+    /// Adds the response, or its absence, to the history, and records a caption and the new verdict.
+    fn finish<M: Durable>(
         &mut self,
         tag: Tag,
-        answer: Option<RegisterRet<String>>,
+        response: Option<RegisterRet<String>>,
         context: &mut Context<'_, M>,
-        news: News,
+        importance: Importance,
         text: impl Display,
     ) {
-        let Some((node, process, _)) = self.waiting.remove(&tag) else { return };
-        if let Some(answer) = answer {
-            drop(self.history.ok(process, answer));
+        let Some(PendingRequest { node, process, .. }) = self.pending.remove(&tag) else { return };
+        if let Some(response) = response {
+            drop(self.history.ok(process, response));
         } else {
             _ = self.history.info(process);
             // A process with an unknown outcome may not be used again.
-            self.processes.entry(node).and_modify(|latest| *latest += u64::from(*latest == process) * NEXT);
+            if self.processes.get(&node) == Some(&process) {
+                self.processes.insert(node, process + PROCESS_STRIDE);
+            }
         }
+
         let history = self.history.clone().finish();
         let request = history.operations().iter().rfind(|operation| operation.process == process);
-        match request.and_then(|request| anomaly(&history, request)) {
-            Some((name, _)) => context.say(News::Bad, format_args!("{name}, not linearizable: {text}")),
-            None => context.say(news, text),
+        match request.and_then(|request| find_anomaly(&history, request)) {
+            Some((name, _)) => {
+                context.add_caption(Importance::Failure, format_args!("{name}, not linearizable: {text}"));
+            }
+            None => context.add_caption(importance, text),
         }
-        let ruling = rule(&history);
-        if self.ruling.as_ref() != Some(&ruling) {
-            context.world.film.rulings.push((crate::film::micros(context.now()), ruling.clone()));
-            self.ruling = Some(ruling);
+
+        let verdict = check_consistency(&history);
+        if self.verdict.as_ref() != Some(&verdict) {
+            context.world.recording.verdicts.push((micros(context.now()), verdict.clone()));
+            self.verdict = Some(verdict);
         }
     }
 }
 
 /// The name of a value: A to Z, then A1 and so on.
-pub(crate) fn letter(nth: u32) -> String {
-    let letter = char::from_u32(u32::from('A') + nth % 26).unwrap_or('A');
-    if nth < 26 { letter.to_string() } else { format!("{letter}{}", nth / 26) }
+pub(crate) fn value_name(index: u32) -> String {
+    const LETTERS: u32 = 26;
+
+    let letter = char::from_u32(u32::from('A') + index % LETTERS).unwrap_or('A');
+    if index < LETTERS { letter.to_string() } else { format!("{letter}{}", index / LETTERS) }
 }
 
 /// Finds the strongest consistency model that the history satisfies.
-fn rule(history: &Answers) -> Ruling {
+fn check_consistency(history: &ClientHistory) -> ConsistencyVerdict {
     let register = Registers::new(String::new());
-    let found = match Linearizer::new(&register, history, Options::default()).run(STEPS) {
-        Verdict::Violation(found) => found,
-        Verdict::Ok(_) => return Ruling { holds: "linearizable", proof: String::new() },
+    let violation = match Linearizer::new(&register, history, Options::default()).run(SEARCH_STEPS) {
+        Verdict::Violation(violation) => violation,
+        Verdict::Ok(_) => return ConsistencyVerdict { model: "linearizable", counterexample: String::new() },
         Verdict::Unknown(_) => {
-            return Ruling { holds: "too concurrent to check", proof: String::new() };
+            return ConsistencyVerdict { model: "too concurrent to check", counterexample: String::new() };
         }
     };
+
     let sequencer = Sequencer::new(&register, history, Options::default());
-    let is_sequential = sequencer.is_ok_and(|mut it| it.run(STEPS).is_sequential() == Some(true));
-    let is_causal = || {
-        RegisterHistory::new(&register, history).is_ok_and(|it| it.check_causal(CausalModel::Causal).is_ok())
-    };
-    let holds = match () {
-        () if is_sequential => "not linearizable, only sequentially consistent",
-        () if is_causal() => "not linearizable, only causally consistent",
-        () => "not linearizable, only eventually consistent",
-    };
-    let anomaly = history.get(found.op).and_then(|read| anomaly(history, read));
-    Ruling { holds, proof: anomaly.map(|(_, proof)| proof).unwrap_or_default() }
+    let model =
+        if sequencer.is_ok_and(|mut sequencer| sequencer.run(SEARCH_STEPS).is_sequential() == Some(true)) {
+            "not linearizable, only sequentially consistent"
+        } else if RegisterHistory::new(&register, history)
+            .is_ok_and(|history| history.check_causal(CausalModel::Causal).is_ok())
+        {
+            "not linearizable, only causally consistent"
+        } else {
+            "not linearizable, only eventually consistent"
+        };
+
+    let anomaly = history.get(violation.op).and_then(|read| find_anomaly(history, read));
+    ConsistencyVerdict {
+        model,
+        counterexample: anomaly.map(|(_, counterexample)| counterexample).unwrap_or_default(),
+    }
 }
 
-/// If this is a read that no linearizable register could serve, the name of the anomaly and an explanation.
-fn anomaly(
-    history: &Answers,
+/// Returns an anomaly's name and explanation if this is a read that no linearizable register could serve.
+fn find_anomaly(
+    history: &ClientHistory,
     read: &Operation<Access<(), String>, RegisterRet<String>>,
 ) -> Option<(&'static str, String)> {
-    let node = NodeId(read.process % NEXT);
+    let node = NodeId(read.process % PROCESS_STRIDE);
     let Some(RegisterRet::Value(value)) = read.ret() else { return None };
     if value.contains(' ') {
         return Some(("Conflict", format!("{node} returned {value}, but a register has one value.")));
     }
-    let writes = history.operations().iter().filter_map(|operation| {
+    let acknowledged_writes = history.operations().iter().filter_map(|operation| {
         let Access::Write((), written) = &operation.op else { return None };
         operation.ret().map(|_| (operation, written))
     });
+
+    // The read is stale if a write began after the write of its value, and was acknowledged before the read.
     // The initial value precedes all writes. A write without a response may take effect at any time.
-    let source =
-        writes.clone().find(|(_, written)| *written == value).and_then(|(write, _)| write.returned());
-    let (_, newer) = writes
-        .filter(|(write, _)| value.is_empty() || source.is_some_and(|at| at < write.called()))
+    let source_returned = acknowledged_writes
+        .clone()
+        .find(|(_, written)| *written == value)
+        .and_then(|(write, _)| write.returned());
+    let (_, newer) = acknowledged_writes
+        .filter(|(write, _)| value.is_empty() || source_returned.is_some_and(|at| at < write.called()))
         .filter(|(write, _)| write.returned().is_some_and(|at| at < read.called()))
         .max_by_key(|(write, _)| write.returned())?;
     let value = if value.is_empty() { "nothing" } else { value };

@@ -16,20 +16,31 @@ pub(crate) enum Figure {
     Ring {
         /// The virtual nodes in ring order, with their owners.
         tokens: Vec<(u64, u64)>,
+        /// The position and name of each key.
         keys: Vec<(u64, char)>,
     },
     /// A space-time diagram.
-    Clocks { marks: Vec<Mark> },
+    Clocks {
+        #[serde(rename = "marks")]
+        events: Vec<DiagramEvent>,
+    },
     /// A plot of one node's φ for each of its peers over time.
-    Phi { observer: u64, thresholds: &'static [f64], top: f64, curves: Vec<(u64, Vec<(u64, f64)>)> },
+    Phi {
+        observer: u64,
+        thresholds: &'static [f64],
+        /// The upper end of the φ axis.
+        top: f64,
+        /// For each peer, its id and the samples of time and φ.
+        curves: Vec<(u64, Vec<(u64, f64)>)>,
+    },
 }
 
 /// An event in a space-time diagram.
 #[derive(Debug, Serialize)]
-pub(crate) struct Mark {
+pub(crate) struct DiagramEvent {
     pub(crate) at: u64,
     pub(crate) node: u64,
-    pub(crate) step: Step,
+    pub(crate) step: DeliveryStep,
     pub(crate) post: String,
     /// The post's vector clock.
     pub(crate) clock: String,
@@ -37,7 +48,7 @@ pub(crate) struct Mark {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Step {
+pub(crate) enum DeliveryStep {
     Post,
     /// The post has arrived before one of its causes.
     Hold,

@@ -18,22 +18,22 @@ pub struct Lesson {
     /// The text of the [`Scene`](crate::Scene).
     pub scene: &'static str,
     #[serde(skip)]
-    stops: &'static [Stop],
+    stops: &'static [KeyMoment],
 }
 
 /// A key moment, at which the page pauses. It is the first event after the previous stop whose caption
 /// contains `caption`. Events depend on random timeouts: if one is missing, try another seed.
 #[derive(Debug, Serialize)]
-struct Stop {
-    /// The position of the protocol in the scene.
+struct KeyMoment {
+    /// The position of the protocol in the scene, counted from 0.
     protocol: usize,
     caption: &'static str,
     /// What the reader should learn here.
     note: &'static str,
 }
 
-const fn stop(protocol: usize, caption: &'static str, note: &'static str) -> Stop {
-    Stop { protocol, caption, note }
+const fn stop(protocol: usize, caption: &'static str, note: &'static str) -> KeyMoment {
+    KeyMoment { protocol, caption, note }
 }
 
 /// The lessons with their stops, for the page.

@@ -6,7 +6,7 @@ use quorate_machine::NodeId;
 use serde::Serialize;
 
 use crate::{
-    film::Film,
+    recording::Recording,
     scene::{Action, Scene},
 };
 
@@ -19,65 +19,86 @@ pub(crate) struct Plan {
 
 /// The protocols that the simulator knows, by the name that both use.
 const MACHINES: &[&str] = &["raft"];
-/// Longer than any election timeout in the simulator.
-const PATIENCE: &str = "700ms";
+/// A jump of the clock that exceeds any election timeout in the simulator.
+const CLOCK_JUMP: &str = "700ms";
 
 /// Returns a schedule with the same actions, which favors the same election winners, or `None` if the
 /// simulator does not support the protocol.
-pub(crate) fn plan(name: &str, scene: &Scene, film: &Film) -> Option<Plan> {
+pub(crate) fn export(name: &str, scene: &Scene, recording: &Recording) -> Option<Plan> {
     let machine = MACHINES.iter().find(|machine| **machine == name)?;
     let Scene { seed, nodes, until, .. } = scene;
-    let head = format!("quorate plan 2\nseed {seed}\nnodes {nodes}\nsafety {}", millis(*until));
+    let mut lines = vec![format!("quorate plan 2\nseed {seed}\nnodes {nodes}\nsafety {}", millis(*until))];
+
     // The node whose clock jumps ahead is the first one to ask for votes.
-    let campaigns = won(film).into_iter().map(|(at, id)| format!("fault at {at}us: jump {id} by {PATIENCE}"));
-    let actions = (0..scene.actions.len()).flat_map(|nth| lines(scene, nth));
-    let text = std::iter::once(head).chain(campaigns).chain(actions).map(|line| line + "\n").collect();
-    Some(Plan { machine, text })
+    for (at, id) in election_winners(recording) {
+        lines.push(format!("fault at {at}us: jump {id} by {CLOCK_JUMP}"));
+    }
+    for index in 0..scene.actions.len() {
+        lines.extend(action_lines(scene, index));
+    }
+
+    Some(Plan { machine, text: lines.join("\n") + "\n" })
 }
 
 /// The election winners, each with the time at which it started to campaign.
-fn won(film: &Film) -> Vec<(u64, NodeId)> {
-    let looks = (1..).map(NodeId).zip(&film.nodes);
-    let mut roles: Vec<_> = looks
-        .flat_map(|(id, track)| track.looks.iter().map(move |(at, look)| (*at, id, look.role)))
-        .collect();
+fn election_winners(recording: &Recording) -> Vec<(u64, NodeId)> {
+    let mut roles = Vec::new();
+    for (id, timeline) in (1..).map(NodeId).zip(&recording.nodes) {
+        roles.extend(timeline.views.iter().map(|(at, view)| (*at, id, view.role)));
+    }
     roles.sort_unstable();
-    let (mut won, mut asked) = (Vec::new(), BTreeMap::new());
+
+    let mut winners = Vec::new();
+    let mut campaign_starts = BTreeMap::new();
     for (at, id, role) in roles {
         if matches!(role, "pre-candidate" | "candidate") {
-            asked.entry(id).or_insert(at);
-        } else if let Some(first) = asked.get(&id).copied().filter(|_| role == "leader") {
-            won.push((first, id));
-            asked.clear();
+            campaign_starts.entry(id).or_insert(at);
+        } else if role == "leader" {
+            let Some(start) = campaign_starts.remove(&id) else { continue };
+            winners.push((start, id));
+            campaign_starts.clear();
         }
     }
-    won
+
+    winners
 }
 
-/// The schedule's lines for the nth action. In a schedule, each fault has a duration.
-fn lines(scene: &Scene, nth: usize) -> Vec<String> {
-    let (begin, action) = &scene.actions[nth];
-    let until = |ends: &dyn Fn(&Action) -> bool| {
-        let end =
-            scene.actions[nth..].iter().find(|(_, later)| ends(later)).map_or(scene.until, |(at, _)| *at);
-        millis(end.saturating_sub(*begin))
-    };
-    let until_restart = |node| until(&|later| *later == Action::Restart(node));
-    let at = millis(*begin);
+/// Returns the schedule's lines for one action. A fault in a schedule has a duration, so the action that ends
+/// the fault needs no line.
+fn action_lines(scene: &Scene, index: usize) -> Vec<String> {
+    let (start, action) = &scene.actions[index];
+    let at = millis(*start);
+
     match action {
-        Action::Call(_, node) => vec![format!("command {at} {node} {nth}")],
+        Action::Request(_, node) => vec![format!("command {at} {node} {index}")],
         Action::Crash(node) => {
-            vec![format!("fault at {at}: crash {node} down {} lose all", until_restart(*node))]
+            let duration = fault_duration(scene, index, |later| *later == Action::Restart(*node));
+            vec![format!("fault at {at}: crash {node} down {duration} lose all")]
         }
-        Action::Freeze(node) => vec![format!("fault at {at}: pause {node} for {}", until_restart(*node))],
-        Action::Cut(one, other) => {
-            let links = one.iter().flat_map(|a| other.iter().map(|b| (*a, *b))).filter(|(a, b)| a != b);
-            let cut =
-                |(a, b)| format!("fault at {at}: cut {a} <-> {b} for {}", until(&|later| later.heals(a, b)));
-            links.map(cut).collect()
+        Action::Freeze(node) => {
+            let duration = fault_duration(scene, index, |later| *later == Action::Restart(*node));
+            vec![format!("fault at {at}: pause {node} for {duration}")]
+        }
+        Action::Cut(left, right) => {
+            let mut lines = Vec::new();
+            for a in left {
+                for b in right.iter().filter(|b| *b != a) {
+                    let duration = fault_duration(scene, index, |later| later.heals(*a, *b));
+                    lines.push(format!("fault at {at}: cut {a} <-> {b} for {duration}"));
+                }
+            }
+            lines
         }
         Action::Restart(_) | Action::Heal(..) => Vec::new(),
     }
+}
+
+/// Returns the time from an action until the first later one that ends it, or until the end of the scene.
+fn fault_duration(scene: &Scene, index: usize, ends_fault: impl Fn(&Action) -> bool) -> String {
+    let (start, _) = scene.actions[index];
+    let ending = scene.actions[index..].iter().find(|(_, later)| ends_fault(later));
+    let end = ending.map_or(scene.until, |(at, _)| *at);
+    millis(end.saturating_sub(start))
 }
 
 fn millis(time: Duration) -> String {

@@ -10,9 +10,12 @@ const SIZES: [(u32, u32); 3] = [(1366, 700), (1440, 790), (390, 664)];
 /// The page with `browser.js`, and with a stub of the server that knows the lessons and two invalid scenes.
 fn page_with_checks() -> String {
     let record = |scene: &str| film(&scene.parse().expect("a scene"));
-    let films: BTreeMap<_, _> = LESSONS.iter().map(|lesson| (lesson.name, record(lesson.scene))).collect();
+    let recordings: BTreeMap<_, _> =
+        LESSONS.iter().map(|lesson| (lesson.name, record(lesson.scene))).collect();
     let error = |scene: &str| scene.parse::<Scene>().expect_err("an invalid scene").to_string();
-    let (markup, absent_node) = (error("nodes=<b>x"), error("nodes=3;9:crash=5"));
+    let markup = error("nodes=<b>x");
+    let absent_node = error("nodes=3;9:crash=5");
+
     let stub = format!(
         "<script>const FILMS = {};
         async function filmHere(text) {{
@@ -20,7 +23,7 @@ fn page_with_checks() -> String {
           if (/nodes=3.*9:crash=5/.test(text)) throw new Error({absent_node:?});
           return FILMS[LESSONS[latest].name];
         }}</script><script>",
-        serde_json::to_string(&films).expect("JSON")
+        serde_json::to_string(&recordings).expect("JSON")
     );
     let checks = format!("<script>{}</script></body>", include_str!("browser.js"));
     assert!(page().contains(&format!("const ACTIONS_MAX = {};", Scene::ACTIONS_MAX)));
@@ -32,6 +35,7 @@ fn page_with_checks() -> String {
 fn the_page_works_on_laptops_and_phones() {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("play.html");
     fs::write(&path, page_with_checks()).expect("a file");
+
     let url = format!("file://{}#crash", path.display());
     let frames =
         SIZES.map(|(width, height)| format!("<iframe width={width} height={height} src='{url}'></iframe>"));

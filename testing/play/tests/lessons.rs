@@ -5,16 +5,18 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 use quorate_play::LESSONS;
 use serde_json::{Deserializer, Value};
 
+/// A time after the end of every recording.
 const END: u64 = u64::MAX;
 
-fn play<const N: usize>(name: &str) -> [Film; N] {
+/// Simulates a lesson, and returns the recording of each of its `N` protocols.
+fn play<const N: usize>(name: &str) -> [Recording; N] {
     let lesson = LESSONS.iter().find(|lesson| lesson.name == name).expect("a lesson");
-    films(lesson.scene).try_into().expect("the number of protocols")
+    recordings(lesson.scene).try_into().expect("the number of protocols")
 }
 
-fn films(scene: &str) -> Vec<Film> {
-    let Value::Array(films) = crate::films(scene) else { unreachable!("no list") };
-    films.into_iter().map(Film).collect()
+fn recordings(scene: &str) -> Vec<Recording> {
+    let Value::Array(recordings) = crate::record(scene) else { unreachable!("no list") };
+    recordings.into_iter().map(Recording).collect()
 }
 
 fn list(value: &Value) -> impl DoubleEndedIterator<Item = &Value> {
@@ -31,26 +33,27 @@ fn number(value: &Value) -> u64 {
 
 /// The recording of one protocol, as the page receives it.
 #[derive(Debug)]
-struct Film(Value);
+struct Recording(Value);
 
-impl Film {
+impl Recording {
     /// The events whose caption contains this text.
     fn events(&self, part: &str) -> impl Iterator<Item = &Value> {
         list(&self.0["news"]).filter(move |event| text(&event["text"]).contains(part))
     }
 
     /// The time of the first caption that contains this text.
-    fn when(&self, part: &str) -> u64 {
+    fn time_of(&self, part: &str) -> u64 {
         number(&self.events(part).next().expect(part)["at"])
     }
 
     /// Pairs of a time and the node's state from then on.
-    fn looks(&self, node: usize) -> &[Value] {
+    fn views(&self, node: usize) -> &[Value] {
         self.0["nodes"][node - 1]["looks"].as_array().expect("a node")
     }
 
-    fn look(&self, node: usize, at: u64) -> &Value {
-        &self.looks(node).iter().rfind(|look| number(&look[0]) <= at).expect("a started node")[1]
+    /// The visible state of a node at a time, in microseconds.
+    fn view(&self, node: usize, at: u64) -> &Value {
+        &self.views(node).iter().rfind(|view| number(&view[0]) <= at).expect("a started node")[1]
     }
 
     fn nodes(&self) -> RangeInclusive<usize> {
@@ -58,23 +61,32 @@ impl Film {
     }
 
     fn roles(&self, at: u64) -> Vec<&str> {
-        self.nodes().map(|node| text(&self.look(node, at)["role"])).collect()
+        self.nodes().map(|node| text(&self.view(node, at)["role"])).collect()
     }
 
-    fn has(&self, node: usize, at: u64, value: &str, safety: &str) -> bool {
-        list(&self.look(node, at)["cells"]).any(|cell| cell["text"] == value && cell["safety"] == safety)
+    fn has_value(&self, node: usize, at: u64, value: &str, durability: &str) -> bool {
+        list(&self.view(node, at)["cells"]).any(|cell| cell["text"] == value && cell["safety"] == durability)
     }
 
-    fn lacks(&self, node: usize, at: u64, value: &str) -> bool {
-        list(&self.look(node, at)["cells"]).all(|cell| text(&cell["text"]) != value)
+    fn lacks_value(&self, node: usize, at: u64, value: &str) -> bool {
+        list(&self.view(node, at)["cells"]).all(|cell| text(&cell["text"]) != value)
     }
 
     /// The label of each node that becomes leader after this time, such as `term 2`.
     fn leaders(&self, since: u64) -> Vec<&str> {
-        let leads = |look: &Value| text(&look[1]["role"]) == "leader";
-        let pairs = self.nodes().flat_map(|node| self.looks(node).windows(2));
-        let elected = pairs.filter(|pair| !leads(&pair[0]) && leads(&pair[1]) && number(&pair[1][0]) > since);
-        elected.map(|pair| text(&pair[1][1]["caption"])).collect()
+        let mut labels = Vec::new();
+        for node in self.nodes() {
+            for pair in self.views(node).windows(2) {
+                let before = &pair[0][1];
+                let after = &pair[1][1];
+                let changed_at = number(&pair[1][0]);
+                if before["role"] != "leader" && after["role"] == "leader" && changed_at > since {
+                    labels.push(text(&after["caption"]));
+                }
+            }
+        }
+
+        labels
     }
 
     fn verdict(&self) -> &str {
@@ -89,14 +101,17 @@ fn every_key_moment_happens_in_order() {
     let (_, script) = page.split_once("const LESSONS = ").expect("the lessons");
     let lessons: Value = Deserializer::from_str(script).into_iter().next().expect("a value").expect("JSON");
     assert_eq!(list(&lessons).count(), LESSONS.len());
+
     for lesson in list(&lessons) {
-        let films = films(text(&lesson["scene"]));
+        let recordings = recordings(text(&lesson["scene"]));
         assert!(list(&lesson["stops"]).next().is_some(), "{}", lesson["name"]);
-        list(&lesson["stops"]).fold(0, |since, stop| {
-            let film = &films[usize::try_from(number(&stop["protocol"])).expect("an index")];
+        let mut previous_stop = 0;
+        for stop in list(&lesson["stops"]) {
+            let recording = &recordings[usize::try_from(number(&stop["protocol"])).expect("an index")];
             let caption = text(&stop["caption"]);
-            film.events(caption).map(|event| number(&event["at"])).find(|at| *at > since).expect(caption)
-        });
+            let mut times = recording.events(caption).map(|event| number(&event["at"]));
+            previous_stop = times.find(|at| *at > previous_stop).expect(caption);
+        }
     }
 }
 
@@ -112,7 +127,7 @@ fn no_element_of_the_page_has_the_name_of_a_lesson() {
 fn a_pre_vote_precedes_the_election_and_changes_no_term() {
     let [raft] = play("elect");
     let mut states: Vec<_> =
-        raft.looks(1).iter().map(|look| (text(&look[1]["role"]), text(&look[1]["caption"]))).collect();
+        raft.views(1).iter().map(|view| (text(&view[1]["role"]), text(&view[1]["caption"]))).collect();
     states.dedup();
     let expected =
         [("follower", "term 0"), ("pre-candidate", "term 0"), ("candidate", "term 1"), ("leader", "term 1")];
@@ -123,7 +138,7 @@ fn a_pre_vote_precedes_the_election_and_changes_no_term() {
 fn a_split_vote_leaves_a_term_without_a_leader() {
     let [raft] = play("split-vote");
     assert_eq!(
-        raft.roles(raft.when("n3 wins the pre-vote")),
+        raft.roles(raft.time_of("n3 wins the pre-vote")),
         ["follower", "candidate", "candidate", "candidate"]
     );
     assert_eq!(raft.leaders(0), ["term 2"]);
@@ -132,54 +147,68 @@ fn a_split_vote_leaves_a_term_without_a_leader() {
 #[test]
 fn a_committed_entry_survives_the_leader() {
     let [raft] = play("crash");
-    let crash = raft.when("n1 crashes");
-    assert!(raft.look(1, crash - 1)["role"] == "leader" && raft.has(1, crash - 1, "A", "final"));
+    let crash = raft.time_of("n1 crashes");
+    assert_eq!(raft.view(1, crash - 1)["role"], "leader");
+    assert!(raft.has_value(1, crash - 1, "A", "final"));
     assert_eq!(raft.leaders(crash), ["term 2"]);
     for node in 1..=5 {
-        assert!(raft.has(node, END, "A", "final") && raft.has(node, END, "B", "final"));
+        assert!(raft.has_value(node, END, "A", "final"));
+        assert!(raft.has_value(node, END, "B", "final"));
     }
 }
 
 #[test]
 fn in_a_partition_raft_is_consistent_and_the_store_available() {
     let [raft, store] = play("cap");
-    let healed = raft.when("can reach");
-    assert!(raft.when("n2 rejects the read") < healed && raft.verdict() == "linearizable");
-    assert!(raft.has(1, healed, "B", "disk") && raft.lacks(1, END, "B"));
-    assert_eq!(store.when("n2 returns B from"), store.when("asks n2 to read"));
-    assert!(store.when("Stale read") < healed && store.verdict().starts_with("not linearizable"));
+    let healed = raft.time_of("can reach");
+    assert!(raft.time_of("n2 rejects the read") < healed);
+    assert_eq!(raft.verdict(), "linearizable");
+    assert!(raft.has_value(1, healed, "B", "disk"));
+    assert!(raft.lacks_value(1, END, "B"));
+    assert_eq!(store.time_of("n2 returns B from"), store.time_of("asks n2 to read"));
+    assert!(store.time_of("Stale read") < healed);
+    assert!(store.verdict().starts_with("not linearizable"));
 }
 
 #[test]
-fn the_read_starts_after_both_systems_have_acknowledged_the_write() {
+fn after_an_acknowledged_write_only_the_store_reads_a_stale_value() {
     let [raft, store] = play("consistency");
-    let read = raft.when("asks n4 to read");
-    assert!(raft.when("acknowledges the write of B") < read && raft.lacks(4, read, "B"));
-    assert!(raft.when("n4 returns") == raft.when("n4 returns B") && raft.verdict() == "linearizable");
+    let read = raft.time_of("asks n4 to read");
+    assert!(raft.time_of("acknowledges the write of B") < read);
+    assert!(raft.lacks_value(4, read, "B"));
+    assert_eq!(raft.time_of("n4 returns"), raft.time_of("n4 returns B"));
+    assert_eq!(raft.verdict(), "linearizable");
+
     let stale = store.events("n4 returns A").next().expect("a stale read");
     assert_eq!((number(&stale["at"]), text(&stale["kind"])), (read, "bad"));
-    assert!(store.verdict().starts_with("not linearizable") && store.has(4, END, "B", "disk"));
+    assert!(store.verdict().starts_with("not linearizable"));
+    assert!(store.has_value(4, END, "B", "disk"));
 }
 
 #[test]
 fn only_paxos_elects_a_node_whose_log_is_behind() {
     let [raft, paxos] = play("paxos");
-    let crash = raft.when("n1 crashes");
-    assert!(raft.lacks(4, crash, "B") && paxos.lacks(4, crash, "B"));
+    let crash = raft.time_of("n1 crashes");
+    assert!(raft.lacks_value(4, crash, "B"));
+    assert!(paxos.lacks_value(4, crash, "B"));
     assert!(raft.leaders(crash).is_empty());
+
     let rejections =
-        list(&raft.0["mail"]).filter(|mail| mail["to"] == 4 && mail["text"] == "Pre-vote rejected.");
-    assert_eq!(rejections.map(|mail| number(&mail["from"])).collect::<BTreeSet<_>>(), [2, 3].into());
-    assert!(raft.when("rejects the pre-vote of n4, whose log is behind") < paxos.when("n4 has promises"));
-    assert!(!paxos.lacks(4, paxos.when("n4 has promises"), "B"));
-    assert!(paxos.look(4, END)["role"] == "leader" && paxos.has(4, END, "C", "final"));
+        list(&raft.0["mail"]).filter(|message| message["to"] == 4 && message["text"] == "Pre-vote rejected.");
+    assert_eq!(rejections.map(|message| number(&message["from"])).collect::<BTreeSet<_>>(), [2, 3].into());
+    assert!(
+        raft.time_of("rejects the pre-vote of n4, whose log is behind") < paxos.time_of("n4 has promises")
+    );
+    assert!(!paxos.lacks_value(4, paxos.time_of("n4 has promises"), "B"));
+    assert_eq!(paxos.view(4, END)["role"], "leader");
+    assert!(paxos.has_value(4, END, "C", "final"));
 }
 
 #[test]
 fn two_phase_commit_blocks_and_a_saga_exposes_half_a_transfer() {
     let [commit, saga] = play("transaction");
-    let down = commit.when("n1 restarts") - 1;
-    let balances = |film: &Film, at| [2, 3].map(|node| film.look(node, at)["caption"].clone());
+    let down = commit.time_of("n1 restarts") - 1;
+    let balances = |recording: &Recording, at| [2, 3].map(|node| recording.view(node, at)["caption"].clone());
     assert_eq!(commit.roles(down), ["down", "locked", "locked"]);
     assert_eq!(commit.roles(END), ["peer"; 3]);
     assert_eq!([balances(&commit, down), balances(&commit, END)], [["Anna has 100", "Ben has 100"]; 2]);
@@ -188,23 +217,23 @@ fn two_phase_commit_blocks_and_a_saga_exposes_half_a_transfer() {
 }
 
 #[test]
-fn three_phase_commit_decides_both_ways() {
+fn three_phase_commit_violates_atomicity_in_a_partition() {
     let [sites] = play("three-phase");
-    let before = sites.when("n2 commits") - 20_000;
-    assert_eq!([2, 3].map(|node| text(&sites.look(node, before)["caption"])), ["pre-committed", "voted yes"]);
+    let before = sites.time_of("n2 commits") - 20_000;
+    assert_eq!([2, 3].map(|node| text(&sites.view(node, before)["caption"])), ["pre-committed", "voted yes"]);
     assert_eq!(sites.roles(END), ["down", "committed", "aborted"]);
 }
 
 #[test]
 fn gossip_reaches_all_nodes_and_suspects_before_it_declares_dead() {
     let [gossip] = play("gossip");
-    assert_eq!(gossip.roles(gossip.when("publishes") + 999_000), ["updated"; 30]);
-    let count = |at, alive: u64| (1..=30).filter(|node| gossip.look(*node, at)["alive"] == alive).count();
-    let suspected = gossip.when("suspects");
-    assert!(gossip.when("n9 freezes") < suspected);
-    let suspecting = |at| (1..=30).filter(|node| gossip.look(*node, at)["suspects"] == true).count();
-    assert_eq!([suspected - 1, gossip.when("declares n9 dead") - 1].map(suspecting), [0, 29]);
-    assert_eq!((count(suspected, 30), count(gossip.when("now consider n9 dead"), 29)), (30, 29));
+    assert_eq!(gossip.roles(gossip.time_of("publishes") + 999_000), ["updated"; 30]);
+    let count = |at, alive: u64| (1..=30).filter(|node| gossip.view(*node, at)["alive"] == alive).count();
+    let suspected = gossip.time_of("suspects");
+    assert!(gossip.time_of("n9 freezes") < suspected);
+    let suspecting = |at| (1..=30).filter(|node| gossip.view(*node, at)["suspects"] == true).count();
+    assert_eq!([suspected - 1, gossip.time_of("declares n9 dead") - 1].map(suspecting), [0, 29]);
+    assert_eq!((count(suspected, 30), count(gossip.time_of("now consider n9 dead"), 29)), (30, 29));
 }
 
 #[test]
@@ -214,51 +243,60 @@ fn only_the_keys_of_the_crashed_cache_move() {
     let tokens: Vec<_> = list(&ring["tokens"]).map(|token| (number(&token[0]), number(&token[1]))).collect();
     let keys: Vec<_> = list(&ring["keys"]).map(|key| (number(&key[0]), text(&key[1]))).collect();
     let owner = |position, at| {
-        let is_member = |node: u64| list(&caches.look(2, at)["members"]).any(|member| member == node);
+        let is_member = |node: u64| list(&caches.view(2, at)["members"]).any(|member| member == node);
         let live = || tokens.iter().filter(|(_, node)| is_member(*node));
         live().find(|(token, _)| *token >= position).or_else(|| live().next()).expect("a token").1
     };
-    let removed = caches.when("removes it from the ring");
+
+    let removed = caches.time_of("removes it from the ring");
     for (position, key) in &keys {
         let [before, during, after] = [0, removed, END].map(|at| owner(*position, at));
-        assert!(caches.when(&format!("n{before} owns {key}")) < caches.when("n3 crashes"), "drawn as it is");
+        assert!(
+            caches.time_of(&format!("n{before} owns {key}")) < caches.time_of("n3 crashes"),
+            "drawn as it is"
+        );
         assert_eq!((before != during, after), (before == 3, before), "{key}");
     }
+
     let moved = keys.iter().filter(|(position, _)| owner(*position, 0) == 3);
-    let heirs: BTreeSet<_> = moved.map(|(position, _)| owner(*position, removed)).collect();
-    assert!(heirs.len() > 1, "virtual nodes spread the keys");
+    let new_owners: BTreeSet<_> = moved.map(|(position, _)| owner(*position, removed)).collect();
+    assert!(new_owners.len() > 1, "virtual nodes spread the keys");
     assert!(tokens.windows(2).all(|pair| pair[1].0 - pair[0].0 > (1 << 32) / 72), "no dot hides another");
 }
 
 #[test]
 fn a_reply_is_held_back_until_its_question_arrives() {
-    let [board] = play("clocks");
-    let marks = || list(&board.0["figure"]["marks"]);
-    let at_n3: Vec<_> = marks()
-        .filter(|mark| mark["node"] == 3)
-        .map(|mark| (text(&mark["step"]), text(&mark["post"])))
+    let [broadcast] = play("clocks");
+    let diagram_events = || list(&broadcast.0["figure"]["marks"]);
+    let at_n3: Vec<_> = diagram_events()
+        .filter(|event| event["node"] == 3)
+        .map(|event| (text(&event["step"]), text(&event["post"])))
         .collect();
     assert_eq!(at_n3[..3], [("hold", "B"), ("deliver", "A"), ("deliver", "B")]);
+
     let arrival = |post: &str| {
-        let mail = list(&board.0["mail"])
-            .find(|mail| mail["to"] == 3 && mail["is_lost"] == false && mail["values"] == post);
-        number(&mail.expect(post)["arrives"])
+        let message = list(&broadcast.0["mail"])
+            .find(|message| message["to"] == 3 && message["is_lost"] == false && message["values"] == post);
+        number(&message.expect(post)["arrives"])
     };
+
     assert!(arrival("B") < arrival("A"));
     let clocks: Vec<_> =
-        marks().filter(|mark| mark["step"] == "post").map(|mark| text(&mark["clock"])).collect();
+        diagram_events().filter(|event| event["step"] == "post").map(|event| text(&event["clock"])).collect();
     assert_eq!(clocks, ["[1,0,0]", "[1,1,0]", "[2,1,0]", "[1,1,1]"]);
 }
 
 #[test]
 fn a_pause_passes_a_low_threshold_and_a_crash_passes_all() {
-    let [watch] = play("phi");
-    let curve = |nth: usize| {
-        let points = list(&watch.0["figure"]["curves"][nth][1]);
+    let [detector] = play("phi");
+    let curve = |peer_index: usize| {
+        let points = list(&detector.0["figure"]["curves"][peer_index][1]);
         points.map(|point| (number(&point[0]), point[1].as_f64().expect("a number")))
     };
-    let since = watch.when("n2 freezes");
-    let peak = |nth| curve(nth).filter(|(at, _)| *at > since).map(|(_, phi)| phi).fold(0.0, f64::max);
-    assert!((3.0..8.0).contains(&peak(0)) && peak(1) >= 8.0, "{} and {}", peak(0), peak(1));
+    let since = detector.time_of("n2 freezes");
+    let peak =
+        |peer_index| curve(peer_index).filter(|(at, _)| *at > since).map(|(_, phi)| phi).fold(0.0, f64::max);
+    assert!((3.0..8.0).contains(&peak(0)));
+    assert!(peak(1) >= 8.0, "{} and {}", peak(0), peak(1));
     assert!(curve(0).next_back().is_some_and(|(_, phi)| phi < 1.0));
 }

@@ -6,38 +6,44 @@ use quorate_machine::{Durable, Lab, Machine, NodeId, Tag, Time};
 
 use crate::{
     figure::Figure,
-    film::{Film, Kind, Label, Look, Mail, News, in_micros, micros},
+    recording::{
+        Importance, InFlightMessage, Label, MessageKind, NodeView, Recording, duration_micros, micros,
+    },
 };
 
 /// A protocol in the playground: its state machine, and the application and clients around it.
 ///
 /// The state machine is cloned at each step, so that captions can describe what the step changed.
-pub(crate) trait Show: Default + 'static {
+pub(crate) trait Demo: Default + 'static {
     type Machine: Durable + Clone;
 
     const TITLE: &'static str;
     /// The protocol's guarantee, in one sentence.
-    const PROMISE: &'static str;
+    const GUARANTEE: &'static str;
     /// The requests that a user can send to a node. The page has a button for each.
-    const CALLS: &'static [&'static str];
+    const REQUESTS: &'static [&'static str];
 
-    /// `None` if these nodes cannot be a cluster.
+    /// Returns the node's configuration, or `None` if these nodes cannot form a cluster.
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<<Self::Machine as Durable>::Config>;
 
     /// A node has started, for the first time or again.
-    fn start(&mut self, _context: &mut Context<'_, Self::Machine>) {}
+    fn on_start(&mut self, _context: &mut Context<'_, Self::Machine>) {}
 
-    /// A client sends one of the [`CALLS`](Self::CALLS) to this node.
-    fn call(&mut self, call: &str, context: &mut Context<'_, Self::Machine>);
+    /// A client sends one of the [`REQUESTS`](Self::CALLS) to this node.
+    fn on_request(&mut self, request: &str, context: &mut Context<'_, Self::Machine>);
 
     /// The node's machine has emitted an event.
-    fn event(&mut self, event: <Self::Machine as Machine>::Event, context: &mut Context<'_, Self::Machine>);
+    fn on_event(
+        &mut self,
+        event: <Self::Machine as Machine>::Event,
+        context: &mut Context<'_, Self::Machine>,
+    );
 
     /// The node has crashed, so its pending requests get no response.
-    fn crash(&mut self, _context: &mut Context<'_, Self::Machine>) {}
+    fn on_crash(&mut self, _context: &mut Context<'_, Self::Machine>) {}
 
     /// The node has taken a step, and its events have been handled.
-    fn observe(&mut self, _context: &mut Context<'_, Self::Machine>) {}
+    fn after_step(&mut self, _context: &mut Context<'_, Self::Machine>) {}
 
     /// The protocol's diagram, at the end of the recording.
     fn figure(self, _nodes: &[NodeId], _end: Time) -> Option<Figure> {
@@ -45,16 +51,22 @@ pub(crate) trait Show: Default + 'static {
     }
 
     /// The visible state of the node.
-    fn look(&self, id: NodeId, machine: &Self::Machine) -> Look;
+    fn view(&self, id: NodeId, machine: &Self::Machine) -> NodeView;
 
+    /// Describes a message for the page.
     fn label(message: &<Self::Machine as Machine>::Message) -> Label;
 
-    /// One caption for each change that a step has made.
-    fn news(&self, _id: NodeId, _before: &Self::Machine, _after: &Self::Machine) -> Vec<(News, String)> {
+    /// Returns one caption for each change that a step has made.
+    fn describe_step(
+        &self,
+        _id: NodeId,
+        _before: &Self::Machine,
+        _after: &Self::Machine,
+    ) -> Vec<(Importance, String)> {
         Vec::new()
     }
 
-    /// For machines that know others by address: see [`Lab::resolve`].
+    /// Resolves a peer for state machines that know their peers by address. See [`Lab::resolve`].
     fn contact(_event: &<Self::Machine as Machine>::Event) -> Option<(NodeId, NodeId)> {
         None
     }
@@ -65,8 +77,8 @@ pub(crate) struct World<M: Durable> {
     pub(crate) lab: Lab<M>,
     pub(crate) ids: Vec<NodeId>,
     /// The links that are cut, in each direction.
-    pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
-    pub(crate) film: Film,
+    pub(crate) cut_links: BTreeSet<(NodeId, NodeId)>,
+    pub(crate) recording: Recording,
 }
 
 /// The application's access to one node.
@@ -80,35 +92,40 @@ impl<M: Durable> Context<'_, M> {
         self.world.lab.submit(self.node, command)
     }
 
-    pub(crate) fn submit_after(&mut self, span: Duration, command: M::Command) -> Tag {
-        self.world.lab.submit_after(span, self.node, command)
+    pub(crate) fn submit_after(&mut self, delay: Duration, command: M::Command) -> Tag {
+        self.world.lab.submit_after(delay, self.node, command)
     }
 
     /// Records a caption about this node.
-    pub(crate) fn say(&mut self, news: News, text: impl Display) {
-        self.world.film.say(self.now(), Some(self.node), news, text.to_string());
+    pub(crate) fn add_caption(&mut self, importance: Importance, text: impl Display) {
+        self.world.recording.add_caption(self.now(), Some(self.node), importance, text.to_string());
     }
 
     /// Calls a service on another node, with this round-trip time. Returns whether the service is reachable.
-    pub(crate) fn call(&mut self, service: NodeId, label: Label, takes: Duration) -> bool {
-        let is_cut = self.world.cut.contains(&(self.node, service));
-        let answers = service == self.node || (self.world.is_up(service) && !is_cut);
-        let (sent, half) = (micros(self.now()), in_micros(takes) / 2);
-        let mut mail = |from: NodeId, to: NodeId, sent, label| {
-            self.world.film.mail.push(Mail {
+    pub(crate) fn call_service(&mut self, service: NodeId, label: Label, round_trip: Duration) -> bool {
+        let is_cut = self.world.cut_links.contains(&(self.node, service));
+        let is_reachable = service == self.node || (self.world.is_up(service) && !is_cut);
+        let now = micros(self.now());
+        let latency = duration_micros(round_trip) / 2;
+
+        let mut record = |from: NodeId, to: NodeId, sent, label| {
+            let message = InFlightMessage {
                 from: from.0,
                 to: to.0,
                 sent,
-                arrives: sent + half,
-                is_lost: !answers,
+                arrives: sent + latency,
+                is_lost: !is_reachable,
                 label,
-            });
+            };
+            self.world.recording.messages.push(message);
         };
-        mail(self.node, service, sent, label);
-        if answers {
-            mail(service, self.node, sent + half, Label::new(Kind::Yes, "Done."));
+
+        record(self.node, service, now, label);
+        if is_reachable {
+            record(service, self.node, now + latency, Label::new(MessageKind::Accept, "Done."));
         }
-        answers
+
+        is_reachable
     }
 
     pub(crate) fn machine(&self) -> Option<&M> {
@@ -135,13 +152,13 @@ impl<M: Durable> World<M> {
     }
 
     /// The number of running nodes.
-    pub(crate) fn up(&self) -> usize {
+    pub(crate) fn running_count(&self) -> usize {
         self.ids.iter().filter(|id| self.is_up(**id)).count()
     }
 }
 
 /// Joins names as in "a, b and c".
-pub(crate) fn listed<T: ToString>(names: impl IntoIterator<Item = T>) -> String {
+pub(crate) fn join_names<T: ToString>(names: impl IntoIterator<Item = T>) -> String {
     let names: Vec<String> = names.into_iter().map(|name| name.to_string()).collect();
     match names.as_slice() {
         [] => "nothing".to_owned(),
@@ -150,7 +167,7 @@ pub(crate) fn listed<T: ToString>(names: impl IntoIterator<Item = T>) -> String 
     }
 }
 
-/// A value as text.
-pub(crate) fn text(value: &[u8]) -> String {
+/// Decodes a value as UTF-8, and replaces invalid bytes.
+pub(crate) fn utf8(value: &[u8]) -> String {
     String::from_utf8_lossy(value).into_owned()
 }

@@ -1,0 +1,143 @@
+//! Two-phase commit (2PC). Anna's bank is n2, Ben's is n3, and any node can coordinate a transfer.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use quorate_machine::NodeId;
+use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
+
+use crate::{
+    demo::{Context, Demo, utf8},
+    recording::{Cell, Durability, Importance, Label, MessageKind, NodeView},
+};
+
+/// The change of each bank's balance.
+pub(super) const PAYMENT: [(NodeId, i64); 2] = [(NodeId(2), -30), (NodeId(3), 30)];
+const INITIAL_BALANCE: i64 = 100;
+/// The banks are n2 and n3, so a smaller cluster lacks one of them.
+pub(super) const NODES_MIN: usize = 3;
+
+/// The banks' own durable state.
+#[derive(Default)]
+pub(crate) struct TwoPhaseDemo {
+    balance_changes: BTreeMap<NodeId, i64>,
+    /// The amounts of prepared transactions.
+    prepared: BTreeMap<(NodeId, Txn), i64>,
+    coordinator: Option<NodeId>,
+}
+
+impl Demo for TwoPhaseDemo {
+    type Machine = Commit;
+
+    const TITLE: &'static str = "Two-phase commit: atomic, but blocking";
+    const GUARANTEE: &'static str = "No client sees half a transfer. While the coordinator is down, prepared participants keep their locks.";
+    const REQUESTS: &'static [&'static str] = &["pay"];
+
+    fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
+        if nodes.len() < NODES_MIN {
+            return None;
+        }
+
+        Some(Config {
+            vote_timeout: Duration::from_millis(400),
+            resend_after: Duration::from_millis(100),
+            ..Config::new(id)
+        })
+    }
+
+    fn on_request(&mut self, _: &str, context: &mut Context<'_, Commit>) {
+        let id = context.node;
+        let text = format!("A client asks {id} to transfer 30 from Anna at n2 to Ben at n3.");
+        context.add_caption(Importance::Major, text);
+        self.coordinator = Some(id);
+        let shares = PAYMENT.map(|(node, amount)| (node, amount.to_string().into()));
+        context.submit(Command::Begin { shares: shares.into() });
+    }
+
+    fn on_event(&mut self, event: Event, context: &mut Context<'_, Commit>) {
+        let id = context.node;
+        match event {
+            Event::Prepare { txn, .. } => {
+                let amount = PAYMENT.iter().find(|(node, _)| *node == id).map_or(0, |(_, amount)| *amount);
+                self.prepared.insert((id, txn), amount);
+                context.submit(Command::Vote { txn, vote: Vote::Yes });
+                let text = format!("Participant {id} prepares: it locks the account and votes yes.");
+                context.add_caption(Importance::Major, text);
+            }
+            Event::Finish { txn, outcome } => {
+                let amount = self.prepared.remove(&(id, txn)).unwrap_or(0);
+                if outcome == Outcome::Commit {
+                    *self.balance_changes.entry(id).or_default() += amount;
+                }
+                context.submit(Command::Done { txn });
+                let text =
+                    format!("{id} learns the decision, {}, and unlocks the account.", outcome_name(outcome));
+                context.add_caption(Importance::Major, text);
+            }
+            Event::Decided { outcome: Outcome::Commit, .. } => {
+                let text = format!("All participants voted yes, so coordinator {id} decides to commit.");
+                context.add_caption(Importance::Success, text);
+            }
+            Event::Decided { .. } => {
+                let text = format!("Not all votes arrived in time, so coordinator {id} decides to abort.");
+                context.add_caption(Importance::Failure, text);
+            }
+            Event::Refused { refusal, .. } => {
+                context
+                    .add_caption(Importance::Failure, format_args!("{id} rejects the request: {refusal}."));
+            }
+            Event::Recovered { .. } | Event::Noted { .. } => {}
+        }
+    }
+
+    fn view(&self, id: NodeId, _: &Commit) -> NodeView {
+        let locked = self.prepared.iter().filter(|((node, _), _)| *node == id).map(|(_, amount)| *amount);
+        let cells: Vec<_> =
+            locked.map(|amount| Cell { text: format!("{amount:+}"), durability: Durability::Disk }).collect();
+        let role = if cells.is_empty() { "peer" } else { "locked" };
+        let title = if self.coordinator == Some(id) { "coordinator" } else { "" };
+        NodeView::new(
+            role,
+            account(id, self.balance_changes.get(&id)).unwrap_or_else(|| title.to_owned()),
+            cells,
+        )
+    }
+
+    fn label(Message { body, .. }: &Message) -> Label {
+        match body {
+            Body::Prepare { share, .. } => {
+                let amount = utf8(share);
+                let text = format!("Prepare to book {amount}.");
+                Label::data(&[amount], text)
+            }
+            Body::Voted(Vote::No) => Label::new(MessageKind::Reject, "Vote: no."),
+            Body::Voted(_) => Label::new(MessageKind::Accept, "Vote: yes."),
+            Body::Finish(outcome) => decision(*outcome),
+            Body::Finished => Label::new(MessageKind::Accept, "Decision acknowledged."),
+            Body::Ask => Label::new(MessageKind::Request, "Request for the decision."),
+            Body::Withdraw => Label::new(MessageKind::Reject, "Request to withdraw the vote."),
+        }
+    }
+}
+
+/// The owner and balance of the node's account.
+pub(super) fn account(id: NodeId, change: Option<&i64>) -> Option<String> {
+    let balance = INITIAL_BALANCE + change.copied().unwrap_or(0);
+    match id.0 {
+        2 => Some(format!("Anna has {balance}")),
+        3 => Some(format!("Ben has {balance}")),
+        _ => None,
+    }
+}
+
+/// The message that announces an outcome.
+pub(super) fn decision(outcome: Outcome) -> Label {
+    let kind = if outcome == Outcome::Commit { MessageKind::Accept } else { MessageKind::Reject };
+    Label::new(kind, format!("Decision: {}.", outcome_name(outcome)))
+}
+
+const fn outcome_name(outcome: Outcome) -> &'static str {
+    match outcome {
+        Outcome::Commit => "commit",
+        Outcome::Abort => "abort",
+    }
+}

@@ -1,0 +1,174 @@
+//! Gossip: failure detection (SWIM) and the dissemination of an update.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    str::from_utf8,
+    time::Duration,
+};
+
+use bytes::Bytes;
+use quorate_gossip::{Body, Command, Config, Event, Gossip, Message, Why};
+use quorate_machine::{NodeId, Time};
+
+use crate::{
+    demo::{Context, Demo},
+    figure::Figure,
+    recording::{Importance, Label, MessageKind, NodeView},
+};
+
+#[derive(Default)]
+pub(crate) struct GossipDemo {
+    /// The number of updates so far, which is the value of the latest one.
+    updates: u32,
+    /// The publisher and value of the latest update.
+    latest: Option<(NodeId, Bytes)>,
+    /// The nodes that currently suspect a peer.
+    suspecting: BTreeSet<NodeId>,
+    /// For each node, the nodes that consider it dead.
+    declared_dead_by: BTreeMap<NodeId, BTreeSet<NodeId>>,
+}
+
+impl GossipDemo {
+    fn has_update(&self, gossip: &Gossip) -> bool {
+        self.latest
+            .as_ref()
+            .is_some_and(|(node, latest)| gossip.published(*node).any(|(_, value)| value == latest))
+    }
+
+    /// Reports that this node has received the latest update, and how far the update has spread.
+    fn report_dissemination(&self, context: &mut Context<'_, Gossip>) {
+        let id = context.node;
+        let world = &*context.world;
+        let total = world.running_count();
+        let running = world.ids.iter().filter(|id| world.is_up(**id)).filter_map(|id| world.lab.node(*id));
+        let updated = running.filter(|gossip| self.has_update(gossip)).count();
+
+        if updated == total {
+            let text = format!("{id} is the last to receive the update: all {total} nodes have it.");
+            context.add_caption(Importance::Success, text);
+        } else {
+            let importance = if updated == total / 2 { Importance::Major } else { Importance::Minor };
+            let text = format!("{id} receives the update: {updated} of {total} nodes have it.");
+            context.add_caption(importance, text);
+        }
+    }
+
+    /// Notes that this node considers `dead` dead, and reports if it is the first or the last node to do so.
+    fn report_death(&mut self, dead: NodeId, declarer: NodeId, context: &mut Context<'_, Gossip>) {
+        let informed = self.declared_dead_by.entry(dead).or_default();
+        let is_new = informed.insert(context.node);
+        let others = context.world.running_count() - usize::from(context.world.is_up(dead));
+
+        let mut context = context.world.context(dead);
+        if informed.len() == 1 {
+            let text =
+                format!("{declarer} declares {dead} dead: it was suspected and did not refute that in time.");
+            context.add_caption(Importance::Major, text);
+        } else if is_new && informed.len() == others {
+            context.add_caption(Importance::Major, format_args!("All other nodes now consider {dead} dead."));
+        }
+    }
+}
+
+impl Demo for GossipDemo {
+    type Machine = Gossip;
+
+    const TITLE: &'static str = "Gossip: dissemination and failure detection";
+    const GUARANTEE: &'static str =
+        "Each node contacts only a few peers per round, however large the cluster is.";
+    const REQUESTS: &'static [&'static str] = &["update"];
+
+    fn config(id: NodeId, _: &[NodeId]) -> Option<Config> {
+        Some(Config {
+            probe_every: Duration::from_millis(500),
+            probe_timeout: Duration::from_millis(150),
+            gossip_every: Duration::from_millis(100),
+            ..Config::new(id, id.0.to_string())
+        })
+    }
+
+    fn on_start(&mut self, context: &mut Context<'_, Gossip>) {
+        let seeds = context.world.ids.iter().take(2).map(|id| id.0.to_string().into()).collect();
+        context.submit(Command::Join(seeds));
+    }
+
+    fn on_request(&mut self, _: &str, context: &mut Context<'_, Gossip>) {
+        let id = context.node;
+        let text = format!("{id} publishes an update and gossips it to a few peers.");
+        context.add_caption(Importance::Major, text);
+        self.updates += 1; // an unchanged value would not be disseminated
+        let value = Bytes::from(self.updates.to_string());
+        self.latest = Some((id, value.clone()));
+        context.submit(Command::Set { key: "news".into(), value: Some(value) });
+    }
+
+    fn on_event(&mut self, event: Event, context: &mut Context<'_, Gossip>) {
+        let id = context.node;
+        match event {
+            Event::Set { node, value: Some(value), .. }
+                if node != id && self.latest == Some((node, value.clone())) =>
+            {
+                self.report_dissemination(context);
+            }
+            Event::Gone { id: dead, why: Why::Silent { by } } => self.report_death(dead, by, context),
+            Event::Up(member) => {
+                let was_declared_dead = self.declared_dead_by.remove(&member.id).is_some();
+                if was_declared_dead {
+                    let text = format!("{id} learns that {} is alive, and gossips that.", member.id);
+                    context.world.context(member.id).add_caption(Importance::Major, text);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Reports the first node that has a suspicion. The others learn of it by gossip.
+    fn after_step(&mut self, context: &mut Context<'_, Gossip>) {
+        let id = context.node;
+        if context.machine().is_none_or(|gossip| gossip.summary().suspects == 0) {
+            self.suspecting.remove(&id);
+        } else if self.suspecting.insert(id) && self.suspecting.len() == 1 {
+            let text = format!("{id} suspects a peer that answers neither direct nor indirect probes.");
+            context.add_caption(Importance::Major, text);
+        }
+    }
+
+    fn on_crash(&mut self, context: &mut Context<'_, Gossip>) {
+        self.suspecting.remove(&context.node);
+    }
+
+    fn figure(self, _: &[NodeId], _: Time) -> Option<Figure> {
+        Some(Figure::Gossip)
+    }
+
+    fn view(&self, _: NodeId, gossip: &Gossip) -> NodeView {
+        let role = if self.has_update(gossip) { "updated" } else { "peer" };
+        let alive = 1 + gossip.members().count();
+        let suspects = gossip.summary().suspects > 0;
+        NodeView { alive: Some(alive), suspects, ..NodeView::new(role, format!("sees {alive} alive"), []) }
+    }
+
+    fn label(message: &Message) -> Label {
+        match &message.body {
+            Body::Ping(_) => Label::new(MessageKind::Request, "Probe (ping)."),
+            Body::Pong(_) => Label::new(MessageKind::Accept, "Probe acknowledged."),
+            Body::Relay { target, .. } => {
+                Label::new(MessageKind::Request, format!("Request to probe {target} indirectly."))
+            }
+            Body::Silent(_) => Label::new(MessageKind::Reject, "The indirect probe failed."),
+            Body::Want { node, .. } => {
+                Label::new(MessageKind::Request, format!("Request for the updates of {node}."))
+            }
+            Body::Keys { node, entries, .. } if !entries.is_empty() => {
+                Label::data(&["A".to_owned()], format!("The update of {node}."))
+            }
+            _ => Label::new(MessageKind::Background, "Membership gossip."),
+        }
+    }
+
+    /// An address is the number of a node.
+    fn contact(event: &Event) -> Option<(NodeId, NodeId)> {
+        let Event::Contact { id, address } = event else { return None };
+        Some((*id, NodeId(from_utf8(address).ok()?.parse().ok()?)))
+    }
+}
