@@ -13,9 +13,9 @@ fn main() -> Result<(), ScopeError> {
     let scope: Scope = scope.parse()?;
 
     for _ in 0..3 {
-        let begun = Instant::now();
+        let start = Instant::now();
         let report = explore(&quorate_subjects::toy::Toy::default(), &scope);
-        let elapsed = begun.elapsed();
+        let elapsed = start.elapsed();
 
         let per_second = |count: u64| u128::from(count) * 1_000_000 / elapsed.as_micros().max(1);
         print!("{report}");

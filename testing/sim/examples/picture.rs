@@ -14,8 +14,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("{}", report.verdict);
 
     for file in env::args().skip(1) {
-        let is_still = Path::new(&file).extension().is_some_and(|extension| extension == "svg");
-        let picture = if is_still { report.svg(PICTURE_MOMENTS) } else { report.html(&plan) };
+        let is_svg = Path::new(&file).extension().is_some_and(|extension| extension == "svg");
+        let picture = if is_svg { report.svg(PICTURE_MOMENTS) } else { report.html(&plan) };
         fs::write(&file, &picture)?;
         println!("{file}: {} bytes", picture.len());
     }

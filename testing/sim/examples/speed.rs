@@ -30,9 +30,9 @@ fn main() {
 
     let toy = quorate_subjects::toy::Toy::default();
     for _ in 0..3 {
-        let begun = Instant::now();
+        let start = Instant::now();
         let report = run(&toy, &plan);
-        let elapsed = begun.elapsed();
+        let elapsed = start.elapsed();
         let speed = u128::from(report.events) * 1_000_000 / elapsed.as_micros();
         println!(
             "one long run: {} events in {elapsed:.2?}: {speed} events/s, {}",

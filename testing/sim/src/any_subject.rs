@@ -14,12 +14,12 @@ pub(crate) trait AnySubject: Sync {
     fn run(&self, plan: &Plan, moments: usize) -> Report;
 
     /// Runs the plan up to that instant, and counts what each node has done by then.
-    fn done_before(&self, plan: &Plan, at: Time) -> Vec<Done>;
+    fn activity_before(&self, plan: &Plan, at: Time) -> Vec<Activity>;
 }
 
-/// How many records, events and messages of a node there were.
+/// How many records, events and messages a node has produced.
 #[derive(Clone, Copy)]
-pub(crate) struct Done {
+pub(crate) struct Activity {
     pub(crate) persists: u64,
     pub(crate) events: u64,
     pub(crate) sends: u64,
@@ -30,12 +30,15 @@ impl<S: Subject> AnySubject for S {
         run_recorded(self, plan, moments)
     }
 
-    fn done_before(&self, plan: &Plan, at: Time) -> Vec<Done> {
+    fn activity_before(&self, plan: &Plan, at: Time) -> Vec<Activity> {
         let mut world = World::new(self, plan, Recorder::new(0), None);
         let end = Time::from_nanos(at.as_nanos().saturating_sub(1));
         // If the run ends early, use what was done until then.
         let _ = catch_unwind(AssertUnwindSafe(|| world.begin().and_then(|()| world.run_until(end))));
-        let done = world.nodes.iter();
-        done.map(|node| Done { persists: node.persists, events: node.events, sends: node.sends }).collect()
+        world
+            .nodes
+            .iter()
+            .map(|node| Activity { persists: node.persists, events: node.events, sends: node.sends })
+            .collect()
     }
 }

@@ -17,50 +17,53 @@ pub(crate) struct Causality {
 
 impl Causality {
     pub(crate) fn of(moments: &[Moment]) -> Self {
-        let mut latest: BTreeMap<NodeId, usize> = BTreeMap::new();
+        let mut latest_on_node: BTreeMap<NodeId, usize> = BTreeMap::new();
         let mut senders: BTreeMap<u64, usize> = BTreeMap::new();
         let mut causes = Self { before: Vec::new(), sent: Vec::new() };
-        for (at, Moment { happening, .. }) in moments.iter().enumerate() {
-            let letter = match happening {
+        for (index, Moment { happening, .. }) in moments.iter().enumerate() {
+            let message_number = match happening {
                 Happening::Stepped(step) => {
-                    senders.extend(sent_messages(&step.done).map(|letter| (letter, at)));
+                    senders.extend(sent_messages(&step.done).map(|message_number| (message_number, index)));
                     received(&step.fed)
                 }
-                Happening::Undelivered { letter, .. } => Some(*letter),
+                Happening::Undelivered { letter: message_number, .. } => Some(*message_number),
                 Happening::Synced { .. }
                 | Happening::Checkpointed { .. }
                 | Happening::Crashed { .. }
                 | Happening::Fault { .. }
                 | Happening::Phase { .. } => None,
             };
-            causes.sent.push(letter.and_then(|letter| senders.get(&letter).copied()));
-            causes.before.push(happening.node().and_then(|node| latest.insert(node, at)));
+
+            causes.sent.push(message_number.and_then(|message_number| senders.get(&message_number).copied()));
+            causes.before.push(happening.node().and_then(|node| latest_on_node.insert(node, index)));
         }
+
         causes
     }
 
     /// The previous moment on the same node.
-    pub(crate) fn before(&self, at: usize) -> Option<usize> {
-        self.before.get(at).copied().flatten()
+    pub(crate) fn before(&self, index: usize) -> Option<usize> {
+        self.before.get(index).copied().flatten()
     }
 
     /// The step that sent the message that arrived, or was lost, at this moment.
-    pub(crate) fn sent(&self, at: usize) -> Option<usize> {
-        self.sent.get(at).copied().flatten()
+    pub(crate) fn sent(&self, index: usize) -> Option<usize> {
+        self.sent.get(index).copied().flatten()
     }
 
     /// Marks every moment that led to this one, and the moment itself.
-    pub(crate) fn past(&self, of: usize) -> Vec<bool> {
+    pub(crate) fn past(&self, last: usize) -> Vec<bool> {
         let mut past = vec![false; self.before.len()];
-        let mut open = vec![of];
-        while let Some(at) = open.pop() {
-            match past.get_mut(at) {
+        let mut to_visit = vec![last];
+        while let Some(index) = to_visit.pop() {
+            match past.get_mut(index) {
                 Some(seen) if !*seen => *seen = true,
                 Some(_) | None => continue,
             }
-            open.extend(self.before(at));
-            open.extend(self.sent(at));
+            to_visit.extend(self.before(index));
+            to_visit.extend(self.sent(index));
         }
+
         past
     }
 }
@@ -68,14 +71,16 @@ impl Causality {
 /// The numbers of the messages that were sent. Messages that never left have none.
 fn sent_messages(done: &[Done]) -> impl Iterator<Item = u64> {
     done.iter().filter_map(|done| match done {
-        Done::Sent { letter, .. } => Some(*letter).filter(|letter| *letter > 0),
+        Done::Sent { letter: message_number, .. } => {
+            Some(*message_number).filter(|message_number| *message_number > 0)
+        }
         Done::Persisted { .. } | Done::Told { .. } => None,
     })
 }
 
 const fn received(fed: &Fed) -> Option<u64> {
     match fed {
-        Fed::Received { letter, .. } => Some(*letter),
+        Fed::Received { letter: message_number, .. } => Some(*message_number),
         Fed::Started | Fed::Submitted { .. } | Fed::Persisted(_) | Fed::Woken => None,
     }
 }

@@ -11,31 +11,32 @@ pub(crate) struct LocalClock {
     rate: u64,
 }
 
-const PAR: u64 = 1 << 32;
+/// The rate of a clock without drift.
+const UNIT_RATE: u64 = 1 << 32;
 
 impl LocalClock {
     pub(crate) fn new(plan: &ClockPlan, mut rng: Rng) -> Self {
         let offset = nanos(rng.span(Duration::ZERO..plan.offset));
-        let width = u64::from(plan.drift_ppm.min(499_999));
-        let ppm = 1_000_000 - width + rng.below(2 * width + 1);
-        Self { offset, rate: narrow(u128::from(PAR) * u128::from(ppm) / 1_000_000) }
+        let drift_max = u64::from(plan.drift_ppm.min(499_999));
+        let ppm = 1_000_000 - drift_max + rng.below(2 * drift_max + 1);
+        Self { offset, rate: saturate_u64(u128::from(UNIT_RATE) * u128::from(ppm) / 1_000_000) }
     }
 
     /// What this clock shows when the world's clock shows `world`.
     pub(crate) fn local(&self, world: Time) -> Time {
         let elapsed = match self.rate {
-            PAR => world.as_nanos(),
-            rate => narrow((u128::from(world.as_nanos()) * u128::from(rate)) >> 32),
+            UNIT_RATE => world.as_nanos(),
+            rate => saturate_u64((u128::from(world.as_nanos()) * u128::from(rate)) >> 32),
         };
-        Time::from_nanos(clamped(i128::from(elapsed) + self.offset))
+        Time::from_nanos(clamp_to_u64(i128::from(elapsed) + self.offset))
     }
 
     /// The first world time at which this clock shows `local` or later.
     pub(crate) fn world(&self, local: Time) -> Time {
-        let elapsed = clamped(i128::from(local.as_nanos()) - self.offset);
+        let elapsed = clamp_to_u64(i128::from(local.as_nanos()) - self.offset);
         match self.rate {
-            PAR => Time::from_nanos(elapsed),
-            rate => Time::from_nanos(narrow((u128::from(elapsed) << 32).div_ceil(u128::from(rate)))),
+            UNIT_RATE => Time::from_nanos(elapsed),
+            rate => Time::from_nanos(saturate_u64((u128::from(elapsed) << 32).div_ceil(u128::from(rate)))),
         }
     }
 
@@ -49,11 +50,11 @@ fn nanos(span: Duration) -> i128 {
     i128::try_from(span.as_nanos()).unwrap_or(i128::MAX)
 }
 
-fn clamped(nanos: i128) -> u64 {
+fn clamp_to_u64(nanos: i128) -> u64 {
     u64::try_from(nanos.max(0)).unwrap_or(u64::MAX)
 }
 
-fn narrow(wide: u128) -> u64 {
+fn saturate_u64(wide: u128) -> u64 {
     u64::try_from(wide).unwrap_or(u64::MAX)
 }
 
@@ -62,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn world_is_the_first_instant_at_which_the_clock_shows_as_much() {
+    fn world_returns_the_first_instant_with_that_local_time() {
         for seed in 0..200 {
             let plan =
                 ClockPlan { offset: Duration::from_secs(9), drift_ppm: 400_000, lateness: Duration::ZERO };
@@ -78,9 +79,10 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_jumps_back_shows_the_same_again() {
+    fn a_clock_that_jumps_back_repeats_earlier_times() {
         let mut clock = LocalClock::new(&ClockPlan::default(), Rng::new(1));
-        let (at, by) = (Time::from_nanos(5_000), Duration::from_micros(2));
+        let at = Time::from_nanos(5_000);
+        let by = Duration::from_micros(2);
         clock.jump(by, true);
         assert_eq!((clock.local(at), clock.world(at)), (Time::from_nanos(3_000), at + by));
         assert_eq!(clock.local(Time::from_nanos(1_999)), Time::ZERO);
@@ -89,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_without_offset_and_drift_is_the_worlds() {
+    fn a_clock_without_offset_and_drift_shows_world_time() {
         let clock = LocalClock::new(&ClockPlan::default(), Rng::new(1));
         let at = Time::from_nanos(123_456_789_012_345);
         assert_eq!((clock.local(at), clock.world(at)), (at, at));

@@ -17,7 +17,7 @@ pub(crate) fn recovery_equals_the_fold<M: Durable<Error: Debug>>(
     machine: &M,
     image: &M::Image,
 ) -> Result<(), Breach> {
-    if fold_of_checkpoint(machine).map_err(|error| unfoldable(id, &error))? != *image {
+    if fold_of_checkpoint(machine).map_err(|error| fold_failure(id, &error))? != *image {
         let why = format!("{id}: right after recovery, its checkpoint folds to a different image");
         return Err(Breach::new("recovery equals the fold", why));
     }
@@ -30,7 +30,7 @@ pub(crate) fn deadline_moves(id: NodeId, machine: &impl Machine, now: Time) -> R
     Err(Breach::new("deadline moves", format!("{id}: after a wake at {now:?} its deadline is {deadline:?}")))
 }
 
-pub(crate) fn unfoldable(id: NodeId, error: &dyn Debug) -> Breach {
+pub(crate) fn fold_failure(id: NodeId, error: &dyn Debug) -> Breach {
     Breach::new("every record folds", format!("{id}: {error:?}"))
 }
 

@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn corruption_is_detected_and_a_forgery_would_be_too() {
+    fn corrupted_frames_are_rejected_and_only_valid_ones_are_accepted() {
         for seed in 0..2_000 {
             let body = seed.to_string();
             let corrupted = framed_and_corrupted(body.as_bytes(), &mut Rng::new(seed));

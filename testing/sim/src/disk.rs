@@ -4,7 +4,7 @@ use quorate_machine::{Durable, Rng, Ticket};
 
 use crate::{
     fault::Loss,
-    wal_bytes::{Found, WalBytes},
+    wal_bytes::{WalBytes, WalState},
 };
 
 /// One node's stable storage at the level of records: an image, the unsynced end of the journal, and at most
@@ -43,9 +43,9 @@ struct Checkpoint<M: Durable> {
 pub(crate) struct Losses {
     pub(crate) records: u64,
     /// Whether some records were durable but not yet acknowledged.
-    pub(crate) never_told: bool,
+    pub(crate) has_unacknowledged: bool,
     /// The state of the bytes.
-    pub(crate) found: Found,
+    pub(crate) wal_state: WalState,
 }
 
 impl<M> Disk<M>
@@ -95,11 +95,11 @@ where
 
     /// Starts a sync of all unsynced records, if a ticket waits for one and no sync is in progress.
     pub(crate) fn start_sync(&mut self) -> bool {
-        let wanted = self.syncing.is_none() && self.unsynced.iter().any(|entry| entry.ticket.is_some());
-        if wanted {
+        let is_needed = self.syncing.is_none() && self.unsynced.iter().any(|entry| entry.ticket.is_some());
+        if is_needed {
             self.syncing = Some(self.unsynced.len());
         }
-        wanted
+        is_needed
     }
 
     /// Ends the current sync and returns the ticket to acknowledge.
@@ -109,6 +109,7 @@ where
         if let Some(wal_bytes) = &mut self.wal_bytes {
             wal_bytes.sync(synced);
         }
+
         for _ in 0..synced {
             let Some(Entry { ticket, record }) = self.unsynced.pop_front() else { break };
             acknowledged = ticket.or(acknowledged);
@@ -119,6 +120,7 @@ where
             }
             M::absorb(&mut self.image, record)?;
         }
+
         self.durable = acknowledged.unwrap_or(self.durable).max(self.durable);
         Ok(acknowledged)
     }
@@ -156,26 +158,30 @@ where
         if let Some(wal_bytes) = &mut self.wal_bytes {
             wal_bytes.replace(tail.len() + self.unsynced.len(), tail.len());
         }
+
         self.image = folded;
         for record in tail {
             M::absorb(&mut self.image, record)?;
         }
+
         self.durable = self.durable.max(upto);
         Ok((upto > Ticket::NONE).then_some(upto))
     }
 
     pub(crate) fn crash(&mut self, loss: Loss, rng: &mut Rng) -> Result<Losses, M::Error> {
-        let (kept, found) = self.survivors(loss, rng);
-        let mut gone = 0;
+        let (kept, wal_state) = self.survivors(loss, rng);
+        let mut lost_records = 0;
         for (Entry { ticket, record }, kept) in self.unsynced.drain(..).zip(kept) {
             if kept {
                 self.durable = ticket.unwrap_or(self.durable);
                 M::absorb(&mut self.image, record)?;
             } else {
-                gone += 1;
+                lost_records += 1;
             }
         }
-        let losses = Losses { records: gone, never_told: self.durable > self.acknowledged, found };
+
+        let losses =
+            Losses { records: lost_records, has_unacknowledged: self.durable > self.acknowledged, wal_state };
         self.syncing = None;
         self.checkpoint = None;
         self.durable = Ticket::NONE;
@@ -184,27 +190,29 @@ where
     }
 
     /// Which of the unsynced records survive the crash.
-    fn survivors(&mut self, loss: Loss, rng: &mut Rng) -> (Vec<bool>, Found) {
+    fn survivors(&mut self, loss: Loss, rng: &mut Rng) -> (Vec<bool>, WalState) {
         let unsynced = self.unsynced.len();
-        let first = |kept: usize| (0..unsynced).map(|nth| nth < kept).collect::<Vec<_>>();
+        let prefix = |kept: usize| (0..unsynced).map(|nth| nth < kept).collect::<Vec<_>>();
         match (loss, &mut self.wal_bytes) {
             (Loss::Subset, wal_bytes) => {
                 let kept: Vec<_> = (0..unsynced).map(|_| rng.below(2) == 0).collect();
                 if let Some(wal_bytes) = wal_bytes {
                     wal_bytes.keep(&kept);
                 }
-                (kept, Found::Whole { unsynced })
+                (kept, WalState::Intact { unsynced })
             }
             (loss, Some(wal_bytes)) => match wal_bytes.crash(loss, rng) {
-                Found::Whole { unsynced: kept } => (first(kept), Found::Whole { unsynced: kept }),
-                found @ (Found::Corrupt | Found::Short | Found::MadeUp) => (first(0), found),
+                WalState::Intact { unsynced: kept } => (prefix(kept), WalState::Intact { unsynced: kept }),
+                wal_state @ (WalState::Corrupt | WalState::Truncated | WalState::Fabricated) => {
+                    (prefix(0), wal_state)
+                }
             },
-            (Loss::Nothing, None) => (first(unsynced), Found::Whole { unsynced }),
+            (Loss::Nothing, None) => (prefix(unsynced), WalState::Intact { unsynced }),
             (Loss::Suffix | Loss::Torn | Loss::Pages, None) => {
                 let kept = usize::try_from(rng.below(unsynced as u64 + 1)).unwrap_or(unsynced);
-                (first(kept), Found::Whole { unsynced: kept })
+                (prefix(kept), WalState::Intact { unsynced: kept })
             }
-            (Loss::All, None) => (first(0), Found::Whole { unsynced: 0 }),
+            (Loss::All, None) => (prefix(0), WalState::Intact { unsynced: 0 }),
         }
     }
 
@@ -260,12 +268,13 @@ mod tests {
 
     /// The disk keeps the storage contract, whatever the order of syncs, checkpoints and crashes.
     #[test]
-    fn what_survives_is_a_prefix_that_holds_all_that_was_acknowledged() {
+    fn a_crash_leaves_a_prefix_with_all_acknowledged_records() {
         let mut lost = 0;
         for seed in 0..2_000 {
             let mut rng = Rng::new(seed);
             let mut disk = Disk::<List>::new((seed % 2 == 0).then(|| WalBytes::new(seed)));
             let mut issued: Vec<u64> = Vec::new();
+
             // For each ticket, how many records there were when it was issued.
             let mut tickets: Vec<usize> = Vec::new();
             let mut acknowledged = 0;
@@ -294,48 +303,65 @@ mod tests {
                     }
                     _ => disk.end_checkpoint().unwrap_or_default(),
                 };
+
                 if let Some(ticket) = completed {
                     let covered =
                         ticket.0.checked_sub(1).and_then(|at| tickets.get(usize::try_from(at).ok()?));
                     acknowledged = acknowledged.max(*covered.expect("only issued tickets are acknowledged"));
                 }
+
                 assert!(issued.starts_with(disk.image()), "seed {seed}");
                 assert!(disk.image().len() >= acknowledged, "seed {seed}");
             }
-            let hows = [Loss::Nothing, Loss::Suffix, Loss::All, Loss::Torn, Loss::Pages];
-            let how = hows[usize::try_from(seed / 2 % 5).unwrap_or(0)];
-            let Ok(losses) = disk.crash(how, &mut rng);
-            assert!(matches!(losses.found, Found::Whole { .. }), "seed {seed}: {:?}", losses.found);
+
+            let loss_kinds = [Loss::Nothing, Loss::Suffix, Loss::All, Loss::Torn, Loss::Pages];
+            let loss_kind = loss_kinds[usize::try_from(seed / 2 % 5).unwrap_or(0)];
+            let Ok(losses) = disk.crash(loss_kind, &mut rng);
+            assert!(
+                matches!(losses.wal_state, WalState::Intact { .. }),
+                "seed {seed}: {:?}",
+                losses.wal_state
+            );
             assert!(issued.starts_with(disk.image()) && disk.image().len() >= acknowledged, "seed {seed}");
             assert_eq!(usize::try_from(losses.records), Ok(issued.len() - disk.image().len()));
-            assert!(how != Loss::Nothing || losses.records == 0);
+            assert!(loss_kind != Loss::Nothing || losses.records == 0);
             lost += losses.records;
         }
+
         assert!(lost > 1_000, "{lost} records lost: the crashes did not matter");
     }
 
     #[test]
-    fn a_subset_keeps_what_it_keeps_in_order() {
+    fn a_subset_loss_keeps_the_surviving_records_in_order() {
         let mut gaps = 0;
         for seed in 0..200 {
             let mut disk = Disk::<List>::new((seed % 2 == 0).then(|| WalBytes::new(seed)));
             for record in 0_u64..6 {
                 disk.append(Some(Ticket(record + 1)), record, Some(&record.to_le_bytes()));
             }
+
             let Ok(losses) = disk.crash(Loss::Subset, &mut Rng::new(seed));
             let kept = disk.image().clone();
             assert!(kept.is_sorted() && kept.len() as u64 + losses.records == 6);
+
             gaps += usize::from(!(0..6).collect::<Vec<_>>().starts_with(&kept));
             disk.append(Some(Ticket(1)), 7, Some(&7_u64.to_le_bytes()));
+
             let Ok(losses) = disk.crash(Loss::Nothing, &mut Rng::new(seed));
-            assert_eq!((losses.found, disk.image().len()), (Found::Whole { unsynced: 1 }, kept.len() + 1));
+            assert_eq!(
+                (losses.wal_state, disk.image().len()),
+                (WalState::Intact { unsynced: 1 }, kept.len() + 1)
+            );
         }
+
         assert!(gaps > 100, "{gaps} subsets that are no prefix");
     }
 
     #[test]
     fn corruption_is_detected_or_truncates_and_never_invents_records() {
-        let (mut corrupt, mut short, mut whole) = (0, 0, 0);
+        let mut corrupt = 0;
+        let mut short = 0;
+        let mut whole = 0;
         for seed in 0..2_000 {
             let mut rng = Rng::new(seed);
             let mut disk = Disk::<List>::new(Some(WalBytes::new(seed)));
@@ -346,21 +372,25 @@ mod tests {
                     let _ = disk.end_sync();
                 }
             }
+
             let corrupted = match (disk.wal_bytes(), seed % 2) {
                 (Some(wal_bytes), 0) => wal_bytes.rot(&mut rng),
                 (Some(wal_bytes), _) => wal_bytes.misdirect(&mut rng),
                 (None, _) => false,
             };
+
             let synced = disk.image().clone();
             let Ok(losses) = disk.crash(Loss::All, &mut rng);
-            match losses.found {
-                Found::Corrupt => corrupt += 1,
-                Found::Short => short += 1,
-                Found::Whole { .. } => whole += u64::from(corrupted),
-                Found::MadeUp => panic!("seed {seed}"),
+            match losses.wal_state {
+                WalState::Corrupt => corrupt += 1,
+                WalState::Truncated => short += 1,
+                WalState::Intact { .. } => whole += u64::from(corrupted),
+                WalState::Fabricated => panic!("seed {seed}"),
             }
+
             assert_eq!(disk.image(), &synced, "the fold of what was synced is what there was");
         }
+
         println!("noticed {corrupt}, short {short}, harmless {whole}");
         assert!(corrupt > 500 && short > 100, "noticed {corrupt}, short {short}, harmless {whole}");
     }
@@ -371,10 +401,10 @@ mod tests {
         disk.append(Some(Ticket(1)), 1, None);
         assert!(disk.start_sync());
         assert_eq!(disk.end_sync(), Ok(Some(Ticket(1))));
-        assert!(disk.crash(Loss::All, &mut Rng::new(1)).is_ok_and(|losses| losses.never_told));
+        assert!(disk.crash(Loss::All, &mut Rng::new(1)).is_ok_and(|losses| losses.has_unacknowledged));
         disk.append(Some(Ticket(1)), 2, None);
         disk.acknowledge(Ticket(1));
-        assert!(disk.crash(Loss::Nothing, &mut Rng::new(1)).is_ok_and(|losses| !losses.never_told));
+        assert!(disk.crash(Loss::Nothing, &mut Rng::new(1)).is_ok_and(|losses| !losses.has_unacknowledged));
         assert_eq!(disk.image(), &[1, 2]);
     }
 
@@ -391,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn notes_alone_never_start_a_sync() {
+    fn records_without_tickets_never_start_a_sync() {
         let mut disk = Disk::<List>::new(None);
         disk.append(None, 1, None);
         assert!(!disk.start_sync());

@@ -6,12 +6,12 @@ use quorate_machine::{NodeId, Rng, Time};
 
 use crate::{
     fault::{Fault, Loss, NodeSet, Who},
-    node::place,
+    node::node_index,
     plan::PlannedCommand,
     recording::Happening,
     report::Verdict,
     subject::Subject,
-    world::{World, draws},
+    world::{World, streams},
 };
 
 /// The settings of the endurance phase, which comes between the safety and the liveness phase
@@ -106,49 +106,66 @@ impl fmt::Display for LastingFault {
 const FIRST_COMMAND: u64 = 1 << 32;
 
 impl<S: Subject> World<'_, S> {
+    /// Runs the endurance phase: breaks a minority, keeps the others under load, and heals all at the end.
     pub(crate) fn endure(&mut self, endurance: Endurance) -> Result<(), Verdict> {
-        let mut rng = self.rng.fork(draws::ENDURANCE);
-        let (begin, end) = (self.now, self.now + endurance.duration);
+        let mut rng = self.rng.fork(streams::ENDURANCE);
+        let begin = self.now;
+        let end = self.now + endurance.duration;
         self.heal(self.healthy())?;
         for node in self.minority(endurance, &mut rng) {
             self.core = self.core.without(node);
-            let fault = LastingFault::ALL[pick(&mut rng, LastingFault::ALL.len())];
+            let fault = LastingFault::ALL[random_index(&mut rng, LastingFault::ALL.len())];
             self.break_node(node, fault, endurance.duration, &mut rng)?;
         }
+
         let clients: Vec<_> = self.core.iter().collect();
-        let mut loops: Vec<_> = self.with_fault(LastingFault::CrashLoop).map(|node| (node, begin)).collect();
-        let mut reached = Err("the phase is too short to check anything".to_owned());
+        let mut crash_loops: Vec<_> =
+            self.with_fault(LastingFault::CrashLoop).map(|node| (node, begin)).collect();
+        let mut goal = Err("the phase is too short to check anything".to_owned());
         self.succeeded_at = begin;
-        for k in (FIRST_COMMAND..).take_while(|_| !clients.is_empty()) {
+
+        for k in FIRST_COMMAND.. {
+            if clients.is_empty() {
+                break;
+            }
+
             self.run_until(end.min(self.now + endurance.interval))?;
             if self.now == end {
                 break;
             }
-            for (node, crash_at) in &mut loops {
+
+            for (node, crash_at) in &mut crash_loops {
                 self.continue_crash_loop(*node, crash_at, &mut rng)?;
             }
-            let node = clients[pick(&mut rng, clients.len())];
+
+            let node = clients[random_index(&mut rng, clients.len())];
             self.on_client(PlannedCommand { at: self.now, node, k })?;
             if self.now.since(self.succeeded_at) > endurance.stall_max {
                 let why = format!("no command has succeeded for {:?}", endurance.stall_max);
                 return Err(self.stuck("progress under lasting faults", &why));
             }
-            if reached.is_err() && end.since(self.now) <= endurance.duration / 4 {
-                reached = self.subject.under_load(&self.view());
+
+            if goal.is_err() && end.since(self.now) <= endurance.duration / 4 {
+                goal = self.subject.under_load(&self.view());
             }
         }
-        reached.map_err(|why| self.stuck("under load", &why))?;
-        self.nodes.iter_mut().for_each(|node| node.lasting_fault = None);
+
+        goal.map_err(|why| self.stuck("under load", &why))?;
+
+        for node in &mut self.nodes {
+            node.lasting_fault = None;
+        }
         self.heal(self.healthy())
     }
 
+    /// Chooses the nodes to break.
     fn minority(&self, endurance: Endurance, rng: &mut Rng) -> Vec<NodeId> {
         let all = (self.nodes.len().saturating_sub(1) / 2, NodeSet::first(self.plan.nodes));
         let (count, among) = endurance.broken.unwrap_or(all);
         let mut candidates: Vec<_> = among.iter().filter(|node| self.core.contains(*node)).collect();
         let destroyed = self.nodes.iter().filter(|node| node.destroyed).count();
         let count = count.saturating_sub(destroyed).min(candidates.len());
-        (0..count).map(|_| candidates.swap_remove(pick(rng, candidates.len()))).collect()
+        (0..count).map(|_| candidates.swap_remove(random_index(rng, candidates.len()))).collect()
     }
 
     fn break_node(
@@ -158,28 +175,31 @@ impl<S: Subject> World<'_, S> {
         span: Duration,
         rng: &mut Rng,
     ) -> Result<(), Verdict> {
-        let (at, who) = (place(node), Who::Node(node));
+        let index = node_index(node);
+        let who = Who::Node(node);
         let until = Some(self.now + span);
         self.recorder.add(self.now, || Happening::Fault { text: format!("{node}: {fault}"), until });
-        self.nodes[at].lasting_fault = Some(fault);
-        let (alone, all) = (NodeSet::EMPTY.with(node), NodeSet::first(self.plan.nodes));
+        self.nodes[index].lasting_fault = Some(fault);
+
+        let alone = NodeSet::EMPTY.with(node);
+        let all = NodeSet::first(self.plan.nodes);
         match fault {
             LastingFault::CrashLoop => Ok(()),
             LastingFault::Down => {
-                self.inject_into_node(at, Fault::Crash { who, down: span, loss: Loss::Suffix })
+                self.inject_into_node(index, Fault::Crash { who, down: span, loss: Loss::Suffix })
             }
-            LastingFault::HungProcess => self.inject_into_node(at, Fault::Pause { who, span }),
+            LastingFault::HungProcess => self.inject_into_node(index, Fault::Pause { who, span }),
             LastingFault::HungDisk => {
-                self.nodes[at].hung_until = self.now + span;
+                self.nodes[index].hung_until = self.now + span;
                 Ok(())
             }
             LastingFault::SlowDisk => {
                 let by = rng.span(Duration::from_secs(1)..Duration::from_secs(3));
-                self.inject_into_node(at, Fault::Slow { who, by, span })
+                self.inject_into_node(index, Fault::Slow { who, by, span })
             }
             LastingFault::SendOnly | LastingFault::ReceiveOnly => {
                 let (from, to) = if fault == LastingFault::SendOnly { (all, alone) } else { (alone, all) };
-                self.network.cut(from, to, false, false);
+                self.network.cut(from, to, false);
                 Ok(())
             }
         }
@@ -196,7 +216,10 @@ impl<S: Subject> World<'_, S> {
         }
         let down = rng.span(Duration::from_millis(1)..Duration::from_millis(500));
         *crash_at = self.now + down + rng.span(Duration::from_millis(10)..Duration::from_secs(2));
-        self.inject_into_node(place(node), Fault::Crash { who: Who::Node(node), down, loss: Loss::Suffix })
+        self.inject_into_node(
+            node_index(node),
+            Fault::Crash { who: Who::Node(node), down, loss: Loss::Suffix },
+        )
     }
 
     fn with_fault(&self, fault: LastingFault) -> impl Iterator<Item = NodeId> {
@@ -210,6 +233,6 @@ impl<S: Subject> World<'_, S> {
     }
 }
 
-fn pick(rng: &mut Rng, len: usize) -> usize {
+fn random_index(rng: &mut Rng, len: usize) -> usize {
     usize::try_from(rng.below(len as u64)).unwrap_or(0)
 }

@@ -3,7 +3,7 @@
 #![cfg_attr(not(doctest), doc = include_str!("../docs/exploring.md"))]
 
 mod action;
-mod names;
+
 mod report;
 mod scope;
 mod search;
@@ -13,6 +13,7 @@ mod step;
 #[cfg(test)]
 mod tests;
 mod transition;
+mod visited;
 
 use core::hash::Hash;
 

@@ -271,12 +271,12 @@ impl Fault {
     }
 
     /// Whether the fault's target is the node that triggered it.
-    pub(crate) const fn is_about_it(&self) -> bool {
+    pub(crate) const fn targets_trigger(&self) -> bool {
         matches!(self.who(), Some(Who::It))
     }
 
     /// Whether the fault damages the bytes of records.
-    pub(crate) const fn is_about_bytes(&self) -> bool {
+    pub(crate) const fn corrupts_bytes(&self) -> bool {
         matches!(
             self,
             Self::Crash { loss: Loss::Torn | Loss::Pages, .. } | Self::Rot { .. } | Self::Misdirect { .. }

@@ -12,15 +12,18 @@ const EVENTS_PER_MILLISECOND_MAX: u64 = 100_000;
 impl<S: Subject> World<'_, S> {
     /// Runs everything that is due by `end`.
     pub(crate) fn run_until(&mut self, end: Time) -> Result<(), Verdict> {
-        let mut mark = (self.now, self.events);
+        let mut window_start = self.now;
+        let mut events_before = self.events;
         while self.advance(end)? {
-            if self.now.since(mark.0) >= Duration::from_millis(1) {
-                mark = (self.now, self.events);
-            } else if self.events - mark.1 > EVENTS_PER_MILLISECOND_MAX {
+            if self.now.since(window_start) >= Duration::from_millis(1) {
+                window_start = self.now;
+                events_before = self.events;
+            } else if self.events - events_before > EVENTS_PER_MILLISECOND_MAX {
                 let why = format!("over {EVENTS_PER_MILLISECOND_MAX} inputs within a millisecond");
                 return Err(self.violated("time moves on", why));
             }
         }
+
         self.now = end;
         Ok(())
     }
@@ -30,12 +33,14 @@ impl<S: Subject> World<'_, S> {
         if let Err(why) = self.subject.at_rest(&self.view()) {
             return Err(Verdict::Stuck { invariant: "at rest", why });
         }
+
         let mut waiting = self.nodes.iter().filter(|node| self.core.contains(node.id));
         let unanswered = waiting.find_map(|node| Some((node.id, *node.open.first()?)));
         if let Some((node, tag)) = unanswered {
             let why = format!("{node} has not answered {tag:?}");
             return Err(Verdict::Stuck { invariant: "one answer per command", why });
         }
+
         let mut invariants = mem::take(&mut self.invariants);
         let view = self.view();
         let stuck = invariants.iter_mut().find_map(|invariant| {
@@ -55,6 +60,7 @@ impl<S: Subject> World<'_, S> {
             Some((invariant.name(), objection))
         });
         let mut first = None;
+
         for (name, objection) in objections {
             let is_violation = objection.is_violation();
             if first.is_none() || is_violation {
@@ -64,6 +70,7 @@ impl<S: Subject> World<'_, S> {
                 break;
             }
         }
+
         self.invariants = invariants;
         let Some((invariant, objection)) = first else { return Ok(()) };
         let is_violation = objection.is_violation();

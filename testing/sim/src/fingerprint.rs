@@ -15,8 +15,7 @@ impl Fingerprint {
         self.word(((node as u64) << 48) ^ (effects << 56) ^ kind.word());
     }
 
-    /// Multiply, xor, rotate. A collision by accident is as unlikely as with any 64-bit hash, and there are
-    /// no attackers.
+    /// Mixes a word into the hash by multiplying, xoring and rotating. The hash need not resist attackers.
     pub(crate) const fn word(&mut self, word: u64) {
         let mixed = (self.0 ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         self.0 = (mixed ^ (mixed >> 29)).rotate_left(23);

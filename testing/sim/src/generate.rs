@@ -26,8 +26,8 @@ use quorate_machine::{Chance, NodeId, Rng, Time};
 
 pub use self::adaptive::{Aim, aimed};
 use self::draw::{
-    ALL_CLASSES, base, clog, fault_of_it, log_uniform, some_fault, some_instant, some_losses_of_disks,
-    some_node, some_part, swarm_rates, whole,
+    ALL_CLASSES, add_disk_losses, base, clog, log_uniform, random_fault, random_fraction, random_instant,
+    random_node, random_triggered_fault, round_to_micros, swarm_rates,
 };
 use crate::{
     fault::{Fault, NodeSet, Trigger},
@@ -121,12 +121,14 @@ pub fn uniform(seed: u64, bounds: &Bounds) -> Plan {
         corruption: Chance::ppm(5_000),
         ..plan.network
     };
+
     plan.disk.repeat = Chance::ppm(50_000);
     for _ in 0..rng.below(bounds.faults_max / 2 + 1) {
-        let trigger = some_instant(&mut rng, bounds);
-        plan.faults.push((trigger, some_fault(&mut rng, bounds, plan.nodes, ALL_CLASSES)));
+        let trigger = random_instant(&mut rng, bounds);
+        plan.faults.push((trigger, random_fault(&mut rng, bounds, plan.nodes, ALL_CLASSES)));
     }
-    some_losses_of_disks(&mut plan, bounds, &mut rng);
+
+    add_disk_losses(&mut plan, bounds, &mut rng);
     plan
 }
 
@@ -136,12 +138,14 @@ pub fn swarm(seed: u64, bounds: &Bounds) -> Plan {
     let mut rng = Rng::new(seed).fork(SWARM);
     let mut plan = base(seed, bounds, &mut rng);
     swarm_rates(&mut plan, bounds, &mut rng);
+
     let classes = rng.draw();
     for _ in 0..rng.below(bounds.faults_max + 1) {
-        let trigger = some_instant(&mut rng, bounds);
-        plan.faults.push((trigger, some_fault(&mut rng, bounds, plan.nodes, classes)));
+        let trigger = random_instant(&mut rng, bounds);
+        plan.faults.push((trigger, random_fault(&mut rng, bounds, plan.nodes, classes)));
     }
-    some_losses_of_disks(&mut plan, bounds, &mut rng);
+
+    add_disk_losses(&mut plan, bounds, &mut rng);
     plan
 }
 
@@ -151,15 +155,16 @@ pub fn targeted(seed: u64, bounds: &Bounds) -> Plan {
     let mut plan = swarm(seed, bounds);
     let mut rng = Rng::new(seed).fork(TARGETED);
     for _ in 0..=rng.below(bounds.faults_max) {
-        let node = some_node(&mut rng, plan.nodes);
+        let node = random_node(&mut rng, plan.nodes);
         let nth = 1 + log_uniform(&mut rng, 0..8);
         let trigger = match rng.below(4) {
             0 | 1 => Trigger::AfterPersist { node, nth },
             2 => Trigger::AfterSend { node, nth },
             _ => Trigger::AfterEvent { node, nth },
         };
-        plan.faults.push((trigger, fault_of_it(&mut rng, bounds)));
+        plan.faults.push((trigger, random_triggered_fault(&mut rng, bounds)));
     }
+
     plan
 }
 
@@ -170,20 +175,24 @@ pub fn swizzle(seed: u64, bounds: &Bounds) -> Plan {
     let mut plan = base(seed, bounds, &mut rng);
     let wave = bounds.outage_max.min(bounds.safety / 2);
     let mut at = Duration::ZERO;
+
     while at < bounds.safety {
         let chosen: Vec<NodeId> = NodeSet::first(plan.nodes).iter().filter(|_| rng.below(2) == 0).collect();
         for node in chosen {
-            let begin = whole(rng.span(Duration::ZERO..wave / 2));
-            let end = whole(wave / 2 + rng.span(Duration::ZERO..wave / 2));
-            let (from, to) = (NodeSet::EMPTY.with(node), NodeSet::first(plan.nodes).without(node));
+            let begin = round_to_micros(rng.span(Duration::ZERO..wave / 2));
+            let end = round_to_micros(wave / 2 + rng.span(Duration::ZERO..wave / 2));
+            let from = NodeSet::EMPTY.with(node);
+            let to = NodeSet::first(plan.nodes).without(node);
             if to.is_empty() || plan.faults.len() as u64 == bounds.faults_max {
                 return plan;
             }
             let clog = Fault::Clog { from, to, both: true, span: end.saturating_sub(begin) };
             plan.faults.push((Trigger::At(Time::ZERO + at + begin), clog));
         }
-        at += wave + whole(some_part(&mut rng, wave));
+
+        at += wave + round_to_micros(random_fraction(&mut rng, wave));
     }
+
     plan
 }
 
@@ -195,13 +204,15 @@ pub fn priority(seed: u64, bounds: &Bounds) -> Plan {
     let mut rng = Rng::new(seed).fork(PRIORITY);
     let mut plan = base(seed, bounds, &mut rng);
     for _ in 0..=rng.below(3) {
-        let (from, to) = (some_node(&mut rng, plan.nodes), some_node(&mut rng, plan.nodes));
-        let node = some_node(&mut rng, plan.nodes);
+        let from = random_node(&mut rng, plan.nodes);
+        let to = random_node(&mut rng, plan.nodes);
+        let node = random_node(&mut rng, plan.nodes);
         let trigger = Trigger::AfterSend { node, nth: 1 + log_uniform(&mut rng, 0..8) };
         if from != to {
             plan.faults.push((trigger, clog(from, to, bounds.safety)));
         }
     }
+
     plan
 }
 
@@ -210,11 +221,12 @@ pub fn ladder(seed: u64, bounds: &Bounds) -> Plan {
     let mut rng = Rng::new(seed).fork(LADDER);
     let mut plan = base(seed, bounds, &mut rng);
     for nth in 1..=bounds.faults_max {
-        plan.faults.push((Trigger::AfterLeader { nth }, fault_of_it(&mut rng, bounds)));
+        plan.faults.push((Trigger::AfterLeader { nth }, random_triggered_fault(&mut rng, bounds)));
     }
     plan
 }
 
+// Each generator forks its own stream of random numbers from the seed.
 const MIX: u64 = 1;
 const CALM: u64 = 2;
 const UNIFORM: u64 = 3;

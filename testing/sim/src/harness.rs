@@ -57,6 +57,7 @@ pub fn child(role: &str) -> Command {
         });
         address
     });
+
     let mut command = command(env::current_exe().unwrap());
     command.env(ROLE, role).env(PARENT, &*ADDRESS);
     command
@@ -65,7 +66,7 @@ pub fn child(role: &str) -> Command {
 /// If this process is a [`child`] with this role, calls `main` with its arguments and exits. It also exits
 /// when the test does, even if that is killed.
 pub fn run_if_child<T: Termination>(role: &str, main: impl FnOnce(&[&str]) -> T) {
-    if env::var(ROLE).is_ok_and(|it| it == role) {
+    if env::var(ROLE).is_ok_and(|own_role| own_role == role) {
         exit_with_parent();
         let arguments: Vec<_> = env::args().skip(1).collect();
         let code = main(&arguments.iter().map(String::as_str).collect::<Vec<_>>()).report();

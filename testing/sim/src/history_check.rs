@@ -81,7 +81,8 @@ impl<Op> History<Op> {
     {
         let mut builder = HistoryBuilder::new();
         for entry in self.entries() {
-            let (process, Call { op, ret }) = (process(entry), entry.op.call());
+            let process = process(entry);
+            let Call { op, ret } = entry.op.call();
             let result = match (entry.kind, ret) {
                 (Kind::Invoke, _) => builder.invoke(process, op).map_err(Malformed::from),
                 (Kind::Ok, Some(ret)) => builder.ok(process, ret).map_err(Malformed::from),
@@ -91,8 +92,10 @@ impl<Op> History<Op> {
                 (Kind::Fail, _) => builder.fail(process),
                 (Kind::Info, _) => builder.info(process),
             };
+
             result.map_err(|error| error.to_string())?;
         }
+
         Ok(builder.finish())
     }
 }
@@ -140,7 +143,7 @@ impl<M> Linearizable<M> {
     /// The default step limit. It is enough for a few hundred operations, and takes a few seconds at most.
     pub const STEPS_MAX: u64 = 5_000_000;
     /// The largest number of operations in an explanation.
-    const SHOWN: usize = 12;
+    const EXPLAINED_MAX: usize = 12;
 
     /// Checks against this specification, in at most [`STEPS_MAX`](Self::STEPS_MAX) steps.
     pub const fn new(spec: M) -> Self {
@@ -185,19 +188,21 @@ impl<M: Nondeterministic<Op: Debug, Ret: Debug, State: Debug, Key: Debug>> Linea
 
     fn explain(&self, history: &HistoryOf<M>, found: &Counterexample<M::Key, M::State>) -> Objection {
         // Search again without shortcuts, because these omit states that the explanation needs.
-        let mut whole = Options::default();
-        whole.shortcuts = false;
-        whole.reductions = whole.reductions.without(Reduction::UnseenPending);
-        let searched = self.search(history, whole);
+        let mut exhaustive = Options::default();
+        exhaustive.shortcuts = false;
+        exhaustive.reductions = exhaustive.reductions.without(Reduction::UnseenPending);
+
+        let searched = self.search(history, exhaustive);
         let found = match &searched {
             Verdict::Violation(searched) => searched,
             Verdict::Ok(_) | Verdict::Unknown(_) => found,
         };
-        match Explanation::new(&self.spec, history, found, &Debugged, Self::SHOWN) {
-            Some(told) => {
-                let text = told.to_string();
+
+        match Explanation::new(&self.spec, history, found, &Debugged, Self::EXPLAINED_MAX) {
+            Some(explanation) => {
+                let text = explanation.to_string();
                 let details = text.split_once('\n').map_or("", |(_, details)| details);
-                Objection::violated(told.headline()).explained(details)
+                Objection::violated(explanation.headline()).explained(details)
             }
             None => Objection::violated(format!("no order explains {}", found.op)),
         }

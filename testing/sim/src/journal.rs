@@ -9,80 +9,86 @@ use crate::{
     recording::Happening,
     report::Verdict,
     subject::Subject,
-    world::{What, World},
+    world::{ScheduledEvent, World},
 };
 
 /// The longest delay of a repeated acknowledgement.
-const REPEAT_SPAN: Duration = Duration::from_millis(100);
+const REPEAT_DELAY_MAX: Duration = Duration::from_millis(100);
 
 impl<S: Subject> World<'_, S> {
-    pub(crate) fn on_synced(&mut self, at: usize) -> Result<(), Verdict> {
+    pub(crate) fn on_synced(&mut self, index: usize) -> Result<(), Verdict> {
         self.counters.syncs += 1;
-        let node = &mut self.nodes[at];
+        let node = &mut self.nodes[index];
         let acknowledged = match node.disk.end_sync() {
             Ok(acknowledged) => acknowledged,
-            Err(error) => return Err(self.unfoldable(at, &error)),
+            Err(error) => return Err(self.fold_failure(index, &error)),
         };
         let id = node.id;
         self.recorder.add(self.now, || Happening::Synced { node: id, upto: acknowledged });
         if node.disk.start_sync() {
-            let synced = self.now + node.sync_span(&self.plan.disk.sync, self.now);
-            self.queue.push(synced, What::Synced { node: at, incarnation: node.incarnation });
+            let synced = self.now + node.sync_duration(&self.plan.disk.sync, self.now);
+            self.queue.push(synced, ScheduledEvent::Synced { node: index, incarnation: node.incarnation });
         }
-        self.acknowledge(at, acknowledged);
+
+        self.acknowledge(index, acknowledged);
         Ok(())
     }
 
-    fn acknowledge(&mut self, at: usize, ticket: Option<Ticket>) {
+    fn acknowledge(&mut self, index: usize, ticket: Option<Ticket>) {
         let Some(ticket) = ticket else { return };
-        let node = &mut self.nodes[at];
+        let node = &mut self.nodes[index];
         let incarnation = node.incarnation;
-        let told = self.now + node.draw(&self.plan.disk.tell);
-        self.queue.push(told, What::Persisted { node: at, incarnation, ticket });
+        let acknowledged_at = self.now + node.draw(&self.plan.disk.tell);
+        self.queue.push(acknowledged_at, ScheduledEvent::Persisted { node: index, incarnation, ticket });
         if node.rng.chance(self.plan.disk.repeat) {
-            let again = told + node.rng.span(Duration::ZERO..REPEAT_SPAN);
-            self.queue.push(again, What::Persisted { node: at, incarnation, ticket });
+            let repeated_at = acknowledged_at + node.rng.span(Duration::ZERO..REPEAT_DELAY_MAX);
+            self.queue.push(repeated_at, ScheduledEvent::Persisted { node: index, incarnation, ticket });
         }
     }
 
-    pub(crate) fn take_checkpoint(&mut self, at: usize) -> Result<(), Verdict> {
-        let node = &mut self.nodes[at];
+    pub(crate) fn take_checkpoint(&mut self, index: usize) -> Result<(), Verdict> {
+        let node = &mut self.nodes[index];
         if !node.disk.wants_checkpoint(self.plan.disk.checkpoint_every) {
             return Ok(());
         }
+
         let Some(machine) = &node.machine else { return Ok(()) };
         self.counters.checkpoints += 1;
         self.in_machine = true;
+
         let checkpoint = fold_of_checkpoint(machine);
         self.in_machine = false;
+
         let (folded, all) = match (checkpoint, node.disk.fold_of_all()) {
             (Ok(folded), Ok(all)) => (folded, all),
-            (Err(error), _) | (_, Err(error)) => return Err(self.unfoldable(at, &error)),
+            (Err(error), _) | (_, Err(error)) => return Err(self.fold_failure(index, &error)),
         };
         if !self.subject.are_equivalent(&folded, &all) {
-            return Err(self.breached(contract::checkpoint_differs(self.nodes[at].id)));
+            return Err(self.breached(contract::checkpoint_differs(self.nodes[index].id)));
         }
+
         let writing = self.bandwidth.disk.time_for(|| {
             let mut bytes = 0;
             machine.checkpoint(&mut |record| bytes += self.subject.record_bytes(&record));
             bytes
         });
+
         node.disk.start_checkpoint(folded, node.out.issued());
         let done = self.now.max(node.hung_until) + writing + node.draw(&self.plan.disk.checkpoint);
-        self.queue.push(done, What::Checkpointed { node: at, incarnation: node.incarnation });
+        self.queue.push(done, ScheduledEvent::Checkpointed { node: index, incarnation: node.incarnation });
         Ok(())
     }
 
-    pub(crate) fn on_checkpointed(&mut self, at: usize) -> Result<(), Verdict> {
+    pub(crate) fn on_checkpointed(&mut self, index: usize) -> Result<(), Verdict> {
         self.counters.checkpoints_done += 1;
-        let node = self.nodes[at].id;
-        match self.nodes[at].disk.end_checkpoint() {
+        let node = self.nodes[index].id;
+        match self.nodes[index].disk.end_checkpoint() {
             Ok(acknowledged) => {
                 self.recorder.add(self.now, || Happening::Checkpointed { node, upto: acknowledged });
-                self.acknowledge(at, acknowledged);
+                self.acknowledge(index, acknowledged);
                 Ok(())
             }
-            Err(error) => Err(self.unfoldable(at, &error)),
+            Err(error) => Err(self.fold_failure(index, &error)),
         }
     }
 }

@@ -15,7 +15,7 @@ pub struct Crowd<M: Machine, A> {
     /// Routes the messages and receives the events.
     pub around: A,
     processes: Vec<Process<M>>,
-    queue: Queue<What<M>>,
+    queue: Queue<ScheduledEvent<M>>,
     now: Time,
     rng: Rng,
     latency: Range<Duration>,
@@ -45,11 +45,11 @@ struct Process<M: Machine> {
     machine: Option<M>,
     out: OutboxOf<M>,
     /// When the next valid wake comes. Earlier wakes in the queue are outdated.
-    armed: Time,
+    next_wake: Time,
     paused_until: Time,
 }
 
-enum What<M: Machine> {
+enum ScheduledEvent<M: Machine> {
     Wake { process: usize },
     Deliver { process: usize, from: NodeId, message: M::Message },
 }
@@ -58,7 +58,8 @@ impl<M: Machine, A: Around<M>> Crowd<M, A> {
     /// Creates an empty simulation. Each message takes a random time in `latency`, and is lost with
     /// probability `loss`.
     pub fn new(seed: u64, latency: Range<Duration>, loss: Chance, around: A) -> Self {
-        let (processes, queue) = (Vec::new(), Queue::new());
+        let processes = Vec::new();
+        let queue = Queue::new();
         Self { around, processes, queue, now: Time::ZERO, rng: Rng::new(seed), latency, loss }
     }
 
@@ -70,10 +71,11 @@ impl<M: Machine, A: Around<M>> Crowd<M, A> {
             id,
             machine: Some(machine),
             out,
-            armed: Time::MAX,
+            next_wake: Time::MAX,
             paused_until: Time::ZERO,
         });
-        self.arm(process);
+
+        self.schedule_wake(process);
         process
     }
 
@@ -89,10 +91,11 @@ impl<M: Machine, A: Around<M>> Crowd<M, A> {
 
     /// Passes an input to a state machine immediately, bypassing the network.
     pub fn feed(&mut self, process: usize, input: InputOf<M>) {
-        let it = &mut self.processes[process];
-        let Some(machine) = &mut it.machine else { return };
-        machine.step(self.now, input, &mut it.out);
-        let mut out = core::mem::take(&mut it.out);
+        let state = &mut self.processes[process];
+        let Some(machine) = &mut state.machine else { return };
+        machine.step(self.now, input, &mut state.out);
+
+        let mut out = core::mem::take(&mut state.out);
         for effect in out.drain() {
             match effect {
                 Effect::Send { to, message } => self.send(process, to, message),
@@ -100,8 +103,9 @@ impl<M: Machine, A: Around<M>> Crowd<M, A> {
                 Effect::Emit(event) => self.around.on_event(self.now, process, event),
             }
         }
+
         self.processes[process].out = out;
-        self.arm(process);
+        self.schedule_wake(process);
     }
 
     /// Submits a command.
@@ -113,9 +117,9 @@ impl<M: Machine, A: Around<M>> Crowd<M, A> {
     pub fn run_for(&mut self, span: Duration) {
         let end = self.now + span;
         while self.queue.next_at().is_some_and(|at| at <= end) {
-            let Some((at, what)) = self.queue.pop() else { break };
+            let Some((at, event)) = self.queue.pop() else { break };
             self.now = at;
-            self.happen(what);
+            self.handle(event);
         }
         self.now = end;
     }
@@ -137,42 +141,48 @@ impl<M: Machine, A: Around<M>> Crowd<M, A> {
 
     fn send(&mut self, process: usize, to: NodeId, message: M::Message) {
         let from = self.processes[process].id;
-        let receiver = self.around.on_send(self.now, process, to, &message);
-        if let Some((process, later)) = receiver.filter(|_| !self.rng.chance(self.loss)) {
-            let latency = if self.latency.is_empty() {
-                self.latency.start
-            } else {
-                self.rng.span(self.latency.clone())
-            };
-            self.queue.push(self.now + latency + later, What::Deliver { process, from, message });
+        let Some((receiver, extra_delay)) = self.around.on_send(self.now, process, to, &message) else {
+            return;
+        };
+        if self.rng.chance(self.loss) {
+            return;
         }
+
+        let latency =
+            if self.latency.is_empty() { self.latency.start } else { self.rng.span(self.latency.clone()) };
+        let delivery = ScheduledEvent::Deliver { process: receiver, from, message };
+        self.queue.push(self.now + latency + extra_delay, delivery);
     }
 
-    fn happen(&mut self, what: What<M>) {
-        let (What::Wake { process } | What::Deliver { process, .. }) = what;
+    fn handle(&mut self, event: ScheduledEvent<M>) {
+        let (ScheduledEvent::Wake { process } | ScheduledEvent::Deliver { process, .. }) = event;
         let until = self.processes[process].paused_until;
         if until > self.now {
-            return self.queue.push(until, what);
+            self.queue.push(until, event);
+            return;
         }
-        match what {
-            What::Wake { .. } => {
-                if self.processes[process].armed <= self.now {
-                    self.processes[process].armed = Time::MAX;
+
+        match event {
+            ScheduledEvent::Wake { .. } => {
+                if self.processes[process].next_wake <= self.now {
+                    self.processes[process].next_wake = Time::MAX;
                     self.feed(process, Input::Wake);
                 }
             }
-            What::Deliver { from, message, .. } => self.feed(process, Input::Receive { from, message }),
+            ScheduledEvent::Deliver { from, message, .. } => {
+                self.feed(process, Input::Receive { from, message });
+            }
         }
     }
 
     /// Schedules a wake at the machine's deadline.
-    fn arm(&mut self, process: usize) {
-        let it = &mut self.processes[process];
-        let Some(deadline) = it.machine.as_ref().and_then(Machine::deadline) else { return };
+    fn schedule_wake(&mut self, process: usize) {
+        let state = &mut self.processes[process];
+        let Some(deadline) = state.machine.as_ref().and_then(Machine::deadline) else { return };
         let at = deadline.max(self.now);
-        if at < it.armed {
-            it.armed = at;
-            self.queue.push(at, What::Wake { process });
+        if at < state.next_wake {
+            state.next_wake = at;
+            self.queue.push(at, ScheduledEvent::Wake { process });
         }
     }
 }

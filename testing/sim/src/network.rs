@@ -4,7 +4,7 @@ use quorate_machine::{Chance, NodeId, Rng, Time};
 
 use crate::{
     fault::NodeSet,
-    node::place as place_of,
+    node::node_index,
     plan::{Burst, NetworkPlan, Plan},
     recording::Fate,
     report::Counters,
@@ -16,7 +16,7 @@ pub(crate) struct Network<M> {
     plans: Vec<NetworkPlan>,
     nodes: usize,
     links: Vec<Link>,
-    old: Vec<Envelope<M>>,
+    replay_pool: Vec<Envelope<M>>,
     last_number: u64,
 }
 
@@ -25,7 +25,7 @@ struct Link {
     /// The index of the link's settings.
     plan: usize,
     /// How many copies are in flight.
-    under_way: u32,
+    in_flight: u32,
     /// Whether the link is in a burst of loss.
     in_burst: bool,
     /// How many cuts apply at the moment.
@@ -37,7 +37,7 @@ struct Link {
     /// When the latest message arrives, for links that keep the order.
     latest: Time,
     /// Whether the link was healed for the liveness phase, so that it only has latency.
-    calm: bool,
+    is_healed: bool,
 }
 
 /// A message between two nodes, which are given as indexes.
@@ -52,7 +52,7 @@ pub(crate) struct Envelope<M> {
     pub(crate) message: M,
 }
 
-const OLD_MAX: usize = 64;
+const REPLAY_POOL_MAX: usize = 64;
 /// One of this many messages is kept for replays.
 const REPLAY_STRIDE: u64 = 8;
 
@@ -61,25 +61,28 @@ impl<M: Clone> Network<M> {
         let link = |at| Link {
             rng: rng.fork(at),
             plan: 0,
-            under_way: 0,
+            in_flight: 0,
             in_burst: false,
             cuts: 0,
             sent: 0,
             clogged_until: Time::ZERO,
             busy_until: Time::ZERO,
             latest: Time::ZERO,
-            calm: false,
+            is_healed: false,
         };
+
         let mut links: Vec<Link> = (0..(nodes * nodes) as u64).map(link).collect();
         let mut plans = vec![plan.network.clone()];
         for other in &plan.links {
-            let (from, to) = (place_of(other.from), place_of(other.to));
+            let from = node_index(other.from);
+            let to = node_index(other.to);
             if from < nodes && to < nodes {
                 links[from * nodes + to].plan = plans.len();
                 plans.push(other.network.clone());
             }
         }
-        Self { plans, nodes, links, old: Vec::new(), last_number: 0 }
+
+        Self { plans, nodes, links, replay_pool: Vec::new(), last_number: 0 }
     }
 
     /// Occupies the link for the `duration` of one message, after those before it. Returns when that is over.
@@ -112,46 +115,57 @@ impl<M: Clone> Network<M> {
             counters.cut += 1;
             return (envelope.number, Fate::Cut);
         }
-        let arrival = now + within(&plan.latency, rng.draw());
-        if link.calm {
+
+        let arrival = now + pick_duration(&plan.latency, rng.draw());
+        if link.is_healed {
             deliver(link.admit(arrival, plan.fifo), envelope);
             return (self.last_number, Fate::Sent);
         }
-        let odds = rng.draw();
-        if hits(plan.loss, odds) || link.loses_in_burst(plan.burst, &mut rng) {
+
+        // One draw decides about loss, spike and duplication, with twenty bits for each.
+        let random_bits = rng.draw();
+        if hits(plan.loss, random_bits) || link.loses_in_burst(plan.burst, &mut rng) {
             counters.lost += 1;
             return (envelope.number, Fate::Lost);
         }
-        if plan.capacity > 0 && link.under_way >= plan.capacity {
+
+        if plan.capacity > 0 && link.in_flight >= plan.capacity {
             counters.overflowed += 1;
             return (envelope.number, Fate::Overflowed);
         }
+
         let mut fate = Fate::Sent;
         let mut arrival = link.admit(arrival, plan.fifo);
-        if hits(plan.spike, odds >> 20) {
+        if hits(plan.spike, random_bits >> 20) {
             counters.spiked += 1;
             arrival += rng.span(Duration::ZERO..plan.spike_span);
         }
-        if hits(plan.duplication, odds >> 40) {
+
+        if hits(plan.duplication, random_bits >> 40) {
             counters.duplicated += 1;
             fate = Fate::Duplicated;
-            link.under_way += 1;
-            deliver(arrival + within(&plan.latency, rng.draw()), envelope.clone());
+            link.in_flight += 1;
+            deliver(arrival + pick_duration(&plan.latency, rng.draw()), envelope.clone());
         }
+
         if plan.replay != Chance::NEVER {
-            let (sent, replay, span) = (link.sent, plan.replay, plan.replay_span);
+            let sent = link.sent;
+            let replay = plan.replay;
+            let span = plan.replay_span;
             self.keep_for_replay(sent, &envelope, &mut rng);
             if rng.chance(replay) {
                 self.replay(now, span, &mut rng, counters, &mut deliver);
             }
         }
+
         let link = &mut self.links[from * self.nodes + to];
         let corruption = self.plans[link.plan].corruption;
         if corruption != Chance::NEVER && rng.chance(corruption) {
             envelope.corrupt = true;
             fate = Fate::Corrupted;
         }
-        link.under_way += 1;
+
+        link.in_flight += 1;
         deliver(arrival, envelope);
         (self.last_number, fate)
     }
@@ -159,15 +173,15 @@ impl<M: Clone> Network<M> {
     /// Takes a copy that arrived, or was lost, off the link.
     pub(crate) fn arrived(&mut self, envelope: &Envelope<M>) {
         let link = &mut self.links[envelope.from * self.nodes + envelope.to];
-        link.under_way = link.under_way.saturating_sub(1);
+        link.in_flight = link.in_flight.saturating_sub(1);
     }
 
     fn keep_for_replay(&mut self, sent: u64, envelope: &Envelope<M>, rng: &mut Rng) {
-        if self.old.len() < OLD_MAX {
-            self.old.push(envelope.clone());
+        if self.replay_pool.len() < REPLAY_POOL_MAX {
+            self.replay_pool.push(envelope.clone());
         } else if sent % REPLAY_STRIDE == 0 {
-            let place = place(rng.below(OLD_MAX as u64));
-            self.old[place] = envelope.clone();
+            let index = to_index(rng.below(REPLAY_POOL_MAX as u64));
+            self.replay_pool[index] = envelope.clone();
         }
     }
 
@@ -179,9 +193,11 @@ impl<M: Clone> Network<M> {
         counters: &mut Counters,
         deliver: &mut impl FnMut(Time, Envelope<M>),
     ) {
-        let Some(envelope) = self.old.get(place(rng.below(self.old.len() as u64))) else { return };
+        let Some(envelope) = self.replay_pool.get(to_index(rng.below(self.replay_pool.len() as u64))) else {
+            return;
+        };
         counters.replayed += 1;
-        self.links[envelope.from * self.nodes + envelope.to].under_way += 1;
+        self.links[envelope.from * self.nodes + envelope.to].in_flight += 1;
         deliver(now + rng.span(Duration::ZERO..span), envelope.clone());
     }
 
@@ -190,21 +206,30 @@ impl<M: Clone> Network<M> {
         self.links[from * self.nodes + to].cuts == 0
     }
 
-    /// Partitions the links, or heals one earlier partition.
-    pub(crate) fn cut(&mut self, from: NodeSet, to: NodeSet, both: bool, mend: bool) {
-        for a in places(from, self.nodes) {
-            for b in places(to, self.nodes).filter(|b| *b != a) {
-                self.links[a * self.nodes + b].cut(mend);
+    /// Partitions the links from one set of nodes to another, and with `both` also the opposite ones.
+    pub(crate) fn cut(&mut self, from: NodeSet, to: NodeSet, both: bool) {
+        self.update_links(from, to, both, |link| link.cuts += 1);
+    }
+
+    /// Reverts one earlier [`cut`](Self::cut). A link stays cut while other partitions cover it.
+    pub(crate) fn undo_cut(&mut self, from: NodeSet, to: NodeSet, both: bool) {
+        self.update_links(from, to, both, |link| link.cuts = link.cuts.saturating_sub(1));
+    }
+
+    fn update_links(&mut self, from: NodeSet, to: NodeSet, both: bool, update: impl Fn(&mut Link)) {
+        for a in node_indexes(from, self.nodes) {
+            for b in node_indexes(to, self.nodes).filter(|b| *b != a) {
+                update(&mut self.links[a * self.nodes + b]);
                 if both {
-                    self.links[b * self.nodes + a].cut(mend);
+                    update(&mut self.links[b * self.nodes + a]);
                 }
             }
         }
     }
 
     pub(crate) fn clog(&mut self, from: NodeSet, to: NodeSet, both: bool, until: Time) {
-        for a in places(from, self.nodes) {
-            for b in places(to, self.nodes) {
+        for a in node_indexes(from, self.nodes) {
+            for b in node_indexes(to, self.nodes) {
                 self.links[a * self.nodes + b].clog(until);
                 if both {
                     self.links[b * self.nodes + a].clog(until);
@@ -215,12 +240,12 @@ impl<M: Clone> Network<M> {
 
     /// Heals all links inside `core`.
     pub(crate) fn heal(&mut self, core: NodeSet) {
-        for from in places(core, self.nodes) {
-            for to in places(core, self.nodes) {
+        for from in node_indexes(core, self.nodes) {
+            for to in node_indexes(core, self.nodes) {
                 let link = &mut self.links[from * self.nodes + to];
                 link.cuts = 0;
                 link.clogged_until = Time::ZERO;
-                link.calm = true;
+                link.is_healed = true;
             }
         }
     }
@@ -232,11 +257,12 @@ impl Link {
         if burst.begin == Chance::NEVER {
             return false;
         }
-        let turn = if self.in_burst { burst.end } else { burst.begin };
-        self.in_burst ^= rng.chance(turn);
+        let switch_chance = if self.in_burst { burst.end } else { burst.begin };
+        self.in_burst ^= rng.chance(switch_chance);
         self.in_burst && rng.chance(burst.loss)
     }
 
+    /// Delays an arrival until the link is not clogged and, on a FIFO link, until after earlier messages.
     fn admit(&mut self, arrival: Time, fifo: bool) -> Time {
         let mut arrival = arrival.max(self.clogged_until);
         if fifo {
@@ -249,14 +275,10 @@ impl Link {
     fn clog(&mut self, until: Time) {
         self.clogged_until = self.clogged_until.max(until);
     }
-
-    const fn cut(&mut self, mend: bool) {
-        self.cuts = if mend { self.cuts.saturating_sub(1) } else { self.cuts + 1 };
-    }
 }
 
 /// A duration in the range, chosen by `draw`.
-fn within(range: &Range<Duration>, draw: u64) -> Duration {
+fn pick_duration(range: &Range<Duration>, draw: u64) -> Duration {
     let width = range.end.saturating_sub(range.start).as_nanos();
     let offset = (u128::from(draw) * width) >> 64;
     range.start + Duration::from_nanos(u64::try_from(offset).unwrap_or(u64::MAX))
@@ -267,13 +289,13 @@ fn hits(chance: Chance, bits: u64) -> bool {
     ((bits & 0xf_ffff) * 1_000_000) >> 20 < u64::from(chance.as_ppm())
 }
 
-fn place(below: u64) -> usize {
-    usize::try_from(below).unwrap_or(0)
+fn to_index(number: u64) -> usize {
+    usize::try_from(number).unwrap_or(0)
 }
 
 /// The indexes of the members among `nodes` nodes.
-fn places(set: NodeSet, nodes: usize) -> impl Iterator<Item = usize> {
-    (1..=nodes as u64).zip(0..).filter(move |(id, _)| set.contains(NodeId(*id))).map(|(_, place)| place)
+fn node_indexes(set: NodeSet, nodes: usize) -> impl Iterator<Item = usize> {
+    (1..=nodes as u64).zip(0..).filter(move |(id, _)| set.contains(NodeId(*id))).map(|(_, index)| index)
 }
 
 #[cfg(test)]
@@ -288,13 +310,13 @@ mod tests {
         ..NetworkPlan::default()
     };
 
-    fn over(network: &NetworkPlan) -> Plan {
+    fn plan_with(network: &NetworkPlan) -> Plan {
         Plan { network: network.clone(), ..Plan::default() }
     }
 
     /// The arrival times of a hundred messages, sent a millisecond apart; `None` for lost ones.
     fn arrivals(plan: &NetworkPlan) -> Vec<Option<Time>> {
-        let mut network = Network::new(&over(plan), 2, &Rng::new(5));
+        let mut network = Network::new(&plan_with(plan), 2, &Rng::new(5));
         let send = |n: u64| {
             let mut arrival = None;
             let now = Time::ZERO + Duration::from_millis(n);
@@ -306,9 +328,9 @@ mod tests {
 
     #[test]
     fn a_fifo_link_keeps_the_order_and_another_does_not() {
-        let calm = NetworkPlan { spike: Chance::NEVER, ..PLAN() };
-        assert!(!arrivals(&calm).is_sorted());
-        assert!(arrivals(&NetworkPlan { fifo: true, ..calm }).is_sorted());
+        let steady = NetworkPlan { spike: Chance::NEVER, ..PLAN() };
+        assert!(!arrivals(&steady).is_sorted());
+        assert!(arrivals(&NetworkPlan { fifo: true, ..steady }).is_sorted());
     }
 
     #[test]
@@ -329,17 +351,19 @@ mod tests {
     }
 
     #[test]
-    fn a_full_link_drops_what_comes_next_until_something_arrives() {
+    fn a_full_link_drops_messages_until_one_arrives() {
         let plan = NetworkPlan { capacity: 2, ..PLAN() };
-        let mut network = Network::new(&over(&plan), 2, &Rng::new(5));
+        let mut network = Network::new(&plan_with(&plan), 2, &Rng::new(5));
         let mut envelopes = Vec::new();
         let mut send = |network: &mut Network<u64>, n| {
             network
                 .send(Time::ZERO, (0, 1), n, &mut Counters::default(), |_, envelope| envelopes.push(envelope))
                 .1
         };
+
         let fates = [1, 2, 3].map(|n| send(&mut network, n));
         assert_eq!(fates, [Fate::Sent, Fate::Sent, Fate::Overflowed]);
+
         let first = Envelope { from: 0, to: 1, number: 1, corrupt: false, message: 1 };
         network.arrived(&first);
         assert_eq!([4, 5].map(|n| send(&mut network, n)), [Fate::Sent, Fate::Overflowed]);
@@ -350,13 +374,13 @@ mod tests {
     fn one_link_may_differ_from_all_others() {
         let lossy = NetworkPlan { loss: Chance::ALWAYS, ..PLAN() };
         let link = LinkPlan { from: NodeId(2), to: NodeId(1), network: lossy };
-        let mut network = Network::new(&Plan { links: vec![link], ..over(&PLAN()) }, 2, &Rng::new(5));
+        let mut network = Network::new(&Plan { links: vec![link], ..plan_with(&PLAN()) }, 2, &Rng::new(5));
         let mut send = |link| network.send(Time::ZERO, link, 7, &mut Counters::default(), |_, _| ()).1;
         assert_eq!((send((0, 1)), send((1, 0))), (Fate::Sent, Fate::Lost));
     }
 
     #[test]
-    fn chances_are_met() {
+    fn hits_occur_at_the_configured_rate() {
         for (ppm, range) in
             [(0, 0..=0), (10_000, 700..=1_300), (500_000, 49_000..=51_000), (1_000_000, 100_000..=100_000)]
         {
@@ -368,14 +392,14 @@ mod tests {
 
     #[test]
     fn overlapping_cuts_heal_one_by_one() {
-        let mut network = Network::<u64>::new(&over(&PLAN()), 3, &Rng::new(5));
+        let mut network = Network::<u64>::new(&plan_with(&PLAN()), 3, &Rng::new(5));
         let set = |id| NodeSet::EMPTY.with(NodeId(id));
-        network.cut(set(1), set(2), false, false);
-        network.cut(set(1).with(NodeId(3)), set(2), true, false);
+        network.cut(set(1), set(2), false);
+        network.cut(set(1).with(NodeId(3)), set(2), true);
         assert!(!network.is_open(0, 1) && !network.is_open(1, 0) && !network.is_open(2, 1));
-        network.cut(set(1).with(NodeId(3)), set(2), true, true);
+        network.undo_cut(set(1).with(NodeId(3)), set(2), true);
         assert!(!network.is_open(0, 1) && network.is_open(1, 0) && network.is_open(2, 1));
-        network.cut(set(1), set(2), false, true);
+        network.undo_cut(set(1), set(2), false);
         assert!(network.is_open(0, 1));
     }
 }

@@ -23,8 +23,9 @@ pub struct Node<S: Subject> {
     /// Each instance of the machine has its own outbox.
     pub(crate) out: OutboxOf<S::Machine>,
     /// When the latest valid wake comes.
-    pub(crate) armed: Option<Time>,
-    pub(crate) arming: u64,
+    pub(crate) next_wake: Option<Time>,
+    /// Counts the scheduled wakes. A wake with an older number is ignored.
+    pub(crate) wake_generation: u64,
     pub(crate) paused_until: Time,
     /// Until when the disk is full, until when it is slow, and by how much.
     pub(crate) full_until: Time,
@@ -39,6 +40,7 @@ pub struct Node<S: Subject> {
     pub(crate) destroyed: bool,
     /// The unanswered commands of this instance.
     pub(crate) open: BTreeSet<Tag>,
+    /// How many records, messages and events the node has produced, across restarts.
     pub(crate) persists: u64,
     pub(crate) sends: u64,
     pub(crate) events: u64,
@@ -61,8 +63,8 @@ impl<S: Subject> Node<S> {
             disk: Disk::new(wal_bytes),
             clock,
             out: Outbox::new(),
-            armed: None,
-            arming: 0,
+            next_wake: None,
+            wake_generation: 0,
             paused_until: Time::ZERO,
             full_until: Time::ZERO,
             slow_until: Time::ZERO,
@@ -85,7 +87,7 @@ impl<S: Subject> Node<S> {
     }
 
     /// How long a sync that begins now takes.
-    pub(crate) fn sync_span(&mut self, usual: &Range<Duration>, now: Time) -> Duration {
+    pub(crate) fn sync_duration(&mut self, usual: &Range<Duration>, now: Time) -> Duration {
         let slower = if now < self.slow_until { self.slow_by } else { Duration::ZERO };
         self.draw(usual) + slower + self.hung_until.since(now) + mem::take(&mut self.unwritten)
     }
@@ -144,6 +146,6 @@ impl<S: Subject> fmt::Debug for Node<S> {
 }
 
 /// The index of the node. For an unknown node it is beyond all others.
-pub(crate) fn place(node: NodeId) -> usize {
+pub(crate) fn node_index(node: NodeId) -> usize {
     usize::try_from(node.0).ok().and_then(|id| id.checked_sub(1)).unwrap_or(usize::MAX)
 }

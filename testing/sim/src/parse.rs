@@ -65,19 +65,22 @@ impl FromStr for Plan {
     /// that start with `#` are skipped.
     fn from_str(text: &str) -> Result<Self, PlanError> {
         let mut plan = Self::default();
-        let mut named = Vec::new();
+        let mut mentioned_nodes = Vec::new();
         let mut lines = text.lines().enumerate().filter(|(_, line)| !is_blank(line));
-        let (at, line) = lines.next().unwrap_or((0, ""));
-        read_header(&mut Words::new(at, line, &mut named))?;
+        let (index, line) = lines.next().unwrap_or((0, ""));
+        read_header(&mut Words::new(index, line, &mut mentioned_nodes))?;
+
         let (for_links, others): (Vec<_>, Vec<_>) =
             lines.partition(|(_, line)| line.split_whitespace().next() == Some("link"));
+
         // `link` lines inherit the settings of all links, so parse these first.
-        for (at, line) in others.into_iter().chain(for_links) {
-            let mut words = Words::new(at, line, &mut named);
+        for (index, line) in others.into_iter().chain(for_links) {
+            let mut words = Words::new(index, line, &mut mentioned_nodes);
             read_line(&mut plan, &mut words)?;
             words.end()?;
         }
-        match named.into_iter().find(|(_, _, node)| node.0 > u64::from(plan.nodes)) {
+
+        match mentioned_nodes.into_iter().find(|(_, _, node)| node.0 > u64::from(plan.nodes)) {
             Some((line, column, node)) => {
                 let reason = PlanErrorReason::NoSuchNode { node, nodes: plan.nodes };
                 Err(PlanError { line, column, reason })
@@ -95,7 +98,7 @@ fn is_blank(line: &str) -> bool {
 fn read_header(words: &mut Words<'_>) -> Result<(), PlanError> {
     words.literal("quorate", "`quorate plan 2`")?;
     words.literal("plan", "`plan`")?;
-    let before = words.clone_place();
+    let before = words.position();
     let found = words.number("a version")?;
     if found > VERSION {
         return Err(before.error(PlanErrorReason::Newer { found, supported: VERSION }));
@@ -104,11 +107,12 @@ fn read_header(words: &mut Words<'_>) -> Result<(), PlanError> {
 }
 
 fn read_line(plan: &mut Plan, words: &mut Words<'_>) -> Result<(), PlanError> {
-    let place = words.clone_place();
+    let position = words.position();
     let key = words.word();
     if read_setting(&mut plan.network, key, words)? {
         return Ok(());
     }
+
     match key {
         "link" => {
             let link = read_link(plan, words)?;
@@ -120,7 +124,7 @@ fn read_line(plan: &mut Plan, words: &mut Words<'_>) -> Result<(), PlanError> {
         "tell" => plan.disk.tell = words.range()?,
         "repeat" => plan.disk.repeat = words.chance()?,
         "checkpoint" => {
-            plan.disk.checkpoint_every = words.small("a number of records")?;
+            plan.disk.checkpoint_every = words.small_number("a number of records")?;
             plan.disk.checkpoint = words.range()?;
         }
         "offset" => plan.clocks.offset = words.span()?,
@@ -134,7 +138,9 @@ fn read_line(plan: &mut Plan, words: &mut Words<'_>) -> Result<(), PlanError> {
             plan.faults.push(fault);
         }
         "command" => {
-            let (at, node, k) = (words.instant()?, words.node()?, words.number("a command number")?);
+            let at = words.instant()?;
+            let node = words.node()?;
+            let k = words.number("a command number")?;
             plan.commands.push(PlannedCommand { at, node, k });
         }
         "expect" => {
@@ -144,8 +150,9 @@ fn read_line(plan: &mut Plan, words: &mut Words<'_>) -> Result<(), PlanError> {
                 _ => None,
             })?;
         }
-        other => return Err(place.expected("a plan keyword", other)),
+        other => return Err(position.expected("a plan keyword", other)),
     }
+
     Ok(())
 }
 
@@ -153,15 +160,21 @@ fn read_line(plan: &mut Plan, words: &mut Words<'_>) -> Result<(), PlanError> {
 fn read_setting(network: &mut NetworkPlan, key: &str, words: &mut Words<'_>) -> Result<bool, PlanError> {
     match key {
         "latency" => network.latency = words.range()?,
-        "spike" => (network.spike, network.spike_span) = (words.chance()?, words.span()?),
+        "spike" => {
+            network.spike = words.chance()?;
+            network.spike_span = words.span()?;
+        }
         "loss" => network.loss = words.chance()?,
         "burst" => {
             network.burst = Burst { begin: words.chance()?, end: words.chance()?, loss: words.chance()? };
         }
         "duplication" => network.duplication = words.chance()?,
-        "replay" => (network.replay, network.replay_span) = (words.chance()?, words.span()?),
+        "replay" => {
+            network.replay = words.chance()?;
+            network.replay_span = words.span()?;
+        }
         "fifo" => network.fifo = words.yes_or_no()?,
-        "capacity" => network.capacity = words.small("a number of messages")?,
+        "capacity" => network.capacity = words.small_number("a number of messages")?,
         "corruption" => network.corruption = words.chance()?,
         _ => return Ok(false),
     }
@@ -171,22 +184,25 @@ fn read_setting(network: &mut NetworkPlan, key: &str, words: &mut Words<'_>) -> 
 fn read_link(plan: &Plan, words: &mut Words<'_>) -> Result<LinkPlan, PlanError> {
     let from = words.node()?;
     words.literal("->", "`->`")?;
+
     let to = words.node()?;
     words.literal(":", "`:`")?;
+
     let mut network = plan.network.clone();
     while !words.peek().is_empty() {
-        let place = words.clone_place();
+        let position = words.position();
         let key = words.word();
         if !read_setting(&mut network, key, words)? {
-            return Err(place.expected("a network setting", key));
+            return Err(position.expected("a network setting", key));
         }
     }
+
     Ok(LinkPlan { from, to, network })
 }
 
 fn read_fault(words: &mut Words<'_>) -> Result<(Trigger, Fault), PlanError> {
     let trigger = read_trigger(words)?;
-    let place = words.clone_place();
+    let position = words.position();
     let fault = match words.word() {
         "crash" => {
             let who = words.who()?;
@@ -229,10 +245,11 @@ fn read_fault(words: &mut Words<'_>) -> Result<(Trigger, Fault), PlanError> {
         }
         "rot" => Fault::Rot { who: words.who()? },
         "misdirect" => Fault::Misdirect { who: words.who()? },
-        other => return Err(place.expected(FAULTS, other)),
+        other => return Err(position.expected(FAULTS, other)),
     };
-    if matches!(trigger, Trigger::At(_)) && fault.is_about_it() {
-        return Err(place.error(PlanErrorReason::NobodySetItOff));
+
+    if matches!(trigger, Trigger::At(_)) && fault.targets_trigger() {
+        return Err(position.error(PlanErrorReason::NobodySetItOff));
     }
     Ok((trigger, fault))
 }
@@ -240,7 +257,7 @@ fn read_fault(words: &mut Words<'_>) -> Result<(Trigger, Fault), PlanError> {
 const FAULTS: &str = "crash, pause, isolate, cut, clog, jump, slow, full, wipe, rot or misdirect";
 
 fn read_trigger(words: &mut Words<'_>) -> Result<Trigger, PlanError> {
-    let place = words.clone_place();
+    let position = words.position();
     let trigger = match words.word() {
         "at" => Trigger::At(words.instant()?),
         "after" if words.peek() == "leader" => {
@@ -249,29 +266,31 @@ fn read_trigger(words: &mut Words<'_>) -> Result<Trigger, PlanError> {
         }
         "after" => {
             let node = words.node()?;
-            let place = words.clone_place();
+            let position = words.position();
             let what = words.word();
             let nth = words.count()?;
+
             match what {
                 "persist" => Trigger::AfterPersist { node, nth },
                 "send" => Trigger::AfterSend { node, nth },
                 "event" => Trigger::AfterEvent { node, nth },
-                other => return Err(place.expected("persist, send or event", other)),
+                other => return Err(position.expected("persist, send or event", other)),
             }
         }
-        other => return Err(place.expected("`at` or `after`", other)),
+        other => return Err(position.expected("`at` or `after`", other)),
     };
+
     words.literal(":", "`:`")?;
     Ok(trigger)
 }
 
 #[derive(Clone, Copy)]
-struct Place {
+struct Position {
     line: usize,
     column: usize,
 }
 
-impl Place {
+impl Position {
     const fn error(self, reason: PlanErrorReason) -> PlanError {
         PlanError { line: self.line, column: self.column, reason }
     }
@@ -281,24 +300,24 @@ impl Place {
     }
 }
 
-/// The words of one line. A colon is a word of its own. `named` collects the nodes that occur, with their
+/// The words of one line. A colon is a word of its own. `mentioned_nodes` collects the nodes that occur, with their
 /// positions.
 struct Words<'a> {
     line: usize,
     text: &'a str,
     rest: &'a str,
-    named: &'a mut Vec<(usize, usize, NodeId)>,
+    mentioned_nodes: &'a mut Vec<(usize, usize, NodeId)>,
 }
 
 impl<'a> Words<'a> {
-    fn new(at: usize, text: &'a str, named: &'a mut Vec<(usize, usize, NodeId)>) -> Self {
-        Self { line: at + 1, text, rest: text.trim_start(), named }
+    fn new(index: usize, text: &'a str, mentioned_nodes: &'a mut Vec<(usize, usize, NodeId)>) -> Self {
+        Self { line: index + 1, text, rest: text.trim_start(), mentioned_nodes }
     }
 
-    fn clone_place(&self) -> Place {
+    fn position(&self) -> Position {
         let read = self.text.len() - self.rest.len();
         let column = self.text.get(..read).map_or(0, |read| read.chars().count()) + 1;
-        Place { line: self.line, column }
+        Position { line: self.line, column }
     }
 
     fn peek(&self) -> &'a str {
@@ -318,16 +337,16 @@ impl<'a> Words<'a> {
         expected: &'static str,
         read: impl FnOnce(&'a str) -> Option<T>,
     ) -> Result<T, PlanError> {
-        let place = self.clone_place();
+        let position = self.position();
         let word = self.word();
-        read(word).ok_or_else(|| place.expected(expected, word))
+        read(word).ok_or_else(|| position.expected(expected, word))
     }
 
     fn end(&self) -> Result<(), PlanError> {
         if self.rest.is_empty() {
             return Ok(());
         }
-        Err(self.clone_place().expected("the end of the line", self.peek()))
+        Err(self.position().expected("the end of the line", self.peek()))
     }
 
     fn literal(&mut self, literal: &str, expected: &'static str) -> Result<(), PlanError> {
@@ -342,7 +361,7 @@ impl<'a> Words<'a> {
         self.read("a count from 1", |word| word.parse().ok().filter(|count| *count > 0))
     }
 
-    fn small(&mut self, expected: &'static str) -> Result<u32, PlanError> {
+    fn small_number(&mut self, expected: &'static str) -> Result<u32, PlanError> {
         self.read(expected, |word| word.parse().ok())
     }
 
@@ -407,9 +426,9 @@ impl<'a> Words<'a> {
     }
 
     fn node(&mut self) -> Result<NodeId, PlanError> {
-        let Place { line, column } = self.clone_place();
+        let Position { line, column } = self.position();
         let node = self.read("a node such as n1", node)?;
-        self.named.push((line, column, node));
+        self.mentioned_nodes.push((line, column, node));
         Ok(node)
     }
 
@@ -422,9 +441,9 @@ impl<'a> Words<'a> {
     }
 
     fn set(&mut self) -> Result<NodeSet, PlanError> {
-        let Place { line, column } = self.clone_place();
+        let Position { line, column } = self.position();
         let set: NodeSet = self.read("nodes such as n1,n2", |word| word.split(',').map(node).collect())?;
-        self.named.extend(set.iter().map(|node| (line, column, node)));
+        self.mentioned_nodes.extend(set.iter().map(|node| (line, column, node)));
         Ok(set)
     }
 }
@@ -447,5 +466,6 @@ fn span(word: &str) -> Option<Duration> {
         "s" => 1_000_000_000,
         _ => return None,
     };
+
     count.parse::<u64>().ok()?.checked_mul(size).map(Duration::from_nanos)
 }

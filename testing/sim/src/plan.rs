@@ -211,22 +211,31 @@ impl fmt::Display for Plan {
         writeln!(f, "quorate plan {VERSION}")?;
         writeln!(f, "seed {}", self.seed)?;
         writeln!(f, "nodes {}", self.nodes)?;
+
         let settings = self.settings().into_iter().zip(Self::default().settings());
-        settings.filter(|(own, calm)| own != calm).try_for_each(|(own, _)| writeln!(f, "{own}"))?;
+        settings
+            .filter(|(setting, default)| setting != default)
+            .try_for_each(|(setting, _)| writeln!(f, "{setting}"))?;
+
         for LinkPlan { from, to, network } in &self.links {
             write!(f, "link {from} -> {to}:")?;
             let settings = network.settings().into_iter().zip(self.network.settings());
-            settings.filter(|(own, usual)| own != usual).try_for_each(|(own, _)| write!(f, " {own}"))?;
+            settings
+                .filter(|(setting, usual)| setting != usual)
+                .try_for_each(|(setting, _)| write!(f, " {setting}"))?;
             writeln!(f)?;
         }
+
         writeln!(f, "safety {}", Span(self.safety))?;
         writeln!(f, "liveness {}", Span(self.liveness))?;
         for (trigger, fault) in &self.faults {
             writeln!(f, "fault {trigger}: {fault}")?;
         }
+
         for PlannedCommand { at, node, k } in &self.commands {
             writeln!(f, "command {} {node} {k}", Span(at.since(Time::ZERO)))?;
         }
+
         match self.expect {
             Expect::Passed => Ok(()),
             Expect::Unrecoverable => writeln!(f, "expect unrecoverable"),

@@ -20,7 +20,7 @@ struct Key {
 }
 
 impl Key {
-    /// Time and order as one number. So the heap compares without branches, which would be unpredictable.
+    /// Combines time and order into one number, so that the heap compares without branches, which would be unpredictable.
     fn rank(&self) -> u128 {
         u128::from(self.at.as_nanos()) << 64 | u128::from(self.order)
     }
@@ -51,12 +51,12 @@ impl<T> Queue<T> {
         Self { heap: BinaryHeap::new(), slots: Vec::new(), free: Vec::new(), pushed: 0 }
     }
 
-    pub(crate) fn push(&mut self, at: Time, what: T) {
+    pub(crate) fn push(&mut self, at: Time, event: T) {
         let slot = self.free.pop().unwrap_or(self.slots.len());
         if slot == self.slots.len() {
-            self.slots.push(Some(what));
+            self.slots.push(Some(event));
         } else {
-            self.slots[slot] = Some(what);
+            self.slots[slot] = Some(event);
         }
         self.heap.push(Reverse(Key { at, order: self.pushed, slot }));
         self.pushed += 1;
@@ -65,7 +65,7 @@ impl<T> Queue<T> {
     pub(crate) fn pop(&mut self) -> Option<(Time, T)> {
         let Reverse(key) = self.heap.pop()?;
         self.free.push(key.slot);
-        self.slots[key.slot].take().map(|what| (key.at, what))
+        self.slots[key.slot].take().map(|event| (key.at, event))
     }
 
     pub(crate) fn next_at(&self) -> Option<Time> {

@@ -266,6 +266,7 @@ impl fmt::Display for Stepped {
             Fed::Persisted(ticket) => write!(f, "#{seq} {node} persisted {}", ticket.0)?,
             Fed::Woken => write!(f, "#{seq} {node} wake")?,
         }
+
         for (at, done) in done.iter().enumerate() {
             write!(f, "{}{done}", if at == 0 { "  -> " } else { ", " })?;
         }
@@ -340,15 +341,16 @@ impl Recorder {
         portrait: impl FnOnce() -> Portrait,
     ) {
         let Some(step) = self.latest_step() else { return };
-        step.done = effects.iter().map(done).collect();
+        step.done = effects.iter().map(record_effect).collect();
         step.portrait = portrait();
     }
 
     /// Sets what happened to the message that is the `nth` effect of the latest step.
-    pub(crate) fn sent(&mut self, nth: usize, number: u64, became: Fate) {
+    pub(crate) fn sent(&mut self, nth: usize, number: u64, outcome: Fate) {
         let Some(step) = self.latest_step() else { return };
         if let Some(Done::Sent { letter, fate, .. }) = step.done.get_mut(nth) {
-            (*letter, *fate) = (number, became);
+            *letter = number;
+            *fate = outcome;
         }
     }
 
@@ -370,7 +372,7 @@ pub(crate) fn fed<M: Debug, C: Debug>(input: &Input<M, C>, letter: u64) -> Fed {
     }
 }
 
-fn done<M: Debug, R: Debug, E: Debug>(effect: &Effect<M, R, E>) -> Done {
+fn record_effect<M: Debug, R: Debug, E: Debug>(effect: &Effect<M, R, E>) -> Done {
     match effect {
         Effect::Send { to, message } => {
             Done::Sent { to: *to, letter: 0, fate: Fate::Prevented, text: format!("{message:?}") }

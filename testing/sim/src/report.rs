@@ -60,7 +60,9 @@ impl Marks {
 
 impl AddAssign<&Self> for Marks {
     fn add_assign(&mut self, other: &Self) {
-        other.iter().for_each(|(name, count)| self.count(name, count));
+        for (name, count) in other.iter() {
+            self.count(name, count);
+        }
     }
 }
 

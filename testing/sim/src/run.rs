@@ -11,7 +11,7 @@ use crate::{
     recording::{Happening, Recorder},
     report::{Report, Verdict},
     subject::Subject,
-    world::{World, draws},
+    world::{World, streams},
 };
 
 /// Simulates one run of the plan. The report depends only on the two arguments.
@@ -68,15 +68,17 @@ impl<'a, S: Subject> Run<'a, S> {
         if !history {
             world.history = History::unkept();
         }
+
         // After a panic, the simulator only reads the cluster and never continues it.
-        let played = catch_unwind(AssertUnwindSafe(|| play(&mut world)));
-        let verdict = match played {
+        let result = catch_unwind(AssertUnwindSafe(|| run_phases(&mut world)));
+        let verdict = match result {
             Ok(Ok(())) if plan.expect == Expect::Passed => Verdict::Passed,
             Ok(Ok(())) => world.violated("recoverable", "the plan expects an unrecoverable run".to_owned()),
             Ok(Err(verdict)) => verdict,
-            Err(panic) if world.in_machine => world.violated("no panic", message(&*panic)),
+            Err(panic) if world.in_machine => world.violated("no panic", panic_message(&*panic)),
             Err(panic) => resume_unwind(panic),
         };
+
         if let Some(observer) = world.observer.take() {
             observer.at_end(&world.view(), &verdict);
         }
@@ -90,45 +92,54 @@ impl<S: Subject> fmt::Debug for Run<'_, S> {
     }
 }
 
-fn play<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
+/// Runs the safety and the liveness phase, and then the checks of the whole run.
+fn run_phases<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
     world.begin()?;
     world.run_until(Time::ZERO + world.plan.safety)?;
     let quiesced = if world.plan.liveness.is_zero() { Ok(()) } else { await_quiescence(world) };
+
+    // A safety violation found at the end takes precedence over a liveness failure.
     match quiesced {
         Ok(()) | Err(Verdict::Stuck { .. } | Verdict::Unrecoverable { .. }) => match world.check_at_end() {
             Err(Verdict::Undecided { .. }) if quiesced.is_err() => quiesced,
-            judged => judged.and(quiesced),
+            end_check => end_check.and(quiesced),
         },
         Err(violated) => Err(violated),
     }
 }
 
 /// How often the simulator asks whether the core has recovered.
-pub(crate) const LOOKS: u32 = 16;
+pub(crate) const LIVENESS_CHECKS: u32 = 16;
 
+/// Runs the liveness phase: heals the core, and waits until it has recovered.
 fn await_quiescence<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
-    let (lost, survivable) = (world.lost, world.subject.disks_lost_max(world.plan));
+    let lost = world.lost;
+    let survivable = world.subject.disks_lost_max(world.plan);
     if lost.len() > survivable {
         let why = format!("{lost} lost their disks, but the subject tolerates the loss of only {survivable}");
         return Err(Verdict::Unrecoverable { why });
     }
+
     if let Some(endurance) = world.subject.endurance(world.plan) {
         world.endure(endurance)?;
     }
+
     let healed = world.now;
-    let core = world.subject.core(world.plan, world.healthy(), &mut world.rng.fork(draws::CORE));
+    let core = world.subject.core(world.plan, world.healthy(), &mut world.rng.fork(streams::CORE));
     world.recorder.add(healed, || Happening::Phase { text: format!("liveness: the core {core} is healed") });
     world.heal(core)?;
+
     let last_command = world.plan.commands.iter().map(|command| command.at).max().unwrap_or(Time::ZERO);
     let mut quiesced = Ok(());
-    for look in 1..=LOOKS {
-        let until = healed + world.plan.liveness / LOOKS * look;
+    for check in 1..=LIVENESS_CHECKS {
+        let until = healed + world.plan.liveness / LIVENESS_CHECKS * check;
         world.run_until(until)?;
         quiesced = world.check_quiescent();
         if quiesced.is_ok() && last_command <= until {
             break;
         }
     }
+
     quiesced
 }
 
@@ -155,7 +166,7 @@ fn report<S: Subject>(mut world: World<'_, S>, verdict: Verdict) -> Report {
     }
 }
 
-pub(crate) fn message(panic: &(dyn Any + Send)) -> String {
+pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
     text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "no message".to_owned())
 }

@@ -35,25 +35,28 @@ pub fn shrink<S: Subject>(subject: &S, plan: &Plan, verdict: &Verdict, runs: u64
 }
 
 pub(crate) fn shrink_any(subject: &dyn AnySubject, plan: &Plan, verdict: &Verdict, runs: u64) -> Shrunk {
-    quietly(|| shrink_loudly(subject, plan, verdict, runs))
+    quietly(|| minimize(subject, plan, verdict, runs))
 }
 
-fn shrink_loudly(subject: &dyn AnySubject, plan: &Plan, verdict: &Verdict, runs: u64) -> Shrunk {
+fn minimize(subject: &dyn AnySubject, plan: &Plan, verdict: &Verdict, runs: u64) -> Shrunk {
     let before = Size::of(plan);
     let Some(mut search) = Search::begin(subject, plan, verdict, runs) else {
         return Shrunk { plan: plan.clone(), runs: 0, before, after: before };
     };
+
     // Other seeds help most and cost most, so reserve some runs for simplifying the rest.
     search.reserve(runs / 4);
     for reseeds in [0, 8, 64] {
-        search.until_stable(reseeds, Search::drop_what_is_not_needed);
+        search.until_stable(reseeds, Search::remove_unneeded_parts);
     }
+
     search.reserve(0);
     search.until_stable(2, |search| {
         search.prefer_triggers();
-        search.make_plain();
-        search.drop_what_is_not_needed();
+        search.simplify_numbers();
+        search.remove_unneeded_parts();
     });
+
     let (plan, runs) = search.end();
     let after = Size::of(&plan);
     Shrunk { plan, runs, before, after }
@@ -90,16 +93,17 @@ pub struct Size {
 impl Size {
     /// The size of the plan.
     pub fn of(plan: &Plan) -> Self {
-        let is_calm = |calm: &&fn(&mut Plan)| {
-            let mut calmer = plan.clone();
-            calm(&mut calmer);
-            calmer == *plan
+        let changes_nothing = |simplify: &&fn(&mut Plan)| {
+            let mut simplified = plan.clone();
+            simplify(&mut simplified);
+            simplified == *plan
         };
         Self {
             faults: plan.faults.len(),
             commands: plan.commands.len(),
             nodes: plan.nodes,
-            rates: SIMPLIFICATIONS.len() - SIMPLIFICATIONS.iter().filter(is_calm).count() + plan.links.len(),
+            rates: SIMPLIFICATIONS.len() - SIMPLIFICATIONS.iter().filter(changes_nothing).count()
+                + plan.links.len(),
             virtual_time: plan.safety.saturating_add(plan.liveness),
         }
     }

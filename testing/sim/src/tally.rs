@@ -112,11 +112,13 @@ impl fmt::Display for Failure {
         if let Some(explanation) = &self.report.explanation {
             writeln!(f, "{explanation}")?;
         }
+
         if self.after == self.before {
             writeln!(f, "plan: {}", self.after)?;
         } else {
             writeln!(f, "plan, shrunk in {} runs\n  from {}\n  to   {}", self.runs, self.before, self.after)?;
         }
+
         writeln!(f, "{}", self.plan)?;
         if let Some(picture) = &self.picture {
             writeln!(f, "picture: {}", picture.display())?;

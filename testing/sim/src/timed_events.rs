@@ -6,7 +6,7 @@ use crate::{fault::Trigger, plan::Plan};
 /// for a run with millions of commands.
 pub(crate) struct TimedEvents {
     /// Faults first, then commands, numbered in one sequence. The next one to happen is last.
-    places: Vec<u32>,
+    indexes: Vec<u32>,
 }
 
 #[derive(Clone, Copy)]
@@ -18,29 +18,29 @@ pub(crate) enum Planned {
 impl TimedEvents {
     pub(crate) fn new(plan: &Plan) -> Self {
         let all = u32::try_from(plan.faults.len() + plan.commands.len()).unwrap_or(u32::MAX);
-        let mut places: Vec<u32> = (0..all).filter(|place| at(plan, *place).is_some()).collect();
-        places.sort_by_key(|place| at(plan, *place));
-        places.reverse();
-        Self { places }
+        let mut indexes: Vec<u32> = (0..all).filter(|index| time_of(plan, *index).is_some()).collect();
+        indexes.sort_by_key(|index| time_of(plan, *index));
+        indexes.reverse();
+        Self { indexes }
     }
 
     pub(crate) fn next_at(&self, plan: &Plan) -> Option<Time> {
-        self.places.last().and_then(|place| at(plan, *place))
+        self.indexes.last().and_then(|index| time_of(plan, *index))
     }
 
     pub(crate) fn pop(&mut self, plan: &Plan) -> Option<Planned> {
-        self.places.pop().map(|place| planned(plan, place))
+        self.indexes.pop().map(|index| planned(plan, index))
     }
 }
 
-fn planned(plan: &Plan, place: u32) -> Planned {
-    let place = place as usize;
-    place.checked_sub(plan.faults.len()).map_or(Planned::Fault(place), Planned::Command)
+fn planned(plan: &Plan, index: u32) -> Planned {
+    let index = index as usize;
+    index.checked_sub(plan.faults.len()).map_or(Planned::Fault(index), Planned::Command)
 }
 
-/// When it happens; `None` if an event triggers it.
-fn at(plan: &Plan, place: u32) -> Option<Time> {
-    match planned(plan, place) {
+/// The time of a fault or command, or `None` for a fault that an event triggers.
+fn time_of(plan: &Plan, index: u32) -> Option<Time> {
+    match planned(plan, index) {
         Planned::Command(command) => plan.commands.get(command).map(|command| command.at),
         Planned::Fault(fault) => match plan.faults.get(fault)?.0 {
             Trigger::At(at) => Some(at),

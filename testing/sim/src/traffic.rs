@@ -7,7 +7,7 @@ use quorate_machine::{Effect, NodeId, Time};
 
 use crate::{
     invariant::{Invariant, Step, View},
-    run::LOOKS,
+    run::LIVENESS_CHECKS,
     subject::Subject,
 };
 
@@ -30,7 +30,7 @@ struct IdleTraffic {
 }
 
 impl IdleTraffic {
-    fn forget(&mut self, now: Time, window: Duration) {
+    fn drop_expired(&mut self, now: Time, window: Duration) {
         while self.sent.front().is_some_and(|(at, ..)| now.since(*at) > window) {
             self.sent.pop_front();
         }
@@ -45,6 +45,7 @@ impl IdleTraffic {
         for (_, from, to) in &self.sent {
             *links.entry((*from, *to)).or_insert(0_u128) += 1;
         }
+
         match links.into_iter().max_by_key(|(_, count)| *count).filter(|(_, count)| *count > max) {
             Some(((from, to), count)) => {
                 Err(format!("{from} sent {to} {count} messages in {window:?}, but heartbeats explain {max}"))
@@ -63,7 +64,8 @@ impl<S: Subject> Invariant<S> for IdleTraffic {
         if !view.core().contains(step.node) {
             return Ok(());
         }
-        self.forget(view.now(), view.plan().liveness / LOOKS);
+
+        self.drop_expired(view.now(), view.plan().liveness / LIVENESS_CHECKS);
         for effect in step.effects {
             match effect {
                 Effect::Send { to, .. } if view.core().contains(*to) => {
@@ -72,12 +74,13 @@ impl<S: Subject> Invariant<S> for IdleTraffic {
                 Effect::Send { .. } | Effect::Persist { .. } | Effect::Emit(_) => {}
             }
         }
+
         Ok(())
     }
 
     fn at_rest(&mut self, view: &View<'_, S>) -> Result<(), String> {
-        let window = view.plan().liveness / LOOKS;
-        self.forget(view.now(), window);
+        let window = view.plan().liveness / LIVENESS_CHECKS;
+        self.drop_expired(view.now(), window);
         self.check(window, view.plan().clocks.drift_ppm)
     }
 }

@@ -2,7 +2,7 @@ use alloc::collections::VecDeque;
 
 use crate::{
     fault::{Fault, Trigger, Who},
-    node::place,
+    node::node_index,
     plan::Plan,
 };
 
@@ -12,11 +12,11 @@ pub(crate) struct Triggers {
     send: Vec<Countdown>,
     event: Vec<Countdown>,
     leader: Countdown,
-    /// The fault, and the node that triggered it.
+    /// The index of each triggered fault, and of the node that triggered it.
     fired: VecDeque<(usize, usize)>,
 }
 
-/// The counts at which faults happen. The next one is last.
+/// Pairs of a count and the index of the fault that it triggers. The next one is last.
 #[derive(Clone, Default)]
 struct Countdown(Vec<(u64, usize)>);
 
@@ -26,15 +26,16 @@ impl Triggers {
         for (fault, (trigger, _)) in faults.iter().enumerate() {
             let (countdown, nth) = match *trigger {
                 Trigger::At(_) => continue,
-                Trigger::AfterPersist { node, nth } => (triggers.persist.get_mut(place(node)), nth),
-                Trigger::AfterSend { node, nth } => (triggers.send.get_mut(place(node)), nth),
-                Trigger::AfterEvent { node, nth } => (triggers.event.get_mut(place(node)), nth),
+                Trigger::AfterPersist { node, nth } => (triggers.persist.get_mut(node_index(node)), nth),
+                Trigger::AfterSend { node, nth } => (triggers.send.get_mut(node_index(node)), nth),
+                Trigger::AfterEvent { node, nth } => (triggers.event.get_mut(node_index(node)), nth),
                 Trigger::AfterLeader { nth } => (Some(&mut triggers.leader), nth),
             };
             if let Some(Countdown(due)) = countdown {
                 due.push((nth, fault));
             }
         }
+
         let each = triggers.persist.iter_mut().chain(&mut triggers.send).chain(&mut triggers.event);
         for Countdown(due) in each.chain([&mut triggers.leader]) {
             due.sort_by(|a, b| b.cmp(a));
@@ -44,32 +45,34 @@ impl Triggers {
 
     fn untriggered(nodes: usize) -> Self {
         let none = || vec![Countdown::default(); nodes];
-        let (persist, send, event) = (none(), none(), none());
+        let persist = none();
+        let send = none();
+        let event = none();
         Self { persist, send, event, leader: Countdown::default(), fired: VecDeque::new() }
     }
 
     /// Triggers the faults of the node's n-th record. Returns whether one of them ends the process
     /// immediately.
-    pub(crate) fn on_persist(&mut self, plan: &Plan, at: usize, count: u64) -> bool {
-        let due = self.persist[at].due(count);
-        due && self.persist[at].fire(plan, at, count, &mut self.fired)
+    pub(crate) fn on_persist(&mut self, plan: &Plan, index: usize, count: u64) -> bool {
+        let due = self.persist[index].due(count);
+        due && self.persist[index].fire(plan, index, count, &mut self.fired)
     }
 
     /// Triggers the faults of the node's n-th message, like [`Self::on_persist`].
-    pub(crate) fn on_send(&mut self, plan: &Plan, at: usize, count: u64) -> bool {
-        let due = self.send[at].due(count);
-        due && self.send[at].fire(plan, at, count, &mut self.fired)
+    pub(crate) fn on_send(&mut self, plan: &Plan, index: usize, count: u64) -> bool {
+        let due = self.send[index].due(count);
+        due && self.send[index].fire(plan, index, count, &mut self.fired)
     }
 
     /// Triggers the faults of the node's n-th event, like [`Self::on_persist`].
-    pub(crate) fn on_event(&mut self, plan: &Plan, at: usize, count: u64) -> bool {
-        let due = self.event[at].due(count);
-        due && self.event[at].fire(plan, at, count, &mut self.fired)
+    pub(crate) fn on_event(&mut self, plan: &Plan, index: usize, count: u64) -> bool {
+        let due = self.event[index].due(count);
+        due && self.event[index].fire(plan, index, count, &mut self.fired)
     }
 
     /// Triggers the faults of the n-th leader. They happen after the step.
-    pub(crate) fn on_leader(&mut self, plan: &Plan, at: usize, count: u64) {
-        self.leader.fire(plan, at, count, &mut self.fired);
+    pub(crate) fn on_leader(&mut self, plan: &Plan, index: usize, count: u64) {
+        self.leader.fire(plan, index, count, &mut self.fired);
     }
 
     pub(crate) fn any(&self) -> bool {
@@ -91,21 +94,21 @@ impl Countdown {
         self.0.last().is_some_and(|(nth, _)| *nth <= count)
     }
 
-    fn fire(&mut self, plan: &Plan, at: usize, count: u64, fired: &mut VecDeque<(usize, usize)>) -> bool {
+    fn fire(&mut self, plan: &Plan, index: usize, count: u64, fired: &mut VecDeque<(usize, usize)>) -> bool {
         let mut ends_process = false;
         while let Some((_, fault)) = self.0.last().copied().filter(|(nth, _)| *nth <= count) {
             self.0.pop();
-            fired.push_back((fault, at));
-            ends_process |= is_crash_of(plan.faults[fault].1, at);
+            fired.push_back((fault, index));
+            ends_process |= is_crash_of(plan.faults[fault].1, index);
         }
         ends_process
     }
 }
 
-fn is_crash_of(fault: Fault, at: usize) -> bool {
+fn is_crash_of(fault: Fault, index: usize) -> bool {
     let Fault::Crash { who, .. } = fault else { return false };
     match who {
         Who::It => true,
-        Who::Node(node) => place(node) == at,
+        Who::Node(node) => node_index(node) == index,
     }
 }

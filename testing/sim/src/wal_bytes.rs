@@ -27,15 +27,15 @@ pub(crate) struct WalBytes {
 
 /// The state of a journal after a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Found {
+pub(crate) enum WalState {
     /// All synced frames are intact, and so are this many of the unsynced ones.
-    Whole { unsynced: usize },
+    Intact { unsynced: usize },
     /// The format detected corruption.
     Corrupt,
     /// Synced frames are missing at the end. No later frame exists that could reveal this.
-    Short,
+    Truncated,
     /// Frames that were never written, or the wrong ones. This is always a bug.
-    MadeUp,
+    Fabricated,
 }
 
 /// Smaller than the sectors of real disks, because records in tests are small.
@@ -111,31 +111,37 @@ impl WalBytes {
         if self.synced == 0 || self.frames.len() < 2 {
             return false;
         }
-        let over = below(rng, self.synced);
-        let other = (over + 1 + below(rng, self.frames.len() - 1)) % self.frames.len();
-        let (from, to) = (self.frames[other].clone(), self.frames[over].start);
+
+        let overwritten = below(rng, self.synced);
+        let other = (overwritten + 1 + below(rng, self.frames.len() - 1)) % self.frames.len();
+        let from = self.frames[other].clone();
+        let to = self.frames[overwritten].start;
         let end = self.file.len();
-        self.corruption.extend(
-            from.enumerate().filter(|(nth, _)| to + nth < end).map(|(nth, at)| (to + nth, self.file[at])),
-        );
+        for (offset, source) in from.enumerate() {
+            if to + offset < end {
+                self.corruption.push((to + offset, self.file[source]));
+            }
+        }
+
         true
     }
 
     /// Applies a crash to the unsynced end, reads the journal back, and truncates it after the last good
     /// frame.
-    pub(crate) fn crash(&mut self, loss: Loss, rng: &mut Rng) -> Found {
-        let found = self.read_back(self.survivor(loss, rng));
-        let Found::Whole { unsynced } = found else { return found };
+    pub(crate) fn crash(&mut self, loss: Loss, rng: &mut Rng) -> WalState {
+        let state = self.read_back(self.bytes_after_crash(loss, rng));
+        let WalState::Intact { unsynced } = state else { return state };
         self.synced += unsynced;
         self.frames.truncate(self.synced);
         self.file.truncate(self.frames.last().map_or(HEADER, |frame| frame.end));
         self.corruption.clear();
-        found
+        state
     }
 
     /// The bytes on the disk after the crash.
-    fn survivor(&self, loss: Loss, rng: &mut Rng) -> Vec<u8> {
-        let (synced, end) = (self.synced_end(), self.file.len());
+    fn bytes_after_crash(&self, loss: Loss, rng: &mut Rng) -> Vec<u8> {
+        let synced = self.synced_end();
+        let end = self.file.len();
         let mut file = self.file.clone();
         match loss {
             // For a subset, the disk chooses the frames that survive.
@@ -158,38 +164,42 @@ impl WalBytes {
                 }
             }
         }
+
         for (at, byte) in &self.corruption {
-            if let Some(place) = file.get_mut(*at) {
-                *place = *byte;
+            if let Some(position) = file.get_mut(*at) {
+                *position = *byte;
             }
         }
         file
     }
 
     /// Reads the bytes with the real format, and compares the result with what was written.
-    fn read_back(&mut self, file: Vec<u8>) -> Found {
+    fn read_back(&mut self, file: Vec<u8>) -> WalState {
         let is_intact = self.corruption.is_empty();
         let (frames, end) = match Scan::open(Bytes::from(file), None) {
             Ok(Some(mut scan)) => {
                 (scan.by_ref().collect::<Vec<_>>(), scan.end().ok().zip(Some(*scan.header())))
             }
             Ok(None) => (Vec::new(), None),
-            Err(_) => return if is_intact { Found::MadeUp } else { Found::Corrupt },
+            Err(_) => return if is_intact { WalState::Fabricated } else { WalState::Corrupt },
         };
+
         let written = |nth: usize| {
             let frame = self.frames.get(nth)?;
             self.file.get(frame.start + FRAME_HEADER..frame.end)
         };
-        let made_up = frames.iter().enumerate().any(|(nth, frame)| written(nth) != Some(&frame.body[..]));
+        let is_fabricated =
+            frames.iter().enumerate().any(|(nth, frame)| written(nth) != Some(&frame.body[..]));
+
         match (end, frames.len().checked_sub(self.synced)) {
-            _ if made_up => Found::MadeUp,
+            _ if is_fabricated => WalState::Fabricated,
             (Some((end, header)), Some(unsynced)) => {
                 self.writer = Writer::resume(&header, &end, u32::MAX);
-                Found::Whole { unsynced }
+                WalState::Intact { unsynced }
             }
-            _ if is_intact => Found::MadeUp,
-            (Some(_), None) => Found::Short,
-            (None, _) => Found::Corrupt,
+            _ if is_intact => WalState::Fabricated,
+            (Some(_), None) => WalState::Truncated,
+            (None, _) => WalState::Corrupt,
         }
     }
 
@@ -198,7 +208,8 @@ impl WalBytes {
     }
 
     fn byte(&self, at: usize) -> u8 {
-        let corrupted = self.corruption.iter().rev().find(|(place, _)| *place == at).map(|(_, byte)| *byte);
+        let corrupted =
+            self.corruption.iter().rev().find(|(position, _)| *position == at).map(|(_, byte)| *byte);
         corrupted.or_else(|| self.file.get(at).copied()).unwrap_or(0)
     }
 }
@@ -223,12 +234,22 @@ mod tests {
             }
             wal_bytes
         };
-        let (mut wal_bytes, other) = (written(&["one", "two"]), written(&["one", "three"]));
+
+        let mut wal_bytes = written(&["one", "two"]);
+        let other = written(&["one", "three"]);
         wal_bytes.sync(1);
-        assert_eq!(wal_bytes.read_back(wal_bytes.file.clone()), Found::Whole { unsynced: 1 });
-        assert_eq!(wal_bytes.read_back(written(&["one"]).file), Found::Whole { unsynced: 0 });
-        assert_eq!(wal_bytes.read_back(other.file), Found::MadeUp, "a frame that is not the one written");
-        assert_eq!(wal_bytes.read_back(written(&[]).file), Found::MadeUp, "synced, undamaged and gone");
-        assert_eq!(wal_bytes.read_back(written(&["one", "two", "three"]).file), Found::MadeUp);
+        assert_eq!(wal_bytes.read_back(wal_bytes.file.clone()), WalState::Intact { unsynced: 1 });
+        assert_eq!(wal_bytes.read_back(written(&["one"]).file), WalState::Intact { unsynced: 0 });
+        assert_eq!(
+            wal_bytes.read_back(other.file),
+            WalState::Fabricated,
+            "a frame that is not the one written"
+        );
+        assert_eq!(
+            wal_bytes.read_back(written(&[]).file),
+            WalState::Fabricated,
+            "synced, undamaged and gone"
+        );
+        assert_eq!(wal_bytes.read_back(written(&["one", "two", "three"]).file), WalState::Fabricated);
     }
 }

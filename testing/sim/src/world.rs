@@ -13,7 +13,7 @@ use crate::{
     history::History,
     invariant::{Invariant, Observer, View},
     network::{Envelope, Network},
-    node::{Node, place},
+    node::{Node, node_index},
     plan::{Plan, PlannedCommand},
     queue::Queue,
     recording::{Fate, Happening, Recorder},
@@ -31,7 +31,7 @@ pub(crate) struct World<'a, S: Subject> {
     pub(crate) now: Time,
     /// The plan's timed faults and commands. They are not in the queue, so that it stays small and fast.
     timed_events: TimedEvents,
-    pub(crate) queue: Queue<What<S::Machine>>,
+    pub(crate) queue: Queue<ScheduledEvent<S::Machine>>,
     pub(crate) nodes: Vec<Node<S>>,
     pub(crate) network: Network<MessageOf<S>>,
     pub(crate) invariants: Vec<Box<dyn Invariant<S>>>,
@@ -64,9 +64,9 @@ pub(crate) struct World<'a, S: Subject> {
 
 /// A future event. If it concerns one instance of a process, it has that instance's number, and later
 /// instances ignore it.
-pub(crate) enum What<M: Machine> {
+pub(crate) enum ScheduledEvent<M: Machine> {
     Deliver(Envelope<M::Message>),
-    Wake { node: usize, arming: u64 },
+    Wake { node: usize, wake_generation: u64 },
     Persisted { node: usize, incarnation: u64, ticket: Ticket },
     Submit { node: usize, incarnation: u64, tag: Tag, command: M::Command },
     Timer { node: usize, incarnation: u64, note: u64 },
@@ -75,11 +75,11 @@ pub(crate) enum What<M: Machine> {
     Checkpointed { node: usize, incarnation: u64 },
     Restart { node: usize, incarnation: u64 },
     Fault { fault: usize },
-    Mend { from: NodeSet, to: NodeSet, both: bool },
+    HealPartition { from: NodeSet, to: NodeSet, both: bool },
 }
 
 /// Names for the independent streams of random numbers, all derived from the plan's seed.
-pub(crate) mod draws {
+pub(crate) mod streams {
     pub(crate) const NETWORK: u64 = 1;
     pub(crate) const CLOCKS: u64 = 2;
     pub(crate) const NODES: u64 = 3;
@@ -94,7 +94,7 @@ pub(crate) mod draws {
 
 /// The client command number `k` of the plan with this seed.
 pub(crate) fn command<S: Subject>(subject: &S, seed: u64, k: u64) -> CommandOf<S> {
-    subject.command(k, &mut Rng::new(seed).fork(draws::COMMANDS).fork(k))
+    subject.command(k, &mut Rng::new(seed).fork(streams::COMMANDS).fork(k))
 }
 
 impl<'a, S: Subject> World<'a, S> {
@@ -105,23 +105,24 @@ impl<'a, S: Subject> World<'a, S> {
         observer: Option<&'a mut dyn Observer<S>>,
     ) -> Self {
         let rng = Rng::new(plan.seed);
-        let bytes = plan.faults.iter().any(|(_, fault)| fault.is_about_bytes());
-        let clocks = rng.fork(draws::CLOCKS);
+        let keeps_bytes = plan.faults.iter().any(|(_, fault)| fault.corrupts_bytes());
+        let clocks = rng.fork(streams::CLOCKS);
         let nodes: Vec<_> = (1..=u64::from(plan.nodes))
             .map(|id| {
                 let app = subject.app(NodeId(id), plan);
                 let clock = LocalClock::new(&plan.clocks, clocks.fork(id));
-                let wal_bytes = bytes.then(|| WalBytes::new(rng.fork(draws::DISKS).fork(id).draw()));
-                Node::new(NodeId(id), app, clock, wal_bytes, rng.fork(draws::NODES).fork(id))
+                let wal_bytes = keeps_bytes.then(|| WalBytes::new(rng.fork(streams::DISKS).fork(id).draw()));
+                Node::new(NodeId(id), app, clock, wal_bytes, rng.fork(streams::NODES).fork(id))
             })
             .collect();
+
         Self {
             subject,
             plan,
             now: Time::ZERO,
             timed_events: TimedEvents::new(plan),
             queue: Queue::new(),
-            network: Network::new(plan, nodes.len(), &rng.fork(draws::NETWORK)),
+            network: Network::new(plan, nodes.len(), &rng.fork(streams::NETWORK)),
             triggers: Triggers::new(&plan.faults, nodes.len()),
             nodes,
             invariants: subject.invariants(),
@@ -152,96 +153,102 @@ impl<'a, S: Subject> World<'a, S> {
 
     /// Runs the next event, unless it is after `end`. Returns whether there was one.
     pub(crate) fn advance(&mut self, end: Time) -> Result<bool, Verdict> {
-        let Some((at, what)) = self.next_until(end) else { return Ok(false) };
+        let Some((at, event)) = self.next_until(end) else { return Ok(false) };
         self.now = at;
-        self.dispatch(what).map(|()| true)
+        self.dispatch(event).map(|()| true)
     }
 
     /// Runs an event now, or when its process resumes.
     #[inline]
-    pub(crate) fn dispatch(&mut self, what: What<S::Machine>) -> Result<(), Verdict> {
-        if let Some(until) = self.paused(&what) {
-            self.queue.push(until, what);
+    pub(crate) fn dispatch(&mut self, event: ScheduledEvent<S::Machine>) -> Result<(), Verdict> {
+        if let Some(until) = self.paused_until(&event) {
+            self.queue.push(until, event);
             return Ok(());
         }
-        self.happen(what)
+        self.handle(event)
     }
 
     /// At equal times, events of the plan come first.
-    fn next_until(&mut self, end: Time) -> Option<(Time, What<S::Machine>)> {
+    fn next_until(&mut self, end: Time) -> Option<(Time, ScheduledEvent<S::Machine>)> {
         let queued = self.queue.next_at();
         match self.timed_events.next_at(self.plan) {
             Some(at) if at <= end && queued.is_none_or(|queued| at <= queued) => {
-                let what = match self.timed_events.pop(self.plan)? {
-                    Planned::Fault(fault) => What::Fault { fault },
-                    Planned::Command(command) => What::Client { command: self.plan.commands[command] },
+                let event = match self.timed_events.pop(self.plan)? {
+                    Planned::Fault(fault) => ScheduledEvent::Fault { fault },
+                    Planned::Command(command) => {
+                        ScheduledEvent::Client { command: self.plan.commands[command] }
+                    }
                 };
-                Some((at, what))
+                Some((at, event))
             }
             Some(_) | None => queued.filter(|at| *at <= end).and_then(|_| self.queue.pop()),
         }
     }
 
     /// Until when the process that this event concerns is paused. Disks and the network are never paused.
-    fn paused(&self, what: &What<S::Machine>) -> Option<Time> {
-        let node = match what {
-            What::Deliver(envelope) => envelope.to,
-            What::Client { command } => place(command.node),
-            What::Wake { node, .. }
-            | What::Persisted { node, .. }
-            | What::Submit { node, .. }
-            | What::Timer { node, .. } => *node,
-            What::Synced { .. }
-            | What::Checkpointed { .. }
-            | What::Restart { .. }
-            | What::Fault { .. }
-            | What::Mend { .. } => return None,
+    fn paused_until(&self, event: &ScheduledEvent<S::Machine>) -> Option<Time> {
+        let node = match event {
+            ScheduledEvent::Deliver(envelope) => envelope.to,
+            ScheduledEvent::Client { command } => node_index(command.node),
+            ScheduledEvent::Wake { node, .. }
+            | ScheduledEvent::Persisted { node, .. }
+            | ScheduledEvent::Submit { node, .. }
+            | ScheduledEvent::Timer { node, .. } => *node,
+            ScheduledEvent::Synced { .. }
+            | ScheduledEvent::Checkpointed { .. }
+            | ScheduledEvent::Restart { .. }
+            | ScheduledEvent::Fault { .. }
+            | ScheduledEvent::HealPartition { .. } => return None,
         };
         self.nodes.get(node).map(|node| node.paused_until).filter(|until| *until > self.now)
     }
 
-    fn happen(&mut self, what: What<S::Machine>) -> Result<(), Verdict> {
-        match what {
-            What::Deliver(envelope) => self.on_deliver(envelope),
-            What::Wake { node, arming } => self.on_wake(node, arming),
-            What::Persisted { node, incarnation, ticket } if self.lives(node, incarnation) => {
+    fn handle(&mut self, event: ScheduledEvent<S::Machine>) -> Result<(), Verdict> {
+        match event {
+            ScheduledEvent::Deliver(envelope) => self.on_deliver(envelope),
+            ScheduledEvent::Wake { node, wake_generation } => self.on_wake(node, wake_generation),
+            ScheduledEvent::Persisted { node, incarnation, ticket } if self.is_running(node, incarnation) => {
                 self.nodes[node].disk.acknowledge(ticket);
                 self.feed(node, Input::Persisted(ticket), 0)
             }
-            What::Submit { node, incarnation, tag, command } if self.lives(node, incarnation) => {
+            ScheduledEvent::Submit { node, incarnation, tag, command }
+                if self.is_running(node, incarnation) =>
+            {
                 self.nodes[node].open.insert(tag);
                 self.feed(node, Input::Submit { tag, command }, 0)
             }
-            What::Timer { node, incarnation, note } if self.lives(node, incarnation) => {
+            ScheduledEvent::Timer { node, incarnation, note } if self.is_running(node, incarnation) => {
                 self.with_app(node, |app, answers| app.on_timer(note, answers));
-                self.submit_wanted(node);
+                self.schedule_app_requests(node);
                 Ok(())
             }
-            What::Client { command } => self.on_client(command),
-            What::Synced { node, incarnation } if self.lives(node, incarnation) => self.on_synced(node),
-            What::Checkpointed { node, incarnation } if self.lives(node, incarnation) => {
+            ScheduledEvent::Client { command } => self.on_client(command),
+            ScheduledEvent::Synced { node, incarnation } if self.is_running(node, incarnation) => {
+                self.on_synced(node)
+            }
+            ScheduledEvent::Checkpointed { node, incarnation } if self.is_running(node, incarnation) => {
                 self.on_checkpointed(node)
             }
-            What::Restart { node, incarnation } if self.nodes[node].incarnation == incarnation => {
+            ScheduledEvent::Restart { node, incarnation } if self.nodes[node].incarnation == incarnation => {
                 self.start(node)
             }
-            What::Fault { fault } => self.inject(self.plan.faults[fault].1, None),
-            What::Mend { from, to, both } => {
+            ScheduledEvent::Fault { fault } => self.inject(self.plan.faults[fault].1, None),
+            ScheduledEvent::HealPartition { from, to, both } => {
                 if self.core.is_empty() {
-                    self.network.cut(from, to, both, true);
+                    self.network.undo_cut(from, to, both);
                 }
                 Ok(())
             }
-            What::Persisted { .. }
-            | What::Submit { .. }
-            | What::Timer { .. }
-            | What::Synced { .. }
-            | What::Checkpointed { .. }
-            | What::Restart { .. } => Ok(()),
+            ScheduledEvent::Persisted { .. }
+            | ScheduledEvent::Submit { .. }
+            | ScheduledEvent::Timer { .. }
+            | ScheduledEvent::Synced { .. }
+            | ScheduledEvent::Checkpointed { .. }
+            | ScheduledEvent::Restart { .. } => Ok(()),
         }
     }
 
-    fn lives(&self, node: usize, incarnation: u64) -> bool {
+    fn is_running(&self, node: usize, incarnation: u64) -> bool {
         let node = &self.nodes[node];
         node.machine.is_some() && node.incarnation == incarnation
     }
@@ -264,6 +271,7 @@ impl<'a, S: Subject> World<'a, S> {
             let from = self.nodes[from].id;
             return self.feed(to, Input::Receive { from, message }, number);
         };
+
         let to = self.nodes[to].id;
         self.recorder.add(self.now, || Happening::Undelivered { letter: number, to, fate: undelivered });
         Ok(())
@@ -272,7 +280,7 @@ impl<'a, S: Subject> World<'a, S> {
     /// A frame with flipped bits must be rejected.
     fn check_corruption(&self, number: u64, message: &MessageOf<S>) -> Result<(), Verdict> {
         let Some(body) = self.subject.encode_message(message) else { return Ok(()) };
-        let mut rng = self.rng.fork(draws::CORRUPTION).fork(number);
+        let mut rng = self.rng.fork(streams::CORRUPTION).fork(number);
         if is_accepted(&body, &framed_and_corrupted(&body, &mut rng)) {
             return Err(self.violated(
                 "corruption is noticed",
@@ -282,20 +290,22 @@ impl<'a, S: Subject> World<'a, S> {
         Ok(())
     }
 
-    fn on_wake(&mut self, at: usize, arming: u64) -> Result<(), Verdict> {
-        let node = &mut self.nodes[at];
-        if node.arming != arming {
+    fn on_wake(&mut self, index: usize, wake_generation: u64) -> Result<(), Verdict> {
+        let node = &mut self.nodes[index];
+        if node.wake_generation != wake_generation {
             return Ok(());
         }
-        node.armed = None;
+
+        node.next_wake = None;
         let Some(machine) = &node.machine else { return Ok(()) };
         let local = node.clock.local(self.now);
         if machine.deadline().is_none_or(|deadline| deadline > local) {
-            self.arm(at);
+            self.schedule_wake(index);
             return Ok(());
         }
-        self.feed(at, Input::Wake, 0)?;
-        let node = &self.nodes[at];
+
+        self.feed(index, Input::Wake, 0)?;
+        let node = &self.nodes[index];
         let Some(machine) = &node.machine else { return Ok(()) };
         contract::deadline_moves(node.id, machine, local).map_err(|breach| self.breached(breach))
     }
@@ -304,7 +314,7 @@ impl<'a, S: Subject> World<'a, S> {
         &mut self,
         PlannedCommand { node, k, .. }: PlannedCommand,
     ) -> Result<(), Verdict> {
-        let node = place(node);
+        let node = node_index(node);
         if self.nodes.get(node).is_none_or(|node| node.machine.is_none()) {
             self.counters.unreachable += 1;
             return Ok(());
@@ -335,7 +345,7 @@ impl<'a, S: Subject> World<'a, S> {
         self.violated(breach.invariant, breach.why)
     }
 
-    pub(crate) fn unfoldable(&self, at: usize, error: &<S::Machine as Durable>::Error) -> Verdict {
-        self.breached(contract::unfoldable(self.nodes[at].id, error))
+    pub(crate) fn fold_failure(&self, index: usize, error: &<S::Machine as Durable>::Error) -> Verdict {
+        self.breached(contract::fold_failure(self.nodes[index].id, error))
     }
 }

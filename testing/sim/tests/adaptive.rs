@@ -22,10 +22,13 @@ impl Observer<Toy> for Steps {
 
 #[test]
 fn the_text_of_an_aimed_plan_repeats_the_run_in_which_it_was_aimed() {
-    let (toy, mut added) = (Toy::default(), (0, 0));
+    let toy = Toy::default();
+    let mut added_faults = 0;
+    let mut added_commands = 0;
     for seed in 0..20 {
         let base = generate::swarm(seed, &Bounds::default());
-        let (mut seen, mut left) = (Steps::default(), 8);
+        let mut seen = Steps::default();
+        let mut left = 8;
         let plan = aimed(&toy, base.clone(), |view, step, aim| {
             seen.after(view, step);
             if matches!(step.kind, StepKind::Persisted(_)) && left > 0 {
@@ -36,14 +39,21 @@ fn the_text_of_an_aimed_plan_repeats_the_run_in_which_it_was_aimed() {
                 aim.command(Duration::ZERO, step.node, |_| false);
             }
         });
-        added.0 += plan.faults.len() - base.faults.len();
-        added.1 += plan.commands.len() - base.commands.len();
+
+        added_faults += plan.faults.len() - base.faults.len();
+        added_commands += plan.commands.len() - base.commands.len();
+
         let plan: Plan = plan.to_string().parse().expect("a plan");
         let mut replayed = Steps::default();
         Run::new(&toy, &plan).observed(&mut replayed).go();
         assert_eq!(replayed, seen, "seed {seed}");
     }
-    assert!(added.0 > 50 && added.1 > added.0 && added.1 <= 2 * added.0, "{added:?}");
+
+    assert!(added_faults > 50, "{added_faults} faults");
+    assert!(
+        added_commands > added_faults && added_commands <= 2 * added_faults,
+        "{added_commands} commands, {added_faults} faults"
+    );
 }
 
 #[test]

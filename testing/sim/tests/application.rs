@@ -27,7 +27,7 @@ enum Command {
 #[derive(Clone, Debug)]
 enum Event {
     Added { tag: Tag, sum: u64 },
-    Noted { tag: Tag },
+    Acknowledged { tag: Tag },
 }
 
 impl Machine for Sum {
@@ -44,7 +44,7 @@ impl Machine for Sum {
             }
             Input::Submit { tag, command: Command::Kept(sum) } => {
                 assert!(sum <= self.sum, "kept {sum} of {}", self.sum);
-                out.emit(Event::Noted { tag });
+                out.emit(Event::Acknowledged { tag });
             }
             Input::Persisted(ticket) => {
                 self.unsynced.retain(|(issued, tag, sum)| {
@@ -89,14 +89,14 @@ impl Durable for Sum {
 
 /// Stores the latest sum on its own disk, which takes some time.
 #[derive(Clone, Default, Hash)]
-struct Keeper {
+struct SumStore {
     seen: u64,
     kept: u64,
     starts: u64,
-    lied: bool,
+    lies: bool,
 }
 
-impl App<Sum> for Keeper {
+impl App<Sum> for SumStore {
     type Op = u64;
 
     fn on_start(&mut self, _: &mut Answers<'_, Command, u64>) {
@@ -116,13 +116,13 @@ impl App<Sum> for Keeper {
                 let span = answers.rng().span(Duration::ZERO..Duration::from_millis(20));
                 answers.later(span, *sum);
             }
-            Event::Noted { .. } => {}
+            Event::Acknowledged { .. } => {}
         }
     }
 
     fn on_timer(&mut self, sum: u64, answers: &mut Answers<'_, Command, u64>) {
         self.kept = self.kept.max(sum);
-        let command = Command::Kept(if self.lied { u64::MAX } else { self.kept });
+        let command = Command::Kept(if self.lies { u64::MAX } else { self.kept });
         answers.submit(command);
     }
 
@@ -131,20 +131,21 @@ impl App<Sum> for Keeper {
     }
 }
 
-struct Kept {
+/// If `lies` is set, the application reports a sum that it never received, and the machine panics.
+struct SumSubject {
     lies: bool,
 }
 
-impl Subject for Kept {
+impl Subject for SumSubject {
     type Machine = Sum;
-    type App = Keeper;
+    type App = SumStore;
 
-    fn config(&self, _: NodeId, _: &Plan, app: &Keeper) -> u64 {
+    fn config(&self, _: NodeId, _: &Plan, app: &SumStore) -> u64 {
         app.kept
     }
 
-    fn app(&self, _: NodeId, _: &Plan) -> Keeper {
-        Keeper { lied: self.lies, ..Keeper::default() }
+    fn app(&self, _: NodeId, _: &Plan) -> SumStore {
+        SumStore { lies: self.lies, ..SumStore::default() }
     }
 
     fn command(&self, _: u64, rng: &mut Rng) -> Command {
@@ -153,12 +154,12 @@ impl Subject for Kept {
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {
         match event {
-            Event::Added { tag, .. } | Event::Noted { tag } => Some(*tag),
+            Event::Added { tag, .. } | Event::Acknowledged { tag } => Some(*tag),
         }
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(HistoryMakesSense)]
+        vec![Box::new(WellFormedHistory)]
     }
 
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
@@ -171,23 +172,25 @@ impl Subject for Kept {
 }
 
 /// Every operation begins once, before it ends, and ends at most once.
-struct HistoryMakesSense;
+struct WellFormedHistory;
 
-impl Invariant<Kept> for HistoryMakesSense {
+impl Invariant<SumSubject> for WellFormedHistory {
     fn name(&self) -> &'static str {
         "the history makes sense"
     }
 
-    fn at_end(&mut self, view: &View<'_, Kept>) -> Result<(), Objection> {
+    fn at_end(&mut self, view: &View<'_, SumSubject>) -> Result<(), Objection> {
         let entries = view.history().entries();
-        for (at, entry) in entries.iter().enumerate() {
-            let earlier = entries[..at].iter().filter(|earlier| earlier.process == entry.process);
+        for (index, entry) in entries.iter().enumerate() {
+            let earlier = entries[..index].iter().filter(|earlier| earlier.process == entry.process);
             let kinds: Vec<_> = earlier.map(|entry| entry.kind).collect();
-            let right = if entry.kind == Kind::Invoke { kinds.is_empty() } else { kinds == [Kind::Invoke] };
-            if !right || entries[..at].iter().any(|earlier| earlier.at > entry.at) {
+            let is_in_order =
+                if entry.kind == Kind::Invoke { kinds.is_empty() } else { kinds == [Kind::Invoke] };
+            if !is_in_order || entries[..index].iter().any(|earlier| earlier.at > entry.at) {
                 return Err(format!("{entry:?} after {kinds:?}").into());
             }
         }
+
         let starts: u64 = view.nodes().iter().map(|node| node.app().starts).sum();
         let instances: u64 = view.nodes().iter().map(Node::incarnation).sum();
         if starts > instances + view.nodes().len() as u64 {
@@ -200,32 +203,34 @@ impl Invariant<Kept> for HistoryMakesSense {
 #[test]
 fn applications_answer_crash_and_recover_with_their_machines() {
     let bounds = Bounds { nodes: 1..=3, ..Bounds::default() };
-    let tally = check(&Kept { lies: false }, 0..depth::scaled(2_000), |seed| generate::mix(seed, &bounds));
+    let tally =
+        check(&SumSubject { lies: false }, 0..depth::scaled(2_000), |seed| generate::mix(seed, &bounds));
     let tally = tally.unwrap_or_else(|failure| panic!("{failure}"));
     assert!(!depth::is_full() || tally.counters.restarts > 1_000 && tally.counters.told > 10_000, "{tally}");
 }
 
 #[test]
-fn an_answer_reaches_the_machine() {
+fn a_command_of_the_application_reaches_the_machine() {
     let check = Check { environment: false, ..Check::default() };
-    let failure = check.run(&Kept { lies: true }, 0..50, |seed| generate::mix(seed, &Bounds::default()));
+    let failure =
+        check.run(&SumSubject { lies: true }, 0..50, |seed| generate::mix(seed, &Bounds::default()));
     let failure = failure.expect_err("a lie must be noticed");
     assert_eq!(failure.verdict().invariant(), Some("no panic"), "{failure}");
     assert!(failure.to_string().contains(&format!("kept {}", u64::MAX)));
 }
 
 #[test]
-fn a_history_records_what_clients_saw() {
+fn a_run_counts_the_commands_and_events_of_clients_and_application() {
     let plan: Plan = "quorate plan 1\nnodes 1\ncommand 1ms n1 0\ncommand 2ms n1 1\n"
         .parse()
         .unwrap_or_else(|error| panic!("{error}"));
-    let report = run(&Kept { lies: false }, &plan);
+    let report = run(&SumSubject { lies: false }, &plan);
     assert!(report.verdict.is_passed(), "{}", report.verdict);
     // Two commands, two acknowledgements, and the application's two answers.
     assert_eq!((report.counters.commands, report.counters.told), (2, 4));
 }
 
-impl Explored for Kept {
+impl Explored for SumSubject {
     /// The highest acknowledged sum.
     type Ghost = u64;
 
@@ -248,9 +253,10 @@ impl Explored for Kept {
 #[test]
 fn applications_are_explored_with_their_machines() {
     let scope = Scope { nodes: 1, commands: 3, wakes: 0, crashes: 2, ..Scope::default() };
-    let report = explore(&Kept { lies: false }, &scope).proven().unwrap_or_else(|report| panic!("{report}"));
+    let report =
+        explore(&SumSubject { lies: false }, &scope).proven().unwrap_or_else(|report| panic!("{report}"));
     assert!(report.coverage.answered > 500 && report.coverage.crashes_losing_records > 50, "{report}");
-    let report = explore(&Kept { lies: true }, &scope);
+    let report = explore(&SumSubject { lies: true }, &scope);
     let found = report.counterexample.unwrap_or_else(|| panic!("a lie must be noticed"));
     // The actions: submit, sync, the application's timer, and its answer.
     assert_eq!((found.breach.invariant, found.actions), ("no panic", 4), "{found}");

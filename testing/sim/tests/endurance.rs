@@ -10,62 +10,73 @@ use quorate_subjects::{
 };
 
 #[derive(Clone, Copy, Default)]
-struct Loaded {
+struct RegisterUnderLoad {
     broken: NodeSet,
     bandwidth: Bandwidth,
     /// The version that the writer must have on disk by the end.
     version_min: u64,
 }
 
-impl Subject for Loaded {
+impl Subject for RegisterUnderLoad {
     type Machine = Node;
     type App = ();
 
     fn config(&self, id: NodeId, plan: &Plan, (): &()) -> ConfigOf<Self> {
         Toy::default().config(id, plan, &())
     }
+
     fn app(&self, _: NodeId, _: &Plan) {}
+
     fn command(&self, k: u64, _: &mut Rng) -> u64 {
         k
     }
+
     fn tag_of(&self, event: &Event) -> Option<Tag> {
         Toy::default().tag_of(event)
     }
+
     fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
         healthy
     }
+
     fn marks(&self) -> &'static [&'static str] {
         &["down", "crash loop", "hung process", "slow disk", "hung disk", "send only", "receive only"]
     }
+
     fn mark(&self, view: &View<'_, Self>, _: &Step<'_, Self>, marks: &mut Marks) {
-        view.nodes()
-            .iter()
-            .filter_map(quorate_sim::Node::lasting_fault)
-            .for_each(|fault| marks.hit(fault.name()));
+        for fault in view.nodes().iter().filter_map(quorate_sim::Node::lasting_fault) {
+            marks.hit(fault.name());
+        }
     }
+
     fn bandwidth(&self, _: &Plan) -> Bandwidth {
         self.bandwidth
     }
+
     fn message_bytes(&self, _: &Message) -> usize {
         1 << 20
     }
+
     fn record_bytes(&self, _: &Version) -> usize {
         1 << 20
     }
+
     fn endurance(&self, _: &Plan) -> Option<Endurance> {
         let endurance = Endurance::new(Duration::from_secs(8), Duration::from_millis(20));
         Some(endurance.stall_max(Duration::from_millis(900)).breaking(1, self.broken))
     }
+
     fn is_success(&self, event: &Event) -> bool {
         matches!(event, Event::Written { .. })
     }
+
     fn under_load(&self, view: &View<'_, Self>) -> Result<(), String> {
         let version = view.nodes()[0].image().number;
         if version >= self.version_min { Ok(()) } else { Err(format!("only version {version}")) }
     }
 }
 
-fn stuck_by(subject: Loaded, seed: u64) -> Option<&'static str> {
+fn stuck_invariant(subject: RegisterUnderLoad, seed: u64) -> Option<&'static str> {
     match run(&subject, &Plan { seed, ..Plan::default() }).verdict {
         Verdict::Passed => None,
         Verdict::Stuck { invariant, .. } => Some(invariant),
@@ -77,31 +88,35 @@ fn stuck_by(subject: Loaded, seed: u64) -> Option<&'static str> {
 
 #[test]
 fn a_majority_endures_every_fault_of_another_node() {
-    let subject = Loaded { broken: [2, 3].map(NodeId).into_iter().collect(), ..Loaded::default() };
+    let subject = RegisterUnderLoad {
+        broken: [2, 3].map(NodeId).into_iter().collect(),
+        ..RegisterUnderLoad::default()
+    };
     let mut marks = Marks::new(subject.marks());
     for seed in 0..40 {
         let report = run(&subject, &Plan { seed, ..Plan::default() });
         assert_eq!(report.verdict, Verdict::Passed, "seed {seed}");
         marks += &report.marks;
     }
+
     assert_eq!(marks.missed(), Vec::<&str>::new());
 }
 
 #[test]
 fn a_protocol_that_needs_the_broken_node_is_stuck() {
-    let subject = Loaded { broken: NodeSet::first(1), ..Loaded::default() };
-    assert!((0..20).all(|seed| stuck_by(subject, seed) == Some("progress under lasting faults")));
+    let subject = RegisterUnderLoad { broken: NodeSet::first(1), ..RegisterUnderLoad::default() };
+    assert!((0..20).all(|seed| stuck_invariant(subject, seed) == Some("progress under lasting faults")));
 }
 
 #[test]
 fn links_and_disks_limit_the_throughput() {
-    let unlimited = Loaded { version_min: 100, ..Loaded::default() };
-    assert_eq!(stuck_by(unlimited, 0), None);
+    let unlimited = RegisterUnderLoad { version_min: 100, ..RegisterUnderLoad::default() };
+    assert_eq!(stuck_invariant(unlimited, 0), None);
     // Ten messages or records per second.
     for bandwidth in [Bandwidth::default().link(10 << 20), Bandwidth::default().disk(10 << 20)] {
-        assert!(stuck_by(Loaded { bandwidth, ..unlimited }, 0).is_some(), "{bandwidth:?}");
+        assert!(stuck_invariant(RegisterUnderLoad { bandwidth, ..unlimited }, 0).is_some(), "{bandwidth:?}");
     }
     let ample = Bandwidth::default().link(1 << 30).disk(1 << 30);
-    assert_eq!(stuck_by(Loaded { bandwidth: ample, ..unlimited }, 0), None);
-    assert_eq!(stuck_by(Loaded { version_min: 1_000, ..unlimited }, 0), Some("under load"));
+    assert_eq!(stuck_invariant(RegisterUnderLoad { bandwidth: ample, ..unlimited }, 0), None);
+    assert_eq!(stuck_invariant(RegisterUnderLoad { version_min: 1_000, ..unlimited }, 0), Some("under load"));
 }

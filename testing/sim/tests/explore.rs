@@ -19,7 +19,7 @@ fn explored(bug: Option<Bug>, text: &str) -> Exploration {
 /// The size of a complete search: states, transitions, depth, node states.
 type Size = (u64, u64, u32, u64);
 
-const CLOSED: [(&str, Size); 6] = [
+const COMPLETE_SEARCHES: [(&str, Size); 6] = [
     ("nodes 1, commands 3, wakes 0, crashes 1", (72, 89, 8, 22)),
     ("nodes 3, commands 1, wakes 2, crashes 1", (2_045, 6_597, 20, 17)),
     ("nodes 3, commands 2, wakes 2, crashes 1", (70_273, 328_325, 27, 49)),
@@ -30,7 +30,9 @@ const CLOSED: [(&str, Size); 6] = [
 
 #[test]
 fn the_register_keeps_its_invariants_in_every_interleaving() {
-    for (text, size) in CLOSED.into_iter().take(if depth::is_full() { CLOSED.len() } else { 2 }) {
+    for (text, size) in
+        COMPLETE_SEARCHES.into_iter().take(if depth::is_full() { COMPLETE_SEARCHES.len() } else { 2 })
+    {
         let report = explored(None, text).proven().unwrap_or_else(|report| panic!("{report}"));
         println!("{report}");
         assert_eq!((report.states, report.transitions, report.depth, report.node_states), size, "{text}");
@@ -41,7 +43,7 @@ fn the_register_keeps_its_invariants_in_every_interleaving() {
 /// same three again; back with nothing; back with a version that was never reported, before and after
 /// reporting it; and the same two with a version that had been reported.
 #[test]
-fn a_world_that_can_be_counted_by_hand() {
+fn the_states_of_a_single_node_match_a_manual_count() {
     let report = explored(None, "nodes 1, commands 1, wakes 0, crashes 1");
     assert_eq!((report.states, report.transitions, report.closed), (3 + 8, 10, true), "{report}");
     let Coverage { crashes_losing_nothing, crashes_losing_records, .. } = report.coverage;
@@ -50,7 +52,7 @@ fn a_world_that_can_be_counted_by_hand() {
 
 /// The scope that shows each bug, the broken invariant, the number of actions, and the number of states
 /// visited.
-const FOUND: [(Bug, &str, &str, u32, u64); 12] = [
+const COUNTEREXAMPLES: [(Bug, &str, &str, u32, u64); 12] = [
     (Bug::SendsBeforeDurable, "nodes 3, commands 2, wakes 1, crashes 1", "written is kept", 7, 764),
     (Bug::SpeaksBeforeDurable, "nodes 3, commands 1, wakes 0, crashes 0", "written is kept", 4, 12),
     // With three nodes, the writer and one other node are a majority anyway.
@@ -69,19 +71,21 @@ const FOUND: [(Bug, &str, &str, u32, u64); 12] = [
 #[test]
 fn every_bug_that_a_trace_can_show_is_found() {
     for (bug, text, invariant, actions, states) in
-        FOUND.into_iter().filter(|(.., states)| depth::is_full() || *states < 500)
+        COUNTEREXAMPLES.into_iter().filter(|(.., states)| depth::is_full() || *states < 500)
     {
         let report = explored(Some(bug), text);
         let Some(found) = &report.counterexample else { panic!("{bug:?} survives {report}") };
         println!("{bug:?}: {} after {actions} actions, {states} states", found.breach);
-        let came_to = (found.breach.invariant, found.actions, report.states);
-        assert_eq!(came_to, (invariant, actions, states), "{bug:?}: {report}");
+
+        let actual = (found.breach.invariant, found.actions, report.states);
+        assert_eq!(actual, (invariant, actions, states), "{bug:?}: {report}");
         assert!(
             !report.closed && report.depth == actions - 1,
             "{bug:?}: shorter plays were all seen: {report}"
         );
-        let whole = explored(None, text);
-        assert!(whole.closed, "what is shown is the bug: {whole}");
+
+        let correct = explored(None, text);
+        assert!(correct.closed, "what is shown is the bug: {correct}");
     }
 }
 
@@ -101,7 +105,7 @@ fn a_counterexample_is_a_readable_trace() {
 }
 
 #[test]
-fn a_capped_scope_says_so() {
+fn a_search_that_reaches_its_state_limit_is_reported_as_capped() {
     let report = explored(None, "nodes 3, commands 2, wakes 2, crashes 1, states 1000");
     assert_eq!((report.closed, report.states, report.counterexample.is_some()), (false, 1_000, false));
     assert!(report.to_string().contains("capped: 1000 states"), "{report}");
@@ -109,7 +113,7 @@ fn a_capped_scope_says_so() {
 }
 
 #[test]
-fn exploring_again_changes_nothing() {
+fn exploration_is_deterministic() {
     let commands = if depth::is_full() { 2 } else { 1 };
     let text = &format!("nodes 3, commands {commands}, wakes 1, crashes 1");
     for bug in [None, Some(Bug::SendsBeforeDurable)] {
@@ -129,36 +133,38 @@ fn a_message_that_is_dropped_or_copied_reaches_no_other_state_of_a_node() {
 }
 
 #[test]
-fn a_delay_is_a_disk_that_is_slow_to_sync() {
+fn a_bug_that_needs_a_slow_sync_is_found_only_with_delays() {
     let bug = Some(Bug::SpeaksBeforeDurable);
-    let world = "nodes 3, commands 1, wakes 0, crashes 0";
-    let prompt = explored(bug, &format!("{world}, delays 0"));
+    let base = "nodes 3, commands 1, wakes 0, crashes 0";
+    let without_delays = explored(bug, &format!("{base}, delays 0"));
     assert!(
-        prompt.closed && prompt.coverage.delayed == 0,
-        "where disks are quick nobody speaks too soon: {prompt}"
+        without_delays.closed && without_delays.coverage.delayed == 0,
+        "where disks are quick nobody speaks too soon: {without_delays}"
     );
-    let slow = explored(bug, &format!("{world}, delays 1"));
+
+    let slow = explored(bug, &format!("{base}, delays 1"));
     let found = slow.counterexample.as_ref().map(|found| (found.breach.invariant, found.actions));
     assert_eq!(found, Some(("written is kept", 6)), "{slow}");
     assert!(slow.to_string().contains("! n2 is slow to sync"), "{slow}");
 }
 
 #[test]
-fn an_invalid_scope_says_what_is_wrong() {
+fn an_invalid_scope_is_rejected_with_the_reason() {
     let error = |text: &str| text.parse::<Scope>().map_err(|error| error.to_string()).err();
-    let is = |text: &str| Some(text.to_owned());
-    assert_eq!(error("nodes"), is("expected a name and a number, as in `nodes 3`, found `nodes`"));
-    assert_eq!(error("nodes 3, nodes 4"), is("`nodes` is given twice"));
-    assert_eq!(error("nodes 0"), is("`nodes` must be a number from 1 to 64, not `0`"));
-    assert_eq!(error("nodes 65"), is("`nodes` must be a number from 1 to 64, not `65`"));
-    assert_eq!(error("crashes -1"), is("`crashes` must be a number from 0 to 255, not `-1`"));
-    assert_eq!(error("delays some"), is("`delays` must be a number from 0 to 255 or `any`, not `some`"));
-    assert_eq!(error("states 0"), is("`states` must be a number from 1 to 4294967295, not `0`"));
+    let message = |text: &str| Some(text.to_owned());
+    assert_eq!(error("nodes"), message("expected a name and a number, as in `nodes 3`, found `nodes`"));
+    assert_eq!(error("nodes 3, nodes 4"), message("`nodes` is given twice"));
+    assert_eq!(error("nodes 0"), message("`nodes` must be a number from 1 to 64, not `0`"));
+    assert_eq!(error("nodes 65"), message("`nodes` must be a number from 1 to 64, not `65`"));
+    assert_eq!(error("crashes -1"), message("`crashes` must be a number from 0 to 255, not `-1`"));
+    assert_eq!(error("delays some"), message("`delays` must be a number from 0 to 255 or `any`, not `some`"));
+    assert_eq!(error("states 0"), message("`states` must be a number from 1 to 4294967295, not `0`"));
     assert!(
         error("wishes 3")
             .is_some_and(|error| error.starts_with("unknown setting `wishes`; expected one of nodes"))
     );
     assert_eq!("".parse(), Ok(Scope::default()));
+
     let all = "nodes 2, commands 3, wakes 4, crashes 5, drops 6, duplicates 7, delays 8, seed 9, states 10";
     assert_eq!(scope(all).to_string(), all);
 }

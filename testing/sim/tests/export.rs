@@ -43,6 +43,7 @@ fn read_shiviz(log: &str) -> Vec<Event> {
         })
         .collect();
     let mut seen: BTreeMap<&str, u64> = BTreeMap::new();
+
     for Event { host, clock, .. } in &events {
         let own = seen.entry(host).or_default();
         *own += 1;
@@ -51,12 +52,13 @@ fn read_shiviz(log: &str) -> Vec<Event> {
             assert!(seen.get(other.as_str()).is_some_and(|events| known <= events), "{other} in {clock:?}");
         }
     }
+
     events
 }
 
 /// For each event in the log, the events that led to it, from the recording's messages and order.
-fn pasts(recording: &Recording) -> Vec<BTreeSet<usize>> {
-    let mut pasts: Vec<BTreeSet<usize>> = Vec::new();
+fn causal_pasts(recording: &Recording) -> Vec<BTreeSet<usize>> {
+    let mut causal_pasts: Vec<BTreeSet<usize>> = Vec::new();
     let mut latest: BTreeMap<NodeId, usize> = BTreeMap::new();
     let mut senders: BTreeMap<u64, usize> = BTreeMap::new();
     for moment in &recording.moments {
@@ -65,43 +67,49 @@ fn pasts(recording: &Recording) -> Vec<BTreeSet<usize>> {
             Happening::Crashed { node, .. } => (*node, None),
             _ => continue,
         };
+
         let sender = step.and_then(|step| match &step.fed {
             Fed::Received { letter, .. } => senders.get(letter).copied(),
             _ => None,
         });
-        let at = pasts.len();
+        let at = causal_pasts.len();
         let causes = [latest.insert(node, at), sender];
-        let led = causes.into_iter().flatten().flat_map(|cause| pasts[cause].iter().copied().chain([cause]));
-        pasts.push(led.collect());
+        let precedes =
+            causes.into_iter().flatten().flat_map(|cause| causal_pasts[cause].iter().copied().chain([cause]));
+        causal_pasts.push(precedes.collect());
         for done in step.into_iter().flat_map(|step| &step.done) {
             if let Done::Sent { letter: letter @ 1.., .. } = done {
                 senders.insert(*letter, at);
             }
         }
     }
-    pasts
+
+    causal_pasts
 }
 
 #[test]
-fn shiviz_clocks_say_what_led_to_what() {
-    let (mut pairs, mut related) = (0, 0);
+fn shiviz_clocks_match_the_happens_before_relation() {
+    let mut pairs = 0;
+    let mut related = 0;
     for (seed, moments) in (0..40).map(|seed| (seed, if seed % 2 == 0 { 120 } else { 400 })) {
         let recording =
             run_recorded(&Toy::default(), &generate::mix(seed, &Bounds::default()), moments).recording;
         let events = read_shiviz(&recording.shiviz());
-        let pasts = pasts(&recording);
-        assert_eq!(events.len(), pasts.len());
-        for (later, past) in pasts.iter().enumerate() {
+        let causal_pasts = causal_pasts(&recording);
+        assert_eq!(events.len(), causal_pasts.len());
+
+        for (later, past) in causal_pasts.iter().enumerate() {
             for earlier in (0..events.len()).filter(|earlier| *earlier != later) {
                 let host = &events[earlier].host;
                 let known = events[later].clock.get(host).copied().unwrap_or(0);
-                let led = known >= events[earlier].clock[host];
-                assert_eq!(led, past.contains(&earlier), "seed {seed}: {}", events[later].text);
+                let precedes = known >= events[earlier].clock[host];
+                assert_eq!(precedes, past.contains(&earlier), "seed {seed}: {}", events[later].text);
                 pairs += 1;
-                related += u64::from(led);
+                related += u64::from(precedes);
             }
         }
     }
+
     println!("{related} of {pairs} pairs of events are related");
     assert!(related > pairs / 20 && related < pairs * 49 / 100);
 }
@@ -121,7 +129,7 @@ fn received(from: u64, letter: u64, text: &str) -> Fed {
 }
 
 #[test]
-fn a_shiviz_log_as_it_is() {
+fn a_shiviz_log_has_the_expected_text() {
     let recording = Recording {
         nodes: 3,
         forgotten: 9,
@@ -136,6 +144,7 @@ fn a_shiviz_log_as_it_is() {
             moment(5, 3, received(2, 6, "Hi"), Vec::new()),
         ],
     };
+
     let events = "\
 #1 n1 wake  -> send n2 Hello {\"n9\": 1}, send n3 never left
 n1 {\"n1\": 1}
@@ -179,7 +188,7 @@ fn history(entries: &[(u64, Kind, &str, Value)]) -> History<Op> {
 }
 
 /// A read without an answer, a write with an unknown outcome, and a failed operation.
-fn troubled() -> History<Op> {
+fn history_with_all_outcomes() -> History<Op> {
     history(&[
         (11, Kind::Invoke, "write", keyed("x", 3_u64)),
         (12, Kind::Invoke, "read", keyed("x", Value::Nil)),
@@ -194,7 +203,7 @@ fn troubled() -> History<Op> {
 }
 
 #[test]
-fn a_jepsen_history_as_it_is() {
+fn a_jepsen_history_has_the_expected_text() {
     let expected = "\
 {:type :invoke, :f :write, :value [\"x\" 3], :process 0, :time 100, :index 0}
 {:type :invoke, :f :read, :value [\"x\" nil], :process 1, :time 150, :index 1}
@@ -206,16 +215,19 @@ fn a_jepsen_history_as_it_is() {
 {:type :invoke, :f :write, :value [\"x\" 5], :process 2, :time 450, :index 7}
 {:type :ok, :f :write, :value [\"x\" 5], :process 2, :time 500, :index 8}
 ";
-    assert_eq!(troubled().jepsen(), expected);
+    assert_eq!(history_with_all_outcomes().jepsen(), expected);
 }
 
 #[test]
-fn a_porcupine_history_as_it_is() {
-    let said = |f: &str, value: &str| format!("{{\"f\":\"{f}\",\"value\":{value}}}");
-    let (write, read) = (said("write", "[\"x\",3]"), said("read", "[\"x\",null]"));
-    let (found, again) = (said("read", "[\"x\",3]"), said("write", "[\"x\",5]"));
+fn a_porcupine_history_has_the_expected_text() {
+    let payload = |f: &str, value: &str| format!("{{\"f\":\"{f}\",\"value\":{value}}}");
+    let write = payload("write", "[\"x\",3]");
+    let read = payload("read", "[\"x\",null]");
+    let found = payload("read", "[\"x\",3]");
+    let again = payload("write", "[\"x\",5]");
     let max = i64::MAX;
     let note = "\"Note\":\"nobody knows whether it happened\"";
+
     let expected = format!(
         "{{\"operations\":[\
          {{\"ClientId\":0,\"Input\":{write},\"Call\":100,\"Output\":null,\"Return\":{max},{note}}},\
@@ -232,23 +244,25 @@ fn a_porcupine_history_as_it_is() {
          {{\"ClientId\":0,\"Kind\":true,\"Value\":null,\"Id\":0}},\
          {{\"ClientId\":1,\"Kind\":true,\"Value\":null,\"Id\":2}}]}}"
     );
-    assert_eq!(troubled().porcupine(), expected);
+    assert_eq!(history_with_all_outcomes().porcupine(), expected);
 }
 
 /// Keys of a store are separate from values. By Jepsen's convention, a compare-and-set that finds another
 /// value has failed.
 #[test]
-fn calls_are_written_as_the_tests_of_others_write_them() {
+fn key_value_calls_follow_the_conventions_of_jepsen_and_porcupine() {
     let mut store = History::new();
     let mut record = |client, kind, op| store.push(Tag(client), kind, op, Time::from_nanos(7));
     let put = KvOp::Put(3_u64, "a".to_owned());
     record(1, Kind::Invoke, Call::asked(put.clone()));
     record(1, Kind::Ok, Call::answered(put, KvRet::Done));
+
     let swap = KvOp::Cas { key: 3, from: None, to: "b".to_owned() };
     record(2, Kind::Invoke, Call::asked(swap.clone()));
     record(2, Kind::Ok, Call::answered(swap, KvRet::Swapped(false)));
     record(2, Kind::Invoke, Call::asked(KvOp::Get(3)));
     record(2, Kind::Ok, Call::answered(KvOp::Get(3), KvRet::Value(Some("a".to_owned()))));
+
     let expected = "\
 {:type :invoke, :f :put, :value \"a\", :key 3, :process 0, :time 7, :index 0}
 {:type :ok, :f :put, :value \"a\", :key 3, :process 0, :time 7, :index 1}
@@ -273,10 +287,10 @@ enum Edn {
 }
 
 /// Parses the parts of EDN that histories use.
-struct Reader<'a>(&'a str);
+struct EdnParser<'a>(&'a str);
 
-impl Reader<'_> {
-    fn skip(&mut self) {
+impl EdnParser<'_> {
+    fn skip_blanks(&mut self) {
         loop {
             self.0 = self.0.trim_start_matches(|char: char| char.is_whitespace() || char == ',');
             let Some(comment) = self.0.strip_prefix(';') else { return };
@@ -284,24 +298,24 @@ impl Reader<'_> {
         }
     }
 
-    fn all(mut self) -> Result<Vec<Edn>, String> {
+    fn parse_all(mut self) -> Result<Vec<Edn>, String> {
         let mut all = Vec::new();
         loop {
-            self.skip();
+            self.skip_blanks();
             if self.0.is_empty() {
                 return Ok(all);
             }
-            all.push(self.one()?);
+            all.push(self.parse_value()?);
         }
     }
 
-    fn one(&mut self) -> Result<Edn, String> {
-        self.skip();
+    fn parse_value(&mut self) -> Result<Edn, String> {
+        self.skip_blanks();
         let first = self.0.chars().next().ok_or("the end")?;
         match first {
-            '[' | '(' => self.until(if first == '[' { ']' } else { ')' }).map(Edn::List),
+            '[' | '(' => self.parse_until(if first == '[' { ']' } else { ')' }).map(Edn::List),
             '{' => {
-                let all = self.until('}')?;
+                let all = self.parse_until('}')?;
                 if all.len() % 2 != 0 {
                     return Err("a key without a value".to_owned());
                 }
@@ -312,16 +326,16 @@ impl Reader<'_> {
         }
     }
 
-    fn until(&mut self, end: char) -> Result<Vec<Edn>, String> {
+    fn parse_until(&mut self, end: char) -> Result<Vec<Edn>, String> {
         self.0 = &self.0[1..];
         let mut all = Vec::new();
         loop {
-            self.skip();
+            self.skip_blanks();
             if let Some(rest) = self.0.strip_prefix(end) {
                 self.0 = rest;
                 return Ok(all);
             }
-            all.push(self.one()?);
+            all.push(self.parse_value()?);
         }
     }
 
@@ -349,6 +363,7 @@ impl Reader<'_> {
                 char => text.push(char),
             }
         }
+
         Err("a string without an end".to_owned())
     }
 
@@ -357,6 +372,7 @@ impl Reader<'_> {
         let end = self.0.find(ends).unwrap_or(self.0.len());
         let (token, rest) = self.0.split_at(end);
         self.0 = rest;
+
         match token {
             "nil" => Ok(Value::Nil),
             "true" | "false" => Ok(Value::Bool(token == "true")),
@@ -404,27 +420,32 @@ fn read_jepsen(text: &str) -> Vec<(String, String, Option<Value>)> {
     let mut busy = BTreeSet::new();
     let mut crashed = BTreeSet::new();
     let mut before = 0;
-    let lines = Reader(text).all().expect("EDN");
+    let lines = EdnParser(text).parse_all().expect("EDN");
     assert_eq!(lines.len(), text.lines().count(), "one map per line");
+
     let read = lines.iter().zip(0..).map(|(line, index)| {
         assert_eq!(number(line.get("index")), index);
         let time = number(line.get("time"));
         assert!(time >= before, "time moves on");
+
         before = time;
-        let (kind, process) = (name(line.get("type")), number(line.get("process")));
+        let kind = name(line.get("type"));
+        let process = number(line.get("process"));
         match kind.as_str() {
             "invoke" => assert!(busy.insert(process) && !crashed.contains(&process), "{process} is free"),
             "ok" | "fail" => assert!(busy.remove(&process)),
             "info" => assert!(busy.remove(&process) && crashed.insert(process)),
             other => panic!("{other}"),
         }
+
         (kind, name(line.get("f")), line.get("value"))
     });
+
     read.collect()
 }
 
 #[test]
-fn hostile_values_are_read_back_as_they_were() {
+fn values_with_special_characters_round_trip() {
     let values = [
         Value::String("\"}\\ \n\r\t\u{0}\u{7f}é;,".to_owned()),
         Value::Int(i128::from(u64::MAX)),
@@ -444,7 +465,11 @@ fn hostile_values_are_read_back_as_they_were() {
 #[test]
 fn processes_are_reused_but_never_after_an_unknown_outcome() {
     let mut rng = Rng::new(5);
-    let (mut history, mut open, mut tag, mut expected) = (History::new(), Vec::new(), 0, Vec::new());
+    let mut history = History::new();
+    let mut open = Vec::new();
+    let mut tag = 0;
+    let mut expected = Vec::new();
+
     for at in 0..3_000 {
         let kind = if open.is_empty() || rng.below(2) == 0 {
             tag += 1;
@@ -453,24 +478,29 @@ fn processes_are_reused_but_never_after_an_unknown_outcome() {
         } else {
             [Kind::Ok, Kind::Fail, Kind::Info][usize::try_from(rng.below(3)).unwrap_or(0)]
         };
-        let which = match kind {
+
+        let operation_tag = match kind {
             Kind::Invoke => tag,
             _ => open.swap_remove(usize::try_from(rng.below(open.len() as u64)).unwrap_or(0)),
         };
-        let op = Op { f: "add".to_owned(), value: which.into() };
+        let op = Op { f: "add".to_owned(), value: operation_tag.into() };
         expected.push((format!("{kind:?}").to_lowercase(), "add".to_owned(), Some(op.value.clone())));
-        history.push(Tag(which), kind, op, Time::from_nanos(at));
+        history.push(Tag(operation_tag), kind, op, Time::from_nanos(at));
     }
+
     assert_eq!(read_jepsen(&history.jepsen()), expected);
     // Porcupine's processes have the same numbers, and no client does two things at once.
     let json: serde_json::Value = serde_json::from_str(&history.porcupine()).expect("JSON");
     let mut until: BTreeMap<u64, i64> = BTreeMap::new();
+
     for operation in json["operations"].as_array().expect("a list") {
         let client = operation["ClientId"].as_u64().expect("a number");
-        let (call, end) = (operation["Call"].as_i64().expect("a time"), operation["Return"].as_i64());
+        let call = operation["Call"].as_i64().expect("a time");
+        let end = operation["Return"].as_i64();
         let before = until.insert(client, end.expect("a time"));
         assert!(before.is_none_or(|before| before <= call), "client {client}");
     }
+
     let kinds = json["events"].as_array().expect("a list").iter().map(|event| event["Kind"] == true);
     let (returns, calls): (Vec<_>, Vec<_>) = kinds.partition(|is_return| *is_return);
     assert_eq!(returns.len(), calls.len(), "every call has its return");
@@ -480,23 +510,28 @@ fn processes_are_reused_but_never_after_an_unknown_outcome() {
 #[test]
 #[ignore = "needs QUORATE_TEST_DATA"]
 fn jepsens_own_histories_come_back_as_they_were() {
-    let folder = quorate_subjects::test_data("histories");
+    let directory = quorate_subjects::test_data("histories");
     let mut read = 0;
     for part in ["knossos", "elle"] {
-        let files = fs::read_dir(folder.join(part)).expect("a directory");
+        let files = fs::read_dir(directory.join(part)).expect("a directory");
         for file in files.map(|file| file.expect("an entry").path()) {
             let text = fs::read_to_string(&file).expect("a file");
-            let mut lines = Reader(&text).all().unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+            let mut lines =
+                EdnParser(&text).parse_all().unwrap_or_else(|error| panic!("{}: {error}", file.display()));
             if let [Edn::List(all)] = lines.as_slice() {
                 lines.clone_from(&all.clone());
             }
-            let (mut tags, mut next) = (BTreeMap::new(), 0);
-            let (mut history, mut expected) = (History::new(), Vec::new());
+
+            let mut tags = BTreeMap::new();
+            let mut next = 0;
+            let mut history = History::new();
+            let mut expected = Vec::new();
+
             for (line, at) in lines.iter().zip(0..) {
                 let kind = name(line.get("type"));
                 let f = line.get("f").map_or_else(|| "txn".to_owned(), |f| name(Some(f)));
                 let process = number(line.get("process"));
-                let kind_of = match kind.as_str() {
+                let entry_kind = match kind.as_str() {
                     "invoke" => {
                         next += 1;
                         tags.insert(process, Tag(next));
@@ -506,15 +541,18 @@ fn jepsens_own_histories_come_back_as_they_were() {
                     "fail" => Kind::Fail,
                     _ => Kind::Info,
                 };
+
                 let value = line.get("value").unwrap_or(Value::Nil);
                 let op = Op { f: f.clone(), value: value.clone() };
-                history.push(tags[&process], kind_of, op, Time::from_nanos(at));
+                history.push(tags[&process], entry_kind, op, Time::from_nanos(at));
                 expected.push((kind, f, Some(value)));
             }
+
             assert_eq!(read_jepsen(&history.jepsen()), expected, "{}", file.display());
             read += lines.len();
         }
     }
+
     println!("{read} lines");
     assert!(read > 1_000);
 }

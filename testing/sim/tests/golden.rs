@@ -13,23 +13,25 @@ fn golden(file: &str, samples: &[(&str, [u8; 16])]) -> Result<(), String> {
 
 #[test]
 fn differences_are_reported_line_by_line() {
-    let (zero, version) = (("the version before the first", ZERO), ("a version", VERSION));
+    let zero = ("the version before the first", ZERO);
+    let version = ("a version", VERSION);
     assert_eq!(golden(FILE, &[zero, version]), Ok(()));
 
-    let says = |samples: &[_], lines: &[&str]| {
+    let assert_reports = |samples: &[_], lines: &[&str]| {
         let why = golden(FILE, samples).expect_err("they differ");
         assert!(lines.iter().all(|line| why.contains(line)), "{why}");
         assert!(why.contains("LAWS_BLESS=1 cargo test golden"), "{why}");
     };
+
     let changed = ("a version", ZERO);
-    says(&[zero, changed], &["\n- a version: 0201", "\n+ a version: 0000"]);
-    says(&[zero], &["\n- a version: 0201"]);
-    says(&[zero, version, ("another", ZERO)], &["\n+ another: 0000"]);
-    says(&[version, zero], &["in another order"]);
+    assert_reports(&[zero, changed], &["\n- a version: 0201", "\n+ a version: 0000"]);
+    assert_reports(&[zero], &["\n- a version: 0201"]);
+    assert_reports(&[zero, version, ("another", ZERO)], &["\n+ another: 0000"]);
+    assert_reports(&[version, zero], &["in another order"]);
 }
 
 #[test]
-fn a_file_that_is_missing_holds_nothing() {
+fn a_missing_file_counts_as_empty() {
     let why = golden("tests/golden/none.hex", &[("a version", VERSION)]).expect_err("there is none");
     assert!(why.contains("\n+ a version: 0201"), "{why}");
 }

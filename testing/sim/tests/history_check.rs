@@ -36,18 +36,21 @@ fn a_stale_read_and_a_lost_write_are_explained() {
     write(&mut history, 3, 8);
     read(&mut history, 4, 8);
     assert_eq!(register().judge(&history), Ok(()));
+
     read(&mut history, 5, 7);
     let stale = register().judge(&history).expect_err("7 was overwritten");
     assert!(stale.is_violation());
     assert_eq!(stale.why(), "no order explains that `Read` of process 0 returned Value(7)");
-    let told = stale.explanation().expect("it is explained");
+
+    let explanation = stale.explanation().expect("it is explained");
     assert!(
-        told.starts_with("where the object holds 8:\n  `Read` cannot return Value(7): the object holds 8\n"),
-        "{told}"
+        explanation
+            .starts_with("where the object holds 8:\n  `Read` cannot return Value(7): the object holds 8\n"),
+        "{explanation}"
     );
     assert!(
-        told.contains("process 0  ") && !told.contains("process 1"),
-        "one client after the other is one lane: {told}"
+        explanation.contains("process 0  ") && !explanation.contains("process 1"),
+        "one client after the other is one lane: {explanation}"
     );
 
     let mut fresh = History::new();
@@ -65,13 +68,14 @@ fn a_write_of_unknown_outcome_may_come_late_but_not_twice() {
     read(&mut history, 3, 8);
     read(&mut history, 4, 7);
     assert_eq!(register().judge(&history), Ok(()));
+
     write(&mut history, 5, 9);
     read(&mut history, 6, 7);
     assert!(register().judge(&history).is_err());
 }
 
 #[test]
-fn what_failed_has_no_effect() {
+fn a_failed_write_must_not_be_visible() {
     let mut history = History::new();
     record(&mut history, 1, Kind::Invoke, Call::asked(RegisterOp::Write(7)));
     record(&mut history, 1, Kind::Fail, Call::asked(RegisterOp::Write(7)));
@@ -82,30 +86,34 @@ fn what_failed_has_no_effect() {
 }
 
 /// All clients append their own letters at the same time. The final value has them in another order.
-fn hard() -> History<Call<KvOp<u64>, KvRet>> {
-    let (mut history, mut text) = (History::new(), String::new());
+fn concurrent_appends() -> History<Call<KvOp<u64>, KvRet>> {
+    let mut history = History::new();
+    let mut text = String::new();
     let append = |client: u64| KvOp::Append(1, format!("{client},"));
     for client in 0..8 {
         record(&mut history, client, Kind::Invoke, Call::asked(append(client)));
     }
+
     for client in 0..8 {
         record(&mut history, client, Kind::Ok, Call::answered(append(client), KvRet::Done));
         text = format!("{client},{text}");
     }
+
     record(&mut history, 20, Kind::Invoke, Call::asked(KvOp::Get(1)));
     record(&mut history, 20, Kind::Ok, Call::answered(KvOp::Get(1), KvRet::Value(Some(text))));
     history
 }
 
 #[test]
-fn to_give_up_is_not_to_pass() {
+fn reaching_the_step_limit_is_undecided() {
     let store = Linearizable::new(Kv::new(None));
     for steps in [0, 1, 10] {
-        let given_up = store.clone().steps_max(steps).judge(&hard()).expect_err("that is not enough");
+        let given_up =
+            store.clone().steps_max(steps).judge(&concurrent_appends()).expect_err("that is not enough");
         assert!(!given_up.is_violation());
         assert_eq!(given_up.why(), format!("Steps: no verdict on 9 operations within {steps} steps"));
     }
-    assert_eq!(store.judge(&hard()), Ok(()), "enough is enough");
+    assert_eq!(store.judge(&concurrent_appends()), Ok(()), "enough is enough");
 }
 
 #[test]
@@ -113,9 +121,11 @@ fn a_malformed_history_is_not_checked() {
     let mut unanswered: History<Op> = History::new();
     record(&mut unanswered, 1, Kind::Invoke, Call::asked(RegisterOp::Read));
     record(&mut unanswered, 1, Kind::Ok, Call::asked(RegisterOp::Read));
+
     let mut twice: History<Op> = History::new();
     record(&mut twice, 1, Kind::Invoke, Call::asked(RegisterOp::Read));
     record(&mut twice, 1, Kind::Invoke, Call::asked(RegisterOp::Read));
+
     let mut ended: History<Op> = History::new();
     record(&mut ended, 1, Kind::Fail, Call::asked(RegisterOp::Read));
     for (history, why) in [
@@ -130,12 +140,12 @@ fn a_malformed_history_is_not_checked() {
 
 /// An operation without a specification of its own. Two specifications can check it.
 #[derive(Clone, Debug)]
-struct Counted {
+struct CounterOp {
     value: u64,
     is_read: bool,
 }
 
-impl Judged<Register<u64>> for Counted {
+impl Judged<Register<u64>> for CounterOp {
     fn call(&self) -> Op {
         if self.is_read {
             Call::answered(RegisterOp::Read, RegisterRet::Value(self.value))
@@ -145,7 +155,7 @@ impl Judged<Register<u64>> for Counted {
     }
 }
 
-impl Judged<CasRegister<u64>> for Counted {
+impl Judged<CasRegister<u64>> for CounterOp {
     fn call(&self) -> Call<CasOp<u64>, CasRet<u64>> {
         if self.is_read {
             Call::answered(CasOp::Read, CasRet::Value(self.value))
@@ -156,11 +166,11 @@ impl Judged<CasRegister<u64>> for Counted {
 }
 
 #[test]
-fn an_application_may_have_words_of_its_own() {
+fn a_custom_operation_can_be_checked_against_two_specifications() {
     let mut history = History::new();
     for (client, (value, is_read)) in (0..).zip([(1, false), (3, false), (3, true)]) {
-        record(&mut history, client, Kind::Invoke, Counted { value, is_read });
-        record(&mut history, client, Kind::Ok, Counted { value, is_read });
+        record(&mut history, client, Kind::Invoke, CounterOp { value, is_read });
+        record(&mut history, client, Kind::Ok, CounterOp { value, is_read });
     }
     assert_eq!(register().judge(&history), Ok(()));
     let counter = Linearizable::new(CasRegister { initial: 0 });
@@ -170,44 +180,55 @@ fn an_application_may_have_words_of_its_own() {
 /// Each process of the application becomes one process of the converted history, with its operations in
 /// order.
 #[test]
-fn processes_and_outcomes_stay_what_they_are() {
+fn conversion_preserves_processes_and_outcomes() {
     let mut rng = Rng::new(3);
-    let (mut history, mut open, mut outcomes) = (History::new(), vec![None; 9], vec![0; 3]);
-    let (mut begun, mut retired) = (Vec::new(), [false; 9]);
+    let mut history = History::new();
+    let mut open = [None; 9];
+    let mut returned = 0;
+    let mut failed = 0;
+    let mut unknown = 0;
+    let mut invoked = Vec::new();
+    let mut retired = [false; 9];
+
     for value in 0..2_000 {
         let client = rng.below(9);
-        let at = usize::try_from(client).expect("small");
-        if retired[at] {
+        let index = usize::try_from(client).expect("small");
+        if retired[index] {
             continue;
         }
-        let Some(asked) = open[at].take() else {
-            begun.push((client, value));
+
+        let Some(asked) = open[index].take() else {
+            invoked.push((client, value));
             record(&mut history, client, Kind::Invoke, Call::asked(RegisterOp::Write(value)));
-            open[at] = Some(value);
+            open[index] = Some(value);
             continue;
         };
+
         let op = RegisterOp::Write(asked);
         match rng.below(200) {
             0 => {
                 record(&mut history, client, Kind::Info, Call::asked(op));
-                (retired[at], outcomes[2]) = (true, outcomes[2] + 1);
+                retired[index] = true;
+                unknown += 1;
             }
             1..40 => {
                 record(&mut history, client, Kind::Fail, Call::asked(op));
-                outcomes[1] += 1;
+                failed += 1;
             }
             _ => {
                 record(&mut history, client, Kind::Ok, Call::answered(op, RegisterRet::Written));
-                outcomes[0] += 1;
+                returned += 1;
             }
         }
     }
+
     let judged = history.judged::<Register<u64>>().expect("a history");
     let seen = judged.operations().iter().map(|operation| match operation.op {
         RegisterOp::Write(value) => (operation.process, value),
         RegisterOp::Read => unreachable!("nobody reads"),
     });
-    assert_eq!(seen.collect::<Vec<_>>(), begun);
+    assert_eq!(seen.collect::<Vec<_>>(), invoked);
+
     let count = |is: fn(&Outcome<RegisterRet<u64>>) -> bool| {
         judged.operations().iter().filter(|operation| is(&operation.outcome)).count()
     };
@@ -217,7 +238,8 @@ fn processes_and_outcomes_stay_what_they_are() {
         count(|outcome| matches!(outcome, Outcome::Failed)),
         count(|outcome| matches!(outcome, Outcome::Unknown)) - still_open,
     ];
+    let outcomes = [returned, failed, unknown];
     println!("{outcomes:?}, {still_open} open");
-    assert_eq!(counted.to_vec(), outcomes);
+    assert_eq!(counted, outcomes);
     assert!(outcomes.iter().all(|count| *count > 0));
 }

@@ -53,7 +53,7 @@ const ALL: [Model; 11] = [
 const STEPS: u64 = 3_000_000;
 
 /// The models that this history satisfies.
-fn held(history: &History<Op>) -> BTreeMap<Model, bool> {
+fn satisfied_models(history: &History<Op>) -> BTreeMap<Model, bool> {
     let spec = Registers::new(0);
     let judged = history.judged::<Registers<u64, u64>>().expect("a history");
     let registers = RegisterHistory::new(&spec, &judged).expect("values are written once");
@@ -62,12 +62,14 @@ fn held(history: &History<Op>) -> BTreeMap<Model, bool> {
     let keeps = |guarantee| versions.check(Guarantees::NONE.with(guarantee)).is_ok();
     let linearizable = Linearizer::new(&spec, &judged, Options::default()).run(STEPS).is_linearizable();
     let linearizable = linearizable.expect("it is decided");
+
     // A linearizable history is sequential, and one that is not causal is not sequential. So these need no
     // search.
     let is_causal = causal(CausalModel::CausalMemory) && causal(CausalModel::CausalConvergent);
     let search =
         || Sequencer::new(&spec, &judged, Options::default()).expect("sessions do one thing at a time");
     let sequential = linearizable || is_causal && search().run(STEPS).is_sequential().expect("it is decided");
+
     BTreeMap::from([
         (Linearizable, linearizable),
         (Sequential, sequential),
@@ -81,13 +83,16 @@ fn held(history: &History<Op>) -> BTreeMap<Model, bool> {
         (WritesFollowReads, keeps(Guarantee::WritesFollowReads)),
         (
             Converges,
-            check_convergence(&at_last(history).judged::<Registers<u64, u64>>().expect("a history")).is_ok(),
+            check_convergence(
+                &writes_and_final_reads(history).judged::<Registers<u64, u64>>().expect("a history"),
+            )
+            .is_ok(),
         ),
     ])
 }
 
 /// The writes, and the last reads after a quiet period.
-fn at_last(history: &History<Op>) -> History<Op> {
+fn writes_and_final_reads(history: &History<Op>) -> History<Op> {
     let mut last = History::new();
     for Entry { process, kind, op, at } in history.entries() {
         let is_late = *at >= Time::ZERO + QUIET;
@@ -175,7 +180,7 @@ const ROWS: &[Row] = &[
 const SEEDS: u64 = 200;
 
 #[test]
-fn each_configuration_breaks_what_it_must_and_nothing_else() {
+fn each_scheme_violates_exactly_the_expected_models() {
     let mut wrong = Vec::new();
     for Row { name, scheme, roams, trouble, keeps } in ROWS {
         let mut broken: BTreeMap<Model, u64> = BTreeMap::new();
@@ -184,10 +189,11 @@ fn each_configuration_breaks_what_it_must_and_nothing_else() {
             let replicas = Replicas { scheme: *scheme, roams: *roams, steps: None };
             let history = history(&replicas, &plan(seed, *trouble));
             answered += history.entries().iter().filter(|entry| entry.kind == Kind::Ok).count();
-            for (model, holds) in held(&history) {
+            for (model, holds) in satisfied_models(&history) {
                 *broken.entry(model).or_default() += u64::from(!holds);
             }
         }
+
         println!("{name}: {} answers per run; broken in {broken:?}", answered as u64 / SEEDS);
         for model in ALL {
             let keeps = keeps.contains(&model);
@@ -198,6 +204,7 @@ fn each_configuration_breaks_what_it_must_and_nothing_else() {
             }
         }
     }
+
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
@@ -208,9 +215,11 @@ fn a_failure_explains_its_history() {
     let check = Check { environment: false, shrink_runs: 400, ..Check::default() };
     let failure = check.run(&stale, 0..9, |seed| plan(seed, Trouble::None)).expect_err("reads are stale");
     assert_eq!(failure.verdict().invariant(), Some("linearizable"));
+
     let text = failure.to_string();
     println!("{text}");
-    let told = failure.report.explanation.as_ref().expect("it is explained");
+
+    let explanation = failure.report.explanation.as_ref().expect("it is explained");
     for part in [
         "no order of key ",
         "returned Value(",
@@ -218,27 +227,33 @@ fn a_failure_explains_its_history() {
         "the object holds ",
         "process ",
         "✗",
-        told.as_str(),
+        explanation.as_str(),
     ] {
         assert!(text.contains(part), "{part} is not in {text}");
     }
-    let (explained, planned) = (text.find(told).expect("it is there"), text.find("\nquorate plan 2\n"));
+
+    let explained = text.find(explanation).expect("it is there");
+    let planned = text.find("\nquorate plan 2\n");
     assert!(planned.is_some_and(|planned| explained < planned), "{text}");
     assert!(failure.after.commands <= 4, "a write, and reads: {}", failure.after);
+
     let page = failure.html(&stale);
     assert!(page.contains("<pre class=\"why\">where the object holds"));
+
     // The plan alone reproduces the failure.
     let again = check.run_plan(&stale, &failure.plan).expect_err("the plan is enough");
     assert_eq!(again.report.explanation, failure.report.explanation);
 }
 
 #[test]
-fn what_could_not_be_decided_has_not_passed() {
-    let whole = Replicas { scheme: MAJORITIES, roams: false, steps: Some(1_000_000) };
+fn an_undecided_history_fails_the_check() {
+    let correct = Replicas { scheme: MAJORITIES, roams: false, steps: Some(1_000_000) };
     let check = Check { environment: false, ..Check::default() };
-    check.run(&whole, 0..20, |seed| plan(seed, Trouble::None)).unwrap_or_else(|failure| panic!("{failure}"));
-    let hasty = Replicas { steps: Some(0), ..whole };
-    let failure = check.run_plan(&hasty, &plan(0, Trouble::None)).expect_err("nobody knows");
+    check
+        .run(&correct, 0..20, |seed| plan(seed, Trouble::None))
+        .unwrap_or_else(|failure| panic!("{failure}"));
+    let without_budget = Replicas { steps: Some(0), ..correct };
+    let failure = check.run_plan(&without_budget, &plan(0, Trouble::None)).expect_err("nobody knows");
     assert!(matches!(failure.verdict(), Verdict::Undecided { invariant: "linearizable", .. }), "{failure}");
     assert!(failure.to_string().starts_with("seed 0: undecided: linearizable: Steps: no verdict on "));
 }

@@ -15,10 +15,10 @@ use quorate_subjects::toy::{Toy, broken::Bug};
 use quorate_subjects::{assert_well_formed, browse, interact};
 use serde_json::Value;
 
-const DOC: &str = include_str!("../docs/failure.plan");
+const FAILURE_PLAN: &str = include_str!("../docs/failure.plan");
 
-fn doc() -> (Plan, Report) {
-    let plan: Plan = DOC.parse().expect("a plan");
+fn documented_failure() -> (Plan, Report) {
+    let plan: Plan = FAILURE_PLAN.parse().expect("a plan");
     let toy = Toy { bug: Some(Bug::SendsBeforeDurable) };
     let report = run_recorded(&toy, &plan, PICTURE_MOMENTS);
     assert_eq!(report.verdict.invariant(), Some("written is kept"));
@@ -50,6 +50,7 @@ fn arrows_of(report: &Report) -> usize {
             _ => {}
         }
     }
+
     let sent = steps(report).flat_map(|step| &step.done).filter_map(|done| match done {
         Done::Sent { letter, fate, .. } => Some((letter, fate)),
         _ => None,
@@ -63,27 +64,32 @@ fn arrows_of(report: &Report) -> usize {
 
 #[test]
 fn every_message_has_its_arrow() {
-    let (mut drawn, mut kinds) = (0, BTreeSet::new());
+    let mut drawn = 0;
+    let mut kinds = BTreeSet::new();
     for seed in 0..depth::scaled(60) {
         let plan = generate::mix(seed, &Bounds::default());
         let report = run_recorded(&Toy::default(), &plan, 3_000);
         if report.recording.forgotten > 0 {
             continue;
         }
+
         let svg = report.svg(usize::MAX);
         assert_eq!(svg.matches("data-a=").count(), arrows_of(&report), "seed {seed}");
+
         let data = data(&report.html(&plan));
-        let letters = steps(&report).flat_map(|step| &step.done).filter_map(|done| match done {
+        let message_numbers = steps(&report).flat_map(|step| &step.done).filter_map(|done| match done {
             Done::Sent { letter, .. } if *letter > 0 => Some(*letter),
             _ => None,
         });
         let arrows = data["arrows"].as_array().expect("arrows");
         let with_arrows: BTreeSet<u64> =
             arrows.iter().filter_map(|arrow| arrow["letter"].as_u64()).filter(|letter| *letter > 0).collect();
-        assert_eq!(with_arrows, letters.collect(), "seed {seed}");
+        assert_eq!(with_arrows, message_numbers.collect(), "seed {seed}");
+
         drawn += arrows.len();
         kinds.extend(arrows.iter().filter_map(|arrow| arrow["fate"].as_str().map(str::to_owned)));
     }
+
     println!("{drawn} arrows: {kinds:?}");
     assert!(!depth::is_full() || drawn > 1_000 && kinds.len() >= 8, "the runs were too quiet");
 }
@@ -98,8 +104,10 @@ fn every_record_is_shaded_until_it_is_durable_or_lost() {
         let svg = report.svg(usize::MAX);
         let moments = &report.recording.moments;
         assert_eq!(svg.matches("<rect class=\"row").count(), moments.len(), "seed {seed}");
+
         let faults = moments.iter().filter(|moment| matches!(moment.happening, Happening::Fault { .. }));
         assert_eq!(svg.matches("<rect class=\"bar\" data-m").count(), faults.count(), "seed {seed}");
+
         let mut shaded = 0;
         for gap in svg.lines().filter(|line| line.starts_with("<g class=\"gap") && line.contains("<title>")) {
             let (_, title) = gap.split_once("<title>").expect("a title");
@@ -108,21 +116,25 @@ fn every_record_is_shaded_until_it_is_durable_or_lost() {
             shaded += records;
             *ends.entry(end.replace("</title></g>", "")).or_default() += records;
         }
+
         let records = steps(&report).flat_map(|step| &step.done);
         let records = records.filter(|done| matches!(done, Done::Persisted { .. })).count();
         assert_eq!(shaded, records as u64, "seed {seed}");
     }
+
     println!("{ends:?}");
     assert!(!depth::is_full() || ends.len() == 4 && ends.values().all(|records| *records > 5), "{ends:?}");
 }
 
 #[test]
-fn what_led_to_the_violation_stands_out() {
-    let (_, report) = doc();
+fn only_events_that_did_not_precede_the_violation_are_faded() {
+    let (_, report) = documented_failure();
     let svg = report.svg(usize::MAX);
     assert_eq!(svg.matches("row blamed").count(), 1);
+
     // The lost record, and n3's newer version, led to the violation. Messages that n1 never received did not.
     assert!(svg.contains("gap gone") && svg.contains("lost in the crash"));
+
     let lines: Vec<_> = svg.lines().filter(|line| line.contains("class=\"say")).collect();
     let is_faded = |text: &str| {
         let line = lines.iter().find(|line| line.contains(text)).expect(text);
@@ -130,8 +142,10 @@ fn what_led_to_the_violation_stands_out() {
     };
     assert!(is_faded("message 7 to n1: missed") && !is_faded(" is down, 1 record lost"));
     assert!(!is_faded("crash it down 90ms") && !is_faded("emit Written"));
+
     let passed = Report { verdict: Verdict::Passed, ..report.clone() };
     assert!(!passed.svg(usize::MAX).contains("say out"), "nothing is faded without a violation");
+
     // A violation that was found after the run has no step.
     let later = Report { virtual_time: report.virtual_time * 2, ..report };
     assert!(
@@ -142,8 +156,9 @@ fn what_led_to_the_violation_stands_out() {
 #[test]
 fn hostile_text_stays_text() {
     const HOSTILE: &str = "</script><script>alert(1)</script><!--\"'&\u{0}\u{2028}{{plan}}";
-    let (mut plan, mut report) = doc();
+    let (mut plan, mut report) = documented_failure();
     plan.seed = 7;
+
     let before = report.html(&plan);
     for moment in &mut report.recording.moments {
         if let Happening::Stepped(step) = &mut moment.happening {
@@ -159,11 +174,13 @@ fn hostile_text_stays_text() {
             HOSTILE.clone_into(text);
         }
     }
+
     report.verdict = Verdict::Violated { invariant: "x", at: 1, why: HOSTILE.to_owned() };
     let html = report.html(&plan);
     for markup in ["<script", "</script", "<!--", "<pre"] {
         assert_eq!(html.matches(markup).count(), before.matches(markup).count(), "{markup}");
     }
+
     assert!(!html.contains('\u{0}'));
     let texts = data(&html)["texts"].as_array().expect("texts").clone();
     assert!(texts.iter().any(|text| text.as_str() == Some(HOSTILE)), "and it is all there");
@@ -181,12 +198,13 @@ fn numbers(svg: &str, class: &str, attribute: &str) -> Vec<i64> {
 }
 
 #[test]
-fn no_two_labels_share_a_place() {
+fn labels_do_not_overlap() {
     let mut labels = 0;
     for seed in 0..20 {
         let plan = generate::mix(seed, &Bounds { nodes: 1..=9, ..Bounds::default() });
         let svg = run_recorded(&Toy::default(), &plan, 2_000).svg(2_000);
         assert_well_formed(&svg);
+
         for class in ["words", "time"] {
             let ys = numbers(&svg, class, "y");
             // The titles are in a separate part.
@@ -194,28 +212,32 @@ fn no_two_labels_share_a_place() {
             assert_eq!(close, None, "seed {seed}, {class}");
             labels += ys.len();
         }
+
         let mut axis = numbers(&svg, "time", "y").split_off(1);
         axis.extend(numbers(&svg, "silence", "y"));
         axis.sort_unstable();
         assert!(axis.windows(2).all(|pair| pair[1] - pair[0] >= 10), "seed {seed}");
+
         let lanes = numbers(&svg, "lane-name", "x");
         assert!(
             lanes.len() == usize::from(plan.nodes) && lanes.windows(2).all(|pair| pair[1] - pair[0] >= 30)
         );
     }
+
     assert!(labels > 2_000, "{labels} labels");
 }
 
 #[test]
 fn equal_runs_make_equal_pictures() {
-    let ((plan, one), (_, two)) = (doc(), doc());
+    let (plan, one) = documented_failure();
+    let (_, two) = documented_failure();
     assert_eq!(one.html(&plan), two.html(&plan));
     assert_eq!(one.svg(20), two.svg(20));
 }
 
 #[test]
-fn a_long_run_is_shown_from_where_it_fits_and_the_page_says_so() {
-    let (plan, mut report) = doc();
+fn a_long_run_is_truncated_with_a_notice() {
+    let (plan, mut report) = documented_failure();
     let woken = |at: u64| Moment {
         at: Time::from_nanos(at * 1_000_000),
         happening: Happening::Stepped(Stepped {
@@ -227,14 +249,17 @@ fn a_long_run_is_shown_from_where_it_fits_and_the_page_says_so() {
             portrait: Portrait::default(),
         }),
     };
+
     report.recording.moments = (0..20_000).map(woken).collect();
     report.recording.forgotten = 5;
     report.verdict = Verdict::Passed;
+
     let html = report.html(&plan);
     let moments = data(&html)["moments"].as_array().map_or(0, Vec::len);
     println!("{moments} moments in {} bytes", html.len());
     assert!(moments == 3_000 && html.contains("17005 earlier events are omitted"));
     assert!(report.svg(10).contains("19995 earlier events are omitted"));
+
     report.recording.moments.clear();
     report.recording.forgotten = 0;
     assert!(report.html(&plan).contains("nothing was recorded"));
@@ -242,8 +267,8 @@ fn a_long_run_is_shown_from_where_it_fits_and_the_page_says_so() {
 }
 
 #[test]
-fn the_picture_in_the_readme_is_of_today() {
-    let (_, report) = doc();
+fn the_picture_in_the_readme_is_up_to_date() {
+    let (_, report) = documented_failure();
     let drawn = report.svg(PICTURE_MOMENTS);
     assert!(drawn.len() < 60_000);
     let kept = include_str!("../docs/failure.svg");
@@ -252,15 +277,17 @@ fn the_picture_in_the_readme_is_of_today() {
 
 #[test]
 fn a_failure_is_drawn_with_more_steps_than_it_prints() {
-    let (plan, report) = doc();
+    let (plan, report) = documented_failure();
     let toy = Toy { bug: Some(Bug::SendsBeforeDurable) };
     let check = Check { trace_lines: 3, shrink_runs: 0, ..Check::default() };
     let failure = check.run_plan(&toy, &plan).expect_err("it fails");
     assert_eq!(failure.report.recording.moments.len(), 3);
     assert_eq!(failure.html(&toy), report.html(&plan));
+
     let file = failure.picture.as_deref().expect("it is kept beside the plan");
     assert_eq!(fs::read_to_string(file).expect("a file"), report.html(&plan));
     assert!(failure.to_string().contains(&format!("picture: {}", file.display())));
+
     let check = Check { environment: false, ..check };
     assert_eq!(check.run_plan(&toy, &plan).expect_err("it fails").picture, None);
 }
@@ -273,7 +300,7 @@ fn panel(dom: &str) -> &str {
 #[test]
 #[ignore = "needs Chromium"]
 fn a_browser_shows_the_step_that_the_address_names() {
-    let (plan, report) = doc();
+    let (plan, report) = documented_failure();
     let dom = browse("picture-step", &report.html(&plan), "step=1").expect("chromium is on the PATH");
     let panel = panel(&dom);
     for part in [
@@ -285,13 +312,14 @@ fn a_browser_shows_the_step_that_the_address_names() {
     ] {
         assert!(panel.contains(part), "{part} is missing from {panel}");
     }
+
     assert!(dom.contains("row selected"));
 }
 
 #[test]
 #[ignore = "needs Chromium"]
 fn a_browser_follows_clicks_and_keys() {
-    let (plan, report) = doc();
+    let (plan, report) = documented_failure();
     let script = "
         const tell = (name) => { told[name] = document.getElementById('panel').textContent; };
         tell('intro');
@@ -307,17 +335,19 @@ fn a_browser_follows_clicks_and_keys() {
         document.getElementById('filter').dispatchEvent(new Event('input'));
         told.unlike = document.querySelectorAll('.say.unlike').length;
     ";
-    let told = interact("picture-clicks", &report.html(&plan), "", script);
-    let says = |name: &str, text: &str| assert!(told[name].contains(text), "{name}: {}", told[name]);
-    says("intro", "quorate plan 2");
-    says("row", "n1 received command 1");
-    says("row", "send n2, message 1");
-    says("next", "n2 received message 1 from n1");
-    says("back", "n1 received command 1");
-    says("violation", "is on 1 of 3 disks");
-    says("cause", "n2 received message");
-    says("arrow", "Message 1: n1 → n2");
-    says("escaped", "quorate plan 2");
-    let unlike: usize = told["unlike"].parse().expect("a number");
+    let panels = interact("picture-clicks", &report.html(&plan), "", script);
+    let assert_shows =
+        |name: &str, text: &str| assert!(panels[name].contains(text), "{name}: {}", panels[name]);
+    assert_shows("intro", "quorate plan 2");
+    assert_shows("row", "n1 received command 1");
+    assert_shows("row", "send n2, message 1");
+    assert_shows("next", "n2 received message 1 from n1");
+    assert_shows("back", "n1 received command 1");
+    assert_shows("violation", "is on 1 of 3 disks");
+    assert_shows("cause", "n2 received message");
+    assert_shows("arrow", "Message 1: n1 → n2");
+    assert_shows("escaped", "quorate plan 2");
+
+    let unlike: usize = panels["unlike"].parse().expect("a number");
     assert_eq!(unlike, report.recording.moments.len() - 3, "three rows say that something is durable");
 }

@@ -15,7 +15,7 @@ const GENERATORS: [fn(u64, &Bounds) -> Plan; 8] = [
 ];
 
 #[test]
-fn a_printed_plan_reads_back_as_it_was() {
+fn a_plan_round_trips_through_its_text() {
     let names = [
         ": crash ",
         ": pause ",
@@ -37,6 +37,7 @@ fn a_printed_plan_reads_back_as_it_was() {
         "burst 1",
     ];
     let mut kinds = [0; 18];
+
     for seed in 0..depth::scaled(500) {
         for generator in GENERATORS {
             let plan = generator(seed, &Bounds { subsets: true, ..Bounds::default() });
@@ -47,6 +48,7 @@ fn a_printed_plan_reads_back_as_it_was() {
             }
         }
     }
+
     assert!(!depth::is_full() || kinds.iter().all(|count| *count > 50), "{kinds:?}");
 }
 
@@ -78,6 +80,7 @@ fn an_invalid_plan_is_rejected_with_its_line_and_column() {
         error("quorate plan 3\nnew things"),
         (1, 14, "this plan has version 3; this simulator reads versions up to 2".to_owned())
     );
+
     let plan = |line: &str| error(&format!("# a comment\nquorate plan 1\n\n{line}\n"));
     assert_eq!(plan("sed 7"), (4, 1, expected("a plan keyword", "`sed`")));
     assert_eq!(plan("  seed x"), (4, 8, expected("a seed", "`x`")));
@@ -130,7 +133,7 @@ fn tracing_and_running_again_change_nothing() {
 }
 
 #[test]
-fn every_seed_is_another_run() {
+fn different_seeds_give_different_runs() {
     let plan = |seed| Plan { seed, ..generate::uniform(3, &Bounds::default()) };
     let mut fingerprints: Vec<_> =
         (0..100).map(|seed| run(&Toy::default(), &plan(seed)).fingerprint).collect();
@@ -142,7 +145,7 @@ fn every_seed_is_another_run() {
 /// Corpora contain seeds and plans, so their meaning must not change, nor depend on the build. Change this
 /// number only together with the register or the version of plans.
 #[test]
-fn what_a_plan_means_is_frozen() {
+fn the_fingerprints_of_generated_plans_never_change() {
     let fingerprints =
         (0..50).map(|seed| run(&Toy::default(), &generate::mix(seed, &Bounds::default())).fingerprint);
     assert_eq!(fingerprints.fold(0_u64, |all, one| all.rotate_left(1) ^ one), 1_495_782_097_756_732_137);

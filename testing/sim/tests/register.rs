@@ -36,7 +36,7 @@ fn a_mark_that_no_run_hits_is_missed() {
     assert!(tally.to_string().contains("a write was refused"));
 }
 
-fn play(report: &Report) -> Vec<String> {
+fn trace(report: &Report) -> Vec<String> {
     report.recording.play(usize::MAX)
 }
 
@@ -71,7 +71,7 @@ fn a_cut_works_one_way_and_ends() {
     let cut = "liveness 0s\nsafety 2s\nfault at 0ns: cut n1 -> n2,n3 for 1s\ncommand 1ms n1 0\n";
     let report = run_recorded(&Toy::default(), &plan(cut), 1_000);
     let written =
-        play(&report).into_iter().find(|line| line.contains("emit Written")).expect("written in the end");
+        trace(&report).into_iter().find(|line| line.contains("emit Written")).expect("written in the end");
     let millis: u64 = written.trim_start().split('.').next().and_then(|ms| ms.parse().ok()).expect("a time");
     assert!((1_000..1_100).contains(&millis), "{written}");
     let other =
@@ -80,17 +80,18 @@ fn a_cut_works_one_way_and_ends() {
 }
 
 #[test]
-fn a_paused_node_meets_its_backlog_late_and_in_order() {
+fn a_paused_node_receives_its_backlog_when_the_pause_ends() {
     let paused =
         "safety 3s\nfault at 0ns: pause n2 for 1s\nfault at 0ns: pause n3 for 2s\ncommand 1ms n1 0\n";
     let report = run_recorded(&Toy::default(), &plan(paused), 1_000);
     let first = |node: &str| {
-        let line = play(&report)
+        let line = trace(&report)
             .into_iter()
             .find(|line| line.contains(&format!("{node} <- n1")))
             .expect("a message");
         line.trim_start().split('.').next().map(str::to_owned)
     };
+
     assert_eq!((first("n2").as_deref(), first("n3").as_deref()), (Some("1000"), Some("2000")));
 }
 
@@ -101,11 +102,12 @@ fn a_clog_delivers_late_and_a_jump_wakes_early() {
         &plan("nodes 2\nliveness 0s\nsafety 2s\nfault at 0ns: clog n1 -> n2 for 1s\ncommand 1ms n1 0\n"),
         1_000,
     );
-    let first = play(&report).into_iter().find(|line| line.contains("n2 <- n1")).expect("a message");
+    let first = trace(&report).into_iter().find(|line| line.contains("n2 <- n1")).expect("a message");
     assert!(first.trim_start().starts_with("1000."), "{first}");
+
     let wakes = |text: &str| {
         let report = run_recorded(&Toy::default(), &plan(text), 1_000);
-        play(&report).into_iter().filter(|line| line.contains("n1 wake")).count()
+        trace(&report).into_iter().filter(|line| line.contains("n1 wake")).count()
     };
     let cut = "nodes 2\nliveness 0s\nsafety 70ms\nfault at 0ns: cut n1 -> n2 for 9s\ncommand 1ms n1 0\n";
     assert_eq!(wakes(cut), 2);
@@ -126,8 +128,8 @@ fn a_crash_after_a_message_prevents_the_others_of_the_same_step() {
 fn healed(plan: &Plan, text: &str) -> (String, usize) {
     let report = run_recorded(&Toy::default(), plan, 10_000);
     assert_eq!(report.verdict, Verdict::Passed);
-    let core = play(&report).into_iter().find(|line| line.contains("the core")).expect("a liveness phase");
-    (core.clone(), play(&report).into_iter().filter(|line| line.contains(text)).count())
+    let core = trace(&report).into_iter().find(|line| line.contains("the core")).expect("a liveness phase");
+    (core.clone(), trace(&report).into_iter().filter(|line| line.contains(text)).count())
 }
 
 #[test]
@@ -155,12 +157,14 @@ fn a_failure_shows_the_plan_the_trace_and_how_to_replay_it() {
     let failure = failure.expect_err("the bug is found");
     assert!(failure.after.commands < failure.before.commands, "it shrinks");
     assert!(failure.report.recording.play(usize::MAX).len() <= 30, "it is read on one screen");
+
     let text = failure.to_string();
     for part in
         ["violated after", "written is kept", "n1 submit", "quorate plan 2", "SIM_PLAN=FILE cargo test -p"]
     {
         assert!(text.contains(part), "{part} is missing from\n{text}");
     }
+
     let again = run(&toy, &failure.plan.to_string().parse().expect("what is printed is a plan"));
     assert_eq!(again.verdict, *failure.verdict());
 }
@@ -179,7 +183,7 @@ fn a_failure_leaves_its_plan_in_a_file_and_one_command_replays_it() {
 }
 
 #[test]
-fn one_thread_or_more_find_the_same() {
+fn the_failing_seed_does_not_depend_on_the_number_of_threads() {
     let find = |threads| {
         let check = Check { threads, environment: false, shrink_runs: 0, ..Check::default() };
         let toy = Toy { bug: Some(Bug::Panics) };
@@ -196,7 +200,7 @@ fn commands_go_where_the_plan_says() {
     assert_eq!((plan.commands[0].node, plan.commands[0].at), (NodeId(2), Time::from_nanos(1_000_000)));
     let report = run_recorded(&Toy::default(), &plan, 10);
     assert!(
-        play(&report).into_iter().any(|line| line.contains("n2 submit 1 100") && line.contains("Refused"))
+        trace(&report).into_iter().any(|line| line.contains("n2 submit 1 100") && line.contains("Refused"))
     );
 }
 
@@ -209,15 +213,15 @@ fn a_full_disk_ends_the_process_until_there_is_space() {
     );
     assert_eq!(report.verdict, Verdict::Passed);
     assert_eq!((report.counters.filled, report.counters.restarts), (1, 1));
-    let starts: Vec<_> = play(&report).into_iter().filter(|line| line.contains("n2 starts")).collect();
+    let starts: Vec<_> = trace(&report).into_iter().filter(|line| line.contains("n2 starts")).collect();
     assert!(starts.len() == 2 && starts[1].trim_start().starts_with("1000."), "{starts:?}");
 }
 
 #[test]
-fn a_slow_disk_answers_late() {
+fn a_slow_disk_delays_the_sync() {
     let synced = |text: &str| {
         let report = run_recorded(&Toy::default(), &plan(text), 1_000);
-        let line = play(&report).into_iter().find(|line| line.contains("n1 synced")).expect("a sync");
+        let line = trace(&report).into_iter().find(|line| line.contains("n1 synced")).expect("a sync");
         line.trim_start().split('.').next().and_then(|ms| ms.parse::<u64>().ok()).expect("a time")
     };
     assert!((2..5).contains(&synced("command 1ms n1 0\n")));
@@ -233,7 +237,7 @@ fn a_wiped_node_stays_down_and_the_others_go_on() {
 }
 
 #[test]
-fn to_destroy_more_than_a_minority_must_be_expected() {
+fn a_plan_that_wipes_a_majority_must_expect_to_be_unrecoverable() {
     let two = "fault at 500ms: wipe n3 down 10ms\nfault at 600ms: wipe n2 down 10ms\ncommand 1ms n1 0\n";
     let verdict = |text: &str| run(&Toy::default(), &plan(text)).verdict;
     let unrecoverable = verdict(two);
@@ -266,7 +270,7 @@ fn corruption_of_synced_records_keeps_the_node_down() {
 }
 
 #[test]
-fn a_torn_write_loses_a_suffix_and_lost_pages_too() {
+fn torn_writes_and_lost_pages_lose_unsynced_records() {
     for loss in ["torn", "pages"] {
         let lost = (0..60).map(|seed| {
             let crash = format!("fault after n1 persist 1: crash it down 100ms lose {loss}\n");
@@ -287,28 +291,37 @@ fn corrupted_messages_are_discarded() {
         1_000,
     );
     assert!(report.counters.corrupted > 3 && report.counters.corrupted < report.counters.sent);
-    let lines = play(&report);
+    let lines = trace(&report);
     assert!(lines.iter().any(|line| line.contains("(corrupt)")));
     assert!(!lines.iter().any(|line| line.contains("n2 <- n1")));
 }
 
 #[test]
-fn a_run_can_do_without_its_history_and_be_watched() {
-    struct Counts(u64, Option<Verdict>);
+fn an_observed_run_without_history_has_the_same_fingerprint() {
+    #[derive(Default)]
+    struct Counts {
+        steps: u64,
+        verdict: Option<Verdict>,
+    }
 
     impl Observer<Toy> for Counts {
         fn after(&mut self, _: &View<'_, Toy>, _: &Step<'_, Toy>) {
-            self.0 += 1;
+            self.steps += 1;
         }
 
         fn at_end(&mut self, _: &View<'_, Toy>, verdict: &Verdict) {
-            self.1 = Some(verdict.clone());
+            self.verdict = Some(verdict.clone());
         }
     }
 
     let plan = plan("command 1ms n1 0\n");
-    let (toy, mut counts) = (Toy::default(), Counts(0, None));
+    let toy = Toy::default();
+    let mut counts = Counts::default();
     let report = Run::new(&toy, &plan).without_history().observed(&mut counts).go();
     assert_eq!(report.fingerprint, run(&toy, &plan).fingerprint);
-    assert_eq!((counts.0, counts.1), (report.events + 3, Some(Verdict::Passed)), "three nodes start");
+    assert_eq!(
+        (counts.steps, counts.verdict),
+        (report.events + 3, Some(Verdict::Passed)),
+        "three nodes start"
+    );
 }

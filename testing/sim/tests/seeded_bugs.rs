@@ -105,8 +105,9 @@ fn unreadable_output_is_caught() {
         let Err(broken) = broken else { panic!("{shown:?} survives") };
         assert!(broken.why.contains(why), "{broken}");
     }
-    let spoken = Mute { shown: "a message".to_owned() };
-    assert_eq!(laws::prove("prints_in_a_line", &spoken, laws::prints_in_a_line), Ok(()));
+
+    let readable = Mute { shown: "a message".to_owned() };
+    assert_eq!(laws::prove("prints_in_a_line", &readable, laws::prints_in_a_line), Ok(()));
 }
 
 #[test]
@@ -128,12 +129,13 @@ fn every_invariant_and_every_law_catches_its_bug() {
         let by = [Catch::Violated(invariant), Catch::Stuck(invariant)];
         assert!(by.iter().any(|by| row.caught().contains_key(by)), "{row}: never by {invariant}");
     }
+
     let unhunted = BUGS.iter().filter(|bug| !hunted.rows().iter().any(|row| row.bug == format!("{bug:?}")));
     assert_eq!(unhunted.collect::<Vec<_>>(), [] as [&Bug; 0]);
 }
 
 #[test]
-fn without_its_bug_the_toy_is_whole() {
+fn the_register_without_a_bug_passes() {
     // The wrapper alone changes nothing, so the tables above catch only the bugs.
     let check = Check { environment: false, ..Check::default() };
     let bounds = Bounds::default();
@@ -141,7 +143,7 @@ fn without_its_bug_the_toy_is_whole() {
 }
 
 #[test]
-fn what_escapes_is_named() {
+fn surviving_and_unexpectedly_caught_bugs_are_reported() {
     let bounds = Bounds::default();
     let generators = [Generator::new("calm", |seed| generate::calm(seed, &bounds))];
     let bugs = [
@@ -155,11 +157,13 @@ fn what_escapes_is_named() {
     ];
     let escaped = Hunt { seeds: 50, ..Hunt::default() }.run(&bugs, &generators).expect_err("most of them");
     assert_eq!(escaped.survived, ["none", "lawful", "untold"]);
+
     let others = [
         ("another".to_owned(), Catch::Violated("every record folds")),
         ("broken".to_owned(), Catch::Panicked("half way".to_owned())),
     ];
     assert_eq!(escaped.otherwise, others);
+
     for line in
         ["none survives", "another is caught by something else: every record folds", "| `told` | story: a "]
     {
@@ -178,19 +182,22 @@ fn hunts_find_the_same_on_any_number_of_threads_and_go_on_where_the_last_ended()
             .take(if depth::is_full() { usize::MAX } else { 2 })
             .collect();
         let hunted = Hunt { threads, hunts, ..Hunt::default() }.run(&bugs, &generators);
-        what(&hunted.unwrap_or_else(|escaped| panic!("{escaped}")))
+        findings(&hunted.unwrap_or_else(|escaped| panic!("{escaped}")))
     };
-    let (once, more) = (find(1, 1), find(3, 4));
+
+    let once = find(1, 1);
+    let more = find(3, 4);
     assert_eq!(more, find(1, 4));
+
     for ((seeds, ..), (more, ..)) in once.iter().zip(&more) {
         assert!(more.starts_with(seeds), "{more:?} begins with {seeds:?}");
     }
 }
 
 /// Everything except the times.
-type Found = (Vec<u64>, Vec<(Catch, usize)>, usize);
+type Finding = (Vec<u64>, Vec<(Catch, usize)>, usize);
 
-fn what(hunted: &Hunted) -> Vec<Found> {
+fn findings(hunted: &Hunted) -> Vec<Finding> {
     let bags = hunted.rows().iter().flat_map(|row| &row.bags);
     let caught = |bag: &Bag| bag.caught.iter().map(|(by, times)| (by.clone(), *times)).collect();
     bags.map(|bag| (bag.seeds.clone(), caught(bag), bag.missed)).collect()
@@ -200,7 +207,7 @@ fn what(hunted: &Hunted) -> Vec<Found> {
 const SHRUNK: usize = 5;
 
 #[test]
-fn what_fails_becomes_small_and_fails_alike() {
+fn a_shrunk_plan_violates_the_same_invariant() {
     println!("| bug | faults | commands | nodes | rates | ms | runs |\n|---|---|---|---|---|---|---|");
     let mut all = Vec::new();
     for (bug, ..) in BY_INVARIANT.into_iter().filter(|(bug, ..)| ![Bug::Impure, Bug::Crawls].contains(bug)) {
@@ -211,6 +218,7 @@ fn what_fails_becomes_small_and_fails_alike() {
         println!("| `{bug:?}` | {} |", sizes(&shrunk));
         all.extend(shrunk);
     }
+
     println!("| all | {} |", sizes(&all));
 }
 
@@ -219,6 +227,7 @@ fn sizes(shrunk: &[Shrunk]) -> String {
         let before = mean(shrunk.iter().map(|shrunk| size(&shrunk.before)));
         format!("{before} → {}", mean(shrunk.iter().map(|shrunk| size(&shrunk.after))))
     };
+
     let columns = [
         column(|size| size.faults),
         column(|size| size.commands),

@@ -46,9 +46,9 @@ enum SetBug {
     /// The encoding omits the second byte.
     EncodesShort,
     /// The encoding includes unused bits.
-    EncodesReserve,
+    EncodesUnusedBits,
     /// The hash includes unused bits.
-    HashesReserve,
+    HashesUnusedBits,
     /// The decoder trusts the length byte.
     DecodesOutOfBounds,
     /// The decoder ignores trailing bytes.
@@ -59,8 +59,8 @@ enum SetBug {
 #[derive(Clone, Debug)]
 struct Set {
     bits: u16,
-    reserve: u8,
-    hashes_reserve: bool,
+    unused_bits: u8,
+    hashes_unused_bits: bool,
 }
 
 impl PartialEq for Set {
@@ -72,15 +72,15 @@ impl PartialEq for Set {
 impl Hash for Set {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.bits.hash(hasher);
-        if self.hashes_reserve {
-            self.reserve.hash(hasher);
+        if self.hashes_unused_bits {
+            self.unused_bits.hash(hasher);
         }
     }
 }
 
 impl Sets {
     fn set(self, bits: u16) -> Set {
-        Set { bits, reserve: 0, hashes_reserve: self.bug == Some(SetBug::HashesReserve) }
+        Set { bits, unused_bits: 0, hashes_unused_bits: self.bug == Some(SetBug::HashesUnusedBits) }
     }
 
     fn is_concurrent(a: &Set, b: &Set) -> bool {
@@ -173,8 +173,9 @@ impl Coded for Sets {
             (_, 0) => vec![1, low],
             _ => vec![2, low, high],
         };
-        if self.bug == Some(SetBug::EncodesReserve) {
-            bytes.push(set.reserve);
+
+        if self.bug == Some(SetBug::EncodesUnusedBits) {
+            bytes.push(set.unused_bits);
         }
         bytes
     }
@@ -182,12 +183,13 @@ impl Coded for Sets {
     fn decode(&self, bytes: &[u8]) -> Option<Set> {
         let (length, rest) = bytes.split_first()?;
         let mut rest = rest;
-        if let Some(SetBug::EncodesReserve) = self.bug {
+        if let Some(SetBug::EncodesUnusedBits) = self.bug {
             rest = rest.split_last()?.1;
         }
         if self.bug == Some(SetBug::DecodesOutOfBounds) {
             rest = &rest[..usize::from(*length)];
         }
+
         let padded = self.bug == Some(SetBug::DecodesPadding);
         let bits = match (length, rest) {
             (0, []) => 0,
@@ -196,11 +198,12 @@ impl Coded for Sets {
             (1, [low, ..]) if padded => u16::from(*low),
             _ => return None,
         };
+
         Some(self.set(bits))
     }
 
     fn remade(&self, g: &mut Gen, set: &Set) -> Set {
-        Set { reserve: u8::arbitrary(g), ..set.clone() }
+        Set { unused_bits: u8::arbitrary(g), ..set.clone() }
     }
 }
 
@@ -238,8 +241,8 @@ fn every_law_of_lattices_and_encodings_catches_its_bug() {
         join_and_meet_absorb: MeetMarks, JoinMarks;
         join_and_meet_distribute: MeetIsNothing;
         encodings_return: EncodesShort;
-        equal_values_encode_alike: EncodesReserve, EncodesShort;
-        equal_values_hash_alike: HashesReserve;
+        equal_values_encode_alike: EncodesUnusedBits, EncodesShort;
+        equal_values_hash_alike: HashesUnusedBits;
         decoding_is_total: DecodesOutOfBounds;
         decoding_is_strict: DecodesPadding;
     }
@@ -276,10 +279,10 @@ impl Meet for Numbers {
 
 quorate_sim::value_laws!(numbers, Numbers; order, total, join, meet, distributive);
 
-/// Assigns keys to the node with the highest score (rendezvous hashing), or in turn.
+/// Assigns keys to the node with the highest score (rendezvous hashing), or by the remainder of the key.
 #[derive(Clone, Copy, Debug)]
 struct Rings {
-    by_turns: bool,
+    is_modulo: bool,
 }
 
 #[derive(Debug)]
@@ -326,7 +329,7 @@ impl Changing for Rings {
     }
 
     fn answer(&self, nodes: &Vec<u8>, key: &u8) -> Option<u8> {
-        if self.by_turns {
+        if self.is_modulo {
             return nodes.get(usize::from(*key) % nodes.len().max(1)).copied();
         }
         let score = |node: &u8| u32::from(*node ^ key.rotate_left(3)).wrapping_mul(0x9e37_79b9);
@@ -341,22 +344,22 @@ impl Changing for Rings {
     }
 }
 
-quorate_sim::value_laws!(@scaled rings, Rings { by_turns: false }; stable);
+quorate_sim::value_laws!(@scaled rings, Rings { is_modulo: false }; stable);
 
 /// The suspicion of a peer with this many heartbeats, by the time since the last. Optionally with a seeded
 /// bug.
 #[derive(Clone, Copy, Debug)]
-enum Silences {
-    Whole,
+enum Detectors {
+    Correct,
     /// Suspicion decreases after a long silence.
-    Forgives,
+    Decreases,
     /// Divides zero by zero.
-    Divides,
+    DividesByZero,
     /// Never suspects a peer.
-    Sleeps,
+    NeverSuspects,
 }
 
-impl Values for Silences {
+impl Values for Detectors {
     type Value = Duration;
 
     fn value(&self, g: &mut Gen) -> Duration {
@@ -364,7 +367,7 @@ impl Values for Silences {
     }
 }
 
-impl Rising for Silences {
+impl Rising for Detectors {
     type Argument = Duration;
     type Answer = f64;
 
@@ -372,34 +375,34 @@ impl Rising for Silences {
         Duration::from_millis(below(g, 1_000))
     }
 
-    fn at(&self, every: &Duration, silence: &Duration) -> f64 {
-        let ratio = silence.as_secs_f64() / every.as_secs_f64();
+    fn at(&self, interval: &Duration, silence: &Duration) -> f64 {
+        let ratio = silence.as_secs_f64() / interval.as_secs_f64();
         match self {
-            Self::Divides => ratio,
-            Self::Sleeps => 0.0,
-            _ if every.is_zero() => f64::from(u8::from(!silence.is_zero())),
-            Self::Forgives if ratio > 20.0 => 0.0,
-            Self::Forgives | Self::Whole => ratio,
+            Self::DividesByZero => ratio,
+            Self::NeverSuspects => 0.0,
+            _ if interval.is_zero() => f64::from(u8::from(!silence.is_zero())),
+            Self::Decreases if ratio > 20.0 => 0.0,
+            Self::Decreases | Self::Correct => ratio,
         }
     }
 }
 
-quorate_sim::value_laws!(@scaled silences, Silences::Whole; monotone);
+quorate_sim::value_laws!(@scaled detectors, Detectors::Correct; monotone);
 
 #[test]
 fn unstable_and_unsteady_answers_are_caught() {
-    let rings = Rings { by_turns: true };
+    let rings = Rings { is_modulo: true };
     let broken = values::prove("changes", &rings, values::changes_only_what_is_involved);
     assert!(broken.is_err_and(|broken| broken.why.contains("turns the answer")));
-    for silences in [Silences::Forgives, Silences::Divides] {
-        let broken = values::prove("rises", &silences, values::answers_never_fall);
-        assert!(broken.is_err_and(|broken| broken.size > 0), "{silences:?}");
+    for detectors in [Detectors::Decreases, Detectors::DividesByZero] {
+        let broken = values::prove("rises", &detectors, values::answers_never_fall);
+        assert!(broken.is_err_and(|broken| broken.size > 0), "{detectors:?}");
     }
 }
 
 /// A property test fails if no value met its premise.
 #[test]
 fn a_premise_that_is_never_met_is_reported() {
-    let broken = values::prove("rises", &Silences::Sleeps, values::answers_never_fall);
+    let broken = values::prove("rises", &Detectors::NeverSuspects, values::answers_never_fall);
     assert!(broken.is_err_and(|broken| broken.to_string().starts_with("rises: no generated value")));
 }

@@ -2,119 +2,116 @@ use alloc::rc::Rc;
 
 use super::{
     Explored,
-    state::{Due, Node, Slow, State},
+    state::{ImmediateWork, Node, State, WakeTime},
 };
 
 /// A transition. Nodes, messages and records are indexes into the state. A trace is a list of actions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
-    Wake {
-        node: u8,
-        immediately: bool,
-    },
-    Deliver {
-        envelope: u16,
-    },
-    Copy {
-        envelope: u16,
-    },
-    Drop {
-        envelope: u16,
-    },
-    Persisted {
-        node: u8,
-        records: u16,
-    },
-    Submit {
-        node: u8,
-    },
-    Answer {
-        node: u8,
-        nth: u16,
-    },
-    Crash {
-        node: u8,
-        kept: u16,
-    },
+    /// A node is woken: either immediately at its own request, or because a timer expires.
+    Wake { node: u8, immediately: bool },
+    /// A message arrives.
+    Deliver { envelope: u16 },
+    /// A message arrives, and a duplicate stays in flight.
+    Copy { envelope: u16 },
+    /// A message is lost.
+    Drop { envelope: u16 },
+    /// The first `records` of a node's unsynced records become durable.
+    Persisted { node: u8, records: u16 },
+    /// A client submits the next command.
+    Submit { node: u8 },
+    /// The `nth` pending command or timer of a node's application takes effect.
+    Answer { node: u8, nth: u16 },
+    /// A node crashes and restarts with the first `kept` of its unsynced records.
+    Crash { node: u8, kept: u16 },
     /// A node delays its wake, or its disk delays a sync.
-    Delay {
-        node: u8,
-        disk: bool,
-    },
+    Delay { node: u8, disk: bool },
 }
 
 /// Cannot saturate in practice: a state would have to hold 65,535 different messages in flight.
-fn short(place: usize) -> u16 {
-    u16::try_from(place).unwrap_or(u16::MAX)
+fn to_u16(index: usize) -> u16 {
+    u16::try_from(index).unwrap_or(u16::MAX)
 }
 
 impl<S: Explored> State<S> {
     /// Lists everything that can happen next. The order depends only on the state.
     pub(super) fn actions(&self, list: &mut Vec<Action>) {
         list.clear();
-        if let Some(delays) = self.left.delays {
+        if let Some(delays) = self.budgets.delays {
             let mut nodes = (0_u8..).zip(&self.nodes);
-            if let Some((at, node)) = nodes.find(|(_, node)| node.prompt() != Slow::default()) {
-                return self.immediately(at, node, delays, list);
+            if let Some((index, node)) =
+                nodes.find(|(_, node)| node.immediate_work() != ImmediateWork::default())
+            {
+                self.push_immediate_actions(index, node, delays, list);
+                return;
             }
         }
-        for (at, node) in (0_u8..).zip(&self.nodes) {
-            if node.due() == Due::Later && self.left.wakes > 0 {
-                list.push(Action::Wake { node: at, immediately: false });
+
+        for (index, node) in (0_u8..).zip(&self.nodes) {
+            if node.due() == WakeTime::Later && self.budgets.wakes > 0 {
+                list.push(Action::Wake { node: index, immediately: false });
             }
-            own(at, node, list);
-            list.extend((0..node.wanted.len()).map(|nth| Action::Answer { node: at, nth: short(nth) }));
+            push_internal_actions(index, node, list);
+            list.extend((0..node.wanted.len()).map(|nth| Action::Answer { node: index, nth: to_u16(nth) }));
         }
+
         for envelope in 0..self.in_flight.len() {
-            let envelope = short(envelope);
+            let envelope = to_u16(envelope);
             list.push(Action::Deliver { envelope });
-            if self.left.duplicates > 0 {
+            if self.budgets.duplicates > 0 {
                 list.push(Action::Copy { envelope });
             }
-            if self.left.drops > 0 {
+            if self.budgets.drops > 0 {
                 list.push(Action::Drop { envelope });
             }
         }
-        if self.left.commands > 0 {
+
+        if self.budgets.commands > 0 {
             list.extend((0_u8..).zip(&self.nodes).map(|(node, _)| Action::Submit { node }));
         }
-        for (at, node) in (0_u8..).zip(&self.nodes) {
-            self.crashes(at, node, list);
+
+        for (index, node) in (0_u8..).zip(&self.nodes) {
+            self.push_crashes(index, node, list);
         }
     }
 
-    /// The actions while some node has immediate work. Only the first such node acts, because the order
+    /// Adds the actions while some node has immediate work. Only the first such node acts, because the order
     /// between two of them makes no difference.
-    fn immediately(&self, at: u8, node: &Rc<Node<S>>, delays: u8, list: &mut Vec<Action>) {
-        own(at, node, list);
-        self.crashes(at, node, list);
+    fn push_immediate_actions(&self, index: u8, node: &Rc<Node<S>>, delays: u8, list: &mut Vec<Action>) {
+        push_internal_actions(index, node, list);
+        self.push_crashes(index, node, list);
         if delays > 0 {
-            let Slow { wake, disk } = node.prompt();
-            list.extend(wake.then_some(Action::Delay { node: at, disk: false }));
-            list.extend(disk.then_some(Action::Delay { node: at, disk: true }));
+            let ImmediateWork { wake, disk } = node.immediate_work();
+            if wake {
+                list.push(Action::Delay { node: index, disk: false });
+            }
+            if disk {
+                list.push(Action::Delay { node: index, disk: true });
+            }
         }
     }
 
-    /// One crash for every prefix of the unsynced records that can survive.
-    fn crashes(&self, at: u8, node: &Rc<Node<S>>, list: &mut Vec<Action>) {
-        if self.left.crashes > 0 {
+    /// Adds one crash for every prefix of the unsynced records that can survive.
+    fn push_crashes(&self, index: u8, node: &Rc<Node<S>>, list: &mut Vec<Action>) {
+        if self.budgets.crashes > 0 {
             let kept = 0..=node.unsynced.len();
-            list.extend(kept.map(|kept| Action::Crash { node: at, kept: short(kept) }));
+            list.extend(kept.map(|kept| Action::Crash { node: index, kept: to_u16(kept) }));
         }
     }
 }
 
-/// The node's internal actions: an immediate wake, or a sync acknowledgement.
-fn own<S: Explored>(at: u8, node: &Rc<Node<S>>, list: &mut Vec<Action>) {
-    if node.due() == Due::AtOnce {
-        list.push(Action::Wake { node: at, immediately: true });
+/// Adds the node's internal actions: an immediate wake, or a sync acknowledgement.
+fn push_internal_actions<S: Explored>(index: u8, node: &Rc<Node<S>>, list: &mut Vec<Action>) {
+    if node.due() == WakeTime::Immediately {
+        list.push(Action::Wake { node: index, immediately: true });
     }
+
     let mut later = node.unsynced.iter().skip(1).map(|(ticket, _)| *ticket);
     for (nth, (ticket, _)) in node.unsynced.iter().enumerate() {
         // An acknowledgement covers all records with its ticket.
         let next = later.next().flatten();
         if ticket.is_some() && next != *ticket {
-            list.push(Action::Persisted { node: at, records: short(nth + 1) });
+            list.push(Action::Persisted { node: index, records: to_u16(nth + 1) });
         }
     }
 }

@@ -42,11 +42,13 @@ impl fmt::Display for Exploration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { scope, states, transitions, node_states, depth, closed, coverage, counterexample } = self;
         writeln!(f, "scope: {scope}")?;
+
         let verdict = match counterexample {
             Some(_) => "broken",
             None if *closed => "closed",
             None => "capped",
         };
+
         writeln!(
             f,
             "{verdict}: {states} states, {transitions} transitions, depth {depth}, {node_states} node states"

@@ -135,6 +135,7 @@ impl FromStr for Scope {
             scope.set(name, number)?;
             given.push(name);
         }
+
         Ok(scope)
     }
 }

@@ -3,10 +3,10 @@
 use super::{
     Explored, Scope,
     action::Action,
-    names::Names,
     report::{Breach, Counterexample, Coverage, Exploration},
     state::State,
     transition::Explorer,
+    visited::VisitedSet,
 };
 
 /// How a state was first reached. Once its successors are known, the search keeps only this and its hash.
@@ -33,24 +33,26 @@ pub fn explore<S: Explored>(subject: &S, scope: &Scope) -> Exploration {
         coverage: Coverage::default(),
         counterexample: None,
     };
+
     let mut origins = Vec::new();
-    let end = match explorer.begin() {
+    let outcome = match explorer.begin() {
         Ok(state) => search(&mut explorer, state, &mut origins, &mut report),
-        Err(_) => End::Broken(Vec::new()),
+        Err(_) => Outcome::Violation(Vec::new()),
     };
-    report.closed = matches!(end, End::Closed);
-    report.node_states = explorer.met.len() as u64;
-    if let End::Broken(actions) = end {
+    report.closed = matches!(outcome, Outcome::Complete);
+    report.node_states = explorer.checked_nodes.len() as u64;
+    if let Outcome::Violation(actions) = outcome {
         report.counterexample = Some(replay(subject, scope, &actions));
     }
+
     report
 }
 
-enum End {
-    Closed,
-    Capped,
+enum Outcome {
+    Complete,
+    LimitReached,
     /// These actions lead to the breach.
-    Broken(Vec<Action>),
+    Violation(Vec<Action>),
 }
 
 fn search<S: Explored>(
@@ -58,48 +60,58 @@ fn search<S: Explored>(
     first: State<S>,
     origins: &mut Vec<Origin>,
     report: &mut Exploration,
-) -> End {
-    let most = report.scope.states as usize;
-    let (mut visited, mut actions) = (Names::new(), Vec::new());
-    visited.insert(first.name);
+) -> Outcome {
+    let states_max = report.scope.states as usize;
+    let mut visited = VisitedSet::new();
+    let mut actions = Vec::new();
+    visited.insert(first.hash);
     report.states = 1;
+
     // State n has its origin in `origins[n - 1]`. State 0 is the first one.
-    let (mut layer, mut next) = (vec![(0_u32, first)], Vec::new());
-    while !layer.is_empty() {
-        for (parent, mut state) in layer.drain(..) {
+    let mut frontier = vec![(0_u32, first)];
+    let mut next_frontier = Vec::new();
+    while !frontier.is_empty() {
+        for (parent, mut state) in frontier.drain(..) {
             state.actions(&mut actions);
             for action in actions.drain(..) {
                 report.transitions += 1;
                 report.coverage.count(action, unsynced(&state, action));
-                let Ok(change) = explorer.transition(&mut state, action) else {
-                    return End::Broken(path(origins, parent, action));
+
+                let Ok(delta) = explorer.transition(&mut state, action) else {
+                    return Outcome::Violation(path(origins, parent, action));
                 };
-                if change.changes_nothing(&state, action) || !visited.insert(change.name) {
+
+                if delta.changes_nothing(&state, action) || !visited.insert(delta.hash) {
                     continue;
                 }
-                if visited.len() > most {
-                    return End::Capped;
+                if visited.len() > states_max {
+                    return Outcome::LimitReached;
                 }
+
                 origins.push(Origin { parent, action });
                 report.states += 1;
+
                 let number = u32::try_from(origins.len()).unwrap_or(u32::MAX);
-                next.push((number, change.made(&state)));
+                next_frontier.push((number, delta.apply(&state)));
             }
         }
-        core::mem::swap(&mut layer, &mut next);
-        if !layer.is_empty() {
+
+        core::mem::swap(&mut frontier, &mut next_frontier);
+        if !frontier.is_empty() {
             report.depth += 1;
         }
     }
-    End::Closed
+
+    Outcome::Complete
 }
 
+/// How many unsynced records the node has that this action crashes, or 0 for any other action.
 fn unsynced<S: Explored>(state: &State<S>, action: Action) -> usize {
     let Action::Crash { node, .. } = action else { return 0 };
     state.nodes[usize::from(node)].unsynced.len()
 }
 
-/// The actions that lead from the first state to `state`, followed by `last`.
+/// The actions that lead from the first state to the state with this `number`, followed by `last`.
 fn path(origins: &[Origin], mut number: u32, last: Action) -> Vec<Action> {
     let mut actions = vec![last];
     while let Some(origin) = number.checked_sub(1).and_then(|at| origins.get(at as usize)) {
@@ -113,18 +125,18 @@ fn path(origins: &[Origin], mut number: u32, last: Action) -> Vec<Action> {
 /// Runs the actions again from the start, and records the steps as text.
 fn replay<S: Explored>(subject: &S, scope: &Scope, actions: &[Action]) -> Counterexample {
     let mut explorer = Explorer::new(subject, scope);
-    explorer.play = Some(Vec::new());
-    let mut played = 0;
-    let breach = play(&mut explorer, actions, &mut played).err().unwrap_or_else(|| {
+    explorer.trace = Some(Vec::new());
+    let mut actions_run = 0;
+    let breach = run_actions(&mut explorer, actions, &mut actions_run).err().unwrap_or_else(|| {
         Breach::new("deterministic", "the violation did not recur when the trace was replayed")
     });
-    Counterexample { breach, actions: played, play: explorer.play.take().unwrap_or_default() }
+    Counterexample { breach, actions: actions_run, play: explorer.trace.take().unwrap_or_default() }
 }
 
-fn play<S: Explored>(
+fn run_actions<S: Explored>(
     explorer: &mut Explorer<'_, S>,
     actions: &[Action],
-    played: &mut u32,
+    actions_run: &mut u32,
 ) -> Result<(), Breach> {
     let mut state = explorer.begin()?;
     let mut possible = Vec::new();
@@ -133,8 +145,9 @@ fn play<S: Explored>(
         if !possible.contains(action) {
             return Err(Breach::new("deterministic", format!("in a second run, {action:?} is not possible")));
         }
-        *played += 1;
-        state = explorer.transition(&mut state, *action)?.made(&state);
+        *actions_run += 1;
+        state = explorer.transition(&mut state, *action)?.apply(&state);
     }
+
     Ok(())
 }

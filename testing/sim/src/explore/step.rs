@@ -9,37 +9,39 @@ use super::{
     Breach, Explored,
     start::checkpoint_equals_the_fold,
     state::{Envelope, Node, State, View},
-    transition::{Change, Explorer},
+    transition::{Delta, Explorer},
 };
 use crate::{
     contract,
     invariant::{Step, StepKind},
-    node::place,
+    node::node_index,
     subject::{Answers, App as _, CommandOf, OpOf},
 };
 
 impl<S: Explored> Explorer<'_, S> {
+    /// Steps a node with an input, and adds the consequences to `delta`.
     pub(super) fn feed(
         &mut self,
         state: &mut State<S>,
         mut node: Rc<Node<S>>,
         input: InputOf<S::Machine>,
-        change: &mut Change<S>,
+        delta: &mut Delta<S>,
     ) -> Result<(), Breach> {
         let kind = StepKind::of(&input);
-        self.line(|| match &input {
+        self.trace_line(|| match &input {
             Input::Receive { from, message } => format!("{} <- {from} {message:?}", node.id),
             Input::Submit { tag, command } => format!("{} submit {} {command:?}", node.id, tag.0),
             Input::Persisted(ticket) => format!("{} persisted {}", node.id, ticket.0),
             Input::Wake => format!("{} wake at {:?}", node.id, node.now),
         });
+
         self.effects.clear();
         let Node { machine, out, now, .. } = Rc::make_mut(&mut node);
         let effects = &mut self.effects;
         out.embed(&mut self.scratch, |out| machine.step(*now, input, out), |effect, _| effects.push(effect));
-        self.line_effects();
+        self.trace_effects();
         self.emit(Rc::make_mut(&mut node))?;
-        self.settle(state, node, kind, change)
+        self.settle(state, node, kind, delta)
     }
 
     /// Passes the events to the application, and checks what must hold for the effects of every step.
@@ -50,10 +52,10 @@ impl<S: Explored> Explorer<'_, S> {
                 Effect::Emit(event) => {
                     self.with_app(node, |app, answers| app.on_event(event, answers));
                     let Some(tag) = self.subject.tag_of(event) else { continue };
-                    let Ok(place) = node.open.binary_search(&tag) else {
+                    let Ok(position) = node.open.binary_search(&tag) else {
                         return Err(contract::unexpected_answer(node.id, tag, event));
                     };
-                    node.open.remove(place);
+                    node.open.remove(position);
                 }
                 Effect::Send { to, .. } if *to == node.id => {
                     return Err(contract::message_to_itself(*to, effect));
@@ -61,6 +63,7 @@ impl<S: Explored> Explorer<'_, S> {
                 Effect::Send { .. } | Effect::Persist { .. } => {}
             }
         }
+
         self.effects = effects;
         Ok(())
     }
@@ -71,47 +74,53 @@ impl<S: Explored> Explorer<'_, S> {
         state: &mut State<S>,
         node: Rc<Node<S>>,
         kind: StepKind,
-        change: &mut Change<S>,
+        delta: &mut Delta<S>,
     ) -> Result<(), Breach> {
-        let at = place(node.id);
-        let (id, local, nodes) = (node.id, node.now, state.nodes.len());
-        let before = mem::replace(&mut state.nodes[at], node);
+        let index = node_index(node.id);
+        let id = node.id;
+        let local = node.now;
+        let nodes = state.nodes.len();
+
+        // The check must see the node after its step, so it is put into the state for that time.
+        let before = mem::replace(&mut state.nodes[index], node);
         let step = Step { node: id, local, kind, effects: &self.effects };
         let view = View { state, recorded: self.history.entries(), plan: &self.plan };
-        let checked = self.subject.check(&view, &step, &mut change.ghost);
-        let mut node = mem::replace(&mut state.nodes[at], before);
+        let checked = self.subject.check(&view, &step, &mut delta.ghost);
+        let mut node = mem::replace(&mut state.nodes[index], before);
         checked?;
+
         let changed = Rc::make_mut(&mut node);
         for effect in self.effects.drain(..) {
             match effect {
-                Effect::Send { to, message } if place(to) < nodes => {
-                    let end = |id| u8::try_from(place(id)).unwrap_or(u8::MAX);
-                    let envelope = Envelope::new(end(id), end(to), message);
-                    change.sum = change.sum.wrapping_add(envelope.key);
-                    change.put.push(envelope);
+                Effect::Send { to, message } if node_index(to) < nodes => {
+                    let endpoint = |id| u8::try_from(node_index(id)).unwrap_or(u8::MAX);
+                    let envelope = Envelope::new(endpoint(id), endpoint(to), message);
+                    delta.hash_sum = delta.hash_sum.wrapping_add(envelope.key);
+                    delta.put.push(envelope);
                 }
                 Effect::Persist { ticket, record } => changed.unsynced.push_back((ticket, record)),
                 Effect::Send { .. } | Effect::Emit(_) => {}
             }
         }
-        self.place(state, node, change)
+
+        self.store_node(state, node, delta)
     }
 
     /// Puts the node back into the state after its turn.
-    pub(super) fn place(
+    pub(super) fn store_node(
         &mut self,
         state: &State<S>,
         mut node: Rc<Node<S>>,
-        change: &mut Change<S>,
+        delta: &mut Delta<S>,
     ) -> Result<(), Breach> {
-        let at = place(node.id);
+        let index = node_index(node.id);
         Rc::make_mut(&mut node).rehash();
         let hash = node.hash;
-        if self.met.insert(hash) {
+        if self.checked_nodes.insert(hash) {
             checkpoint_equals_the_fold(&node)?;
         }
-        change.sum = change.sum.wrapping_sub(state.nodes[at].hash).wrapping_add(hash);
-        change.node = Some((at, node));
+        delta.hash_sum = delta.hash_sum.wrapping_sub(state.nodes[index].hash).wrapping_add(hash);
+        delta.node = Some((index, node));
         Ok(())
     }
 
@@ -126,25 +135,26 @@ impl<S: Explored> Explorer<'_, S> {
             now: node.now,
             next_tag: &mut node.next_tag,
             rng: &mut node.rng,
-            wanted: &mut self.asked,
+            wanted: &mut self.app_requests,
             history: &mut self.history,
         };
+
         call(Rc::make_mut(&mut node.app), &mut answers);
         // The search ignores delays: a timer can fire at any time.
-        node.wanted.extend(self.asked.drain(..).map(|(_, wanted)| wanted));
+        node.wanted.extend(self.app_requests.drain(..).map(|(_, wanted)| wanted));
     }
 
-    pub(super) fn line(&mut self, text: impl FnOnce() -> String) {
-        if let Some(play) = &mut self.play {
-            play.push(text());
+    pub(super) fn trace_line(&mut self, text: impl FnOnce() -> String) {
+        if let Some(trace) = &mut self.trace {
+            trace.push(text());
         }
     }
 
     /// Appends the effects of a step to the line that describes its input.
-    fn line_effects(&mut self) {
-        let Some(line) = self.play.as_mut().and_then(|play| play.last_mut()) else { return };
-        for (at, effect) in self.effects.iter().enumerate() {
-            line.push_str(if at == 0 { "  -> " } else { ", " });
+    fn trace_effects(&mut self) {
+        let Some(line) = self.trace.as_mut().and_then(|trace| trace.last_mut()) else { return };
+        for (index, effect) in self.effects.iter().enumerate() {
+            line.push_str(if index == 0 { "  -> " } else { ", " });
             // Writing to a `String` cannot fail.
             let _ = match effect {
                 Effect::Send { to, message } => write!(line, "send {to} {message:?}"),

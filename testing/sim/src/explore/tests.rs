@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use quorate_machine::{Effect, NodeId, Rng, Tag, register};
 
-use super::{Breach, Explored, View, names::Names, transition::Explorer};
+use super::{Breach, Explored, View, transition::Explorer, visited::VisitedSet};
 use crate::{invariant::Step, plan::Plan, subject::Subject};
 
 struct Toy;
@@ -37,42 +37,52 @@ impl Explored for Toy {
     type Ghost = u8;
 
     fn check(&self, _: &View<'_, Self>, step: &Step<'_, Self>, written: &mut u8) -> Result<(), Breach> {
-        let told = |effect: &_| matches!(effect, Effect::Emit(register::Event::Written { .. }));
-        *written += u8::from(step.effects.iter().any(told));
+        let is_written = |effect: &_| matches!(effect, Effect::Emit(register::Event::Written { .. }));
+        *written += u8::from(step.effects.iter().any(is_written));
         Ok(())
     }
 }
 
 /// Every combination of node states that is reached, with its ghost, and the number of states visited.
-fn reached(scope: &str, leave_out: bool) -> (BTreeSet<(Vec<u128>, u8)>, usize) {
+fn reached(scope: &str, prunes: bool) -> (BTreeSet<(Vec<u128>, u8)>, usize) {
     let scope = scope.parse().unwrap_or_else(|error| panic!("{scope}: {error}"));
     let mut explorer = Explorer::new(&Toy, &scope);
     let first = explorer.begin().unwrap_or_else(|breach| panic!("{breach}"));
-    let (mut visited, mut together, mut actions) = (Names::new(), BTreeSet::new(), Vec::new());
+    let mut visited = VisitedSet::new();
+    let mut combinations = BTreeSet::new();
+    let mut actions = Vec::new();
     let mut open = vec![first];
+
     while let Some(mut state) = open.pop() {
-        together.insert((state.nodes.iter().map(|node| node.hash).collect(), state.ghost));
+        combinations.insert((state.nodes.iter().map(|node| node.hash).collect(), state.ghost));
         state.actions(&mut actions);
         for action in actions.drain(..) {
-            let change = explorer.transition(&mut state, action).unwrap_or_else(|breach| panic!("{breach}"));
-            let void = leave_out && change.changes_nothing(&state, action);
-            if !void && visited.insert(change.name) {
-                open.push(change.made(&state));
+            let delta = explorer.transition(&mut state, action).unwrap_or_else(|breach| panic!("{breach}"));
+            let is_pruned = prunes && delta.changes_nothing(&state, action);
+            if !is_pruned && visited.insert(delta.hash) {
+                open.push(delta.apply(&state));
             }
         }
     }
-    (together, visited.len())
+
+    (combinations, visited.len())
 }
 
 #[test]
-fn what_is_left_out_leads_nowhere_new() {
+fn pruning_loses_no_combination_of_node_states() {
     let full = ["nodes 3, commands 1, wakes 2, crashes 1", "nodes 3, commands 2, wakes 1, crashes 1"];
-    for scope in
-        if crate::depth::is_full() { &full[..] } else { &["nodes 2, commands 1, wakes 1, crashes 1"] }
-    {
+    let quick = ["nodes 2, commands 1, wakes 1, crashes 1"];
+    let scopes = if crate::depth::is_full() { &full[..] } else { &quick };
+
+    for scope in scopes {
         let (all, states) = reached(&format!("{scope}, duplicates 1, drops 2"), false);
-        let (most, fewer) = reached(&format!("{scope}, duplicates 1"), true);
-        assert!(fewer < states, "something is left out: {fewer} of {states}");
-        assert!(all == most, "{} of {} states of all nodes together", most.len(), all.len());
+        let (after_pruning, pruned_states) = reached(&format!("{scope}, duplicates 1"), true);
+        assert!(pruned_states < states, "something is left out: {pruned_states} of {states}");
+        assert!(
+            all == after_pruning,
+            "{} of {} states of all nodes together",
+            after_pruning.len(),
+            all.len()
+        );
     }
 }

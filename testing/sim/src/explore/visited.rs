@@ -4,18 +4,18 @@ use hashbrown::{HashTable, hash_table::Entry};
 ///
 /// Among a billion different states, the chance that two share a hash, so that the search misses one, is one
 /// in 10²⁰.
-pub(super) struct Names(HashTable<u128>);
+pub(super) struct VisitedSet(HashTable<u128>);
 
-impl Names {
+impl VisitedSet {
     pub(super) const fn new() -> Self {
         Self(HashTable::new())
     }
 
-    /// Adds a name. Returns whether it is new.
-    pub(super) fn insert(&mut self, name: u128) -> bool {
-        match self.0.entry(low(name), |other| *other == name, |other| low(*other)) {
+    /// Adds the hash of a state. Returns whether it is new.
+    pub(super) fn insert(&mut self, hash: u128) -> bool {
+        match self.0.entry(low_bits(hash), |other| *other == hash, |other| low_bits(*other)) {
             Entry::Vacant(vacant) => {
-                vacant.insert(name);
+                vacant.insert(hash);
                 true
             }
             Entry::Occupied(_) => false,
@@ -27,8 +27,8 @@ impl Names {
     }
 }
 
-/// The names are hashes already, so the table uses half of their bits.
+/// The entries are hashes already, so the table uses half of their bits.
 #[expect(clippy::cast_possible_truncation, reason = "half of a hash is a hash")]
-const fn low(name: u128) -> u64 {
-    name as u64
+const fn low_bits(hash: u128) -> u64 {
+    hash as u64
 }

@@ -104,6 +104,7 @@ impl<Op: Exported> History<Op> {
                 Kind::Fail => "fail",
                 Kind::Info => "info",
             };
+
             let _ = writeln!(
                 lines,
                 "{{:type :{kind}, :f {f}, :value {value}{key}, :process {process}, :time {time}, :index {index}}}",
@@ -113,6 +114,7 @@ impl<Op: Exported> History<Op> {
                 time = entry.at.as_nanos(),
             );
         }
+
         lines
     }
 }

@@ -24,9 +24,9 @@ struct File<'a> {
 #[serde(rename_all = "PascalCase")]
 struct Operation<'a> {
     client_id: u64,
-    input: Said<'a>,
+    input: Payload<'a>,
     call: i64,
-    output: Option<Said<'a>>,
+    output: Option<Payload<'a>>,
     #[serde(rename = "Return")]
     returned: i64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,12 +40,13 @@ struct Event<'a> {
     client_id: u64,
     /// Whether this is a return (`porcupine.EventKind`).
     kind: bool,
-    value: Option<Said<'a>>,
+    value: Option<Payload<'a>>,
     id: usize,
 }
 
+/// The input or output of an operation.
 #[derive(Clone, Serialize)]
-struct Said<'a> {
+struct Payload<'a> {
     f: &'a str,
     value: Value,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -72,23 +73,26 @@ impl<Op: Exported> History<Op> {
     pub fn porcupine(&self) -> String {
         let mut file = File { operations: Vec::new(), events: Vec::new() };
         let mut processes = Processes::of(self);
+
         // Failed operations occupy their process, too. This keeps the numbers equal to those of `jepsen`.
         let numbers: Vec<u64> = self.entries().iter().map(|entry| processes.number(entry)).collect();
         let mut open: BTreeMap<Tag, usize> = BTreeMap::new();
         let failed = failed(self.entries());
-        for ((at, entry), client_id) in self.entries().iter().enumerate().zip(numbers) {
+
+        for ((index, entry), client_id) in self.entries().iter().enumerate().zip(numbers) {
             match kind(entry) {
-                Kind::Invoke if !failed.contains(&at) => {
-                    let id = file.call(client_id, said(&entry.op), entry.at);
+                Kind::Invoke if !failed.contains(&index) => {
+                    let id = file.call(client_id, payload(&entry.op), entry.at);
                     open.insert(entry.process, id);
                 }
                 Kind::Ok => {
                     let Some(id) = open.remove(&entry.process) else { continue };
-                    file.returned(id, said(&entry.op), entry.at);
+                    file.returned(id, payload(&entry.op), entry.at);
                 }
                 Kind::Invoke | Kind::Fail | Kind::Info => {}
             }
         }
+
         for id in open.into_values() {
             let client_id = file.operations[id].client_id;
             file.events.push(Event { client_id, kind: true, value: None, id });
@@ -98,9 +102,10 @@ impl<Op: Exported> History<Op> {
 }
 
 impl<'a> File<'a> {
-    fn call(&mut self, client_id: u64, input: Said<'a>, at: Time) -> usize {
+    fn call(&mut self, client_id: u64, input: Payload<'a>, at: Time) -> usize {
         let id = self.operations.len();
         self.events.push(Event { client_id, kind: false, value: Some(input.clone()), id });
+
         let note = Some("nobody knows whether it happened");
         self.operations.push(Operation {
             client_id,
@@ -110,14 +115,17 @@ impl<'a> File<'a> {
             returned: NEVER,
             note,
         });
+
         id
     }
 
-    fn returned(&mut self, id: usize, output: Said<'a>, at: Time) {
+    fn returned(&mut self, id: usize, output: Payload<'a>, at: Time) {
         let operation = &mut self.operations[id];
         let client_id = operation.client_id;
         self.events.push(Event { client_id, kind: true, value: Some(output.clone()), id });
-        (operation.output, operation.returned, operation.note) = (Some(output), nanos(at), None);
+        operation.output = Some(output);
+        operation.returned = nanos(at);
+        operation.note = None;
     }
 }
 
@@ -125,18 +133,21 @@ impl<'a> File<'a> {
 fn failed<Op: Exported>(entries: &[Entry<Op>]) -> BTreeSet<usize> {
     let mut open: BTreeMap<Tag, usize> = BTreeMap::new();
     let mut failed = BTreeSet::new();
-    for (at, entry) in entries.iter().enumerate() {
+    for (index, entry) in entries.iter().enumerate() {
         match kind(entry) {
-            Kind::Invoke => drop(open.insert(entry.process, at)),
+            Kind::Invoke => {
+                open.insert(entry.process, index);
+            }
             Kind::Fail => failed.extend(open.remove(&entry.process)),
             Kind::Ok | Kind::Info => {}
         }
     }
+
     failed
 }
 
-fn said<Op: Exported>(op: &Op) -> Said<'_> {
-    Said { f: op.f(), value: op.value(), key: op.key() }
+fn payload<Op: Exported>(op: &Op) -> Payload<'_> {
+    Payload { f: op.f(), value: op.value(), key: op.key() }
 }
 
 fn nanos(at: Time) -> i64 {

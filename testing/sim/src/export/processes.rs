@@ -10,7 +10,9 @@ use crate::history::{Entry, History, Kind};
 pub(crate) struct Processes {
     /// The processes that have a number at the moment, or keep one.
     numbers: BTreeMap<Tag, u64>,
-    kept: BTreeSet<Tag>,
+    /// The processes with several operations, which keep their numbers.
+    long_lived: BTreeSet<Tag>,
+    /// The numbers that may be reused.
     free: BTreeSet<u64>,
     next: u64,
 }
@@ -19,9 +21,13 @@ impl Processes {
     /// The numbers for a whole history, one per entry.
     pub(crate) fn of<Op>(history: &History<Op>) -> Self {
         let mut seen = BTreeSet::new();
-        let begun = history.entries().iter().filter(|entry| entry.kind == Kind::Invoke);
-        let kept = begun.map(|entry| entry.process).filter(|tag| !seen.insert(*tag)).collect();
-        Self { kept, ..Self::default() }
+        let mut long_lived = BTreeSet::new();
+        for entry in history.entries() {
+            if entry.kind == Kind::Invoke && !seen.insert(entry.process) {
+                long_lived.insert(entry.process);
+            }
+        }
+        Self { long_lived, ..Self::default() }
     }
 
     /// The process number of the next entry.
@@ -29,21 +35,25 @@ impl Processes {
         let tag = entry.process;
         let process = match self.numbers.get(&tag) {
             Some(process) => *process,
-            None => self.begin(tag),
+            None => self.assign(tag),
         };
+
         match entry.kind {
-            Kind::Ok | Kind::Fail if !self.kept.contains(&tag) => {
+            Kind::Ok | Kind::Fail if !self.long_lived.contains(&tag) => {
                 self.numbers.remove(&tag);
                 self.free.insert(process);
             }
-            Kind::Info if !self.kept.contains(&tag) => drop(self.numbers.remove(&tag)),
+            Kind::Info if !self.long_lived.contains(&tag) => {
+                self.numbers.remove(&tag);
+            }
             Kind::Invoke | Kind::Ok | Kind::Fail | Kind::Info => {}
         }
+
         process
     }
 
-    fn begin(&mut self, tag: Tag) -> u64 {
-        let free = if self.kept.contains(&tag) { None } else { self.free.pop_first() };
+    fn assign(&mut self, tag: Tag) -> u64 {
+        let free = if self.long_lived.contains(&tag) { None } else { self.free.pop_first() };
         let process = free.unwrap_or_else(|| {
             self.next += 1;
             self.next - 1

@@ -28,11 +28,13 @@ impl Recording {
             if !matches!(moment.happening, Happening::Stepped(_) | Happening::Crashed { .. }) {
                 continue;
             }
+
             let clock = clocks.entry(node).or_default();
             *clock.entry(node).or_default() += 1;
             if let Happening::Stepped(step) = &moment.happening {
-                learn(clock, step, &mut messages);
+                propagate_clock(clock, step, &mut messages);
             }
+
             log.push_str(&one_line(moment.happening.to_string().trim()));
             let _ = write!(log, "\n{node} {{");
             for (nth, (node, events)) in clock.iter().enumerate() {
@@ -41,12 +43,13 @@ impl Recording {
             }
             log.push_str("}\n");
         }
+
         log
     }
 }
 
 /// Merges the sender's clock into the node's, and stores the clock for the receivers of its messages.
-fn learn(clock: &mut Clock, step: &Stepped, messages: &mut BTreeMap<u64, Clock>) {
+fn propagate_clock(clock: &mut Clock, step: &Stepped, messages: &mut BTreeMap<u64, Clock>) {
     if let Fed::Received { letter, .. } = &step.fed {
         for (node, events) in messages.get(letter).into_iter().flatten() {
             let known = clock.entry(*node).or_default();

@@ -74,7 +74,7 @@ impl fmt::Display for Value {
             Self::Bool(bool) => write!(f, "{bool}"),
             Self::Int(number) if i64::try_from(*number).is_ok() => write!(f, "{number}"),
             Self::Int(number) => write!(f, "{number}N"),
-            Self::String(text) => string(text, f),
+            Self::String(text) => write_string(text, f),
             Self::Keyword(name) => Keyword(name).fmt(f),
             Self::Vector(values) => {
                 f.write_str("[")?;
@@ -87,7 +87,7 @@ impl fmt::Display for Value {
     }
 }
 
-fn string(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+fn write_string(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     f.write_str("\"")?;
     text.chars().try_for_each(|char| match char {
         '"' => f.write_str("\\\""),

@@ -19,7 +19,7 @@ use crate::{
     report::Verdict,
     runner::quietly,
     subject::{CommandOf, Subject},
-    world::{self, What, World, draws},
+    world::{self, ScheduledEvent, World, streams},
 };
 
 /// After this many inputs nothing more is added, so that a livelock cannot hang the generator.
@@ -74,7 +74,7 @@ impl<S: Subject> Aim<'_, S> {
 
     /// Adds a fault, unless its target is [`Who::It`], which a timed fault cannot have.
     pub fn fault(&mut self, delay: Duration, fault: Fault) {
-        if !fault.is_about_it() {
+        if !fault.targets_trigger() {
             self.add(delay, Action::Fault(fault));
         }
     }
@@ -82,21 +82,26 @@ impl<S: Subject> Aim<'_, S> {
     /// Adds a random fault of this duration around `node`: a crash, a pause, a slow disk, or a partition in
     /// one or both directions that loses or holds messages.
     pub fn disturb(&mut self, delay: Duration, node: NodeId, span: Duration) {
-        let (who, all, rng) = (Who::Node(node), NodeSet::first(self.plan.nodes), &mut self.rng);
-        let has_company = rng.below(2) == 0;
+        let who = Who::Node(node);
+        let all = NodeSet::first(self.plan.nodes);
+        let rng = &mut self.rng;
+        let includes_others = rng.below(2) == 0;
         let side: NodeSet =
-            all.iter().filter(|id| *id == node || (has_company && rng.below(3) == 0)).collect();
+            all.iter().filter(|id| *id == node || (includes_others && rng.below(3) == 0)).collect();
         let rest: NodeSet = all.iter().filter(|id| !side.contains(*id)).collect();
         let (from, to) = if rng.below(3) == 0 { (side, rest) } else { (rest, side) };
-        let (both, loss) = (rng.below(2) == 0, if rng.below(2) == 0 { Loss::All } else { Loss::Suffix });
+        let both = rng.below(2) == 0;
+        let loss = if rng.below(2) == 0 { Loss::All } else { Loss::Suffix };
+
         let fault = match rng.below(if rest.is_empty() { 4 } else { 8 }) {
             0 => Fault::Crash { who, down: span, loss },
-            1 => Fault::Crash { who, down: super::draw::whole(span / 100), loss },
+            1 => Fault::Crash { who, down: super::draw::round_to_micros(span / 100), loss },
             2 => Fault::Pause { who, span },
             3 => Fault::Slow { who, by: span, span },
             4 => Fault::Clog { from, to, both, span },
             _ => Fault::Cut { from, to, both, span },
         };
+
         self.fault(delay, fault);
     }
 
@@ -155,17 +160,21 @@ fn simulate<S: Subject>(subject: &S, plan: &Plan, choose: &mut Choose<'_, S>) ->
         subject,
         plan,
         now: Time::ZERO,
-        rng: Rng::new(plan.seed).fork(draws::AIM),
+        rng: Rng::new(plan.seed).fork(streams::AIM),
         next_command: plan.commands.iter().map(|command| command.k.saturating_add(1)).max().unwrap_or(0),
         pending: BTreeMap::new(),
         count: 0,
     });
+
     let mut chooser = Chooser { aim: &aim, choose, is_choosing: false };
     let mut world = World::new(subject, plan, Recorder::new(0), Some(&mut chooser));
-    (world.invariants, world.history) = (Vec::new(), History::unkept());
+    world.invariants = Vec::new();
+    world.history = History::unkept();
+
     let mut added = Added::default();
     // A failure of the subject ends the simulation. The run of the plan repeats and reports it.
-    let ended = quietly(|| catch_unwind(AssertUnwindSafe(|| play(&mut world, &aim, &mut added))));
+    let ended =
+        quietly(|| catch_unwind(AssertUnwindSafe(|| run_with_additions(&mut world, &aim, &mut added))));
     drop(world);
     match ended {
         Err(panic) if chooser.is_choosing => std::panic::resume_unwind(panic),
@@ -173,7 +182,7 @@ fn simulate<S: Subject>(subject: &S, plan: &Plan, choose: &mut Choose<'_, S>) ->
     }
 }
 
-fn play<S: Subject>(
+fn run_with_additions<S: Subject>(
     world: &mut World<'_, S>,
     aim: &RefCell<Aim<'_, S>>,
     added: &mut Added,
@@ -185,6 +194,7 @@ fn play<S: Subject>(
         if world.advance(end)? {
             continue;
         }
+
         let Some(((at, ..), action)) = aim.borrow_mut().pending.pop_first() else { break };
         world.now = at;
         match action {
@@ -195,9 +205,10 @@ fn play<S: Subject>(
             Action::Command(node, k) => {
                 let command = PlannedCommand { at, node, k };
                 added.commands.push(command);
-                world.dispatch(What::Client { command })?;
+                world.dispatch(ScheduledEvent::Client { command })?;
             }
         }
     }
+
     Ok(())
 }

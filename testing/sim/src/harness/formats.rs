@@ -28,7 +28,7 @@ pub enum Untagged<T, U = ()> {
     Second(U),
 }
 
-/// Through postcard and JSON.
+/// Asserts that the value survives a round trip through postcard and through JSON.
 #[track_caller]
 pub fn through_both<T: Value>(value: &T) {
     let mut bytes = Vec::new();

@@ -11,6 +11,10 @@ use std::{
 
 use super::{TIMEOUT, eventually};
 
+// The positions of the two outputs in `Process::streams`.
+const STDOUT: usize = 0;
+const STDERR: usize = 1;
+
 /// A process that is killed when this value is dropped. Each wait panics after [`TIMEOUT`].
 #[derive(Debug)]
 pub struct Process {
@@ -33,10 +37,10 @@ impl Process {
         let child = command.spawn().unwrap_or_else(|error| panic!("cannot start {command:?}: {error}"));
         let mut process = Self { child, streams: Arc::default() };
         if let Some(pipe) = process.child.stdout.take() {
-            process.collect(0, pipe);
+            process.collect(STDOUT, pipe);
         }
         if let Some(pipe) = process.child.stderr.take() {
-            process.collect(1, pipe);
+            process.collect(STDERR, pipe);
         }
         process
     }
@@ -57,7 +61,8 @@ impl Process {
         let started = (0..20).find_map(|_| {
             let mut process = Self::interactive(command.stderr(Stdio::piped()));
             let Some(first) = process.lines().next() else {
-                let (status, output) = (process.wait(), process.output());
+                let status = process.wait();
+                let output = process.output();
                 let is_in_use = output.contains("AddrInUse") || output.contains("Address already in use");
                 assert!(is_in_use, "{command:?} does not start: {status}");
                 return None;
@@ -95,15 +100,20 @@ impl Process {
     pub fn lines(&self) -> impl Iterator<Item = String> {
         iter::from_fn(|| {
             let line = self.line_within(TIMEOUT);
-            assert!(line.is_some() || !self.lock()[0].is_open, "no further line after: {}", self.output());
+            assert!(
+                line.is_some() || !self.lock()[STDOUT].is_open,
+                "no further line after: {}",
+                self.output()
+            );
             line
         })
     }
 
     /// The next line, unless the time runs out or standard output closes.
     pub fn line_within(&self, timeout: Duration) -> Option<String> {
-        let has_line = |[it, _]: &[Stream; 2]| it.bytes[it.consumed..].contains(&b'\n') || !it.is_open;
-        let stdout = &mut self.wait_for_streams(timeout, has_line)?[0];
+        let has_line =
+            |[stdout, _]: &[Stream; 2]| stdout.bytes[stdout.consumed..].contains(&b'\n') || !stdout.is_open;
+        let stdout = &mut self.wait_for_streams(timeout, has_line)?[STDOUT];
         let mut line = String::new();
         stdout.consumed += (&stdout.bytes[stdout.consumed..]).read_line(&mut line).unwrap();
         line.lines().next().map(str::to_owned)
@@ -143,7 +153,7 @@ impl Process {
     pub fn wait_with_output(mut self) -> Output {
         self.child.stdin = None;
         let status = self.wait();
-        let [stdout, stderr] = mem::take(&mut *self.lock()).map(|it| it.bytes);
+        let [stdout, stderr] = mem::take(&mut *self.lock()).map(|stream| stream.bytes);
         Output { status, stdout, stderr }
     }
 
@@ -180,17 +190,19 @@ impl Process {
     }
 
     /// Reads a pipe in a thread, so that the process never blocks on it.
-    fn collect(&self, nth: usize, mut pipe: impl Read + Send + 'static) {
-        self.lock()[nth].is_open = true;
+    fn collect(&self, index: usize, mut pipe: impl Read + Send + 'static) {
+        self.lock()[index].is_open = true;
         let shared = Arc::clone(&self.streams);
         thread::spawn(move || {
-            let (mut buffer, mut length) = ([0; 8192], 1);
+            let (streams, changed) = &*shared;
+            let mut buffer = [0; 8192];
+            let mut length = 1;
             while length > 0 {
                 length = pipe.read(&mut buffer).unwrap();
-                let stream = &mut shared.0.lock().unwrap()[nth];
+                let stream = &mut streams.lock().unwrap()[index];
                 stream.bytes.extend_from_slice(&buffer[..length]);
                 stream.is_open = length > 0;
-                shared.1.notify_all();
+                changed.notify_all();
             }
         });
     }
@@ -205,7 +217,7 @@ impl Process {
         timeout: Duration,
         mut is_done: impl FnMut(&[Stream; 2]) -> bool,
     ) -> Option<MutexGuard<'_, [Stream; 2]>> {
-        let waited = self.streams.1.wait_timeout_while(self.lock(), timeout, |it| !is_done(it));
+        let waited = self.streams.1.wait_timeout_while(self.lock(), timeout, |streams| !is_done(streams));
         let (streams, result) = waited.unwrap();
         (!result.timed_out()).then_some(streams)
     }
@@ -218,7 +230,7 @@ impl Drop for Process {
         let _ = self.child.wait();
         #[allow(clippy::print_stderr, reason = "it explains why a test has failed")]
         if let (true, Ok(streams)) = (thread::panicking(), self.streams.0.lock()) {
-            eprint!("{}", String::from_utf8_lossy(&streams[1].bytes));
+            eprint!("{}", String::from_utf8_lossy(&streams[STDERR].bytes));
         }
     }
 }

@@ -47,8 +47,11 @@ pub fn filter(words: impl Iterator<Item = String>, tests: &mut Vec<Test>) -> Vec
     const WITH_VALUE: [&str; 6] = ["--skip", "--test-threads", "--format", "--color", "--logfile", "-Z"];
     let mut is_value = true; // the first is the program
     let (options, filters): (Vec<_>, Vec<_>) = words.partition(|word| {
-        core::mem::replace(&mut is_value, WITH_VALUE.contains(&word.as_str())) || word.starts_with('-')
+        let is_option = is_value || word.starts_with('-');
+        is_value = WITH_VALUE.contains(&word.as_str());
+        is_option
     });
+
     let is_exact = options.iter().any(|option| option == "--exact");
     let matches = |name: &str, filter: &str| if is_exact { name == filter } else { name.contains(filter) };
     tests.retain(|test| filters.is_empty() || filters.iter().any(|filter| matches(test.name, filter)));
@@ -60,8 +63,13 @@ fn a_test_runs_if_any_filter_matches() {
     let run = |line: &str| {
         let mut tests = Vec::from(["ab", "b", "c"].map(|name| test(name, || ())));
         let options = filter(line.split(' ').map(String::from), &mut tests);
-        format!("{} | {}", options.join(" "), tests.iter().map(|it| it.name).collect::<Vec<_>>().join(" "))
+        format!(
+            "{} | {}",
+            options.join(" "),
+            tests.iter().map(|test| test.name).collect::<Vec<_>>().join(" ")
+        )
     };
+
     assert_eq!(run("program"), "program | ab b c");
     assert_eq!(run("program a --skip b c"), "program --skip b | ab c");
     assert_eq!(run("program b --exact"), "program --exact | b");

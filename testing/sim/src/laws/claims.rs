@@ -6,7 +6,7 @@ use quorate_machine::{Durable as _, Effect, Input, Machine as _, NodeId, Time};
 use crate::{
     laws::{
         Encoded, Finding, Scripted,
-        harness::{Harness, Inputs, checkpointed},
+        harness::{Harness, Inputs, checkpoint_image},
     },
     subject::{EffectOf, ImageOf},
 };
@@ -23,9 +23,9 @@ pub fn refuses_bad_configs<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Find
     let harness = Harness::fresh(subject, g)?;
     let configs = subject.bad_configs(NodeId(1));
     let claimed = !configs.is_empty();
-    for (at, config) in configs.into_iter().enumerate() {
+    for (index, config) in configs.into_iter().enumerate() {
         if S::Machine::recover(config, ImageOf::<S>::default(), 0, harness.now).is_ok() {
-            return Err(format!("bad configuration {at} is accepted"));
+            return Err(format!("bad configuration {index} is accepted"));
         }
     }
     Ok(finding(claimed))
@@ -46,23 +46,30 @@ pub fn accepted_configs_are_total<S: Scripted>(subject: &S, g: &mut Gen) -> Resu
     Ok(finding)
 }
 
+/// How many random configurations are tried per seed.
 const CONFIGS: usize = 3;
 
 /// Returns whether the random configuration is accepted. It is drawn again for each start, because
 /// configurations cannot be cloned.
 fn some_config_is_total<S: Scripted>(subject: &S, g: &mut Gen) -> Result<bool, String> {
     let Harness { plan, id, now, seed, .. } = Harness::fresh(subject, g)?;
-    let (size, drawn) = (g.size(), u64::arbitrary(g));
-    let config = || subject.some_config(&mut Gen::from_size_and_seed(size, drawn), id, &plan);
+    let size = g.size();
+    let config_seed = u64::arbitrary(g);
+    let config = || subject.some_config(&mut Gen::from_size_and_seed(size, config_seed), id, &plan);
     let mut image = ImageOf::<S>::default();
     let accepted =
         config().is_some_and(|config| S::Machine::recover(config, image.clone(), seed, now).is_ok());
+    if !accepted {
+        return Ok(false);
+    }
+
+    // The second run recovers from what the first one wrote.
     for _ in 0..2 {
-        let Some(config) = config().filter(|_| accepted) else { return Ok(false) };
+        let Some(config) = config() else { return Ok(false) };
         let mut harness = Harness::configured(subject, plan.clone(), id, config, image, seed, now)?;
-        harness.play(g, Inputs::Plausible, |harness, _, _| wakes_once(harness))?;
-        harness.play(g, Inputs::Arbitrary, |_, _, _| Ok(()))?;
-        image = checkpointed(&harness.machine)?;
+        harness.run_script(g, Inputs::Plausible, |harness, _, _| wakes_once(harness))?;
+        harness.run_script(g, Inputs::Arbitrary, |_, _, _| Ok(()))?;
+        image = checkpoint_image(&harness.machine)?;
     }
     Ok(true)
 }
@@ -74,6 +81,7 @@ fn wakes_once<S: Scripted>(harness: &mut Harness<'_, S>) -> Result<(), String> {
     if now == Time::MAX || !is_due(harness) {
         return Ok(());
     }
+
     harness.feed(now, Input::Wake)?;
     if is_due(harness) {
         Err(format!("woken at {now:?}, it still wants to be woken at {:?}", harness.machine.deadline()))
@@ -87,23 +95,27 @@ fn wakes_once<S: Scripted>(harness: &mut Harness<'_, S>) -> Result<(), String> {
 /// # Errors
 /// Returns what the duplicate caused.
 pub fn duplicates_are_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
+    let mut harness = Harness::after_restarts(subject, g)?;
     let mut claimed = false;
-    harness.play(g, Inputs::Plausible, |harness, g, _| {
-        let Input::Receive { from, message } = harness.some_receive(g, Inputs::Plausible) else {
+    harness.run_script(g, Inputs::Plausible, |harness, g, _| {
+        let Input::Receive { from, message } = harness.random_receive(g, Inputs::Plausible) else {
             return Ok(());
         };
+
         if harness.subject.is_idempotent(&message) != Some(true) {
             return Ok(());
         }
+
         claimed = true;
         let input = || Input::Receive { from, message: message.clone() };
         harness.feed(harness.now, input())?;
+
         let (before, _) = harness.state();
         let effects = harness.feed(harness.now, input())?;
         if let Some(effect) = effects.iter().find(|effect| !matches!(effect, Effect::Send { .. })) {
             return Err(format!("a second {message:?} causes {effect:?}"));
         }
+
         if harness.state().0 == before {
             Ok(())
         } else {
@@ -120,7 +132,7 @@ pub fn duplicates_are_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> Result<
 pub fn nothing_leaks_before_its_ticket<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let mut harness = Harness::fresh(subject, g)?;
     let mut claimed = false;
-    harness.play(g, Inputs::Withheld, |harness, _, effects| {
+    harness.run_script(g, Inputs::Withheld, |harness, _, effects| {
         for effect in effects {
             match harness.subject.depends_on_disk(effect) {
                 Some(true) => return Err(format!("it produces {effect:?} before any record is durable")),
@@ -138,7 +150,7 @@ pub fn nothing_leaks_before_its_ticket<S: Scripted>(subject: &S, g: &mut Gen) ->
 /// # Errors
 /// Returns the difference.
 pub fn round_trips<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
+    let mut harness = Harness::after_restarts(subject, g)?;
     let mut claimed = false;
     let mut check = |subject: &S, what: Encoded<'_, S>| match subject.round_trip(what) {
         Some(result) => {
@@ -147,8 +159,9 @@ pub fn round_trips<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, Str
         }
         None => Ok(()),
     };
-    harness.play(g, Inputs::Arbitrary, |harness, g, effects| {
-        check(harness.subject, Encoded::Image(&harness.all))?;
+
+    harness.run_script(g, Inputs::Arbitrary, |harness, g, effects| {
+        check(harness.subject, Encoded::Image(&harness.latest_image))?;
         let message = harness.subject.message(g, &harness.machine);
         check(harness.subject, Encoded::Message(&message))?;
         effects.iter().try_for_each(|effect| check_effect::<S>(harness.subject, &mut check, effect))
@@ -172,20 +185,20 @@ pub fn golden_bytes<S: Scripted>(subject: &S, _: &mut Gen) -> Result<Finding, St
 /// # Errors
 /// Returns the text.
 pub fn prints_in_a_line<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
-    harness.play(g, Inputs::Arbitrary, |harness, g, effects| {
-        readable("a message", &harness.subject.message(g, &harness.machine))?;
-        readable("a command", &harness.subject.plausible_command(g, &harness.machine))?;
+    let mut harness = Harness::after_restarts(subject, g)?;
+    harness.run_script(g, Inputs::Arbitrary, |harness, g, effects| {
+        check_readable("a message", &harness.subject.message(g, &harness.machine))?;
+        check_readable("a command", &harness.subject.plausible_command(g, &harness.machine))?;
         effects.iter().try_for_each(|effect| match effect {
-            Effect::Send { message, .. } => readable("a message", message),
-            Effect::Persist { record, .. } => readable("a record", record),
-            Effect::Emit(event) => readable("an event", event),
+            Effect::Send { message, .. } => check_readable("a message", message),
+            Effect::Persist { record, .. } => check_readable("a record", record),
+            Effect::Emit(event) => check_readable("an event", event),
         })
     })?;
     Ok(Finding::Kept)
 }
 
-fn readable(what: &str, value: &impl Debug) -> Result<(), String> {
+fn check_readable(what: &str, value: &impl Debug) -> Result<(), String> {
     let shown = format!("{value:?}");
     if shown.trim().is_empty() {
         return Err(format!("{what} prints nothing"));
@@ -196,6 +209,7 @@ fn readable(what: &str, value: &impl Debug) -> Result<(), String> {
     if shown.len() > SHOWN_BYTES_MAX {
         return Err(format!("{what} prints {} bytes, but the limit is {SHOWN_BYTES_MAX}", shown.len()));
     }
+
     Ok(())
 }
 

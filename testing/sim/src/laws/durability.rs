@@ -3,7 +3,7 @@ use quorate_machine::{Effect, Input, Ticket};
 
 use crate::laws::{
     Finding, Scripted, below,
-    harness::{Harness, Inputs, checkpointed},
+    harness::{Harness, Inputs, checkpoint_image},
 };
 
 /// Tickets are emitted in strictly ascending order, and all of them were issued by the outbox.
@@ -11,9 +11,9 @@ use crate::laws::{
 /// # Errors
 /// Returns the wrong ticket.
 pub fn tickets_rise<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
+    let mut harness = Harness::after_restarts(subject, g)?;
     let mut latest = Ticket::NONE;
-    harness.play(g, Inputs::Arbitrary, |harness, _, effects| {
+    harness.run_script(g, Inputs::Arbitrary, |harness, _, effects| {
         for effect in effects {
             let Effect::Persist { ticket: Some(ticket), .. } = effect else { continue };
             if *ticket <= latest || !harness.out.has_issued(*ticket) {
@@ -31,8 +31,8 @@ pub fn tickets_rise<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, St
 /// # Errors
 /// Returns the effect.
 pub fn foreign_persisted_is_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
-    harness.play(g, Inputs::Plausible, |harness, g, _| {
+    let mut harness = Harness::after_restarts(subject, g)?;
+    harness.run_script(g, Inputs::Plausible, |harness, g, _| {
         let issued = harness.out.issued().0;
         let ticket = match below(g, 4) {
             0 => Ticket(issued.saturating_add(1)),
@@ -40,11 +40,13 @@ pub fn foreign_persisted_is_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> R
             2 => harness.acknowledged,
             _ => Ticket(below(g, harness.acknowledged.0.saturating_add(1))),
         };
+
         let before = harness.state();
         let effects = harness.feed(harness.now, Input::Persisted(ticket))?;
         if !effects.is_empty() {
             return Err(format!("with {issued} tickets issued, {ticket:?} causes {effects:?}"));
         }
+
         if harness.state() == before {
             Ok(())
         } else {
@@ -59,13 +61,13 @@ pub fn foreign_persisted_is_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> R
 /// # Errors
 /// Returns the difference, or why the state machine rejected the image.
 pub fn recovery_equals_the_fold<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
-    harness.play(g, Inputs::Plausible, |harness, _, effects| {
+    let mut harness = Harness::after_restarts(subject, g)?;
+    harness.run_script(g, Inputs::Plausible, |harness, _, effects| {
         if !effects.iter().any(|effect| matches!(effect, Effect::Persist { .. })) {
             return Ok(());
         }
-        let restarted = harness.restarted(harness.all.clone(), harness.now)?;
-        if checkpointed(&restarted.machine)? == harness.all {
+        let restarted = harness.restarted(harness.latest_image.clone(), harness.now)?;
+        if checkpoint_image(&restarted.machine)? == harness.latest_image {
             Ok(())
         } else {
             Err("after recovery, the checkpoint folds to a different image".to_owned())
@@ -79,9 +81,9 @@ pub fn recovery_equals_the_fold<S: Scripted>(subject: &S, g: &mut Gen) -> Result
 /// # Errors
 /// Returns the difference.
 pub fn checkpoint_equals_the_fold<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
-    harness.play(g, Inputs::Arbitrary, |harness, _, effects| {
-        if checkpointed(&harness.machine)? == harness.all {
+    let mut harness = Harness::after_restarts(subject, g)?;
+    harness.run_script(g, Inputs::Arbitrary, |harness, _, effects| {
+        if checkpoint_image(&harness.machine)? == harness.latest_image {
             Ok(())
         } else {
             Err(format!("after {effects:?} its checkpoint and its records fold to different images"))

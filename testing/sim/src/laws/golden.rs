@@ -53,24 +53,30 @@ impl Golden {
     /// # Errors
     /// Returns the differing lines, and how to accept them.
     pub fn check(&self) -> Result<(), String> {
-        if let Some((name, _)) = self.samples.iter().find(|(name, _)| !is_fit(name)) {
+        if let Some((name, _)) = self.samples.iter().find(|(name, _)| !is_valid_name(name)) {
             return Err(format!("invalid sample name {name:?}"));
         }
+
         let text = self.text();
-        let kept = runner::golden(&self.file, Some(text.as_str()).filter(|_| !self.sealed))
+        let replacement = if self.sealed { None } else { Some(text.as_str()) };
+        let stored = runner::golden(&self.file, replacement)
             .map_err(|error| format!("{}: {error}", self.file.display()))?;
-        if lines(&kept).eq(lines(&text)) {
+        if lines(&stored).eq(lines(&text)) {
             return Ok(());
         }
-        let gone = lines(&kept).filter(|line| !lines(&text).any(|now| now == *line)).map(|line| ('-', line));
-        let new = lines(&text).filter(|line| !lines(&kept).any(|was| was == *line)).map(|line| ('+', line));
-        let mut difference = gone.chain(new).fold(String::new(), |mut all, (sign, line)| {
+
+        let removed =
+            lines(&stored).filter(|line| !lines(&text).any(|now| now == *line)).map(|line| ('-', line));
+        let added =
+            lines(&text).filter(|line| !lines(&stored).any(|was| was == *line)).map(|line| ('+', line));
+        let mut difference = removed.chain(added).fold(String::new(), |mut all, (sign, line)| {
             let _ = write!(all, "\n{sign} {line}");
             all
         });
         if difference.is_empty() {
             difference.push_str("\n  the same lines in another order, or one of them twice");
         }
+
         Err(format!(
             "the encodings differ from {}:{difference}\nto accept the change: LAWS_BLESS=1 cargo test golden",
             self.file.display()
@@ -86,7 +92,7 @@ impl Golden {
     }
 }
 
-fn is_fit(name: &str) -> bool {
+fn is_valid_name(name: &str) -> bool {
     !name.is_empty() && name.trim() == name && !name.starts_with('#') && !name.contains([':', '\n'])
 }
 

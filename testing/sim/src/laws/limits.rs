@@ -6,7 +6,7 @@ use quorate_machine::{Effect, Input, InputOf, Machine as _, Time};
 
 use crate::laws::{
     Finding, Scripted, below,
-    harness::{Harness, Inputs, checkpointed, config},
+    harness::{Harness, Inputs, checkpoint_image, config},
 };
 
 /// No input from peers, clocks or drivers causes a panic.
@@ -14,9 +14,9 @@ use crate::laws::{
 /// # Errors
 /// Returns an error if the state machine's own records cannot be folded. A panic is propagated.
 pub fn total_on_garbage<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
-    harness.play(g, Inputs::Arbitrary, |harness, _, _| {
-        checkpointed(&harness.machine)?;
+    let mut harness = Harness::after_restarts(subject, g)?;
+    harness.run_script(g, Inputs::Arbitrary, |harness, _, _| {
+        checkpoint_image(&harness.machine)?;
         Ok(())
     })?;
     Ok(Finding::Kept)
@@ -27,9 +27,9 @@ pub fn total_on_garbage<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding
 /// # Errors
 /// Returns the number of effects, or the message.
 pub fn bounded<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
+    let mut harness = Harness::after_restarts(subject, g)?;
     let max = subject.effects_max();
-    harness.play(g, Inputs::Arbitrary, |harness, _, effects| {
+    harness.run_script(g, Inputs::Arbitrary, |harness, _, effects| {
         if effects.len() > max {
             return Err(format!("{} effects in one step, but the limit is {max}", effects.len()));
         }
@@ -47,34 +47,37 @@ pub fn bounded<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String>
 /// # Errors
 /// Returns the size of the state.
 pub fn bounded_state<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
+    let mut harness = Harness::after_restarts(subject, g)?;
     let config = config(subject, &harness.plan, harness.id);
     let Some(max) = subject.state_bytes_max(&config) else { return Ok(Finding::NotClaimed) };
-    let within = |harness: &Harness<'_, S>, after: &str| {
+    let check_size = |harness: &Harness<'_, S>, after: &str| {
         let bytes = subject.state_bytes(&harness.machine);
         if bytes <= max {
             return Ok(());
         }
         Err(format!("after {after} its state takes {bytes} bytes, but the limit is {max}"))
     };
+
     for _ in 0..ROUNDS {
-        harness.play(g, Inputs::Plausible, |_, _, _| Ok(()))?;
-        within(&harness, "a script")?;
-        let Some(input) = greedy(&harness, g) else { continue };
+        harness.run_script(g, Inputs::Plausible, |_, _, _| Ok(()))?;
+        check_size(&harness, "a script")?;
+        let Some(input) = find_growing_input(&harness, g) else { continue };
         for _ in 0..REPEATS {
             harness.feed(harness.now, input.clone())?;
         }
-        within(&harness, &format!("{input:?}, {REPEATS} times"))?;
+        check_size(&harness, &format!("{input:?}, {REPEATS} times"))?;
     }
+
     Ok(Finding::Kept)
 }
 
 /// Looks for a message that makes the state grow even when it is repeated. If a queue has no limit, there is
 /// such a message.
-fn greedy<S: Scripted>(harness: &Harness<'_, S>, g: &mut Gen) -> Option<InputOf<S::Machine>> {
-    let mut candidates = (0..CANDIDATES).map(|_| harness.some_receive(g, Inputs::Plausible));
+fn find_growing_input<S: Scripted>(harness: &Harness<'_, S>, g: &mut Gen) -> Option<InputOf<S::Machine>> {
+    let mut candidates = (0..CANDIDATES).map(|_| harness.random_receive(g, Inputs::Plausible));
     candidates.find(|input| {
-        let (mut machine, mut out) = (harness.machine.clone(), harness.out.clone());
+        let mut machine = harness.machine.clone();
+        let mut out = harness.out.clone();
         machine.step(harness.now, input.clone(), &mut out);
         let once = harness.subject.state_bytes(&machine);
         machine.step(harness.now, input.clone(), &mut out);
@@ -91,9 +94,9 @@ const REPEATS: usize = 1_000;
 /// # Errors
 /// Returns the unexpected response.
 pub fn answers_once<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
+    let mut harness = Harness::after_restarts(subject, g)?;
     let mut answered = BTreeSet::new();
-    harness.play(g, Inputs::Plausible, |harness, _, effects| {
+    harness.run_script(g, Inputs::Plausible, |harness, _, effects| {
         for effect in effects {
             let Effect::Emit(event) = effect else { continue };
             let Some(tag) = harness.subject.tag_of(event) else { continue };
@@ -114,19 +117,21 @@ pub fn answers_once<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, St
 /// # Errors
 /// Returns what the wake changed.
 pub fn early_wake_is_a_no_op<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
-    harness.play(g, Inputs::Plausible, |harness, g, _| {
+    let mut harness = Harness::after_restarts(subject, g)?;
+    harness.run_script(g, Inputs::Plausible, |harness, g, _| {
         let before = harness.state();
         let early = match before.1 {
             Some(due) if due <= harness.now => return Ok(()),
             Some(due) => between(g, harness.now, due),
             None => harness.now + Duration::from_secs(below(g, 1_000)),
         };
+
         // Use a clone, so that the script can continue.
         let mut machine = harness.machine.clone();
         let mut out = harness.out.clone();
         core::mem::swap(&mut harness.machine, &mut machine);
         harness.machine.step(early, Input::Wake, &mut out);
+
         let after = harness.state();
         harness.machine = machine;
         if !out.is_empty() {
@@ -136,6 +141,7 @@ pub fn early_wake_is_a_no_op<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Fi
                 out.effects()
             ));
         }
+
         if after == before {
             Ok(())
         } else {
@@ -160,12 +166,13 @@ fn between(g: &mut Gen, start: Time, end: Time) -> Time {
 /// # Errors
 /// Returns the deadline that did not move.
 pub fn due_wake_progresses<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut harness = Harness::with_history(subject, g)?;
-    harness.play(g, Inputs::Plausible, |harness, g, _| {
+    let mut harness = Harness::after_restarts(subject, g)?;
+    harness.run_script(g, Inputs::Plausible, |harness, g, _| {
         let Some(due) = harness.machine.deadline() else { return Ok(()) };
         let now =
             due.max(harness.now) + Duration::from_nanos(if below(g, 2) == 0 { 0 } else { below(g, 1 << 30) });
         harness.feed(now, Input::Wake)?;
+
         match harness.machine.deadline() {
             Some(next) if next <= now => {
                 Err(format!("woken at {now:?}, due at {due:?}, its deadline is {next:?}"))

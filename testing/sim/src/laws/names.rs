@@ -6,7 +6,7 @@ use quorate_machine::{Effect, Input, InputOf, Machine as _, NodeId};
 use crate::{
     laws::{
         Finding, Scripted, below,
-        harness::{Harness, Inputs, checkpointed, config},
+        harness::{Harness, Inputs, checkpoint_image, config},
     },
     subject::{CommandOf, ConfigOf, EffectOf, EventOf, ImageOf, MessageOf, RecordOf, Subject},
 };
@@ -20,7 +20,7 @@ pub struct Renaming {
 }
 
 impl Renaming {
-    fn drawn(g: &mut Gen, nodes: u8) -> Self {
+    fn random(g: &mut Gen, nodes: u8) -> Self {
         let mut names: Vec<_> = (1..=u64::from(nodes) + 1).map(NodeId).collect();
         for left in (1..names.len()).rev() {
             let pick = below(g, left as u64 + 1);
@@ -44,8 +44,8 @@ impl Renaming {
     /// The new id for `id`.
     #[must_use]
     pub fn of(&self, id: NodeId) -> NodeId {
-        let place = id.0.checked_sub(1).and_then(|place| usize::try_from(place).ok());
-        place.and_then(|place| self.names.get(place)).copied().unwrap_or(id)
+        let index = id.0.checked_sub(1).and_then(|index| usize::try_from(index).ok());
+        index.and_then(|index| self.names.get(index)).copied().unwrap_or(id)
     }
 
     /// Replaces `id` with its new id.
@@ -152,6 +152,7 @@ impl<S: Subject> Names<S> {
             Effect::Persist { record, .. } => (self.record)(record, by),
             Effect::Emit(event) => (self.event)(event, by),
         }
+
         effect
     }
 }
@@ -163,32 +164,34 @@ impl<S: Subject> Names<S> {
 /// Returns the difference.
 pub fn commutes_with_renaming<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let Some(names) = subject.names() else { return Ok(Finding::NotClaimed) };
-    let mut first = Harness::with_history(subject, g)?;
-    let mut by = Renaming::drawn(g, first.plan.nodes);
+    let mut first = Harness::after_restarts(subject, g)?;
+    let mut by = Renaming::random(g, first.plan.nodes);
     if subject.mixes_id_into_seed() {
         by.keep(first.id);
     }
 
     let mut second = renamed(&first, &names, &by)?;
-    let mut acts = Vec::new();
-    let script = first.play(g, Inputs::Arbitrary, |harness, _, effects| {
+    let mut expected_steps = Vec::new();
+    let script = first.run_script(g, Inputs::Arbitrary, |harness, _, effects| {
         let effects = effects.iter().map(|effect| names.effect(effect, &by)).collect();
-        acts.push((described(effects), harness.machine.deadline()));
+        expected_steps.push((described(effects), harness.machine.deadline()));
         Ok(())
     })?;
-    for ((turn, (now, input)), first) in script.into_iter().enumerate().zip(acts) {
+
+    for ((step, (now, input)), first) in script.into_iter().enumerate().zip(expected_steps) {
         let effects = second.feed(now, names.input(input, &by))?;
         let second = (described(effects), second.machine.deadline());
         if first != second {
             return Err(format!(
-                "at input {turn}, with ids renamed to {:?}, one produces {first:?} and the other {second:?}",
+                "at input {step}, with ids renamed to {:?}, one produces {first:?} and the other {second:?}",
                 by.names
             ));
         }
     }
-    let mut image = checkpointed(&first.machine)?;
+
+    let mut image = checkpoint_image(&first.machine)?;
     (names.image)(&mut image, &by);
-    if image == checkpointed(&second.machine)? {
+    if image == checkpoint_image(&second.machine)? {
         Ok(Finding::Kept)
     } else {
         Err(format!("with ids renamed to {:?}, the checkpoints fold to different images", by.names))
@@ -204,6 +207,7 @@ fn renamed<'a, S: Scripted>(
     let mut image = harness.base.clone();
     (names.config)(&mut config, by);
     (names.image)(&mut image, by);
+
     Harness::configured(
         harness.subject,
         harness.plan.clone(),

@@ -13,15 +13,15 @@ use crate::{
 
 /// What must be equal for two machines after a step.
 #[derive(PartialEq, Eq)]
-struct Act {
+struct Observation {
     effects: String,
     digest: u64,
     deadline: Option<Time>,
 }
 
-fn act<S: Scripted>(harness: &Harness<'_, S>, effects: &[EffectOf<S>]) -> Act {
+fn observe<S: Scripted>(harness: &Harness<'_, S>, effects: &[EffectOf<S>]) -> Observation {
     let (digest, deadline) = harness.state();
-    Act { effects: described(effects), digest, deadline }
+    Observation { effects: described(effects), digest, deadline }
 }
 
 /// Effects may not implement `PartialEq`, so compare their `Debug` output.
@@ -29,7 +29,7 @@ fn described(effects: &[impl Debug]) -> String {
     format!("{effects:?}")
 }
 
-fn same(turn: usize, first: &Act, second: &Act) -> Result<(), String> {
+fn check_equal(step: usize, first: &Observation, second: &Observation) -> Result<(), String> {
     let (what, first, second) = if first.effects != second.effects {
         ("effects", first.effects.clone(), second.effects.clone())
     } else if first.deadline != second.deadline {
@@ -39,7 +39,7 @@ fn same(turn: usize, first: &Act, second: &Act) -> Result<(), String> {
     } else {
         return Ok(());
     };
-    Err(format!("at input {turn} the {what} differ: {first} and {second}"))
+    Err(format!("at input {step} the {what} differ: {first} and {second}"))
 }
 
 /// Two instances that get the same inputs behave identically.
@@ -47,17 +47,18 @@ fn same(turn: usize, first: &Act, second: &Act) -> Result<(), String> {
 /// # Errors
 /// Returns the first difference.
 pub fn deterministic<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut first = Harness::with_history(subject, g)?;
+    let mut first = Harness::after_restarts(subject, g)?;
     let mut second = first.duplicate(first.now)?;
-    let mut acts = Vec::new();
-    let script = first.play(g, Inputs::Arbitrary, |harness, _, effects| {
-        acts.push(act(harness, effects));
+    let mut observations = Vec::new();
+    let script = first.run_script(g, Inputs::Arbitrary, |harness, _, effects| {
+        observations.push(observe(harness, effects));
         Ok(())
     })?;
-    for (turn, (now, input)) in script.into_iter().enumerate() {
+    for (step, (now, input)) in script.into_iter().enumerate() {
         let effects = second.feed(now, input)?;
-        same(turn, &acts[turn], &act(&second, &effects))?;
+        check_equal(step, &observations[step], &observe(&second, &effects))?;
     }
+
     Ok(Finding::Kept)
 }
 
@@ -66,24 +67,27 @@ pub fn deterministic<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, S
 /// # Errors
 /// Returns the first difference.
 pub fn forks_identically<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut original = Harness::with_history(subject, g)?;
-    original.play(g, Inputs::Arbitrary, |_, _, _| Ok(()))?;
+    let mut original = Harness::after_restarts(subject, g)?;
+    original.run_script(g, Inputs::Arbitrary, |_, _, _| Ok(()))?;
+
     let untouched = original.state();
     let mut fork = original.duplicate(original.now)?;
     fork.machine = original.machine.clone();
     fork.out = original.out.clone();
-    fork.all = original.all.clone();
-    let mut acts = Vec::new();
-    let script = fork.play(g, Inputs::Arbitrary, |harness, _, effects| {
-        acts.push(act(harness, effects));
+    fork.latest_image = original.latest_image.clone();
+
+    let mut observations = Vec::new();
+    let script = fork.run_script(g, Inputs::Arbitrary, |harness, _, effects| {
+        observations.push(observe(harness, effects));
         Ok(())
     })?;
     if original.state() != untouched {
         return Err("stepping a clone changed the original".to_owned());
     }
-    for (turn, (now, input)) in script.into_iter().enumerate() {
+
+    for (step, (now, input)) in script.into_iter().enumerate() {
         let effects = original.feed(now, input)?;
-        same(turn, &acts[turn], &act(&original, &effects))?;
+        check_equal(step, &observations[step], &observe(&original, &effects))?;
     }
     Ok(Finding::Kept)
 }
@@ -94,25 +98,27 @@ pub fn forks_identically<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Findin
 /// # Errors
 /// Returns the first difference.
 pub fn shifts_with_time<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut first = Harness::with_history(subject, g)?;
+    let mut first = Harness::after_restarts(subject, g)?;
     let shift = Duration::from_nanos(u64::from(u32::arbitrary(g)) << 10);
     let mut second = first.duplicate(first.now + shift)?;
     let shifted = |deadline: Option<Time>| deadline.map(|due| due + shift);
     if second.machine.deadline() != shifted(first.machine.deadline()) {
         return Err("the first deadline does not shift".to_owned());
     }
-    let mut acts = Vec::new();
-    let script = first.play(g, Inputs::Plausible, |harness, _, effects| {
-        acts.push(Act {
+
+    let mut observations = Vec::new();
+    let script = first.run_script(g, Inputs::Plausible, |harness, _, effects| {
+        observations.push(Observation {
             effects: described(effects),
             digest: digest(&harness.machine),
             deadline: shifted(harness.machine.deadline()),
         });
         Ok(())
     })?;
-    for (turn, (now, input)) in script.into_iter().enumerate() {
+    for (step, (now, input)) in script.into_iter().enumerate() {
         let effects = second.feed(now + shift, input)?;
-        same(turn, &acts[turn], &act(&second, &effects))?;
+        check_equal(step, &observations[step], &observe(&second, &effects))?;
     }
+
     Ok(Finding::Kept)
 }

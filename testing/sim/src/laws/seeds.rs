@@ -16,16 +16,18 @@ pub fn decides_without_its_seed<S: Scripted>(subject: &S, g: &mut Gen) -> Result
     if !subject.decides_without_its_seed() {
         return Ok(Finding::NotClaimed);
     }
-    let mut first = Harness::with_history(subject, g)?;
+
+    let mut first = Harness::after_restarts(subject, g)?;
     let mut second = first.reseeded(u64::arbitrary(g))?;
-    for turn in 0..g.size() {
-        let (now, input) = first.turn(g, Inputs::Plausible);
+    for step in 0..g.size() {
+        let (now, input) = first.next_input(g, Inputs::Plausible);
         let now = if matches!(input, Input::Wake) { later_deadline(&first, &second, now) } else { now };
-        if !step_alike(turn, &mut first, &mut second, now, &input)? {
-            first = first.restarted(first.all.clone(), first.now)?;
+        if !step_both(step, &mut first, &mut second, now, &input)? {
+            first = first.restarted(first.latest_image.clone(), first.now)?;
             second = first.reseeded(u64::arbitrary(g))?;
         }
     }
+
     Ok(Finding::Kept)
 }
 
@@ -36,8 +38,8 @@ fn later_deadline<S: Scripted>(first: &Harness<'_, S>, second: &Harness<'_, S>, 
 }
 
 /// Returns whether they are still in the same state, according to digest and deadline.
-fn step_alike<S: Scripted>(
-    turn: usize,
+fn step_both<S: Scripted>(
+    step: usize,
     first: &mut Harness<'_, S>,
     second: &mut Harness<'_, S>,
     now: Time,
@@ -49,8 +51,9 @@ fn step_alike<S: Scripted>(
     if alike || matches!(input, Input::Wake) {
         return Ok(alike);
     }
+
     Err(format!(
-        "at input {turn}, with seeds {} and {}, {input:?} is answered by {one} and {other}{}",
+        "at input {step}, with seeds {} and {}, {input:?} is answered by {one} and {other}{}",
         first.seed,
         second.seed,
         if one == other { ", and leaves different states" } else { "" }

@@ -13,7 +13,7 @@ use crate::depth;
 const MILLI: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
 /// How long the last calls of a run may take.
-const PATIENCE: Duration = Duration::from_secs(6);
+const DRAIN_TIME: Duration = Duration::from_secs(6);
 /// By what factor a figure may exceed the recorded one.
 const TOLERANCE: f64 = 1.1;
 /// How many large writes per second fill a link.
@@ -104,7 +104,7 @@ fn measure<W: Workload>(condition: Condition, load: Load, seeds: u64) -> [f64; C
     }
 
     latencies.sort();
-    let percentile = latencies.get(latencies.len() * 99 / 100).unwrap_or(&PATIENCE);
+    let percentile = latencies.get(latencies.len() * 99 / 100).unwrap_or(&DRAIN_TIME);
     [failures as f64, percentile.as_secs_f64() * 1e3, bytes_sent as f64 / useful_bytes as f64]
 }
 
@@ -144,7 +144,7 @@ fn run<W: Workload>(condition: Condition, load: Load, seed: u64) -> Cluster<W> {
 
     let per_second = if load == Load::Light { 10.0 } else { LINK_CAPACITY / 2.0 };
     cluster.offer(per_second, duration);
-    cluster.run(PATIENCE);
+    cluster.run(DRAIN_TIME);
     cluster
 }
 

@@ -77,6 +77,7 @@ impl<M: Clone> Link<M> {
             self.free_at += takes;
             self.depart(packet);
         }
+
         self.update_deadline();
     }
 

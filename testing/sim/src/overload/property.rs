@@ -8,7 +8,7 @@ use super::{Call, Cluster, IDS, Scenario, Transport, Trigger, Workload};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// For how many seconds the load goes on after the trigger.
-const WATCHED: usize = 25;
+const RECOVERY_SECONDS_MAX: usize = 25;
 
 /// What a protocol must achieve. See [`Outcome`] for the meaning of each figure.
 #[derive(Clone, Copy, Debug)]
@@ -93,6 +93,7 @@ fn capacity<W: Workload>(scenario: Scenario) -> f64 {
         }
         callers *= 2;
     }
+
     best.min(scenario.link_capacity())
 }
 
@@ -117,6 +118,7 @@ fn disturb<W: Workload>(cluster: &mut Cluster<W>, scenario: Scenario, capacity: 
             return Some(cluster.goodput(4 * SECOND) / capacity);
         }
     }
+
     None
 }
 
@@ -128,7 +130,7 @@ struct Second {
 
 fn recovery<W: Workload>(cluster: &mut Cluster<W>, load: f64) -> usize {
     let mut seconds = Vec::new();
-    for _ in 0..WATCHED {
+    for _ in 0..RECOVERY_SECONDS_MAX {
         let first = cluster.calls.len();
         let ahead = cluster.progress().max();
         cluster.offer(load, SECOND);
@@ -152,7 +154,7 @@ fn are_slow(calls: &[Call], latency_max: Duration) -> bool {
 /// The counterweight to the property, which a protocol could satisfy by never retransmitting: the mean
 /// latency of 400 small writes per seed while 5 % of all messages are lost. A failure counts as 6 s.
 pub fn mean_latency_with_loss<W: Workload>(seeds: Range<u64>, per_second: f64) -> Duration {
-    const PATIENCE: Duration = Duration::from_secs(6);
+    const DRAIN_TIME: Duration = Duration::from_secs(6);
 
     let mut latencies = Vec::new();
     for seed in seeds {
@@ -162,10 +164,10 @@ pub fn mean_latency_with_loss<W: Workload>(seeds: Range<u64>, per_second: f64) -
         let mut cluster = Cluster::<W>::start(scenario);
         cluster.loss = Chance::ppm(50_000);
         cluster.offer(per_second, SECOND.mul_f64(400.0 / per_second));
-        cluster.run(PATIENCE);
+        cluster.run(DRAIN_TIME);
 
         let writes = cluster.calls.iter().filter(|call| call.is_write);
-        latencies.extend(writes.map(|call| call.latency().unwrap_or(PATIENCE)));
+        latencies.extend(writes.map(|call| call.latency().unwrap_or(DRAIN_TIME)));
     }
     latencies.iter().sum::<Duration>() / latencies.len() as u32
 }

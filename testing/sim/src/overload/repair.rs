@@ -88,7 +88,8 @@ pub fn latency_with_frequent_loss<W: Workload>() -> Duration {
     cluster.run(3 * SECOND);
 
     let writes = cluster.calls.iter().filter(|call| call.is_write);
-    let mut latencies: Vec<_> = writes.map(Call::latency).map(|it| it.unwrap_or(Duration::MAX)).collect();
+    let mut latencies: Vec<_> =
+        writes.map(Call::latency).map(|latency| latency.unwrap_or(Duration::MAX)).collect();
     latencies.sort();
     latencies[latencies.len() * 99 / 100]
 }

@@ -18,14 +18,14 @@ pub(crate) struct Role<'a> {
 }
 
 /// A part of a lane.
-pub(crate) struct Stretch {
+pub(crate) struct Segment {
     pub(crate) node: NodeId,
     pub(crate) top: i32,
     pub(crate) bottom: i32,
     pub(crate) state: State,
 }
 
-/// The state of a node during a stretch.
+/// The state of a node during a segment.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum State {
     /// Up, with this role if the subject names roles.
@@ -37,7 +37,7 @@ pub(crate) enum State {
 
 /// The time from when records were handed to a disk until they were durable or lost.
 #[derive(PartialEq, Eq)]
-pub(crate) struct Gap {
+pub(crate) struct SyncDelay {
     pub(crate) node: NodeId,
     /// The step that handed them to the disk.
     pub(crate) moment: usize,
@@ -49,7 +49,7 @@ pub(crate) struct Gap {
     pub(crate) slot: i32,
 }
 
-/// How a gap ends.
+/// How the wait for a sync ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum End {
     /// The records were synced, or covered by a checkpoint.
@@ -65,7 +65,7 @@ pub(crate) enum End {
 }
 
 impl End {
-    pub(crate) const fn word(self) -> &'static str {
+    pub(crate) const fn description(self) -> &'static str {
         match self {
             Self::Durable => "durable",
             Self::Survived => "survived the crash",
@@ -77,7 +77,7 @@ impl End {
 }
 
 /// A fault, beside the lanes.
-pub(crate) struct Bar<'a> {
+pub(crate) struct FaultBar<'a> {
     pub(crate) text: &'a str,
     pub(crate) moment: usize,
     pub(crate) top: i32,
@@ -95,31 +95,33 @@ pub(crate) fn roles(moments: &[Moment]) -> Vec<Role<'_>> {
     roles
 }
 
-/// The stretches of each node, from top to bottom.
-pub(crate) fn stretches(
+/// The segments of each node, from top to bottom.
+pub(crate) fn segments(
     earlier: &[Moment],
     moments: &[Moment],
     rows: &[Row],
     bottom: i32,
     roles: &[Role<'_>],
-) -> Vec<Stretch> {
+) -> Vec<Segment> {
     let mut current: BTreeMap<NodeId, (i32, State)> = BTreeMap::new();
-    for (node, state) in earlier.iter().filter_map(|moment| becomes(moment, roles)) {
+    for (node, state) in earlier.iter().filter_map(|moment| state_after(moment, roles)) {
         current.insert(node, (0, state));
     }
-    let mut stretches = Vec::new();
+
+    let mut segments = Vec::new();
     for (moment, row) in moments.iter().zip(rows) {
-        let Some((node, state)) = becomes(moment, roles) else { continue };
+        let Some((node, state)) = state_after(moment, roles) else { continue };
         let starts = matches!(&moment.happening, Happening::Stepped(step) if step.fed == Fed::Started);
         let (top, before) = *current.entry(node).or_insert((0, before_first(&moment.happening)));
         if before != state || starts {
-            stretches.push(Stretch { node, top, bottom: row.y, state: before });
+            segments.push(Segment { node, top, bottom: row.y, state: before });
             current.insert(node, (row.y, state));
         }
     }
-    stretches.extend(current.into_iter().map(|(node, (top, state))| Stretch { node, top, bottom, state }));
-    stretches.retain(|stretch| stretch.bottom > stretch.top);
-    stretches
+
+    segments.extend(current.into_iter().map(|(node, (top, state))| Segment { node, top, bottom, state }));
+    segments.retain(|segment| segment.bottom > segment.top);
+    segments
 }
 
 /// What a node must have been before its first moment in the picture.
@@ -131,7 +133,7 @@ const fn before_first(happening: &Happening) -> State {
     }
 }
 
-fn becomes(moment: &Moment, roles: &[Role<'_>]) -> Option<(NodeId, State)> {
+fn state_after(moment: &Moment, roles: &[Role<'_>]) -> Option<(NodeId, State)> {
     match &moment.happening {
         Happening::Crashed { node, .. } => Some((*node, State::Down)),
         Happening::Stepped(step) => {
@@ -152,25 +154,28 @@ struct Unsynced {
     ticket: Option<Ticket>,
 }
 
-/// All times between a record and its durability.
-pub(crate) fn gaps(moments: &[Moment], rows: &[Row], bottom: i32) -> Vec<Gap> {
+/// The delays between handing records to a disk and their durability or loss.
+pub(crate) fn sync_delays(moments: &[Moment], rows: &[Row], bottom: i32) -> Vec<SyncDelay> {
     let mut unsynced: BTreeMap<NodeId, Vec<Unsynced>> = BTreeMap::new();
-    let mut gaps: Vec<Gap> = Vec::new();
+    let mut sync_delays: Vec<SyncDelay> = Vec::new();
     let mut close = |node: NodeId, records: Vec<Unsynced>, bottom: i32, end: End| {
         for Unsynced { moment, .. } in records {
             let top = rows[moment].y;
-            match gaps.last_mut() {
-                Some(gap) if (gap.node, gap.moment, gap.bottom) == (node, moment, bottom) => gap.records += 1,
-                _ => gaps.push(Gap { node, moment, records: 1, top, bottom, end, slot: 0 }),
+            match sync_delays.last_mut() {
+                Some(delay) if (delay.node, delay.moment, delay.bottom) == (node, moment, bottom) => {
+                    delay.records += 1;
+                }
+                _ => sync_delays.push(SyncDelay { node, moment, records: 1, top, bottom, end, slot: 0 }),
             }
         }
     };
-    for (moment, at) in moments.iter().zip(0..) {
-        let y = rows[at].y;
+
+    for (moment, index) in moments.iter().zip(0..) {
+        let y = rows[index].y;
         match &moment.happening {
             Happening::Stepped(step) => {
                 let records = step.done.iter().filter_map(|done| match done {
-                    Done::Persisted { ticket, .. } => Some(Unsynced { moment: at, ticket: *ticket }),
+                    Done::Persisted { ticket, .. } => Some(Unsynced { moment: index, ticket: *ticket }),
                     Done::Sent { .. } | Done::Told { .. } => None,
                 });
                 unsynced.entry(step.node).or_default().extend(records);
@@ -191,65 +196,80 @@ pub(crate) fn gaps(moments: &[Moment], rows: &[Row], bottom: i32) -> Vec<Gap> {
             Happening::Undelivered { .. } | Happening::Fault { .. } | Happening::Phase { .. } => {}
         }
     }
+
     for (node, open) in unsynced {
         close(node, open, bottom, End::Open);
     }
-    gaps.sort_by_key(|gap| (gap.node, gap.top, gap.bottom));
-    into_slots(&mut gaps, 3, |gap| (gap.node, gap.top, gap.bottom), |gap, slot| gap.slot = slot);
-    gaps
+
+    sync_delays.sort_by_key(|delay| (delay.node, delay.top, delay.bottom));
+    assign_slots(
+        &mut sync_delays,
+        3,
+        |delay| (delay.node, delay.top, delay.bottom),
+        |delay, slot| delay.slot = slot,
+    );
+    sync_delays
 }
 
 /// Takes out the records that a sync up to this ticket made durable. A record without a ticket counts with
 /// the next ticket.
 fn durable(open: &mut Vec<Unsynced>, upto: Option<Ticket>) -> Vec<Unsynced> {
     let covered = |record: &Unsynced| record.ticket.is_some_and(|ticket| Some(ticket) <= upto);
-    let upto = open.iter().rposition(covered).map_or(0, |at| at + 1);
+    let upto = open.iter().rposition(covered).map_or(0, |index| index + 1);
     open.drain(..upto).collect()
 }
 
 /// The faults, each with its duration. The liveness phase ends them all.
-pub(crate) fn bars<'a>(moments: &'a [Moment], rows: &[Row], bottom: i32) -> Vec<Bar<'a>> {
+pub(crate) fn bars<'a>(moments: &'a [Moment], rows: &[Row], bottom: i32) -> Vec<FaultBar<'a>> {
     let is_phase = |moment: &Moment| matches!(moment.happening, Happening::Phase { .. });
-    let healed = moments.iter().position(is_phase).map_or(bottom, |at| rows[at].y);
-    let reaches = |until: Time| {
+    let healed = moments.iter().position(is_phase).map_or(bottom, |index| rows[index].y);
+    let row_at_time = |until: Time| {
         let after = moments.partition_point(|moment| moment.at < until);
         rows.get(after).map_or(bottom, |row| row.y)
     };
-    let mut bars: Vec<Bar<'a>> = moments
+
+    let mut bars: Vec<FaultBar<'a>> = moments
         .iter()
         .zip(rows)
         .enumerate()
-        .filter_map(|(at, (moment, row))| {
+        .filter_map(|(index, (moment, row))| {
             let Happening::Fault { text, until } = &moment.happening else { return None };
             // Leave a space before the next bar in the same column.
-            let end = (until.map_or(row.y, reaches).min(healed) - 3).max(row.y + 6);
-            Some(Bar { text, moment: at, top: row.y, bottom: end, slot: 0 })
+            let end = (until.map_or(row.y, row_at_time).min(healed) - 3).max(row.y + 6);
+            Some(FaultBar { text, moment: index, top: row.y, bottom: end, slot: 0 })
         })
         .collect();
-    into_slots(&mut bars, RIBBON_SLOTS, |bar| (NodeId(0), bar.top, bar.bottom), |bar, slot| bar.slot = slot);
+
+    assign_slots(
+        &mut bars,
+        RIBBON_SLOTS,
+        |bar| (NodeId(0), bar.top, bar.bottom),
+        |bar, slot| bar.slot = slot,
+    );
     bars
 }
 
 /// Puts overlapping items side by side, as far as there is space. The items must be sorted by owner and top.
-fn into_slots<T>(
+fn assign_slots<T>(
     items: &mut [T],
     slots: i32,
-    place: impl Fn(&T) -> (NodeId, i32, i32),
+    extent: impl Fn(&T) -> (NodeId, i32, i32),
     set: impl Fn(&mut T, i32),
 ) {
     let mut taken: Vec<(NodeId, i32)> = Vec::new();
     for item in items {
-        let (owner, top, bottom) = place(item);
+        let (owner, top, bottom) = extent(item);
         let is_free = |(by, until): &(NodeId, i32)| *by != owner || *until <= top;
-        let room = usize::try_from(slots).unwrap_or(1);
+        let capacity = usize::try_from(slots).unwrap_or(1);
         let slot = match taken.iter().position(is_free) {
             Some(slot) => slot,
-            None if taken.len() < room => {
+            None if taken.len() < capacity => {
                 taken.push((owner, bottom));
                 taken.len() - 1
             }
-            None => room - 1,
+            None => capacity - 1,
         };
+
         taken[slot] = (owner, bottom);
         set(item, i32::try_from(slot).unwrap_or(0));
     }

@@ -6,7 +6,7 @@ use crate::{
     causality::Causality,
     picture::{
         arrows::{self, Arrow},
-        lanes::{self, Bar, Gap, Role, Stretch},
+        lanes::{self, FaultBar, Role, Segment, SyncDelay},
         rows::{self, Row},
         text,
     },
@@ -21,7 +21,7 @@ pub(crate) const RIBBON_SLOTS: i32 = 4;
 pub(crate) const RIBBON_STEP: i32 = 7;
 const LANES: i32 = 128;
 /// The number of characters in a line of text, and the largest width of a character in tenths of a pixel.
-pub(crate) const WORDS: usize = 72;
+pub(crate) const TEXT_COLUMNS: usize = 72;
 const CHAR_TENTHS: i32 = 67;
 const VERDICT_LINES_MAX: usize = 6;
 
@@ -34,55 +34,57 @@ pub(crate) struct Layout<'a> {
     pub(crate) height: i32,
     pub(crate) rows: Vec<Row>,
     pub(crate) arrows: Vec<Arrow<'a>>,
-    pub(crate) stretches: Vec<Stretch>,
-    pub(crate) gaps: Vec<Gap>,
-    pub(crate) bars: Vec<Bar<'a>>,
+    pub(crate) segments: Vec<Segment>,
+    pub(crate) sync_delays: Vec<SyncDelay>,
+    pub(crate) bars: Vec<FaultBar<'a>>,
     pub(crate) roles: Vec<Role<'a>>,
     pub(crate) causes: Causality,
     /// The moment at which an invariant was violated.
-    pub(crate) blamed: Option<usize>,
+    pub(crate) violation_at: Option<usize>,
     /// For each moment, whether it led to the violation. Empty if there is none.
     pub(crate) past: Vec<bool>,
     /// The lines of the verdict, below the last row.
     pub(crate) verdict: Vec<String>,
     /// How many moments the picture omits.
-    pub(crate) left_out: u64,
+    pub(crate) omitted: u64,
 }
 
 impl<'a> Layout<'a> {
     /// The latest `moments_max` moments with at most `steps_max` steps.
     pub(crate) fn of(report: &'a Report, moments_max: usize, steps_max: usize) -> Self {
         let recording = &report.recording;
-        let first = first(&recording.moments, moments_max, steps_max);
+        let first = first_shown(&recording.moments, moments_max, steps_max);
         let (earlier, moments) = recording.moments.split_at(first);
         let causes = Causality::of(moments);
         let (rows, bottom) = rows::rows(moments, &causes);
         let roles = lanes::roles(&recording.moments);
-        let blamed = blamed(report, moments);
+        let violation_at = violation_at(report, moments);
         let passed = report.verdict.is_passed();
         let verdict = if passed {
             Vec::new()
         } else {
-            text::wrap(&report.verdict.to_string(), WORDS, VERDICT_LINES_MAX)
+            text::wrap(&report.verdict.to_string(), TEXT_COLUMNS, VERDICT_LINES_MAX)
         };
-        let words = LANES + i32::from(recording.nodes) * lane_width(recording.nodes) + 12;
+
+        let text_left = LANES + i32::from(recording.nodes) * lane_width(recording.nodes) + 12;
         let mut layout = Self {
             moments,
             nodes: recording.nodes,
-            width: words + i32::try_from(WORDS).unwrap_or(0) * CHAR_TENTHS / 10 + 8,
+            width: text_left + i32::try_from(TEXT_COLUMNS).unwrap_or(0) * CHAR_TENTHS / 10 + 8,
             height: bottom + 16 * i32::try_from(verdict.len()).unwrap_or(0) + 20,
             arrows: Vec::new(),
-            stretches: lanes::stretches(earlier, moments, &rows, bottom, &roles),
-            gaps: lanes::gaps(moments, &rows, bottom),
+            segments: lanes::segments(earlier, moments, &rows, bottom, &roles),
+            sync_delays: lanes::sync_delays(moments, &rows, bottom),
             bars: lanes::bars(moments, &rows, bottom),
             roles,
-            past: blamed.map(|at| causes.past(at)).unwrap_or_default(),
+            past: violation_at.map(|index| causes.past(index)).unwrap_or_default(),
             rows,
             causes,
-            blamed,
+            violation_at,
             verdict,
-            left_out: recording.forgotten + first as u64,
+            omitted: recording.forgotten + first as u64,
         };
+
         layout.arrows = arrows::arrows(&layout);
         layout
     }
@@ -98,17 +100,17 @@ impl<'a> Layout<'a> {
     }
 
     /// Where the text begins.
-    pub(crate) fn words(&self) -> i32 {
+    pub(crate) fn text_left(&self) -> i32 {
         LANES + i32::from(self.nodes) * lane_width(self.nodes) + 12
     }
 
     /// Whether to fade this moment because it did not lead to the violation.
-    pub(crate) fn is_faded(&self, at: usize) -> bool {
-        let is_end = matches!(
-            self.moments.get(at).map(|moment| &moment.happening),
+    pub(crate) fn is_faded(&self, index: usize) -> bool {
+        let is_fault_or_phase = matches!(
+            self.moments.get(index).map(|moment| &moment.happening),
             Some(Happening::Crashed { .. } | Happening::Fault { .. } | Happening::Phase { .. })
         );
-        !is_end && self.past.get(at) == Some(&false)
+        !is_fault_or_phase && self.past.get(index) == Some(&false)
     }
 }
 
@@ -122,9 +124,10 @@ const fn lane_width(nodes: u8) -> i32 {
     }
 }
 
-fn first(moments: &[Moment], moments_max: usize, steps_max: usize) -> usize {
+/// The index of the first moment to show.
+fn first_shown(moments: &[Moment], moments_max: usize, steps_max: usize) -> usize {
     let steps = moments.iter().enumerate().rev().filter(|(_, moment)| is_step(moment));
-    let by_steps = steps.map(|(at, _)| at).nth(steps_max).map_or(0, |at| at + 1);
+    let by_steps = steps.map(|(index, _)| index).nth(steps_max).map_or(0, |index| index + 1);
     by_steps.max(moments.len().saturating_sub(moments_max))
 }
 
@@ -134,9 +137,12 @@ const fn is_step(moment: &Moment) -> bool {
 
 /// The moment of the violation. A violation ends the run at its moment. If it was found after the run, as for
 /// a history that is not linearizable, there is no such moment.
-fn blamed(report: &Report, moments: &[Moment]) -> Option<usize> {
+fn violation_at(report: &Report, moments: &[Moment]) -> Option<usize> {
     let Verdict::Violated { .. } = report.verdict else { return None };
     let end = Time::ZERO + report.virtual_time;
     let on_a_node = |moment: &Moment| moment.happening.node().is_some();
-    moments.iter().rposition(on_a_node).filter(|at| moments.get(*at).is_some_and(|moment| moment.at == end))
+    moments
+        .iter()
+        .rposition(on_a_node)
+        .filter(|index| moments.get(*index).is_some_and(|moment| moment.at == end))
 }

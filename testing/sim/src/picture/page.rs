@@ -28,12 +28,13 @@ pub(crate) fn page(layout: &Layout<'_>, report: &Report, plan: &Plan) -> String 
     let verdict = &report.verdict;
     let steps = layout.moments.iter().filter(|moment| matches!(moment.happening, Happening::Stepped(_)));
     let mut shown = format!("{} steps of {} nodes", steps.count(), layout.nodes);
-    if layout.left_out > 0 {
-        shown = format!("the latest {shown}; {} earlier events are omitted", layout.left_out);
+    if layout.omitted > 0 {
+        shown = format!("the latest {shown}; {} earlier events are omitted", layout.omitted);
     }
     if layout.moments.is_empty() {
         "nothing was recorded".clone_into(&mut shown);
     }
+
     let legend = Legend { layout, width: LEGEND_WIDTH };
     let page = Page {
         title: &format!("seed {}: {verdict}", plan.seed),
@@ -42,6 +43,7 @@ pub(crate) fn page(layout: &Layout<'_>, report: &Report, plan: &Plan) -> String 
         body: BODY,
         script: SCRIPT,
     };
+
     page.fill(&[
         ("verdict", Escaped(&verdict.to_string()).to_string()),
         ("seed", plan.seed.to_string()),
@@ -49,14 +51,14 @@ pub(crate) fn page(layout: &Layout<'_>, report: &Report, plan: &Plan) -> String 
         ("head", framed(&Head(layout), "head", (layout.width, Head::HEIGHT))),
         ("body", framed(&Body(layout), "body", (layout.width, layout.height))),
         ("legend", framed(&legend, "legend", (LEGEND_WIDTH, legend.height()))),
-        ("why", report.explanation.as_deref().map(why).unwrap_or_default()),
+        ("why", report.explanation.as_deref().map(explanation_html).unwrap_or_default()),
         ("plan", escaped_lines(&plan.to_string())),
         ("data", json(&data(layout))),
     ])
 }
 
 /// The long explanation of an invariant.
-fn why(explanation: &str) -> String {
+fn explanation_html(explanation: &str) -> String {
     format!("<h3>Why</h3>\n  <pre class=\"why\">{}</pre>", escaped_lines(explanation))
 }
 
@@ -73,7 +75,9 @@ struct Data<'a> {
     arrows: Vec<ArrowData>,
     states: Vec<Vec<usize>>,
     texts: Vec<&'a str>,
-    blamed: Option<usize>,
+    /// The moment at which an invariant was violated.
+    #[serde(rename = "blamed")]
+    violation_at: Option<usize>,
 }
 
 #[derive(Serialize, Default)]
@@ -136,14 +140,16 @@ fn data<'a>(layout: &Layout<'a>) -> Data<'a> {
     let mut states: BTreeMap<&'a str, usize> = BTreeMap::new();
     let mut state_lines = Vec::new();
     let mut moments = Vec::with_capacity(layout.moments.len());
-    for (at, moment) in layout.moments.iter().enumerate() {
+
+    for (index, moment) in layout.moments.iter().enumerate() {
         let mut data = MomentData {
             at: text::millis(moment.at),
             node: moment.happening.node().map(|node| node.0),
-            before: layout.causes.before(at),
-            sent: layout.causes.sent(at),
+            before: layout.causes.before(index),
+            sent: layout.causes.sent(index),
             ..MomentData::default()
         };
+
         if let Happening::Stepped(step) = &moment.happening {
             describe_step(step, &mut texts, &mut data);
             data.state = Some(*states.entry(&step.portrait.state).or_insert_with(|| {
@@ -153,19 +159,22 @@ fn data<'a>(layout: &Layout<'a>) -> Data<'a> {
         } else {
             moment.happening.to_string().trim().clone_into(&mut data.title);
         }
+
         moments.push(data);
     }
+
     let arrows = layout.arrows.iter().map(|arrow| ArrowData {
         from: arrow.from.0,
         to: arrow.to.0,
         letter: arrow.letter,
-        fate: arrow.kind.word(),
+        fate: arrow.kind.description(),
         text: texts.number(arrow.text),
         sent: arrow.sent,
         ended: arrow.ended,
     });
+
     let arrows = arrows.collect();
-    Data { moments, arrows, states: state_lines, texts: texts.texts, blamed: layout.blamed }
+    Data { moments, arrows, states: state_lines, texts: texts.texts, violation_at: layout.violation_at }
 }
 
 fn describe_step<'a>(step: &'a Stepped, texts: &mut Texts<'a>, data: &mut MomentData) {
@@ -177,11 +186,13 @@ fn describe_step<'a>(step: &'a Stepped, texts: &mut Texts<'a>, data: &mut Moment
         Fed::Persisted(ticket) => format!("{node} learned that ticket {} is durable", ticket.0),
         Fed::Woken => format!("{node} was woken"),
     };
+
     data.seq = (step.fed != Fed::Started).then_some(step.seq);
     data.fed = match &step.fed {
         Fed::Received { text, .. } | Fed::Submitted { text, .. } => Some(texts.number(text)),
         Fed::Started | Fed::Persisted(_) | Fed::Woken => None,
     };
+
     let done = step.done.iter().map(|done| match done {
         Done::Sent { to, letter, fate, text } => {
             let fate = fate.word().map(|word| format!(" ({word})")).unwrap_or_default();
@@ -194,5 +205,6 @@ fn describe_step<'a>(step: &'a Stepped, texts: &mut Texts<'a>, data: &mut Moment
         Done::Persisted { ticket: None, text } => ("note".to_owned(), texts.number(text)),
         Done::Told { text } => ("emit".to_owned(), texts.number(text)),
     });
+
     data.done = done.collect();
 }

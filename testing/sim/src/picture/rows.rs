@@ -5,7 +5,7 @@ use quorate_page::shorten;
 use crate::{
     causality::Causality,
     picture::{
-        layout::WORDS,
+        layout::TEXT_COLUMNS,
         text::{self, compact},
     },
     recording::{Fed, Happening, Moment, Stepped},
@@ -19,43 +19,45 @@ pub(crate) struct Row {
     /// The time; `None` if the row above shows the same.
     pub(crate) time: Option<String>,
     /// The duration of the quiet period before it, if that is long, and the position of this label.
-    pub(crate) silence: Option<(i32, String)>,
+    pub(crate) idle_label: Option<(i32, String)>,
     /// The text in parts, each with its CSS class.
     pub(crate) words: Vec<(&'static str, String)>,
     /// The role that the node takes in this step.
-    pub(crate) takes_role: Option<String>,
+    pub(crate) new_role: Option<String>,
 }
 
 const TOP: i32 = 8;
 /// The smallest gap that has a label with its duration.
-const SILENCE_MIN: i32 = 21;
-const SILENCE_MAX: i32 = 48;
+const IDLE_GAP_MIN: i32 = 21;
+const IDLE_GAP_MAX: i32 = 48;
 
 /// All rows, and the bottom of the last one.
 pub(crate) fn rows(moments: &[Moment], causes: &Causality) -> (Vec<Row>, i32) {
     let mut rows: Vec<Row> = Vec::with_capacity(moments.len());
     let mut bottom = TOP;
     let mut before = moments.first().map(|moment| moment.at).unwrap_or_default();
-    for (at, moment) in moments.iter().enumerate() {
-        let passed = moment.at.since(before);
-        let pixels = gap(u64::try_from(passed.as_nanos()).unwrap_or(u64::MAX));
+    for (index, moment) in moments.iter().enumerate() {
+        let elapsed = moment.at.since(before);
+        let pixels = gap_pixels(u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX));
         let height = height(&moment.happening);
         let y = bottom + pixels + height / 2;
         let time = text::millis(moment.at);
-        let is_new = at == 0 || time != text::millis(before);
-        let silence = (pixels >= SILENCE_MIN).then(|| (bottom + pixels / 2, text::span(passed)));
-        let takes_role = takes_role(moments, causes, at);
-        let words = words(&moment.happening, takes_role.as_deref());
-        rows.push(Row { y, height, time: is_new.then_some(time), silence, words, takes_role });
-        (bottom, before) = (bottom + pixels + height, moment.at);
+        let is_new = index == 0 || time != text::millis(before);
+        let idle_label = (pixels >= IDLE_GAP_MIN).then(|| (bottom + pixels / 2, text::span(elapsed)));
+        let new_role = new_role(moments, causes, index);
+        let words = words(&moment.happening, new_role.as_deref());
+        rows.push(Row { y, height, time: is_new.then_some(time), idle_label, words, new_role });
+        bottom = bottom + pixels + height;
+        before = moment.at;
     }
+
     (rows, bottom)
 }
 
 /// The gap grows with the logarithm of the time.
-fn gap(nanos: u64) -> i32 {
+fn gap_pixels(nanos: u64) -> i32 {
     let doublings = (nanos / 100_000).checked_ilog2().map_or(0, |log| log + 1);
-    i32::try_from(3 * doublings).unwrap_or(SILENCE_MAX).min(SILENCE_MAX)
+    i32::try_from(3 * doublings).unwrap_or(IDLE_GAP_MAX).min(IDLE_GAP_MAX)
 }
 
 const fn height(happening: &Happening) -> i32 {
@@ -67,12 +69,13 @@ const fn height(happening: &Happening) -> i32 {
     }
 }
 
-fn takes_role(moments: &[Moment], causes: &Causality, at: usize) -> Option<String> {
-    let Happening::Stepped(step) = &moments[at].happening else { return None };
+/// The role that a node has after this step, if it has just started or the role has changed.
+fn new_role(moments: &[Moment], causes: &Causality, index: usize) -> Option<String> {
+    let Happening::Stepped(step) = &moments[index].happening else { return None };
     let role = &step.portrait.role;
-    let mut before = core::iter::successors(causes.before(at), |at| causes.before(*at));
-    let had = before.find_map(|at| role_at(&moments[at]));
-    let is_new = step.fed == Fed::Started || had.is_some_and(|had| had != role);
+    let mut before = core::iter::successors(causes.before(index), |index| causes.before(*index));
+    let previous_role = before.find_map(|index| role_at(&moments[index]));
+    let is_new = step.fed == Fed::Started || previous_role.is_some_and(|previous_role| previous_role != role);
     (is_new && !role.is_empty()).then(|| role.clone())
 }
 
@@ -106,15 +109,15 @@ fn words(happening: &Happening, role: Option<&str>) -> Vec<(&'static str, String
             let records = if *lost == 1 { "record" } else { "records" };
             vec![("who", node.to_string()), ("bad", format!(" is down{end}, {lost} {records} lost"))]
         }
-        Happening::Fault { text, .. } => vec![("fault", shorten(text, WORDS).into_owned())],
-        Happening::Phase { text } => vec![("phase", shorten(text, WORDS).into_owned())],
+        Happening::Fault { text, .. } => vec![("fault", shorten(text, TEXT_COLUMNS).into_owned())],
+        Happening::Phase { text } => vec![("phase", shorten(text, TEXT_COLUMNS).into_owned())],
     }
 }
 
 fn step_words(step: &Stepped, role: Option<&str>) -> Vec<(&'static str, String)> {
     let Stepped { node, incarnation, fed, done, .. } = step;
-    let who = node.to_string();
-    let (verb, what) = match fed {
+    let name = node.to_string();
+    let (verb, subject) = match fed {
         Fed::Started if *incarnation == 0 => (" starts".to_owned(), String::new()),
         Fed::Started => (" restarts".to_owned(), String::new()),
         Fed::Received { from, text, .. } => (format!(" ← {from} "), compact(text)),
@@ -122,18 +125,23 @@ fn step_words(step: &Stepped, role: Option<&str>) -> Vec<(&'static str, String)>
         Fed::Persisted(ticket) => (format!(" persisted {}", ticket.0), String::new()),
         Fed::Woken => (" wakes".to_owned(), String::new()),
     };
+
     let role = role.map(|role| format!(" as {}", shorten(role, 14))).unwrap_or_default();
-    let spare = WORDS.saturating_sub([&who, &verb, &role].map(|part| part.chars().count()).iter().sum());
+    let available =
+        TEXT_COLUMNS.saturating_sub([&name, &verb, &role].map(|part| part.chars().count()).iter().sum());
     let effects = text::effects(done);
+
     // Names of effects are short, and matter more than the end of the message.
     let effects =
-        shorten(&effects, spare.saturating_sub(what.chars().count() + 3).max(spare * 3 / 5)).into_owned();
+        shorten(&effects, available.saturating_sub(subject.chars().count() + 3).max(available * 3 / 5))
+            .into_owned();
     let arrow = if effects.is_empty() { 0 } else { 3 + effects.chars().count() };
-    let what = shorten(&what, spare.saturating_sub(arrow)).into_owned();
-    let mut words = vec![("who", who), ("", verb), ("what", what), ("role", role)];
+    let subject = shorten(&subject, available.saturating_sub(arrow)).into_owned();
+    let mut words = vec![("who", name), ("", verb), ("what", subject), ("role", role)];
     if !effects.is_empty() {
         words.extend([("dim", " → ".to_owned()), ("", effects)]);
     }
+
     words.retain(|(_, text)| !text.is_empty());
     words
 }

@@ -33,13 +33,13 @@ pub(crate) struct Legend<'a> {
 pub(crate) fn standalone(layout: &Layout<'_>) -> String {
     let legend = Legend { layout, width: layout.width };
     let below = HEAD_HEIGHT + layout.height;
-    let drawn = format!(
+    let content = format!(
         "<g>{}</g>\n<g transform=\"translate(0 {HEAD_HEIGHT})\">{}</g>\n\
          <g transform=\"translate(0 {below})\">{legend}</g>\n",
         Head(layout),
         Body(layout),
     );
-    picture("picture faded", (layout.width, below + legend.height()), STYLE, &drawn)
+    picture("picture faded", (layout.width, below + legend.height()), STYLE, &content)
 }
 
 /// Puts a fragment into an `<svg>` element, for a page that contains the style already.
@@ -61,49 +61,55 @@ impl fmt::Display for Head<'_> {
         for node in (1..=u64::from(layout.nodes)).map(NodeId) {
             write!(f, "<text class=\"lane-name\" x=\"{}\" y=\"18\">{node}</text>", layout.lane(node))?;
         }
-        let above = match layout.left_out {
+
+        let above = match layout.omitted {
             0 => String::new(),
-            left_out => format!("{left_out} earlier events are omitted"),
+            omitted => format!("{omitted} earlier events are omitted"),
         };
-        write!(f, "<text class=\"words dim\" x=\"{}\" y=\"18\">{above}</text>", layout.words())
+        write!(f, "<text class=\"words dim\" x=\"{}\" y=\"18\">{above}</text>", layout.text_left())
     }
 }
 
 impl fmt::Display for Body<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self(layout) = self;
-        for (at, row) in layout.rows.iter().enumerate() {
-            let class = if layout.blamed == Some(at) { "row blamed" } else { "row" };
-            let (top, height) = (row.y - row.height / 2, row.height);
+        for (index, row) in layout.rows.iter().enumerate() {
+            let class = if layout.violation_at == Some(index) { "row blamed" } else { "row" };
+            let top = row.y - row.height / 2;
+            let height = row.height;
             let width = layout.width;
             writeln!(
                 f,
-                "<rect class=\"{class}\" data-m=\"{at}\" y=\"{top}\" width=\"{width}\" height=\"{height}\"/>"
+                "<rect class=\"{class}\" data-m=\"{index}\" y=\"{top}\" width=\"{width}\" height=\"{height}\"/>"
             )?;
         }
-        lanes(layout, f)?;
-        bars(layout, f)?;
-        gaps(layout, f)?;
-        for (at, arrow) in layout.arrows.iter().enumerate() {
-            draw_arrow(layout, at, arrow, f)?;
+
+        draw_lanes(layout, f)?;
+        draw_bars(layout, f)?;
+        draw_sync_delays(layout, f)?;
+        for (index, arrow) in layout.arrows.iter().enumerate() {
+            draw_arrow(layout, index, arrow, f)?;
         }
-        for at in 0..layout.rows.len() {
-            mark(layout, at, f)?;
+
+        for index in 0..layout.rows.len() {
+            draw_mark(layout, index, f)?;
         }
-        verdict(layout, f)
+        draw_verdict(layout, f)
     }
 }
 
-fn lanes(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    for stretch in &layout.stretches {
-        let x = layout.lane(stretch.node);
-        let (top, bottom) = (stretch.top, stretch.bottom);
-        let class = match stretch.state {
+fn draw_lanes(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    for segment in &layout.segments {
+        let x = layout.lane(segment.node);
+        let top = segment.top;
+        let bottom = segment.bottom;
+        let class = match segment.state {
             State::Up(Some(role)) => format!("lane role{}", role % ROLE_COLOURS),
             State::Up(None) => "lane".to_owned(),
             State::Down => "lane down".to_owned(),
             State::Unknown => "lane unknown".to_owned(),
         };
+
         writeln!(f, "<path class=\"{class}\" d=\"M{x} {top}V{bottom}\"/>")?;
     }
     Ok(())
@@ -111,59 +117,74 @@ fn lanes(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
 
 const ROLE_COLOURS: usize = 6;
 
-fn bars(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+fn draw_bars(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     for bar in &layout.bars {
-        let (x, height) = (RIBBON + bar.slot * RIBBON_STEP, bar.bottom - bar.top);
-        let (y, m, text) = (bar.top, bar.moment, Escaped(bar.text));
+        let x = RIBBON + bar.slot * RIBBON_STEP;
+        let height = bar.bottom - bar.top;
+        let y = bar.top;
+        let moment = bar.moment;
+        let text = Escaped(bar.text);
+
         writeln!(
             f,
-            "<path class=\"leader\" d=\"M{from} {y}H{to}\"/><rect class=\"bar\" data-m=\"{m}\" x=\"{x}\" y=\"{y}\" \
+            "<path class=\"leader\" d=\"M{from} {y}H{to}\"/><rect class=\"bar\" data-m=\"{moment}\" x=\"{x}\" y=\"{y}\" \
              width=\"5\" height=\"{height}\" rx=\"2\"><title>{text}</title></rect>",
             from = x + 5,
-            to = layout.words() - 6,
+            to = layout.text_left() - 6,
         )?;
     }
     Ok(())
 }
 
-fn gaps(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    for gap in &layout.gaps {
-        let x = layout.lane(gap.node) + 6 + gap.slot * 6;
-        let (m, y, height) = (gap.moment, gap.top, (gap.bottom - gap.top).max(2));
-        let faded = if layout.is_faded(gap.moment) { " out" } else { "" };
-        let (class, cap) = match gap.end {
-            End::Durable | End::Survived => ("kept", format!("M{} {}h7", x - 1, gap.bottom)),
-            End::Lost | End::SomeLost => ("gone", format!("M{} {}l5 5m0 -5l-5 5", x, gap.bottom - 2)),
+fn draw_sync_delays(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    for delay in &layout.sync_delays {
+        let x = layout.lane(delay.node) + 6 + delay.slot * 6;
+        let moment = delay.moment;
+        let y = delay.top;
+        let height = (delay.bottom - delay.top).max(2);
+        let faded = if layout.is_faded(delay.moment) { " out" } else { "" };
+        let (class, cap) = match delay.end {
+            End::Durable | End::Survived => ("kept", format!("M{} {}h7", x - 1, delay.bottom)),
+            End::Lost | End::SomeLost => ("gone", format!("M{} {}l5 5m0 -5l-5 5", x, delay.bottom - 2)),
             End::Open => ("open", String::new()),
         };
-        let (records, end) = (gap.records, gap.end.word());
+
+        let records = delay.records;
+        let end = delay.end.description();
         let what = if records == 1 { "a record".to_owned() } else { format!("{records} records") };
         writeln!(
             f,
-            "<g class=\"gap {class}{faded}\" data-m=\"{m}\"><rect x=\"{x}\" y=\"{y}\" width=\"5\" \
+            "<g class=\"gap {class}{faded}\" data-m=\"{moment}\"><rect x=\"{x}\" y=\"{y}\" width=\"5\" \
              height=\"{height}\"/><path d=\"{cap}\"/><title>{what}: {end}</title></g>"
         )?;
     }
     Ok(())
 }
 
-fn draw_arrow(layout: &Layout<'_>, at: usize, arrow: &Arrow<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    let Arrow { kind, sent, ended, line: [(x1, y1), (x2, y2)], begins, .. } = arrow;
+fn draw_arrow(
+    layout: &Layout<'_>,
+    index: usize,
+    arrow: &Arrow<'_>,
+    f: &mut fmt::Formatter<'_>,
+) -> fmt::Result {
+    let Arrow { kind, sent, ended, line: [(x1, y1), (x2, y2)], first_part, .. } = arrow;
     // A message that was sent but not received led to nothing.
-    let led = |at: &Option<usize>| at.and_then(|at| layout.past.get(at)) == Some(&true);
-    let faded = !layout.past.is_empty() && !led(ended);
+    let led_to_violation =
+        |index: &Option<usize>| index.and_then(|index| layout.past.get(index)) == Some(&true);
+    let faded = !layout.past.is_empty() && !led_to_violation(ended);
     let class = if faded { " out" } else { "" };
     let kind_class = kind.class();
     write!(
         f,
-        "<g class=\"m {kind_class}{class}\" data-a=\"{at}\"><path class=\"line\" d=\"M{x1:.0} \
+        "<g class=\"m {kind_class}{class}\" data-a=\"{index}\"><path class=\"line\" d=\"M{x1:.0} \
          {y1:.0}L{x2:.1} {y2:.1}",
     )?;
-    if let Some([(x, y), (to_x, to_y)]) = begins {
+    if let Some([(x, y), (to_x, to_y)]) = first_part {
         write!(f, "M{x:.0} {y:.0}L{to_x:.1} {to_y:.1}m-3 0h6")?;
     }
+
     write!(f, "\"/><path class=\"end\" d=\"")?;
-    end(arrow, f)?;
+    draw_end(arrow, f)?;
     if sent.is_none_or(|sent| f64::from(layout.rows[sent].y) < *y1) {
         write!(f, "M{x1:.1} {y1:.1}m-3 0h6")?;
     }
@@ -171,20 +192,28 @@ fn draw_arrow(layout: &Layout<'_>, at: usize, arrow: &Arrow<'_>, f: &mut fmt::Fo
 }
 
 /// The head of an arrow, or the mark that replaces it.
-fn end(arrow: &Arrow<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+fn draw_end(arrow: &Arrow<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     let [(x1, y1), (x2, y2)] = arrow.line;
     let length = ((x2 - x1) * (x2 - x1) + (y2 - y1) * (y2 - y1)).sqrt().max(1.0);
-    let (ux, uy) = ((x2 - x1) / length, (y2 - y1) / length);
+
+    // The unit vector in the direction of the arrow.
+    let ux = (x2 - x1) / length;
+    let uy = (y2 - y1) / length;
     let mut head = |back: f64| {
-        let (tip_x, tip_y) = (x2 - ux * back, y2 - uy * back);
-        let (base_x, base_y) = (tip_x - ux * 6.5, tip_y - uy * 6.5);
-        let (nx, ny) = (-uy * 3.2, ux * 3.2);
-        let ([ax, ay], [bx, by]) = ([base_x + nx, base_y + ny], [base_x - nx, base_y - ny]);
+        let tip_x = x2 - ux * back;
+        let tip_y = y2 - uy * back;
+        let base_x = tip_x - ux * 6.5;
+        let base_y = tip_y - uy * 6.5;
+        let nx = -uy * 3.2;
+        let ny = ux * 3.2;
+        let [ax, ay] = [base_x + nx, base_y + ny];
+        let [bx, by] = [base_x - nx, base_y - ny];
         write!(f, "M{ax:.1} {ay:.1}L{tip_x:.1} {tip_y:.1}L{bx:.1} {by:.1}")
     };
+
     match arrow.kind {
-        Kind::Twice => head(0.0).and_then(|()| head(5.0)),
-        Kind::Arrived | Kind::Again | Kind::Corrupt | Kind::Missed | Kind::UnderWay => head(0.0),
+        Kind::Duplicated => head(0.0).and_then(|()| head(5.0)),
+        Kind::Arrived | Kind::Replayed | Kind::Corrupt | Kind::Missed | Kind::InFlight => head(0.0),
         Kind::Prevented => write!(f, "M{:.1} {:.1}h5", x2 - 2.5, y2),
         Kind::Lost | Kind::Cut | Kind::Overflowed | Kind::Stray => {
             write!(f, "M{:.1} {:.1}l7 7m0 -7l-7 7", x2 - 3.5, y2 - 3.5)
@@ -193,43 +222,51 @@ fn end(arrow: &Arrow<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
 }
 
 /// The time, the mark and the text of a row.
-fn mark(layout: &Layout<'_>, at: usize, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    let (row, happening) = (&layout.rows[at], &layout.moments[at].happening);
-    let faded = if layout.is_faded(at) { " out" } else { "" };
-    let (y, base) = (row.y, row.y + 4);
-    if let Some((middle, span)) = &row.silence {
+fn draw_mark(layout: &Layout<'_>, index: usize, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    let row = &layout.rows[index];
+    let happening = &layout.moments[index].happening;
+    let faded = if layout.is_faded(index) { " out" } else { "" };
+    let y = row.y;
+    let base = row.y + 4;
+    if let Some((middle, span)) = &row.idle_label {
         let base = middle + 3;
         write!(f, "<text class=\"silence\" x=\"{AXIS}\" y=\"{base}\">⋮ {span}</text>")?;
     }
-    write!(f, "<g class=\"say{faded}\" data-m=\"{at}\">")?;
+
+    write!(f, "<g class=\"say{faded}\" data-m=\"{index}\">")?;
     if let Some(time) = &row.time {
         write!(f, "<text class=\"time\" x=\"{AXIS}\" y=\"{base}\">{time}</text>")?;
     }
+
     if matches!(happening, Happening::Phase { .. }) {
-        let (from, to) = (AXIS + 6, layout.words() - 6);
+        let from = AXIS + 6;
+        let to = layout.text_left() - 6;
         write!(f, "<path class=\"phase-line\" d=\"M{from} {y}H{to}\"/>")?;
     }
+
     if let Some(node) = happening.node() {
-        node_mark(layout.lane(node), y, happening, row.takes_role.as_deref(), f)?;
+        draw_node_mark(layout.lane(node), y, happening, row.new_role.as_deref(), f)?;
     }
-    write!(f, "<text class=\"words\" x=\"{}\" y=\"{base}\">", layout.words())?;
+
+    write!(f, "<text class=\"words\" x=\"{}\" y=\"{base}\">", layout.text_left())?;
     for (class, text) in &row.words {
         match *class {
             "" => write!(f, "{}", Escaped(text))?,
             class => write!(f, "<tspan class=\"{class}\">{}</tspan>", Escaped(text))?,
         }
     }
+
     writeln!(f, "</text></g>")
 }
 
-fn node_mark(
+fn draw_node_mark(
     x: i32,
     y: i32,
     happening: &Happening,
-    takes_role: Option<&str>,
+    new_role: Option<&str>,
     f: &mut fmt::Formatter<'_>,
 ) -> fmt::Result {
-    if let Some(initial) = takes_role.and_then(|role| role.chars().next()) {
+    if let Some(initial) = new_role.and_then(|role| role.chars().next()) {
         let initial = initial.to_uppercase().to_string();
         return write!(
             f,
@@ -260,16 +297,17 @@ fn node_mark(
     }
 }
 
-fn verdict(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+fn draw_verdict(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     let top = layout.height - 16 * i32::try_from(layout.verdict.len()).unwrap_or(0) - 6;
     for (line, y) in layout.verdict.iter().zip((top..).step_by(16)) {
         writeln!(
             f,
             "<text class=\"words verdict\" x=\"{}\" y=\"{y}\">{}</text>",
-            layout.words(),
+            layout.text_left(),
             Escaped(line)
         )?;
     }
+
     Ok(())
 }
 
@@ -296,8 +334,9 @@ impl Legend<'_> {
         let lane = |class: String| format!("<path class=\"lane {class}\" d=\"M0 -8V8\"/>");
         let roles = layout.roles.iter().enumerate();
         let mut items: Vec<_> = roles
-            .map(|(at, role)| (lane(format!("role{}", at % ROLE_COLOURS)), role.name.to_owned()))
+            .map(|(index, role)| (lane(format!("role{}", index % ROLE_COLOURS)), role.name.to_owned()))
             .collect();
+
         let marks = [
             (lane("down".to_owned()), "down"),
             ("<circle class=\"mark\" r=\"4\"/>".to_owned(), "received"),
@@ -317,10 +356,11 @@ impl Legend<'_> {
             ),
         ];
         items.extend(marks.map(|(mark, meaning)| (mark, meaning.to_owned())));
+
         let kinds = [
             (Kind::Arrived, "message"),
-            (Kind::Twice, "duplicated"),
-            (Kind::Again, "replayed"),
+            (Kind::Duplicated, "duplicated"),
+            (Kind::Replayed, "replayed"),
             (Kind::Lost, "lost"),
             (Kind::Cut, "partitioned"),
             (Kind::Overflowed, "link full"),
@@ -328,12 +368,13 @@ impl Legend<'_> {
             (Kind::Missed, "receiver down"),
             (Kind::Stray, "unknown receiver"),
             (Kind::Prevented, "never sent"),
-            (Kind::UnderWay, "in flight"),
+            (Kind::InFlight, "in flight"),
         ];
         let occurs = |kind: Kind| layout.arrows.iter().any(|arrow| arrow.kind == kind);
+
         for (kind, meaning) in kinds.into_iter().filter(|(kind, _)| occurs(*kind)) {
             let node = NodeId(1);
-            let ends = if kind.lands() { 11.0 } else { 6.0 };
+            let ends = if kind.reaches_lane() { 11.0 } else { 6.0 };
             let sample = Arrow {
                 kind,
                 letter: 0,
@@ -343,10 +384,12 @@ impl Legend<'_> {
                 sent: None,
                 ended: None,
                 line: [(-12.0, 0.0), (ends, 0.0)],
-                begins: None,
+                first_part: None,
             };
+
             items.push((Sample(&sample).to_string(), meaning.to_owned()));
         }
+
         items
     }
 }
@@ -362,16 +405,16 @@ impl fmt::Display for Sample<'_> {
             f,
             "<g class=\"m {class}\"><path class=\"line\" d=\"M{x1} {y1}L{x2} {y2}\"/><path class=\"end\" d=\""
         )?;
-        end(self.0, f)?;
+        draw_end(self.0, f)?;
         write!(f, "\"/></g>")
     }
 }
 
 impl fmt::Display for Legend<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for ((mark, meaning), at) in self.items().iter().zip(0..) {
-            let x = 24 + at % self.per_line() * Self::ITEM;
-            let y = 14 + at / self.per_line() * Self::LINE;
+        for ((mark, meaning), index) in self.items().iter().zip(0..) {
+            let x = 24 + index % self.per_line() * Self::ITEM;
+            let y = 14 + index / self.per_line() * Self::LINE;
             writeln!(
                 f,
                 "<g transform=\"translate({x} {y})\">{mark}<text class=\"legend\" x=\"20\" y=\"4\">{}</text></g>",

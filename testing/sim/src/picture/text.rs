@@ -45,6 +45,7 @@ pub(crate) fn effects(done: &[Done]) -> String {
             Done::Told { text } => effects.push(("emit".to_owned(), name(text).to_owned())),
         }
     }
+
     effects.iter().map(|(verb, what)| format!("{verb} {what}")).collect::<Vec<_>>().join(", ")
 }
 
@@ -71,6 +72,7 @@ pub(crate) fn wrap(text: &str, chars: usize, lines_max: usize) -> Vec<String> {
         word.chunks(chars.max(1)).map(|chunk| chunk.iter().collect()).collect::<Vec<String>>()
     });
     let mut lines: Vec<String> = Vec::new();
+
     for word in words {
         match lines.last_mut() {
             Some(line) if line.chars().count() + 1 + word.chars().count() <= chars => {
@@ -80,6 +82,7 @@ pub(crate) fn wrap(text: &str, chars: usize, lines_max: usize) -> Vec<String> {
             _ => lines.push(word),
         }
     }
+
     if lines.len() > lines_max {
         lines.truncate(lines_max);
         if let Some(line) = lines.last_mut() {

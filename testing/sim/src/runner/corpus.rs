@@ -20,21 +20,22 @@ use crate::{
 ///
 /// # Errors
 /// Returns the first plan that does not pass or cannot be read.
-pub fn replay_corpus<S: Subject>(subject: &S, folder: impl AsRef<Path>) -> Result<Tally, CorpusError> {
-    replay_any(subject, folder.as_ref())
+pub fn replay_corpus<S: Subject>(subject: &S, directory: impl AsRef<Path>) -> Result<Tally, CorpusError> {
+    replay_any(subject, directory.as_ref())
 }
 
-fn replay_any(subject: &dyn AnySubject, folder: &Path) -> Result<Tally, CorpusError> {
-    let begun = Instant::now();
+fn replay_any(subject: &dyn AnySubject, directory: &Path) -> Result<Tally, CorpusError> {
+    let start = Instant::now();
     let mut tally = Tally::default();
-    for path in plans_in(folder)? {
+    for path in plans_in(directory)? {
         let plan = read_plan(&path)?;
-        let one = Check::default()
+        let plan_tally = Check::default()
             .run_file(subject, &plan, &path)
             .map_err(|failure| CorpusError::Failed { path, failure })?;
-        tally += &one;
+        tally += &plan_tally;
     }
-    tally.elapsed = begun.elapsed();
+
+    tally.elapsed = start.elapsed();
     Ok(tally)
 }
 
@@ -68,12 +69,13 @@ pub enum CorpusError {
     },
 }
 
-fn plans_in(folder: &Path) -> Result<Vec<PathBuf>, CorpusError> {
-    let entries = match fs::read_dir(folder) {
+fn plans_in(directory: &Path) -> Result<Vec<PathBuf>, CorpusError> {
+    let entries = match fs::read_dir(directory) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(CorpusError::Unreadable { path: folder.to_owned(), error }),
+        Err(error) => return Err(CorpusError::Unreadable { path: directory.to_owned(), error }),
     };
+
     let mut paths: Vec<_> = entries
         .filter_map(|entry| entry.ok().map(|entry| entry.path()))
         .filter(|path| path.extension().is_some_and(|extension| extension == "plan"))

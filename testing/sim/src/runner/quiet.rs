@@ -9,21 +9,22 @@ thread_local! {
 pub(crate) fn quietly<T>(work: impl FnOnce() -> T) -> T {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
-        let loud = panic::take_hook();
-        panic::set_hook(Box::new(move |about| {
+        let previous_hook = panic::take_hook();
+        panic::set_hook(Box::new(move |info| {
             if !QUIET.get() {
-                loud(about);
+                previous_hook(info);
             }
         }));
     });
-    let _restored = Restored(QUIET.replace(true));
+
+    let _restored = RestoreOnDrop(QUIET.replace(true));
     work()
 }
 
 /// Restores the setting even if the work panics.
-struct Restored(bool);
+struct RestoreOnDrop(bool);
 
-impl Drop for Restored {
+impl Drop for RestoreOnDrop {
     fn drop(&mut self) {
         QUIET.set(self.0);
     }

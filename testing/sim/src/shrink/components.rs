@@ -9,7 +9,7 @@ use crate::{
     plan::{Burst, Plan},
 };
 
-/// A part of a fault that names nodes.
+/// A part of a fault that shrinking can change: its target, a set of nodes, or a duration.
 pub(super) enum Part<'a> {
     Who(&'a mut Who),
     Nodes(&'a mut NodeSet),
@@ -60,6 +60,7 @@ pub(super) fn quantities(plan: &mut Plan, is_stuck: bool) -> Vec<Quantity<'_>> {
         expect: _,
     } = plan;
     let mut all = Vec::new();
+
     for (trigger, fault) in faults {
         all.push(match trigger {
             Trigger::At(at) => Quantity::Instant(at),
@@ -73,15 +74,18 @@ pub(super) fn quantities(plan: &mut Plan, is_stuck: bool) -> Vec<Quantity<'_>> {
             Part::Who(_) | Part::Nodes(_) => None,
         }));
     }
+
     all.extend(commands.iter_mut().map(|command| Quantity::Instant(&mut command.at)));
     let mut delays = vec![&mut disk.sync];
     for network in iter::once(network).chain(links.iter_mut().map(|link| &mut link.network)) {
         delays.push(&mut network.latency);
         all.extend([&mut network.spike_span, &mut network.replay_span].map(Quantity::Span));
     }
+
     all.extend(delays.into_iter().flat_map(|Range { start, end }| [start, end]).map(Quantity::Delay));
     let ranges = [&mut disk.tell, &mut disk.checkpoint, batching];
     all.extend(ranges.into_iter().flat_map(|Range { start, end }| [start, end]).map(Quantity::Span));
+
     let spans = [&mut clocks.offset, &mut clocks.lateness];
     all.extend(spans.into_iter().map(Quantity::Span));
     all.push(Quantity::Span(safety));
@@ -92,7 +96,7 @@ pub(super) fn quantities(plan: &mut Plan, is_stuck: bool) -> Vec<Quantity<'_>> {
 }
 
 /// Whether every range in the plan starts before it ends.
-pub(super) fn is_sound(plan: &Plan) -> bool {
+pub(super) fn has_valid_ranges(plan: &Plan) -> bool {
     let Plan { network, links, disk, batching, .. } = plan;
     let ranges = [&network.latency, &disk.sync, &disk.tell, &disk.checkpoint, batching];
     let links = links.iter().map(|link| &link.network.latency);
@@ -103,8 +107,14 @@ pub(super) fn is_sound(plan: &Plan) -> bool {
 pub(super) const SIMPLIFICATIONS: &[fn(&mut Plan)] = &[
     |plan| plan.network.loss = Chance::NEVER,
     |plan| plan.network.duplication = Chance::NEVER,
-    |plan| (plan.network.replay, plan.network.replay_span) = (Chance::NEVER, Duration::ZERO),
-    |plan| (plan.network.spike, plan.network.spike_span) = (Chance::NEVER, Duration::ZERO),
+    |plan| {
+        plan.network.replay = Chance::NEVER;
+        plan.network.replay_span = Duration::ZERO;
+    },
+    |plan| {
+        plan.network.spike = Chance::NEVER;
+        plan.network.spike_span = Duration::ZERO;
+    },
     |plan| plan.network.latency = constant(&plan.network.latency),
     |plan| plan.network.fifo = false,
     |plan| plan.network.burst = Burst::default(),
@@ -113,7 +123,10 @@ pub(super) const SIMPLIFICATIONS: &[fn(&mut Plan)] = &[
     |plan| plan.disk.sync = constant(&plan.disk.sync),
     |plan| plan.disk.tell = Duration::ZERO..Duration::ZERO,
     |plan| plan.disk.repeat = Chance::NEVER,
-    |plan| (plan.disk.checkpoint_every, plan.disk.checkpoint) = (0, Duration::ZERO..Duration::ZERO),
+    |plan| {
+        plan.disk.checkpoint_every = 0;
+        plan.disk.checkpoint = Duration::ZERO..Duration::ZERO;
+    },
     |plan| plan.clocks.offset = Duration::ZERO,
     |plan| plan.clocks.drift_ppm = 0,
     |plan| plan.clocks.lateness = Duration::ZERO,
@@ -129,46 +142,47 @@ fn constant(delay: &Range<Duration>) -> Range<Duration> {
 pub(super) const DELAY_MIN: Duration = Duration::from_millis(1);
 
 /// The nodes that the fault names.
-pub(super) fn named(mut fault: Fault) -> NodeSet {
-    let mut named = NodeSet::EMPTY;
+pub(super) fn named_nodes(mut fault: Fault) -> NodeSet {
+    let mut named_nodes = NodeSet::EMPTY;
     for part in parts(&mut fault) {
         match part {
-            Part::Who(Who::Node(node)) => named = named.with(*node),
-            Part::Nodes(nodes) => named = named.iter().chain(nodes.iter()).collect(),
+            Part::Who(Who::Node(node)) => named_nodes = named_nodes.with(*node),
+            Part::Nodes(nodes) => named_nodes = named_nodes.iter().chain(nodes.iter()).collect(),
             Part::Who(Who::It) | Part::Span(_) => {}
         }
     }
-    named
+    named_nodes
 }
 
 /// The plan without the node. Later nodes move up by one number, and everything that concerned only this node
 /// is removed.
-pub(super) fn without_node(plan: &Plan, gone: NodeId) -> Plan {
+pub(super) fn without_node(plan: &Plan, removed: NodeId) -> Plan {
     let mut smaller = plan.clone();
     smaller.nodes = plan.nodes.saturating_sub(1);
     smaller.faults.retain_mut(|(trigger, fault)| {
-        move_trigger(trigger, gone) && parts(fault).into_iter().all(|part| move_part(part, gone))
+        renumber_trigger(trigger, removed)
+            && parts(fault).into_iter().all(|part| renumber_part(part, removed))
     });
-    smaller.links.retain_mut(|link| move_up(&mut link.from, gone) && move_up(&mut link.to, gone));
-    smaller.commands.retain_mut(|command| move_up(&mut command.node, gone));
+    smaller.links.retain_mut(|link| renumber(&mut link.from, removed) && renumber(&mut link.to, removed));
+    smaller.commands.retain_mut(|command| renumber(&mut command.node, removed));
     smaller
 }
 
-fn move_trigger(trigger: &mut Trigger, gone: NodeId) -> bool {
+fn renumber_trigger(trigger: &mut Trigger, removed: NodeId) -> bool {
     match trigger {
         Trigger::AfterPersist { node, .. }
         | Trigger::AfterSend { node, .. }
-        | Trigger::AfterEvent { node, .. } => move_up(node, gone),
+        | Trigger::AfterEvent { node, .. } => renumber(node, removed),
         Trigger::At(_) | Trigger::AfterLeader { .. } => true,
     }
 }
 
-fn move_part(part: Part<'_>, gone: NodeId) -> bool {
+fn renumber_part(part: Part<'_>, removed: NodeId) -> bool {
     match part {
-        Part::Who(Who::Node(node)) => move_up(node, gone),
+        Part::Who(Who::Node(node)) => renumber(node, removed),
         Part::Nodes(nodes) => {
-            let moved = nodes.without(gone).iter().map(|mut node| {
-                move_up(&mut node, gone);
+            let moved = nodes.without(removed).iter().map(|mut node| {
+                renumber(&mut node, removed);
                 node
             });
             *nodes = moved.collect();
@@ -178,10 +192,10 @@ fn move_part(part: Part<'_>, gone: NodeId) -> bool {
     }
 }
 
-/// Returns false if this is the removed node.
-fn move_up(node: &mut NodeId, gone: NodeId) -> bool {
-    let stays = *node != gone;
-    if *node > gone {
+/// Gives a node its number after the removal. Returns false if it is the removed node.
+fn renumber(node: &mut NodeId, removed: NodeId) -> bool {
+    let stays = *node != removed;
+    if *node > removed {
         node.0 -= 1;
     }
     stays

@@ -9,6 +9,7 @@ pub(super) fn ddmin(len: usize, mut fails: impl FnMut(&[usize]) -> bool) {
     if len == 0 || fails(&[]) {
         return;
     }
+
     let mut kept: Vec<usize> = (0..len).collect();
     let mut parts = 2;
     while kept.len() >= 2 {
@@ -19,9 +20,15 @@ pub(super) fn ddmin(len: usize, mut fails: impl FnMut(&[usize]) -> bool) {
             parts = 2;
             continue;
         }
+
         // With two halves, each is the complement of the other.
-        let complements = chunks.iter().filter(|_| chunks.len() > 2).map(|chunk| without(&kept, chunk));
-        if let Some(complement) = complements.into_iter().find(|complement| fails(complement)) {
+        let failing_complement = if chunks.len() > 2 {
+            chunks.iter().map(|chunk| without(&kept, chunk)).find(|complement| fails(complement))
+        } else {
+            None
+        };
+
+        if let Some(complement) = failing_complement {
             kept = complement;
             parts = (parts - 1).max(2);
         } else if size > 1 {
@@ -41,9 +48,10 @@ mod tests {
     use super::ddmin;
 
     #[test]
-    fn what_is_needed_stays_and_nothing_else() {
+    fn exactly_the_needed_items_are_kept() {
         for needed in [vec![], vec![0], vec![6], vec![1, 2], vec![0, 3, 6], (0..7).collect()] {
-            let (mut kept, mut runs) = ((0..7).collect::<Vec<_>>(), 0);
+            let mut kept = (0..7).collect::<Vec<_>>();
+            let mut runs = 0;
             ddmin(7, |candidate| {
                 runs += 1;
                 let fails = needed.iter().all(|item| candidate.contains(item));
@@ -52,6 +60,7 @@ mod tests {
                 }
                 fails
             });
+
             assert_eq!(kept, needed);
             assert!(runs <= 7 * 7 + 3 * 7, "the paper's bound: {runs}");
         }

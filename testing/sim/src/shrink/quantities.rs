@@ -14,16 +14,16 @@ use crate::{
 
 impl Search<'_> {
     /// Reduces and rounds all numbers of the plan.
-    pub(super) fn make_plain(&mut self) {
+    pub(super) fn simplify_numbers(&mut self) {
         let is_stuck = self.is_stuck();
         let count = quantities(&mut self.best, is_stuck).len();
-        for at in 0..count {
-            let Some(simpler) = quantities(&mut self.best, is_stuck).get(at).map(Quantity::simpler) else {
+        for index in 0..count {
+            let Some(simpler) = quantities(&mut self.best, is_stuck).get(index).map(Quantity::simpler) else {
                 return;
             };
             for value in simpler {
                 let mut candidate = self.best.clone();
-                if let Some(quantity) = quantities(&mut candidate, is_stuck).into_iter().nth(at) {
+                if let Some(quantity) = quantities(&mut candidate, is_stuck).into_iter().nth(index) {
                     quantity.set(value);
                 }
                 if self.keep(&in_order(candidate)) {
@@ -49,12 +49,14 @@ impl Quantity<'_> {
             Self::Instant(at) => (at.as_nanos(), 0),
             Self::Nth(nth) => (**nth, 1),
         };
+
         let half = value / 2;
         let mut values =
             vec![least, rounded(half, 1), rounded(value, 1), rounded(value, 2), rounded(value, 3)];
         if let Self::Nth(nth) = self {
             values.push(nth.saturating_sub(1));
         }
+
         values.retain(|simpler| (least..value).contains(simpler));
         values.dedup();
         values

@@ -8,7 +8,7 @@ use crate::{
     plan::{Expect, Plan},
     report::Verdict,
     shrink::{
-        components::{SIMPLIFICATIONS, is_sound, without_node},
+        components::{SIMPLIFICATIONS, has_valid_ranges, without_node},
         ddmin::ddmin,
     },
 };
@@ -21,11 +21,12 @@ pub(super) struct Search<'a> {
     /// The duration of the best plan's run.
     reached: Duration,
     /// How much time a stuck plan must leave for recovery.
-    slack: Duration,
+    recovery_time: Duration,
     budget: u64,
     runs: u64,
     events: u64,
     reserved: u64,
+    /// With how many other seeds a candidate that passes is retried.
     pub(super) reseeds: u64,
     progressed: bool,
 }
@@ -47,7 +48,7 @@ impl<'a> Search<'a> {
             verdict,
             best: plan.clone(),
             reached: Duration::ZERO,
-            slack: slack(plan),
+            recovery_time: recovery_time(plan),
             budget: runs,
             runs: 0,
             events: 0,
@@ -55,9 +56,12 @@ impl<'a> Search<'a> {
             reseeds: 0,
             progressed: false,
         };
-        // If a plan expects another verdict than to pass, do not reduce it.
-        (plan.expect == Expect::Passed && !verdict.is_passed() && search.try_plan(plan.clone()))
-            .then_some(search)
+
+        // Only a plan that should pass, but fails, is shrunk.
+        if plan.expect != Expect::Passed || verdict.is_passed() {
+            return None;
+        }
+        search.try_plan(plan.clone()).then_some(search)
     }
 
     pub(super) fn end(self) -> (Plan, u64) {
@@ -69,10 +73,11 @@ impl<'a> Search<'a> {
         self.reserved = runs;
     }
 
+    /// Repeats a pass until it finds nothing smaller, or the budget is spent.
     pub(super) fn until_stable(&mut self, reseeds: u64, pass: impl Fn(&mut Self)) {
         self.reseeds = reseeds;
         self.progressed = true;
-        while mem::take(&mut self.progressed) && !self.is_spent() {
+        while mem::take(&mut self.progressed) && !self.is_budget_spent() {
             pass(self);
         }
     }
@@ -81,14 +86,14 @@ impl<'a> Search<'a> {
         matches!(self.verdict, Verdict::Stuck { .. } | Verdict::Unrecoverable { .. })
     }
 
-    fn is_spent(&self) -> bool {
+    fn is_budget_spent(&self) -> bool {
         let left = self.budget.saturating_sub(self.reserved);
         self.runs >= left || self.events >= left.saturating_mul(EVENTS_PER_RUN)
     }
 
     /// Keeps the candidate if it fails in the same way, perhaps with another seed.
     pub(super) fn keep(&mut self, candidate: &Plan) -> bool {
-        if *candidate == self.best || !self.is_fair(candidate) {
+        if *candidate == self.best || !self.is_admissible(candidate) {
             return false;
         }
         let others = (0..=self.reseeds).filter(|seed| *seed != candidate.seed);
@@ -100,13 +105,15 @@ impl<'a> Search<'a> {
     }
 
     fn try_plan(&mut self, plan: Plan) -> bool {
-        if self.is_spent() {
+        if self.is_budget_spent() {
             return false;
         }
+
         self.runs += 1;
         // A panic in the subject itself is another failure.
         let Ok(report) = catch_unwind(AssertUnwindSafe(|| self.subject.run(&plan, 0))) else { return false };
         self.events = self.events.saturating_add(report.events);
+
         // Another invariant probably means another bug. So does the same invariant if it is now stuck instead
         // of violated, or the reverse.
         let same = mem::discriminant(&report.verdict) == mem::discriminant(self.verdict)
@@ -115,18 +122,19 @@ impl<'a> Search<'a> {
             self.best = plan;
             self.reached = report.virtual_time;
         }
+
         same
     }
 
-    fn is_fair(&self, candidate: &Plan) -> bool {
-        is_sound(candidate) && (!self.is_stuck() || slack(candidate) >= self.slack)
+    fn is_admissible(&self, candidate: &Plan) -> bool {
+        has_valid_ranges(candidate) && (!self.is_stuck() || recovery_time(candidate) >= self.recovery_time)
     }
 
-    pub(super) fn drop_what_is_not_needed(&mut self) {
+    pub(super) fn remove_unneeded_parts(&mut self) {
         self.cut_time();
-        self.thin(|plan| &mut plan.faults);
-        self.thin(|plan| &mut plan.links);
-        self.thin(|plan| &mut plan.commands);
+        self.minimize_list(|plan| &mut plan.faults);
+        self.minimize_list(|plan| &mut plan.links);
+        self.minimize_list(|plan| &mut plan.commands);
         self.drop_nodes();
         self.simplify_rates();
     }
@@ -141,7 +149,8 @@ impl<'a> Search<'a> {
         self.keep(&Plan { safety, liveness: Duration::ZERO, ..self.best.clone() });
     }
 
-    fn thin<T: Clone>(&mut self, list: impl Fn(&mut Plan) -> &mut Vec<T>) {
+    /// Removes items from one of the plan's lists, by delta debugging.
+    fn minimize_list<T: Clone>(&mut self, list: impl Fn(&mut Plan) -> &mut Vec<T>) {
         let all = list(&mut self.best).clone();
         ddmin(all.len(), |kept| {
             let mut candidate = self.best.clone();
@@ -161,13 +170,15 @@ impl<'a> Search<'a> {
     }
 
     fn simplify_rates(&mut self) {
-        let mut all_calm = self.best.clone();
+        let mut all_simplified = self.best.clone();
         for simplify in SIMPLIFICATIONS {
-            simplify(&mut all_calm);
+            simplify(&mut all_simplified);
         }
-        if self.keep(&all_calm) {
+
+        if self.keep(&all_simplified) {
             return;
         }
+
         for simplify in SIMPLIFICATIONS {
             let mut candidate = self.best.clone();
             simplify(&mut candidate);
@@ -177,7 +188,7 @@ impl<'a> Search<'a> {
 }
 
 /// The time to recover after the last command and the last fault.
-fn slack(plan: &Plan) -> Duration {
+fn recovery_time(plan: &Plan) -> Duration {
     let last = plan.commands.iter().map(|command| command.at.since(Time::ZERO)).max().unwrap_or_default();
     plan.safety.saturating_add(plan.liveness).saturating_sub(last.max(plan.safety))
 }

@@ -3,20 +3,23 @@
 use quorate_machine::NodeId;
 
 use crate::{
-    any_subject::Done,
+    any_subject::Activity,
     fault::Trigger,
-    node::place,
-    shrink::{components::named, search::Search},
+    node::node_index,
+    shrink::{components::named_nodes, search::Search},
 };
 
 impl Search<'_> {
     /// Triggers each fault by the last thing that one of its nodes did before, or by the next one.
     pub(super) fn prefer_triggers(&mut self) {
         for fault in 0..self.best.faults.len() {
-            let Some((Trigger::At(at), what)) = self.best.faults.get(fault).copied() else { continue };
-            let done = self.subject.done_before(&self.best, at);
-            let moments = named(what).iter().filter_map(|node| Some((node, *done.get(place(node))?)));
-            for trigger in moments.flat_map(|(node, done)| done.moments(node)) {
+            let Some((Trigger::At(at), fault_kind)) = self.best.faults.get(fault).copied() else { continue };
+            let activity = self.subject.activity_before(&self.best, at);
+            let candidates = named_nodes(fault_kind)
+                .iter()
+                .filter_map(|node| Some((node, *activity.get(node_index(node))?)));
+
+            for trigger in candidates.flat_map(|(node, activity)| activity.adjacent_triggers(node)) {
                 let mut candidate = self.best.clone();
                 if let Some(planned) = candidate.faults.get_mut(fault) {
                     planned.0 = trigger;
@@ -29,18 +32,22 @@ impl Search<'_> {
     }
 }
 
-impl Done {
-    /// The last thing that the node had done, and the next one, for each kind.
-    fn moments(self, node: NodeId) -> impl Iterator<Item = Trigger> {
-        [0, 1]
-            .into_iter()
-            .flat_map(move |next| {
-                [
-                    (self.persists + next, Trigger::AfterPersist { node, nth: self.persists + next }),
-                    (self.events + next, Trigger::AfterEvent { node, nth: self.events + next }),
-                    (self.sends + next, Trigger::AfterSend { node, nth: self.sends + next }),
-                ]
-            })
-            .filter_map(|(nth, trigger)| (nth > 0).then_some(trigger))
+impl Activity {
+    /// The triggers for the node's last record, event and message, and for the next ones.
+    fn adjacent_triggers(self, node: NodeId) -> Vec<Trigger> {
+        let mut triggers = Vec::new();
+        for offset in [0, 1] {
+            if self.persists + offset > 0 {
+                triggers.push(Trigger::AfterPersist { node, nth: self.persists + offset });
+            }
+            if self.events + offset > 0 {
+                triggers.push(Trigger::AfterEvent { node, nth: self.events + offset });
+            }
+            if self.sends + offset > 0 {
+                triggers.push(Trigger::AfterSend { node, nth: self.sends + offset });
+            }
+        }
+
+        triggers
     }
 }

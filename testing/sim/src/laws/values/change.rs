@@ -2,7 +2,7 @@ use core::fmt::Debug;
 
 use quickcheck::Gen;
 
-use super::{Values, cases, demand};
+use super::{Values, cases, ensure};
 use crate::laws::Finding;
 
 /// Values that can be changed and queried. For example, a hash ring gains a node and is asked for a key's
@@ -62,16 +62,21 @@ pub fn changes_only_what_is_involved<V: Changing>(values: &V, g: &mut Gen) -> Re
         let before = values.value(g);
         let change = values.change(g, &before);
         let after = values.changed(&before, &change);
-        let mut met = false;
+        let mut premise_met = false;
+
         for _ in 0..QUESTIONS {
             let question = values.question(g, &before);
-            let (was, is) = (values.answer(&before, &question), values.answer(&after, &question));
-            met |= was != is;
-            demand(was == is || values.involves(&change, &question, &was, &is), || {
-                format!("{change:?} turns the answer to {question:?} from {was:?} into {is:?}, in {before:?}")
+            let old = values.answer(&before, &question);
+            let new = values.answer(&after, &question);
+            premise_met |= old != new;
+            ensure(old == new || values.involves(&change, &question, &old, &new), || {
+                format!(
+                    "{change:?} turns the answer to {question:?} from {old:?} into {new:?}, in {before:?}"
+                )
             })?;
         }
-        Ok(met)
+
+        Ok(premise_met)
     })
 }
 
@@ -84,13 +89,16 @@ const QUESTIONS: usize = 8;
 pub fn answers_never_fall<V: Rising>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let value = values.value(g);
-        let (one, other) = (values.argument(g, &value), values.argument(g, &value));
+        let one = values.argument(g, &value);
+        let other = values.argument(g, &value);
         let (low, high) = if one <= other { (one, other) } else { (other, one) };
         if low > high || low.partial_cmp(&high).is_none() {
             return Ok(false);
         }
-        let (at_low, at_high) = (values.at(&value, &low), values.at(&value, &high));
-        demand(at_low <= at_high, || {
+
+        let at_low = values.at(&value, &low);
+        let at_high = values.at(&value, &high);
+        ensure(at_low <= at_high, || {
             format!("at {low:?} it is {at_low:?}, and at {high:?} {at_high:?}, for {value:?}")
         })?;
         Ok(at_low < at_high)

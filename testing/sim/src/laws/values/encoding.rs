@@ -3,7 +3,7 @@ use core::hash::{Hash, Hasher as _};
 use quickcheck::{Arbitrary as _, Gen};
 use siphasher::sip::SipHasher13;
 
-use super::{Values, cases, demand};
+use super::{Values, cases, ensure};
 use crate::laws::{Finding, below};
 
 /// Values with a canonical encoding: exactly one per value.
@@ -29,7 +29,7 @@ pub fn encodings_return<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, St
     cases(g, |g| {
         let value = values.value(g);
         let back = values.decode(&values.encode(&value));
-        demand(back.as_ref() == Some(&value), || format!("{value:?} round-trips to {back:?}"))?;
+        ensure(back.as_ref() == Some(&value), || format!("{value:?} round-trips to {back:?}"))?;
         Ok(true)
     })
 }
@@ -44,11 +44,13 @@ pub fn equal_values_encode_alike<V: Coded>(values: &V, g: &mut Gen) -> Result<Fi
         let (value, again) = equal_pair(values, g)?;
         let other = values.near(g, &value);
         for other in [again, other] {
-            let (equal, alike) = (value == other, values.encode(&value) == values.encode(&other));
-            demand(equal == alike, || {
+            let equal = value == other;
+            let alike = values.encode(&value) == values.encode(&other);
+            ensure(equal == alike, || {
                 format!("{value:?} and {other:?}: equal values: {equal}, equal encodings: {alike}")
             })?;
         }
+
         Ok(true)
     })
 }
@@ -62,7 +64,7 @@ pub fn equal_values_hash_alike<V: Coded>(values: &V, g: &mut Gen) -> Result<Find
         let (value, again) = equal_pair(values, g)?;
         let other = values.near(g, &value);
         for other in [again, other].into_iter().filter(|other| *other == value) {
-            demand(hash(&value) == hash(&other), || {
+            ensure(hash(&value) == hash(&other), || {
                 format!("{value:?} and {other:?} are equal and hash to different values")
             })?;
         }
@@ -79,7 +81,7 @@ pub fn decoding_is_total<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, S
         let bytes = corrupted(values, g);
         let Some(value) = values.decode(&bytes) else { return Ok(true) };
         let back = values.decode(&values.encode(&value));
-        demand(back.as_ref() == Some(&value), || {
+        ensure(back.as_ref() == Some(&value), || {
             format!("{bytes:02x?} decode to {value:?}, which round-trips to {back:?}")
         })?;
         Ok(true)
@@ -96,7 +98,7 @@ pub fn decoding_is_strict<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, 
         let bytes = corrupted(values, g);
         let Some(value) = values.decode(&bytes) else { return Ok(true) };
         let own = values.encode(&value);
-        demand(own == bytes, || format!("{bytes:02x?} decode to {value:?}, which encodes as {own:02x?}"))?;
+        ensure(own == bytes, || format!("{bytes:02x?} decode to {value:?}, which encodes as {own:02x?}"))?;
         Ok(true)
     })
 }
@@ -104,7 +106,7 @@ pub fn decoding_is_strict<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, 
 fn equal_pair<V: Coded>(values: &V, g: &mut Gen) -> Result<(V::Value, V::Value), String> {
     let value = values.value(g);
     let again = values.remade(g, &value);
-    demand(again == value, || format!("{value:?}, constructed differently, is {again:?}"))?;
+    ensure(again == value, || format!("{value:?}, constructed differently, is {again:?}"))?;
     Ok((value, again))
 }
 
@@ -127,6 +129,7 @@ fn corrupted<V: Coded>(values: &V, g: &mut Gen) -> Vec<u8> {
             _ => {}
         }
     }
+
     bytes
 }
 

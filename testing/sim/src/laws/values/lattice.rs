@@ -1,6 +1,6 @@
 use quickcheck::Gen;
 
-use super::{Ordered, cases, demand};
+use super::{Ordered, cases, ensure};
 use crate::laws::Finding;
 
 /// A join-semilattice: any two values have a least upper bound, which is the result of merging them.
@@ -87,13 +87,16 @@ pub fn meet_is_the_greatest_lower_bound<V: Meet>(values: &V, g: &mut Gen) -> Res
 pub fn join_is_monotone<V: Lattice>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
-        let (near, c) = (values.near(g, &a), values.near(g, &a));
+        let near = values.near(g, &a);
+        let c = values.near(g, &a);
         let b = if values.at_most(&a, &near) { near } else { values.join(&a, &near) };
         if !values.at_most(&a, &b) || a == b {
             return Ok(false);
         }
-        let (lower, upper) = (values.join(&a, &c), values.join(&b, &c));
-        demand(values.at_most(&lower, &upper), || {
+
+        let lower = values.join(&a, &c);
+        let upper = values.join(&b, &c);
+        ensure(values.at_most(&lower, &upper), || {
             format!("{a:?} is at most {b:?}; joined with {c:?}, {lower:?} is not at most {upper:?}")
         })?;
         Ok(true)
@@ -109,9 +112,9 @@ pub fn join_and_meet_absorb<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding,
         let a = values.value(g);
         let b = values.near(g, &a);
         let of_meet = values.join(&a, &values.meet(&a, &b));
-        demand(of_meet == a, || format!("{a:?} ∨ ({a:?} ∧ {b:?}) is {of_meet:?}"))?;
+        ensure(of_meet == a, || format!("{a:?} ∨ ({a:?} ∧ {b:?}) is {of_meet:?}"))?;
         let of_join = values.meet(&a, &values.join(&a, &b));
-        demand(of_join == a, || format!("{a:?} ∧ ({a:?} ∨ {b:?}) is {of_join:?}"))?;
+        ensure(of_join == a, || format!("{a:?} ∧ ({a:?} ∨ {b:?}) is {of_join:?}"))?;
         Ok(a != b)
     })
 }
@@ -123,10 +126,11 @@ pub fn join_and_meet_absorb<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding,
 pub fn join_and_meet_distribute<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
-        let (b, c) = (values.near(g, &a), values.near(g, &a));
+        let b = values.near(g, &a);
+        let c = values.near(g, &a);
         let of_join = values.meet(&a, &values.join(&b, &c));
         let of_meets = values.join(&values.meet(&a, &b), &values.meet(&a, &c));
-        demand(of_join == of_meets, || {
+        ensure(of_join == of_meets, || {
             format!(
                 "for {a:?}, {b:?}, {c:?}: a ∧ (b ∨ c) is {of_join:?}, but (a ∧ b) ∨ (a ∧ c) is {of_meets:?}"
             )
@@ -139,12 +143,12 @@ fn idempotent<V: Lattice>(
     values: &V,
     g: &mut Gen,
     name: &str,
-    with: impl Fn(&V, &V::Value, &V::Value) -> V::Value,
+    operation: impl Fn(&V, &V::Value, &V::Value) -> V::Value,
 ) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
-        let found = with(values, &a, &a);
-        demand(found == a, || format!("the {name} of {a:?} with itself is {found:?}"))?;
+        let found = operation(values, &a, &a);
+        ensure(found == a, || format!("the {name} of {a:?} with itself is {found:?}"))?;
         Ok(true)
     })
 }
@@ -153,14 +157,15 @@ fn commutative<V: Lattice>(
     values: &V,
     g: &mut Gen,
     name: &str,
-    with: impl Fn(&V, &V::Value, &V::Value) -> V::Value,
+    operation: impl Fn(&V, &V::Value, &V::Value) -> V::Value,
 ) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
         let b = values.near(g, &a);
-        let (there, back) = (with(values, &a, &b), with(values, &b, &a));
-        demand(there == back, || {
-            format!("the {name} of {a:?} and {b:?} is {there:?}, and the other way round {back:?}")
+        let forward = operation(values, &a, &b);
+        let back = operation(values, &b, &a);
+        ensure(forward == back, || {
+            format!("the {name} of {a:?} and {b:?} is {forward:?}, and the other way round {back:?}")
         })?;
         Ok(a != b)
     })
@@ -170,14 +175,15 @@ fn associative<V: Lattice>(
     values: &V,
     g: &mut Gen,
     name: &str,
-    with: impl Fn(&V, &V::Value, &V::Value) -> V::Value,
+    operation: impl Fn(&V, &V::Value, &V::Value) -> V::Value,
 ) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
-        let (b, c) = (values.near(g, &a), values.near(g, &a));
-        let left = with(values, &with(values, &a, &b), &c);
-        let right = with(values, &a, &with(values, &b, &c));
-        demand(left == right, || {
+        let b = values.near(g, &a);
+        let c = values.near(g, &a);
+        let left = operation(values, &operation(values, &a, &b), &c);
+        let right = operation(values, &a, &operation(values, &b, &c));
+        ensure(left == right, || {
             format!(
                 "the {name} of {a:?}, {b:?} and {c:?} is {left:?} from the left and {right:?} from the right"
             )
@@ -192,26 +198,30 @@ fn bound<V: Lattice>(
     values: &V,
     g: &mut Gen,
     name: &str,
-    with: impl Fn(&V, &V::Value, &V::Value) -> V::Value,
+    operation: impl Fn(&V, &V::Value, &V::Value) -> V::Value,
     within: impl Fn(&V, &V::Value, &V::Value) -> bool,
 ) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
         let b = values.near(g, &a);
-        let found = with(values, &a, &b);
-        demand(within(values, &a, &found) && within(values, &b, &found), || {
+        let found = operation(values, &a, &b);
+        ensure(within(values, &a, &found) && within(values, &b, &found), || {
             format!("the {name} of {a:?} and {b:?}, {found:?}, is not a bound of both")
         })?;
-        let (by_a, by_b, by_found) = (values.near(g, &a), values.near(g, &b), values.near(g, &found));
+
+        let by_a = values.near(g, &a);
+        let by_b = values.near(g, &b);
+        let by_found = values.near(g, &found);
         let further = values.near(g, &by_a);
         let others = [a.clone(), b.clone(), by_a, by_b, by_found, further, values.value(g)];
-        let mut met = false;
+        let mut premise_met = false;
+
         for other in others.iter().filter(|other| within(values, &a, other) && within(values, &b, other)) {
-            met |= a != b;
-            demand(within(values, &found, other), || {
+            premise_met |= a != b;
+            ensure(within(values, &found, other), || {
                 format!("the {name} of {a:?} and {b:?} is {found:?}, and {other:?} is a tighter bound")
             })?;
         }
-        Ok(met)
+        Ok(premise_met)
     })
 }

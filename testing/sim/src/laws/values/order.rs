@@ -2,7 +2,7 @@ use core::cmp::Ordering;
 
 use quickcheck::Gen;
 
-use super::{Values, cases, demand};
+use super::{Values, cases, ensure};
 use crate::laws::Finding;
 
 /// Values with a partial order.
@@ -30,9 +30,9 @@ pub trait Growing: Ordered {
 pub fn order_is_reflexive<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
-        demand(values.at_most(&a, &a), || format!("{a:?} is not at most itself"))?;
+        ensure(values.at_most(&a, &a), || format!("{a:?} is not at most itself"))?;
         let compared = values.compare(&a, &a);
-        demand(compared == Some(Ordering::Equal), || format!("{a:?} compares with itself as {compared:?}"))?;
+        ensure(compared == Some(Ordering::Equal), || format!("{a:?} compares with itself as {compared:?}"))?;
         Ok(true)
     })
 }
@@ -45,9 +45,9 @@ pub fn order_is_antisymmetric<V: Ordered>(values: &V, g: &mut Gen) -> Result<Fin
     cases(g, |g| {
         let a = values.value(g);
         let b = values.near(g, &a);
-        let met = values.at_most(&a, &b) && values.at_most(&b, &a);
-        demand(!met || a == b, || format!("{a:?} and {b:?} are at most each other, and not equal"))?;
-        Ok(met)
+        let premise_met = values.at_most(&a, &b) && values.at_most(&b, &a);
+        ensure(!premise_met || a == b, || format!("{a:?} and {b:?} are at most each other, and not equal"))?;
+        Ok(premise_met)
     })
 }
 
@@ -58,10 +58,13 @@ pub fn order_is_antisymmetric<V: Ordered>(values: &V, g: &mut Gen) -> Result<Fin
 pub fn order_is_transitive<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let b = values.value(g);
-        let (a, c) = (values.near(g, &b), values.near(g, &b));
-        let met = values.at_most(&a, &b) && values.at_most(&b, &c);
-        demand(!met || values.at_most(&a, &c), || format!("{a:?} ≤ {b:?} ≤ {c:?}, but not {a:?} ≤ {c:?}"))?;
-        Ok(met && a != b && b != c)
+        let a = values.near(g, &b);
+        let c = values.near(g, &b);
+        let premise_met = values.at_most(&a, &b) && values.at_most(&b, &c);
+        ensure(!premise_met || values.at_most(&a, &c), || {
+            format!("{a:?} ≤ {b:?} ≤ {c:?}, but not {a:?} ≤ {c:?}")
+        })?;
+        Ok(premise_met && a != b && b != c)
     })
 }
 
@@ -79,13 +82,16 @@ pub fn comparison_agrees<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding,
             (false, true) => Some(Ordering::Greater),
             (false, false) => None,
         };
-        let (found, back) = (values.compare(&a, &b), values.compare(&b, &a));
-        demand(found == expected, || format!("{a:?} to {b:?} is {expected:?} and compares as {found:?}"))?;
-        demand(back == found.map(Ordering::reverse), || {
+
+        let found = values.compare(&a, &b);
+        let back = values.compare(&b, &a);
+        ensure(found == expected, || format!("{a:?} to {b:?} is {expected:?} and compares as {found:?}"))?;
+        ensure(back == found.map(Ordering::reverse), || {
             format!("{a:?} to {b:?} compares as {found:?}, and the other way as {back:?}")
         })?;
+
         let equal = a == b;
-        demand(equal == (found == Some(Ordering::Equal)), || {
+        ensure(equal == (found == Some(Ordering::Equal)), || {
             format!("{a:?} to {b:?} compares as {found:?}, but `==` returns {equal}")
         })?;
         Ok(!equal)
@@ -100,7 +106,7 @@ pub fn order_is_total<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding, St
     cases(g, |g| {
         let a = values.value(g);
         let b = values.near(g, &a);
-        demand(values.compare(&a, &b).is_some(), || format!("{a:?} and {b:?} are incomparable"))?;
+        ensure(values.compare(&a, &b).is_some(), || format!("{a:?} and {b:?} are incomparable"))?;
         Ok(a != b)
     })
 }
@@ -114,7 +120,7 @@ pub fn growth_is_strict<V: Growing>(values: &V, g: &mut Gen) -> Result<Finding, 
         let before = values.value(g);
         let after = values.grown(g, &before);
         let greater = values.at_most(&before, &after) && !values.at_most(&after, &before);
-        demand(greater, || format!("{before:?} grows into {after:?}, which is not greater"))?;
+        ensure(greater, || format!("{before:?} grows into {after:?}, which is not greater"))?;
         Ok(true)
     })
 }

@@ -22,7 +22,7 @@ pub enum Catch {
 }
 
 impl Catch {
-    /// Whether one of the names demanded this.
+    /// Whether this is one of the expected ways to catch the bug.
     pub(super) fn is_one_of(&self, names: &[&'static str]) -> bool {
         match self {
             Self::Violated(by) => names.is_empty() || names.contains(by),
@@ -63,7 +63,9 @@ pub struct Bag {
 
 impl Bag {
     pub(super) fn new(generator: &str) -> Self {
-        let (caught, seeds, took) = (BTreeMap::new(), Vec::new(), Vec::new());
+        let caught = BTreeMap::new();
+        let seeds = Vec::new();
+        let took = Vec::new();
         Self { generator: generator.to_owned(), caught, seeds, took, missed: 0 }
     }
 

@@ -40,11 +40,11 @@ impl Row {
         self.bags.iter().find(|bag| bag.generator == generator)
     }
 
-    fn soonest(&self) -> Option<&Bag> {
+    fn fastest(&self) -> Option<&Bag> {
         self.bags.iter().filter(|bag| bag.times() > 0).min_by_key(|bag| bag.order())
     }
 
-    fn otherwise(&self) -> Vec<Catch> {
+    fn unexpected_catches(&self) -> Vec<Catch> {
         let caught = self.caught().into_keys();
         caught.filter(|by| !by.is_one_of(&self.demanded)).cloned().collect()
     }
@@ -55,20 +55,22 @@ impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut caught: Vec<_> = self.caught().into_iter().collect();
         caught.sort_by_key(|(_, times)| Reverse(*times));
+
         let caught: Vec<_> = caught.into_iter().map(|(by, times)| format!("{by} ({times})")).collect();
-        let in_vain = self.bags.iter().filter(|bag| bag.times() == 0 && !bag.generator.is_empty());
-        let in_vain: Vec<_> = in_vain.map(|bag| bag.generator.as_str()).collect();
-        let soonest = self.soonest();
-        let seeds = soonest.and_then(Bag::median_seeds).map(|seeds| seeds.to_string());
+        let missed_by = self.bags.iter().filter(|bag| bag.times() == 0 && !bag.generator.is_empty());
+        let missed_by: Vec<_> = missed_by.map(|bag| bag.generator.as_str()).collect();
+        let fastest = self.fastest();
+        let seeds = fastest.and_then(Bag::median_seeds).map(|seeds| seeds.to_string());
+
         write!(
             f,
             "| `{}` | {} | {} | {} | {} | {} |",
             self.bug,
             caught.join(", "),
-            soonest.map_or("", |bag| bag.generator.as_str()),
+            fastest.map_or("", |bag| bag.generator.as_str()),
             seeds.unwrap_or_default(),
-            soonest.and_then(Bag::median_took).map(millis).unwrap_or_default(),
-            in_vain.join(", "),
+            fastest.and_then(Bag::median_took).map(millis).unwrap_or_default(),
+            missed_by.join(", "),
         )
     }
 }
@@ -79,10 +81,12 @@ impl Hunted {
     }
 
     pub(super) fn judged(self) -> Result<Self, Box<Escaped>> {
-        let survived = self.rows.iter().filter(|row| row.soonest().is_none());
+        let survived = self.rows.iter().filter(|row| row.fastest().is_none());
         let survived: Vec<_> = survived.map(|row| row.bug.clone()).collect();
-        let otherwise =
-            self.rows.iter().flat_map(|row| row.otherwise().into_iter().map(|by| (row.bug.clone(), by)));
+        let otherwise = self
+            .rows
+            .iter()
+            .flat_map(|row| row.unexpected_catches().into_iter().map(|by| (row.bug.clone(), by)));
         let otherwise: Vec<_> = otherwise.collect();
         if survived.is_empty() && otherwise.is_empty() {
             Ok(self)
@@ -114,6 +118,7 @@ impl Hunted {
                 self.generators.iter().map(|generator| row.bag(generator).map(cell).unwrap_or_default());
             core::iter::once(row.bug.clone()).chain(cells).collect()
         });
+
         let lines: Vec<Vec<String>> = core::iter::once(head).chain(cells).collect();
         let widths: Vec<usize> = (0..=self.generators.len())
             .map(|column| {
@@ -129,8 +134,8 @@ impl Hunted {
 
 fn cell(bag: &Bag) -> String {
     let (Some(seeds), Some(took)) = (bag.median_seeds(), bag.median_took()) else { return "-".to_owned() };
-    let some = if bag.missed > 0 { format!(" ({}/{})", bag.times(), bag.hunts()) } else { String::new() };
-    format!("{seeds} in {}{some}", millis(took))
+    let ratio = if bag.missed > 0 { format!(" ({}/{})", bag.times(), bag.hunts()) } else { String::new() };
+    format!("{seeds} in {}{ratio}", millis(took))
 }
 
 fn millis(took: Duration) -> String {
