@@ -28,7 +28,8 @@ macro_rules! shared_methods {
         fn meaning(event: &Event) -> Meaning {
             match event {
                 Event::Committed { first, entries } => {
-                    Meaning::Committed(first.0, entries.iter().map(|it| it.payload.data().cloned()).collect())
+                    let proposals = entries.iter().map(|entry| entry.payload.data().cloned());
+                    Meaning::Committed(first.0, proposals.collect())
                 }
                 Event::Restore { snapshot } => Meaning::Restore(snapshot.parts()[0].clone()),
                 Event::Proposed { tag, .. } => Meaning::Proposed(*tag),
@@ -82,23 +83,34 @@ pub trait Log:
     Durable<Message: Clone + Debug, Record: Clone + Debug, Event: Clone + Debug, Error: Debug> + Clone
 {
     fn start(settings: &Settings, image: Self::Image, seed: u64, now: Time) -> Result<Self, Self::Error>;
+
     fn proposal(payload: Bytes) -> Self::Command;
+
     fn linearizable_read() -> Self::Command;
+
     fn compaction(upto: u64, chunks: Vec<Bytes>) -> Self::Command;
+
     /// Asks for [`JOINING`] to become a voter, if it is time for that. Events answer with this tag, if at
     /// all.
     fn add_voter(&mut self, now: Time, tag: Tag, out: &mut OutboxOf<Self>);
+
     fn wants_snapshot(&self) -> bool;
+
     fn progress(&self) -> Progress;
+
     fn meaning(event: &Self::Event) -> Meaning;
+
     /// The bytes of proposals or snapshot in a message.
     fn message_content(message: &Self::Message) -> usize;
+
     /// The bytes of proposals or snapshot in a record.
     fn record_content(record: &Self::Record) -> usize;
+
     /// Whether a node recovers equally well from its checkpoint and from its records.
     fn are_equivalent(checkpoint: &Self::Image, records: &Self::Image) -> bool {
         checkpoint == records
     }
+
     /// The invariants that are specific to this log.
     fn rules() -> Vec<Box<dyn Invariant<Cluster<Self>>>>
     where
@@ -152,7 +164,8 @@ impl Settings {
         let mut rng = Rng::new(plan.seed).fork(0x7365_7474);
         let state_bytes = [64 << 10, 1 << 20, 2 << 20][usize::try_from(rng.below(3)).unwrap_or(0)];
         let log_keep_entries = 4 * rng.below(2);
-        let (contact, options) = (NodeId(1 + rng.below(3)), rng.draw());
+        let contact = NodeId(1 + rng.below(3));
+        let options = rng.draw();
         let voters =
             if id == JOINING && rng.below(2) == 0 { vec![contact] } else { [1, 2, 3].map(NodeId).into() };
         let has_checkpoints = plan.disk.checkpoint_every > 0;
@@ -171,6 +184,7 @@ pub fn plan(seed: u64) -> Plan {
         disks_lost_max: 0,
         ..Bounds::default()
     };
+
     let mut plan = generate::mix(seed, &bounds);
     plan.disk.checkpoint_every = if seed % 3 == 0 { 0 } else { 300 };
     plan
@@ -215,13 +229,15 @@ impl<L: Log + 'static> Subject for Cluster<L> {
 
     fn tag_of(&self, event: &L::Event) -> Option<Tag> {
         match L::meaning(event) {
-            Meaning::Proposed(tag) | Meaning::Ended(tag) => Some(tag).filter(|tag| *tag != server::OWN),
+            Meaning::Proposed(tag) | Meaning::Ended(tag) => {
+                Some(tag).filter(|tag| *tag != server::INTERNAL_TAG)
+            }
             _ => None,
         }
     }
 
     fn is_success(&self, event: &L::Event) -> bool {
-        matches!(L::meaning(event), Meaning::Proposed(tag) if tag != server::OWN)
+        matches!(L::meaning(event), Meaning::Proposed(tag) if tag != server::INTERNAL_TAG)
     }
 
     fn is_leader_event(&self, event: &L::Event) -> bool {

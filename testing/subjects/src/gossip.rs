@@ -51,7 +51,8 @@ impl Subject for Group {
             state_bytes_max: if Steady::of(plan.seed).is_some() { 4_000 } else { 1_500 },
             ..Config::new(id, address(id, plan))
         };
-        tune(config, id, plan)
+
+        with_random_options(config, id, plan)
     }
 
     fn app(&self, _: NodeId, plan: &Plan) -> Member {
@@ -119,29 +120,34 @@ fn seed_nodes(plan: &Plan) -> impl Iterator<Item = NodeId> {
 }
 
 /// A choice among `count` that is the same for all nodes of a plan, and independent for each `topic`.
-fn choice(plan: &Plan, topic: u64, count: u64) -> u64 {
+fn shared_choice(plan: &Plan, topic: u64, count: u64) -> u64 {
     Rng::new(plan.seed).fork(0x6f70_7473).fork(topic).below(count)
 }
 
 fn message_bytes_max(plan: &Plan) -> usize {
-    if choice(plan, 0, 2) == 0 { 1_100 } else { 1_200 }
+    if shared_choice(plan, 0, 2) == 0 { 1_100 } else { 1_200 }
 }
 
 /// Whether the members publish short-lived keys, and most of them let tombstones expire.
 fn has_jobs(plan: &Plan) -> bool {
-    choice(plan, 1, 3) == 0
+    shared_choice(plan, 1, 3) == 0
 }
 
 /// Draws the options. They differ between the nodes, as during a rolling restart with new settings.
-fn tune(mut config: Config, id: NodeId, plan: &Plan) -> Config {
+fn with_random_options(mut config: Config, id: NodeId, plan: &Plan) -> Config {
     let mut rng = Rng::new(plan.seed).fork(0x7475_6e65).fork(id.0);
-    if choice(plan, 2, 2) == 0 {
+    if shared_choice(plan, 2, 2) == 0 {
         config = options::with(config, "fanout", 1 + rng.below(7));
         config = options::with(config, "indirect_probes", rng.below(6));
         config = options::with(config, "suspicion_multiplier", 1 + rng.below(6));
     }
-    match [1, 1, 50, 500].get(usize::try_from(rng.below(5)).unwrap_or(0)) {
-        _ if Steady::of(plan.seed).is_some() => options::with(config, "tombstone_ttl_ms", 50),
+
+    // The fifth choice keeps the default.
+    let ttl = [1, 1, 50, 500].get(usize::try_from(rng.below(5)).unwrap_or(0));
+    if Steady::of(plan.seed).is_some() {
+        return options::with(config, "tombstone_ttl_ms", 50);
+    }
+    match ttl {
         Some(ttl) if has_jobs(plan) => options::with(config, "tombstone_ttl_ms", *ttl),
         _ => config,
     }

@@ -27,9 +27,9 @@ use crate::raft_spec::{self, Settings};
 pub struct Kv;
 
 /// Every write appends its number to this key. A number that occurs twice was applied twice.
-const TRAIL: &[u8] = b"trail";
+const AUDIT_KEY: &[u8] = b"trail";
 const KEYS: u64 = 3;
-const IN_LOTS: &str = "a snapshot was written to disk in several lots";
+const IN_BATCHES: &str = "a snapshot was written to disk in several lots";
 /// The key that clients read from a dump.
 const DUMPED: u64 = 0;
 
@@ -44,9 +44,12 @@ impl Subject for Kv {
         let voters = Voters::majority((1..=u64::from(plan.nodes)).map(NodeId)).unwrap();
         let mut raft = quorate_raft::Config::new(id, voters);
         raft.snapshot_part_bytes_max = 16;
+
         // Small enough that a snapshot is written in several batches.
-        (raft.proposal_bytes_max, raft.batch_bytes_max) = (300, 500);
+        raft.proposal_bytes_max = 300;
+        raft.batch_bytes_max = 500;
         raft.log_keep_entries = 2;
+
         // The store is only in memory, so it must ignore this.
         raft.applied = Index(plan.seed % 4);
         Config { snapshot_log_bytes_min: 300, snapshot_piece_bytes: 200, ..Config::new(raft) }
@@ -57,7 +60,9 @@ impl Subject for Kv {
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
-        let (key, value, at_ms) = (rng.below(KEYS), format!("{k},"), 1_000_000 + k * 5);
+        let key = rng.below(KEYS);
+        let value = format!("{k},");
+        let at_ms = 1_000_000 + k * 5;
         let operation = match rng.below(10) {
             0 => return Command::Read { at_ms, queries: vec![Query::Dump] },
             1..4 => return Command::Read { at_ms, queries: vec![Query::Get { key: name(key) }] },
@@ -66,8 +71,9 @@ impl Subject for Kv {
             8 => set(key, value, Condition::Absent),
             _ => Operation::Del { keys: vec![name(key)] },
         };
-        let brief = (rng.below(3) == 0).then(brief);
-        let operations = brief.into_iter().chain([leave_trail(k), operation]).collect();
+
+        let expiring = (rng.below(3) == 0).then(set_expiring_key);
+        let operations = expiring.into_iter().chain([append_to_audit_key(k), operation]).collect();
         Command::Write { at_ms, operations }
     }
 
@@ -85,14 +91,14 @@ impl Subject for Kv {
     quorate_sim::harness::encode_with_postcard!();
 
     fn marks(&self) -> &'static [&'static str] {
-        &[IN_LOTS]
+        &[IN_BATCHES]
     }
 
     fn mark(&self, _: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
         let is_part =
             |effect: &EffectOf<Core>| matches!(effect, Effect::Persist { record: Record::Part { .. }, .. });
         if matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(is_part) {
-            marks.hit(IN_LOTS);
+            marks.hit(IN_BATCHES);
         }
     }
 
@@ -106,7 +112,7 @@ impl Subject for Kv {
         vec![
             raft_spec::invariant::<Self>(settings, Core::raft, |_| None),
             Box::new(OncePerCommand),
-            Box::new(AlikeAtTheSameIndex::default()),
+            Box::new(ReplicasAgree::default()),
             Box::new(Linearizable::new(spec::Kv::new(None))),
         ]
     }
@@ -122,14 +128,15 @@ fn set(key: u64, value: String, condition: Condition) -> Operation {
 }
 
 /// A key that expires soon, so that leaders send ticks.
-fn brief() -> Operation {
-    let (key, value) = (Bytes::from_static(b"brief"), Bytes::from_static(b"life"));
+fn set_expiring_key() -> Operation {
+    let key = Bytes::from_static(b"brief");
+    let value = Bytes::from_static(b"life");
     let expiry = Expiry::Ends(End::AfterMs(20));
     Operation::Set(Set { key, value, condition: Condition::Always, expiry, answer: SetAnswer::Status })
 }
 
-fn leave_trail(k: u64) -> Operation {
-    Operation::Append { key: TRAIL.into(), tail: format!("{k};").into() }
+fn append_to_audit_key(k: u64) -> Operation {
+    Operation::Append { key: AUDIT_KEY.into(), tail: format!("{k};").into() }
 }
 
 fn text(value: &[u8]) -> String {
@@ -143,10 +150,11 @@ fn number(name: &[u8]) -> u64 {
 /// Records what the clients of one node did and saw.
 #[derive(Debug, Default)]
 pub struct Client {
-    asked: LiteMap<Tag, KvOp<u64>>,
+    pending: LiteMap<Tag, KvOp<u64>>,
 }
 
-fn asked(command: &Command) -> Option<KvOp<u64>> {
+/// The operation of the specification that a command stands for.
+fn operation_of(command: &Command) -> Option<KvOp<u64>> {
     Some(match command {
         Command::Read { queries, .. } => match &queries[0] {
             Query::Get { key } => KvOp::Get(number(key)),
@@ -167,7 +175,7 @@ fn asked(command: &Command) -> Option<KvOp<u64>> {
 }
 
 /// The result in the last reply.
-fn answer(op: &KvOp<u64>, replies: &[Reply]) -> KvRet {
+fn result_of(op: &KvOp<u64>, replies: &[Reply]) -> KvRet {
     match (op, replies.last()) {
         (KvOp::Get(_), Some(Reply::Bulk(value))) => KvRet::Value(Some(text(value))),
         (KvOp::Get(_), Some(Reply::Nil)) => KvRet::Value(None),
@@ -177,7 +185,7 @@ fn answer(op: &KvOp<u64>, replies: &[Reply]) -> KvRet {
                 other => panic!("{other:?} is no part of a dump"),
             });
             let store = Store::restore(&parts.collect::<Vec<_>>()).unwrap();
-            answer(op, &[store.answer(&Query::Get { key: name(*key) }, 0)])
+            result_of(op, &[store.answer(&Query::Get { key: name(*key) }, 0)])
         }
         (KvOp::Cas { .. }, Some(Reply::Integer(swapped))) => KvRet::Swapped(*swapped == 1),
         (KvOp::Put(..), Some(Reply::Simple(_)))
@@ -190,20 +198,20 @@ impl App<Core> for Client {
     type Op = Op;
 
     fn on_client(&mut self, _: u64, tag: Tag, command: &Command, answers: &mut Answers<'_, Command, Op>) {
-        let Some(op) = asked(command) else { return };
-        self.asked.insert(tag, op.clone());
+        let Some(op) = operation_of(command) else { return };
+        self.pending.insert(tag, op.clone());
         answers.invoke(tag, Call::asked(op));
     }
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, Op>) {
         match event {
             Event::Answered { tag, replies } => {
-                let Some(op) = self.asked.remove(tag) else { return };
-                let ret = answer(&op, replies);
+                let Some(op) = self.pending.remove(tag) else { return };
+                let ret = result_of(&op, replies);
                 answers.ok(*tag, Call::answered(op, ret));
             }
             Event::Failed { tag, failure } => {
-                let Some(op) = self.asked.remove(tag) else { return };
+                let Some(op) = self.pending.remove(tag) else { return };
                 match failure {
                     Failure::Unknown => answers.info(*tag, Call::asked(op)),
                     _ => answers.fail(*tag, Call::asked(op)),
@@ -214,7 +222,7 @@ impl App<Core> for Client {
     }
 
     fn on_crash(&mut self) {
-        self.asked.clear();
+        self.pending.clear();
     }
 }
 
@@ -229,10 +237,10 @@ impl Invariant<Kv> for OncePerCommand {
 
     fn after(&mut self, view: &View<'_, Kv>, step: &Step<'_, Kv>) -> Result<(), String> {
         let Some(core) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
-        let trail = Query::Get { key: TRAIL.into() };
-        let Reply::Bulk(trail) = core.store().answer(&trail, 0) else { return Ok(()) };
+        let audit = Query::Get { key: AUDIT_KEY.into() };
+        let Reply::Bulk(audit) = core.store().answer(&audit, 0) else { return Ok(()) };
         let mut seen = BTreeSet::new();
-        let mut marks = trail.split(|byte| *byte == b';').filter(|mark| !mark.is_empty());
+        let mut marks = audit.split(|byte| *byte == b';').filter(|mark| !mark.is_empty());
         match marks.find(|mark| !seen.insert(*mark)) {
             Some(mark) => Err(format!("{} has command {} twice", step.node, number(mark))),
             None => Ok(()),
@@ -242,11 +250,11 @@ impl Invariant<Kv> for OncePerCommand {
 
 /// Stores that have applied entries up to the same index are equal, on all nodes and after restarts.
 #[derive(Default)]
-struct AlikeAtTheSameIndex {
+struct ReplicasAgree {
     stores: LiteMap<Index, Store>,
 }
 
-impl Invariant<Kv> for AlikeAtTheSameIndex {
+impl Invariant<Kv> for ReplicasAgree {
     fn name(&self) -> &'static str {
         "alike at the same index"
     }

@@ -63,18 +63,20 @@ pub fn tides(seed: u64) -> Plan {
     let mut rng = Rng::new(seed).fork(0x7469_6465);
     let mut plan = generate::uniform(seed, &Bounds { faults_max: 6, commands_max: 300, ..churn() });
     plan.clocks.drift_ppm = u32::try_from(rng.below(500_000)).unwrap_or(0);
-    let tide = Duration::from_millis(80 + rng.below(1_400));
-    let mut at = tide;
+
+    let period = Duration::from_millis(80 + rng.below(1_400));
+    let mut at = period;
     while at < plan.safety {
         let side: NodeSet = NodeSet::first(plan.nodes).iter().filter(|_| rng.below(2) == 0).collect();
         let rest: NodeSet = NodeSet::first(plan.nodes).iter().filter(|node| !side.contains(*node)).collect();
         if !side.is_empty() && !rest.is_empty() {
-            let span = rng.span(tide / 2..tide);
+            let span = rng.span(period / 2..period);
             plan.faults
                 .push((Trigger::At(Time::ZERO + at), Fault::Cut { from: side, to: rest, both: true, span }));
         }
-        at += tide;
+        at += period;
     }
+
     plan
 }
 
@@ -89,12 +91,14 @@ pub fn siege(seed: u64) -> Plan {
         plan.network.replay = Chance::ppm(100_000);
         plan.network.replay_span = rng.span(Duration::from_millis(50)..Duration::from_secs(1));
     }
+
     if rng.below(3) == 0 {
         for nth in 1..=8 {
             let span = rng.span(Duration::from_millis(300)..Duration::from_millis(1_200));
             plan.faults.push((Trigger::AfterLeader { nth }, Fault::Isolate { who: Who::It, span }));
         }
     }
+
     let period = Duration::from_millis(300 + rng.below(700));
     let pause = period * u32::try_from(rng.below(2)).unwrap_or(0);
     let mut at = period;
@@ -103,6 +107,7 @@ pub fn siege(seed: u64) -> Plan {
         plan.faults.push((Trigger::At(Time::ZERO + at), Fault::Isolate { who, span: period }));
         at += period + pause;
     }
+
     plan
 }
 
@@ -113,10 +118,11 @@ pub fn leaps(seed: u64) -> Plan {
     let mut plan = generate::calm(seed, &Bounds { commands_max: 400, nodes: 3..=5, ..churn() });
     let period = Duration::from_millis(400 + rng.below(800));
     let mut at = period;
+
     while at < plan.safety {
-        let lonely = NodeId(1 + rng.below(u64::from(plan.nodes)));
-        let friend = NodeId(1 + rng.below(u64::from(plan.nodes)));
-        let from = NodeSet::EMPTY.with(lonely).with(friend);
+        let first = NodeId(1 + rng.below(u64::from(plan.nodes)));
+        let second = NodeId(1 + rng.below(u64::from(plan.nodes)));
+        let from = NodeSet::EMPTY.with(first).with(second);
         let to = from.iter().fold(NodeSet::first(plan.nodes), NodeSet::without);
         let span = rng.span(period / 4..period);
         plan.faults.push((Trigger::At(Time::ZERO + at), Fault::Cut { from, to, both: true, span }));
@@ -125,8 +131,10 @@ pub fn leaps(seed: u64) -> Plan {
             let soon = Trigger::At(Time::ZERO + at + Duration::from_millis(5));
             plan.faults.push((soon, Fault::Jump { who: Who::Node(node), by, back: false }));
         }
+
         at += period;
     }
+
     plan
 }
 
@@ -149,14 +157,17 @@ pub fn mayflies(seed: u64) -> Plan {
     let mut plan = generate::calm(seed, &Bounds { commands_max: 300, ..churn() });
     plan.network.replay = Chance::ppm(100_000);
     plan.network.replay_span = rng.span(Duration::from_millis(5)..Duration::from_millis(300));
-    let life = Duration::from_millis(30 + rng.below(200));
-    let mut at = life;
+
+    let uptime = Duration::from_millis(30 + rng.below(200));
+    let mut at = uptime;
     while at < plan.safety {
         let who = Who::Node(NodeId(1 + rng.below(u64::from(plan.nodes))));
-        let (down, loss) = (rng.span(Duration::from_millis(1)..Duration::from_millis(10)), Loss::All);
+        let down = rng.span(Duration::from_millis(1)..Duration::from_millis(10));
+        let loss = Loss::All;
         plan.faults.push((Trigger::At(Time::ZERO + at), Fault::Crash { who, down, loss }));
-        at += life;
+        at += uptime;
     }
+
     plan
 }
 

@@ -11,12 +11,12 @@ use serde::{Serialize, de::DeserializeOwned};
 
 /// Draws the numbers of a configuration. Most are the sensible value that the caller names. Some are zero,
 /// tiny, or the largest possible number.
-pub(crate) struct Settings<'a> {
+pub(crate) struct SettingsGenerator<'a> {
     g: &'a mut Gen,
     is_log: bool,
 }
 
-impl<'a> Settings<'a> {
+impl<'a> SettingsGenerator<'a> {
     pub(crate) const fn new(g: &'a mut Gen) -> Self {
         Self { g, is_log: false }
     }
@@ -54,7 +54,7 @@ pub(crate) fn bytes(g: &mut Gen, max: u64) -> Bytes {
 }
 
 /// Returns a function that applies a change to a copy of this configuration.
-pub(crate) fn changing<C: Clone>(good: C) -> impl Fn(fn(&mut C)) -> C {
+pub(crate) fn variants_of<C: Clone>(good: C) -> impl Fn(fn(&mut C)) -> C {
     move |change| {
         let mut bad = good.clone();
         change(&mut bad);
@@ -66,7 +66,9 @@ pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
     postcard::to_allocvec(value).expect("an encoding has no limit")
 }
 
-pub(crate) fn survives<T: PartialEq + Debug + Serialize + DeserializeOwned>(value: &T) -> Result<(), String> {
+pub(crate) fn survives_encoding<T: PartialEq + Debug + Serialize + DeserializeOwned>(
+    value: &T,
+) -> Result<(), String> {
     let is_same = postcard::from_bytes::<T>(&encode(value)).is_ok_and(|back| back == *value);
     if is_same { Ok(()) } else { Err(format!("{value:?} comes back as something else")) }
 }
@@ -78,8 +80,8 @@ where
     <S::Machine as Machine>::Record: PartialEq + Serialize + DeserializeOwned,
 {
     match what {
-        Encoded::Message(message) => Some(survives(*message)),
-        Encoded::Record(record) => Some(survives(*record)),
+        Encoded::Message(message) => Some(survives_encoding(*message)),
+        Encoded::Record(record) => Some(survives_encoding(*record)),
         Encoded::Image(_) => None,
     }
 }

@@ -88,7 +88,7 @@ mod api {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Cluster;
 
-/// The limit of all nodes.
+/// The limit on the chunks of a snapshot, on all nodes.
 const CHUNKS_MAX: u32 = 20;
 
 /// A heartbeat or its response, and a query about the membership entries that a node supports, or its
@@ -119,7 +119,10 @@ impl Protocol for Cluster {
             proposal_bytes_max: 64,
             inflight_messages_max: pick(&[1, 2, 16]),
             inflight_bytes_max: pick(&[1, 300, 100_000]),
-            log_bytes_max: [pick(&[4_000, 1_000_000]), 700][usize::from(plans::has_short_log(plan))],
+            log_bytes_max: {
+                let usual = pick(&[4_000, 1_000_000]);
+                if plans::has_short_log(plan) { 700 } else { usual }
+            },
             outstanding_max: pick(&[4, 1_000]),
             snapshot_part_bytes_max: 24,
             // Enough memory for any state, but not for as many chunks as some nodes split it into.
@@ -147,7 +150,7 @@ impl Protocol for Cluster {
         Some((uncommitted_bytes(raft), self.configure(NodeId(1), plan, Index::ZERO).log_bytes_max))
     }
 
-    fn deciding(&self, view: &View<'_, Self>) -> Option<Voters> {
+    fn deciding_voters(&self, view: &View<'_, Self>) -> Option<Voters> {
         Some(voters(view.plan()))
     }
 }

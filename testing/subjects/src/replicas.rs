@@ -142,6 +142,7 @@ impl App<Replica> for Sessions {
                 self.first + self.begun
             })
         };
+
         self.open.insert(tag, (session, access.clone()));
         answers.invoke(Tag(session), Op { call: Call::asked(access.clone()), version: None });
     }
@@ -165,9 +166,9 @@ impl App<Replica> for Sessions {
 
 /// The history of a run.
 #[derive(Debug)]
-struct Seen(History<Op>);
+struct HistoryCapture(History<Op>);
 
-impl Observer<Replicas> for Seen {
+impl Observer<Replicas> for HistoryCapture {
     fn after(&mut self, _: &View<'_, Replicas>, _: &Step<'_, Replicas>) {}
 
     fn at_end(&mut self, view: &View<'_, Replicas>, _: &Verdict) {
@@ -176,9 +177,9 @@ impl Observer<Replicas> for Seen {
 }
 
 pub fn history(replicas: &Replicas, plan: &Plan) -> History<Op> {
-    let mut seen = Seen(History::new());
-    Run::new(replicas, plan).observed(&mut seen).go();
-    seen.0
+    let mut capture = HistoryCapture(History::new());
+    Run::new(replicas, plan).observed(&mut capture).go();
+    capture.0
 }
 
 /// The history as session operations on versions. A read covers all versions of its key up to the one that it
@@ -196,6 +197,7 @@ pub fn sessions(history: &History<Op>) -> Vec<SessionOp<u64, Version>> {
         versions.insert(value, version);
         installed.entry(key).or_default().insert(version);
     }
+
     let ops = history.entries().iter().filter_map(|entry| {
         let (Access::Read(key) | Access::Write(key, _)) = entry.op.call.op;
         let action = match (&entry.op.call.op, entry.kind) {
@@ -207,8 +209,10 @@ pub fn sessions(history: &History<Op>) -> Vec<SessionOp<u64, Version>> {
             }
             _ => return None,
         };
+
         Some(SessionOp { session: entry.process.0, key, action })
     });
+
     ops.collect()
 }
 
@@ -259,11 +263,13 @@ pub fn plan(seed: u64, trouble: Trouble) -> Plan {
         Trouble::Cut => "fault at 800ms: cut n1 <-> n2,n3 for 1s\n",
         Trouble::CutAndJump => "fault at 800ms: cut n1 <-> n2,n3 for 1s\nfault at 805ms: jump n1 back 1s\n",
     };
+
     let text =
         format!("quorate plan 2\nseed {seed}\nnodes 3\nlatency 1ms..30ms\nsafety 5s\nliveness 0ns\n{faults}");
     let mut plan: Plan = text.parse().expect("a plan");
     let mut rng = Rng::new(seed).fork(0x7365_7373);
     let at = |millis: u64| Time::ZERO + Duration::from_millis(millis);
+
     // A session sends its next command after the answer to its last one, even if it moves. If many sessions
     // wait for long, use fewer commands, because it is hard to decide whether a sequential order exists.
     let commands = if matches!(trouble, Trouble::Cut | Trouble::CutAndJump) { 24 } else { 48 };
@@ -271,6 +277,7 @@ pub fn plan(seed: u64, trouble: Trouble) -> Plan {
         let node = NodeId(1 + rng.below(3));
         plan.commands.push(PlannedCommand { at: at(300 + k * 1_920 / commands + rng.below(30)), node, k });
     }
+
     for (nth, node) in (0..KEYS * 3).map(|nth| (nth, NodeId(1 + nth / KEYS))) {
         plan.commands.push(PlannedCommand {
             at: Time::ZERO + QUIET + Duration::from_millis(nth * 100),
@@ -278,5 +285,6 @@ pub fn plan(seed: u64, trouble: Trouble) -> Plan {
             k: LAST_READS + nth,
         });
     }
+
     plan
 }

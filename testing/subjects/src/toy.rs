@@ -17,9 +17,9 @@ use crate::register::{self, Config, Event, Message, Version};
 use broken::{Bug, Node};
 
 const REFUSED: &str = "a write was refused";
-const WENT_ON: &str = "a node went on with what it had stored";
-const MANY: &str = "a fifth version was offered";
-const MARKS: &[&str] = &[REFUSED, WENT_ON, MANY];
+const RECOVERED: &str = "a node went on with what it had stored";
+const FIFTH_VERSION: &str = "a fifth version was offered";
+const MARKS: &[&str] = &[REFUSED, RECOVERED, FIFTH_VERSION];
 
 /// The register, with a bug if one is given.
 #[derive(Clone, Copy, Debug, Default)]
@@ -66,15 +66,15 @@ impl Subject for Toy {
     }
 
     fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
-        let started_with = view.node(step.node).filter(|_| step.kind == StepKind::Started);
-        if started_with.is_some_and(|node| node.image().number > 0) {
-            marks.hit(WENT_ON);
+        if step.kind == StepKind::Started && view.node(step.node).is_some_and(|node| node.image().number > 0)
+        {
+            marks.hit(RECOVERED);
         }
         for effect in step.effects {
             match effect {
                 Effect::Emit(Event::Refused { .. }) => marks.hit(REFUSED),
                 Effect::Send { message: Message::Store(version), .. } if version.number >= 5 => {
-                    marks.hit(MANY);
+                    marks.hit(FIFTH_VERSION);
                 }
                 Effect::Emit(_) | Effect::Send { .. } | Effect::Persist { .. } => {}
             }
@@ -108,6 +108,7 @@ impl Invariant<Toy> for WrittenIsKept {
                 self.written = self.written.max(*version);
             }
         }
+
         let written = self.written;
         let keeps = |image: &Version| image.number > written.number || *image == written;
         let kept = view.nodes().iter().filter(|node| keeps(node.image())).count();
@@ -176,7 +177,7 @@ impl Scripted for Toy {
         decoded[..kept.len()].copy_from_slice(kept);
         let decoded = u64::from_le_bytes(decoded);
         let same = decoded == version.number;
-        Some(same.then_some(()).ok_or_else(|| format!("{version:?} comes back with number {decoded}")))
+        Some(if same { Ok(()) } else { Err(format!("{version:?} comes back with number {decoded}")) })
     }
 
     fn golden(&self) -> Option<Golden> {
@@ -189,6 +190,7 @@ impl Scripted for Toy {
                 [number, value.to_le_bytes()].concat()
             }
         };
+
         let golden = Golden::in_file("tests/golden/register.hex")
             .sample("the version before the first", encode(Version::default()))
             .sample("a version", encode(Version { number: 0x0102, value: 7 }));
@@ -211,7 +213,9 @@ impl Scripted for Toy {
     fn names(&self) -> Option<Names<Self>> {
         Some(Names {
             config: |(config, _), by| {
-                config.members.iter_mut().for_each(|member| by.rename(member));
+                for member in &mut config.members {
+                    by.rename(member);
+                }
                 by.rename(&mut config.id);
                 by.rename(&mut config.writer);
             },

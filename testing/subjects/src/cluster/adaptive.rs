@@ -48,58 +48,68 @@ impl Cluster {
 /// Adds faults and commands whenever a node reaches a new term, role or [`Stage`]. Each plan draws how often.
 fn aimed(cluster: Cluster, plan: Plan) -> Plan {
     let mut rng = Rng::new(plan.seed).fork(0x6169_6d73);
-    let (calm, mut bursts, nodes) = (2 + rng.below(4), rng.below(4), NodeSet::first(plan.nodes));
-    let mut seen: LiteMap<_, _> = LiteMap::new();
+    let rarity = 2 + rng.below(4);
+    let mut bursts = rng.below(4);
+    let nodes = NodeSet::first(plan.nodes);
+    let mut last_states: LiteMap<_, _> = LiteMap::new();
+
     generate::aimed(&cluster, plan, |view, step, aim| {
         let Some((node, log)) = view.node(step.node).and_then(|node| Some((node, node.machine()?))) else {
             return;
         };
-        let (status, stage) = (log.status(), cluster.stage(log));
-        let leads = status.role == Role::Leader;
-        let before = seen.insert(step.node, (leads, term(&status), stage));
-        if before == Some((leads, term(&status), stage)) || step.kind == StepKind::Started {
+
+        let status = log.status();
+        let stage = cluster.stage(log);
+        let is_leader = status.role == Role::Leader;
+        let before = last_states.insert(step.node, (is_leader, term(&status), stage));
+        if before == Some((is_leader, term(&status), stage)) || step.kind == StepKind::Started {
             return;
         }
-        let led = before.is_some_and(|(led, ..)| led);
-        let is_elected = leads && !led;
-        if leads && cluster.changes_members() && (is_elected || stage.is_settled) {
-            change(aim, step.node);
+
+        let was_leader = before.is_some_and(|(was_leader, ..)| was_leader);
+        let is_elected = is_leader && !was_leader;
+        if is_leader && cluster.changes_members() && (is_elected || stage.is_settled) {
+            request_change(aim, step.node);
         }
-        let one_in = match (leads || led, stage.is_joint) {
+
+        // The node is disturbed in one of this many cases. Leaders in joint consensus are the main target.
+        let one_in = match (is_leader || was_leader, stage.is_joint) {
             (true, true) => 2,
-            (true, false) => 2 * calm,
-            (false, _) => 8 * calm,
+            (true, false) => 2 * rarity,
+            (false, _) => 8 * rarity,
         };
-        let delay = if aim.rng().below(2) == 0 { Duration::ZERO } else { within(aim, HEARTBEAT / 2) };
+
+        let delay = if aim.rng().below(2) == 0 { Duration::ZERO } else { random_delay(aim, HEARTBEAT / 2) };
         let is_disturbed = aim.rng().below(one_in) == 0;
         if is_disturbed {
-            let span = ELECTION_TIMEOUT / 2 + within(aim, 3 * ELECTION_TIMEOUT);
+            let span = ELECTION_TIMEOUT / 2 + random_delay(aim, 3 * ELECTION_TIMEOUT);
             aim.disturb(delay, step.node, span);
             // Some reads arrive just before a lease ends, and some just after.
             for node in nodes.iter().chain([step.node]) {
-                let later = within(aim, ELECTION_TIMEOUT + HEARTBEAT);
+                let later = random_delay(aim, ELECTION_TIMEOUT + HEARTBEAT);
                 aim.command(delay + later, node, |command| matches!(command, Command::Read));
             }
         }
+
         if is_elected && node.incarnation() > 0 && has_short_log(view.plan()) {
             // The log is full before the entries from before the restart are committed.
-            write(aim, Duration::ZERO, step.node, BURST_MAX);
-        } else if leads && bursts > 0 && (is_elected || is_disturbed) && aim.rng().below(2) == 0 {
+            submit_writes(aim, Duration::ZERO, step.node, BURST_MAX);
+        } else if is_leader && bursts > 0 && (is_elected || is_disturbed) && aim.rng().below(2) == 0 {
             bursts -= 1;
-            let node = if aim.rng().below(4) == 0 { any(aim, nodes) } else { step.node };
+            let node = if aim.rng().below(4) == 0 { random_node(aim, nodes) } else { step.node };
             let count = BURST_MAX >> aim.rng().below(3);
-            write(aim, delay, node, count);
+            submit_writes(aim, delay, node, count);
             if !is_disturbed && has_short_log(view.plan()) {
                 cut_power(aim, delay + HEARTBEAT / 2, nodes);
             }
-        } else if leads {
-            let node = if is_elected { step.node } else { any(aim, nodes) };
+        } else if is_leader {
+            let node = if is_elected { step.node } else { random_node(aim, nodes) };
             aim.command(delay, node, |command| matches!(command, Command::Propose(_) | Command::Read));
         }
     })
 }
 
-pub(crate) fn write(aim: &mut Aim<'_, Cluster>, delay: Duration, node: NodeId, count: u64) {
+pub(crate) fn submit_writes(aim: &mut Aim<'_, Cluster>, delay: Duration, node: NodeId, count: u64) {
     for _ in 0..count {
         aim.command(delay, node, |command| matches!(command, Command::Propose(_)));
     }
@@ -113,17 +123,17 @@ fn cut_power(aim: &mut Aim<'_, Cluster>, delay: Duration, nodes: NodeSet) {
 }
 
 /// Asks the leader for a membership change or a leadership transfer soon.
-pub(crate) fn change(aim: &mut Aim<'_, Cluster>, leader: NodeId) {
-    let delay = within(aim, ELECTION_TIMEOUT);
+pub(crate) fn request_change(aim: &mut Aim<'_, Cluster>, leader: NodeId) {
+    let delay = random_delay(aim, ELECTION_TIMEOUT);
     aim.command(delay, leader, |command| {
         !matches!(command, Command::Propose(_) | Command::ProposeAll(_) | Command::Read)
     });
 }
 
-pub(crate) fn within(aim: &mut Aim<'_, Cluster>, max: Duration) -> Duration {
+pub(crate) fn random_delay(aim: &mut Aim<'_, Cluster>, max: Duration) -> Duration {
     Duration::from_micros(aim.rng().below(u64::try_from(max.as_micros()).unwrap_or(1)))
 }
 
-pub(crate) fn any(aim: &mut Aim<'_, Cluster>, nodes: NodeSet) -> NodeId {
+pub(crate) fn random_node(aim: &mut Aim<'_, Cluster>, nodes: NodeSet) -> NodeId {
     NodeId(1 + aim.rng().below(nodes.len() as u64))
 }

@@ -11,7 +11,7 @@ use quorate_sim::{
 
 use super::{
     Cluster, Protocol,
-    adaptive::{any, change, within, write},
+    adaptive::{random_delay, random_node, request_change, submit_writes},
     api::{Command, Event, Role},
     events,
 };
@@ -24,30 +24,37 @@ impl Cluster {
         let mut plan = generate::calm(with_tight_limits(seed), &bounds);
         let replays = seed % 2 == 0;
         if replays {
-            (plan.network.replay, plan.network.replay_span) = (Chance::ppm(400_000), 2 * ELECTION_TIMEOUT);
+            plan.network.replay = Chance::ppm(400_000);
+            plan.network.replay_span = 2 * ELECTION_TIMEOUT;
         }
+
         self.prepare(&mut plan);
-        let (nodes, round_trip) = (NodeSet::first(plan.nodes), 2 * plan.network.latency.end);
-        let mut next = Time::ZERO;
+        let nodes = NodeSet::first(plan.nodes);
+        let round_trip = 2 * plan.network.latency.end;
+        let mut next_partition = Time::ZERO;
+
         generate::aimed(self, plan, |view, step, aim| {
             let Some(log) = view.node(step.node).and_then(|node| node.machine()) else { return };
             let status = log.status();
             if events(step).any(|event| matches!(event, Event::Role { role: Role::Leader, .. })) {
-                next = next.max(view.now() + HEARTBEAT);
+                next_partition = next_partition.max(view.now() + HEARTBEAT);
                 if self.changes_members() && aim.rng().below(2) == 0 {
-                    change(aim, step.node);
+                    request_change(aim, step.node);
                 }
-                let (delay, count) = (within(aim, HEARTBEAT), aim.rng().below(2) * aim.rng().below(6));
-                write(aim, delay, step.node, count);
-            } else if status.role == Role::Leader && view.now() >= next {
+                let delay = random_delay(aim, HEARTBEAT);
+                let count = aim.rng().below(2) * aim.rng().below(6);
+                submit_writes(aim, delay, step.node, count);
+            } else if status.role == Role::Leader && view.now() >= next_partition {
                 let span = partition(aim, step.node, nodes, round_trip);
                 // If the next partition comes before the node has caught up, it campaigns with an old log.
                 let is_soon = aim.rng().below(3) == 0;
-                next =
-                    view.now() + span + within(aim, if is_soon { round_trip } else { 2 * ELECTION_TIMEOUT });
+                next_partition = view.now()
+                    + span
+                    + random_delay(aim, if is_soon { round_trip } else { 2 * ELECTION_TIMEOUT });
             } else if matches!(status.role, Role::PreCandidate | Role::Candidate) {
                 delay_request(aim, step);
             }
+
             let is_restored = events(step).any(|event| matches!(event, Event::Restore { .. }));
             if is_restored && step.kind != StepKind::Started {
                 let times = if replays { aim.rng().below(4) } else { aim.rng().below(4) / 3 };
@@ -59,19 +66,28 @@ impl Cluster {
 
 /// Cuts off a node, usually the leader, while its proposals are being replicated. Returns for how long.
 fn partition(aim: &mut Aim<'_, Cluster>, leader: NodeId, nodes: NodeSet, round_trip: Duration) -> Duration {
-    let node = if aim.rng().below(4) == 0 { any(aim, nodes) } else { leader };
-    let from = NodeSet::EMPTY.with(node).with(if aim.rng().below(3) == 0 { any(aim, nodes) } else { node });
-    let span = 2 * ELECTION_TIMEOUT + within(aim, ELECTION_TIMEOUT);
+    let node = if aim.rng().below(4) == 0 { random_node(aim, nodes) } else { leader };
+    let from =
+        NodeSet::EMPTY.with(node).with(if aim.rng().below(3) == 0 { random_node(aim, nodes) } else { node });
+    let span = 2 * ELECTION_TIMEOUT + random_delay(aim, ELECTION_TIMEOUT);
+
     for slow in from.iter() {
         if aim.rng().below(3) == 0 {
-            let by = span + within(aim, ELECTION_TIMEOUT);
+            let by = span + random_delay(aim, ELECTION_TIMEOUT);
             aim.fault(Duration::ZERO, Fault::Slow { who: Who::Node(slow), by, span: HEARTBEAT });
         }
     }
+
     for _ in 0..=aim.rng().below(2) {
-        aim.command(Duration::ZERO, node, |it| matches!(it, Command::ProposeAll(list) if list.len() > 2));
+        aim.command(
+            Duration::ZERO,
+            node,
+            |command| matches!(command, Command::ProposeAll(list) if list.len() > 2),
+        );
     }
-    let (delay, to) = (within(aim, 2 * round_trip), from.iter().fold(nodes, NodeSet::without));
+
+    let delay = random_delay(aim, 2 * round_trip);
+    let to = from.iter().fold(nodes, NodeSet::without);
     aim.fault(delay, Fault::Cut { from, to, both: true, span });
     span
 }
@@ -81,8 +97,9 @@ fn partition(aim: &mut Aim<'_, Cluster>, leader: NodeId, nodes: NodeSet, round_t
 fn delay_request(aim: &mut Aim<'_, Cluster>, step: &Step<'_, Cluster>) {
     let [Effect::Send { to, .. }] = step.effects else { return };
     if aim.rng().below(3) == 0 {
-        let (from, to) = (NodeSet::EMPTY.with(*to), NodeSet::EMPTY.with(step.node));
-        let span = HEARTBEAT / 10 + within(aim, ELECTION_TIMEOUT / 2);
+        let from = NodeSet::EMPTY.with(*to);
+        let to = NodeSet::EMPTY.with(step.node);
+        let span = HEARTBEAT / 10 + random_delay(aim, ELECTION_TIMEOUT / 2);
         aim.fault(Duration::ZERO, Fault::Clog { from, to, both: true, span });
     }
 }
@@ -92,8 +109,8 @@ fn delay_request(aim: &mut Aim<'_, Cluster>, step: &Step<'_, Cluster>) {
 fn restart(aim: &mut Aim<'_, Cluster>, node: NodeId, leader: Option<NodeId>, times: u64) {
     let mut delay = Duration::ZERO;
     for _ in 0..times {
-        write(aim, delay, node, 1);
-        delay += within(aim, 2 * HEARTBEAT);
+        submit_writes(aim, delay, node, 1);
+        delay += random_delay(aim, 2 * HEARTBEAT);
         let down = Duration::from_millis(1);
         aim.fault(delay, Fault::Crash { who: Who::Node(node), down, loss: Loss::Suffix });
         if let Some(leader) = leader {

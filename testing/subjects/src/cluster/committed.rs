@@ -6,7 +6,7 @@ use quorate_machine::NodeId;
 use quorate_sim::{Invariant, Node, Step, View};
 
 use super::{
-    Cluster, Settled,
+    Cluster, CompactedPrefix,
     api::{Entry, Event, Index, Role, Status, Term, term},
     events,
 };
@@ -35,18 +35,19 @@ pub(crate) trait CommitRule {
 }
 
 pub(crate) fn invariant(rule: impl CommitRule + 'static) -> Box<dyn Invariant<Cluster>> {
-    Box::new(Committed { rule, known: BTreeMap::new(), settled: Settled::default() })
+    Box::new(Committed { rule, known: BTreeMap::new(), compacted: CompactedPrefix::default() })
 }
 
 /// All nodes deliver the same entries, and each is in the log of every leader of a later term.
 struct Committed<R> {
     rule: R,
+    /// The delivered entries, each with a term that is not below the one that committed it.
     known: BTreeMap<Index, (Entry, Term)>,
-    settled: Settled,
+    compacted: CompactedPrefix,
 }
 
 impl<R: CommitRule> Committed<R> {
-    fn deliver(
+    fn check_delivery(
         &mut self,
         view: &View<'_, Cluster>,
         node: NodeId,
@@ -68,15 +69,20 @@ impl<R: CommitRule> Committed<R> {
 
     /// A leader has all entries that were committed in earlier terms. One that was elected after a later term
     /// began need not have more.
-    fn lead(&self, view: &View<'_, Cluster>, node: NodeId) -> Result<(), String> {
+    fn check_leader(&self, view: &View<'_, Cluster>, node: NodeId) -> Result<(), String> {
         let Some(log) = view.node(node).and_then(Node::machine) else { return Ok(()) };
         let status = log.status();
-        let (term, end) = (term(&status), self.rule.decides_upto(&status));
-        let earlier = self.known.range(status.first.min(end)..=end).filter(|(_, (_, at))| *at < term);
-        let mut held = log.entries().peekable();
+        let term = term(&status);
+        let end = self.rule.decides_upto(&status);
+        let earlier = self
+            .known
+            .range(status.first.min(end)..=end)
+            .filter(|(_, (_, committed_in))| *committed_in < term);
+        let mut entries = log.entries().peekable();
+
         for (index, (entry, _)) in earlier {
-            while held.next_if(|(at, _)| at < index).is_some() {}
-            if held.peek() != Some(&(*index, entry)) {
+            while entries.next_if(|(held_index, _)| held_index < index).is_some() {}
+            if entries.peek() != Some(&(*index, entry)) {
                 return Err(format!("{node} leads term {term} without {index:?} {entry:?}"));
             }
         }
@@ -97,19 +103,22 @@ impl<R: CommitRule> Invariant<Cluster> for Committed<R> {
                     if entries.is_empty() {
                         return Err(format!("{} delivers nothing", step.node));
                     }
+
                     for (nth, entry) in entries.iter().enumerate() {
-                        self.deliver(view, step.node, first.plus(nth as u64), entry)?;
+                        self.check_delivery(view, step.node, first.plus(nth as u64), entry)?;
                     }
+
                     let last = first.plus(entries.len() as u64).previous();
                     if view.node(step.node).is_some_and(|node| node.image().last() < last) {
                         return Err(format!("{} delivers {last:?} before it has it on disk", step.node));
                     }
                 }
-                Event::Role { role: Role::Leader, .. } => self.lead(view, step.node)?,
+                Event::Role { role: Role::Leader, .. } => self.check_leader(view, step.node)?,
                 _ => {}
             }
         }
-        if let Some(upto) = self.settled.risen(view) {
+
+        if let Some(upto) = self.compacted.poll_advance(view) {
             self.known = self.known.split_off(&upto);
         }
         Ok(())

@@ -36,6 +36,7 @@ impl Invariant<Cluster> for ChangesEnd {
             view.core().contains(id) && !cluster.may_lag(view, id) && !cluster.is_rejoining(view, id)
         };
         let core = view.core().iter().filter_map(|id| Some((id, view.node(id)?.machine()?)));
+
         for (id, leader) in core.filter(|(_, log)| log.role() == Role::Leader) {
             let Some((voters, joining)) = cluster.unfinished_change(leader) else { continue };
             let can_commit = super::api::has_quorum(leader, view, is_healthy);
@@ -43,6 +44,7 @@ impl Invariant<Cluster> for ChangesEnd {
                 return Err(format!("{id} does not complete the change to {voters:?}"));
             }
         }
+
         Ok(())
     }
 }
@@ -77,17 +79,20 @@ impl Invariant<Cluster> for LeadersAnswerPromptly {
         if step.kind == StepKind::Started {
             self.open.retain(|_, (node, _)| *node != step.node);
         }
+
         let Some(log) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
         let mut due = Vec::new();
         for event in events(step) {
             match event {
-                Event::Role { role: Role::Leader, .. } => _ = self.led.insert(step.node, term(&log.status())),
+                Event::Role { role: Role::Leader, .. } => {
+                    self.led.insert(step.node, term(&log.status()));
+                }
                 Event::Committed { entries, .. } => {
-                    let own =
+                    let own_entries =
                         entries.iter().filter(|entry| self.led.get(&step.node) == Some(&term_of(entry)));
-                    for value in own.filter_map(value_of) {
-                        let asked = self.open.iter().find(|(_, open)| **open == (step.node, value));
-                        due.extend(asked.map(|(tag, _)| *tag));
+                    for value in own_entries.filter_map(value_of) {
+                        let proposal = self.open.iter().find(|(_, open)| **open == (step.node, value));
+                        due.extend(proposal.map(|(tag, _)| *tag));
                     }
                 }
                 Event::Proposed { tag, .. } => due.retain(|due| due != tag),
@@ -97,6 +102,7 @@ impl Invariant<Cluster> for LeadersAnswerPromptly {
                 self.open.remove(&tag);
             }
         }
+
         match due.first() {
             Some(tag) => Err(format!("{} delivers its own proposal {tag:?}, and does not say so", step.node)),
             None => Ok(()),
@@ -135,10 +141,12 @@ impl Invariant<Cluster> for UncommittedLogIsBounded {
             self.last.remove(&step.node);
             return Ok(());
         };
+
         let last = log.status().last.index;
         if self.last.insert(step.node, last).is_none_or(|before| before >= last) {
             return Ok(());
         }
+
         match self.cluster.uncommitted_bytes(log, view.plan()).filter(|(bytes, max)| bytes > max) {
             Some((bytes, max)) => {
                 Err(format!("{} holds {bytes} uncommitted bytes, more than {max}", step.node))

@@ -31,6 +31,7 @@ pub(super) fn check(
     if let StepKind::Submit(tag) = step.kind {
         seen.floors.insert(tag, seen.acknowledged);
     }
+
     for event in events(step) {
         if let Event::Committed { first, entries } = event {
             for (nth, entry) in entries.iter().enumerate() {
@@ -39,6 +40,7 @@ pub(super) fn check(
         }
         reads_are_current(view, step.node, event, seen)?;
     }
+
     Ok(())
 }
 
@@ -55,15 +57,15 @@ fn state_machine_safety(
     entry: &Entry,
     seen: &mut Seen,
 ) -> Result<(), Breach> {
-    let broken = |why| Err(Breach::new("committed forever", why));
+    let violation = |why| Err(Breach::new("committed forever", why));
     let known = seen.delivered.entry(index).or_insert_with(|| entry.clone());
     if known != entry {
-        return broken(format!("{index:?} is {known:?}, and {entry:?} at {node}"));
+        return violation(format!("{index:?} is {known:?}, and {entry:?} at {node}"));
     }
     if quorum_of_disks(view, |image| holds(image, index, entry)) {
         return Ok(());
     }
-    broken(format!("{node} delivers {index:?} {entry:?}, which no quorum has on disk"))
+    violation(format!("{node} delivers {index:?} {entry:?}, which no quorum has on disk"))
 }
 
 /// A read sees everything that was acknowledged before it was submitted.
@@ -86,5 +88,6 @@ fn reads_are_current(
         }
         _ => {}
     }
+
     Ok(())
 }

@@ -8,7 +8,7 @@ use super::{
     Cluster,
     api::{Entry, Event, Image, Index, Log, LogId, Payload, Record, Term, id_of, term, term_at, term_of},
     events,
-    outcomes::Settled,
+    outcomes::CompactedPrefix,
 };
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
@@ -30,8 +30,9 @@ pub(crate) fn holds(image: &Image, index: Index, entry: &Entry) -> bool {
 /// §5.3).
 #[derive(Default)]
 struct LogMatching {
+    /// For each entry, the term of the entry before it, and its payload.
     known: LiteMap<LogId, (Term, Payload)>,
-    settled: Settled,
+    compacted: CompactedPrefix,
 }
 
 impl Invariant<Cluster> for LogMatching {
@@ -45,6 +46,7 @@ impl Invariant<Cluster> for LogMatching {
             let Effect::Persist { record: Record::Append { first, entries, .. }, .. } = effect else {
                 continue;
             };
+
             let mut before = term_at(log, first.previous());
             for (nth, entry) in entries.iter().enumerate() {
                 let id = id_of(first.plus(nth as u64), entry);
@@ -57,10 +59,12 @@ impl Invariant<Cluster> for LogMatching {
                         ));
                     }
                 }
+
                 before = Some(term_of(entry));
             }
         }
-        if let Some(upto) = self.settled.risen(view) {
+
+        if let Some(upto) = self.compacted.poll_advance(view) {
             self.known.retain(|id, _| id.index >= upto);
         }
         Ok(())
@@ -69,7 +73,10 @@ impl Invariant<Cluster> for LogMatching {
 
 /// The term, the commit index and the delivered index never decrease while an instance runs (Raft figure 2).
 #[derive(Default)]
-struct Monotonicity(LiteMap<NodeId, (u64, Term, Index, Index)>);
+struct Monotonicity(LiteMap<NodeId, Progress>);
+
+/// The incarnation, term, commit index and delivered index of a node.
+type Progress = (u64, Term, Index, Index);
 
 impl Invariant<Cluster> for Monotonicity {
     fn name(&self) -> &'static str {
@@ -79,12 +86,18 @@ impl Invariant<Cluster> for Monotonicity {
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         let Some(node) = view.node(step.node) else { return Ok(()) };
         let Some(status) = node.machine().map(Log::status) else { return Ok(()) };
-        let now = (node.incarnation(), term(&status), status.committed, status.delivered);
-        let before = self.0.insert(step.node, now).filter(|before| before.0 == now.0).unwrap_or(now);
-        if before.1 <= now.1 && before.2 <= now.2 && before.3 <= now.3 {
+        let incarnation = node.incarnation();
+        let term = term(&status);
+        let current = (incarnation, term, status.committed, status.delivered);
+        let Some(before) = self.0.insert(step.node, current) else { return Ok(()) };
+
+        let (old_incarnation, old_term, old_committed, old_delivered) = before;
+        let has_decreased =
+            term < old_term || status.committed < old_committed || status.delivered < old_delivered;
+        if incarnation != old_incarnation || !has_decreased {
             return Ok(());
         }
-        Err(format!("{} is at {:?} after {:?}", step.node, (now.1, now.2, now.3), before))
+        Err(format!("{} is at {:?} after {before:?}", step.node, (term, status.committed, status.delivered)))
     }
 }
 
@@ -105,6 +118,7 @@ impl Invariant<Cluster> for ReadsAreCurrent {
         if let StepKind::Submit(tag) = step.kind {
             self.floor.insert(tag, self.acknowledged);
         }
+
         let Some(applied) = view.node(step.node).map(|node| node.app().applied) else { return Ok(()) };
         for event in events(step) {
             match event {
@@ -125,6 +139,7 @@ impl Invariant<Cluster> for ReadsAreCurrent {
                 _ => {}
             }
         }
+
         Ok(())
     }
 }

@@ -13,33 +13,35 @@ use super::{
 use crate::observe::events;
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
-    vec![Box::new(SameStates::default()), Box::new(OutcomesAreTrue::default())]
+    vec![Box::new(ReplicasAgree::default()), Box::new(OutcomesMatchTheLog::default())]
 }
 
 /// Applications that have applied entries up to the same index are in the same state, whether from entries or
 /// from a snapshot.
 #[derive(Default)]
-struct SameStates {
+struct ReplicasAgree {
     known: LiteMap<Index, (u64, u64)>,
     /// The last compared state of each node. Most steps apply nothing.
     compared: LiteMap<NodeId, (Index, u64, u64)>,
-    settled: Settled,
+    compacted: CompactedPrefix,
 }
 
-impl Invariant<Cluster> for SameStates {
+impl Invariant<Cluster> for ReplicasAgree {
     fn name(&self) -> &'static str {
         "same states"
     }
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
-        if let Some(upto) = self.settled.risen(view) {
+        if let Some(upto) = self.compacted.poll_advance(view) {
             self.known.retain(|index, _| *index >= upto);
         }
+
         let Some(app) = view.node(step.node).map(Node::app) else { return Ok(()) };
         let state = (app.applied, app.chain, app.value);
         if self.compared.insert(step.node, state) == Some(state) {
             return Ok(());
         }
+
         let known = *self.known.entry(app.applied).or_insert((app.chain, app.value));
         if known == (app.chain, app.value) {
             return Ok(());
@@ -51,30 +53,32 @@ impl Invariant<Cluster> for SameStates {
 /// A committed command is at the index that its outcome names. A rejected one is not in the log, and no
 /// command is there twice.
 #[derive(Default)]
-struct OutcomesAreTrue {
+struct OutcomesMatchTheLog {
     log: LiteMap<Index, (LogId, Option<u64>)>,
     /// The last index that was acknowledged to a client, and the values up to there.
     reported: Index,
-    present: Values,
-    settled: Settled,
+    applied_values: BitSet,
+    compacted: CompactedPrefix,
 }
 
-impl OutcomesAreTrue {
+impl OutcomesMatchTheLog {
     fn deliver(&mut self, index: Index, entry: &Entry) -> Result<(), String> {
         let value = value_of(entry);
         self.log.insert(index, (id_of(index, entry), value));
         if index <= self.reported {
             return Ok(());
         }
+
         self.reported = index;
-        match value.filter(|value| !self.present.insert(*value)) {
-            Some(value) => Err(format!("{value} was applied twice, the second time at {index:?}")),
-            None => Ok(()),
+        let Some(value) = value else { return Ok(()) };
+        if !self.applied_values.insert(value) {
+            return Err(format!("{value} was applied twice, the second time at {index:?}"));
         }
+        Ok(())
     }
 }
 
-impl Invariant<Cluster> for OutcomesAreTrue {
+impl Invariant<Cluster> for OutcomesMatchTheLog {
     fn name(&self) -> &'static str {
         "outcomes are true"
     }
@@ -87,19 +91,20 @@ impl Invariant<Cluster> for OutcomesAreTrue {
                         self.deliver(first.plus(nth), entry)?;
                     }
                 }
-                Event::Proposed { tag, at } if at.index >= self.settled.upto => {
+                Event::Proposed { tag, at } if at.index >= self.compacted.upto => {
                     let mut calls = view.history().entries().iter().rev();
                     let last = calls.find(|call| command_of(call.process) == *tag).map(|call| &call.op.op);
                     let Some(RegisterOp::Write(value)) = last else { continue };
-                    let there = self.log.get(&at.index).filter(|(id, _)| id == at);
-                    if there.and_then(|(_, value)| *value) != Some(*value) {
-                        return Err(format!("{value} is said to be at {at:?}, where {there:?} is"));
+                    let entry_at = self.log.get(&at.index).filter(|(id, _)| id == at);
+                    if entry_at.and_then(|(_, value)| *value) != Some(*value) {
+                        return Err(format!("{value} is said to be at {at:?}, where {entry_at:?} is"));
                     }
                 }
                 _ => {}
             }
         }
-        if let Some(upto) = self.settled.risen(view) {
+
+        if let Some(upto) = self.compacted.poll_advance(view) {
             self.log.retain(|index, _| *index >= upto);
         }
         Ok(())
@@ -108,7 +113,7 @@ impl Invariant<Cluster> for OutcomesAreTrue {
     fn at_end(&mut self, view: &View<'_, Cluster>) -> Result<(), Objection> {
         for entry in view.history().entries() {
             let RegisterOp::Write(value) = &entry.op.op else { continue };
-            if entry.kind == Kind::Fail && self.present.has(*value) {
+            if entry.kind == Kind::Fail && self.applied_values.contains(*value) {
                 return Err(format!("{value} was refused and applied").into());
             }
         }
@@ -118,9 +123,9 @@ impl Invariant<Cluster> for OutcomesAreTrue {
 
 /// A set of neighbouring numbers, with one bit for each.
 #[derive(Default)]
-struct Values(LiteMap<u64, u64>);
+struct BitSet(LiteMap<u64, u64>);
 
-impl Values {
+impl BitSet {
     /// Returns whether the number is new.
     fn insert(&mut self, value: u64) -> bool {
         let bits = self.0.entry(value / 64).or_default();
@@ -129,7 +134,7 @@ impl Values {
         *bits != before
     }
 
-    fn has(&self, value: u64) -> bool {
+    fn contains(&self, value: u64) -> bool {
         self.0.get(&(value / 64)).is_some_and(|bits| bits >> (value % 64) & 1 == 1)
     }
 }
@@ -137,19 +142,19 @@ impl Values {
 /// The index up to which every disk has a snapshot instead of entries. Earlier entries no longer matter, so
 /// the invariants forget them. Their memory then does not grow with the length of a run.
 #[derive(Default)]
-pub(crate) struct Settled {
+pub(crate) struct CompactedPrefix {
     upto: Index,
     steps: u32,
 }
 
-impl Settled {
-    /// Look only after this many steps, because a step is short.
-    const EVERY: u32 = 1_024;
+impl CompactedPrefix {
+    /// The disks are inspected only once in this many steps, to keep steps cheap.
+    const POLL_EVERY: u32 = 1_024;
 
-    /// The index, if it has increased since the last look.
-    pub(crate) fn risen(&mut self, view: &View<'_, Cluster>) -> Option<Index> {
+    /// Returns the index if it has increased since the disks were last inspected.
+    pub(crate) fn poll_advance(&mut self, view: &View<'_, Cluster>) -> Option<Index> {
         self.steps += 1;
-        if self.steps % Self::EVERY != 0 {
+        if self.steps % Self::POLL_EVERY != 0 {
             return None;
         }
         let upto = view.nodes().iter().map(|node| node.image().base.index).min()?;

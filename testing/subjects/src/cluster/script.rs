@@ -19,7 +19,7 @@ use super::{
     },
     BAD_SETTINGS, Body, GOLDEN, LOG_FACTOR, MIXES_ID_INTO_SEED, names, promises,
 };
-use crate::properties::{changing, encode, round_trip};
+use crate::properties::{encode, round_trip, variants_of};
 
 impl Scripted for Cluster {
     fn message(&self, g: &mut Gen, near: &Log) -> Message {
@@ -37,7 +37,7 @@ impl Scripted for Cluster {
     fn bad_configs(&self, id: NodeId) -> Vec<Config> {
         let voters = Voters::majority([1, 2, 3].map(NodeId)).expect("distinct ids");
         let others = Voters::majority([id.0 + 1, id.0 + 2].map(NodeId)).expect("distinct ids");
-        let with = changing(Config::new(id, voters));
+        let with = variants_of(Config::new(id, voters));
         let common = [
             Config::new(id, others),
             with(|config| config.heartbeat = Duration::ZERO),
@@ -83,15 +83,14 @@ impl Scripted for Cluster {
 
     /// Nodes of different versions exchange messages, and new versions read the WALs of old ones.
     fn golden(&self) -> Option<Golden> {
-        let golden = Golden::in_file(GOLDEN);
-        let golden = samples::messages().fold(golden, |golden, (name, message)| {
-            golden.sample(format!("message {name}"), encode(&message))
-        });
-        Some(
-            samples::records().fold(golden, |golden, (name, record)| {
-                golden.sample(format!("record {name}"), encode(&record))
-            }),
-        )
+        let mut golden = Golden::in_file(GOLDEN);
+        for (name, message) in samples::messages() {
+            golden = golden.sample(format!("message {name}"), encode(&message));
+        }
+        for (name, record) in samples::records() {
+            golden = golden.sample(format!("record {name}"), encode(&record));
+        }
+        Some(golden)
     }
 
     fn is_idempotent(&self, message: &Message) -> Option<bool> {

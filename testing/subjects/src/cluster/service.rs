@@ -18,27 +18,27 @@ pub(super) type Op = Call<RegisterOp<u64>, RegisterRet<u64>>;
 
 /// The request of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Asked {
+enum Request {
     Read,
     /// Several writes in one command are ordered but not atomic. Each is an operation of its own, and all
     /// stay open until the command ends.
     Write(Vec<u64>),
 }
 
-/// Larger than the number of writes in a command.
-const CHUNKS: u64 = 8;
+/// Each write of a command is a client of its own in the history. No command has this many writes.
+const CLIENTS_PER_COMMAND: u64 = 8;
 
 /// The client of one write in a command.
 const fn client(tag: Tag, part: u64) -> Tag {
-    Tag(tag.0 * CHUNKS + part)
+    Tag(tag.0 * CLIENTS_PER_COMMAND + part)
 }
 
 /// The command to which this client belongs.
 pub(super) const fn command_of(client: Tag) -> Tag {
-    Tag(client.0 / CHUNKS)
+    Tag(client.0 / CLIENTS_PER_COMMAND)
 }
 
-impl Asked {
+impl Request {
     fn of(command: &Command) -> Option<Self> {
         match command {
             Command::Propose(payload) => Some(Self::Write(vec![value(payload)])),
@@ -69,7 +69,7 @@ pub struct Service {
     pub applied: Index,
     /// A hash over all applied entries in order.
     pub chain: u64,
-    asked: LiteMap<Tag, Asked>,
+    pending: LiteMap<Tag, Request>,
     snapshot_every: u64,
     chunk_bytes: usize,
     snapshot_at: Index,
@@ -82,6 +82,7 @@ pub struct Service {
     pub(crate) disks_lost: u32,
 }
 
+/// The payload of one write of command number `k`. Each is a different, positive number.
 pub(super) fn write(k: u64, part: u64) -> Bytes {
     let mut bytes = BytesMut::new();
     bytes.put_u64(1 + k * 8 + part);
@@ -102,7 +103,7 @@ impl Service {
             value: 0,
             applied: Index::ZERO,
             chain: 0,
-            asked: LiteMap::new(),
+            pending: LiteMap::new(),
             snapshot_every,
             chunk_bytes,
             snapshot_at: Index::ZERO,
@@ -128,18 +129,18 @@ impl Service {
         }
         if let Some(command) = Cluster::react(event, answers.node(), answers.rng()) {
             self.reactions -= 1;
-            let asked = Asked::of(&command);
+            let request = Request::of(&command);
             let tag = answers.submit(command);
-            self.invoke(tag, asked, answers);
+            self.invoke(tag, request, answers);
         }
     }
 
-    fn invoke(&mut self, tag: Tag, asked: Option<Asked>, answers: &mut Answers<'_, Command, Op>) {
-        let Some(asked) = asked else { return };
-        for (client, op) in asked.ops(tag) {
+    fn invoke(&mut self, tag: Tag, request: Option<Request>, answers: &mut Answers<'_, Command, Op>) {
+        let Some(request) = request else { return };
+        for (client, op) in request.ops(tag) {
             answers.invoke(client, Call::asked(op));
         }
-        self.asked.insert(tag, asked);
+        self.pending.insert(tag, request);
     }
 
     /// The index up to which a new process has everything on disk.
@@ -148,14 +149,15 @@ impl Service {
     }
 
     /// Ends this command, and returns its operations.
-    fn answered(&mut self, tag: Tag) -> Vec<(Tag, RegisterOp<u64>)> {
-        self.asked.remove(&tag).map(|asked| asked.ops(tag).collect()).unwrap_or_default()
+    fn complete(&mut self, tag: Tag) -> Vec<(Tag, RegisterOp<u64>)> {
+        self.pending.remove(&tag).map(|request| request.ops(tag).collect()).unwrap_or_default()
     }
 
     fn apply(&mut self, index: Index, entry: &Entry) {
         assert_eq!(index, self.applied.next(), "entries are delivered one after the other");
         self.applied = index;
         self.knows_voters |= names_voters(entry);
+
         let written = value_of(entry).unwrap_or(0);
         self.chain = (self.chain ^ written ^ (number(term_of(entry)) << 40))
             .wrapping_mul(0x9e37_79b9_7f4a_7c15)
@@ -180,7 +182,7 @@ impl App<Log> for Service {
     type Op = Op;
 
     fn on_client(&mut self, _: u64, tag: Tag, command: &Command, answers: &mut Answers<'_, Command, Op>) {
-        self.invoke(tag, Asked::of(command), answers);
+        self.invoke(tag, Request::of(command), answers);
     }
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, Op>) {
@@ -197,29 +199,30 @@ impl App<Log> for Service {
             Event::Restore { snapshot } => {
                 let state = snapshot.parts().concat();
                 let mut state = state.as_slice();
-                (self.value, self.applied, self.chain) =
-                    (state.get_u64(), Index(state.get_u64()), state.get_u64());
+                self.value = state.get_u64();
+                self.applied = Index(state.get_u64());
+                self.chain = state.get_u64();
                 assert_eq!(self.applied, snapshot.last.index, "a snapshot holds what it says");
                 self.snapshot_at = self.applied;
             }
             Event::Proposed { tag, .. } => {
-                for (client, op) in self.answered(*tag) {
+                for (client, op) in self.complete(*tag) {
                     answers.ok(client, Call::answered(op, RegisterRet::Written));
                 }
             }
             Event::Readable { tag, .. } => {
-                for (client, op) in self.answered(*tag) {
+                for (client, op) in self.complete(*tag) {
                     answers.ok(client, Call::answered(op, RegisterRet::Value(self.value)));
                 }
             }
             Event::Refused { tag, refusal, .. } => {
                 assert!(!matches!(refusal, Refusal::Empty | Refusal::TooLarge { .. }), "{refusal}");
-                for (client, op) in self.answered(*tag) {
+                for (client, op) in self.complete(*tag) {
                     answers.fail(client, Call::asked(op));
                 }
             }
             Event::Unknown { tag } => {
-                for (client, op) in self.answered(*tag) {
+                for (client, op) in self.complete(*tag) {
                     answers.info(client, Call::asked(op));
                 }
             }
@@ -230,7 +233,7 @@ impl App<Log> for Service {
 
     fn on_crash(&mut self) {
         if self.has_disk {
-            self.asked.clear();
+            self.pending.clear();
         } else {
             let Self { knows_voters, reactions, disks_lost, .. } = *self;
             *self = Self {

@@ -19,6 +19,7 @@ pub(super) fn all<L: Log + 'static>() -> Vec<Box<dyn Invariant<Cluster<L>>>> {
         }
         Err(format!("after entry {} {} is in another state than others", server.applied, step.node))
     });
+
     // A follower holds up to twice the limit. The snapshot's size and the limit may be kept for a transfer.
     let bounded_log = invariant("memory is bounded", |view: &View<'_, Cluster<L>>, step| {
         let Some(server) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
@@ -28,6 +29,7 @@ pub(super) fn all<L: Log + 'static>() -> Vec<Box<dyn Invariant<Cluster<L>>>> {
         }
         Err(format!("{} holds {bytes} bytes of log for a state of {}", step.node, server.state_bytes))
     });
+
     vec![same_states, bounded_log]
 }
 
@@ -36,7 +38,10 @@ pub(super) fn mark<L: Log + 'static>(
     step: &Step<'_, Cluster<L>>,
     marks: &mut Marks,
 ) {
-    view.nodes().iter().filter_map(Node::lasting_fault).for_each(|fault| marks.hit(fault.name()));
+    for fault in view.nodes().iter().filter_map(Node::lasting_fault) {
+        marks.hit(fault.name());
+    }
+
     let progress = view.node(step.node).and_then(Node::machine).map(|server| server.log.progress());
     if progress.is_some_and(|progress| progress.first + 100 < progress.snapshot) {
         marks.hit(RETAINED);

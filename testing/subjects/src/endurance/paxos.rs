@@ -26,6 +26,7 @@ impl Log for Paxos {
             inflight_bytes_max: 8 << 10,
             ..Config::new(settings.id, voters)
         };
+
         Self::recover(config, image, seed, now)
     }
 

@@ -26,10 +26,12 @@ impl Log for Raft {
             inflight_messages_max: 16,
             ..Config::new(settings.id, voters)
         };
+
         let mut raft = Self::recover_member(config, image, seed, now)?;
         if uses_leases(settings) {
             raft.use_leases(now);
         }
+
         // Otherwise a member that is broken from the beginning rightly blocks the first change.
         raft.all_follow_changes();
         Ok(raft)

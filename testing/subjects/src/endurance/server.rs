@@ -8,7 +8,7 @@ use quorate_machine::{Durable, Effect, Input, InputOf, Machine, OutboxOf, Tag, T
 use super::{CHUNK_BYTES, Log, Meaning, Settings};
 
 /// The tag of the commands that a server submits by itself.
-pub(super) const OWN: Tag = Tag(u64::MAX);
+pub(super) const INTERNAL_TAG: Tag = Tag(u64::MAX);
 
 /// All chunks of all snapshots but the first share this memory.
 static FILLER: [u8; CHUNK_BYTES] = [0; CHUNK_BYTES];
@@ -57,8 +57,11 @@ impl<L: Log> Server<L> {
                         (self.chain ^ write.get_u64()).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(23);
                 }
             }
-            Meaning::Restore(mut state) => (self.applied, self.chain) = (state.get_u64(), state.get_u64()),
-            Meaning::Ended(OWN) => self.is_compacting = false,
+            Meaning::Restore(mut state) => {
+                self.applied = state.get_u64();
+                self.chain = state.get_u64();
+            }
+            Meaning::Ended(INTERNAL_TAG) => self.is_compacting = false,
             _ => {}
         }
     }
@@ -88,15 +91,16 @@ impl<L: Log> Machine for Server<L> {
             }
             Input::Submit { tag, command } => {
                 if matches!(command, Request::Join) {
-                    self.log.add_voter(now, OWN, out);
+                    self.log.add_voter(now, INTERNAL_TAG, out);
                 }
                 Input::Submit { tag, command: L::linearizable_read() }
             }
         };
+
         self.feed(now, input, out);
         if !self.is_compacting && self.log.wants_snapshot() {
             self.is_compacting = true;
-            self.feed(now, Input::Submit { tag: OWN, command: self.snapshot() }, out);
+            self.feed(now, Input::Submit { tag: INTERNAL_TAG, command: self.snapshot() }, out);
         }
     }
 

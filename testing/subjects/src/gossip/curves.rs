@@ -28,7 +28,7 @@ pub struct Measured {
 }
 
 /// How long to watch the group while nothing happens.
-const QUIET: Duration = Duration::from_secs(60);
+const IDLE_TIME: Duration = Duration::from_secs(60);
 /// Fail if something takes longer.
 const LIMIT: Duration = Duration::from_secs(300);
 
@@ -37,26 +37,30 @@ const LIMIT: Duration = Duration::from_secs(300);
 pub fn measure(nodes: u32, loss: u32, seed: u64) -> Measured {
     let latency = Duration::from_micros(200)..Duration::from_millis(2);
     let chance = Chance::ppm(loss * 10_000);
-    let mut crowd = Crowd::new(seed, latency, chance, Watch::default());
+    let mut crowd = Crowd::new(seed, latency, chance, Monitor::default());
     for (id, member) in (1..).map(NodeId).zip(group(nodes, seed)) {
         crowd.start(id, member);
     }
-    crowd.run_for(QUIET);
-    let objections =
-        |process| crowd.machine(process).map_or(0, |it: &Gossip| it.summary().counters.objections);
-    let suspected = (0..nodes as usize).map(objections).sum::<u64>() as f64;
+
+    crowd.run_for(IDLE_TIME);
+    let refutations =
+        |process| crowd.machine(process).map_or(0, |gossip: &Gossip| gossip.summary().counters.objections);
+    let suspected = (0..nodes as usize).map(refutations).sum::<u64>() as f64;
     let bytes = crowd.around.bytes as f64;
-    let per_node = f64::from(nodes) * QUIET.as_secs_f64();
+    let per_node = f64::from(nodes) * IDLE_TIME.as_secs_f64();
 
     let others = nodes as usize - 1;
-    let begun = crowd.now();
+    let start = crowd.now();
     crowd.submit(0, Tag(0), Command::Set { key: "key".into(), value: Some("value".into()) });
-    let news = until(&mut crowd, begun, |watch| watch.news.len() == others);
+
+    let news = run_until(&mut crowd, start, |monitor| monitor.updated.len() == others);
     crowd.stop(0);
-    let begun = crowd.now();
-    let first = until(&mut crowd, begun, |watch| !watch.gone.is_empty());
-    let all = until(&mut crowd, begun, |watch| watch.gone.len() == others);
+
+    let start = crowd.now();
+    let first = run_until(&mut crowd, start, |monitor| !monitor.gone.is_empty());
+    let all = run_until(&mut crowd, start, |monitor| monitor.gone.len() == others);
     let false_downs = crowd.around.false_downs;
+
     Measured {
         nodes,
         loss,
@@ -77,6 +81,7 @@ fn group(nodes: u32, seed: u64) -> Vec<Gossip> {
     });
     let mut members: Vec<_> = members.collect();
     let claims: Vec<_> = members.iter().map(claim).collect();
+
     for (nth, member) in members.iter_mut().enumerate() {
         let sender = claims[usize::from(nth == 0)].clone();
         let message =
@@ -84,6 +89,7 @@ fn group(nodes: u32, seed: u64) -> Vec<Gossip> {
         let input = Input::Receive { from: message.sender.node, message };
         member.step(Time::ZERO, input, &mut OutboxOf::<Gossip>::new());
     }
+
     members
 }
 
@@ -95,23 +101,29 @@ fn claim(member: &Gossip) -> Claim {
     Claim { node, version, status, by: NodeId(0), keys: 0, address: "10.0.0.1:7000".into() }
 }
 
-fn until(crowd: &mut Crowd<Gossip, Watch>, begun: Time, is_done: impl Fn(&Watch) -> bool) -> Duration {
-    while !is_done(&crowd.around) && crowd.now().since(begun) < LIMIT {
+fn run_until(
+    crowd: &mut Crowd<Gossip, Monitor>,
+    start: Time,
+    is_done: impl Fn(&Monitor) -> bool,
+) -> Duration {
+    while !is_done(&crowd.around) && crowd.now().since(start) < LIMIT {
         crowd.run_for(Duration::from_millis(10));
     }
-    crowd.now().since(begun)
+    crowd.now().since(start)
 }
 
 /// Counts bytes, and tracks which nodes know what about node 1.
 #[derive(Debug, Default)]
-struct Watch {
+struct Monitor {
     bytes: u64,
-    news: Vec<usize>,
+    /// The processes that have received the new value.
+    updated: Vec<usize>,
+    /// The processes that have declared node 1 down.
     gone: Vec<usize>,
     false_downs: u64,
 }
 
-impl Around<Gossip> for Watch {
+impl Around<Gossip> for Monitor {
     fn on_send(&mut self, _: Time, _: usize, to: NodeId, message: &Message) -> Option<(usize, Duration)> {
         self.bytes += message.bytes_bound() as u64;
         Some((usize::try_from(to.0).ok()?.checked_sub(1)?, Duration::ZERO))
@@ -119,7 +131,7 @@ impl Around<Gossip> for Watch {
 
     fn on_event(&mut self, _: Time, process: usize, event: Event) {
         match event {
-            Event::Set { .. } => self.news.push(process),
+            Event::Set { .. } => self.updated.push(process),
             Event::Gone { id: NodeId(1), .. } => self.gone.push(process),
             Event::Gone { why: Why::Silent { .. }, .. } => self.false_downs += 1,
             _ => {}

@@ -57,6 +57,7 @@ impl Machine for Driven {
                     if let Some((id, address)) = event.route() {
                         routes.insert(id, address);
                     }
+
                     match &event {
                         Event::Up(member) => {
                             addresses.insert(member.id, member.address.clone());
@@ -71,6 +72,7 @@ impl Machine for Driven {
                         Event::Contact { id, address } => contact = Some((*id, address.clone())),
                         _ => {}
                     }
+
                     out.emit(event);
                 }
             },

@@ -12,27 +12,28 @@ use crate::observe::events;
 
 /// What one process has learned about the others.
 #[derive(Clone, Debug, Default)]
-struct Seen {
+struct Knowledge {
     up: BTreeSet<NodeId>,
     broadcasts: BTreeSet<(NodeId, Bytes)>,
 }
 
 /// The events about a node have a sensible order.
 #[derive(Debug, Default)]
-pub(super) struct Events(LiteMap<NodeId, Seen>);
+pub(super) struct Events(LiteMap<NodeId, Knowledge>);
 
 impl Events {
-    fn check(seen: &mut Seen, event: &Event, forgets_soon: bool) -> bool {
+    /// Applies an event, and returns whether it is consistent with the earlier ones.
+    fn check(knowledge: &mut Knowledge, event: &Event, forgets_soon: bool) -> bool {
         if let (Event::Gone { id, .. }, true) = (event, forgets_soon) {
-            seen.broadcasts.retain(|(from, _)| from != id);
+            knowledge.broadcasts.retain(|(from, _)| from != id);
         }
         match event {
-            Event::Up(member) => seen.up.insert(member.id),
-            Event::Gone { id, .. } => seen.up.remove(id),
-            Event::Set { node, .. } => seen.up.contains(node),
+            Event::Up(member) => knowledge.up.insert(member.id),
+            Event::Gone { id, .. } => knowledge.up.remove(id),
+            Event::Set { node, .. } => knowledge.up.contains(node),
             // Every message in the plan is different.
             Event::Told { from, message } => {
-                seen.up.contains(from) && seen.broadcasts.insert((*from, message.clone()))
+                knowledge.up.contains(from) && knowledge.broadcasts.insert((*from, message.clone()))
             }
             _ => true,
         }
@@ -49,11 +50,11 @@ impl Invariant<Group> for Events {
         if step.kind == StepKind::Started {
             self.0.remove(&step.node);
         }
-        let seen = self.0.entry(step.node).or_default();
+        let knowledge = self.0.entry(step.node).or_default();
         let mut events = events(step);
         events
-            .find(|event| !Self::check(seen, event, forgets_soon))
-            .map_or(Ok(()), |event| Err(format!("{} hears {event:?}, but knows {seen:?}", step.node)))
+            .find(|event| !Self::check(knowledge, event, forgets_soon))
+            .map_or(Ok(()), |event| Err(format!("{} hears {event:?}, but knows {knowledge:?}", step.node)))
     }
 }
 
@@ -77,11 +78,15 @@ impl Invariant<Group> for Broadcasts {
         if let StepKind::Submit(tag) = step.kind {
             self.due.insert((step.node, tag), gossip.members().map(|member| member.id).collect());
         }
+
         for event in events(step) {
             match event {
                 Event::Gone { id, .. } => {
-                    let own = self.due.iter_mut().filter(|((origin, _), _)| *origin == step.node);
-                    own.for_each(|(_, due)| _ = due.remove(id));
+                    for ((origin, _), due) in self.due.iter_mut() {
+                        if *origin == step.node {
+                            due.remove(id);
+                        }
+                    }
                 }
                 Event::Told { message, .. } => {
                     self.received.entry(message.clone()).or_default().insert(step.node);
@@ -89,12 +94,14 @@ impl Invariant<Group> for Broadcasts {
                 // A node that leaves stops broadcasting.
                 Event::Done { tag } if gossip.summary().is_member => {
                     let due = self.due.remove(&(step.node, *tag)).unwrap_or_default();
-                    let message = node.app().broadcasts.get(tag);
-                    message.map_or(Ok(()), |message| self.reached_all(step.node, message, &due))?;
+                    if let Some(message) = node.app().broadcasts.get(tag) {
+                        self.reached_all(step.node, message, &due)?;
+                    }
                 }
                 _ => {}
             }
         }
+
         Ok(())
     }
 }
@@ -102,8 +109,8 @@ impl Invariant<Group> for Broadcasts {
 impl Broadcasts {
     fn reached_all(&self, origin: NodeId, message: &Bytes, due: &BTreeSet<NodeId>) -> Result<(), String> {
         let received = |id| self.received.get(message).is_some_and(|received| received.contains(id));
-        due.iter().find(|id| !received(id)).map_or(Ok(()), |deaf| {
-            Err(format!("{origin} has told {message:?} to all, but {deaf} has not heard it"))
+        due.iter().find(|id| !received(id)).map_or(Ok(()), |missing| {
+            Err(format!("{origin} has told {message:?} to all, but {missing} has not heard it"))
         })
     }
 }
@@ -150,9 +157,11 @@ impl Invariant<Group> for NoFalsePositives {
     fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
         let down = events(step)
             .find(|event| matches!(event, Event::Gone { why: Why::Silent { .. } | Why::Restarted, .. }));
-        match down.filter(|_| is_calm(view.plan())) {
-            Some(event) => Err(format!("{} hears {event:?} of a healthy node", step.node)),
-            None => Ok(()),
+        match down {
+            Some(event) if is_calm(view.plan()) => {
+                Err(format!("{} hears {event:?} of a healthy node", step.node))
+            }
+            _ => Ok(()),
         }
     }
 }
@@ -175,14 +184,15 @@ impl Invariant<Group> for Agreement {
     fn at_rest(&mut self, view: &View<'_, Group>) -> Result<(), String> {
         let running: LiteMap<_, _> = members(view).collect();
         let core = || running.iter().filter(|(id, _)| view.core().contains(**id));
+
         // If all seed nodes have left or failed, a node that starts cannot find the others.
         let can_join = seed_nodes(view.plan()).any(|contact| core().any(|(id, _)| *id == contact));
         for (id, gossip) in core() {
-            if let Some(ghost) = gossip.members().find(|member| !running.contains_key(&member.id)) {
-                return Err(format!("{id} takes {} for up", ghost.id));
+            if let Some(stale) = gossip.members().find(|member| !running.contains_key(&member.id)) {
+                return Err(format!("{id} takes {} for up", stale.id));
             }
-            for (other, it) in core().filter(|(other, _)| *other != id) {
-                let life = it.summary().version.life;
+            for (other, peer) in core().filter(|(other, _)| *other != id) {
+                let life = peer.summary().version.life;
                 let known = gossip.members().find(|member| member.id == *other && member.life == life);
                 if known.is_none() && !can_join {
                     continue;
@@ -190,11 +200,12 @@ impl Invariant<Group> for Agreement {
                 if known.is_none_or(|member| member.address != address(*other, view.plan())) {
                     return Err(format!("{id} does not know {other}"));
                 }
-                if !gossip.published(*other).eq(it.published(*other)) {
+                if !gossip.published(*other).eq(peer.published(*other)) {
                     return Err(format!("{id} does not know what {other} publishes"));
                 }
             }
         }
+
         Ok(())
     }
 }
@@ -239,6 +250,7 @@ pub(super) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut M
             _ => {}
         }
     }
+
     for effect in step.effects {
         let Effect::Send { message, .. } = effect else { continue };
         let Body::Keys { node, after, entries, .. } = &message.body else { continue };
@@ -248,6 +260,7 @@ pub(super) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut M
             _ => {}
         }
     }
+
     let Some(member) = view.node(step.node).and_then(|node| node.machine()) else { return };
     let summary = member.gossip().summary();
     let has_received = events(step).any(|event| matches!(event, Event::Told { .. }));

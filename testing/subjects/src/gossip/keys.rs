@@ -47,6 +47,7 @@ impl Keys {
         else {
             return Ok(None);
         };
+
         let mirror = self.0.entry((observer, *id)).or_default();
         match event {
             Event::Up(member) if member.life != mirror.life => {
@@ -65,14 +66,17 @@ impl Keys {
             Event::Set { key, value: None, .. } => {
                 mirror.values.remove(key);
                 // A resync may remove a key that still exists, until its next page arrives.
-                let publisher = gossip(view, *id).filter(|it| it.summary().version.life == mirror.life);
-                let is_deleted = publisher.is_some_and(|it| it.published(*id).all(|(other, _)| other != key));
+                let publisher =
+                    gossip(view, *id).filter(|publisher| publisher.summary().version.life == mirror.life);
+                let is_deleted = publisher
+                    .is_some_and(|publisher| publisher.published(*id).all(|(other, _)| other != key));
                 if is_deleted && key.starts_with(b"job") {
                     mirror.deleted.insert(key.clone());
                 }
             }
             _ => {}
         }
+
         Ok(Some(*id))
     }
 }
@@ -86,10 +90,12 @@ impl Invariant<Group> for Keys {
         if step.kind == StepKind::Started {
             self.0.retain(|(observer, _), _| *observer != step.node);
         }
+
         let mut changed = BTreeSet::new();
         for event in events(step) {
             changed.extend(self.apply(view, step.node, event)?);
         }
+
         let Some(observer) = gossip(view, step.node) else { return Ok(()) };
         let differs = |id: &NodeId| !observer.published(*id).eq(self.0[&(step.node, *id)].values.iter());
         changed.into_iter().find(differs).map_or(Ok(()), |id| {

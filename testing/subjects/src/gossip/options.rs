@@ -1,5 +1,5 @@
-//! The options of a [`Builder`] inside a [`Config`]. [`Driven`](super::Driven) is released and starts from
-//! the latter, so they follow its address: `7;fanout=2`.
+//! Encodes the options of a [`Builder`] in a [`Config`]. [`Driven`](super::Driven) is released and starts
+//! from a `Config`, so the options are appended to its address, as in `7;fanout=2`.
 
 use core::time::Duration;
 
@@ -14,20 +14,19 @@ pub(super) fn builder(mut config: Config) -> Builder {
     let end = config.address.iter().position(|byte| *byte == b';').unwrap_or(config.address.len());
     let options = config.address.split_off(end);
     let options = std::str::from_utf8(&options).expect("options are text");
-    options.split(';').filter_map(|it| it.split_once('=')).fold(
-        config.into(),
-        |builder: Builder, (option, value)| {
-            let value: u64 = value.parse().expect("a number");
-            let count = usize::try_from(value).unwrap_or(usize::MAX);
-            match option {
-                "fanout" => builder.fanout(count),
-                "indirect_probes" => builder.indirect_probes(count),
-                "suspicion_multiplier" => {
-                    builder.suspicion_multiplier(u32::try_from(value).unwrap_or(u32::MAX))
-                }
-                "tombstone_ttl_ms" => builder.tombstone_ttl(Duration::from_millis(value)),
-                _ => panic!("{option} is not an option"),
-            }
-        },
-    )
+
+    let mut builder = Builder::from(config);
+    for (option, value) in options.split(';').filter_map(|setting| setting.split_once('=')) {
+        let value: u64 = value.parse().expect("a number");
+        let count = usize::try_from(value).unwrap_or(usize::MAX);
+        builder = match option {
+            "fanout" => builder.fanout(count),
+            "indirect_probes" => builder.indirect_probes(count),
+            "suspicion_multiplier" => builder.suspicion_multiplier(u32::try_from(value).unwrap_or(u32::MAX)),
+            "tombstone_ttl_ms" => builder.tombstone_ttl(Duration::from_millis(value)),
+            _ => panic!("{option} is not an option"),
+        };
+    }
+
+    builder
 }

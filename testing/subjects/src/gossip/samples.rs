@@ -12,26 +12,25 @@ use quorate_sim::{
 };
 
 use super::{Driven, Group, options};
-use crate::properties::{Settings, changing, encode, survives};
+use crate::properties::{SettingsGenerator, encode, survives_encoding, variants_of};
 
 impl Scripted for Group {
     fn message(&self, g: &mut Gen, near: &Driven) -> Message {
         let gossip = near.gossip();
-        let mut sender = some_claim(g, gossip);
+        let mut sender = random_claim(g, gossip);
         if below(g, 4) > 0 {
             // The sender is usually up.
             sender.status = Status::Up;
             sender.by = NodeId(0);
         }
-        let claims = (0..below(g, 6)).map(|_| some_claim(g, gossip)).collect();
-        Message { sender, sum: some_sum(g, gossip), body: some_body(g, gossip), claims }
+        let claims = (0..below(g, 6)).map(|_| random_claim(g, gossip)).collect();
+        Message { sender, sum: random_sum(g, gossip), body: random_body(g, gossip), claims }
     }
 
-    /// A sender makes claims about itself.
     fn plausible_command(&self, g: &mut Gen, _: &Driven) -> Command {
         match below(g, 32) {
             0 => Command::Leave,
-            1..4 => Command::Join((0..below(g, 40)).map(|_| some_address(g)).collect()),
+            1..4 => Command::Join((0..below(g, 40)).map(|_| random_address(g)).collect()),
             _ => self.command(u64::arbitrary(g), &mut Rng::new(u64::arbitrary(g))),
         }
     }
@@ -42,7 +41,7 @@ impl Scripted for Group {
 
     fn bad_configs(&self, id: NodeId) -> Vec<Config> {
         let good = || Config::new(id, "1");
-        let with = changing(good());
+        let with = variants_of(good());
         vec![
             with(|config| config.id = NodeId(u64::MAX)),
             with(|config| config.address = vec![0; 261].into()),
@@ -64,23 +63,24 @@ impl Scripted for Group {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<Config> {
-        let mut some = Settings::new(g);
+        let mut settings = SettingsGenerator::new(g);
         let config = Config {
-            probe_every: some.millis(100),
-            probe_timeout: some.millis(40),
-            gossip_every: some.millis(20),
-            heal_every: some.millis(300),
-            forget_after: some.millis(1_000),
-            message_bytes_max: some.size(1_300),
-            members_max: some.size(10),
-            state_bytes_max: some.size(1_000),
+            probe_every: settings.millis(100),
+            probe_timeout: settings.millis(40),
+            gossip_every: settings.millis(20),
+            heal_every: settings.millis(300),
+            forget_after: settings.millis(1_000),
+            message_bytes_max: settings.size(1_300),
+            members_max: settings.size(10),
+            state_bytes_max: settings.size(1_000),
             ..Config::new(id, id.0.to_string())
         };
+
         let options =
             [("fanout", 3), ("indirect_probes", 3), ("suspicion_multiplier", 4), ("tombstone_ttl_ms", 50)];
-        let mut drawn = Vec::from(options.map(|(option, sensible)| (option, some.number(sensible))));
-        drawn.truncate(3 + usize::from(bool::arbitrary(g)));
-        Some(drawn.into_iter().fold(config, |config, (option, value)| options::with(config, option, value)))
+        let mut values = Vec::from(options.map(|(option, sensible)| (option, settings.number(sensible))));
+        values.truncate(3 + usize::from(bool::arbitrary(g)));
+        Some(values.into_iter().fold(config, |config, (option, value)| options::with(config, option, value)))
     }
 
     /// The member table with its suspicions and keys, the contacts, and the broadcasts in progress.
@@ -99,6 +99,7 @@ impl Scripted for Group {
             Entry { at: 3, key: "a".into(), value: Some("b".into()) },
             Entry { at: 4, key: "c".into(), value: None },
         ];
+
         let bodies = [
             ("news", Body::News),
             ("ping", Body::Ping(300)),
@@ -113,7 +114,7 @@ impl Scripted for Group {
             ("told", Body::Told(errand)),
         ];
         let claims: Vec<_> =
-            [Status::Suspect, Status::Down, Status::Left].map(|it| claim(NodeId(3), it)).into();
+            [Status::Suspect, Status::Down, Status::Left].map(|status| claim(NodeId(3), status)).into();
         Some(bodies.into_iter().fold(Golden::in_file("tests/golden/messages.hex"), |golden, (kind, body)| {
             let message = Message { sender: claim(node, Status::Up), sum: 77, body, claims: claims.clone() };
             golden.sample(kind, encode(&message))
@@ -130,22 +131,20 @@ impl Scripted for Group {
                 message.bytes_bound()
             )));
         }
-        Some(survives(message))
+
+        Some(survives_encoding(message))
     }
 }
 
 /// In simulations, addresses are numbers.
-fn some_address(g: &mut Gen) -> Bytes {
-    format!(
-        "{:0width$}",
-        below(g, 12),
-        width = [1, 1, 200, 300][g.choose(&[0, 1, 2, 3]).copied().unwrap_or(0)]
-    )
-    .into()
+fn random_address(g: &mut Gen) -> Bytes {
+    let number = below(g, 12);
+    let width = [1, 1, 200, 300][g.choose(&[0, 1, 2, 3]).copied().unwrap_or(0)];
+    format!("{number:0width$}").into()
 }
 
 /// The laws set the sender's id, so any claim may be about the sender.
-fn some_claim(g: &mut Gen, gossip: &Gossip) -> Claim {
+fn random_claim(g: &mut Gen, gossip: &Gossip) -> Claim {
     let node = if below(g, 8) == 0 { NodeId(u64::arbitrary(g)) } else { some_node(g, 5) };
     let known = gossip.members().find(|member| member.id == node).map(|member| member.life);
     let own = gossip.summary().version;
@@ -154,18 +153,19 @@ fn some_claim(g: &mut Gen, gossip: &Gossip) -> Claim {
     let version = Version { number: near(g, own.number), life };
     let status = [Status::Up, Status::Up, Status::Suspect, Status::Down, Status::Left];
     let status = g.choose(&status).copied().unwrap_or(Status::Up);
-    Claim { node, version, status, by: some_node(g, 5), keys: below(g, 4), address: some_address(g) }
+    Claim { node, version, status, by: some_node(g, 5), keys: below(g, 4), address: random_address(g) }
 }
 
-fn some_sum(g: &mut Gen, gossip: &Gossip) -> u64 {
+fn random_sum(g: &mut Gen, gossip: &Gossip) -> u64 {
     if below(g, 2) == 0 { gossip.summary().sum } else { u64::arbitrary(g) }
 }
 
-fn some_body(g: &mut Gen, gossip: &Gossip) -> Body {
+fn random_body(g: &mut Gen, gossip: &Gossip) -> Body {
     let number = below(g, 20);
     let node = some_node(g, 5);
     let life = gossip.members().find(|member| member.id == node).map_or(7, |member| member.life);
     let errand = Errand { origin: node, life, number, first: u64::arbitrary(g), last: u64::arbitrary(g) };
+
     match below(g, 14) {
         0 | 1 => Body::Ping(number),
         2 | 3 => Body::Pong(number),
@@ -175,7 +175,7 @@ fn some_body(g: &mut Gen, gossip: &Gossip) -> Body {
         7 => Body::Compared { more: bool::arbitrary(g) },
         8 => Body::Want { node, after: number },
         9 | 10 => {
-            let entries = (0..below(g, 4)).map(|at| some_entry(g, number + at)).collect();
+            let entries = (0..below(g, 4)).map(|at| random_entry(g, number + at)).collect();
             Body::Keys { node, life, after: below(g, 5), upto: number + 3, entries }
         }
         11 | 12 => Body::Tell { errand, message: number.to_string().into() },
@@ -183,7 +183,7 @@ fn some_body(g: &mut Gen, gossip: &Gossip) -> Body {
     }
 }
 
-fn some_entry(g: &mut Gen, at: u64) -> Entry {
+fn random_entry(g: &mut Gen, at: u64) -> Entry {
     let size = [1, 10, 700][usize::try_from(below(g, 3)).unwrap_or(0)];
     Entry {
         at,

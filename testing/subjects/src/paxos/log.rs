@@ -74,7 +74,7 @@ mod api {
     }
 }
 
-/// The limit of all nodes.
+/// The limit on the chunks of a snapshot, on all nodes.
 const CHUNKS_MAX: u32 = 21;
 
 /// The log with one register service per node.
@@ -87,7 +87,7 @@ pub struct Cluster {
 impl Cluster {
     fn first_voters(self, plan: &Plan) -> Voters {
         let all = u64::from(plan.nodes);
-        let voters = if self.changes_voters { [1, 3][usize::from(plan.seed % 4 > 0)].min(all) } else { all };
+        let voters = if self.changes_voters { all.min(if plan.seed % 4 == 0 { 1 } else { 3 }) } else { all };
         Voters::majority((1..=voters).map(NodeId)).expect("distinct ids")
     }
 }
@@ -98,6 +98,7 @@ impl Protocol for Cluster {
         let is_initial = initial.contains(id);
         let voters = if is_initial { initial } else { joins::contacts(id, &initial, plan) };
         let mut pick = plans::limits(plan);
+
         // With tight limits, proposals must still be waiting when a partition ends.
         let outcome_millis =
             if plans::has_tight_limits(plan) { [2_000; 4] } else { [200, 2_000, 2_000, 2_000] };
@@ -108,13 +109,19 @@ impl Protocol for Cluster {
             batch_entries_max: pick(&[1, 2, 3, 64]),
             batch_bytes_max: pick(&[400, 4096]),
             inflight_bytes_max: pick(&[1, 300, 100_000]),
-            log_bytes_max: [pick(&[4_000, 1_000_000]), 700]
-                [usize::from(plans::has_short_log(plan) && !self.changes_voters)],
+            log_bytes_max: {
+                let usual = pick(&[4_000, 1_000_000]);
+                if plans::has_short_log(plan) && !self.changes_voters { 700 } else { usual }
+            },
             outstanding_max: pick(if self.changes_voters { &[1, 4, 1_000, 1_000] } else { &[4, 1_000] }),
             snapshot_part_bytes_max: 24,
             // Enough memory for any state, but not for as many chunks as some nodes split it into.
             snapshot_parts_max: CHUNKS_MAX,
-            log_keep_entries: [pick(&[0, 1, 5, 4_096]), pick(&[0, 1, 5])][usize::from(!is_initial)] as u64,
+            log_keep_entries: {
+                let for_initial = pick(&[0, 1, 5, 4_096]);
+                let for_joining = pick(&[0, 1, 5]);
+                (if is_initial { for_initial } else { for_joining }) as u64
+            },
             outcome_timeout: Duration::from_millis(pick(&outcome_millis) as u64),
             proposal_bytes_max: pick(&[8, 64]),
             // An initial member may set it, too.
@@ -129,7 +136,7 @@ impl Protocol for Cluster {
         (!config.joins).then_some(&mut config.voters)
     }
 
-    fn deciding(&self, view: &View<'_, Self>) -> Option<Voters> {
+    fn deciding_voters(&self, view: &View<'_, Self>) -> Option<Voters> {
         // The core cannot act on a change that only other nodes know.
         let up = view.core().iter().filter_map(|id| view.node(id)?.machine());
         let latest = up.max_by_key(|log| log.status().epoch)?;
@@ -146,7 +153,7 @@ impl Protocol for Cluster {
             .collect()
     }
 
-    fn situations(&self) -> &'static [&'static str] {
+    fn coverage_marks(&self) -> &'static [&'static str] {
         if self.changes_voters { marks::OF_CHANGES } else { marks::ALL }
     }
 

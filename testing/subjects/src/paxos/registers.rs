@@ -27,7 +27,7 @@ use quorate_sim::{
 use crate::{
     observe::events,
     plans,
-    properties::{Settings, changing, encode, round_trip},
+    properties::{SettingsGenerator, encode, round_trip, variants_of},
 };
 
 /// Nodes that store registers, each with clients.
@@ -88,8 +88,13 @@ impl Subject for Cluster {
         if let Some(counters) = node.map(|node| node.status().counters) {
             let counts =
                 [counters.defeats, counters.agreed_reads, counters.repeats, counters.late, counters.busy];
-            MARKS.iter().zip(counts).filter(|(_, count)| *count > 0).for_each(|(name, _)| marks.hit(name));
+            for (name, count) in MARKS.iter().zip(counts) {
+                if count > 0 {
+                    marks.hit(name);
+                }
+            }
         }
+
         for event in events(step) {
             match event {
                 Event::Unknown { .. } => marks.hit(UNKNOWN),
@@ -188,6 +193,7 @@ impl Spec for Versioned {
             Command::Swap { .. } | Command::Read { .. } => None,
         };
         let is_read = matches!(op, Command::Read { .. });
+
         let is_legal = match (ret, &swapped) {
             (None, _) => true,
             (Some(Ret::Value(seen)), Some(swapped)) => seen == swapped,
@@ -195,6 +201,7 @@ impl Spec for Versioned {
             (Some(Ret::Stale(seen)), None) => !is_read && seen == state,
             (Some(Ret::Stale(_)), Some(_)) => false,
         };
+
         is_legal.then(|| swapped.unwrap_or_else(|| state.clone()))
     }
 
@@ -210,7 +217,7 @@ impl Spec for Versioned {
 /// The clients of one node.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Clients {
-    asked: LiteMap<Tag, Command>,
+    pending: LiteMap<Tag, Command>,
 }
 
 impl App<Registers> for Clients {
@@ -223,13 +230,13 @@ impl App<Registers> for Clients {
         command: &Command,
         answers: &mut Answers<'_, Command, Self::Op>,
     ) {
-        self.asked.insert(tag, command.clone());
+        self.pending.insert(tag, command.clone());
         answers.invoke(tag, Call::asked(command.clone()));
     }
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, Self::Op>) {
         let Some(tag) = event.tag() else { return };
-        let Some(op) = self.asked.remove(&tag) else { return };
+        let Some(op) = self.pending.remove(&tag) else { return };
         match event {
             Event::Value { version, value, .. } => {
                 answers.ok(tag, Call::answered(op.clone(), Ret::Value((*version, value.clone()))));
@@ -253,7 +260,7 @@ impl App<Registers> for Clients {
     }
 
     fn on_crash(&mut self) {
-        self.asked.clear();
+        self.pending.clear();
     }
 }
 
@@ -278,23 +285,27 @@ impl Votes {
             let (_, voters) = self.ballot(key, *ballot, value)?;
             if voters.insert(node) && voters.len() == quorum {
                 let later = self.ballots.range((key.clone(), *ballot)..).filter(|((of, _), _)| of == key);
-                later
-                    .map(|((_, ballot), (later, _))| (ballot, later))
-                    .try_for_each(|it| follows(value, it))?;
+                for ((_, later_ballot), (later_cell, _)) in later {
+                    check_succession(value, later_ballot, later_cell)?;
+                }
             }
         }
+
         for effect in effects {
             match effect {
                 Effect::Persist { record: Record::Vote { key, vote: Vote { ballot, value } }, .. } => {
                     self.ballot(key, *ballot, value)?;
                     let earlier = self.ballots.range((key.clone(), Ballot::ZERO)..(key.clone(), *ballot));
                     let chosen = earlier.filter(|(_, (_, voters))| voters.len() >= quorum);
-                    chosen.map(|(_, (chosen, _))| chosen).try_for_each(|it| follows(it, (ballot, value)))?;
+                    for (_, (chosen_cell, _)) in chosen {
+                        check_succession(chosen_cell, ballot, value)?;
+                    }
                 }
-                Effect::Send { message, .. } => kept(node, image, message)?,
+                Effect::Send { message, .. } => check_durable(node, image, message)?,
                 Effect::Persist { .. } | Effect::Emit(_) => {}
             }
         }
+
         Ok(())
     }
 
@@ -313,7 +324,8 @@ impl Votes {
     }
 }
 
-fn follows(chosen: &Cell, (ballot, later): (&Ballot, &Cell)) -> Result<(), String> {
+/// After a value is chosen, a higher ballot proposes the same value or a later version.
+fn check_succession(chosen: &Cell, ballot: &Ballot, later: &Cell) -> Result<(), String> {
     if chosen == later || chosen.version < later.version {
         return Ok(());
     }
@@ -321,17 +333,18 @@ fn follows(chosen: &Cell, (ballot, later): (&Ballot, &Cell)) -> Result<(), Strin
 }
 
 /// A node answers only with what is on its disk.
-fn kept(node: NodeId, image: &Image, message: &Message) -> Result<(), String> {
+fn check_durable(node: NodeId, image: &Image, message: &Message) -> Result<(), String> {
     let acceptor = image.registers.get(&message.key).cloned().unwrap_or_default();
     let voted = acceptor.vote.map_or(Ballot::ZERO, |vote| vote.ballot);
     let Body::Answer(answer) = &message.body else { return Ok(()) };
-    let is_kept = match answer {
+    let is_durable = match answer {
         Answer::Promised { ballot, .. } => acceptor.promised >= *ballot,
         Answer::Accepted { ballot } => voted >= *ballot,
         Answer::Held { vote, .. } => vote.as_ref().is_none_or(|vote| voted >= vote.ballot),
         Answer::Outdated { .. } => true,
     };
-    if is_kept { Ok(()) } else { Err(format!("{node} sends {message:?} before that is on disk")) }
+
+    if is_durable { Ok(()) } else { Err(format!("{node} sends {message:?} before that is on disk")) }
 }
 
 impl Invariant<Cluster> for Votes {
@@ -371,6 +384,7 @@ impl Explored for Cluster {
         if let StepKind::Submit(tag) = step.kind {
             seen.floors.insert(tag, seen.reported);
         }
+
         for event in events(step) {
             let floor = event.tag().and_then(|tag| seen.floors.remove(&tag)).unwrap_or(0);
             if let Event::Value { version, .. } | Event::Stale { version, .. } = event {
@@ -381,6 +395,7 @@ impl Explored for Cluster {
                 seen.reported = seen.reported.max(*version);
             }
         }
+
         Ok(())
     }
 }
@@ -388,19 +403,19 @@ impl Explored for Cluster {
 impl Scripted for Cluster {
     fn message(&self, g: &mut Gen, near: &Registers) -> Message {
         let voters = if below(g, 16) == 0 { u64::arbitrary(g) } else { near.status().voters };
-        let key = some_key(g);
-        let body = some_body(g, near, &key);
+        let key = random_key(g);
+        let body = random_body(g, near, &key);
         Message { voters, key, body }
     }
 
     fn plausible_command(&self, g: &mut Gen, near: &Registers) -> Command {
-        let key = some_key(g);
+        let key = random_key(g);
         if below(g, 3) == 0 {
             return Command::Read { key };
         }
         let version = near.acceptor(&key).and_then(|acceptor| acceptor.vote.as_ref());
-        let version = some_number(g, version.map_or(0, |vote| vote.value.version));
-        Command::Swap { key, version, value: some_value(g) }
+        let version = random_number(g, version.map_or(0, |vote| vote.value.version));
+        Command::Swap { key, version, value: random_value(g) }
     }
 
     fn effects_max(&self) -> usize {
@@ -408,7 +423,7 @@ impl Scripted for Cluster {
     }
 
     fn bad_configs(&self, id: NodeId) -> Vec<Config> {
-        let with = changing(Config::new(id, Voters::majority([id]).expect("one id")));
+        let with = variants_of(Config::new(id, Voters::majority([id]).expect("one id")));
         vec![
             with(|config| config.id = NodeId(config.id.0 + 1)),
             with(|config| config.resend_after = Duration::ZERO),
@@ -422,16 +437,16 @@ impl Scripted for Cluster {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<Config> {
-        let mut some = Settings::new(g);
+        let mut settings = SettingsGenerator::new(g);
         Some(Config {
-            resend_after: some.millis(100),
-            backoff: some.millis(10),
-            outcome_timeout: some.millis(2_000),
-            key_bytes_max: some.size(8),
-            value_bytes_max: some.size(8),
-            registers_max: some.size(100),
-            outstanding_max: some.size(100),
-            unsynced_max: some.size(100),
+            resend_after: settings.millis(100),
+            backoff: settings.millis(10),
+            outcome_timeout: settings.millis(2_000),
+            key_bytes_max: settings.size(8),
+            value_bytes_max: settings.size(8),
+            registers_max: settings.size(100),
+            outstanding_max: settings.size(100),
+            unsynced_max: settings.size(100),
             ..Config::new(id, voters(plan))
         })
     }
@@ -458,6 +473,7 @@ impl Scripted for Cluster {
             ("prepare", Request::Prepare { ballot }),
             ("accept", Request::Accept { ballot, cell }),
         ];
+
         let answers = [
             ("held", Answer::Held { incarnation: 1, sequence: 2, vote: None }),
             ("promised", Answer::Promised { ballot, vote: Some(vote.clone()) }),
@@ -502,7 +518,7 @@ impl Scripted for Cluster {
     }
 }
 
-fn some_key(g: &mut Gen) -> Bytes {
+fn random_key(g: &mut Gen) -> Bytes {
     match below(g, 16) {
         0 => Bytes::from_static(b"a long key"),
         1 => name(below(g, 20)),
@@ -510,7 +526,7 @@ fn some_key(g: &mut Gen) -> Bytes {
     }
 }
 
-fn some_value(g: &mut Gen) -> Option<Bytes> {
+fn random_value(g: &mut Gen) -> Option<Bytes> {
     match below(g, 16) {
         0 => Some(Bytes::from_static(b"a long value")),
         1..4 => None,
@@ -520,29 +536,32 @@ fn some_value(g: &mut Gen) -> Option<Bytes> {
 
 /// Usually the number itself, because commands and messages with another version or ballot have little
 /// effect.
-fn some_number(g: &mut Gen, number: u64) -> u64 {
+fn random_number(g: &mut Gen, number: u64) -> u64 {
     if below(g, 2) == 0 { number } else { near(g, number) }
 }
 
 /// A ballot close to the one that the node has promised. During an attempt of its own, this is the attempt's
 /// ballot.
-fn some_ballot(g: &mut Gen, promised: Ballot) -> Ballot {
+fn random_ballot(g: &mut Gen, promised: Ballot) -> Ballot {
     let node = if below(g, 2) == 0 { promised.node } else { some_node(g, 5) };
-    Ballot { round: some_number(g, promised.round), node }
+    Ballot { round: random_number(g, promised.round), node }
 }
 
-fn some_body(g: &mut Gen, node: &Registers, key: &Bytes) -> Body {
+fn random_body(g: &mut Gen, node: &Registers, key: &Bytes) -> Body {
     let acceptor = node.acceptor(key).cloned().unwrap_or_default();
-    let ballot = some_ballot(g, acceptor.promised);
+    let ballot = random_ballot(g, acceptor.promised);
     let voted = acceptor.vote.unwrap_or(Vote { ballot, value: Cell::default() });
     let cell = Cell {
-        version: some_number(g, voted.value.version),
-        value: some_value(g),
-        origin: some_ballot(g, voted.value.origin),
+        version: random_number(g, voted.value.version),
+        value: random_value(g),
+        origin: random_ballot(g, voted.value.origin),
     };
-    let vote = (below(g, 4) > 0).then(|| Vote { ballot: some_ballot(g, voted.ballot), value: cell.clone() });
+
+    let vote =
+        (below(g, 4) > 0).then(|| Vote { ballot: random_ballot(g, voted.ballot), value: cell.clone() });
     let incarnation = near(g, node.status().incarnation);
     let sequence = 1 + below(g, 12);
+
     match below(g, 8) {
         0 => Body::Request(Request::Read { incarnation, sequence }),
         1 => Body::Request(Request::Prepare { ballot }),
@@ -550,6 +569,6 @@ fn some_body(g: &mut Gen, node: &Registers, key: &Bytes) -> Body {
         3 => Body::Answer(Answer::Held { incarnation, sequence, vote }),
         4 | 5 => Body::Answer(Answer::Promised { ballot, vote }),
         6 => Body::Answer(Answer::Accepted { ballot }),
-        _ => Body::Answer(Answer::Outdated { ballot, promised: some_ballot(g, ballot) }),
+        _ => Body::Answer(Answer::Outdated { ballot, promised: random_ballot(g, ballot) }),
     }
 }

@@ -10,40 +10,43 @@ use quorate_sim::{Invariant, Step, StepKind, View};
 use super::{Cluster, cluster::events};
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
-    vec![Box::new(VotesAreDeserved::default()), Box::new(TermsHaveCandidates::default())]
+    vec![Box::new(VotesNeedCurrentLogs::default()), Box::new(TermsHaveCandidates::default())]
 }
 
 /// A node votes only for a candidate that has asked for it and whose log is at least as up to date as its own
 /// (Raft §5.4.1). The same holds for a PreVote (thesis §9.6).
 #[derive(Default)]
-struct VotesAreDeserved(LiteMap<(Question, NodeId, Term), LogId>);
+struct VotesNeedCurrentLogs(
+    /// The last log entry that each candidate has named in its requests of each term.
+    LiteMap<(RequestKind, NodeId, Term), LogId>,
+);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Question {
+enum RequestKind {
     PreVote,
     Vote,
 }
 
-impl Invariant<Cluster> for VotesAreDeserved {
+impl Invariant<Cluster> for VotesNeedCurrentLogs {
     fn name(&self) -> &'static str {
         "votes are deserved"
     }
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         for effect in step.effects {
-            let (question, candidate, term) = match effect {
+            let (kind, candidate, term) = match effect {
                 Effect::Send { message, to } => match message.body {
                     Body::PreVote { last } => {
-                        self.ask(Question::PreVote, step.node, message.term, last);
+                        self.record_request(RequestKind::PreVote, step.node, message.term, last);
                         continue;
                     }
                     Body::Vote { last } => {
-                        self.ask(Question::Vote, step.node, message.term, last);
+                        self.record_request(RequestKind::Vote, step.node, message.term, last);
                         continue;
                     }
                     // Otherwise it is a leadership transfer.
                     Body::PreVoted { granted: true, .. } if matches!(step.kind, StepKind::Receive(_)) => {
-                        (Question::PreVote, *to, message.term)
+                        (RequestKind::PreVote, *to, message.term)
                     }
                     _ => continue,
                 },
@@ -51,24 +54,28 @@ impl Invariant<Cluster> for VotesAreDeserved {
                 Effect::Persist { record: Record::Vote { term, vote: Some(candidate) }, .. }
                     if *candidate != step.node =>
                 {
-                    (Question::Vote, *candidate, *term)
+                    (RequestKind::Vote, *candidate, *term)
                 }
                 Effect::Persist { .. } | Effect::Emit(_) => continue,
             };
-            let own = view.node(step.node).and_then(|node| node.machine()).map(|raft| raft.status().last);
-            let asked = self.0.get(&(question, candidate, term)).copied();
-            if asked < own {
+
+            let own_last =
+                view.node(step.node).and_then(|node| node.machine()).map(|raft| raft.status().last);
+            let candidate_last = self.0.get(&(kind, candidate, term)).copied();
+            if candidate_last < own_last {
                 let node = step.node;
-                return Err(format!("{node}, at {own:?}, is for {candidate}, at {asked:?}, in {term:?}"));
+                return Err(format!(
+                    "{node}, at {own_last:?}, is for {candidate}, at {candidate_last:?}, in {term:?}"
+                ));
             }
         }
         Ok(())
     }
 }
 
-impl VotesAreDeserved {
-    fn ask(&mut self, question: Question, candidate: NodeId, term: Term, last: LogId) {
-        let latest = self.0.entry((question, candidate, term)).or_insert(last);
+impl VotesNeedCurrentLogs {
+    fn record_request(&mut self, kind: RequestKind, candidate: NodeId, term: Term, last: LogId) {
+        let latest = self.0.entry((kind, candidate, term)).or_insert(last);
         *latest = last.max(*latest);
     }
 }
@@ -89,6 +96,7 @@ impl Invariant<Cluster> for TermsHaveCandidates {
                 self.0.insert(*term);
             }
         }
+
         let Some(raft) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
         let term = raft.status().term;
         if term == Term(0) || self.0.contains(&term) {

@@ -18,7 +18,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![
         Box::new(OneLeaderPerTerm::default()),
         Box::new(OneVotePerTerm::default()),
-        Box::new(AcknowledgedIsKept),
+        Box::new(AcknowledgedIsDurable),
         committed::invariant(LeadersCommit::default()),
         Box::new(CommitsOwnTerm::default()),
     ]
@@ -50,6 +50,7 @@ impl Invariant<Cluster> for OneLeaderPerTerm {
                 if !quorum_of_disks(view, step.node, voted) {
                     return Err(format!("{} leads term {term} without a quorum of votes", step.node));
                 }
+
                 let first = *self.0.entry(*term).or_insert(step.node);
                 if first != step.node {
                     return Err(format!("{first} and {} both lead term {term}", step.node));
@@ -78,16 +79,19 @@ impl Invariant<Cluster> for OneVotePerTerm {
                 Body::Vote { .. } => step.node,
                 _ => continue,
             };
+
             let disk = view.node(step.node).map_or(0, |node| node.app().disks_lost);
             let first = *self.0.entry((step.node, disk, *term)).or_insert(candidate);
             if first != candidate {
                 return Err(format!("{} votes for {first} and {candidate} in term {term}", step.node));
             }
-            let kept = view.node(step.node).is_some_and(|node| {
+
+            let on_disk = view.node(step.node).is_some_and(|node| {
                 node.image().term > *term
                     || (node.image().term == *term && node.image().vote == Some(candidate))
             });
-            if !kept {
+
+            if !on_disk {
                 return Err(format!(
                     "{} votes for {candidate} in term {term} before that is on disk",
                     step.node
@@ -99,9 +103,9 @@ impl Invariant<Cluster> for OneVotePerTerm {
 }
 
 /// The entries that a follower acknowledges are on its disk and equal to the leader's (Raft §5.3, §7).
-struct AcknowledgedIsKept;
+struct AcknowledgedIsDurable;
 
-impl Invariant<Cluster> for AcknowledgedIsKept {
+impl Invariant<Cluster> for AcknowledgedIsDurable {
     fn name(&self) -> &'static str {
         "acknowledged is kept"
     }
@@ -113,24 +117,27 @@ impl Invariant<Cluster> for AcknowledgedIsKept {
             else {
                 continue;
             };
-            let held = node.machine().and_then(|raft| raft.term_at(*matched));
-            let kept = term_on(node.image(), *matched);
+
+            let in_memory = node.machine().and_then(|raft| raft.term_at(*matched));
+            let on_disk = term_on_disk(node.image(), *matched);
+
             // Entries that are compacted, in memory or on disk, are committed.
             let covered = *matched <= node.image().base.index;
-            let is_it = kept.is_some() && (held.is_none() || kept == held);
-            if !covered && !is_it {
+            let is_same_entry = on_disk.is_some() && (in_memory.is_none() || on_disk == in_memory);
+            if !covered && !is_same_entry {
                 return Err(format!(
-                    "{} acknowledges {matched:?} of {held:?}; on disk there is {kept:?}",
+                    "{} acknowledges {matched:?} of {in_memory:?}; on disk there is {on_disk:?}",
                     step.node
                 ));
             }
         }
+
         Ok(())
     }
 }
 
 /// The term of an entry in the image.
-fn term_on(image: &Image, index: Index) -> Option<Term> {
+fn term_on_disk(image: &Image, index: Index) -> Option<Term> {
     let nth = index.0.checked_sub(image.base.index.0)?.checked_sub(1)?;
     image.entries.get(usize::try_from(nth).ok()?).map(|entry| entry.term)
 }
@@ -151,6 +158,7 @@ impl CommitRule for LeadersCommit {
         if index <= self.highest {
             return Ok(());
         }
+
         self.highest = index;
         let entry = raft.entries().find(|(at, _)| *at == index);
         if entry.is_some_and(|(_, entry)| quorum_of_disks(view, node, |image| holds(image, index, entry))) {
@@ -190,6 +198,7 @@ impl Invariant<Cluster> for CommitsOwnTerm {
             self.0.remove(&step.node);
             return Ok(());
         }
+
         let before = self.0.insert(step.node, (status.term, status.committed));
         let advanced = before.is_some_and(|(term, index)| term == status.term && index < status.committed);
         if advanced && raft.term_at(status.committed).is_some_and(|term| term != status.term) {
@@ -198,6 +207,7 @@ impl Invariant<Cluster> for CommitsOwnTerm {
                 step.node, status.term, status.committed
             ));
         }
+
         Ok(())
     }
 }

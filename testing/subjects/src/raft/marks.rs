@@ -8,23 +8,23 @@ use super::Cluster;
 use crate::observe::marks;
 
 marks! {
-    LED_LATE = "a leader of the fifth term or a later one";
+    LATE_TERM_LEADER = "a leader of the fifth term or a later one";
     REFUSED_PRE_VOTE = "a pre-vote was refused";
     REFUSED_VOTE = "a vote was refused";
-    NUDGED = "a peer that lives in the past was told";
+    STALE_PEER_NOTIFIED = "a peer that lives in the past was told";
     REPLACED = "durable entries were replaced by others";
     REJECTED = "an append did not fit";
     OLDER_TERM = "entries of an earlier and of the current term were delivered";
-    SHIPPED = "a part of a snapshot was sent";
+    SNAPSHOT_CHUNK_SENT = "a part of a snapshot was sent";
     INSTALLED = "a snapshot was installed from a leader";
     RESTORED = "a node started from a snapshot";
-    HALF_A_SNAPSHOT = "a node started with half a snapshot on disk";
+    PARTIAL_SNAPSHOT = "a node started with half a snapshot on disk";
     CRASHED_RECORDING = "a node crashed while it recorded its own snapshot";
     RECORDED_AGAIN = "a new term began while a node recorded its own snapshot";
     SECOND_SNAPSHOT = "a node took a snapshot while it recorded another";
     LEADERS_SNAPSHOT = "a leader's snapshot arrived while a node recorded its own";
     FORWARDED = "proposals were forwarded";
-    NO_ROOM = "a leader had no room for forwarded proposals";
+    FORWARD_REJECTED = "a leader had no room for forwarded proposals";
     READ_AT_FOLLOWER = "a follower answered a read";
     UNKNOWN = "the outcome of a proposal is unknown";
     SUPERSEDED = "a proposal was superseded";
@@ -43,22 +43,25 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
             marks.hit(RESTORED);
         }
         if let Some((last, _)) = &node.image().partial {
-            marks.hit(HALF_A_SNAPSHOT);
+            marks.hit(PARTIAL_SNAPSHOT);
             if node.machine().and_then(|raft| raft.term_at(last.index)) == Some(last.term) {
                 marks.hit(CRASHED_RECORDING); // no leader sends a snapshot of entries that are held
             }
         }
     }
+
     if let Some(name) = interruption(step) {
         marks.hit(name);
     }
     if node.machine().is_some_and(quorate_raft::Raft::needs_snapshot) {
         marks.hit(NEEDS_SNAPSHOT);
     }
+
     let Some(status) = node.machine().map(quorate_raft::Raft::status) else { return };
     if status.delivered < status.committed {
         marks.hit(DISK_BEHIND);
     }
+
     let replaces = |record: &Record| match record {
         Record::Append { first, entries, .. } => {
             let image = node.image();
@@ -68,10 +71,15 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
         }
         _ => false,
     };
+
     for effect in step.effects {
         match effect {
             Effect::Persist { record, .. } if replaces(record) => marks.hit(REPLACED),
-            effect => effect_mark(effect, &status, step).into_iter().for_each(|name| marks.hit(name)),
+            effect => {
+                if let Some(name) = effect_mark(effect, &status, step) {
+                    marks.hit(name);
+                }
+            }
         }
     }
 }
@@ -83,6 +91,7 @@ fn interruption(step: &Step<'_, Cluster>) -> Option<&'static str> {
         Effect::Send { .. } | Effect::Emit(_) => None,
     });
     let is_first = |record: &Record| matches!(record, Record::Part { part: 0, .. });
+
     match step.kind {
         StepKind::Persisted(_) => records.any(is_first).then_some(RECORDED_AGAIN),
         StepKind::Submit(_) | StepKind::Receive(_) => {
@@ -104,16 +113,16 @@ fn effect_mark(
         Effect::Send { message: Message { body, .. }, .. } => match body {
             Body::PreVoted { granted: false, .. } => Some(REFUSED_PRE_VOTE),
             Body::Voted { granted: false } => Some(REFUSED_VOTE),
-            Body::Nudge => Some(NUDGED),
+            Body::Nudge => Some(STALE_PEER_NOTIFIED),
             Body::Rejected { .. } => Some(REJECTED),
             Body::Snapshot { parts, .. } if *parts > super::CHUNKS_MAX => Some(MANY_PARTS),
-            Body::Snapshot { .. } => Some(SHIPPED),
+            Body::Snapshot { .. } => Some(SNAPSHOT_CHUNK_SENT),
             Body::Forward { .. } => Some(FORWARDED),
-            Body::Forwarded { first: None, .. } => Some(NO_ROOM),
+            Body::Forwarded { first: None, .. } => Some(FORWARD_REJECTED),
             _ => None,
         },
         Effect::Emit(event) => match event {
-            Event::Role { role: Role::Leader, term, .. } if term.0 >= 5 => Some(LED_LATE),
+            Event::Role { role: Role::Leader, term, .. } if term.0 >= 5 => Some(LATE_TERM_LEADER),
             Event::Committed { entries, .. } => {
                 let mut terms = entries.iter().map(|entry| entry.term);
                 let first = terms.next()?;

@@ -91,9 +91,12 @@ pub fn plan(seed: u64) -> Plan {
 /// Plans that all use leases, and are hard on them.
 pub fn lease_plan(seed: u64) -> Plan {
     let mut rng = Rng::new(seed);
-    let mut plan =
-        plan(core::iter::repeat_with(|| rng.draw()).find(|it| leases::are_drawn(*it)).unwrap_or(seed));
-    leases::strain(&mut plan);
+    let mut plan = plan(
+        core::iter::repeat_with(|| rng.draw())
+            .find(|candidate_seed| leases::are_selected_by(*candidate_seed))
+            .unwrap_or(seed),
+    );
+    leases::add_stress(&mut plan);
     plan
 }
 
@@ -113,10 +116,12 @@ fn informed<'a>(view: &View<'a, Cluster>) -> impl Iterator<Item = &'a Member> {
 
 impl Protocol for Cluster {
     fn configure(&self, id: NodeId, plan: &Plan, applied: Index) -> Config {
-        let founders = INITIAL_MEMBERS.min(u64::from(plan.nodes));
-        let contact = 1 + plan.seed / 16 % founders;
-        let voters = if has_one_contact(id, plan) { contact..=contact } else { 1..=founders }.map(NodeId);
+        let initial_count = INITIAL_MEMBERS.min(u64::from(plan.nodes));
+        let contact = 1 + plan.seed / 16 % initial_count;
+        let ids = if has_one_contact(id, plan) { contact..=contact } else { 1..=initial_count };
+        let voters = ids.map(NodeId);
         let raft = super::Cluster.configure(id, plan, applied);
+
         let raft = quorate_raft::Config {
             voters: Voters::majority(voters).expect("distinct ids"),
             // A snapshot chunk and a proposal must be large enough for the member list.
@@ -130,6 +135,7 @@ impl Protocol for Cluster {
             },
             ..raft
         };
+
         Config { is_old: plan.seed % 8 == 0 && id == NodeId(INITIAL_MEMBERS), raft }
     }
 
@@ -142,7 +148,7 @@ impl Protocol for Cluster {
     }
 
     /// During a change, an old version is not sent the entries about it.
-    fn deciding(&self, view: &View<'_, Self>) -> Option<Voters> {
+    fn deciding_voters(&self, view: &View<'_, Self>) -> Option<Voters> {
         let core = view.core();
         let up = || informed(view);
         let can_decide = |voters: &Voters| {
@@ -160,6 +166,7 @@ impl Protocol for Cluster {
             leases: leases::are_used(plan).then_some(ELECTION_TIMEOUT),
         };
         let spec = vec![raft_spec::invariant::<Self>(settings, |member| member, |event| Report::of(event))];
+
         let rules = [
             spec,
             invariants::all(),
@@ -196,7 +203,7 @@ impl Protocol for Cluster {
     }
 
     fn prepare(&self, plan: &mut Plan) {
-        if leases::are_drawn(plan.seed) {
+        if leases::are_selected_by(plan.seed) {
             leases::allow(plan);
         }
     }

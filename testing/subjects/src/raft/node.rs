@@ -55,12 +55,15 @@ impl App<RaftNode> for Recorder {
         let submitted = event.tag().and_then(|tag| self.submitted.remove(&tag));
         match event {
             Event::Committed { first, entries } => {
-                entries.data().for_each(|data| self.state.extend(data));
+                for data in entries.data() {
+                    self.state.extend(data);
+                }
                 self.applied = first.plus(entries.len() as u64).previous();
                 self.is_restored = false;
             }
             Event::Restore { snapshot } => {
-                (self.state, self.applied) = (snapshot.parts().concat(), snapshot.last.index);
+                self.state = snapshot.parts().concat();
+                self.applied = snapshot.last.index;
                 self.is_restored = true;
             }
             Event::SnapshotNeeded { upto } => {
@@ -81,7 +84,10 @@ impl App<RaftNode> for Recorder {
                 self.is_removed = true;
             }
             Event::Rejected { error, .. } => {
-                assert!(submitted.is_none_or(|it| it == error.command), "{error:?} returns another command");
+                assert!(
+                    submitted.is_none_or(|command| command == error.command),
+                    "{error:?} returns another command"
+                );
             }
             _ => {}
         }
@@ -111,7 +117,10 @@ impl Subject for Cluster {
         let mut pick = crate::plans::limits(plan);
         let builder = Builder::new(id, initial).expect("distinct ids").election_timeout(ELECTION_TIMEOUT);
         let builder = builder.max_message_bytes(pick(&[300, 4_000])).lease_reads(leases::are_used(plan));
-        builder.configure(|config| (config.log_bytes_max, config.log_keep_entries) = (pick(&[600, 2_000]), 2))
+        builder.configure(|config| {
+            config.log_bytes_max = pick(&[600, 2_000]);
+            config.log_keep_entries = 2;
+        })
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Recorder {
@@ -152,6 +161,7 @@ impl Subject for Cluster {
             voters: plan.nodes.min(3).into(),
             leases: leases::are_used(plan).then_some(ELECTION_TIMEOUT),
         };
+
         vec![
             raft_spec::invariant::<Self>(settings, |node| node, report),
             invariant("one state per index", move |view: &View<'_, Self>, step| {
@@ -198,14 +208,14 @@ impl Subject for Cluster {
             match event {
                 Event::Done { .. } if is_message => marks.hit("a transfer succeeds"),
                 Event::SnapshotNeeded { .. }
-                    if view.node(step.node).is_some_and(|it| it.app().requests == 3) =>
+                    if view.node(step.node).is_some_and(|node| node.app().requests == 3) =>
                 {
                     marks.hit("a request is repeated");
                 }
                 Event::Removed
                     if view
                         .node(step.node)
-                        .and_then(|it| it.machine())
+                        .and_then(|node| node.machine())
                         .is_some_and(|raft| raft.members().addresses().contains_key(&step.node)) =>
                 {
                     marks.hit("a node is removed without receiving the entry");
@@ -233,7 +243,8 @@ impl Scripted for Cluster {
 
     fn plausible_command(&self, g: &mut Gen, near: &RaftNode) -> Command {
         let change = |g: &mut Gen| {
-            let (id, address) = (some_node(g, 5), vec![b'a'; if below(g, 8) == 0 { 256 } else { 2 }].into());
+            let id = some_node(g, 5);
+            let address = vec![b'a'; if below(g, 8) == 0 { 256 } else { 2 }].into();
             match below(g, 3) {
                 0 => Change::AddVoter { id, address },
                 1 => Change::AddLearner { id, address },

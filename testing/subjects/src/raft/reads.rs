@@ -19,7 +19,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
 struct DeposedLeadersServeNoReads {
     latest: Term,
     /// The latest term when each unanswered command was submitted.
-    asked: LiteMap<Tag, Term>,
+    pending: LiteMap<Tag, Term>,
 }
 
 impl Invariant<Cluster> for DeposedLeadersServeNoReads {
@@ -29,19 +29,23 @@ impl Invariant<Cluster> for DeposedLeadersServeNoReads {
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         if let StepKind::Submit(tag) = step.kind {
-            self.asked.insert(tag, self.latest);
+            self.pending.insert(tag, self.latest);
         }
+
         // The term of the leader that answered, or a later one.
         let term = view.node(step.node).and_then(Node::machine).map_or(Term(0), |raft| raft.status().term);
         for event in events(step) {
             if let Event::Role { role: Role::Leader, term, .. } = event {
                 self.latest = self.latest.max(*term);
             }
-            let Some(asked) = Cluster.tag_of(event).and_then(|tag| self.asked.remove(&tag)) else { continue };
-            if matches!(event, Event::Readable { .. }) && term < asked {
-                return Err(format!("{} answers a read in {term:?}, asked in {asked:?}", step.node));
+            let Some(submitted_in) = Cluster.tag_of(event).and_then(|tag| self.pending.remove(&tag)) else {
+                continue;
+            };
+            if matches!(event, Event::Readable { .. }) && term < submitted_in {
+                return Err(format!("{} answers a read in {term:?}, asked in {submitted_in:?}", step.node));
             }
         }
+
         Ok(())
     }
 }
@@ -58,7 +62,7 @@ struct ReadsAreConfirmed {
     /// The latest round that a quorum of each leader's voters has answered, while they were its voters.
     confirmed: LiteMap<(NodeId, Term), Option<u64>>,
     /// The latest round that is too old for each read of a leader.
-    asked: LiteMap<Tag, (Term, Option<u64>)>,
+    pending: LiteMap<Tag, (Term, Option<u64>)>,
 }
 
 impl Invariant<Cluster> for ReadsAreConfirmed {
@@ -75,28 +79,35 @@ impl Invariant<Cluster> for ReadsAreConfirmed {
             let mut opened = self.opened.get(&(leader, term)).into_iter().flatten().rev();
             let too_old =
                 opened.find(|(_, at)| !has_leases || step.local.since(*at) >= ELECTION_TIMEOUT / 4 * 3);
-            self.asked.insert(tag, (term, too_old.map(|(round, _)| *round)));
+            self.pending.insert(tag, (term, too_old.map(|(round, _)| *round)));
         }
-        self.note(step);
+
+        self.record_rounds(step);
         if let Some((raft, term)) = raft.zip(term) {
             self.confirm(leader, term, raft.members().voters());
         }
+
         for event in events(step) {
             if let Event::Proposed { tag, .. }
             | Event::Refused { tag, .. }
             | Event::Unknown { tag }
             | Event::Compacted { tag, .. } = event
             {
-                self.asked.remove(tag);
+                self.pending.remove(tag);
             }
+
             let Event::Readable { tag, .. } = event else { continue };
-            let Some((of, before)) = self.asked.remove(tag).filter(|(of, _)| Some(*of) == term) else {
+            let Some((read_term, before)) =
+                self.pending.remove(tag).filter(|(read_term, _)| Some(*read_term) == term)
+            else {
                 continue;
             };
-            if self.confirmed.get(&(leader, of)).copied().flatten() <= before {
+
+            if self.confirmed.get(&(leader, read_term)).copied().flatten() <= before {
                 return Err(format!("{leader} answers {tag:?} with nothing newer than round {before:?}"));
             }
         }
+
         Ok(())
     }
 }
@@ -112,7 +123,7 @@ impl ReadsAreConfirmed {
         *confirmed = round.max(*confirmed);
     }
 
-    fn note(&mut self, step: &Step<'_, Cluster>) {
+    fn record_rounds(&mut self, step: &Step<'_, Cluster>) {
         for effect in step.effects {
             let Effect::Send { to, message } = effect else { continue };
             match message.body {

@@ -47,7 +47,9 @@ impl Invariant<Cluster> for LeaderStickiness {
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         let now = self.clocks.advance(step);
         match step.kind {
-            StepKind::Started => _ = self.contact_at.remove(&step.node),
+            StepKind::Started => {
+                self.contact_at.remove(&step.node);
+            }
             StepKind::Receive(from) => {
                 let answers = |body: &Body| {
                     matches!(body, Body::Appended { .. } | Body::Rejected { .. } | Body::Received { .. })
@@ -58,13 +60,16 @@ impl Invariant<Cluster> for LeaderStickiness {
             }
             StepKind::Submit(_) | StepKind::Persisted(_) | StepKind::Wake => {}
         }
+
         let follows =
             view.node(step.node).and_then(|node| node.machine()).and_then(|raft| raft.status().leader);
         let followed = self.leader.insert(step.node, follows).flatten().filter(|leader| *leader != step.node);
-        let deserts = followed.is_some() && votes(step).any(|candidate| Some(candidate) != followed);
-        let Some(contact_at) = self.contact_at.get(&step.node).filter(|_| campaigns(step) || deserts) else {
+        let abandons_leader = followed.is_some() && votes(step).any(|candidate| Some(candidate) != followed);
+        if !campaigns(step) && !abandons_leader {
             return Ok(());
-        };
+        }
+
+        let Some(contact_at) = self.contact_at.get(&step.node) else { return Ok(()) };
         let waited = now.since(*contact_at);
         if waited >= ELECTION_TIMEOUT {
             return Ok(());
@@ -75,7 +80,16 @@ impl Invariant<Cluster> for LeaderStickiness {
 
 /// A node that rejects a vote or a pre-vote does not postpone its own election (figure 2).
 #[derive(Default)]
-struct RejectionsKeepTheTimer(LiteMap<NodeId, (u64, Role, Term, Option<Time>)>);
+struct RejectionsKeepTheTimer(LiteMap<NodeId, Timer>);
+
+/// The deadline of a node, and the state in which it was set.
+#[derive(Clone, Copy)]
+struct Timer {
+    incarnation: u64,
+    role: Role,
+    term: Term,
+    deadline: Option<Time>,
+}
 
 impl Invariant<Cluster> for RejectionsKeepTheTimer {
     fn name(&self) -> &'static str {
@@ -85,16 +99,24 @@ impl Invariant<Cluster> for RejectionsKeepTheTimer {
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         let Some(node) = view.node(step.node) else { return Ok(()) };
         let Some(raft) = node.machine() else { return Ok(()) };
-        let now = (node.incarnation(), raft.role(), raft.status().term, raft.deadline());
+        let now = Timer {
+            incarnation: node.incarnation(),
+            role: raft.role(),
+            term: raft.status().term,
+            deadline: raft.deadline(),
+        };
+
         let Some(before) = self.0.insert(step.node, now) else { return Ok(()) };
         let rejects = |body: &Body| {
             matches!(body, Body::Voted { granted: false } | Body::PreVoted { granted: false, .. })
         };
-        let same = (before.0, before.1, before.2) == (now.0, now.1, now.2);
-        if same && before.3 != now.3 && sends(step).any(|(_, body)| rejects(body)) {
+        let is_same_state =
+            before.incarnation == now.incarnation && before.role == now.role && before.term == now.term;
+
+        if is_same_state && before.deadline != now.deadline && sends(step).any(|(_, body)| rejects(body)) {
             return Err(format!(
                 "{} refuses a vote and waits until {:?}, not {:?}",
-                step.node, now.3, before.3
+                step.node, now.deadline, before.deadline
             ));
         }
         Ok(())

@@ -21,10 +21,11 @@ impl Spec {
             body,
             Body::Forwarded { incarnation: NOTICE, .. } | Body::Commit { committed: Index::ZERO }
         ) {
-            let has_led = self.logs.terms.get(term).is_some_and(|branch| branch.leader == step.now.id);
+            let has_led = self.logs.terms.get(term).is_some_and(|branch| branch.leader == step.status.id);
             let still_leads = node.is_leader && node.term == *term;
             rule("only a leader that has stepped down releases its followers", has_led && !still_leads)?;
         }
+
         Ok(())
     }
 }
@@ -32,12 +33,12 @@ impl Spec {
 impl Node {
     /// A leader that is being removed still responds. Ignoring it is safe, but makes commands fail.
     pub(super) fn check_response(&mut self, step: &Step<'_>) -> Checked {
-        let is_ignored = step.now.counters.strangers > self.ignored_messages;
-        self.ignored_messages = step.now.counters.strangers;
+        let is_ignored = step.status.counters.strangers > self.ignored_messages;
+        self.ignored_messages = step.status.counters.strangers;
 
         let Some((from, message)) = step.received else { return Ok(()) };
         let is_response = matches!(message.body, Body::Forwarded { .. } | Body::AnsweredRead { .. });
-        let is_expected = is_response && step.now.leader == Some(from);
+        let is_expected = is_response && step.status.leader == Some(from);
         rule("a follower accepts the responses of its leader", !(is_expected && is_ignored))
     }
 }
@@ -49,9 +50,10 @@ impl Step<'_> {
             return false;
         };
         let members = self.raft.members();
-        let is_removed = members.at() <= self.now.committed && !members.addresses().contains_key(&from);
-        let is_behind = last.index < members.at() && Some(last.term) <= self.raft.term_at(self.now.committed);
-        *term == self.now.term && is_removed && is_behind
+        let is_removed = members.at() <= self.status.committed && !members.addresses().contains_key(&from);
+        let is_behind =
+            last.index < members.at() && Some(last.term) <= self.raft.term_at(self.status.committed);
+        *term == self.status.term && is_removed && is_behind
     }
 }
 

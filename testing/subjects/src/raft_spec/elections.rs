@@ -16,20 +16,26 @@ impl InTerm {
 impl Spec {
     /// A candidate becomes the leader.
     pub(super) fn elect(&mut self, node: &Node, step: &Step<'_>) -> Checked {
-        let (me, term) = (step.now.id, node.term);
-        rule("a leader's own vote is on disk", has_vote(step.disk, term, me))?;
-        let has_voted = |id| id == me || node.in_term.votes.contains(&id);
+        let own_id = step.status.id;
+        let term = node.term;
+        rule("a leader's own vote is on disk", has_vote(step.disk, term, own_id))?;
+
+        let has_voted = |id| id == own_id || node.in_term.votes.contains(&id);
         rule("a leader has the votes of a quorum", self.voters(node.log).has_quorum(has_voted))?;
         rule("Election Safety", !self.logs.terms.contains_key(&term))?;
+
         let mut earlier = self.logs.terms.range(..term);
-        rule("Leader Completeness", earlier.all(|(_, it)| self.logs.contains(node.log, it.committed)))?;
-        self.logs.begin_term(term, me, node.log);
+        rule(
+            "Leader Completeness",
+            earlier.all(|(_, branch)| self.logs.contains(node.log, branch.committed)),
+        )?;
+        self.logs.begin_term(term, own_id, node.log);
         Ok(())
     }
 
     pub(super) fn election_output(&mut self, node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
         match *output {
-            Output::Persist(Record::Vote { term, vote: Some(candidate) }) if *candidate != step.now.id => {
+            Output::Persist(Record::Vote { term, vote: Some(candidate) }) if *candidate != step.status.id => {
                 let is_up_to_date = step.received.is_some_and(|(from, request)| {
                     (from, request.term) == (*candidate, *term)
                         && matches!(request.body, Body::Vote { last } if last >= node.log)
@@ -38,7 +44,7 @@ impl Spec {
             }
             Output::Send(_, Message { term, body: Body::Vote { last } }) => {
                 rule("a candidate names its last entry", *last == node.log)?;
-                self.vote(step, *term, step.now.id)
+                self.vote(step, *term, step.status.id)
             }
             Output::Send(to, Message { term, body: Body::Voted { granted: true } }) => {
                 self.vote(step, *term, to)
@@ -49,7 +55,7 @@ impl Spec {
 
     fn vote(&mut self, step: &Step<'_>, term: Term, candidate: NodeId) -> Checked {
         rule("a vote is on disk before it is sent", has_vote(step.disk, term, candidate))?;
-        let first = *self.votes.entry((term, step.now.id)).or_insert(candidate);
+        let first = *self.votes.entry((term, step.status.id)).or_insert(candidate);
         rule("a node votes once per term", first == candidate)
     }
 }

@@ -29,7 +29,9 @@ pub(super) struct Branch {
 impl Logs {
     pub(super) fn begin_term(&mut self, term: Term, leader: NodeId, base: LogId) {
         let memberships = self.members(base).cloned().into_iter().collect();
-        let (last, committed, payloads) = (base.index, LogId::ZERO, VecDeque::new());
+        let last = base.index;
+        let committed = LogId::ZERO;
+        let payloads = VecDeque::new();
         self.terms.insert(term, Branch { leader, base, last, committed, payloads, memberships });
     }
 
@@ -49,8 +51,9 @@ impl Logs {
 
     /// The whole log of this term's leader.
     pub(super) fn of_leader(&self, term: Term) -> LogId {
-        let end =
-            |it: &Branch| if it.last == it.base.index { it.base } else { LogId { term, index: it.last } };
+        let end = |branch: &Branch| {
+            if branch.last == branch.base.index { branch.base } else { LogId { term, index: branch.last } }
+        };
         self.terms.get(&term).map_or(LogId::ZERO, end)
     }
 

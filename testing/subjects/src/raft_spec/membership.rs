@@ -9,17 +9,22 @@ use super::{Checked, Node, Spec, Step, rule};
 impl Spec {
     /// A leader appends a membership at `index`.
     pub(super) fn change_membership(&self, node: &Node, step: &Step<'_>, index: Index) -> Checked {
-        let (log, new) = (self.logs.of_leader(node.term), step.raft.members());
+        let log = self.logs.of_leader(node.term);
+        let new = step.raft.members();
         rule("a membership takes effect when it is appended", new.at() == index)?;
+
         let old = self.logs.members(log);
-        let committed = self.logs.entry(log, step.now.committed).unwrap_or_default();
+        let committed = self.logs.entry(log, step.status.committed).unwrap_or_default();
         rule(
             "a leader commits an entry of its term before a membership change",
             committed.term == node.term,
         )?;
+
         let is_last_committed = old.is_none_or(|old| old.at() <= committed.index);
         rule("a membership is committed before the next one is appended", is_last_committed)?;
-        let (before, after) = (self.voters(log), new.voters());
+
+        let before = self.voters(log);
+        let after = new.voters();
         let is_allowed = match (before.is_joint(), after.is_joint()) {
             (false, true) => {
                 after.outgoing().eq(before.incoming())
@@ -28,18 +33,25 @@ impl Spec {
             (true, false) => after.incoming().eq(before.incoming()),
             _ => after == before,
         };
+
         rule("voters change only through joint consensus", is_allowed)
     }
 
     pub(super) fn check_membership(&self, node: &mut Node, step: &Step<'_>) -> Checked {
-        let (me, members) = (step.now.id, step.raft.members());
-        rule("a node uses the last membership in its log", self.is_last_of(node.log, members, me))?;
-        let Some(snapshot) = step.disk.snapshot.as_ref().filter(|it| it.last != node.snapshot_on_disk) else {
+        let own_id = step.status.id;
+        let members = step.raft.members();
+        rule("a node uses the last membership in its log", self.is_last_of(node.log, members, own_id))?;
+
+        let Some(snapshot) =
+            step.disk.snapshot.as_ref().filter(|snapshot| snapshot.last != node.snapshot_on_disk)
+        else {
             return Ok(());
         };
+
         node.snapshot_on_disk = snapshot.last;
-        let is_right =
-            self.members_in(snapshot, me).is_some_and(|it| self.is_last_of(snapshot.last, &it, me));
+        let is_right = self
+            .members_in(snapshot, own_id)
+            .is_some_and(|stored| self.is_last_of(snapshot.last, &stored, own_id));
         rule("a snapshot has the membership as of its last entry", is_right)
     }
 
@@ -54,7 +66,8 @@ impl Spec {
 
     /// The membership of a node that has only this snapshot.
     fn members_in(&self, snapshot: &Snapshot, node: NodeId) -> Option<Members> {
-        let (base, snapshot) = (snapshot.last, Some(snapshot.clone()));
+        let base = snapshot.last;
+        let snapshot = Some(snapshot.clone());
         let image = Image { term: base.term, base, committed: base.index, snapshot, ..Image::default() };
         let config = Config::new(node, self.initial_voters.clone());
         Some(Raft::recover_member(config, image, 0, Time::ZERO).ok()?.members().clone())

@@ -59,7 +59,7 @@ impl Node {
         match *body {
             Body::Append { round, .. } | Body::Snapshot { round, .. } => {
                 rounds.latest = rounds.latest.max(round);
-                if step.now.leader == Some(from) {
+                if step.status.leader == Some(from) {
                     self.promise = Some((self.term, step.local));
                 }
             }
@@ -92,17 +92,22 @@ impl Spec {
         if !node.is_leader {
             return;
         }
-        let (voters, Rounds { open, echoed, lease_begun, .. }) =
-            (self.voters(node.log), &mut node.in_term.rounds);
-        let is_echoed = |round| voters.has_quorum(|id| id == step.now.id || echoed.get(&id) >= Some(&round));
+
+        let voters = self.voters(node.log);
+        let Rounds { open, echoed, lease_begun, .. } = &mut node.in_term.rounds;
+        let is_echoed =
+            |round| voters.has_quorum(|id| id == step.status.id || echoed.get(&id) >= Some(&round));
         while let Some((_, begun, at)) = open.front().copied().filter(|(round, ..)| is_echoed(*round)) {
-            (node.reads.confirmed, *lease_begun) = (node.reads.confirmed.max(begun), Some(at));
+            node.reads.confirmed = node.reads.confirmed.max(begun);
+            *lease_begun = Some(at);
             open.pop_front();
         }
-        let is_only_voter = voters.ids() == [step.now.id];
+
+        let is_only_voter = voters.ids() == [step.status.id];
         if is_only_voter {
             *lease_begun = Some(step.local);
         }
+
         // The rest of the election timeout allows for clock drift.
         let lease = self.leases.zip(*lease_begun);
         if is_only_voter || lease.is_some_and(|(timeout, at)| step.local.since(at) < timeout / 4 * 3) {
@@ -117,7 +122,7 @@ impl Spec {
                 let read = node.reads.submitted.remove(&tag).ok_or("a read was submitted")?;
                 rule("a leader is confirmed after a read is submitted", node.reads.confirmed >= read.step)?;
                 rule("a read index covers what was committed before the read", index >= read.committed)?;
-                rule("a read waits until its index is delivered", step.now.delivered >= index)
+                rule("a read waits until its index is delivered", step.status.delivered >= index)
             }
             Output::Persist(Record::Vote { vote: Some(_), .. }) => {
                 rule("a node does not vote during its leader's lease", !self.is_bound_by_lease(node, step))
@@ -143,8 +148,10 @@ impl Spec {
                 }
             }
             Body::AnsweredRead { incarnation, sequence, index } => {
-                let request =
-                    self.nodes.get(&to).and_then(|it| it.reads.requested.get(&(incarnation, sequence)));
+                let request = self
+                    .nodes
+                    .get(&to)
+                    .and_then(|follower| follower.reads.requested.get(&(incarnation, sequence)));
                 let Some(request) = request else { return Ok(()) };
                 rule(
                     "a leader is confirmed after a follower's request",
@@ -154,6 +161,7 @@ impl Spec {
             }
             _ => {}
         }
+
         Ok(())
     }
 

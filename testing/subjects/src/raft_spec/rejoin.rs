@@ -40,7 +40,7 @@ impl Spec {
         }
 
         // The node may vote again in these terms, because no candidate can win with a forgotten vote.
-        self.votes.retain(|(_, voter), _| *voter != step.now.id);
+        self.votes.retain(|(_, voter), _| *voter != step.status.id);
         let latest = self.logs.terms.keys().map(|term| self.logs.of_leader(*term)).max().unwrap_or_default();
         Ok(Some(DiskLoss { nonce: incarnation, latest, barrier: None }))
     }
@@ -56,7 +56,7 @@ impl Spec {
         let barrier = received.ok_or("a node is admitted by a barrier")?;
         rule("a barrier is committed", self.is_committed(barrier))?;
         rule("a barrier follows all entries from before the loss", barrier > loss.latest)?;
-        rule("a node enters the term of its barrier", step.now.term >= barrier.term)?;
+        rule("a node enters the term of its barrier", step.status.term >= barrier.term)?;
 
         loss.barrier = Some(barrier);
         Ok(())
@@ -65,9 +65,9 @@ impl Spec {
     /// A rejoin ends when the node knows that the barrier is on its disk.
     pub(super) fn check_rejoining(&self, node: &mut Node, step: &Step<'_>) -> Checked {
         let barrier = node.loss.and_then(|loss| loss.barrier);
-        if barrier
-            .is_some_and(|barrier| self.logs.contains(node.log, barrier) && barrier.index <= step.now.durable)
-        {
+        if barrier.is_some_and(|barrier| {
+            self.logs.contains(node.log, barrier) && barrier.index <= step.status.durable
+        }) {
             node.loss = None;
         }
         rule("a node rejoins until its disk has the barrier", step.raft.is_rejoining() == node.loss.is_some())
@@ -80,7 +80,7 @@ impl Spec {
                 rule("a node without a barrier only requests one", requests_barrier(message))
             }
             (Output::Persist(Record::Vote { vote: Some(candidate), .. }), _) => {
-                rule("a node that rejoins does not campaign", *candidate != step.now.id)?;
+                rule("a node that rejoins does not campaign", *candidate != step.status.id)?;
                 let last =
                     step.received.and_then(|(from, request)| last_of_candidate(from, request, *candidate));
                 let has_barrier = barrier.is_some_and(|barrier| last >= Some(barrier));

@@ -61,6 +61,7 @@ pub struct Cell {
     pub value: u64,
 }
 
+/// The registers of a node, by key.
 type Held = BTreeMap<u64, Cell>;
 
 #[derive(Clone, Debug)]
@@ -114,23 +115,23 @@ pub struct Config {
 
 #[derive(Clone, Copy, Debug)]
 enum Client {
-    Here(Tag),
-    At(NodeId, u64),
+    Local(Tag),
+    Remote(NodeId, u64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     /// Waits until there is a node to follow.
-    Waits,
+    Waiting,
     Forwarded,
-    Asks,
-    Stores,
+    Querying,
+    Storing,
     /// Waits for a lease.
     Lease,
 }
 
 #[derive(Clone, Debug)]
-struct Open {
+struct Operation {
     client: Client,
     access: Access<u64, u64>,
     phase: Phase,
@@ -143,9 +144,9 @@ struct Open {
 const TICK: Duration = Duration::from_millis(20);
 /// How often nodes send their values to the others.
 const GOSSIP_TICKS: u64 = 40;
-/// After this long without a message, a node stops following the holder.
+/// After this long without a message, a node stops following the leader.
 const TIMEOUT: Duration = Duration::from_millis(300);
-/// How long the holder may rely on its followers. This is shorter than `TIMEOUT`, because clocks drift.
+/// How long the leader may rely on its followers. This is shorter than `TIMEOUT`, because clocks drift.
 const LEASE: Duration = Duration::from_millis(200);
 /// Nodes offer to lead at different times.
 const STAGGER: Duration = Duration::from_millis(60);
@@ -155,17 +156,19 @@ pub struct Replica {
     config: Config,
     clock: Clock,
     held: Held,
-    open: BTreeMap<u64, Open>,
+    open: BTreeMap<u64, Operation>,
     ops: u64,
+    /// The highest version number that this node has chosen.
     issued: u64,
     ticks: u64,
     next_tick: Time,
     /// The node that this one follows.
-    holder: Option<NodeId>,
-    /// When this node last heard from the holder. If it is the holder, when a majority last followed it.
-    heard: Time,
-    /// When pulses were sent, and the latest one that each other node has answered.
-    pulses: BTreeMap<u64, Time>,
+    leader: Option<NodeId>,
+    /// When this node last heard from the leader. If it is the leader, when a majority last followed it.
+    last_contact: Time,
+    /// When each heartbeat was sent.
+    heartbeats: BTreeMap<u64, Time>,
+    /// When the latest heartbeat that each other node has answered was sent.
     followed: BTreeMap<NodeId, Time>,
 }
 
@@ -178,7 +181,7 @@ impl Machine for Replica {
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         let now = self.clock.advance(now);
         match input {
-            Input::Submit { tag, command } => self.begin(now, Client::Here(tag), command, out),
+            Input::Submit { tag, command } => self.begin(now, Client::Local(tag), command, out),
             Input::Receive { from, message } => self.on_message(now, from, message, out),
             Input::Wake if now >= self.next_tick => self.on_tick(now, out),
             Input::Wake | Input::Persisted(_) => {}
@@ -191,7 +194,7 @@ impl Machine for Replica {
 
     fn digest(&self, mut hasher: &mut dyn core::hash::Hasher) {
         (&self.held, self.open.keys().collect::<Vec<_>>(), self.issued).hash(&mut hasher);
-        self.holder.hash(&mut hasher);
+        self.leader.hash(&mut hasher);
     }
 }
 
@@ -214,9 +217,9 @@ impl Durable for Replica {
             issued: 0,
             ticks: 0,
             next_tick: now + TICK,
-            holder: None,
-            heard: now,
-            pulses: BTreeMap::new(),
+            leader: None,
+            last_contact: now,
+            heartbeats: BTreeMap::new(),
             followed: BTreeMap::new(),
         })
     }
@@ -235,11 +238,11 @@ impl Replica {
     }
 
     /// The node that executes operations, if it is known.
-    fn boss(&self) -> Option<NodeId> {
+    fn coordinator(&self) -> Option<NodeId> {
         match self.config.scheme.via {
             Via::Any => Some(self.config.id),
             Via::Primary => Some(NodeId(1)),
-            Via::Holder => self.holder,
+            Via::Holder => self.leader,
         }
     }
 
@@ -253,26 +256,30 @@ impl Replica {
     fn begin(&mut self, now: Time, client: Client, access: Access<u64, u64>, out: &mut OutboxOf<Self>) {
         let op = self.ops;
         self.ops += 1;
-        let open = Open { client, access, phase: Phase::Waits, from: BTreeSet::new(), cell: Cell::default() };
+        let open =
+            Operation { client, access, phase: Phase::Waiting, from: BTreeSet::new(), cell: Cell::default() };
         self.open.insert(op, open);
-        self.go_on(now, op, out);
+        self.advance(now, op, out);
     }
 
     /// Continues a waiting operation, if that is possible now.
-    fn go_on(&mut self, now: Time, op: u64, out: &mut OutboxOf<Self>) {
-        let (id, boss, scheme) = (self.config.id, self.boss(), self.config.scheme);
+    fn advance(&mut self, now: Time, op: u64, out: &mut OutboxOf<Self>) {
+        let id = self.config.id;
+        let coordinator = self.coordinator();
+        let scheme = self.config.scheme;
         let Some(open) = self.open.get_mut(&op) else { return };
         open.from = BTreeSet::from([id]);
-        match (&open.access, boss) {
+
+        match (&open.access, coordinator) {
             (Access::Read(key), _) if scheme.reads == Reads::Local => {
                 open.cell = self.held.get(key).copied().unwrap_or_default();
                 self.finish(op, out);
             }
             (_, None) => {}
-            (access, Some(boss)) if boss != id => {
+            (access, Some(coordinator)) if coordinator != id => {
                 let access = access.clone();
                 open.phase = Phase::Forwarded;
-                out.send(boss, Message::Forward { op, access });
+                out.send(coordinator, Message::Forward { op, access });
             }
             (Access::Read(_), Some(_)) if scheme.reads == Reads::Leased => {
                 open.phase = Phase::Lease;
@@ -280,35 +287,41 @@ impl Replica {
             }
             (Access::Write(..), Some(_)) if scheme.stamp == Stamp::Clock => self.store(now, op, out),
             (_, Some(_)) => {
-                open.phase = Phase::Asks;
+                open.phase = Phase::Querying;
                 if scheme.read > 1 {
-                    self.others().for_each(|node| out.send(node, Message::Ask { op }));
+                    for node in self.others() {
+                        out.send(node, Message::Ask { op });
+                    }
                 } else {
-                    self.found(now, op, out);
+                    self.on_read_quorum(now, op, out);
                 }
             }
         }
     }
 
     /// Enough nodes have answered the question.
-    fn found(&mut self, now: Time, op: u64, out: &mut OutboxOf<Self>) {
+    fn on_read_quorum(&mut self, now: Time, op: u64, out: &mut OutboxOf<Self>) {
         let reads = self.config.scheme.reads;
         let Some(open) = self.open.get_mut(&op) else { return };
         if let Access::Read(key) = open.access {
             open.cell = self.held.get(&key).copied().unwrap_or_default();
             if reads != Reads::WrittenBack {
-                return self.finish(op, out);
+                self.finish(op, out);
+                return;
             }
         }
+
         self.store(now, op, out);
     }
 
     fn store(&mut self, now: Time, op: u64, out: &mut OutboxOf<Self>) {
-        let (id, scheme) = (self.config.id, self.config.scheme);
+        let id = self.config.id;
+        let scheme = self.config.scheme;
         let highest = self.held.values().map(|cell| cell.version.0).max().unwrap_or(0);
         let Some(open) = self.open.get_mut(&op) else { return };
-        open.phase = Phase::Stores;
+        open.phase = Phase::Storing;
         open.from = BTreeSet::from([id]);
+
         if let Access::Write(key, value) = open.access {
             let least = if scheme.stamp == Stamp::Clock { now.as_nanos() } else { highest + 1 };
             self.issued = least.max(self.issued + 1);
@@ -316,18 +329,23 @@ impl Replica {
             let known = self.held.entry(key).or_default();
             *known = open.cell.max(*known);
         }
+
         if scheme.write == 1 {
-            return self.finish(op, out);
+            self.finish(op, out);
+            return;
         }
+
         let held = self.held.clone();
-        self.others().for_each(|node| out.send(node, Message::Store { op: Some(op), held: held.clone() }));
+        for node in self.others() {
+            out.send(node, Message::Store { op: Some(op), held: held.clone() });
+        }
     }
 
     fn finish(&mut self, op: u64, out: &mut OutboxOf<Self>) {
-        let Some(Open { client, cell, .. }) = self.open.remove(&op) else { return };
+        let Some(Operation { client, cell, .. }) = self.open.remove(&op) else { return };
         match client {
-            Client::Here(tag) => out.emit(Event { tag, cell }),
-            Client::At(node, op) => out.send(node, Message::Done { op, cell, held: self.held.clone() }),
+            Client::Local(tag) => out.emit(Event { tag, cell }),
+            Client::Remote(node, op) => out.send(node, Message::Done { op, cell, held: self.held.clone() }),
         }
     }
 
@@ -335,10 +353,11 @@ impl Replica {
     /// fail, so it does not count.
     fn read_by_lease(&mut self, now: Time, op: u64, out: &mut OutboxOf<Self>) {
         let fresh = self.followed.values().filter(|at| **at + LEASE > now).count() + 1;
-        let writes = self.open.values().any(|open| open.phase == Phase::Stores);
-        if fresh < self.majority() || writes || self.boss() != Some(self.config.id) {
+        let writes = self.open.values().any(|open| open.phase == Phase::Storing);
+        if fresh < self.majority() || writes || self.coordinator() != Some(self.config.id) {
             return;
         }
+
         if let Some(open) = self.open.get_mut(&op) {
             if let Access::Read(key) = open.access {
                 open.cell = self.held.get(&key).copied().unwrap_or_default();
@@ -348,12 +367,12 @@ impl Replica {
     }
 
     fn on_message(&mut self, now: Time, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
-        let is_of_boss = self.config.scheme.via == Via::Any || self.boss() == Some(from);
+        let is_from_coordinator = self.config.scheme.via == Via::Any || self.coordinator() == Some(from);
         match message {
-            Message::Ask { op } if is_of_boss => {
+            Message::Ask { op } if is_from_coordinator => {
                 out.send(from, Message::Answer { op, held: self.held.clone() });
             }
-            Message::Store { op, held } if is_of_boss => {
+            Message::Store { op, held } if is_from_coordinator => {
                 self.merge(&held);
                 if let Some(op) = op {
                     out.send(from, Message::Stored { op });
@@ -362,16 +381,16 @@ impl Replica {
             Message::Ask { .. } | Message::Store { .. } => {}
             Message::Answer { op, held } => {
                 self.merge(&held);
-                if self.is_enough(op, from, Phase::Asks, self.config.scheme.read) {
-                    self.found(now, op, out);
+                if self.count_response(op, from, Phase::Querying, self.config.scheme.read) {
+                    self.on_read_quorum(now, op, out);
                 }
             }
             Message::Stored { op } => {
-                if self.is_enough(op, from, Phase::Stores, self.config.scheme.write) {
+                if self.count_response(op, from, Phase::Storing, self.config.scheme.write) {
                     self.finish(op, out);
                 }
             }
-            Message::Forward { op, access } => self.begin(now, Client::At(from, op), access, out),
+            Message::Forward { op, access } => self.begin(now, Client::Remote(from, op), access, out),
             Message::Done { op, cell, held } => {
                 // So that the client reads its own write at this node.
                 if self.config.scheme.reads == Reads::Local {
@@ -383,14 +402,15 @@ impl Replica {
                 }
             }
             Message::Follow { pulse } => {
-                if self.boss() == Some(from) || self.is_silent(now) {
-                    (self.holder, self.heard) = (Some(from), now);
+                if self.coordinator() == Some(from) || self.has_no_live_leader(now) {
+                    self.leader = Some(from);
+                    self.last_contact = now;
                     out.send(from, Message::Followed { pulse, held: self.held.clone() });
                 }
             }
             Message::Followed { pulse, held } => {
                 self.merge(&held);
-                if let Some(sent) = self.pulses.get(&pulse) {
+                if let Some(sent) = self.heartbeats.get(&pulse) {
                     let latest = self.followed.entry(from).or_default();
                     *latest = (*latest).max(*sent);
                 }
@@ -399,14 +419,14 @@ impl Replica {
     }
 
     /// Counts an answer. Returns whether there are enough now.
-    fn is_enough(&mut self, op: u64, from: NodeId, phase: Phase, needed: usize) -> bool {
+    fn count_response(&mut self, op: u64, from: NodeId, phase: Phase, needed: usize) -> bool {
         let Some(open) = self.open.get_mut(&op).filter(|open| open.phase == phase) else { return false };
         open.from.insert(from);
         open.from.len() >= needed
     }
 
-    fn is_silent(&self, now: Time) -> bool {
-        self.holder.is_none() || self.heard + TIMEOUT <= now
+    fn has_no_live_leader(&self, now: Time) -> bool {
+        self.leader.is_none() || self.last_contact + TIMEOUT <= now
     }
 
     fn on_tick(&mut self, now: Time, out: &mut OutboxOf<Self>) {
@@ -415,40 +435,50 @@ impl Replica {
         if self.config.scheme.via == Via::Holder {
             self.lead(now, out);
         }
+
         if self.ticks % GOSSIP_TICKS == 0 {
             let held = self.held.clone();
-            self.others().for_each(|node| out.send(node, Message::Store { op: None, held: held.clone() }));
+            for node in self.others() {
+                out.send(node, Message::Store { op: None, held: held.clone() });
+            }
         }
+
         // Reads may now go to the node that is followed.
         let waiting = self.open.iter().filter(|(_, open)| match open.phase {
-            Phase::Waits | Phase::Lease => true,
+            Phase::Waiting | Phase::Lease => true,
             Phase::Forwarded => matches!(open.access, Access::Read(_)),
-            Phase::Asks | Phase::Stores => false,
+            Phase::Querying | Phase::Storing => false,
         });
+
         for op in waiting.map(|(op, _)| *op).collect::<Vec<_>>() {
-            self.go_on(now, op, out);
+            self.advance(now, op, out);
         }
     }
 
     /// Renews the leadership, or asks the others to follow.
     fn lead(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let id = self.config.id;
-        let patience = if self.holder.is_some() { TIMEOUT } else { Duration::ZERO };
-        if self.boss() == Some(id) {
+        let timeout = if self.leader.is_some() { TIMEOUT } else { Duration::ZERO };
+        if self.coordinator() == Some(id) {
             let mut answered: Vec<Time> = self.followed.values().copied().collect();
             answered.sort_unstable();
             let quorum = answered.len().checked_sub(self.majority() - 1).and_then(|at| answered.get(at));
-            self.heard = quorum.copied().unwrap_or_default().max(self.heard);
+            self.last_contact = quorum.copied().unwrap_or_default().max(self.last_contact);
         }
-        let turn = STAGGER * u32::try_from(id.0).unwrap_or(0);
-        if self.heard + patience + turn <= now {
-            (self.holder, self.heard) = (Some(id), now);
+
+        let stagger = STAGGER * u32::try_from(id.0).unwrap_or(0);
+        if self.last_contact + timeout + stagger <= now {
+            self.leader = Some(id);
+            self.last_contact = now;
             self.followed.clear();
         }
-        if self.boss() == Some(id) {
-            self.pulses.insert(self.ticks, now);
-            self.pulses.retain(|_, sent| *sent + TIMEOUT > now);
-            self.others().for_each(|node| out.send(node, Message::Follow { pulse: self.ticks }));
+
+        if self.coordinator() == Some(id) {
+            self.heartbeats.insert(self.ticks, now);
+            self.heartbeats.retain(|_, sent| *sent + TIMEOUT > now);
+            for node in self.others() {
+                out.send(node, Message::Follow { pulse: self.ticks });
+            }
         }
     }
 }

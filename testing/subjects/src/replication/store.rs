@@ -58,11 +58,12 @@ impl Subject for Cluster {
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Clients {
-        Clients { copies: self.copies, asked: BTreeMap::new(), wrote: BTreeMap::new(), deferred: None }
+        Clients { copies: self.copies, pending: BTreeMap::new(), wrote: BTreeMap::new(), deferred: None }
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
-        let (key, seen) = (name(rng.below(KEYS)), Seen::default());
+        let key = name(rng.below(KEYS));
+        let seen = Seen::default();
         let copies = self.copies;
         if rng.below(2) == 0 {
             Command::Get { key, copies, seen }
@@ -131,6 +132,7 @@ impl Subject for Cluster {
         if let Some(node) = nodes.iter().find(|node| node.status().requests > 0) {
             return Err(format!("commands wait: {:?}", node.status()));
         }
+
         for key in (0..KEYS).map(name) {
             // Some may have forgotten a deletion that others still keep, because a node is down.
             let values = |node: &&Store| -> Vec<_> {
@@ -140,6 +142,7 @@ impl Subject for Cluster {
                 return Err(format!("the nodes differ in {key:?}: one has {:?}", other.versions(&key)));
             }
         }
+
         Ok(())
     }
 }
@@ -172,6 +175,7 @@ pub fn plan(seed: u64) -> Plan {
     if seed % 2 == 0 {
         return generate::mix(seed, &bounds);
     }
+
     let churn = Bounds {
         nodes: 3..=5,
         outage_max: Duration::from_millis(300),
@@ -180,6 +184,7 @@ pub fn plan(seed: u64) -> Plan {
         faults_max: 60,
         ..bounds
     };
+
     generate::mix(seed, &churn)
 }
 
@@ -231,7 +236,7 @@ impl Spec for Merged {
 #[derive(Clone, Debug)]
 pub struct Clients {
     copies: Copies,
-    asked: BTreeMap<Tag, Op>,
+    pending: BTreeMap<Tag, Op>,
     /// Reads of clients that have just written this value to another key.
     wrote: BTreeMap<Tag, (Bytes, Bytes)>,
     /// The key, values and token of a read whose client deletes the key later, when the values may be stale.
@@ -239,14 +244,14 @@ pub struct Clients {
 }
 
 impl Clients {
-    fn ask(
+    fn invoke(
         &mut self,
         tag: Tag,
         op: Op,
         answers: &mut Answers<'_, Command, Call<Op, Option<BTreeSet<Bytes>>>>,
     ) {
         answers.invoke(tag, Call::asked(op.clone()));
-        self.asked.insert(tag, op);
+        self.pending.insert(tag, op);
     }
 }
 
@@ -264,37 +269,47 @@ impl App<Store> for Clients {
             Command::Get { key, .. } => Op::Read { key },
             Command::Put { key, value, .. } => Op::Write { key, value, replaces: BTreeSet::new() },
         };
-        self.ask(tag, op, answers);
+        self.invoke(tag, op, answers);
         if let Some((key, replaces, seen)) = self.deferred.take() {
             let tag =
                 answers.submit(Command::Put { key: key.clone(), value: None, copies: self.copies, seen });
-            self.ask(tag, Op::Write { key, value: None, replaces }, answers);
+            self.invoke(tag, Op::Write { key, value: None, replaces }, answers);
         }
     }
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, Self::Op>) {
         let Some(tag) = event.tag() else { return };
-        let Some(op) = self.asked.remove(&tag) else { return };
+        let Some(op) = self.pending.remove(&tag) else { return };
         match event {
             Event::Got { values, seen, .. } if self.wrote.contains_key(&tag) => {
                 answers.ok(tag, Call::answered(op, Some(values.iter().cloned().collect())));
                 // The client replaces what it has written, without another look at that key.
                 let Some((key, old)) = self.wrote.remove(&tag) else { return };
                 let new = value(1_000 + answers.rng().below(u64::MAX >> 20));
-                let (value, seen, copies) = (Some(new), seen.clone(), self.copies);
+                let value = Some(new);
+                let seen = seen.clone();
+                let copies = self.copies;
                 let command = Command::Put { key: key.clone(), value: value.clone(), copies, seen };
-                self.ask(answers.submit(command), Op::Write { key, value, replaces: [old].into() }, answers);
+                self.invoke(
+                    answers.submit(command),
+                    Op::Write { key, value, replaces: [old].into() },
+                    answers,
+                );
             }
             Event::Got { values, seen, .. } => {
                 let values: BTreeSet<_> = values.iter().cloned().collect();
                 answers.ok(tag, Call::answered(op.clone(), Some(values.clone())));
+
                 // Some clients write what they have merged, or delete the key.
-                let (key, choice) = (Merged.key(&op), answers.rng().below(4));
+                let key = Merged.key(&op);
+                let choice = answers.rng().below(4);
                 if choice < 2 {
                     let new = (choice == 0).then(|| value(1_000 + answers.rng().below(u64::MAX >> 20)));
-                    let (value, seen, copies) = (new.clone(), seen.clone(), self.copies);
+                    let value = new.clone();
+                    let seen = seen.clone();
+                    let copies = self.copies;
                     let tag = answers.submit(Command::Put { key: key.clone(), value, copies, seen });
-                    self.ask(tag, Op::Write { key, value: new, replaces: values }, answers);
+                    self.invoke(tag, Op::Write { key, value: new, replaces: values }, answers);
                 } else if choice == 2 && !values.is_empty() {
                     self.deferred = Some((key, values, seen.clone()));
                 }
@@ -306,11 +321,13 @@ impl App<Store> for Clients {
                 // Some clients read another key next.
                 let Op::Write { key, value: Some(value), .. } = op else { return };
                 let other = name(answers.rng().below(KEYS));
+
                 if other != key && answers.rng().below(2) == 0 {
-                    let (copies, seen) = (self.copies, seen.clone());
+                    let copies = self.copies;
+                    let seen = seen.clone();
                     let tag = answers.submit(Command::Get { key: other.clone(), copies, seen });
                     self.wrote.insert(tag, (key, value));
-                    self.ask(tag, Op::Read { key: other }, answers);
+                    self.invoke(tag, Op::Read { key: other }, answers);
                 }
             }
             _ => answers.ok(tag, Call::answered(op, None)),
@@ -318,7 +335,7 @@ impl App<Store> for Clients {
     }
 
     fn on_crash(&mut self) {
-        self.asked.clear();
+        self.pending.clear();
         self.wrote.clear();
     }
 }
@@ -345,24 +362,28 @@ impl Invariant<Cluster> for NoResurrection {
             self.held.retain(|(node, _), _| *node != step.node);
             self.dropped.retain(|(node, _), _| *node != step.node);
         }
+
         for key in 0..KEYS {
             let now = node.versions(&name(key)).iter().map(|version| format!("{:?}", version.dot)).collect();
             let held = self.held.entry((step.node, key)).or_default();
             if *held == now {
                 continue;
             }
+
             let versions = node.versions(&name(key));
             let tombstones = versions.iter().filter(|version| version.value.is_none());
             if !tombstones.is_sorted_by(|left, right| left.dot.actor < right.dot.actor) {
                 return Err(format!("{} collects tombstones: {versions:?}", step.node));
             }
+
             let dropped = self.dropped.entry((step.node, key)).or_default();
             dropped.extend(held.difference(&now).cloned());
-            if let Some(back) = now.intersection(dropped).next() {
-                return Err(format!("{back} of key {key} came back to {}", step.node));
+            if let Some(resurrected) = now.intersection(dropped).next() {
+                return Err(format!("{resurrected} of key {key} came back to {}", step.node));
             }
             *held = now;
         }
+
         Ok(())
     }
 }

@@ -76,6 +76,7 @@ pub enum Bug {
     TossesACoin,
 }
 
+/// The register with its seeded bug.
 #[derive(Clone, Debug)]
 pub struct Node {
     inner: Register,
@@ -83,8 +84,10 @@ pub struct Node {
     id: NodeId,
     writer: NodeId,
     members: Vec<NodeId>,
+    /// A counter that several bugs use: for messages, for steps, or for a deadline in nanoseconds.
     heard: u64,
     seed: u64,
+    /// The messages that [`Bug::Hoards`] stores.
     hoard: Vec<u64>,
     shared: std::sync::Arc<AtomicU64>,
 }
@@ -98,9 +101,11 @@ pub enum Error {
     Refused,
 }
 
+// The values of the records that `Bug::WritesReset` and `Bug::WritesNonsense` write.
 const RESET: u64 = u64::MAX - 7;
 const NONSENSE: u64 = u64::MAX - 8;
 
+/// The external state on which [`Bug::Impure`] depends.
 static OUTSIDE: AtomicU64 = AtomicU64::new(0);
 
 impl Machine for Node {
@@ -110,17 +115,24 @@ impl Machine for Node {
     type Event = Event;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
-        let Some(bug) = self.bug else { return self.inner.step(now, input, out) };
+        let Some(bug) = self.bug else {
+            self.inner.step(now, input, out);
+            return;
+        };
+
         let early = input == Input::Wake && self.inner.deadline().is_none_or(|due| now < due);
-        self.before(bug, now, &input, out);
+        self.before_step(bug, now, &input, out);
+
         let acknowledges = matches!(input, Input::Persisted(_));
         let wakes = input == Input::Wake;
         self.inner.step(now, input, out);
+
         let effects: Vec<_> = out.drain().collect();
         for effect in effects {
-            self.pass_on(bug, effect, out);
+            self.forward_effect(bug, effect, out);
         }
-        self.after(bug, now, out);
+
+        self.after_step(bug, now, out);
         match bug {
             Bug::WakesEarly if early => out.send(self.peer(), Message::Stored { number: 0 }),
             Bug::BelievesAnyTicket if acknowledges => out.send(self.peer(), Message::Stored { number: 0 }),
@@ -146,7 +158,11 @@ impl Machine for Node {
         if self.bug == Some(Bug::CountsMessages) {
             self.heard.hash(&mut hasher);
         }
-        self.hoard.iter().for_each(|number| number.hash(&mut hasher));
+
+        for number in &self.hoard {
+            number.hash(&mut hasher);
+        }
+
         if self.bug == Some(Bug::Shares) {
             self.shared.load(Ordering::Relaxed).hash(&mut hasher);
         }
@@ -170,7 +186,7 @@ impl Node {
         self.members.iter().find(|member| **member != self.id).copied().unwrap_or(NodeId(99))
     }
 
-    fn before(&mut self, bug: Bug, now: Time, input: &InputOf<Self>, out: &mut OutboxOf<Self>) {
+    fn before_step(&mut self, bug: Bug, now: Time, input: &InputOf<Self>, out: &mut OutboxOf<Self>) {
         let Input::Receive { from, message } = input else { return };
         match (bug, message) {
             (Bug::CountsTwice, Message::Stored { number }) => {
@@ -188,7 +204,7 @@ impl Node {
         }
     }
 
-    fn pass_on(&self, bug: Bug, effect: EffectOf<Self>, out: &mut OutboxOf<Self>) {
+    fn forward_effect(&self, bug: Bug, effect: EffectOf<Self>, out: &mut OutboxOf<Self>) {
         match (bug, effect) {
             (Bug::NeverResends, Effect::Send { message: Message::Store(_), .. }) if self.heard > 3 => {}
             (Bug::NeverAnswers, Effect::Emit(_)) => {}
@@ -214,7 +230,7 @@ impl Node {
         }
     }
 
-    fn after(&mut self, bug: Bug, now: Time, out: &mut OutboxOf<Self>) {
+    fn after_step(&mut self, bug: Bug, now: Time, out: &mut OutboxOf<Self>) {
         let writes = out.effects().iter().any(|effect| matches!(effect, Effect::Persist { .. }));
         match bug {
             Bug::SpeaksBeforeDurable if writes => {
@@ -229,7 +245,9 @@ impl Node {
                 out.send(self.peer(), Message::Stored { number: 0 });
             }
             Bug::Floods => {
-                (0..9).for_each(|_| out.send(self.peer(), Message::Stored { number: 0 }));
+                for _ in 0..9 {
+                    out.send(self.peer(), Message::Stored { number: 0 });
+                }
             }
             Bug::WritesToItself if writes => out.send(self.id, Message::Stored { number: 0 }),
             _ => {}
@@ -261,9 +279,13 @@ impl Durable for Node {
         if bug == Some(Bug::RefusesImage) && image.number > 0 {
             return Err(Error::Refused);
         }
+
         let image = if bug == Some(Bug::ForgetsImage) { Version::default() } else { image };
-        let (id, writer, members) = (config.id, config.writer, config.members.clone());
+        let id = config.id;
+        let writer = config.writer;
+        let members = config.members.clone();
         let Ok(inner) = Register::recover(config, image, seed, now);
+
         Ok(Self {
             inner,
             bug,

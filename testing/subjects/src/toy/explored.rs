@@ -27,6 +27,7 @@ impl Explored for Toy {
                 seen.written = seen.written.max(*version);
             }
         }
+
         let written = seen.written;
         let keeps = |image: &Version| image.number > written.number || *image == written;
         let kept = view.nodes().filter(|node| keeps(node.image())).count();
@@ -34,6 +35,7 @@ impl Explored for Toy {
         if kept <= nodes / 2 {
             return Err(Breach::new("written is kept", format!("{written:?} is on {kept} of {nodes} disks")));
         }
+
         let disks: Vec<_> = view.nodes().map(Node::image).copied().collect();
         if disks.iter().zip(&seen.disks).any(|(now, before)| now < before) {
             return Err(Breach::new(
@@ -41,6 +43,7 @@ impl Explored for Toy {
                 format!("{:?} were on the disks, now {disks:?}", seen.disks),
             ));
         }
+
         seen.disks = disks;
         Ok(())
     }

@@ -19,25 +19,26 @@ use quorate_txn::{
 };
 
 use super::{three_phase::Sites, transfers::Transfers, trips::Trips, vms::Vms};
-use crate::properties::{Settings, encode, round_trip, survives};
+use crate::properties::{SettingsGenerator, encode, round_trip, survives_encoding};
 
 /// One of the few transactions that the laws use.
-fn some_txn(g: &mut Gen, node: &Commit) -> Txn {
-    let known = node.in_doubt().map(|(txn, _)| txn).next().filter(|_| below(g, 3) == 0);
+fn random_txn(g: &mut Gen, node: &Commit) -> Txn {
+    let in_doubt = node.in_doubt().map(|(txn, _)| txn).next();
+    let known = if in_doubt.is_some() && below(g, 3) == 0 { in_doubt } else { None };
     let number = if below(g, 16) == 0 { u64::arbitrary(g) } else { (1 << 32) + 1 + below(g, 4) };
     known.unwrap_or(Txn { node: some_node(g, 5), number })
 }
 
-fn some_vote(g: &mut Gen) -> Vote {
+fn random_vote(g: &mut Gen) -> Vote {
     g.choose(&[Vote::Yes, Vote::Yes, Vote::No, Vote::ReadOnly]).copied().unwrap_or(Vote::Yes)
 }
 
-fn some_outcome(g: &mut Gen) -> Outcome {
+fn random_outcome(g: &mut Gen) -> Outcome {
     if bool::arbitrary(g) { Outcome::Commit } else { Outcome::Abort }
 }
 
 /// A share that the simulated accounts can decode.
-fn some_share(g: &mut Gen) -> Bytes {
+fn random_share(g: &mut Gen) -> Bytes {
     Bytes::copy_from_slice(&i64::try_from(below(g, 100)).unwrap_or(0).to_be_bytes())
 }
 
@@ -46,25 +47,25 @@ impl Scripted for Transfers {
         let body = match below(g, 8) {
             0 | 1 => {
                 let others = (0..below(g, 3)).map(|_| some_node(g, 5)).collect();
-                Body::Prepare { share: some_share(g), others }
+                Body::Prepare { share: random_share(g), others }
             }
-            2 | 3 => Body::Voted(some_vote(g)),
-            4 => Body::Finish(some_outcome(g)),
+            2 | 3 => Body::Voted(random_vote(g)),
+            4 => Body::Finish(random_outcome(g)),
             5 => Body::Finished,
             6 => Body::Ask,
             _ => Body::Withdraw,
         };
-        commit::Message { oldest: (1 << 32) + below(g, 5), txn: some_txn(g, near), body }
+        commit::Message { oldest: (1 << 32) + below(g, 5), txn: random_txn(g, near), body }
     }
 
     fn plausible_command(&self, g: &mut Gen, near: &Commit) -> commit::Command {
-        let txn = some_txn(g, near);
+        let txn = random_txn(g, near);
         match below(g, 4) {
             0 => self.command(0, &mut Rng::new(u64::arbitrary(g))),
             1 => commit::Command::Begin {
-                shares: (0..below(g, 4)).map(|_| (some_node(g, 5), some_share(g))).collect(),
+                shares: (0..below(g, 4)).map(|_| (some_node(g, 5), random_share(g))).collect(),
             },
-            2 => commit::Command::Vote { txn, vote: some_vote(g) },
+            2 => commit::Command::Vote { txn, vote: random_vote(g) },
             _ => commit::Command::Done { txn },
         }
     }
@@ -83,11 +84,11 @@ impl Scripted for Transfers {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<commit::Config> {
-        let mut some = Settings::new(g);
-        let vote_timeout = some.millis(600);
-        let resend_after = some.millis(100);
-        let share_bytes_max = some.size(8);
-        let open_max = some.size(20);
+        let mut settings = SettingsGenerator::new(g);
+        let vote_timeout = settings.millis(600);
+        let resend_after = settings.millis(100);
+        let share_bytes_max = settings.size(8);
+        let open_max = settings.size(20);
         Some(commit::Config { id, vote_timeout, resend_after, share_bytes_max, open_max })
     }
 
@@ -108,6 +109,7 @@ impl Scripted for Transfers {
             ("ask", Body::Ask),
             ("withdraw", Body::Withdraw),
         ];
+
         let records = [
             ("started", commit::Record::Started(300)),
             ("committed", commit::Record::Committed { number: 300, participants: others.clone() }),
@@ -140,7 +142,7 @@ impl Scripted for Transfers {
 }
 
 /// One of the few calls that the laws use.
-fn some_key(g: &mut Gen, open: usize) -> Key {
+fn random_key(g: &mut Gen, open: usize) -> Key {
     let number = 1 + below(g, open as u64 + 2);
     let saga = Saga { node: if below(g, 16) == 0 { some_node(g, 5) } else { NodeId(1) }, number };
     Key { saga, step: u32::try_from(below(g, 6)).unwrap_or(0), undo: below(g, 4) == 0 }
@@ -151,8 +153,10 @@ impl Scripted for Trips {
     fn message(&self, _: &mut Gen, _: &saga::Sagas) {}
 
     fn plausible_command(&self, g: &mut Gen, near: &saga::Sagas) -> saga::Command {
-        let key =
-            near.stuck().next().filter(|_| bool::arbitrary(g)).unwrap_or_else(|| some_key(g, near.open()));
+        let key = match near.stuck().next() {
+            Some(stuck) if bool::arbitrary(g) => stuck,
+            _ => random_key(g, near.open()),
+        };
         match below(g, 12) {
             0 => saga::Command::Start { plan: "nowhere", input: Bytes::new() },
             1..4 => self.command(u64::arbitrary(g), &mut Rng::new(0)),
@@ -174,11 +178,13 @@ impl Scripted for Trips {
             change(&mut bad);
             bad
         };
+
         let plan = |stages: &[&[saga::Step]]| {
             let plan =
                 stages.iter().fold(saga::Plan::new("bad"), |plan, steps| plan.stage(steps.iter().cloned()));
             with(&move |config| config.plans = vec![plan.clone()])
         };
+
         let [undoable, pivot, surely] =
             [saga::Step::undoable("a"), saga::Step::pivot("b"), saga::Step::surely("c")];
         vec![
@@ -200,12 +206,13 @@ impl Scripted for Trips {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<saga::Config> {
-        let mut some = Settings::new(g);
-        let call_timeout = some.millis(150);
-        let retry_after = some.millis(20);
-        let attempts_max = u32::try_from(some.number(3)).unwrap_or(u32::MAX);
-        let [running_max, sagas_max, data_bytes_max] = [3, 20, 10].map(|sensible| some.size(sensible));
+        let mut settings = SettingsGenerator::new(g);
+        let call_timeout = settings.millis(150);
+        let retry_after = settings.millis(20);
+        let attempts_max = u32::try_from(settings.number(3)).unwrap_or(u32::MAX);
+        let [running_max, sagas_max, data_bytes_max] = [3, 20, 10].map(|sensible| settings.size(sensible));
         let plans = super::trips::plans();
+
         Some(saga::Config {
             id,
             plans,
@@ -251,7 +258,7 @@ impl Scripted for Trips {
     }
 
     fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {
-        if let Encoded::Record(record) = what { Some(survives(record)) } else { None }
+        if let Encoded::Record(record) = what { Some(survives_encoding(record)) } else { None }
     }
 }
 
@@ -259,10 +266,11 @@ impl Scripted for Vms {
     fn message(&self, _: &mut Gen, _: &Executor) {}
 
     fn plausible_command(&self, g: &mut Gen, near: &Executor) -> executor::Command {
-        let mut key = some_key(g, near.open());
+        let mut key = random_key(g, near.open());
         if let Some(open) = near.list().nth(usize::from(u8::arbitrary(g) % 4)) {
             key.saga = open.saga;
         }
+
         match below(g, 16) {
             0..3 => self.command(u64::arbitrary(g), &mut Rng::new(u64::arbitrary(g))),
             3 | 4 => executor::Command::Cancel { saga: key.saga },
@@ -300,7 +308,7 @@ impl Scripted for Vms {
     }
 
     fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {
-        if let Encoded::Record(record) = what { Some(survives(record)) } else { None }
+        if let Encoded::Record(record) = what { Some(survives_encoding(record)) } else { None }
     }
 }
 
@@ -312,7 +320,7 @@ impl Scripted for Sites {
             2 => three_phase::Message::Voted(bool::arbitrary(g)),
             3 => three_phase::Message::Agreed,
             4 => three_phase::Message::Noted,
-            5 => three_phase::Message::Finish(some_outcome(g)),
+            5 => three_phase::Message::Finish(random_outcome(g)),
             6 => three_phase::Message::Ask { takes_over: bool::arbitrary(g) },
             _ => three_phase::Message::Knows(g.choose(&states).copied().unwrap_or_default()),
         }

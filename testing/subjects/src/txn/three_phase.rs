@@ -140,7 +140,7 @@ impl Invariant<Sites> for DurableFirst {
 /// its node knows.
 #[derive(Debug, Default)]
 struct PreparedAndNotified {
-    asked: BTreeSet<NodeId>,
+    prepared: BTreeSet<NodeId>,
     notified: BTreeSet<NodeId>,
 }
 
@@ -152,11 +152,15 @@ impl Invariant<Sites> for PreparedAndNotified {
     fn after(&mut self, _: &View<'_, Sites>, step: &Step<'_, Sites>) -> Result<(), String> {
         for effect in step.effects {
             match effect {
-                Effect::Emit(Event::Prepare(_)) => drop(self.asked.insert(step.node)),
-                Effect::Emit(Event::Finish(Outcome::Commit)) if !self.asked.contains(&step.node) => {
+                Effect::Emit(Event::Prepare(_)) => {
+                    self.prepared.insert(step.node);
+                }
+                Effect::Emit(Event::Finish(Outcome::Commit)) if !self.prepared.contains(&step.node) => {
                     return Err(format!("{} is to commit what it has not prepared", step.node));
                 }
-                Effect::Emit(Event::Finish(_)) => drop(self.notified.insert(step.node)),
+                Effect::Emit(Event::Finish(_)) => {
+                    self.notified.insert(step.node);
+                }
                 _ => {}
             }
         }
@@ -187,6 +191,7 @@ pub fn crashes(seed: u64) -> Plan {
         let node = NodeId(2 + rng.below(u64::from(nodes) - 1)); // the first one is asked at once
         plan.commands.push(PlannedCommand { at: Time::ZERO, node, k: 1 });
     }
+
     if rng.below(8) == 0 {
         let at = Trigger::At(Time::ZERO + rng.span(Duration::ZERO..Duration::from_millis(20)));
         let down = Duration::from_millis(500);
@@ -194,6 +199,7 @@ pub fn crashes(seed: u64) -> Plan {
         plan.faults.extend((1..=u64::from(nodes)).map(NodeId).map(power_cut));
         return plan;
     }
+
     for node in (1..=u64::from(nodes)).map(NodeId) {
         for _ in 0..rng.below(3) {
             let trigger = match rng.below(6) {
@@ -203,13 +209,16 @@ pub fn crashes(seed: u64) -> Plan {
                 3 | 4 => Trigger::AfterSend { node, nth: 1 + rng.below(12) },
                 _ => Trigger::At(Time::ZERO + rng.span(Duration::ZERO..Duration::from_millis(1_500))),
             };
+
             let down_max = Duration::from_millis(if rng.below(4) == 0 { 60 } else { 1_500 });
             let down = rng.span(Duration::from_millis(1)..down_max);
+
             // A record can be on disk although its sync has not been acknowledged.
             let loss = if rng.below(2) == 0 { Loss::All } else { Loss::Nothing };
             plan.faults.push((trigger, Fault::Crash { who: Who::Node(node), down, loss }));
         }
     }
+
     plan
 }
 

@@ -70,6 +70,7 @@ impl Subject for Transfers {
         } else if let [only] = &mut shares[..] {
             only.1 = RENAME;
         }
+
         if rng.below(2) == 0 {
             shares.reverse();
         }
@@ -99,12 +100,14 @@ impl Subject for Transfers {
                 _ => {}
             }
         }
+
         if let StepKind::Receive(from) = step.kind {
-            let is_told = |event: &Event| matches!(event, Event::Finish { txn, outcome: Outcome::Abort } if txn.node != from);
-            if events(step).any(is_told) {
+            let is_abort_from_peer = |event: &Event| matches!(event, Event::Finish { txn, outcome: Outcome::Abort } if txn.node != from);
+            if events(step).any(is_abort_from_peer) {
                 marks.hit(COOPERATIVE_TERMINATION);
             }
         }
+
         let Some(node) = view.node(step.node).and_then(|node| node.machine()) else { return };
         for effect in step.effects {
             match effect {
@@ -130,6 +133,7 @@ impl Subject for Transfers {
                 _ => {}
             }
         }
+
         if node.counters().late > 0 {
             marks.hit(LATE);
         }
@@ -152,6 +156,7 @@ impl Subject for Transfers {
         if let Some(ends) = broken_link(view.plan()) {
             return no_needless_blocking(view, ends);
         }
+
         let machines = || view.nodes().iter().filter_map(|node| node.machine());
         if let Some((txn, _)) = machines().flat_map(Commit::in_doubt).next() {
             return Err(format!("{txn} is in doubt"));
@@ -162,6 +167,7 @@ impl Subject for Transfers {
         if let Some(node) = view.nodes().iter().find(|node| !node.app().held.is_empty()) {
             return Err(format!("{} still holds {:?}", node.id(), node.app().held));
         }
+
         let total: i64 = view.nodes().iter().map(|node| node.app().balance).sum();
         if total == INITIAL * i64::from(view.plan().nodes) {
             Ok(())
@@ -261,9 +267,10 @@ impl App<Commit> for Account {
                 let is_rename = amount == RENAME;
                 let amount = if amount == RENAME { 0 } else { amount };
                 let reserved: i64 = self.held.values().filter(|amount| **amount < 0).sum();
+
                 // A participant that is asked again may vote differently.
-                let is_reluctant = answers.rng().below(if is_rename { 3 } else { 16 }) == 0;
-                let vote = if self.balance + reserved + amount < 0 || is_reluctant {
+                let refuses_anyway = answers.rng().below(if is_rename { 3 } else { 16 }) == 0;
+                let vote = if self.balance + reserved + amount < 0 || refuses_anyway {
                     Vote::No
                 } else if amount == 0 && !is_rename && self.read.insert(*txn) {
                     Vote::ReadOnly // when it is asked again, there is something to change
@@ -271,16 +278,17 @@ impl App<Commit> for Account {
                     self.held.insert(*txn, amount);
                     Vote::Yes
                 };
-                let takes = some_time(answers.rng());
-                answers.submit_after(takes, Command::Vote { txn: *txn, vote });
+
+                let latency = random_latency(answers.rng());
+                answers.submit_after(latency, Command::Vote { txn: *txn, vote });
             }
             Event::Finish { txn, outcome } => {
                 if let Some(amount) = self.held.remove(txn) {
                     self.balance += if *outcome == Outcome::Commit { amount } else { 0 };
                     self.applied.insert(*txn, *outcome);
                 }
-                let takes = some_time(answers.rng());
-                answers.submit_after(takes, Command::Done { txn: *txn });
+                let latency = random_latency(answers.rng());
+                answers.submit_after(latency, Command::Done { txn: *txn });
             }
             Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {}
         }
@@ -288,7 +296,7 @@ impl App<Commit> for Account {
 }
 
 /// How long a caller takes: sometimes longer than others wait for it.
-fn some_time(rng: &mut Rng) -> Duration {
+fn random_latency(rng: &mut Rng) -> Duration {
     let millis = if rng.below(16) == 0 { 2_000 } else { 40 };
     Duration::from_millis(rng.below(millis))
 }
@@ -310,19 +318,22 @@ impl Invariant<Transfers> for Atomicity {
                     return Err(format!("{} is to commit {txn}, and has undone it", step.node));
                 }
             }
-            let told = match event {
+
+            let reported = match event {
                 Event::Decided { txn, outcome, .. } => Some((*txn, *outcome)),
                 // A node that only reads need not know the outcome.
                 Event::Finish { txn, outcome } => applied(txn).map(|_| (*txn, *outcome)),
                 _ => None,
             };
-            if let Some((txn, outcome)) = told {
+
+            if let Some((txn, outcome)) = reported {
                 let known = *self.0.entry(txn).or_insert(outcome);
                 if known != outcome {
                     return Err(format!("{} hears {event:?}, but others {known:?}", step.node));
                 }
             }
         }
+
         Ok(())
     }
 }
@@ -397,12 +408,14 @@ pub fn plan(seed: u64) -> Plan {
         latency_max: Duration::from_millis(30),
         ..Bounds::default()
     };
+
     if seed % 10 == 9 {
         return one_broken_link(seed, &bounds);
     }
     if seed % 2 == 0 {
         return generate::mix(seed, &bounds);
     }
+
     generate::mix(
         seed,
         &Bounds { outage_max: Duration::from_millis(300), faults_max: 60, commands_max: 60, ..bounds },

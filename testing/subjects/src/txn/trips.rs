@@ -31,6 +31,8 @@ pub(super) fn plans() -> Vec<quorate_txn::saga::Plan> {
     vec![trip, tour]
 }
 
+/// Both plans have this many steps.
+const STEPS_PER_SAGA: usize = 5;
 /// Which steps use the result of which other steps.
 const TAKES: &[(&str, &str)] = &[("bus", "guide"), ("tickets", "bus")];
 /// The stages that have several compensatable steps.
@@ -84,6 +86,7 @@ impl Subject for Trips {
         if step.kind == StepKind::Started && machine.is_some_and(has_compensated_all) {
             marks.hit(RESUMED_AT_THE_END);
         }
+
         // The end of a compensation is recorded in the step of its report.
         let is_waiver = |effect: &_| {
             matches!(effect, Effect::Persist { record: Record::Step { end: End::Undone, .. }, .. })
@@ -91,6 +94,7 @@ impl Subject for Trips {
         if matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(is_waiver) {
             marks.hit(NEVER_CALLED);
         }
+
         for event in events(step) {
             match event {
                 Event::Ended { is_done: true, .. } => marks.hit(DONE),
@@ -161,18 +165,19 @@ pub struct Services {
 
 impl Services {
     /// Acts at most once for each key, and never after its compensation.
-    fn act(&mut self, run: &Run, rng: &mut Rng) -> Report {
-        let at = (run.key.saga, run.key.step);
-        let before = self.calls.get(&at).map(|(_, state)| *state);
+    fn handle_call(&mut self, run: &Run, rng: &mut Rng) -> Report {
+        let call_id = (run.key.saga, run.key.step);
+        let before = self.calls.get(&call_id).map(|(_, state)| *state);
         let result = Bytes::from(run.step);
         if run.key.undo {
             assert!(run.takes.iter().all(|taken| *taken == result), "an undo is given its step's result");
             if rng.below(4) == 0 {
                 return if rng.below(2) == 0 { Report::Failed } else { Report::Unknown };
             }
-            self.calls.insert(at, (run.step, State::Undone));
+            self.calls.insert(call_id, (run.step, State::Undone));
             return Report::Done(Bytes::new());
         }
+
         let is_sure = matches!(run.step, "mail" | "points");
         match before {
             Some(State::Applied) => Report::Done(result),
@@ -180,11 +185,11 @@ impl Services {
             None if rng.below(8) == 0 => Report::Unknown, // the call has not arrived
             None if is_sure && rng.below(3) == 0 => Report::Failed,
             None if !is_sure && rng.below(6) == 0 => {
-                self.calls.insert(at, (run.step, State::Refused));
+                self.calls.insert(call_id, (run.step, State::Refused));
                 Report::Failed
             }
             None => {
-                self.calls.insert(at, (run.step, State::Applied));
+                self.calls.insert(call_id, (run.step, State::Applied));
                 if rng.below(6) == 0 { Report::Unknown } else { Report::Done(result) }
             }
         }
@@ -200,7 +205,7 @@ impl App<Sagas> for Services {
                 *self.orders.entry(run.key.saga).or_default() |= orders::is_wrong_charge(run, &answer);
                 answer
             } else {
-                Command::Report { key: run.key, report: self.act(run, answers.rng()) }
+                Command::Report { key: run.key, report: self.handle_call(run, answers.rng()) }
             };
             let soon = Duration::from_millis(answers.rng().below(200));
             answers.submit_after(soon, answer);
@@ -224,11 +229,13 @@ impl Invariant<Trips> for AllOrCompensated {
             let calls = services.calls.range((saga, 0)..=(saga, u32::MAX));
             calls.filter(|(_, (_, state))| *state == State::Applied).map(|(_, (name, _))| *name)
         };
+
         for event in events(step) {
             match event {
                 Event::Ended { saga, is_done } if !services.orders.contains_key(saga) => {
                     let count = applied(*saga).count();
-                    if if *is_done { count < 5 } else { count > 0 } {
+                    let is_partial = if *is_done { count < STEPS_PER_SAGA } else { count > 0 };
+                    if is_partial {
                         return Err(format!(
                             "{event:?}, but these have taken effect: {:?}",
                             applied(*saga).collect::<Vec<_>>()
@@ -244,6 +251,7 @@ impl Invariant<Trips> for AllOrCompensated {
                 _ => {}
             }
         }
+
         Ok(())
     }
 }
@@ -283,12 +291,14 @@ impl Invariant<Trips> for CompensatesCalls {
             let machine = view.node(step.node).and_then(|node| node.machine());
             self.resumed.insert(step.node, machine.map_or(0, |machine| image(machine).begun));
         }
+
         for event in events(step) {
             let Event::Run(Run { key: Key { saga, undo, .. }, step: name, .. }) = event else { continue };
             if !undo {
                 self.called.insert((*saga, name));
                 continue;
             }
+
             let was_called = |name| self.called.contains(&(*saga, name));
             let has_begun =
                 |stage: &&[&'static str]| stage.contains(name) && stage.iter().any(|name| was_called(name));
@@ -298,6 +308,7 @@ impl Invariant<Trips> for CompensatesCalls {
                 return Err(format!("{name} of {saga} is undone, and was never called"));
             }
         }
+
         Ok(())
     }
 }

@@ -53,26 +53,28 @@ impl Invariant<Cluster> for AnswersAreOnDisk {
         let image = node.image();
         for effect in step.effects {
             let Effect::Send { message, .. } = effect else { continue };
-            let is_kept = match &message.body {
+            let is_durable = match &message.body {
                 Body::Promised { vote, last } => {
                     image.promised >= message.ballot && image.vote == *vote && image.last() >= *last
                 }
                 Body::Prepare => image.promised >= message.ballot,
                 Body::Accepted { upto } => {
-                    let held = node.machine().and_then(|log| log.ballot_at(*upto));
+                    let in_memory = node.machine().and_then(|log| log.ballot_at(*upto));
                     let nth =
                         upto.0.checked_sub(image.base.index.0 + 1).and_then(|nth| usize::try_from(nth).ok());
-                    let kept = nth.and_then(|nth| image.entries.get(nth)).map(|entry| entry.ballot);
+                    let on_disk = nth.and_then(|nth| image.entries.get(nth)).map(|entry| entry.ballot);
                     let covered = *upto <= image.base.index;
                     image.promised >= message.ballot
-                        && (covered || (kept.is_some() && (held.is_none() || kept == held)))
+                        && (covered || (on_disk.is_some() && (in_memory.is_none() || on_disk == in_memory)))
                 }
                 _ => true,
             };
-            if !is_kept {
+
+            if !is_durable {
                 return Err(format!("{} says {message:?}; on disk there is {image:?}", step.node));
             }
         }
+
         Ok(())
     }
 }
@@ -99,19 +101,22 @@ impl Invariant<Cluster> for LeaderStickiness {
             .iter()
             .any(|effect| matches!(effect, Effect::Persist { record: Record::Promise(_), .. }));
         let contact_at = self.contact_at.get(&step.node).copied();
+
         // A node that already leads a higher ballot has the promises of a quorum.
         let follows = events(step).any(|event| matches!(event, Event::Role { leader: Some(_), .. }));
         if let Some((leader, at)) = contact_at {
-            let deserts = campaigns(step) || (promises && !follows && from != Some(leader));
+            let abandons_leader = campaigns(step) || (promises && !follows && from != Some(leader));
             let waited = now.since(at);
-            if deserts && waited < ELECTION_TIMEOUT {
+            if abandons_leader && waited < ELECTION_TIMEOUT {
                 return Err(format!("{} deserts {leader} {waited:?} after answering it", step.node));
             }
         }
+
         let begins = step.kind == StepKind::Started;
         if begins || promises || events(step).any(|event| matches!(event, Event::Voters { .. })) {
             self.contact_at.remove(&step.node);
         }
+
         let accepted = step.effects.iter().find_map(|effect| match effect {
             Effect::Send { to, message } => matches!(message.body, Body::Accepted { .. }).then_some(*to),
             Effect::Persist { .. } | Effect::Emit(_) => None,
@@ -119,6 +124,7 @@ impl Invariant<Cluster> for LeaderStickiness {
         if let Some(leader) = accepted.filter(|to| from == Some(*to)) {
             self.contact_at.insert(step.node, (leader, now));
         }
+
         Ok(())
     }
 }

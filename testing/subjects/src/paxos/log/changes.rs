@@ -34,6 +34,7 @@ impl Invariant<Cluster> for ChangesAreSafe {
         {
             self.submitted.insert(tag, log.status().epoch);
         }
+
         for event in events(step) {
             match event {
                 Event::Committed { first, entries } => {
@@ -47,6 +48,7 @@ impl Invariant<Cluster> for ChangesAreSafe {
                 _ => {}
             }
         }
+
         Ok(())
     }
 }
@@ -58,6 +60,7 @@ impl ChangesAreSafe {
         if !quorum_of_disks(view, voters, |node| node.image().committed.max(node.app().durable()) >= at) {
             return Err(format!("{voters:?} could not go on alone after {at:?}"));
         }
+
         let before = self.changes.range(..at).next_back().map_or(Index::ZERO, |(since, _)| *since);
         match self.submitted.get(&tag) {
             Some(epoch) if *epoch != before => {

@@ -14,7 +14,7 @@ use quorate_sim::{
     laws::{below, near, some_node},
 };
 
-use crate::properties::{Settings, bytes};
+use crate::properties::{SettingsGenerator, bytes};
 
 /// The numbers in a machine's state. Random values are usually equal to one of them, or close to it.
 #[derive(Clone, Copy, Debug)]
@@ -164,23 +164,23 @@ pub(super) fn command(g: &mut Gen, scene: Scene) -> Command {
 /// Any configuration. Some limits and durations are zero, tiny, or the largest possible number.
 pub(super) fn config(g: &mut Gen, id: NodeId, plan: &Plan) -> Config {
     let voters = Voters::majority((1..=u64::from(plan.nodes)).map(NodeId)).expect("distinct ids");
-    let mut some = Settings::of_log(g);
+    let mut settings = SettingsGenerator::of_log(g);
     Config {
-        proposal_bytes_max: some.size(64),
-        batch_bytes_max: some.size(512),
-        batch_entries_max: some.size(64),
-        inflight_bytes_max: some.size(4_096),
-        log_bytes_max: some.size(100_000),
-        outstanding_max: some.size(100),
-        snapshot_part_bytes_max: some.size(64),
-        snapshot_parts_max: u32::try_from(some.number(64)).unwrap_or(u32::MAX),
-        election_timeout: some.millis(300),
-        heartbeat: some.millis(50),
-        disk_timeout: some.millis(200),
-        outcome_timeout: some.millis(2_000),
-        joins: some.number(0) == 1,
-        log_keep_entries: some.number(5),
-        applied: Index(some.number(0)),
+        proposal_bytes_max: settings.size(64),
+        batch_bytes_max: settings.size(512),
+        batch_entries_max: settings.size(64),
+        inflight_bytes_max: settings.size(4_096),
+        log_bytes_max: settings.size(100_000),
+        outstanding_max: settings.size(100),
+        snapshot_part_bytes_max: settings.size(64),
+        snapshot_parts_max: u32::try_from(settings.number(64)).unwrap_or(u32::MAX),
+        election_timeout: settings.millis(300),
+        heartbeat: settings.millis(50),
+        disk_timeout: settings.millis(200),
+        outcome_timeout: settings.millis(2_000),
+        joins: settings.number(0) == 1,
+        log_keep_entries: settings.number(5),
+        applied: Index(settings.number(0)),
         ..Config::new(id, voters)
     }
 }

@@ -45,6 +45,7 @@ fn no_overfilling(cluster: Cluster) -> Box<dyn Invariant<Cluster>> {
         if bytes <= config.log_bytes_max {
             return Ok(());
         }
+
         Err(format!("{} extends its log to {bytes} bytes, more than {}", step.node, config.log_bytes_max))
     })
 }
@@ -78,6 +79,7 @@ impl CommitRule for EpochsCommit {
         if let Payload::Voters(voters) = &entry.payload {
             self.voters.insert(index, (**voters).clone());
         }
+
         if !quorum_of_disks(view, &voters, |node| holds(node.image(), index, entry)) {
             return Err(format!(
                 "{node} delivers {index:?} {entry:?}, which no quorum of {voters:?} has on disk"

@@ -18,26 +18,27 @@ pub(super) fn contacts(id: NodeId, initial: &Voters, plan: &Plan) -> Voters {
         1..4 => (initial.len() as u64, 1),
         kind => (u64::from(plan.nodes), kind - 3),
     };
-    let drawn: NodeSet = (0..count).map(|_| NodeId(1 + rng.below(among))).collect();
-    Voters::majority(drawn.without(id).iter()).unwrap_or_else(|_| initial.clone())
+    let chosen: NodeSet = (0..count).map(|_| NodeId(1 + rng.below(among))).collect();
+    Voters::majority(chosen.without(id).iter()).unwrap_or_else(|_| initial.clone())
 }
 
 /// Five nodes. In a third of the plans, one initial member reaches only the joining nodes.
 pub fn plan(seed: u64) -> Plan {
-    let mut plan = if seed % 3 == 2 { detour(seed) } else { plans::five_nodes(seed) };
+    let mut plan = if seed % 3 == 2 { catch_up_from_joined(seed) } else { plans::five_nodes(seed) };
     Cluster { changes_voters: true }.prepare(&mut plan);
     plan
 }
 
 /// An initial member is cut off from the others, so it catches up from nodes that have joined. It crashes
 /// after one of its first records, and is isolated for long enough to elect itself if it could.
-fn detour(seed: u64) -> Plan {
+fn catch_up_from_joined(seed: u64) -> Plan {
     let mut rng = Rng::new(seed).fork(0x6465_746f);
     let mut plan = generate::calm(seed, &Bounds { nodes: 5..=5, disks_lost_max: 0, ..plans::churn() });
     let node = NodeId(1 + rng.below(3));
     let from = NodeSet::EMPTY.with(node);
     let to = NodeSet::first(3).without(node);
     plan.faults.push((Trigger::At(Time::ZERO), Fault::Cut { from, to, both: true, span: plan.safety }));
+
     let soon = Trigger::AfterPersist { node, nth: 3 + rng.below(4) };
     let down = Duration::from_millis(1 + rng.below(100));
     plan.faults.push((soon, Fault::Isolate { who: Who::It, span: Duration::from_secs(2) }));
@@ -65,12 +66,14 @@ impl Invariant<Cluster> for ContactsAreNoVoters {
                 Effect::Send { message: Message { body: Body::Part { epoch, .. }, .. }, .. } => (epoch, true),
                 _ => continue,
             };
+
             let initial = self.0.first_voters(view.plan());
             let is_right = match (initial.contains(step.node), is_sent) {
                 (true, _) => *epoch.voters == initial,
                 (false, true) => epoch.voters.ids() == [step.node],
                 (false, false) => !epoch.voters.contains(step.node),
             };
+
             if epoch.since == Index::ZERO && !is_right {
                 return Err(format!("{} treats {:?} as the initial voters", step.node, epoch.voters));
             }

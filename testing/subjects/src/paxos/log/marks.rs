@@ -4,22 +4,22 @@ use quorate_machine::Effect;
 use quorate_paxos::log::{Body, Event, Index, Log, Message, Record, Refusal, Role, Status};
 use quorate_sim::{EffectOf, Marks, Step, StepKind, View};
 
-use super::{Cluster, cluster::is_mislisted};
+use super::{Cluster, cluster::has_wrong_voter_list};
 use crate::observe::marks;
 
 marks! {
-    LED_LATE = "a leader of the fifth round or a later one";
-    LEADER_HEARD = "a node said that it hears a leader";
-    NUDGED = "a node was told of a higher ballot";
-    TOOK_OVER = "a candidate fetched the log of another node's vote";
+    LATE_TERM_LEADER = "a leader of the fifth round or a later one";
+    HAS_LIVE_LEADER = "a node said that it hears a leader";
+    STALE_PEER_NOTIFIED = "a node was told of a higher ballot";
+    LOG_ADOPTED = "a candidate fetched the log of another node's vote";
     REPLACED = "entries were replaced by others";
     FETCHED_MISSING = "a follower fetched what it lacks";
     OLDER_BALLOT = "entries of an earlier and of the current ballot were delivered";
-    SHIPPED = "a part of a snapshot was sent";
+    SNAPSHOT_CHUNK_SENT = "a part of a snapshot was sent";
     INSTALLED = "a snapshot was installed from another node";
     RESTORED = "a node started from a snapshot";
     FORWARDED = "proposals were forwarded";
-    NO_ROOM = "a leader had no room for forwarded proposals";
+    FORWARD_REJECTED = "a leader had no room for forwarded proposals";
     READ_AT_FOLLOWER = "a follower answered a read";
     UNKNOWN = "the outcome of a proposal is unknown";
     UNCONFIRMED = "a read could not be confirmed";
@@ -28,7 +28,7 @@ marks! {
     NEEDS_SNAPSHOT = "only a snapshot could make room in the log";
     MANY_PARTS = "a node sent a snapshot of more parts than `snapshot_parts_max`";
     DISK_BEHIND = "a commit is known before its entries are on disk";
-    MISLISTED = "a node was restarted with another list of voters";
+    WRONG_VOTER_LIST = "a node was restarted with another list of voters";
 }
 
 const OUTDATED: &str = "a change came after another one";
@@ -47,21 +47,25 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
         if node.image().snapshot.as_ref().is_some_and(|snapshot| snapshot.last.index > Index::ZERO) {
             marks.hit(RESTORED);
         }
-        if is_mislisted(view.plan(), node.app()) {
-            marks.hit(MISLISTED);
+        if has_wrong_voter_list(view.plan(), node.app()) {
+            marks.hit(WRONG_VOTER_LIST);
         }
     }
+
     if node.machine().is_some_and(Log::needs_snapshot) {
         marks.hit(NEEDS_SNAPSHOT);
     }
+
     let Some(status) = node.machine().map(Log::status) else { return };
     if status.delivered < status.committed {
         marks.hit(DISK_BEHIND);
     }
+
     let replaces = |record: &Record| match record {
         Record::Append { first, .. } => *first <= node.image().last(),
         _ => false,
     };
+
     for effect in step.effects {
         if let Effect::Emit(Event::Proposed { at, .. }) = effect {
             if at.index == status.epoch && !node.machine().is_some_and(|log| log.voters().contains(status.id))
@@ -79,7 +83,11 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
                     marks.hit(if initial.contains(step.node) { FROM_JOINED } else { BETWEEN_JOINING });
                 }
             }
-            effect => effect_mark(effect, &status, step).into_iter().for_each(|name| marks.hit(name)),
+            effect => {
+                if let Some(name) = effect_mark(effect, &status, step) {
+                    marks.hit(name);
+                }
+            }
         }
     }
 }
@@ -91,19 +99,19 @@ fn effect_mark(
 ) -> Option<&'static str> {
     match effect {
         Effect::Send { message: Message { body, .. }, .. } => match body {
-            Body::Answered { free: false } => Some(LEADER_HEARD),
-            Body::Nudge => Some(NUDGED),
-            Body::Fetch { .. } if status.role == Role::Candidate => Some(TOOK_OVER),
+            Body::Answered { free: false } => Some(HAS_LIVE_LEADER),
+            Body::Nudge => Some(STALE_PEER_NOTIFIED),
+            Body::Fetch { .. } if status.role == Role::Candidate => Some(LOG_ADOPTED),
             Body::Fetch { .. } if status.leader.is_some() => Some(FETCHED_MISSING),
             Body::Part { parts, .. } if *parts > super::CHUNKS_MAX => Some(MANY_PARTS),
-            Body::Part { .. } => Some(SHIPPED),
+            Body::Part { .. } => Some(SNAPSHOT_CHUNK_SENT),
             Body::Forward { .. } => Some(FORWARDED),
             Body::Forwarded { first: None, .. } if status.role != Role::Leader => Some(LATE_FORWARD),
-            Body::Forwarded { first: None, .. } => Some(NO_ROOM),
+            Body::Forwarded { first: None, .. } => Some(FORWARD_REJECTED),
             _ => None,
         },
         Effect::Emit(event) => match event {
-            Event::Role { role: Role::Leader, ballot, .. } if ballot.round >= 5 => Some(LED_LATE),
+            Event::Role { role: Role::Leader, ballot, .. } if ballot.round >= 5 => Some(LATE_TERM_LEADER),
             Event::Committed { entries, .. } => {
                 let mut ballots = entries.iter().map(|entry| entry.ballot);
                 let first = ballots.next()?;

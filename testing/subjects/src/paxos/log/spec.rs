@@ -104,7 +104,7 @@ struct Node {
 }
 
 /// One step of one node, with all that it may affect.
-struct Turn<'a> {
+struct NodeStep<'a> {
     id: NodeId,
     input: StepKind,
     /// The step's number in the run.
@@ -134,7 +134,7 @@ impl Spec {
     ) -> Result<(), String> {
         self.steps += 1;
         let status = log.status();
-        let mut turn = Turn {
+        let mut step = NodeStep {
             id: status.id,
             input,
             now: self.steps,
@@ -144,19 +144,21 @@ impl Spec {
             campaigns: &mut self.campaigns,
             reads: &mut self.reads,
         };
+
         let broken = |rule| format!("{} breaks the rule \"{rule}\"", status.id);
         if let (StepKind::Receive(from), Some(message)) = (input, message) {
-            turn.receive(from, &message);
+            step.receive(from, &message);
         }
-        turn.begin(log, image).map_err(broken)?;
+
+        step.begin(log, image).map_err(broken)?;
         for effect in effects {
-            turn.effect(effect).map_err(|rule| format!("{} with {effect:?}", broken(rule)))?;
+            step.effect(effect).map_err(|rule| format!("{} with {effect:?}", broken(rule)))?;
         }
-        turn.end(log).map_err(broken)
+        step.end(log).map_err(broken)
     }
 }
 
-impl Turn<'_> {
+impl NodeStep<'_> {
     /// A response counts only in the epoch, and for the ballot or the query, that it belongs to.
     fn receive(&mut self, from: NodeId, message: &Message) {
         let is_current = message.ballot == self.state().promised;
@@ -179,6 +181,7 @@ impl Turn<'_> {
             StepKind::Submit(tag) => self.submit(tag),
             StepKind::Receive(_) | StepKind::Wake => {}
         }
+
         let promised = log.status().ballot;
         match self.node.leads {
             // Otherwise the commit index is that of the next leader.
@@ -187,6 +190,7 @@ impl Turn<'_> {
             }
             Some(_) | None => {}
         }
+
         self.learn(log)
     }
 
@@ -224,6 +228,7 @@ impl Turn<'_> {
         rule(epoch == self.node.epoch, "a message has its sender's epoch")?;
         rule(ballot == self.state().promised, "a message has its sender's promise")?;
         rule(committed <= self.committed, "a message reports only what its sender knows to be chosen")?;
+
         match *body {
             Body::Prepare => self.prepare(),
             Body::Promised { vote, last } => self.report(to, vote, last),
@@ -271,6 +276,7 @@ impl Turn<'_> {
             (status.ballot, status.vote, status.last) == (state.promised, state.vote, state.log);
         rule(is_recorded, "a node records each change of its promise, vote and log")?;
         rule(status.durable <= self.durable(), "only what the disk has acknowledged counts as durable")?;
+
         let leads = (status.role == Role::Leader).then_some(status.ballot);
         rule(leads == self.node.leads, "a node leads from its own vote until its next promise or epoch")?;
         rule(status.role == Role::Follower || self.is_voter(), "only voters campaign")?;

@@ -36,19 +36,24 @@ impl Invariant<Cluster> for NewVotersAreReady {
                 *known = (*known).max(*matched);
             }
         }
+
         let Some(member) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
-        let (at, voters) = (member.members().at(), member.members().voters());
+        let at = member.members().at();
+        let voters = member.members().voters();
         let begun = self.members_at.insert(step.node, at).unwrap_or(at);
         if begun == at || !voters.is_joint() || member.role() != Role::Leader {
             return Ok(());
         }
+
         let term = member.status().term;
-        let is_ready =
-            |id| id == step.node || self.acknowledged.get(&(term, id)).is_some_and(|it| *it >= begun);
+        let is_ready = |id| {
+            id == step.node || self.acknowledged.get(&(term, id)).is_some_and(|matched| *matched >= begun)
+        };
         let mut joining = voters.incoming().filter(|id| voters.outgoing().all(|old| old != *id));
         if voters.has_quorum(is_ready) && joining.all(is_ready) {
             return Ok(());
         }
+
         Err(format!("{} enters {voters:?}, of which too few have acknowledged {begun:?}", step.node))
     }
 }

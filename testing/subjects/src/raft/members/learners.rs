@@ -26,10 +26,11 @@ impl Invariant<Cluster> for LearnersFollow {
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         let Some(member) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
-        let stands = |event: &Event| matches!(event, Event::Role { role, .. } if *role != Role::Follower);
-        if is_learner(member, step.node) && events(step).any(stands) {
+        let campaigns = |event: &Event| matches!(event, Event::Role { role, .. } if *role != Role::Follower);
+        if is_learner(member, step.node) && events(step).any(campaigns) {
             return Err(format!("{} stands for an election", step.node));
         }
+
         for effect in step.effects {
             if let Effect::Send { to, message } = effect {
                 if matches!(message.body, Body::Vote { .. }) && is_learner(member, *to) {
@@ -37,6 +38,7 @@ impl Invariant<Cluster> for LearnersFollow {
                 }
             }
         }
+
         Ok(())
     }
 }

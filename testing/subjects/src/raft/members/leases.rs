@@ -17,14 +17,14 @@ const DRIFT_PPM_MAX: u32 = 142_000;
 /// a field for them.
 pub(super) const OUTCOME_TIMEOUT: Duration = Duration::from_millis(2_100);
 
-pub(super) fn are_drawn(seed: u64) -> bool {
+pub(super) fn are_selected_by(seed: u64) -> bool {
     Rng::new(seed).fork(0x6c65_6173).below(2) == 0
 }
 
 /// Whether the nodes use leases: in half of the plans whose clocks allow it.
 pub(crate) fn are_used(plan: &Plan) -> bool {
     let jumps = || plan.faults.iter().any(|(_, fault)| matches!(fault, Fault::Jump { .. }));
-    are_drawn(plan.seed) && plan.clocks.drift_ppm <= DRIFT_PPM_MAX && !jumps()
+    are_selected_by(plan.seed) && plan.clocks.drift_ppm <= DRIFT_PPM_MAX && !jumps()
 }
 
 /// Lets the clocks drift as far as leases allow, and never jump.
@@ -35,13 +35,15 @@ pub(super) fn allow(plan: &mut Plan) {
 
 /// Pauses the initial members in turn while old messages return, so that elections begin while a leader may
 /// hold its lease.
-pub(super) fn strain(plan: &mut Plan) {
+pub(super) fn add_stress(plan: &mut Plan) {
     let mut rng = Rng::new(plan.seed).fork(0x7374_7261);
     // A heartbeat that returns late enough arrives in the middle of the next election.
     let (ppm, timeouts) = if rng.below(4) == 0 { (400_000, 2) } else { (100_000, 5) };
-    (plan.network.replay, plan.network.replay_span) = (Chance::ppm(ppm), timeouts * ELECTION_TIMEOUT);
+    plan.network.replay = Chance::ppm(ppm);
+    plan.network.replay_span = timeouts * ELECTION_TIMEOUT;
     plan.network.latency = Duration::from_millis(1)..Duration::from_millis(50);
     plan.disk.sync = Duration::from_millis(1)..Duration::from_millis(120);
+
     let mut at = 2 * ELECTION_TIMEOUT;
     while at < plan.safety {
         let who = Who::Node(NodeId(1 + rng.below(super::INITIAL_MEMBERS)));
@@ -77,6 +79,7 @@ impl Invariant<Cluster> for PromisesAreKept {
         if followed != follows && followed.is_some_and(|leader| step.kind == StepKind::Receive(leader)) {
             self.promised_at.remove(&step.node);
         }
+
         for effect in step.effects {
             match effect {
                 Effect::Send { to, message } if step.kind == StepKind::Receive(*to) => {
@@ -92,7 +95,8 @@ impl Invariant<Cluster> for PromisesAreKept {
                 }
                 Effect::Persist { record: Record::Vote { vote: Some(candidate), .. }, .. } => {
                     let waited = self.promised_at.get(&step.node).map(|at| step.local.since(*at));
-                    if let Some(waited) = waited.filter(|it| *it < ELECTION_TIMEOUT && are_used(view.plan()))
+                    if let Some(waited) =
+                        waited.filter(|waited| *waited < ELECTION_TIMEOUT && are_used(view.plan()))
                     {
                         return Err(format!(
                             "{} votes for {candidate} {waited:?} after confirming a leader",
@@ -103,17 +107,20 @@ impl Invariant<Cluster> for PromisesAreKept {
                 _ => {}
             }
         }
+
         let is_bound =
             self.promised_at.get(&step.node).is_some_and(|at| step.local.since(*at) < ELECTION_TIMEOUT);
         let may_forget = step.kind == StepKind::Started || step.effects.iter().any(is_vote_record);
         let member = view.node(step.node).and_then(Node::machine);
+
         if is_bound
             && may_forget
             && are_used(view.plan())
-            && member.is_some_and(|it| would_vote(it, step.local))
+            && member.is_some_and(|member| would_vote(member, step.local))
         {
             return Err(format!("{} would vote, although it has just confirmed a leader", step.node));
         }
+
         Ok(())
     }
 }
@@ -127,11 +134,14 @@ const fn is_vote_record(effect: &EffectOf<Member>) -> bool {
 fn would_vote(member: &Member, now: Time) -> bool {
     let Status { id, term, leader, last, .. } = member.status();
     let mut candidates =
-        member.members().voters().ids().iter().filter(|it| **it != id && Some(**it) != leader);
+        member.members().voters().ids().iter().filter(|voter| **voter != id && Some(**voter) != leader);
     let Some(&from) = candidates.next() else { return false };
+
     [term, term.next()].into_iter().any(|term| {
         let mut out = OutboxOf::<Member>::new();
         member.clone().receive(now, from, Message { term, body: Body::Vote { last } }, &mut out);
-        out.drain().any(|it| matches!(it, Effect::Persist { record: Record::Vote { vote: Some(_), .. }, .. }))
+        out.drain().any(|effect| {
+            matches!(effect, Effect::Persist { record: Record::Vote { vote: Some(_), .. }, .. })
+        })
     })
 }

@@ -6,7 +6,8 @@ use core::{hash::Hasher, ops::Deref};
 use bytes::Bytes;
 use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
 use quorate_raft::{
-    Event, Image, Index, Members, Message, Raft, Record, RecoverError, Refusal, Status, node::Builder,
+    Command as RaftCommand, Event, Image, Index, Members, Message, Raft, Record, RecoverError, Refusal,
+    Status, node::Builder,
 };
 
 use super::node::Adapter;
@@ -66,15 +67,45 @@ impl Member {
         matches!(&self.core, Core::Node(adapter) if adapter.has_campaigned)
     }
 
+    fn submit(raft: &mut Raft, now: Time, tag: Tag, command: Command, out: &mut OutboxOf<Self>) {
+        let command = match command {
+            Command::Propose(payload) => RaftCommand::Propose(payload),
+            Command::ProposeAll(payloads) => RaftCommand::ProposeAll(payloads),
+            Command::Read => RaftCommand::Read,
+            Command::Compact { upto, parts } => RaftCommand::Compact { upto, parts },
+            Command::Change { target } => {
+                Self::change(raft, now, tag, target, out);
+                return;
+            }
+            Command::HandOver => {
+                Self::transfer_leadership(raft, now, tag, out);
+                return;
+            }
+        };
+        raft.step(now, Input::Submit { tag, command }, out);
+    }
+
+    fn transfer_leadership(raft: &mut Raft, now: Time, tag: Tag, out: &mut OutboxOf<Self>) {
+        match tag.0 % 10 {
+            successor @ 1..=5 => raft.hand_over_to(now, NodeId(successor)),
+            _ => raft.hand_over(now),
+        }
+
+        // Every command needs an outcome, and `Raft` reports none for a transfer.
+        out.emit(Event::Refused { tag, command: RaftCommand::Read, refusal: Refusal::NoLeader });
+    }
+
     fn change(raft: &mut Raft, now: Time, tag: Tag, target: u64, out: &mut OutboxOf<Self>) {
         let has = |bit: u64| target >> bit & 1 == 1;
         let (wanted, others): (Vec<_>, Vec<_>) = (1..=5).map(NodeId).partition(|id| has(id.0 - 1));
         let members = raft.members().clone();
+
         // The last voter can go only after others have come.
         let members = wanted.into_iter().try_fold(members, |members, id| members.add(id, "")).expect("few");
         let leave = |members: Members, id: NodeId| {
             if has(id.0 + 4) { members.add_learner(id, "") } else { members.remove(id) }
         };
+
         let members = others.into_iter().try_fold(members, leave).expect("others remain");
         if let Err((command, refusal)) = raft.change(now, tag, members) {
             out.emit(Event::Refused { tag, command, refusal });
@@ -100,35 +131,20 @@ impl Machine for Member {
     type Event = Event;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
-        use quorate_raft::Command as Asked;
         let raft = match &mut self.core {
             Core::Raft(raft) => raft,
-            Core::Node(adapter) => return adapter.step(now, input, out),
-        };
-        let (tag, command) = match input {
-            Input::Submit { tag, command } => (tag, command),
-            Input::Receive { from, message } => {
-                return raft.step(now, Input::Receive { from, message }, out);
-            }
-            Input::Persisted(ticket) => return raft.step(now, Input::Persisted(ticket), out),
-            Input::Wake => return raft.step(now, Input::Wake, out),
-        };
-        let command = match command {
-            Command::Propose(payload) => Asked::Propose(payload),
-            Command::ProposeAll(payloads) => Asked::ProposeAll(payloads),
-            Command::Read => Asked::Read,
-            Command::Compact { upto, parts } => Asked::Compact { upto, parts },
-            Command::Change { target } => return Self::change(raft, now, tag, target, out),
-            Command::HandOver => {
-                match tag.0 % 10 {
-                    successor @ 1..=5 => raft.hand_over_to(now, NodeId(successor)),
-                    _ => raft.hand_over(now),
-                }
-                let (command, refusal) = (Asked::Read, Refusal::NoLeader);
-                return out.emit(Event::Refused { tag, command, refusal }); // every command has an outcome
+            Core::Node(adapter) => {
+                adapter.step(now, input, out);
+                return;
             }
         };
-        raft.step(now, Input::Submit { tag, command }, out);
+
+        match input {
+            Input::Submit { tag, command } => Self::submit(raft, now, tag, command, out),
+            Input::Receive { from, message } => raft.step(now, Input::Receive { from, message }, out),
+            Input::Persisted(ticket) => raft.step(now, Input::Persisted(ticket), out),
+            Input::Wake => raft.step(now, Input::Wake, out),
+        }
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -157,6 +173,7 @@ impl Durable for Member {
         // Generic drivers restart a node with `Durable::recover`, whatever made it first.
         let is_restarted_plainly = image.incarnation > 0 && seed % 8 == 1 && config.raft.validate().is_ok();
         let is_plain = config.is_old || is_restarted_plainly;
+
         // In some incarnations the driver writes checkpoints, so that these snapshots exist only there.
         let expects_checkpoints = seed % 3 == 0;
         if !is_plain && seed / 8 % 2 == 0 {
@@ -166,6 +183,7 @@ impl Durable for Member {
             }
             return Ok(Self { core: Core::Node(Adapter::new(node)), is_old: false, is_plain });
         }
+
         let recover = if is_plain { Raft::recover } else { Raft::recover_member };
         let mut raft = recover(config.raft, image, seed, now)?;
         if has_leases {
@@ -174,6 +192,7 @@ impl Durable for Member {
         if expects_checkpoints {
             raft.expect_checkpoints();
         }
+
         Ok(Self { core: Core::Raft(raft), is_old: config.is_old, is_plain })
     }
 

@@ -4,7 +4,7 @@ use quorate_machine::{Effect, NodeId};
 use quorate_raft::{Body, Event, Index, Message, Refusal};
 use quorate_sim::{Marks, Node, Step, StepKind, View};
 
-use super::{Cluster, cluster::is_mislisted, has_one_contact, learners::is_learner, leases};
+use super::{Cluster, cluster::has_wrong_voter_list, has_one_contact, learners::is_learner, leases};
 
 pub(super) const ALL: &[&str] = &[
     "a new member votes",
@@ -23,10 +23,11 @@ pub(super) const ALL: &[&str] = &[
 ];
 
 pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &mut Marks) {
-    let is_misled = |node: &Node<Cluster>| is_mislisted(view.plan(), node.app());
-    if step.kind == StepKind::Started && view.node(step.node).is_some_and(is_misled) {
+    let is_misconfigured = |node: &Node<Cluster>| has_wrong_voter_list(view.plan(), node.app());
+    if step.kind == StepKind::Started && view.node(step.node).is_some_and(is_misconfigured) {
         marks.hit("a node was restarted with another list of voters");
     }
+
     let Some(member) = view.node(step.node).and_then(|node| node.machine()) else { return };
     let votes = |id: NodeId| member.members().voters().contains(id);
     if step.kind == StepKind::Started && member.is_plain && member.members().voters().len() != 3 {
@@ -35,6 +36,7 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
     if matches!(step.kind, StepKind::Submit(_)) && member.has_campaigned() {
         marks.hit("a campaign on request begins");
     }
+
     for effect in step.effects {
         match effect {
             // Otherwise it takes the message of another voter.

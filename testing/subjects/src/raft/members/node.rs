@@ -28,10 +28,12 @@ impl Adapter {
             Input::Persisted(ticket) => Input::Persisted(ticket),
             Input::Wake => Input::Wake,
         };
+
         let is_campaign = matches!(input, Input::Submit { command: node::Command::Campaign, .. });
         let Self { node, out: inner, has_campaigned } = self;
         *has_campaigned = false;
-        let place = |effect, out: &mut OutboxOf<Member>| match effect {
+
+        let forward = |effect, out: &mut OutboxOf<Member>| match effect {
             Effect::Send { to, message } => out.send(to, message),
             Effect::Persist { ticket, record } => out.place_record(ticket, record),
             Effect::Emit(event) => {
@@ -41,7 +43,8 @@ impl Adapter {
                 }
             }
         };
-        out.embed(inner, |inner| node.step(now, input, inner), place);
+
+        out.embed(inner, |inner| node.step(now, input, inner), forward);
     }
 
     fn command(&self, tag: Tag, command: Command) -> node::Command {

@@ -14,7 +14,7 @@ use super::{
     Cluster, Member,
     cluster::{
         Protocol,
-        adaptive::{any, change, within, write},
+        adaptive::{random_delay, random_node, request_change, submit_writes},
     },
 };
 use crate::plans::{ELECTION_TIMEOUT, HEARTBEAT, churn};
@@ -32,6 +32,7 @@ impl Cluster {
             plan.network.replay = Chance::ppm(200_000);
             plan.network.replay_span = 8 * ELECTION_TIMEOUT;
         }
+
         self.prepare(&mut plan);
 
         let mut next_wipe = Time::ZERO;
@@ -44,7 +45,7 @@ impl Cluster {
                 && may_wipe(view, aim, step.node)
             {
                 wipe(view, aim, step.node);
-                next_wipe = view.now() + HEARTBEAT + within(aim, 4 * ELECTION_TIMEOUT);
+                next_wipe = view.now() + HEARTBEAT + random_delay(aim, 4 * ELECTION_TIMEOUT);
             }
         })
     }
@@ -85,14 +86,14 @@ fn wipe(view: &View<'_, Cluster>, aim: &mut Aim<'_, Cluster>, victim: NodeId) {
     // The node's last messages may still be in flight when it returns.
     if aim.rng().below(3) == 0 {
         let from = NodeSet::EMPTY.with(victim);
-        let to = NodeSet::EMPTY.with(any(aim, NodeSet::first(view.plan().nodes)));
-        let span = HEARTBEAT + within(aim, 2 * ELECTION_TIMEOUT);
+        let to = NodeSet::EMPTY.with(random_node(aim, NodeSet::first(view.plan().nodes)));
+        let span = HEARTBEAT + random_delay(aim, 2 * ELECTION_TIMEOUT);
         if from != to {
             aim.fault(Duration::ZERO, Fault::Clog { from, to, both: false, span });
         }
     }
 
-    let down = Duration::from_millis(1) + within(aim, HEARTBEAT);
+    let down = Duration::from_millis(1) + random_delay(aim, HEARTBEAT);
     aim.fault(Duration::ZERO, Fault::Wipe { who: Who::Node(victim), down });
 }
 
@@ -113,22 +114,23 @@ fn disturb_rejoin(
 
     let is_admitted = matches!(step.kind, StepKind::Receive(_));
     if is_admitted && aim.rng().below(2) == 0 {
-        let delay = within(aim, view.plan().disk.sync.end * 2);
+        let delay = random_delay(aim, view.plan().disk.sync.end * 2);
         let down = Duration::from_millis(1);
         aim.fault(delay, Fault::Crash { who: Who::Node(member.status().id), down, loss: Loss::Suffix });
     }
 
     let leads = |node: &&Node<Cluster>| node.machine().is_some_and(|member| member.role() == Role::Leader);
     let Some(leader) = view.nodes().iter().find(leads).map(Node::id) else { return };
-    let delay = within(aim, HEARTBEAT);
-    let span = ELECTION_TIMEOUT + within(aim, 3 * ELECTION_TIMEOUT);
+    let delay = random_delay(aim, HEARTBEAT);
+    let span = ELECTION_TIMEOUT + random_delay(aim, 3 * ELECTION_TIMEOUT);
+
     match aim.rng().below(6) {
         0 | 1 => aim.disturb(delay, leader, span),
         2 => {
-            let other = any(aim, NodeSet::first(view.plan().nodes));
+            let other = random_node(aim, NodeSet::first(view.plan().nodes));
             aim.disturb(delay, other, span);
         }
-        3 => change(aim, leader),
-        _ => write(aim, delay, step.node, 2),
+        3 => request_change(aim, leader),
+        _ => submit_writes(aim, delay, step.node, 2),
     }
 }

@@ -44,6 +44,7 @@ impl Invariant<Cluster> for Responses {
         } else if let StepKind::Persisted(upto) = step.kind {
             unsynced.retain(|(ticket, _)| *ticket > Some(upto));
         }
+
         for effect in step.effects {
             match effect {
                 Effect::Persist { ticket, record: Record::Write { key, value: Some(_), .. } } => {
@@ -59,6 +60,7 @@ impl Invariant<Cluster> for Responses {
                 _ => {}
             }
         }
+
         Ok(())
     }
 
@@ -69,19 +71,22 @@ impl Invariant<Cluster> for Responses {
             (Kind::Fail, _) => Some((entry.process, *self.rejections.get(&entry.process)?)),
             _ => None,
         };
+
         let conditions: BTreeMap<_, _> = entries.iter().filter_map(condition).collect();
         let mut history = History::new();
         for Entry { process, kind, op: Call { op, ret }, at } in entries {
             history.push(*process, *kind, Call { op: (op.clone(), None), ret: ret.clone() }, *at);
             // Another client checks the condition during the same interval.
             let Some(condition) = conditions.get(process) else { continue };
-            let (checker, check) = (Tag(!process.0), (op.clone(), Some(*condition)));
+            let checker = Tag(!process.0);
+            let check = (op.clone(), Some(*condition));
             if *kind == Kind::Invoke {
                 history.push(checker, Kind::Invoke, Call::asked(check), *at);
             } else {
                 history.push(checker, Kind::Ok, Call::answered(check, None), *at);
             }
         }
+
         Linearizable::new(Model).judge(&history)
     }
 }
@@ -104,6 +109,7 @@ impl Spec for Model {
         let (Op::Write { replaces, .. }, Some(condition)) = op else {
             return Merged.step(values, &op.0, ret);
         };
+
         let is_deletable = values.is_empty() || !values.is_disjoint(replaces);
         let holds = match condition {
             Condition::Deletable => is_deletable,

@@ -8,20 +8,22 @@ use quorate_paxos::{
 use quorate_sim::StepKind;
 
 use super::{
-    Checked, Turn,
+    Checked, NodeStep,
     history::{Branch, ids},
     proposer::Report,
     rule,
 };
 
-impl Turn<'_> {
+impl NodeStep<'_> {
     /// Phase 1b: the node will vote in no lower ballot.
     pub(super) fn promise(&mut self, ballot: Ballot) -> Checked {
         rule(ballot > self.state().promised, "promises only rise")?;
         rule(self.is_voter(), "only voters promise")?;
+
         let is_requested = self.input == StepKind::Receive(ballot.node)
             && self.campaigns.get(&ballot).is_some_and(|campaign| campaign.epoch == self.node.epoch);
         rule(ballot.node == self.id || is_requested, "a promise goes to a candidate of the same epoch")?;
+
         let storage = &mut self.node.storage;
         storage.state.promised = ballot;
         storage.promised_log = storage.state.log.index;
@@ -42,6 +44,7 @@ impl Turn<'_> {
             "a promise reports the latest vote, once it is durable",
         )?;
         rule(last >= self.node.storage.promised_log, "a promise reports the whole log")?;
+
         let log = if last <= self.durable() { self.entry(last) } else { None };
         let report = Report { vote, log: log.ok_or("a promise reports only durable entries")? };
         if let Some(campaign) = self.campaigns.get_mut(&state.promised) {
@@ -60,6 +63,7 @@ impl Turn<'_> {
             (Some(_), Some(ballot)) => self.propose(ballot, first, entries)?,
             (Some(last), None) => self.accept(first, entries, last)?,
         }
+
         let state = &mut self.node.storage.state;
         state.log = ids(first, entries).last().unwrap_or(before);
         state.committed = state.committed.max(committed);
@@ -74,15 +78,18 @@ impl Turn<'_> {
     fn accept(&self, first: Index, entries: &Entries, last: LogId) -> Checked {
         let history = &*self.history;
         rule(ids(first, entries).all(|id| history.extends(last, id)), "entries come from one leader's log")?;
+
         let prev = history.prefix(last, first.previous());
         let continues = first.previous() <= self.node.committed || prev.is_some_and(|prev| self.holds(prev));
         rule(continues, "entries are appended only to the log that they continue")?;
         rule(self.entry(first) != history.prefix(last, first), "only conflicting entries are replaced")?;
+
         let is_proposed = self.leaders_branch().is_some_and(|branch| history.extends(branch.log, last));
         let is_learned = last.index <= self.committed && history.is_chosen(last);
         if is_proposed || is_learned {
             return Ok(());
         }
+
         rule(self.is_adopting(), "a node accepts entries only in its ballot")?;
         rule(self.is_from_best_vote(), "a candidate copies only the log of the best vote in a quorum")
     }
@@ -95,6 +102,7 @@ impl Turn<'_> {
         rule(is_promised && vote > state.vote, "a node votes only in its epoch and its promised ballot")?;
         rule(self.is_voter(), "only voters vote")?;
         rule(last >= self.node.committed, "committed entries are never replaced")?;
+
         let log = self.entry(last).ok_or("a node votes for entries that it holds")?;
         if vote.ballot.node == self.id {
             self.lead(vote.ballot, log)?;
@@ -104,6 +112,7 @@ impl Turn<'_> {
             let is_leaders = self.history.extends(branch.log, log) || last <= self.committed;
             rule(is_leaders, "a vote is for a prefix of the leader's log")?;
         }
+
         let state = &mut self.node.storage.state;
         state.vote = vote;
         state.log = log;
@@ -118,6 +127,7 @@ impl Turn<'_> {
         rule(to == ballot.node, "a node acknowledges only to the leader of its promise")?;
         rule(disk.promised == ballot, "an acknowledgement waits for the promise to be durable")?;
         rule(upto <= self.durable(), "only durable entries are acknowledged")?;
+
         // What is chosen needs no vote. A leader that has other entries there cannot reach a quorum.
         if upto > self.committed {
             let branch = self.leaders_branch().ok_or("a node votes only for a leader of its epoch")?;
@@ -129,6 +139,7 @@ impl Turn<'_> {
                 "an acknowledgement waits for the vote to be durable",
             )?;
         }
+
         Ok(())
     }
 

@@ -8,7 +8,7 @@ use quorate_paxos::{
 use quorate_sim::StepKind;
 
 use super::{
-    Checked, Turn,
+    Checked, NodeStep,
     history::{Branch, ids},
     rule,
 };
@@ -36,7 +36,7 @@ impl Report {
     }
 }
 
-impl Turn<'_> {
+impl NodeStep<'_> {
     /// The node has promised its own ballot. If it had begun that one before, a crash has lost the promise
     /// before any other node saw it.
     pub(super) fn begin_ballot(&mut self, ballot: Ballot) {
@@ -67,7 +67,8 @@ impl Turn<'_> {
         if let Some(Campaign { sent, received, .. }) =
             self.campaigns.get_mut(&self.node.storage.state.promised)
         {
-            received.extend(sent.iter().find(|(node, it)| *node == from && it.rank() == (vote, last)));
+            received
+                .extend(sent.iter().find(|(node, report)| *node == from && report.rank() == (vote, last)));
         }
     }
 
@@ -81,8 +82,9 @@ impl Turn<'_> {
     /// Whether a quorum has promised this node's ballot with a report that `counts`.
     fn has_promises(&self, counts: impl Fn(Report) -> bool) -> bool {
         self.campaign().is_some_and(|campaign| {
-            self.voters()
-                .has_quorum(|id| campaign.received.iter().any(|(node, it)| *node == id && counts(*it)))
+            self.voters().has_quorum(|id| {
+                campaign.received.iter().any(|(node, report)| *node == id && counts(*report))
+            })
         })
     }
 
@@ -103,19 +105,25 @@ impl Turn<'_> {
         let history = &*self.history;
         let epoch = self.node.epoch;
         rule(self.has_promises(|_| true), "a leader has the promises of a quorum of its epoch")?;
+
         // If a higher ballot has superseded the best log meanwhile, this ballot can choose nothing new.
         let is_adopted = |best: Report| {
             (history.extends(found, best.log) || history.is_superseded(best.log))
                 && self.has_promises(|other| other.rank() <= best.rank())
         };
-        let adopts = self.campaign().is_some_and(|it| it.received.iter().any(|(_, best)| is_adopted(*best)));
+
+        let adopts = self
+            .campaign()
+            .is_some_and(|campaign| campaign.received.iter().any(|(_, best)| is_adopted(*best)));
         rule(adopts, "a leader adopts the log of the best vote in a quorum")?;
+
         let earlier = history.branches.range(..ballot).filter(|(_, branch)| branch.epoch == epoch);
         let chosen = earlier.map(|(_, branch)| branch.committed).max_by_key(|log| log.index);
         rule(
             history.extends(found, chosen.unwrap_or_default()),
             "a leader has what lower ballots have chosen",
         )?;
+
         let branch = Branch { epoch, found, log: found, ..Branch::default() };
         rule(self.history.branches.insert(ballot, branch).is_none(), "a ballot has one leader, once")?;
         self.node.leads = Some(ballot);
@@ -130,6 +138,7 @@ impl Turn<'_> {
                 id == LogId { ballot, index: log.index.next() },
                 "a leader only appends, in its own ballot",
             )?;
+
             let has_ended = log.index > self.node.epoch && self.history.change(log).is_some();
             rule(!has_ended, "a membership change is the last entry of its epoch")?;
             self.history.branches.entry(ballot).and_modify(|branch| {
@@ -159,14 +168,20 @@ impl Turn<'_> {
         let index = self.committed;
         let log = history.prefix(branch.log, index).ok_or("a leader commits its own log")?;
         rule(index >= branch.found.index, "a commit covers all that the leader has adopted")?;
+
         let own = (self.disk().vote.ballot == ballot).then(|| self.durable());
         let voted = |id| if id == self.id { own } else { branch.votes.get(&id).copied() };
         let is_voted = history.voters(branch.epoch).has_quorum(|id| voted(id) >= Some(index));
         rule(is_voted, "a commit has the durable votes of a quorum of its epoch")?;
         rule(!history.is_superseded(log), "only one entry is chosen at an index")?;
-        let mut later = history.branches.range(ballot..).skip(1).filter(|(_, it)| it.epoch == branch.epoch);
+
+        let mut later = history
+            .branches
+            .range(ballot..)
+            .skip(1)
+            .filter(|(_, later_branch)| later_branch.epoch == branch.epoch);
         rule(
-            later.all(|(_, it)| history.extends(it.found, log)),
+            later.all(|(_, later_branch)| history.extends(later_branch.found, log)),
             "a leader has what lower ballots have chosen",
         )?;
         if index > history.chosen.index {
@@ -174,6 +189,7 @@ impl Turn<'_> {
             self.history.epochs.extend(change.map(|voters| (index, voters)));
             self.history.chosen = log;
         }
+
         self.history.branches.entry(ballot).and_modify(|branch| branch.committed = log);
         Ok(())
     }

@@ -8,7 +8,7 @@ use litemap::LiteMap;
 use quorate_machine::{NodeId, Tag};
 use quorate_paxos::{log::Index, synod::Ballot};
 
-use super::{Checked, Turn, rule};
+use super::{Checked, NodeStep, rule};
 
 #[derive(Default)]
 pub(super) struct Reads(LiteMap<NodeId, Reader>);
@@ -34,7 +34,7 @@ pub(super) struct Answer {
     pub(super) upto: Index,
 }
 
-impl Turn<'_> {
+impl NodeStep<'_> {
     fn reader(&mut self) -> &mut Reader {
         self.reads.0.entry(self.id).or_default()
     }
@@ -59,14 +59,14 @@ impl Turn<'_> {
     }
 
     /// Up to where this node may have helped to choose entries.
-    fn reach(&self) -> Index {
+    fn vote_horizon(&self) -> Index {
         self.durable().max(self.node.committed)
     }
 
     /// The node asks the voters, and gives the first answer itself.
     pub(super) fn query(&mut self, number: (u64, u64)) -> Checked {
         self.use_incarnation(number.0)?;
-        let own = Answer { from: self.id, promised: self.state().promised, upto: self.reach() };
+        let own = Answer { from: self.id, promised: self.state().promised, upto: self.vote_horizon() };
         let began = self.now;
         let epoch = self.node.epoch;
         self.reader().queries.entry(number).or_insert_with(|| Query { began, epoch, answers: vec![own] });
@@ -75,7 +75,7 @@ impl Turn<'_> {
 
     pub(super) fn answer(&self, upto: Index) -> Checked {
         rule(self.is_voter(), "only voters answer reads")?;
-        rule(upto >= self.reach(), "an answer covers the durable log and the commit index")
+        rule(upto >= self.vote_horizon(), "an answer covers the durable log and the commit index")
     }
 
     pub(super) fn receive_answer(&mut self, number: (u64, u64), answer: Answer) {
@@ -87,12 +87,15 @@ impl Turn<'_> {
     pub(super) fn serve_read(&mut self, tag: Tag, index: Index) -> Checked {
         let (submitted, chosen) = *self.reader().open.get(&tag).ok_or("a read is served once")?;
         rule(self.is_voter(), "only voters serve reads")?;
+
         let queries = self.reads.0.get(&self.id).into_iter().flat_map(|reader| reader.queries.values());
         let mut usable = queries.filter(|query| query.began >= submitted && query.epoch == self.node.epoch);
         let is_covered = |query: &Query| {
-            self.voters()
-                .has_quorum(|id| query.answers.iter().any(|it| it.from == id && self.required(it) <= index))
+            self.voters().has_quorum(|id| {
+                query.answers.iter().any(|answer| answer.from == id && self.required(answer) <= index)
+            })
         };
+
         let is_confirmed = self.voters().len() == 1 || usable.any(is_covered);
         rule(is_confirmed, "a read covers the answers of a quorum of its epoch to a later query")?;
         rule(index >= chosen, "a read covers all that was chosen before it")?;

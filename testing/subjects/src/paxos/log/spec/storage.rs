@@ -9,7 +9,7 @@ use quorate_paxos::{
     synod::Ballot,
 };
 
-use super::{Checked, Node, Turn, rule};
+use super::{Checked, Node, NodeStep, rule};
 
 /// What a node's records add up to.
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -53,14 +53,14 @@ impl Storage {
     }
 
     pub(super) fn acknowledge(&mut self, upto: Ticket) {
-        let last = self.pending.iter().rposition(|it| it.ticket.is_some_and(|ticket| ticket <= upto));
+        let last = self.pending.iter().rposition(|record| record.ticket.is_some_and(|ticket| ticket <= upto));
         if let Some(durable) = last.and_then(|last| self.pending.drain(..=last).next_back()) {
             self.disk = durable.after;
         }
     }
 }
 
-impl Turn<'_> {
+impl NodeStep<'_> {
     pub(super) const fn state(&self) -> State {
         self.node.storage.state
     }
@@ -96,9 +96,11 @@ impl Turn<'_> {
             snapshot: image.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index),
             base: image.base.index,
         };
+
         let is_recorded =
-            self.disk() == state || self.node.storage.pending.iter().any(|it| it.after == state);
+            self.disk() == state || self.node.storage.pending.iter().any(|record| record.after == state);
         rule(is_recorded, "a node recovers its durable records, and a prefix of the others")?;
+
         let pending = VecDeque::new();
         let promised_log = state.log.index;
         let recovered = self.committed;
@@ -109,6 +111,7 @@ impl Turn<'_> {
             delivered: log.status().delivered,
             leads: None,
         };
+
         self.forget_reads();
         Ok(())
     }
