@@ -1,14 +1,45 @@
-//! Compares gossip membership with foca and kinship-core: the cost of an update, the memory per member, and
-//! false positives.
+//! Compares gossip membership with foca and kinship-core: instructions and bytes, and false positives.
 
 pub mod foca;
+mod group;
 pub mod kinship;
 pub mod quorate;
 
-use std::time::Duration;
+use std::{net::SocketAddrV4, ops::Range, time::Duration};
 
 use quorate_machine::{Chance, Machine, NodeId, Time};
 use quorate_sim::{Around, Crowd};
+
+pub use self::group::{Group, PHASE_SECONDS};
+
+const LATENCY: Range<Duration> = Duration::from_micros(200)..Duration::from_millis(2);
+
+/// The maximum length of a datagram.
+const PACKET_BYTES: usize = 1_400;
+
+/// The port of node 0.
+const PORT: u16 = 7_000;
+
+/// A member of a group, in one of the crates. It receives and sends encoded messages.
+pub trait Member: Machine<Event = Change> + Sized {
+    /// The name of the crate.
+    const NAME: &'static str;
+
+    /// Nodes 1 to `nodes`, which all know each other.
+    fn group(nodes: u32) -> Vec<Self>;
+
+    /// What a message puts on the network, without the headers of UDP or TCP.
+    fn bytes(message: &Self::Message) -> &[u8];
+}
+
+fn address(id: u64) -> SocketAddrV4 {
+    SocketAddrV4::new([10, 0, 0, 1].into(), PORT + u16::try_from(id).expect("a small id"))
+}
+
+/// The inverse of [`address`].
+fn id_at(port: u16) -> u64 {
+    u64::from(port - PORT)
+}
 
 /// An event about another node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,9 +100,8 @@ impl<M: Machine<Event = Change>> Around<M> for Seen {
 
 /// Runs the experiment for two minutes.
 pub fn experiment<M: Machine<Event = Change>>(slowness: Slowness, seed: u64, members: Vec<M>) -> Seen {
-    let latency = Duration::from_micros(200)..Duration::from_millis(2);
     let around = Seen { slowness, false_downs: 0, messages: 0 };
-    let mut crowd = Crowd::new(seed, latency, Chance::NEVER, around);
+    let mut crowd = Crowd::new(seed, LATENCY, Chance::NEVER, around);
     for (id, member) in (1..).zip(members) {
         crowd.start(NodeId(id), member);
     }

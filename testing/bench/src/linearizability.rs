@@ -36,6 +36,16 @@ pub struct Judged {
     pub steps: u64,
 }
 
+impl Judged {
+    /// Checks the verdict.
+    ///
+    /// # Panics
+    /// If it is not the expected one.
+    pub fn check(&self, linearizable: bool) {
+        assert_eq!(self.linearizable, linearizable, "the verdict is wrong");
+    }
+}
+
 fn timed(judge: impl FnOnce() -> (bool, u64)) -> Judged {
     let begun = cpu_time();
     let (linearizable, steps) = judge();

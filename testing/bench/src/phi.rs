@@ -4,6 +4,7 @@
 //! caller has to poll. The module of chitchat's detector is private, so only its formula takes part.
 
 mod candidates;
+mod check;
 mod cpu_share;
 mod memory;
 mod peers;

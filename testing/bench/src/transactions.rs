@@ -184,6 +184,15 @@ pub enum Judge {
 /// Whether the history is correct (`None` if unknown), and the time of the check.
 pub type Answer = (Option<bool>, Duration);
 
+/// The time of a checker on a valid history.
+///
+/// # Panics
+/// Unless the checker has found the history correct.
+pub fn time_of((is_correct, time): Answer) -> Duration {
+    assert_eq!(is_correct, Some(true), "the verdict is wrong");
+    time
+}
+
 fn timed(judge: impl FnOnce() -> Option<bool>) -> Answer {
     let begun = cpu_time();
     let answer = judge();

@@ -1,6 +1,6 @@
 //! Checks that every engine does all of the work that is measured.
 
-use quorate_bench_logs::{Engine, Workload};
+use quorate_bench_logs::{Applied, Cluster, Engine, NODES, Workload};
 
 #[test]
 fn every_engine_applies_everything_on_all_nodes() {
@@ -34,4 +34,42 @@ fn engines_are_found_by_their_names() {
         assert_eq!(engine.name().parse(), Ok(engine));
     }
     assert!("another".parse::<Engine>().is_err());
+}
+
+/// Applies proposals on its first `nodes` nodes only.
+struct Partial {
+    nodes: usize,
+    applied: [Applied; NODES],
+}
+
+impl Cluster for Partial {
+    fn propose(&mut self, count: usize) {
+        for applied in &mut self.applied[..self.nodes] {
+            applied.apply_indices(count as u64);
+        }
+    }
+
+    fn pump(&mut self) {}
+
+    fn compact(&mut self) {}
+
+    fn applied(&self) -> [Applied; NODES] {
+        self.applied
+    }
+
+    fn messages(&self) -> u64 {
+        0
+    }
+}
+
+#[test]
+#[should_panic(expected = "not everything was applied")]
+fn an_engine_that_drops_proposals_is_rejected() {
+    Workload { batch: 2, proposals: 10 }.run(&mut Partial { nodes: 0, applied: Default::default() });
+}
+
+#[test]
+#[should_panic(expected = "the nodes differ")]
+fn an_engine_that_leaves_out_a_follower_is_rejected() {
+    Workload { batch: 2, proposals: 10 }.run(&mut Partial { nodes: 2, applied: Default::default() });
 }

@@ -16,6 +16,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = env::args().skip(1);
     let rounds: usize = arguments.next().map_or(Ok(21), |rounds| rounds.parse())?;
     let wanted = arguments.next();
+    if let Some(wanted) = &wanted {
+        let mut names = TABLES.map(|(name, _)| name).to_vec();
+        names.push("memory");
+        contest::check_name(wanted, &names)?;
+    }
+
     for table in TABLES.into_iter().filter(|(name, _)| wanted.as_ref().is_none_or(|wanted| wanted == name)) {
         print!("{}", contest::table(table, rounds));
     }

@@ -44,7 +44,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     for (processes, calls) in [(3, 10), (3, 20), (3, 30)] {
         let history = WrongRead::new(processes, calls, 1);
         let (ours, peer) = (best(|| history.quorate()), history.stateright());
-        assert_eq!(ours.linearizable, peer.linearizable, "both judge alike");
+        ours.check(false);
+        peer.check(false);
         row(&format!("{processes} × {calls}, one wrong read"), "no", ours, Some(("stateright 0.31", peer)));
     }
     for (processes, operations, pending, wrong) in [
@@ -61,7 +62,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     ] {
         let history = cas_history(processes, operations, pending, 1, wrong);
         let ours = best(|| quorate_cas(&history));
-        assert_eq!(ours.linearizable, !wrong, "it is known how it was made");
+        ours.check(!wrong);
         let unfinished = history.operations().iter().filter(|op| op.ret().is_none()).count();
         row(
             &format!("CAS, {processes} processes, {operations} operations, {unfinished} pending"),
@@ -73,7 +74,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     for (keys, wrong) in [(50, false), (50, true), (10, false), (10, true)] {
         let history = kv_history(50, 5_000, keys, 1, wrong);
         let ours = best(|| quorate_kv(&history));
-        assert_eq!(ours.linearizable, !wrong, "it is known how it was made");
+        ours.check(!wrong);
         let linearizable = if wrong { "no" } else { "yes" };
         row(&format!("store of {keys} keys, 50 processes, 5000 operations"), linearizable, ours, None);
     }

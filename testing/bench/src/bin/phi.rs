@@ -16,6 +16,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = env::args().skip(1);
     let rounds: usize = arguments.next().map_or(Ok(21), |rounds| rounds.parse())?;
     let wanted = arguments.next();
+    if let Some(wanted) = &wanted {
+        contest::check_name(wanted, &[TABLE.0, "memory", "cpu"])?;
+    }
+
     let is_wanted = |table: &str| wanted.as_ref().is_none_or(|wanted| wanted == table);
     if is_wanted(TABLE.0) {
         print!("{}", contest::table(TABLE, rounds));

@@ -25,6 +25,10 @@ fn main() -> Result<(), Box<dyn Error>> {
                 *best = (best.0.min(micros), Some(found));
             }
         }
+        if let [(_, Some(quorate)), (_, Some(stateright))] = best {
+            search.check(quorate, stateright);
+        }
+
         for ((micros, found), searcher) in best.into_iter().zip(Searcher::ALL) {
             let Some(found) = found else { continue };
             let per_second = |count: u64| u128::from(count) * 1_000_000 / micros;

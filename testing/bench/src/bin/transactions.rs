@@ -3,7 +3,7 @@
 use std::{alloc::System, time::Duration};
 
 use quorate_bench::transactions::{
-    Answer, Judge, Shape, accesses, judge_accesses, judge_lists, judge_registers, lists, registers,
+    Answer, Judge, Shape, accesses, judge_accesses, judge_lists, judge_registers, lists, registers, time_of,
 };
 use quorate_consistency::{
     CausalModel,
@@ -28,22 +28,19 @@ fn say(line: &str) {
 #[expect(clippy::cast_precision_loss, reason = "figures for a table")]
 fn row(what: &str, judge: &str, items: u32, mut run: impl FnMut() -> Answer) {
     let region = Region::new(ALLOCATOR);
-    let (answer, mut best) = run();
+    let mut best = time_of(run());
     let change = region.change();
     for _ in 1..RUNS {
-        best = best.min(run().1);
+        best = best.min(time_of(run()));
     }
-    let answer = answer.map_or("unknown", |right| if right { "yes" } else { "no" });
     let per_second = f64::from(items) / best.max(Duration::from_nanos(1)).as_secs_f64();
     let allocated = change.bytes_allocated as f64 / f64::from(items);
     let time = best.as_secs_f64() * 1e3;
-    say(&format!("| {what} | {judge} | {answer} | {time:.1} ms | {per_second:.0} | {allocated:.0} |"));
+    say(&format!("| {what} | {judge} | {time:.1} ms | {per_second:.0} | {allocated:.0} |"));
 }
 
 fn main() {
-    say(
-        "| history | judge | right | time | per second | bytes allocated for each |\n|---|---|---|---:|---:|---:|",
-    );
+    say("| history | judge | time | per second | bytes allocated for each |\n|---|---|---:|---:|---:|");
     let shape = Shape {
         transactions: 100_000,
         processes: 10,

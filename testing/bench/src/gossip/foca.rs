@@ -4,29 +4,30 @@ use std::{
     cmp::Reverse,
     collections::BinaryHeap,
     hash::{Hash, Hasher},
+    net::SocketAddrV4,
     num::NonZeroU32,
     time::Duration,
 };
 
-use foca::{Config, Foca, Identity, Member, NoCustomBroadcast, Notification, PostcardCodec, Runtime, Timer};
+use foca::{Config, Foca, Identity, NoCustomBroadcast, Notification, PostcardCodec, Runtime, Timer};
 use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Time};
-use rand::{SeedableRng, rngs::StdRng};
+use rand::{SeedableRng, rngs::SmallRng};
 use serde::{Deserialize, Serialize};
 
-use super::Change;
+use super::{Change, Member, PACKET_BYTES, address, id_at};
 
 /// A node and its incarnation. A node that was declared down returns with the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Id(u64, u16);
+pub struct Id(SocketAddrV4, u16);
 
 impl Identity for Id {
-    type Addr = u64;
+    type Addr = SocketAddrV4;
 
     fn renew(&self) -> Option<Self> {
         Some(Self(self.0, self.1.wrapping_add(1)))
     }
 
-    fn addr(&self) -> u64 {
+    fn addr(&self) -> SocketAddrV4 {
         self.0
     }
 
@@ -38,33 +39,37 @@ impl Identity for Id {
 /// A member of a group of foca.
 #[expect(missing_debug_implementations, reason = "foca has none")]
 pub struct Node {
-    foca: Foca<Id, PostcardCodec, StdRng, NoCustomBroadcast>,
+    foca: Foca<Id, PostcardCodec, SmallRng, NoCustomBroadcast>,
     timers: BinaryHeap<Reverse<(Time, u64, Timer<Id>)>>,
     set: u64,
 }
 
 impl Node {
-    /// The members of a group in which all nodes know each other.
-    pub fn group(nodes: u32) -> Vec<Self> {
+    /// A member that knows nodes 1 to `nodes`.
+    fn knowing(id: u64, nodes: u32) -> Self {
+        let size = NonZeroU32::new(nodes).expect("somebody");
+        let mut config = Config::new_lan(size);
+        config.max_packet_size = PACKET_BYTES.try_into().expect("a size");
+        let foca = Foca::new(Id(address(id), 0), config, SmallRng::seed_from_u64(id), PostcardCodec);
+        let mut node = Self { foca, timers: BinaryHeap::new(), set: 0 };
+
+        let members = (1..=u64::from(nodes)).map(|id| foca::Member::alive(Id(address(id), 0)));
+        let out = &mut OutboxOf::<Self>::new();
+        let driver = Driver { now: Time::ZERO, timers: &mut node.timers, set: &mut node.set, out };
+        node.foca.apply_many(members, false, driver).expect("correct updates");
+        node
+    }
+}
+
+impl Member for Node {
+    const NAME: &'static str = "foca";
+
+    fn group(nodes: u32) -> Vec<Self> {
         (1..=u64::from(nodes)).map(|id| Self::knowing(id, nodes)).collect()
     }
 
-    /// A member that knows nodes 1 to `nodes`.
-    pub fn knowing(id: u64, nodes: u32) -> Self {
-        let size = NonZeroU32::new(nodes).expect("somebody");
-        let mut config = Config::new_lan(size);
-        config.max_packet_size = 1_400.try_into().expect("a size");
-        let foca = Foca::new(Id(id, 0), config, StdRng::seed_from_u64(id), PostcardCodec);
-        let mut node = Self { foca, timers: BinaryHeap::new(), set: 0 };
-        node.hear(1..=u64::from(nodes), &mut OutboxOf::<Self>::new());
-        node
-    }
-
-    /// Receives updates that these nodes are alive.
-    pub fn hear(&mut self, ids: impl Iterator<Item = u64>, out: &mut OutboxOf<Self>) {
-        let members = ids.map(|id| Member::alive(Id(id, 0)));
-        let driver = Driver { now: Time::ZERO, timers: &mut self.timers, set: &mut self.set, out };
-        self.foca.apply_many(members, false, driver).expect("correct updates");
+    fn bytes(message: &Vec<u8>) -> &[u8] {
+        message
     }
 }
 
@@ -114,8 +119,8 @@ struct Driver<'a> {
 impl Runtime<Id> for Driver<'_> {
     fn notify(&mut self, notification: Notification<'_, Id>) {
         match notification {
-            Notification::MemberUp(id) => self.out.emit(Change::Up(id.0)),
-            Notification::MemberDown(id) => self.out.emit(Change::Down(id.0)),
+            Notification::MemberUp(id) => self.out.emit(Change::Up(id_at(id.0.port()))),
+            Notification::MemberDown(id) => self.out.emit(Change::Down(id_at(id.0.port()))),
             Notification::Rename(..)
             | Notification::Active
             | Notification::Idle
@@ -125,7 +130,7 @@ impl Runtime<Id> for Driver<'_> {
     }
 
     fn send_to(&mut self, to: Id, data: &[u8]) {
-        self.out.send(NodeId(to.0), data.to_vec());
+        self.out.send(NodeId(id_at(to.0.port())), data.to_vec());
     }
 
     fn submit_after(&mut self, timer: Timer<Id>, after: Duration) {

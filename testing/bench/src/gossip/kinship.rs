@@ -1,13 +1,13 @@
 //! Wraps kinship-core, which has Lifeguard, as one of our state machines.
 
-use std::{collections::BTreeMap, hash::Hasher, net::SocketAddr};
+use std::{collections::BTreeMap, hash::Hasher};
 
 use kinship_core::{Config, Event, Identity, Instant, Security, StreamEvent, StreamId, Transmit};
 use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Time};
 
-use super::Change;
+use super::{Change, Member, address, id_at};
 
-/// A member of a group of kinship-core. Its port is its id.
+/// A member of a group of kinship-core.
 #[expect(missing_debug_implementations, reason = "only the experiment uses it")]
 pub struct Node {
     node: kinship_core::Node,
@@ -15,30 +15,34 @@ pub struct Node {
     peers: BTreeMap<StreamId, NodeId>,
 }
 
-fn address(id: u64) -> SocketAddr {
-    ([10, 0, 0, 1], u16::try_from(id).expect("a small id")).into()
-}
+impl Member for Node {
+    const NAME: &'static str = "kinship-core";
 
-impl Node {
-    /// The members of a group in which all nodes know each other.
-    pub fn group(nodes: u32) -> Vec<Self> {
+    fn group(nodes: u32) -> Vec<Self> {
         let ids = 1..=u64::from(nodes);
         let start = |id: u64| {
             let (config, now) = (Config::lan(Security::InsecurePlaintext), Instant::from_nanos(0));
-            let identity = Identity::new(id.to_string(), address(id)).expect("a valid name");
+            let identity = Identity::new(id.to_string(), address(id).into()).expect("a valid name");
             let mut node =
                 kinship_core::Node::new(config, identity, now, id, &[0; 32]).expect("valid settings");
-            ids.clone().for_each(|id| node.add_member(now, &id.to_string(), address(id)).expect("capacity"));
+            ids.clone()
+                .for_each(|id| node.add_member(now, &id.to_string(), address(id).into()).expect("capacity"));
             Self { node, peers: BTreeMap::new() }
         };
         ids.clone().map(start).collect()
     }
 
+    fn bytes((_, bytes): &Self::Message) -> &[u8] {
+        bytes
+    }
+}
+
+impl Node {
     /// The index of an accepted connection holds the peer's id, and the peer's index for it.
     fn transmit(&mut self, transmit: Transmit, out: &mut OutboxOf<Self>) {
         match transmit {
-            Transmit::Datagram { to, payload } => out.send(NodeId(to.port().into()), (None, payload)),
-            Transmit::Connect { conn, to } => _ = self.peers.insert(conn, NodeId(to.port().into())),
+            Transmit::Datagram { to, payload } => out.send(NodeId(id_at(to.port())), (None, payload)),
+            Transmit::Connect { conn, to } => _ = self.peers.insert(conn, NodeId(id_at(to.port()))),
             Transmit::Stream { conn, frame } if conn.is_inbound() => {
                 out.send(
                     NodeId(conn.index() & 0xffff),
@@ -46,7 +50,7 @@ impl Node {
                 );
             }
             Transmit::Stream { conn, frame } => {
-                let own = u64::from(self.node.identity().addr().port());
+                let own = id_at(self.node.identity().addr().port());
                 out.send(self.peers[&conn], (Some(StreamId::inbound(conn.index() << 16 | own)), frame));
             }
             Transmit::Close { conn } => _ = self.peers.remove(&conn),
@@ -65,7 +69,7 @@ impl Machine for Node {
         let now = Instant::from_nanos(now.as_nanos());
         match input {
             Input::Receive { from, message: (None, bytes) } => {
-                self.node.handle_datagram(now, address(from.0), &bytes);
+                self.node.handle_datagram(now, address(from.0).into(), &bytes);
             }
             Input::Receive { message: (Some(conn), bytes), .. } => {
                 let mut rest = &bytes[..];
@@ -83,7 +87,7 @@ impl Machine for Node {
         }
         while let Some(event) = self.node.poll_event() {
             if let Event::MemberDead(member) = event {
-                out.emit(Change::Down(member.addr.port().into()));
+                out.emit(Change::Down(id_at(member.addr.port())));
             }
         }
     }

@@ -3,29 +3,37 @@
 use core::hint::black_box;
 
 use conhash::ConsistentHash;
-use quorate_hashring::{Elastic as _, Node, NodeMap, Ring};
+use quorate_hashring::{Elastic as _, Node, NodeMap, Place as _, Ring};
 
 use super::{
     Made,
-    keys::{Sip13, hashing, names, nodes},
+    check::{self, Owner},
+    keys::{Key, Sip13, hashing, identity, names, nodes},
     made,
     rings::{Named, Virtual, numbers, ring, sip13_bytes, virtuals},
 };
 use crate::{
     contest::{Contest, Entrant, Work},
-    cpu::cpu_time,
+    cpu::timed,
 };
 
-/// An entrant that builds a new ring each time. The time does not include dropping it.
-fn builder<T>(name: &'static str, mut build: impl FnMut() -> T + 'static) -> Entrant {
+/// The number of nodes of a ring that is changed.
+const NODES: u32 = 1_000;
+
+/// An entrant that builds a new ring of `nodes` each time. The time does not include checking and dropping it.
+pub(super) fn builder<T>(
+    name: &'static str,
+    nodes: u32,
+    mut build: impl FnMut() -> T + 'static,
+    owner: impl Fn(&T, Key) -> Owner + 'static,
+) -> Entrant {
     Entrant::prepared(name, move |times| {
         let mut work = Work::default();
         for _ in 0..times {
-            let begun = cpu_time();
-            let ring = black_box(build());
-            work.time += cpu_time().saturating_sub(begun);
+            let (time, ring) = timed(&mut build);
+            work.time += time;
             work.sum += 1;
-            drop(ring);
+            check::spread(name, nodes, &check::owners(|key| owner(&ring, key)));
         }
         work
     })
@@ -35,96 +43,159 @@ pub(super) fn contests() -> Vec<Made> {
     vec![made(|| build(100)), made(|| build(1_000)), made(come_and_go)]
 }
 
+type HashRing = hashring::HashRing<Virtual, Sip13>;
+type HashRings = hash_rings::consistent::Ring<'static, u32, Sip13>;
+
 fn build(count: u32) -> Contest {
     let all = nodes(count);
+    let batch = move || Ring::new(hashing(), Ring::TOKENS).with_nodes(all.clone()).expect("few");
+    let one_by_one = move || {
+        let mut map = NodeMap::new();
+        for name in names(count) {
+            map.insert(name, ()).expect("new");
+        }
+        map
+    };
+
     let mut entrants = vec![
-        builder("quorate", move || Ring::new(hashing(), Ring::TOKENS).with_nodes(all.clone()).expect("few")),
-        builder("quorate, one by one", move || {
-            let mut map = NodeMap::new();
-            names(count).for_each(|name| map.insert(name, ()).expect("new"));
-            map
-        }),
-        builder("hashring", move || hashring_of(count)),
-        builder("hash-rings", move || {
-            let mut ring = hash_rings::consistent::Ring::with_hasher(Sip13);
-            for node in numbers(count) {
-                ring.insert_node(node, 160);
-            }
-            ring
-        }),
-        builder("conhash", move || {
-            let mut ring = ConsistentHash::with_hash(sip13_bytes);
-            names(count).for_each(|name| ring.add(&Named(name), 160));
-            ring
-        }),
+        builder("quorate", count, batch, |ring, key| ring.owner(key.0).map(identity)),
+        builder("quorate, one by one", count, one_by_one, |map, key| map.table().owner(key.0).map(identity)),
+        builder("hashring", count, move || hashring_of(count), Changing::owner_of),
+        builder("hash-rings", count, move || hash_rings_of(count), Changing::owner_of),
+        builder("conhash", count, move || conhash_of(count), Changing::owner_of),
     ];
     if count <= 100 {
-        entrants.push(builder("consistent_hash_ring", move || {
-            consistent_hash_ring::RingBuilder::new(Sip13).vnodes(160).nodes_iter(0..count).build()
+        let build =
+            move || consistent_hash_ring::RingBuilder::new(Sip13).vnodes(160).nodes_iter(0..count).build();
+        entrants.push(builder("consistent_hash_ring", count, build, |ring, key| {
+            ring.try_get(key).copied().map(u64::from)
         }));
     }
     Contest { what: format!("build {} tokens", count * 160), things: 1, entrants }
 }
 
-fn hashring_of(count: u32) -> hashring::HashRing<Virtual, Sip13> {
-    let mut ring = hashring::HashRing::with_hasher(Sip13);
+fn hashring_of(count: u32) -> HashRing {
+    let mut ring = HashRing::with_hasher(Sip13);
     ring.batch_add(virtuals(count, 160));
     ring
 }
 
-/// Removes one of a thousand nodes, and adds it again.
-fn come_and_go() -> Contest {
-    let mut ours = ring(1_000, 160);
-    let mut theirs = hashring_of(1_000);
-    let mut other = hash_rings::consistent::Ring::with_hasher(Sip13);
-    let all = numbers(1_000);
-    for node in all {
-        other.insert_node(node, 160);
+fn hash_rings_of(count: u32) -> HashRings {
+    let mut ring = HashRings::with_hasher(Sip13);
+    for node in numbers(count) {
+        ring.insert_node(node, 160);
     }
-    let mut third = ConsistentHash::with_hash(sip13_bytes);
-    names(1_000).for_each(|name| third.add(&Named(name), 160));
-    let rounds = |mut round: Box<dyn FnMut(u32)>| {
-        move |times: u64| {
-            (0..times).for_each(|time| round(u32::try_from(time % 1_000).unwrap_or(0)));
-            times
+    ring
+}
+
+fn conhash_of(count: u32) -> ConsistentHash<Named> {
+    let mut ring = ConsistentHash::with_hash(sip13_bytes);
+    for name in names(count) {
+        ring.add(&Named(name), 160);
+    }
+    ring
+}
+
+/// A ring whose nodes are numbered from 0.
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "hash-rings keeps references to its nodes")]
+trait Changing: 'static {
+    fn leave(&mut self, number: &'static u32);
+    fn join(&mut self, number: &'static u32);
+    /// The number of the node that owns a key.
+    fn owner_of(&self, key: Key) -> Owner;
+}
+
+fn number_in(name: &str) -> Owner {
+    name.strip_prefix("node-")?.parse().ok()
+}
+
+impl Changing for Ring {
+    fn leave(&mut self, number: &'static u32) {
+        self.remove(&format!("node-{number}")).expect("it is there");
+    }
+
+    fn join(&mut self, number: &'static u32) {
+        self.add(Node::new(format!("node-{number}"))).expect("it has left");
+    }
+
+    fn owner_of(&self, key: Key) -> Owner {
+        number_in(self.node_for(key.0)?)
+    }
+}
+
+impl Changing for HashRing {
+    fn leave(&mut self, number: &'static u32) {
+        for token in 0..160 {
+            self.remove(&Virtual(*number, token));
         }
-    };
+    }
+
+    fn join(&mut self, number: &'static u32) {
+        self.batch_add((0..160).map(|token| Virtual(*number, token)).collect());
+    }
+
+    fn owner_of(&self, key: Key) -> Owner {
+        self.get(&key).copied().map(Virtual::node)
+    }
+}
+
+impl Changing for HashRings {
+    fn leave(&mut self, number: &'static u32) {
+        self.remove_node(number);
+    }
+
+    fn join(&mut self, number: &'static u32) {
+        self.insert_node(number, 160);
+    }
+
+    fn owner_of(&self, key: Key) -> Owner {
+        Some(u64::from(*self.get_node(&key)))
+    }
+}
+
+impl Changing for ConsistentHash<Named> {
+    fn leave(&mut self, number: &'static u32) {
+        self.remove(&Named(format!("node-{number}")));
+    }
+
+    fn join(&mut self, number: &'static u32) {
+        self.add(&Named(format!("node-{number}")), 160);
+    }
+
+    fn owner_of(&self, key: Key) -> Owner {
+        number_in(&self.get(key.0)?.0)
+    }
+}
+
+/// An entrant that removes a node and adds it again. It checks one such change before the measurement.
+fn changer(name: &'static str, mut ring: impl Changing) -> Entrant {
+    let all = numbers(NODES);
+    let before = check::owners(|key| ring.owner_of(key));
+    check::spread(name, NODES, &before);
+
+    let removed = all.iter().find(|number| before[0] == Some(u64::from(**number))).expect("a known node");
+    ring.leave(removed);
+    check::removal(name, before[0], &before, &check::owners(|key| ring.owner_of(key)));
+    ring.join(removed);
+    assert!(check::owners(|key| ring.owner_of(key)) == before, "{name}: a node has not got its keys back");
+
+    Entrant::new(name, move |times| {
+        for (number, _) in all.iter().cycle().zip(0..times) {
+            ring.leave(number);
+            ring.join(number);
+        }
+        times
+    })
+}
+
+fn come_and_go() -> Contest {
     let entrants = vec![
-        Entrant::new(
-            "quorate",
-            rounds(Box::new(move |number| {
-                let node = ours.remove(&format!("node-{number}")).unwrap_or_else(|_| Node::new("none"));
-                ours.add(node).expect("room");
-            })),
-        ),
-        Entrant::new(
-            "hashring",
-            rounds(Box::new(move |number| {
-                let tokens: Vec<_> = (0..160).map(|token| Virtual(number, token)).collect();
-                for token in &tokens {
-                    _ = theirs.remove(token);
-                }
-                theirs.batch_add(tokens);
-            })),
-        ),
-        Entrant::new(
-            "hash-rings",
-            rounds(Box::new(move |number| {
-                let Some(node) = all.get(number as usize) else { return };
-                other.remove_node(node);
-                other.insert_node(node, 160);
-            })),
-        ),
-        Entrant::new(
-            "conhash",
-            rounds(Box::new(move |number| {
-                let node = Named(format!("node-{number}"));
-                third.remove(&node);
-                third.add(&node, 160);
-            })),
-        ),
+        changer("quorate", ring(NODES, 160)),
+        changer("hashring", hashring_of(NODES)),
+        changer("hash-rings", hash_rings_of(NODES)),
+        changer("conhash", conhash_of(NODES)),
     ];
-    Contest { what: "one of 1000 nodes of 160 tokens goes and comes".into(), things: 1, entrants }
+    Contest { what: format!("one of {NODES} nodes of 160 tokens goes and comes"), things: 1, entrants }
 }
 
 /// Builds a ring of a thousand nodes of 160 tokens, to measure its memory. Calls `kept` before the ring is dropped.
@@ -132,18 +203,8 @@ pub fn built(name: &str, kept: &mut dyn FnMut()) {
     match name {
         "quorate" => keep(ring(1_000, 160), kept),
         "hashring" => keep(hashring_of(1_000), kept),
-        "hash-rings" => {
-            let mut ring = hash_rings::consistent::Ring::with_hasher(Sip13);
-            for node in numbers(1_000) {
-                ring.insert_node(node, 160);
-            }
-            keep(ring, kept);
-        }
-        "conhash" => {
-            let mut ring = ConsistentHash::with_hash(sip13_bytes);
-            names(1_000).for_each(|name| ring.add(&Named(name), 160));
-            keep(ring, kept);
-        }
+        "hash-rings" => keep(hash_rings_of(1_000), kept),
+        "conhash" => keep(conhash_of(1_000), kept),
         "ketama" => {
             let ring = names(1_000).fold(ketama::RingBuilder::new(), |ring, name| ring.node(&name, 1));
             keep(ring.build(), kept);
@@ -160,4 +221,35 @@ fn keep<T>(ring: T, kept: &mut dyn FnMut()) {
 /// The names for [`built`].
 pub const fn kept() -> [&'static str; 5] {
     ["quorate", "hashring", "hash-rings", "conhash", "ketama"]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Changing, Key, NODES, Owner, builder, changer};
+    use crate::hashring::keys::xxh3;
+
+    /// Ignores all changes.
+    struct Fixed;
+
+    impl Changing for Fixed {
+        fn leave(&mut self, _: &'static u32) {}
+
+        fn join(&mut self, _: &'static u32) {}
+
+        fn owner_of(&self, key: Key) -> Owner {
+            Some(xxh3(key).get() % u64::from(NODES))
+        }
+    }
+
+    #[test]
+    #[should_panic(expected = "a removed node has keys")]
+    fn an_entrant_that_ignores_changes_is_rejected() {
+        changer("wrong", Fixed);
+    }
+
+    #[test]
+    #[should_panic(expected = "the keys are on 1 of 10 nodes")]
+    fn an_entrant_that_builds_a_ring_of_one_node_is_rejected() {
+        builder("wrong", 10, || (), |(), _| Some(0)).take_turn(1);
+    }
 }

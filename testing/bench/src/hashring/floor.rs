@@ -1,18 +1,17 @@
 //! Measures the time of a whole lookup, compared with the time of the hash alone.
 
-use core::hint::black_box;
-
 use quorate_hashring::{Anchor, Jump, JumpBack, Maglev, MaglevSize, ModN, Place, Ring, SlotSpec, Slots};
 
 use super::{
     Made,
-    keys::{KEYS, entrant, finder, hashing, nodes, seen},
+    keys::{KEYS, finder, hashing, identity, nodes},
     made,
 };
 use crate::contest::{Contest, Entrant};
 
 fn owners(name: &'static str, table: impl Place + 'static) -> Entrant {
-    finder(name, move |key| seen(table.owner(key.0)))
+    let count = u32::try_from(table.nodes().len()).expect("few");
+    finder(name, count, move |key| table.owner(key.0).map(identity))
 }
 
 /// The first contest must have all entrants, because it names the columns of the table.
@@ -23,10 +22,8 @@ pub(super) fn contests() -> Vec<Made> {
 fn contest(count: u32) -> Contest {
     let hashing = hashing();
     let all = || nodes(count);
-    let mut entrants = vec![entrant("SipHash-1-3 alone", move |key| {
-        black_box(hashing.key(key.0));
-        1
-    })];
+    // Each hash counts as a node of its own.
+    let mut entrants = vec![finder("SipHash-1-3 alone", u32::MAX, move |key| Some(hashing.key(key.0).get()))];
     let (mut jump, mut back) = (Jump::new(hashing), JumpBack::new(hashing));
     for (_, node) in all().iter() {
         jump.push(node.clone()).expect("new");

@@ -3,13 +3,18 @@
 use core::{
     hash::{BuildHasher, Hash, Hasher},
     hint::black_box,
+    ptr,
 };
 use std::sync::OnceLock;
 
 use quorate_hashring::{Hashing, KeyHash, Node, Nodes};
 use siphasher::sip::SipHasher13;
 
-use crate::contest::Entrant;
+use super::check::{self, Owner};
+use crate::{
+    contest::{Entrant, Work},
+    cpu::timed,
+};
 
 /// The bytes of a key. It hashes only these bytes, without a length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,19 +75,67 @@ pub(super) fn entrant(name: &'static str, mut found: impl FnMut(Key) -> u64 + 's
         let mut sum = 0_u64;
         for _ in 0..times {
             for key in keys {
-                sum = sum.wrapping_add(found(black_box(*key)));
+                sum = sum.rotate_left(1).wrapping_add(found(black_box(*key)));
             }
         }
         sum
     })
 }
 
-/// The same for crates that return different owners. The result is the number of keys with an owner.
-pub(super) fn finder(name: &'static str, mut has_owner: impl FnMut(Key) -> bool + 'static) -> Entrant {
-    entrant(name, move |key| u64::from(has_owner(key)))
+/// The same for crates that return different owners among `nodes`. It checks the owners after each turn.
+pub(super) fn finder(
+    name: &'static str,
+    nodes: u32,
+    mut owner: impl FnMut(Key) -> Owner + 'static,
+) -> Entrant {
+    replicator(name, nodes, move |key| [owner(key)])
 }
 
-/// Whether there is a value. The compiler cannot remove the computation.
-pub(super) fn seen<T>(found: Option<T>) -> bool {
-    black_box(found).is_some()
+/// The same for `N` replicas of each key.
+pub(super) fn replicator<const N: usize>(
+    name: &'static str,
+    nodes: u32,
+    mut replicas: impl FnMut(Key) -> [Owner; N] + 'static,
+) -> Entrant {
+    let keys = keys();
+    let mut lists = vec![[None; N]; keys.len()];
+    Entrant::prepared(name, move |times| {
+        let (time, ()) = timed(|| {
+            for _ in 0..times {
+                for (list, key) in lists.iter_mut().zip(keys) {
+                    *list = replicas(black_box(*key));
+                }
+            }
+        });
+
+        check::replicas(name, nodes, &lists);
+        Work { time, sum: times }
+    })
+}
+
+/// The first three of these nodes.
+#[inline]
+pub(super) fn first_three(mut nodes: impl Iterator<Item = u64>) -> [Owner; 3] {
+    let mut list = [None; 3];
+    for place in &mut list {
+        *place = nodes.next();
+    }
+    list
+}
+
+/// Identifies a node by where its table stores it, which costs nothing.
+pub(super) fn identity(node: &Node) -> u64 {
+    ptr::from_ref(node).addr() as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{entrant, xxh3};
+    use crate::contest::check_all;
+
+    #[test]
+    #[should_panic(expected = "the results differ")]
+    fn an_entrant_with_other_owners_is_rejected_if_all_compute_one_function() {
+        check_all([entrant("right", |key| xxh3(key).get() % 10), entrant("wrong", |_| 0)]);
+    }
 }

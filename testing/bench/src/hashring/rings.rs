@@ -1,13 +1,13 @@
 //! Rings.
 
-use core::{hint::black_box, net::SocketAddr, num::NonZeroU32};
+use core::{hint::black_box, num::NonZeroU32};
 
 use conhash::ConsistentHash;
-use quorate_hashring::{Hashing, KeyHash, NodeMap, Place as _, PlaceExt as _, Ring, RingDialect};
+use quorate_hashring::{Hashing, KeyHash, Place as _, PlaceExt as _, Ring, RingDialect};
 
 use super::{
     Made,
-    keys::{KEYS, Sip13, entrant, finder, hashing, keys, names, nodes, seen, xxh3},
+    keys::{KEYS, Sip13, entrant, finder, first_three, hashing, identity, keys, names, nodes, replicator},
     made,
 };
 use crate::contest::{Contest, Entrant};
@@ -21,12 +21,26 @@ pub(super) fn ring(count: u32, tokens: u32) -> Ring {
 #[derive(Clone, Copy, Debug, Hash, PartialEq, Eq)]
 pub(super) struct Virtual(pub(super) u32, pub(super) u32);
 
+impl Virtual {
+    pub(super) fn node(self) -> u64 {
+        self.0.into()
+    }
+}
+
 pub(super) fn virtuals(count: u32, tokens: u32) -> Vec<Virtual> {
     (0..count).flat_map(|node| (0..tokens).map(move |token| Virtual(node, token))).collect()
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Named(pub(super) String);
+
+impl Named {
+    /// The last four bytes of the name, which tell up to 10,000 nodes apart. conhash has a copy of a node for
+    /// each token.
+    pub(super) fn suffix(&self) -> u64 {
+        self.0.as_bytes().last_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes).into())
+    }
+}
 
 impl conhash::Node for Named {
     fn name(&self) -> String {
@@ -52,42 +66,49 @@ pub(super) fn lookups() -> Vec<Made> {
 
 fn lookup(count: u32, tokens: u32) -> Contest {
     let ours = ring(count, tokens);
-    let mut entrants = vec![finder("quorate", move |key| seen(ours.owner(key.0)))];
+    let mut entrants = vec![finder("quorate", count, move |key| ours.owner(key.0).map(identity))];
     let mut theirs = hashring::HashRing::with_hasher(Sip13);
     theirs.batch_add(virtuals(count, tokens));
-    entrants.push(finder("hashring", move |key| seen(theirs.get(&key).copied())));
+    entrants.push(finder("hashring", count, move |key| theirs.get(&key).copied().map(Virtual::node)));
     let mut by_default = hashring::HashRing::new();
     by_default.batch_add(virtuals(count, tokens));
-    entrants.push(finder("hashring, its own hash", move |key| seen(by_default.get(&key).copied())));
+    entrants.push(finder("hashring, its own hash", count, move |key| {
+        by_default.get(&key).copied().map(Virtual::node)
+    }));
     let mut theirs = hash_rings::consistent::Ring::with_hasher(Sip13);
     for node in numbers(count) {
         theirs.insert_node(node, tokens as usize);
     }
-    entrants.push(finder("hash-rings", move |key| seen(Some(*theirs.get_node(&key)))));
+    entrants.push(finder("hash-rings", count, move |key| Some(u64::from(*theirs.get_node(&key)))));
     let mut by_default = hash_rings::consistent::Ring::new();
     for node in numbers(count) {
         by_default.insert_node(node, tokens as usize);
     }
-    entrants.push(finder("hash-rings, its own hash", move |key| seen(Some(*by_default.get_node(&key)))));
+    entrants.push(finder("hash-rings, its own hash", count, move |key| {
+        Some(u64::from(*by_default.get_node(&key)))
+    }));
     if count <= 1_025 {
         let mut theirs = ConsistentHash::with_hash(sip13_bytes);
         names(count).for_each(|name| theirs.add(&Named(name), tokens as usize));
-        entrants.push(finder("conhash", move |key| seen(theirs.get(key.0).map(|node| node.0.len()))));
+        entrants.push(finder("conhash", count, move |key| theirs.get(key.0).map(Named::suffix)));
         let mut by_default = ConsistentHash::new();
         names(count).for_each(|name| by_default.add(&Named(name), tokens as usize));
-        entrants
-            .push(finder("conhash, MD5", move |key| seen(by_default.get(key.0).map(|node| node.0.len()))));
+        entrants.push(finder("conhash, MD5", count, move |key| by_default.get(key.0).map(Named::suffix)));
     }
     // Building this ring takes time proportional to the square of its tokens.
     if count <= 1_000 {
         let theirs = consistent_hash_ring::RingBuilder::new(Sip13).vnodes(tokens as usize);
         let theirs = theirs.nodes_iter(0..count).build();
-        entrants.push(finder("consistent_hash_ring", move |key| seen(theirs.try_get(key).copied())));
+        entrants.push(finder("consistent_hash_ring", count, move |key| {
+            theirs.try_get(key).copied().map(u64::from)
+        }));
     }
     if count <= 10 {
         let by_default = consistent_hash_ring::RingBuilder::default().vnodes(tokens as usize);
         let by_default = by_default.nodes_iter(0..count).build();
-        entrants.push(finder("consistent_hash_ring, FNV", move |key| seen(by_default.try_get(key).copied())));
+        entrants.push(finder("consistent_hash_ring, FNV", count, move |key| {
+            by_default.try_get(key).copied().map(u64::from)
+        }));
     }
     Contest { what: format!("{count} nodes of {tokens} tokens"), things: KEYS, entrants }
 }
@@ -120,32 +141,15 @@ fn sorted(count: u32, tokens: u32) -> Contest {
                         *hash = at_once.hash(black_box(key.0));
                     }
                     at_once.locate_many(&hashes, &mut nodes);
-                    sum += nodes.iter().flatten().map(|node| u64::from(node.get())).sum::<u64>();
+                    for node in nodes.iter().flatten() {
+                        sum = sum.rotate_left(1).wrapping_add(node.get().into());
+                    }
                 }
             }
             sum
         }),
     ];
     Contest { what: format!("{count} nodes of {tokens} tokens"), things: KEYS, entrants }
-}
-
-/// From a key to an address. pingora-ketama always hashes with CRC-32, which has no secret key either.
-pub(super) fn fast_hash() -> Vec<Made> {
-    [10, 1_000].map(|count| made(move || addresses(count))).into()
-}
-
-fn addresses(count: u32) -> Contest {
-    let all = || (0..count).map(|number| SocketAddr::from(((0x0a00_0000 + number).to_be_bytes(), 6379)));
-    let ours: NodeMap<_> = all().map(|address| (address, address)).collect();
-    let keyed = ours.clone();
-    let buckets: Vec<_> = all().map(|address| pingora_ketama::Bucket::new(address, 1)).collect();
-    let theirs = pingora_ketama::Continuum::new(&buckets);
-    let entrants = vec![
-        finder("quorate, XXH3", move |key| seen(ours.get_by_hash(xxh3(key)).copied())),
-        finder("quorate, SipHash", move |key| seen(keyed.get(key.0).copied())),
-        finder("pingora-ketama", move |key| seen(theirs.node(key.0))),
-    ];
-    Contest { what: format!("{count} nodes of 160 tokens"), things: KEYS, entrants }
 }
 
 /// Both have the same points, hash and owners.
@@ -173,20 +177,26 @@ pub(super) fn copies() -> Vec<Made> {
 }
 
 fn copied(count: u32) -> Contest {
-    let (ours, one) = (ring(count, 160), ring(count, 160));
-    let mut theirs = hashring::HashRing::with_hasher(Sip13);
-    theirs.batch_add(virtuals(count, 160));
-    let mut entrants = vec![
-        finder("quorate", move |key| seen(ours.preferences(key.0).take(3).last())),
-        finder("quorate, one copy", move |key| seen(one.owner(key.0))),
-    ];
+    let ours = ring(count, 160);
+    let one = ours.clone();
     let other = consistent_hash_ring::RingBuilder::new(Sip13).vnodes(160).nodes_iter(0..count).build();
-    entrants
-        .push(finder("consistent_hash_ring", move |key| seen(other.replicas(key).take(3).last().copied())));
-    // hashring copies its ring for each key, so keep it small.
+    let mut entrants = vec![
+        replicator("quorate", count, move |key| {
+            first_three(ours.preferences(key.0).map(|node| node.get().into()))
+        }),
+        finder("quorate, one copy", count, move |key| one.owner(key.0).map(identity)),
+        replicator("consistent_hash_ring", count, move |key| {
+            first_three(other.replicas(key).map(|node| u64::from(*node)))
+        }),
+    ];
+
+    // hashring copies its ring for each key, so keep it small. It returns the next three tokens even if they
+    // belong to one node, so only the last is checked.
     if count <= 100 {
-        entrants.push(finder("hashring", move |key| {
-            seen(theirs.get_with_replicas(&key, 2).map(|copies| copies.len()))
+        let mut theirs = hashring::HashRing::with_hasher(Sip13);
+        theirs.batch_add(virtuals(count, 160));
+        entrants.push(finder("hashring, with repeated nodes", count, move |key| {
+            theirs.get_with_replicas(&key, 2)?.get(2).copied().map(Virtual::node)
         }));
     }
     Contest { what: format!("{count} nodes of 160 tokens"), things: KEYS, entrants }
@@ -205,9 +215,11 @@ fn probed(count: u32) -> Contest {
     let other = mpchash::HashRing::<u32>::new();
     (0..count).for_each(|node| other.add(node));
     let entrants = vec![
-        finder("quorate", move |key| seen(ours.locate_probed(ours.hash(key.0), 21))),
-        finder("hash-rings", move |key| seen(Some(*theirs.get_node(&key)))),
-        finder("mpchash", move |key| seen(other.node(&key).map(|token| *token))),
+        finder("quorate", count, move |key| {
+            ours.locate_probed(ours.hash(key.0), 21).map(|node| node.get().into())
+        }),
+        finder("hash-rings", count, move |key| Some(u64::from(*theirs.get_node(&key)))),
+        finder("mpchash", count, move |key| other.node(&key).map(|token| u64::from(*token))),
     ];
     Contest { what: format!("{count} nodes"), things: KEYS, entrants }
 }

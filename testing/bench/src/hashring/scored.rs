@@ -8,7 +8,7 @@ use rendezvous_hash::{IdNode, NodeHasher, RendezvousNodes};
 
 use super::{
     Made,
-    keys::{KEYS, Sip13, finder, hashing, nodes, seen},
+    keys::{KEYS, Sip13, finder, hashing, identity, nodes},
     made,
     rings::numbers,
 };
@@ -41,10 +41,12 @@ fn scored(count: u32) -> Contest {
         third.insert_node(node, 1);
     }
     let entrants = vec![
-        finder("quorate", move |key| seen(ours.owner(key.0))),
-        finder("hrw-hash", move |key| seen(theirs.sorted(&key).next().copied())),
-        finder("rendezvous_hash", move |key| seen(other.calc_candidates(&key).next().map(|node| **node))),
-        finder("hash-rings", move |key| seen(Some(*third.get_node(&key)))),
+        finder("quorate", count, move |key| ours.owner(key.0).map(identity)),
+        finder("hrw-hash", count, move |key| theirs.sorted(&key).next().copied().map(u64::from)),
+        finder("rendezvous_hash", count, move |key| {
+            other.calc_candidates(&key).next().map(|node| u64::from(**node))
+        }),
+        finder("hash-rings", count, move |key| Some(u64::from(*third.get_node(&key)))),
     ];
     Contest { what: format!("{count} nodes"), things: KEYS, entrants }
 }
@@ -55,8 +57,8 @@ fn filled(count: u32) -> Contest {
     let ours = Maglev::new(hashing(), size).with_nodes(nodes(count)).expect("few");
     let theirs = maglev::Maglev::with_capacity_and_hasher(0..count, 65_537, Sip13);
     let entrants = vec![
-        finder("quorate", move |key| seen(ours.owner(key.0))),
-        finder("maglev", move |key| seen(theirs.get(&key).copied())),
+        finder("quorate", count, move |key| ours.owner(key.0).map(identity)),
+        finder("maglev", count, move |key| theirs.get(&key).copied().map(u64::from)),
     ];
     Contest { what: format!("{count} nodes, 65537 slots"), things: KEYS, entrants }
 }

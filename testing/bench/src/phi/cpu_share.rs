@@ -9,6 +9,7 @@ use quorate_phi_detector::{
 };
 
 use super::{
+    check::{Detects, check},
     peers::{Accrual, Approximate, Pekko},
     single::{DEVIATION_MIN, FIRST, decaying, normal},
 };
@@ -54,7 +55,10 @@ fn monitor<M: Model>(model: M) -> f64 {
         let command = Command::Watch { peer: NodeId(peer.into()), duty: Duty::Hear };
         monitor.step(Time::ZERO, Input::Submit { tag: Tag(0), command }, &mut out);
     }
-    cpu_share(|second, at, peer| {
+
+    let mut last = Time::ZERO;
+    let mut last_peer = 0;
+    let share = cpu_share(|second, at, peer| {
         let at = Time::from_nanos(at);
         while let Some(due) = monitor.deadline().filter(|due| *due <= at) {
             monitor.step(due, Input::Wake, &mut out);
@@ -62,7 +66,14 @@ fn monitor<M: Model>(model: M) -> f64 {
         let message = Message::Heartbeat(Stamp { generation: 1, sequence: second + 1 });
         monitor.step(at, Input::Receive { from: NodeId(peer.into()), message }, &mut out);
         out.drain().for_each(|effect| _ = black_box(effect));
-    })
+        last = at;
+        last_peer = peer;
+    });
+
+    let due = monitor.due(NodeId(last_peer.into()));
+    let is_soon = due.is_some_and(|due| last < due && due < last + 2 * FIRST);
+    assert!(is_soon, "the monitor would suspect a peer at {due:?}, after a heartbeat at {last:?}");
+    share
 }
 
 /// The names for [`polled`].
@@ -71,48 +82,35 @@ pub const POLLED: [&str; 5] =
 
 /// Keeps a detector per peer in an array, and asks each `rate` times per second whether φ has reached 8.
 pub fn polled(name: &str, rate: u64) -> f64 {
-    fn ours<M: Model>(rate: u64, model: &M) -> f64 {
-        let threshold = Threshold::default();
-        poll(
-            rate,
-            || Detector::new(model.clone()),
-            |detector, now| _ = detector.heartbeat(Time::from_nanos(now)),
-            |detector, now| detector.is_available(Time::from_nanos(now), &threshold),
-        )
-    }
     match name {
-        "Normal" => ours(rate, &normal(100)),
-        "Normal, decaying" => ours(rate, &decaying(100)),
-        "phi-accrual-failure-detector" => poll(
-            rate,
-            || Pekko::new(100, DEVIATION_MIN, Duration::ZERO, FIRST),
-            |other, now| other.heartbeat(now),
-            |other, now| other.is_available(now),
-        ),
-        "phi-detector" => {
-            poll(rate, || Approximate::new(FIRST), Approximate::heartbeat, |other, now| other.phi(now) < 8.0)
+        "Normal" => poll(name, rate, || Detector::new(normal(100))),
+        "Normal, decaying" => poll(name, rate, || Detector::new(decaying(100))),
+        "phi-accrual-failure-detector" => {
+            poll(name, rate, || Pekko::new(100, DEVIATION_MIN, Duration::ZERO, FIRST))
         }
-        _ => poll(rate, || Accrual::new(10), Accrual::heartbeat, |other, now| other.phi(now) < 8.0),
+        "phi-detector" => poll(name, rate, || Approximate::new(FIRST)),
+        _ => poll(name, rate, || Accrual::new(10)),
     }
 }
 
-fn poll<T>(
-    rate: u64,
-    new: impl Fn() -> T,
-    heartbeat: impl Fn(&mut T, u64),
-    is_available: impl Fn(&mut T, u64) -> bool,
-) -> f64 {
+fn poll<T: Detects>(name: &str, rate: u64, new: impl Fn() -> T) -> f64 {
     let mut detectors: Vec<T> = (0..PEERS).map(|_| new()).collect();
     let mut next_poll = WARM_UP * SECOND;
-    cpu_share(|_, at, peer| {
+    let mut last = 0;
+    let mut last_peer = 0;
+    let share = cpu_share(|_, at, peer| {
         if next_poll <= at {
             next_poll += SECOND / rate;
             for detector in &mut detectors {
-                black_box(is_available(detector, at));
+                black_box(detector.is_available(at));
             }
         }
-        if let Some(detector) = detectors.get_mut(peer as usize) {
-            heartbeat(detector, at);
-        }
-    })
+
+        detectors[peer as usize].heartbeat(at);
+        last = at;
+        last_peer = peer;
+    });
+
+    check(name, &mut detectors[last_peer as usize], last);
+    share
 }

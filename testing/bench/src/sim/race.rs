@@ -44,6 +44,14 @@ impl Race {
         let writes = u64::from(self.registers) * self.writes;
         Outcome { writes, messages: writes * 2 * (u64::from(self.nodes) - 1) }
     }
+
+    /// Checks the outcome of a simulator.
+    ///
+    /// # Panics
+    /// If it is not the [expected](Self::expected) one.
+    pub fn check(&self, name: &str, outcome: Outcome) {
+        assert_eq!(outcome, self.expected(), "{name} has done other work in {self:?}");
+    }
 }
 
 impl Runner {
@@ -59,7 +67,7 @@ impl Runner {
             Self::Quorate => quorate::run(race),
             Self::Turmoil => turmoil::run(race),
         };
-        assert_eq!(outcome, race.expected(), "{self}: {race:?}");
+        race.check(self.name(), outcome);
         outcome
     }
 

@@ -33,6 +33,21 @@ pub enum Searcher {
     Stateright,
 }
 
+impl Search {
+    /// Checks that both searchers have explored the scope. quorate counts the immediate answer of a disk or a wake
+    /// as a state of its own, whereas stateright's actor handles it in one step.
+    ///
+    /// # Panics
+    /// Unless quorate has found one to three times as many states.
+    pub fn check(&self, quorate: Found, stateright: Found) {
+        let is_alike = (stateright.states..=3 * stateright.states).contains(&quorate.states);
+        assert!(
+            is_alike,
+            "the searchers have done different work in {self:?}: {quorate:?} and {stateright:?}"
+        );
+    }
+}
+
 impl Searcher {
     /// All explorers.
     pub const ALL: [Self; 2] = [Self::Quorate, Self::Stateright];

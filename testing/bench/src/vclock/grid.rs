@@ -1,13 +1,13 @@
 //! Vector clocks of many sizes, with all relations.
 
-use core::{hint::black_box, time::Duration};
+use core::hint::black_box;
 
 use quorate_machine::Rng;
 use quorate_vclock::{Causality, DenseClock, VClock};
 
 use crate::{
     contest::{Contest, Entrant, Work},
-    cpu::cpu_time,
+    cpu::timed,
     vclock::clocks::{Clocks, Dense, Hashed, Sorted, Tree},
 };
 
@@ -26,6 +26,16 @@ type Entries = Vec<(u64, u64)>;
 
 fn actor(n: u64) -> u64 {
     n * SPREAD
+}
+
+/// A checksum that depends on each counter and on its position.
+fn checksum(counters: impl Iterator<Item = u64>) -> u64 {
+    counters.fold(0, |sum, counter| sum.wrapping_mul(31).wrapping_add(counter))
+}
+
+/// The checksum of the first `size` actors of a clock.
+fn checksum_of<E: Clocks>(clock: &E::Clock, size: u64) -> u64 {
+    checksum((0..size).map(|n| E::get(clock, actor(n))))
 }
 
 /// Two clocks of `size` actors with this relation. If `disjoint`, at least one actor and up to a fifth of them occur only in
@@ -110,18 +120,19 @@ fn named(size: u64, relation: Causality, disjoint: bool) -> String {
     format!("{size} {actors}, {relation}{}", if disjoint { ", a fifth apart" } else { "" })
 }
 
+fn compares<E: Clocks>(size: u64, relation: Causality, disjoint: bool) -> Entrant {
+    let pairs = pairs::<E>(size, relation, disjoint);
+    Entrant::new(E::NAME, move |times| {
+        let each = pairs.iter().cycle().zip(0..times);
+        each.map(|((left, right), _)| E::compare(black_box(left), black_box(right)) as u64).sum()
+    })
+}
+
 pub(super) fn compare() -> Vec<Contest> {
-    fn entrant<E: Clocks>(size: u64, relation: Causality, disjoint: bool) -> Entrant {
-        let pairs = pairs::<E>(size, relation, disjoint);
-        Entrant::new(E::NAME, move |times| {
-            let each = pairs.iter().cycle().zip(0..times);
-            each.map(|((left, right), _)| E::compare(black_box(left), black_box(right)) as u64).sum()
-        })
-    }
     let contests = cases().map(|(size, relation, disjoint)| Contest {
         what: named(size, relation, disjoint),
         things: 1,
-        entrants: entrants!(entrant(size, relation, disjoint)),
+        entrants: entrants!(compares(size, relation, disjoint)),
     });
     contests.collect()
 }
@@ -134,7 +145,6 @@ fn chunk(size: u64) -> u64 {
 /// Merges prepared clocks. If `cloning`, the preparation is a part of the work.
 fn merges<E: Clocks>(size: u64, relation: Causality, disjoint: bool, cloning: bool) -> Entrant {
     let pairs = pairs::<E>(size, relation, disjoint);
-    let probe = actor(size - 1);
     Entrant::prepared(E::NAME, move |times| {
         let mut work = Work::default();
         let mut each = pairs.iter().cycle();
@@ -144,25 +154,28 @@ fn merges<E: Clocks>(size: u64, relation: Causality, disjoint: bool, cloning: bo
             left -= part;
             let sources: Vec<_> = each.by_ref().zip(0..part).map(|(pair, _)| pair).collect();
             let mut merged = Vec::with_capacity(sources.len());
-            if cloning {
-                let begun = cpu_time();
-                for (ours, theirs) in &sources {
-                    let mut clock = black_box(ours).clone();
-                    E::merge(&mut clock, theirs, E::spare(theirs));
-                    merged.push(clock);
-                }
-                work.time += cpu_time().saturating_sub(begun);
+            let (time, ()) = if cloning {
+                timed(|| {
+                    for (ours, theirs) in &sources {
+                        let mut clock = black_box(ours).clone();
+                        E::merge(&mut clock, theirs, E::spare(theirs));
+                        merged.push(clock);
+                    }
+                })
             } else {
                 let prepared: Vec<_> =
                     sources.iter().map(|(ours, theirs)| (ours.clone(), theirs, E::spare(theirs))).collect();
-                let begun = cpu_time();
-                for (mut clock, theirs, spare) in prepared {
-                    E::merge(&mut clock, theirs, spare);
-                    merged.push(clock);
-                }
-                work.time += cpu_time().saturating_sub(begun);
-            }
-            work.sum += merged.iter().map(|clock| E::get(black_box(clock), probe)).sum::<u64>();
+                timed(|| {
+                    for (mut clock, theirs, spare) in prepared {
+                        E::merge(&mut clock, theirs, spare);
+                        merged.push(clock);
+                    }
+                })
+            };
+
+            work.time += time;
+            // Later results repeat these.
+            work.sum = checksum(merged.iter().take(pairs.len()).map(|clock| checksum_of::<E>(clock, size)));
         }
         work
     })
@@ -202,7 +215,8 @@ pub(super) fn dense_merge() -> Vec<Contest> {
         name: &'static str,
         count: u64,
         make: fn(&DenseClock<32>) -> C,
-        receive: impl Fn(&mut C, &DenseClock<32>) -> u64 + 'static,
+        receive: impl Fn(&mut C, &DenseClock<32>) + 'static,
+        counters: fn(&C) -> &[u64],
     ) -> Entrant {
         let pairs = (0..count).map(|seed| pair(32, Causality::Concurrent, false, seed));
         let pairs: Vec<_> = pairs.map(|(left, right)| (Dense::make(&left), Dense::make(&right))).collect();
@@ -211,25 +225,31 @@ pub(super) fn dense_merge() -> Vec<Contest> {
             for _ in 0..times {
                 let each = pairs.iter().cycle().zip(0..DENSE_PAIRS);
                 let mut clocks: Vec<_> = each.map(|((ours, theirs), _)| (make(ours), *theirs)).collect();
-                let begun = cpu_time();
-                work.sum +=
-                    clocks.iter_mut().map(|(ours, theirs)| receive(ours, black_box(theirs))).sum::<u64>();
-                work.time += cpu_time().saturating_sub(begun);
+                let (time, ()) = timed(|| {
+                    for (ours, theirs) in &mut clocks {
+                        receive(ours, black_box(theirs));
+                    }
+                });
+
+                work.time += time;
+                work.sum = checksum(clocks.iter().flat_map(|(ours, _)| counters(ours)).copied());
             }
             work
         })
     }
     let contest = |count| {
-        let ours = entrant(Dense::<32>::NAME, count, Clone::clone, |clock, other| {
+        let receive = |clock: &mut DenseClock<32>, other: &DenseClock<32>| {
             clock.merge(other);
             let _ = clock.increment(0);
-            black_box(clock).get(31)
-        });
+        };
+        let ours = entrant(Dense::<32>::NAME, count, Clone::clone, receive, |clock| clock.counters());
+
         let make =
             |clock: &DenseClock<32>| vec_clock::new(clock.counters().to_vec(), 0).expect("slot 0 exists");
-        let theirs = entrant("vec_clock", count, make, |clock, other| {
-            black_box(clock.nocheck_time_by(other.counters())).as_slice().last().copied().unwrap_or(0)
-        });
+        let receive = |clock: &mut vec_clock::VecClock<u64>, other: &DenseClock<32>| {
+            clock.nocheck_time_by(other.counters());
+        };
+        let theirs = entrant("vec_clock", count, make, receive, vec_clock::VecClock::as_slice);
         Contest {
             what: format!("32 actors, {count} pairs"),
             things: DENSE_PAIRS,
@@ -239,25 +259,26 @@ pub(super) fn dense_merge() -> Vec<Contest> {
     [PAIRS, DENSE_PAIRS].map(contest).into()
 }
 
-pub(super) fn increment() -> Vec<Contest> {
-    fn entrant<E: Clocks>(size: u64, _: Causality, _: bool) -> Entrant {
-        let mut rng = Rng::new(size);
-        let actors: Vec<u64> = (0..64).map(|_| actor(rng.below(size))).collect();
-        let start: Entries = (0..size).map(|n| (actor(n), 1)).collect();
-        Entrant::prepared(E::NAME, move |times| {
-            let mut clock = E::make(&start);
-            let begun = cpu_time();
+fn increments<E: Clocks>(size: u64, _: Causality, _: bool) -> Entrant {
+    let mut rng = Rng::new(size);
+    let actors: Vec<u64> = (0..64).map(|_| actor(rng.below(size))).collect();
+    let start: Entries = (0..size).map(|n| (actor(n), 1)).collect();
+    Entrant::prepared(E::NAME, move |times| {
+        let mut clock = E::make(&start);
+        let (time, ()) = timed(|| {
             for (actor, _) in actors.iter().cycle().zip(0..times) {
                 E::increment(black_box(&mut clock), *actor);
             }
-            let time = cpu_time().saturating_sub(begun);
-            Work { time, sum: start.iter().map(|(actor, _)| E::get(&clock, *actor)).sum() }
-        })
-    }
+        });
+        Work { time, sum: checksum_of::<E>(&clock, size) }
+    })
+}
+
+pub(super) fn increment() -> Vec<Contest> {
     let numbers = SIZES.map(|size| Contest {
         what: named_size(size, "numbers"),
         things: 1,
-        entrants: entrants!(entrant(size, Causality::Equal, false)),
+        entrants: entrants!(increments(size, Causality::Equal, false)),
     });
     numbers.into_iter().chain([3, 32].map(increment_names)).collect()
 }
@@ -279,12 +300,12 @@ fn increment_names(size: u64) -> Contest {
         let names: Vec<String> = (0..size).map(|n| format!("node-{n:06}.example")).collect();
         Entrant::prepared(name, move |times| {
             let mut clock = new(&names);
-            let begun = cpu_time();
-            for (name, _) in names.iter().cycle().zip(0..times) {
-                increment(black_box(&mut clock), name.clone());
-            }
-            let time: Duration = cpu_time().saturating_sub(begun);
-            Work { time, sum: names.iter().map(|name| get(&clock, name)).sum() }
+            let (time, ()) = timed(|| {
+                for (name, _) in names.iter().cycle().zip(0..times) {
+                    increment(black_box(&mut clock), name.clone());
+                }
+            });
+            Work { time, sum: checksum(names.iter().map(|name| get(&clock, name))) }
         })
     }
     let ours = entrant(
@@ -302,4 +323,67 @@ fn increment_names(size: u64) -> Contest {
         crdts::VClock::get,
     );
     Contest { what: named_size(size, "strings, cloned"), things: 1, entrants: vec![ours, theirs] }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Causality, Clocks, Sorted, VClock, compares, increments, merges};
+    use crate::contest::check_all;
+
+    /// Its results look right in the last actor, and in the sum of all counters.
+    struct Wrong;
+
+    impl Clocks for Wrong {
+        const NAME: &'static str = "wrong";
+        type Clock = VClock<u64>;
+
+        fn make(entries: &[(u64, u64)]) -> Self::Clock {
+            Sorted::make(entries)
+        }
+
+        fn compare(_: &Self::Clock, _: &Self::Clock) -> Causality {
+            Causality::Equal
+        }
+
+        fn spare(right: &Self::Clock) -> Self::Clock {
+            right.clone()
+        }
+
+        fn merge(left: &mut Self::Clock, _: &Self::Clock, spare: Self::Clock) {
+            *left = spare;
+        }
+
+        fn increment(clock: &mut Self::Clock, _: u64) {
+            Sorted::increment(clock, 0);
+        }
+
+        fn get(clock: &Self::Clock, actor: u64) -> u64 {
+            clock.get(&actor)
+        }
+    }
+
+    #[test]
+    #[should_panic(expected = "the results differ")]
+    fn an_entrant_that_finds_all_clocks_equal_is_rejected() {
+        check_all(
+            [compares::<Sorted>, compares::<Wrong>].map(|entrant| entrant(8, Causality::Before, false)),
+        );
+    }
+
+    #[test]
+    #[should_panic(expected = "the results differ")]
+    fn an_entrant_that_copies_instead_of_merging_is_rejected() {
+        check_all(
+            [merges::<Sorted>, merges::<Wrong>]
+                .map(|entrant| entrant(8, Causality::Concurrent, false, false)),
+        );
+    }
+
+    #[test]
+    #[should_panic(expected = "the results differ")]
+    fn an_entrant_that_increments_another_actor_is_rejected() {
+        check_all(
+            [increments::<Sorted>, increments::<Wrong>].map(|entrant| entrant(8, Causality::Equal, false)),
+        );
+    }
 }

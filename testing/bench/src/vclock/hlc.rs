@@ -111,33 +111,53 @@ fn system_stamps() -> Contest {
     contest("a stamp, from the system clock", entrants)
 }
 
-/// Receives messages whose timestamps are ahead of the physical clock and of all earlier ones. The result is
-/// the number of accepted ones. `uhlc` does less work here, because it returns no timestamp.
+/// Passes `times` timestamps to `accept`, each ahead of the physical clock and of all earlier ones. Returns how
+/// many it has accepted, and the last one.
+fn messages(times: u64, mut accept: impl FnMut(u64) -> bool) -> (u64, u64) {
+    let mut accepted = 0;
+    let mut last = 0;
+    for message in 0..times {
+        last = moved(STEP) + (message + 1) * STEP;
+        accepted += u64::from(accept(last));
+    }
+    (accepted, last)
+}
+
+/// The result is the number of accepted messages, plus 1 if the clock is then ahead of the last. `uhlc` does less
+/// work here, because it returns no timestamp.
 fn received() -> Contest {
     let mine = Entrant::new("quorate", move |times| {
-        let (mut clock, mut taken) = (ours(), 0);
-        for message in 0..times {
-            let stamp = HlcStamp::new(moved(STEP) + (message + 1) * STEP, 3);
-            taken +=
-                u64::from(black_box(&mut clock).receive(PHYSICAL.load(Ordering::Relaxed), stamp).is_ok());
-        }
-        taken
-    });
-    let other = Entrant::new("uhlc", move |times| {
-        let (clock, mut taken) = (theirs(), 0);
-        for message in 0..times {
-            let stamp = Timestamp::new(NTP64(moved(STEP) + (message + 1) * STEP + 3), *clock.get_id());
-            taken += u64::from(black_box(&clock).update_with_timestamp(&stamp).is_ok());
-        }
-        taken
+        let mut clock = ours();
+        let (accepted, last) = messages(times, |time| {
+            black_box(&mut clock).receive(PHYSICAL.load(Ordering::Relaxed), HlcStamp::new(time, 3)).is_ok()
+        });
+        accepted + u64::from(clock.now(0).is_ok_and(|next| next > HlcStamp::new(last, 3)))
     });
     let locked = Entrant::new("SystemHlc", move |times| {
-        let (clock, mut taken) = (shared(), 0);
-        for message in 0..times {
-            let stamp = HlcStamp::new(moved(STEP) + (message + 1) * STEP, 3);
-            taken += u64::from(black_box(&clock).update(stamp).is_ok());
-        }
-        taken
+        let clock = shared();
+        let (accepted, last) =
+            messages(times, |time| black_box(&clock).update(HlcStamp::new(time, 3)).is_ok());
+        accepted + u64::from(clock.now() > HlcStamp::new(last, 3))
+    });
+    let other = Entrant::new("uhlc", move |times| {
+        let clock = theirs();
+        let stamp = |time: u64| Timestamp::new(NTP64(time + 3), *clock.get_id());
+        let (accepted, last) =
+            messages(times, |time| black_box(&clock).update_with_timestamp(&stamp(time)).is_ok());
+        accepted + u64::from(clock.new_timestamp() > stamp(last))
     });
     contest("a stamp received, ahead of the clock", [mine, locked, other])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Entrant, rising, system_stamps};
+
+    #[test]
+    #[should_panic(expected = "(\"wrong\", 0)")]
+    fn an_entrant_that_repeats_a_stamp_is_rejected() {
+        let mut contest = system_stamps();
+        contest.entrants.push(Entrant::new("wrong", |times| rising(times, || 7)));
+        contest.check(3);
+    }
 }

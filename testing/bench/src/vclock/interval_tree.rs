@@ -8,7 +8,7 @@ use quorate_vclock::itc::Stamp;
 
 use crate::{
     contest::{Contest, Entrant, Work},
-    cpu::cpu_time,
+    cpu::timed,
 };
 
 /// The number of live stamps.
@@ -121,24 +121,26 @@ fn ordered<S: Stamps>(stamps: &[S]) -> u64 {
     stamps.iter().map(|left| stamps.iter().filter(|right| left.descends(right)).count() as u64).sum()
 }
 
-pub(super) fn contests() -> Vec<Contest> {
-    fn steps<S: Stamps>(name: &'static str, syncs: u64) -> Entrant {
-        let start = live::<S>();
-        Entrant::prepared(name, move |times| {
-            let (mut stamps, mut rng, mut work) = (start.clone(), Rng::new(3), Work::default());
-            let begun = cpu_time();
+fn steps<S: Stamps>(name: &'static str, syncs: u64) -> Entrant {
+    let start = live::<S>();
+    Entrant::prepared(name, move |times| {
+        let mut stamps = start.clone();
+        let mut rng = Rng::new(3);
+        let (time, ()) = timed(|| {
             for _ in 0..times {
                 step(&mut stamps, &mut rng, syncs);
             }
-            work.time = cpu_time().saturating_sub(begun);
-            work.sum = ordered(black_box(&stamps));
-            work
-        })
-    }
-    fn compares<S: Stamps>(name: &'static str) -> Entrant {
-        let stamps = live::<S>();
-        Entrant::new(name, move |times| (0..times).map(|_| ordered(black_box(&stamps))).sum())
-    }
+        });
+        Work { time, sum: ordered(black_box(&stamps)) }
+    })
+}
+
+fn compares<S: Stamps>(name: &'static str) -> Entrant {
+    let stamps = live::<S>();
+    Entrant::new(name, move |times| (0..times).map(|_| ordered(black_box(&stamps))).sum())
+}
+
+pub(super) fn contests() -> Vec<Contest> {
     let contest = |what: &str, things, ours, theirs| Contest {
         what: format!("{LIVE} live stamps, {what}"),
         things,
@@ -149,4 +151,43 @@ pub(super) fn contests() -> Vec<Contest> {
         contest("join and fork", 1, steps::<Stamp>("quorate", 1), steps::<itc::Stamp>("itc", 1)),
         contest("compare", LIVE * LIVE, compares::<Stamp>("quorate"), compares::<itc::Stamp>("itc")),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Stamp, Stamps, steps};
+    use crate::contest::check_all;
+
+    /// A Lamport clock, which orders concurrent events too.
+    #[derive(Clone)]
+    struct Lamport(u64);
+
+    impl Stamps for Lamport {
+        fn seed() -> Self {
+            Self(0)
+        }
+
+        fn event(&mut self) {
+            self.0 += 1;
+        }
+
+        fn fork(&mut self) -> Self {
+            self.clone()
+        }
+
+        fn sync(&mut self, other: &mut Self) {
+            self.0 = self.0.max(other.0);
+            other.0 = self.0;
+        }
+
+        fn descends(&self, other: &Self) -> bool {
+            self.0 >= other.0
+        }
+    }
+
+    #[test]
+    #[should_panic(expected = "the results differ")]
+    fn an_entrant_that_orders_concurrent_stamps_is_rejected() {
+        check_all([steps::<Stamp>("right", 4), steps::<Lamport>("wrong", 4)]);
+    }
 }

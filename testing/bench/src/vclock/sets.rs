@@ -9,7 +9,7 @@ use quorate_vclock::{CausalContext, Dot, Siblings};
 
 use crate::{
     contest::{Contest, Entrant, Work},
-    cpu::cpu_time,
+    cpu::timed,
 };
 
 /// The number of actors.
@@ -52,13 +52,15 @@ fn inserts(what: String, dots: &[(u64, u64)]) -> Contest {
     let context = Entrant::prepared("quorate", move |times| {
         let mut work = Work::default();
         for _ in 0..times {
-            let begun = cpu_time();
-            let mut context = CausalContext::new();
-            let mut news = 0;
-            for (actor, counter) in &ours {
-                news += u64::from(Dot::new(*actor, *counter).is_some_and(|dot| context.insert(dot)));
-            }
-            work.time += cpu_time().saturating_sub(begun);
+            let (time, (context, news)) = timed(|| {
+                let mut context = CausalContext::new();
+                let mut news = 0;
+                for (actor, counter) in &ours {
+                    news += u64::from(Dot::new(*actor, *counter).is_some_and(|dot| context.insert(dot)));
+                }
+                (context, news)
+            });
+            work.time += time;
             work.sum += news + u64::try_from(black_box(&context).total()).unwrap_or(0);
         }
         work
@@ -66,13 +68,15 @@ fn inserts(what: String, dots: &[(u64, u64)]) -> Contest {
     let set = Entrant::prepared("BTreeSet", move |times| {
         let mut work = Work::default();
         for _ in 0..times {
-            let begun = cpu_time();
-            let mut set = BTreeSet::new();
-            let mut news = 0;
-            for dot in &theirs {
-                news += u64::from(set.insert(*dot));
-            }
-            work.time += cpu_time().saturating_sub(begun);
+            let (time, (set, news)) = timed(|| {
+                let mut set = BTreeSet::new();
+                let mut news = 0;
+                for dot in &theirs {
+                    news += u64::from(set.insert(*dot));
+                }
+                (set, news)
+            });
+            work.time += time;
             work.sum += news + black_box(&set).len() as u64;
         }
         work
@@ -137,4 +141,33 @@ fn registers<R: Registers>(name: &'static str) -> Entrant {
         }
         sum + servers.iter().map(|server| black_box(server).held().iter().sum::<u64>()).sum::<u64>()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Registers, Siblings, registers};
+    use crate::contest::check_all;
+
+    #[derive(Default)]
+    struct LastWriteWins(u64);
+
+    impl Registers for LastWriteWins {
+        fn overwrite(&mut self, _: u64, value: u64) {
+            self.0 = value;
+        }
+
+        fn sync(&mut self, other: &Self) {
+            self.0 = self.0.max(other.0);
+        }
+
+        fn held(&self) -> Vec<u64> {
+            vec![self.0]
+        }
+    }
+
+    #[test]
+    #[should_panic(expected = "the results differ")]
+    fn an_entrant_that_loses_siblings_is_rejected() {
+        check_all([registers::<Siblings<u64, u64>>("right"), registers::<LastWriteWins>("wrong")]);
+    }
 }

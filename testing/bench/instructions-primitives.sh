@@ -1,0 +1,13 @@
+#!/bin/sh
+# Prints instructions per operation in Markdown: `instructions-primitives.sh TABLE...`. Needs valgrind.
+# A table is `gossip`, or one that the programs `hashring`, `vclock` and `phi` time.
+set -eu
+cd "$(dirname "$0")/../.."
+
+cargo build --quiet --release --locked -p quorate-bench --bin instructions
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+
+valgrind --quiet --tool=callgrind --callgrind-out-file="$scratch/profile" \
+    --toggle-collect=quorate_bench::cpu::counted --dump-after=quorate_bench::cpu::dump_counts \
+    "${CARGO_TARGET_DIR:-target}/release/instructions" "$scratch/profile" "$@"

@@ -1,0 +1,67 @@
+//! Checks that every gossip crate detects crashes, and that the comparison rejects one that does not.
+
+use std::hash::Hasher;
+
+use quorate_bench::gossip::{Change, Group, Member, foca, kinship, quorate};
+use quorate_machine::{InputOf, Machine, OutboxOf, Time};
+
+fn crash<M: Member>() -> u64 {
+    let mut group = Group::<M>::settled(10);
+    group.crash_a_tenth();
+    group.run()
+}
+
+#[test]
+fn every_crate_detects_a_crash_and_sends_bytes() {
+    assert!(crash::<quorate::Node>() > 0);
+    assert!(crash::<foca::Node>() > 0);
+    assert!(crash::<kinship::Node>() > 0);
+}
+
+/// Sends nothing. If `ACCUSES`, it declares node 1 down.
+struct Wrong<const ACCUSES: bool> {
+    deadline: Option<Time>,
+}
+
+impl<const ACCUSES: bool> Member for Wrong<ACCUSES> {
+    const NAME: &'static str = "wrong";
+
+    fn group(nodes: u32) -> Vec<Self> {
+        (0..nodes).map(|_| Self { deadline: ACCUSES.then_some(Time::ZERO) }).collect()
+    }
+
+    fn bytes((): &()) -> &[u8] {
+        &[]
+    }
+}
+
+impl<const ACCUSES: bool> Machine for Wrong<ACCUSES> {
+    type Message = ();
+    type Command = ();
+    type Record = ();
+    type Event = Change;
+
+    fn step(&mut self, _: Time, _: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        if self.deadline.take().is_some() {
+            out.emit(Change::Down(1));
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.deadline
+    }
+
+    fn digest(&self, _: &mut dyn Hasher) {}
+}
+
+#[test]
+#[should_panic(expected = "wrong has missed a crash")]
+fn an_entrant_that_does_nothing_is_rejected() {
+    crash::<Wrong<false>>();
+}
+
+#[test]
+#[should_panic(expected = "wrong has declared a live member down")]
+fn an_entrant_that_accuses_a_live_member_is_rejected() {
+    crash::<Wrong<true>>();
+}
