@@ -2,27 +2,44 @@
 
 use crdts::{CmRDT, MVReg, Map};
 
+use crate::check::Replicas;
+
 type Register = MVReg<u64, u8>;
 
 pub(crate) struct Maps {
     keys: u64,
-    maps: [Map<u64, Register, u8>; 3],
+    /// What is written.
+    value: u64,
+    replicas: [Map<u64, Register, u8>; 3],
 }
 
 impl Maps {
     pub(crate) fn new(keys: u64) -> Self {
-        Self { keys, maps: Default::default() }
+        Self { keys, value: 0, replicas: Default::default() }
     }
 
     pub(crate) fn write(&mut self, writes: u64) {
         for nth in 0..writes {
-            let [first, ..] = &self.maps;
+            let [first, ..] = &self.replicas;
             let context = first.read_ctx().derive_add_ctx(1);
-            let operation =
-                first.update(nth % self.keys, context, |register, context| register.write(nth, context));
-            for map in &mut self.maps {
+            let operation = first
+                .update(nth % self.keys, context, |register, context| register.write(self.value, context));
+            for map in &mut self.replicas {
                 map.apply(operation.clone());
             }
         }
+    }
+}
+
+impl Replicas for Maps {
+    fn write_all(&mut self, value: u64) {
+        self.value = value;
+        self.write(self.keys);
+    }
+
+    fn values(&self, key: u64) -> [Vec<u64>; 3] {
+        self.replicas
+            .each_ref()
+            .map(|map| map.get(&key).val.map_or_else(Vec::new, |register| register.read().val))
     }
 }

@@ -4,6 +4,7 @@
 //! With the arguments REQUESTS and BATCH it runs only quorate's writes, for example under a profiler.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
 
+mod check;
 mod crdt;
 mod quorate;
 
@@ -13,7 +14,10 @@ use std::{alloc::System, env, error::Error};
 use rustix::time::{ClockId, clock_gettime};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
-use crate::quorate::{Nodes, Request};
+use crate::{
+    check::check,
+    quorate::{Nodes, Request},
+};
 
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
@@ -29,6 +33,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         println!("{:?}", measure(requests, || nodes.run(Request::Write, requests, batch)));
         return Ok(());
     }
+
+    check("quorate", &mut Nodes::new(KEYS));
+    check("crdts", &mut crdt::Maps::new(KEYS));
+
     println!("| request | one by one | 64 at once | allocations per 1,000 |\n|---|---:|---:|---:|");
     let kinds = [
         ("write, one node confirms", Request::Write),

@@ -6,8 +6,10 @@ use bytes::Bytes;
 use quorate_machine::{Durable, Effect, Input, Machine, NodeId, Outbox, OutboxOf, Tag, Time};
 use quorate_replication::{
     Seen,
-    store::{Command, Config, Copies, Event, Image, Message, Store},
+    store::{Command, Config, Copies, Event, Image, Message, Store, Version},
 };
+
+use crate::check::Replicas;
 
 #[derive(Clone, Copy)]
 pub(crate) enum Request {
@@ -22,6 +24,8 @@ pub(crate) struct Nodes {
     network: VecDeque<(usize, NodeId, Message)>,
     /// Each key, with what its only client has seen.
     keys: Vec<(Bytes, Seen)>,
+    /// What is written.
+    value: Bytes,
     now: Time,
     answers: u64,
 }
@@ -36,7 +40,8 @@ impl Nodes {
         };
         let keys = (0..keys).map(|key| (Bytes::copy_from_slice(&key.to_be_bytes()), Seen::default()));
         let (keys, stores) = (keys.collect(), ids.map(node).into());
-        let mut nodes = Self { stores, network: VecDeque::new(), keys, now: Time::ZERO, answers: 0 };
+        let value = Bytes::from_static(b"value");
+        let mut nodes = Self { stores, network: VecDeque::new(), keys, value, now: Time::ZERO, answers: 0 };
         nodes.wake();
         nodes.carry();
         nodes.wake();
@@ -46,7 +51,7 @@ impl Nodes {
 
     /// Sends requests to the first node, each batch after the last one was answered.
     pub(crate) fn run(&mut self, request: Request, requests: u64, batch: u64) {
-        let value = Bytes::from_static(b"value");
+        let value = self.value.clone();
         let mut next = 0;
         while next < requests {
             let answers = self.answers + batch;
@@ -112,6 +117,19 @@ impl Nodes {
                 Effect::Persist { .. } | Effect::Emit(_) => {}
             }
         }
+    }
+}
+
+impl Replicas for Nodes {
+    fn write_all(&mut self, value: u64) {
+        self.value = Bytes::copy_from_slice(&value.to_be_bytes());
+        self.run(Request::Write, self.keys.len() as u64, 1);
+    }
+
+    fn values(&self, key: u64) -> [Vec<u64>; 3] {
+        let number = |version: &Version| Some(u64::from_be_bytes(*version.value.as_ref()?.first_chunk()?));
+        [0, 1, 2]
+            .map(|node| self.stores[node].0.versions(&key.to_be_bytes()).iter().filter_map(number).collect())
     }
 }
 

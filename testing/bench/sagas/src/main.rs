@@ -41,6 +41,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+/// Panics unless a crate has run each step of each saga once.
+fn check(name: &str, steps_run: u64, steps: usize, sagas: u64) {
+    assert_eq!(steps_run, steps as u64 * sagas, "{name} has run another number of steps");
+}
+
 const ROUNDS: usize = 7;
 
 fn median(mut times: Vec<u128>) -> u128 {
@@ -51,4 +56,22 @@ fn median(mut times: Vec<u128>) -> u128 {
 /// The CPU time of this process, which other processes disturb less than wall-clock time.
 fn cpu_time() -> Duration {
     Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Work, check, quorate, steno};
+
+    #[tokio::test]
+    async fn both_crates_pass_the_check() {
+        // Each run asserts the number of its steps.
+        quorate::run(&Work { steps: 3, sagas: 4, at_once: 2, others: 5 });
+        steno::run(3, 4).await;
+    }
+
+    #[test]
+    #[should_panic(expected = "wrong has run another number of steps")]
+    fn an_entrant_that_runs_only_the_first_step_is_rejected() {
+        check("wrong", 4, 3, 4);
+    }
 }

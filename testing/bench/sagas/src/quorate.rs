@@ -10,7 +10,7 @@ use quorate_txn::saga::{
     executor::{Command, Event, Executor},
 };
 
-use crate::cpu_time;
+use crate::{check, cpu_time};
 
 /// Sagas to run.
 pub(crate) struct Work {
@@ -35,15 +35,20 @@ pub(crate) fn run(work: &Work) -> Duration {
     };
     runner.start(work.others);
     runner.answers.clear();
+
+    let mut steps_run = 0;
     let begun = cpu_time();
     for _ in 0..work.sagas / work.at_once {
         runner.start(work.at_once);
         while let Some(answer) = runner.answers.pop_front() {
             runner.submit(answer);
+            steps_run += 1;
         }
     }
     let time = cpu_time().saturating_sub(begun);
+
     assert_eq!(runner.done, work.sagas);
+    check("quorate", steps_run, work.steps, work.sagas);
     time
 }
 

@@ -16,7 +16,7 @@ const WRITE_BYTE: Duration = Duration::from_nanos(5);
 pub(crate) trait Subject: Durable<Message: Serialize, Record: Serialize> {
     fn start(id: NodeId, nodes: &[NodeId], parts: u32) -> Self;
     fn write(key: u64, value: Bytes) -> Self::Command;
-    /// Whether this event ends a write. Panics if one has failed.
+    /// Whether this event ends a write. Panics if one has failed, or has a wrong reply.
     fn is_written(event: Self::Event) -> bool;
 }
 
@@ -134,4 +134,39 @@ impl<M: Subject> Cluster<M> {
 fn size(value: &impl Serialize) -> u32 {
     let bytes = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default());
     bytes.expect("it can be encoded").try_into().expect("it is smaller than 4 GB")
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_shards::machine::Node;
+
+    use super::{Bytes, Cluster, Input, NodeId, Subject, Tag};
+    use crate::subjects::Single;
+
+    /// The reply to a write is its key, which is expected to equal its tag.
+    fn write<M: Subject>(tag: u64, key: u64) -> usize {
+        let mut cluster = Cluster::<M>::new(3, 1);
+        let input = Input::Submit { tag: Tag(tag), command: M::write(key, Bytes::new()) };
+        cluster.schedule(cluster.now, NodeId(1), input);
+        cluster.idle(1);
+        cluster.answered.len()
+    }
+
+    #[test]
+    fn a_write_with_the_right_reply_counts() {
+        assert_eq!(write::<Node>(7, 7), 1);
+        assert_eq!(write::<Single>(7, 7), 1);
+    }
+
+    #[test]
+    #[should_panic(expected = "a write has a wrong reply")]
+    fn shards_with_a_wrong_reply_are_rejected() {
+        write::<Node>(7, 8);
+    }
+
+    #[test]
+    #[should_panic(expected = "a write has a wrong reply")]
+    fn a_single_group_with_a_wrong_reply_is_rejected() {
+        write::<Single>(7, 8);
+    }
 }

@@ -49,8 +49,16 @@ fn idle() {
     for groups in [10, 1_000] {
         let mut ours = Cluster::<Node>::new(3, groups);
         row("quorate-shards", groups, timed(|| ours.idle(IDLE_SECONDS)), size(ours.into_machines()));
+
+        // Idle groups must still accept writes. This has its own cluster, because writes take memory.
+        let mut checked = Cluster::<Node>::new(3, groups);
+        checked.idle(IDLE_SECONDS);
+        checked.write(10 * groups, 256, 16);
+
         let mut theirs = tikv::Groups::new(groups);
-        row("raft-rs", groups, timed(|| theirs.idle(IDLE_SECONDS)), size(theirs));
+        let measured = timed(|| theirs.idle(IDLE_SECONDS));
+        theirs.check();
+        row("raft-rs", groups, measured, size(theirs));
     }
 }
 

@@ -52,7 +52,7 @@ impl Subject for Node {
     fn is_written(event: Event) -> bool {
         assert!(
             matches!(&event, Event::Done { tag, result: Ok(it) } if it[0].decode() == Ok(tag.0)),
-            "{event:?}"
+            "a write has a wrong reply: {event:?}"
         );
         true
     }
@@ -74,6 +74,8 @@ impl Subject for Single {
 
     fn is_written(event: Self::Event) -> bool {
         assert!(!matches!(event, replica::Event::Failed { .. }), "{event:?}");
-        matches!(event, replica::Event::Applied { tag, reply, .. } if reply == tag.0)
+        let replica::Event::Applied { tag, reply, .. } = event else { return false };
+        assert_eq!(reply, tag.0, "a write has a wrong reply");
+        true
     }
 }

@@ -9,16 +9,26 @@ pub(crate) struct Groups(Vec<[Copy; 3]>);
 
 impl Groups {
     pub(crate) fn new(count: u32) -> Self {
+        let mut groups = Self::without_leaders(count);
+        groups.idle(20);
+        groups.check();
+        groups
+    }
+
+    fn without_leaders(count: u32) -> Self {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let copy = |id| {
             let config = Config { id, heartbeat_tick: 1, election_tick: 10, ..Config::default() };
             let storage = MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
             RawNode::new(&config, storage, &logger).expect("the configuration is valid")
         };
-        let mut groups = Self((0..count).map(|_| [1, 2, 3].map(copy)).collect());
-        groups.idle(20);
-        assert!(groups.0.iter().all(|group| group.iter().any(|it| it.raft.state == StateRole::Leader)));
-        groups
+        Self((0..count).map(|_| [1, 2, 3].map(copy)).collect())
+    }
+
+    /// Panics unless each group has a leader.
+    pub(crate) fn check(&self) {
+        let has_leader = |group: &[Copy; 3]| group.iter().any(|it| it.raft.state == StateRole::Leader);
+        assert!(self.0.iter().all(has_leader), "a group has no leader");
     }
 
     /// Returns how many messages were sent.
@@ -48,5 +58,14 @@ fn drain(copy: &mut Copy, messages: &mut Vec<Message>) {
         copy.store().wl().append(ready.entries()).expect("the entries follow the log");
         messages.extend(ready.take_messages().into_iter().chain(ready.take_persisted_messages()));
         messages.extend(copy.advance(ready).take_messages());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    #[should_panic(expected = "a group has no leader")]
+    fn groups_that_are_idle_because_they_have_no_leader_are_rejected() {
+        super::Groups::without_leaders(2).check();
     }
 }

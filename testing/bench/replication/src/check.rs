@@ -1,0 +1,53 @@
+//! Checks that the writes of an entrant reach all its replicas.
+
+use crate::KEYS;
+
+/// Three replicas of a map.
+pub(crate) trait Replicas {
+    /// Writes a value to each key, in the way that is measured.
+    fn write_all(&mut self, value: u64);
+
+    /// The values of a key on each replica.
+    fn values(&self, key: u64) -> [Vec<u64>; 3];
+}
+
+/// Panics unless a write replaces the previous one on all replicas.
+pub(crate) fn check(name: &str, replicas: &mut impl Replicas) {
+    for value in [1, 2] {
+        replicas.write_all(value);
+        for key in 0..KEYS {
+            assert_eq!(replicas.values(key), [[value]; 3], "{name} has other values for key {key}");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{KEYS, Replicas, check};
+    use crate::{crdt::Maps, quorate::Nodes};
+
+    /// Writes only to the first replica.
+    struct Alone(u64);
+
+    impl Replicas for Alone {
+        fn write_all(&mut self, value: u64) {
+            self.0 = value;
+        }
+
+        fn values(&self, _: u64) -> [Vec<u64>; 3] {
+            [vec![self.0], vec![], vec![]]
+        }
+    }
+
+    #[test]
+    fn both_crates_pass_the_check() {
+        check("quorate", &mut Nodes::new(KEYS));
+        check("crdts", &mut Maps::new(KEYS));
+    }
+
+    #[test]
+    #[should_panic(expected = "wrong has other values")]
+    fn an_entrant_that_does_not_replicate_is_rejected() {
+        check("wrong", &mut Alone(0));
+    }
+}
