@@ -16,7 +16,7 @@ const VARINT_BYTES_MAX: usize = 10;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin {
     pub(crate) id: u64,
-    /// The varint of the id with its highest bit set, so that its length is constant. Earlier releases write
+    /// The varint of the id, padded to a constant length, which postcard permits. Earlier releases write
     /// shorter origins too.
     bytes: [u8; VARINT_BYTES_MAX],
 }
@@ -33,6 +33,9 @@ impl Origin {
         let mut bytes = [0; VARINT_BYTES_MAX];
         let encoded = postcard::to_slice(&(id | 1 << 63), &mut bytes);
         debug_assert!(encoded.is_ok(), "every u64 fits");
+
+        // The tenth byte holds only the 64th bit, which was set to get the full length.
+        bytes[VARINT_BYTES_MAX - 1] = u8::from(id >> 63 == 1);
         Self { id, bytes }
     }
 

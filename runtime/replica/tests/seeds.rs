@@ -8,10 +8,20 @@ use quorate_replica::{Command, Config, Event};
 
 use crate::lab::{Node, TextLab, Texts};
 
-/// Each reply is the number of writes so far.
 #[test]
 fn nodes_with_one_seed_reply_to_their_own_writes() {
-    let ids = [1, 2, 3].map(NodeId);
+    assert_own_replies([1, 2, 3].map(NodeId));
+}
+
+#[test]
+fn nodes_with_one_seed_are_told_apart_by_each_bit_of_their_ids() {
+    for bit in 2..64 {
+        assert_own_replies([1, 2, 1 | 1 << bit].map(NodeId));
+    }
+}
+
+/// Each reply is the number of writes so far.
+fn assert_own_replies(ids: [NodeId; 3]) {
     let mut lab = TextLab::new();
     for id in ids {
         let config = Config::new(quorate_raft::Config::new(id, Voters::majority(ids).unwrap()));
@@ -31,5 +41,5 @@ fn nodes_with_one_seed_reply_to_their_own_writes() {
         }
     }
     replies.sort_unstable();
-    assert_eq!(replies, [1, 2, 3]);
+    assert_eq!(replies, [1, 2, 3], "{ids:?}");
 }
