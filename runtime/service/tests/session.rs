@@ -1,4 +1,4 @@
-//! A session whose retries are rejected as `Busy`.
+//! A session whose commands are rejected as `Busy`.
 
 use std::{
     sync::mpsc::{Receiver, Sender, channel},
@@ -98,6 +98,26 @@ fn a_session_outlasts_more_rejections_than_it_has_attempts() {
 }
 
 #[test]
+fn a_write_that_begins_during_a_stall_outlasts_it() {
+    let site = Site::new();
+    let mut session = Session { attempts_max: 1, ..stalled_session(&site) };
+    let leader = session.node.clone();
+
+    let (earlier, _submissions) = Large::new();
+    assert_eq!(block_on(session.write(earlier)), Err(Error::Unknown));
+
+    session.attempts_max = 10;
+    let (command, submissions) = Large::new();
+    let writing = thread::spawn(move || block_on(session.write(command)));
+    submissions.iter().nth(1);
+
+    let follower = start(&site, 2);
+    let outcome = writing.join().unwrap();
+    stop_all([&leader, &follower]);
+    assert_eq!(outcome, Ok(2));
+}
+
+#[test]
 fn a_session_pauses_after_each_rejection_and_gives_up_in_the_end() {
     let site = Site::new();
     let mut session = Session { attempts_max: 2, ..stalled_session(&site) };
@@ -108,6 +128,12 @@ fn a_session_pauses_after_each_rejection_and_gives_up_in_the_end() {
     assert!(count <= 13, "{count} submissions");
 
     // This command has had no effect, so the caller learns of the overload.
+    let (command, submissions) = Large::new();
+    assert_eq!(block_on(session.write(command)), Err(Error::Busy));
+    let count = submissions.iter().count();
+    assert!((2..=13).contains(&count), "{count} submissions");
+
+    session.attempts_max = 1;
     let (command, submissions) = Large::new();
     assert_eq!(block_on(session.write(command)), Err(Error::Busy));
     assert_eq!(submissions.iter().count(), 1);
