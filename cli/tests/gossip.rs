@@ -122,6 +122,17 @@ fn a_byte_order_mark_stays_in_the_secret_with_a_warning() {
     assert!(errors(b"\xff\xfes\0").contains("save the file as UTF-8"));
 }
 
+/// The system's resolver would read `127.1` as 127.0.0.1.
+#[test]
+fn a_mistyped_ip_address_is_not_joined_as_a_name() {
+    let first = Member::start(1, &[]);
+    let mistyped = first.address.replace("127.0.0.1", "127.1");
+
+    // The interval makes a member exit that accepts the address.
+    let told = output(&["gossip", "--id", "2", "--interval", "0ms", "--join", &mistyped]);
+    assert!(stderr(&told).contains("write an address as"), "{}", stderr(&told));
+}
+
 #[test]
 fn a_member_that_cannot_start_reports_the_reason() {
     let first = Member::start(1, &[]);

@@ -64,7 +64,17 @@ pub fn reachable(text: &str) -> Result<String, String> {
     }
 }
 
-/// Like [`reachable`], but resolves a name to one address, preferably of IPv4.
+/// Like [`reachable`], but rejects a mistyped IP address. The resolver would read `10.0.1:7001` as 10.0.0.1,
+/// and `0:7001` as all interfaces.
+pub fn resolvable(text: &str) -> Result<String, String> {
+    let is_numeric = text.bytes().all(|byte| byte.is_ascii_digit() || b".:".contains(&byte));
+    if is_numeric && address(text).is_none() {
+        return Err(ADDRESS_FORM.to_owned());
+    }
+    reachable(text)
+}
+
+/// Like [`resolvable`], but resolves a name to one address, preferably of IPv4.
 pub fn resolved(text: &str) -> Result<SocketAddr, String> {
     look_up(text)?.into_iter().next().ok_or_else(|| "the name has no address".to_owned())
 }
@@ -97,12 +107,7 @@ fn look_up(text: &str) -> Result<Vec<SocketAddr>, String> {
         return Ok(vec![address]);
     }
 
-    // The resolver would read a mistyped `10.0.1:7001` as 10.0.0.1, and `0:7001` as all interfaces.
-    let name = reachable(text)?;
-    if name.bytes().all(|byte| byte.is_ascii_digit() || b".:".contains(&byte)) {
-        return Err(ADDRESS_FORM.to_owned());
-    }
-
+    let name = resolvable(text)?;
     let found = name.to_socket_addrs().map_err(|error| format!("the name cannot be resolved: {error}"))?;
     let mut found: Vec<_> = found.collect();
     found.sort_by_key(SocketAddr::is_ipv6);
