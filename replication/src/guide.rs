@@ -5,5 +5,6 @@
 pub mod design {}
 
 #[cfg(doc)]
+/// [`testing/consistency/docs/weaker-models.md`]: #
 #[doc = include_str!("../docs/levels.md")]
 pub mod levels {}
