@@ -62,7 +62,7 @@ async fn a_host_is_found_by_its_name() {
 }
 
 #[tokio::test]
-async fn what_one_publishes_and_tells_reaches_the_other() {
+async fn published_keys_and_broadcasts_reach_another_member() {
     let [(one, mut events), (two, _)] = pair().await;
     let set = |value: Option<&'static str>| Event::Set {
         id: NodeId(2),
@@ -131,7 +131,7 @@ async fn both_sides_report_a_wrong_or_missing_key() {
 
 /// The group still accepts what the new member sends, so it responds with a message instead of a hint.
 #[tokio::test]
-async fn a_member_that_has_missed_a_round_of_a_rotation_is_told_why_it_cannot_join() {
+async fn a_member_that_has_missed_a_round_of_a_rotation_learns_why_it_cannot_join() {
     let old = [1; 32];
     let new = [2; 32];
     let cases = [
@@ -168,7 +168,7 @@ async fn a_group_with_another_secret_is_ignored() {
 }
 
 #[tokio::test]
-async fn of_two_with_the_same_id_the_second_ends() {
+async fn the_second_of_two_members_with_the_same_id_stops() {
     let [(first, _), (other, mut seen)] = pair().await;
     first.set("key", "value").await.unwrap();
     assert!(matches!(seen.recv().await, Some(Event::Set { .. })));
@@ -183,7 +183,7 @@ async fn of_two_with_the_same_id_the_second_ends() {
 }
 
 #[tokio::test]
-async fn who_joins_learns_how_many_there_are_or_why_nobody_answers() {
+async fn a_join_returns_the_member_count_or_the_cause_of_its_failure() {
     let (one, _) = start(1, "secret").await;
     let (two, _) = start(2, "secret").await;
     let (stranger, _) = start(3, "another").await;
@@ -280,7 +280,7 @@ async fn a_member_on_ipv4_cannot_advertise_an_ipv6_address() {
 }
 
 #[tokio::test]
-async fn events_that_nobody_reads_do_not_fill_the_memory() {
+async fn unread_events_take_bounded_memory() {
     let [(_member, mut unread), (other, mut events)] = pair().await;
     for nth in 0..16_000 {
         other.tell(nth.to_string()).await.unwrap();
@@ -343,7 +343,7 @@ async fn other_tasks_run_while_datagrams_are_queued() {
 }
 
 #[tokio::test]
-async fn a_flood_does_not_delay_what_is_due() {
+async fn a_flood_of_datagrams_does_not_delay_timers() {
     let (member, _) = start(1, "secret").await;
     let _flood = Flood::begin(member.address());
     member.watch().wait_for(|view| view.datagrams.wrong_tag > 100).await.unwrap();
@@ -356,7 +356,7 @@ async fn a_flood_does_not_delay_what_is_due() {
 }
 
 #[tokio::test]
-async fn mistakes_are_explained() {
+async fn configuration_errors_name_their_cause() {
     let error =
         |result: Result<_, Error>| result.map(|_: (Member, Receiver<Event>)| ()).unwrap_err().to_string();
     assert_eq!(error(Member::start(config(1, "")).await), "the group's secret is empty");

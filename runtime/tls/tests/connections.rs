@@ -60,7 +60,7 @@ async fn both_sides_know_each_other_by_name() {
 }
 
 #[tokio::test]
-async fn certificates_of_another_authority_are_refused_on_both_sides() {
+async fn certificates_of_another_authority_are_rejected_on_both_sides() {
     let folder = tempfile::tempdir().unwrap();
     let ours = new_authority();
     let theirs = new_authority();
@@ -109,7 +109,7 @@ async fn a_side_without_tls_is_named_as_the_cause() {
 }
 
 #[tokio::test]
-async fn new_files_are_used_at_once_and_broken_ones_never() {
+async fn new_files_are_used_immediately_and_broken_ones_never() {
     let folder = tempfile::tempdir().unwrap();
     let old = new_authority();
     let new = new_authority();

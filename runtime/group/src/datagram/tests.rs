@@ -124,7 +124,7 @@ fn encryption_hides_the_message_and_uses_a_new_nonce_each_time() {
 }
 
 #[test]
-fn each_flaw_is_told_apart() {
+fn each_kind_of_invalid_datagram_has_its_own_reason() {
     let keyring = plain();
     let datagram = sealed(&keyring, &message());
     assert_eq!(keyring.open(&datagram[..TAG_BYTES]), Err(DropReason::Length));
@@ -168,12 +168,12 @@ fn no_changed_or_truncated_datagram_is_read() {
 }
 
 quickcheck! {
-    fn what_strangers_send_is_ignored(datagram: Vec<u8>) -> bool {
+    fn random_datagrams_are_rejected(datagram: Vec<u8>) -> bool {
         plain().open(&datagram).is_err() && encrypting().open(&signed(ENCRYPTED, &datagram)).is_err()
     }
 
     /// A member of the group may run a version with a bug.
-    fn what_members_send_is_read_or_ignored(position: usize, content: Vec<u8>) -> () {
+    fn a_signed_datagram_with_any_body_is_decoded_or_dropped(position: usize, content: Vec<u8>) -> () {
         let mut body = sealed(&plain(), &message()).split_off(HEADER_BYTES);
         let position = position % body.len();
         body.splice(position.., content);
