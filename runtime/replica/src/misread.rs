@@ -30,9 +30,12 @@ pub(crate) fn is_accident(
     }
     let Some(stable) = stable_shape(read.shape, next_trip) else { return true };
 
-    // A field that is never read stays omitted, and a default for a missing last field makes the encoding
-    // longer. Any other omitted field that gets a value has taken it from the bytes of its neighbors.
-    written.shape.omits_other_fields_than(stable) && read.bytes.len() <= written.bytes.len()
+    // A field that is never read stays omitted, unless a conversion drops the values that have it. A default
+    // for a missing last field makes the encoding longer. Any other omitted field that gets a value has taken
+    // it from the bytes of its neighbors.
+    let is_filled =
+        written.shape.omits_other_fields_than(stable) && written.shape.may_omit_a_field_of(stable);
+    is_filled && read.bytes.len() <= written.bytes.len()
 }
 
 /// The shape that round trips no longer change. It can take several, because a migration may advance by one

@@ -27,7 +27,25 @@ pub(crate) struct Shape {
     omitted_names: u64,
     /// The encoded length of the values that omit fields. Their misread copies may omit the same fields.
     bytes: usize,
+    fields: FieldNames,
 }
+
+/// The names of the omitted and of the written fields, with one bit for each. Plain data has fields too, so
+/// comparisons of shapes ignore them.
+#[derive(Clone, Copy, Debug, Default)]
+struct FieldNames {
+    omitted: u64,
+    written: u64,
+}
+
+impl PartialEq for FieldNames {
+    #[inline]
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for FieldNames {}
 
 impl Shape {
     /// `None` if the value cannot be serialized, which is allowed for one that was decoded.
@@ -59,8 +77,14 @@ impl Shape {
         self.omitted_names & !other.omitted_names != 0
     }
 
+    /// `false` only if `other` writes none of the fields that this value omits.
+    pub(crate) const fn may_omit_a_field_of(self, other: Self) -> bool {
+        self.fields.omitted & other.fields.written != 0
+    }
+
     fn add_omitted(&mut self, name: Name) {
         self.omitted += 1;
+        self.fields.omitted |= name_bit(name);
 
         let name_hash = name.bytes().fold(0, |earlier, byte| hash(earlier ^ u64::from(byte)));
         for byte in &name_hash.to_be_bytes()[..BITS_PER_NAME] {
@@ -86,6 +110,13 @@ const fn hash(number: u64) -> u64 {
     const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
     let spread = (number ^ ODD).wrapping_mul(ODD);
     (spread ^ (spread >> 32)).wrapping_mul(ODD)
+}
+
+/// Every written field passes here, so this has no loop, and the compiler computes it.
+#[inline]
+const fn name_bit(name: Name) -> u64 {
+    let &[first, .., last] = name.as_bytes() else { return 1 };
+    1 << ((name.len() * 7 + first as usize * 3 + last as usize) % 64)
 }
 
 type Name = &'static str;
@@ -230,7 +261,8 @@ macro_rules! named_fields {
             type Error = Error;
 
             #[inline]
-            fn serialize_field<T: Serialize + ?Sized>(&mut self, _: Name, value: &T) -> Result<()> {
+            fn serialize_field<T: Serialize + ?Sized>(&mut self, name: Name, value: &T) -> Result<()> {
+                self.fields.written |= name_bit(name);
                 value.serialize(&mut **self)
             }
 

@@ -78,6 +78,8 @@ enum Case {
     },
     /// Decoding removes some of the values that omit a field.
     Unsaved(#[serde(deserialize_with = "deduplicated")] Vec<Draft>),
+    /// Decoding can remove all of them.
+    Filtered(#[serde(deserialize_with = "without_red")] Vec<Draft>),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -141,6 +143,12 @@ fn deduplicated<'de, D: Deserializer<'de>, T: Deserialize<'de> + PartialEq>(
     Ok(items)
 }
 
+fn without_red<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Draft>, D::Error> {
+    let mut drafts = Vec::<Draft>::deserialize(from)?;
+    drafts.retain(|draft| draft.color != Color::Red);
+    Ok(drafts)
+}
+
 #[expect(clippy::unnecessary_wraps, reason = "serde needs this signature")]
 fn zero_if_missing<'de, D: Deserializer<'de>>(from: D) -> Result<u32, D::Error> {
     Ok(u32::deserialize(from).unwrap_or(0))
@@ -183,6 +191,7 @@ fn intact() -> Vec<Case> {
         Case::ExtendedTwice { colors: vec![Color::Red, Color::Red], first: 5, second: 0 },
         Case::ExtendedTwice { colors: vec![Color::Red, Color::Red], first: 0, second: 0 },
         Case::Unsaved(vec![Draft { id: 0, color: Color::Red }; 2]),
+        Case::Filtered(vec![Draft { id: 0, color: Color::Red }]),
     ]
 }
 
