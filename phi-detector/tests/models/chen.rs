@@ -50,6 +50,9 @@ fn due_times_n(model: &Chen, stats: &ChenStats, interval: u64) -> i128 {
     n * i128::from(interval) - i128::from(stats.errors()) * i128::from(model.unit())
 }
 
+/// A day in milliseconds. No heartbeat is that late, so a sender that drifts never restarts the window.
+const WIDE_MARGIN: u64 = 86_400_000;
+
 /// Limits a heartbeat's deviation to `shift` milliseconds, so that it never restarts the window.
 fn within_shift(sample: Sample, shift: u64) -> Sample {
     let due = Trace::INTERVAL * (u64::from(sample.missed) + 1);
@@ -60,7 +63,7 @@ fn within_shift(sample: Sample, shift: u64) -> Sample {
 #[test]
 pub(crate) fn expectations_are_those_of_all_arrivals() {
     for (samples, shift) in [(1, 1_600), (2, 1_600), (7, 2_000), (1_000, 1_600), (50, 3_600_000)] {
-        let model = Chen::new(samples, ms(100), ms(10)).and_then(|m| m.with_shift(ms(shift)));
+        let model = Chen::new(samples, ms(100), ms(WIDE_MARGIN)).and_then(|m| m.with_shift(ms(shift)));
         let model = model.unwrap();
         let mut chance = Rng::new(u64::from(samples));
         for trace in Trace::ALL {
@@ -87,7 +90,7 @@ pub(crate) fn expectations_are_those_of_all_arrivals() {
 fn a_million_arrivals_do_not_drift() {
     let count: usize = depth::scaled(1_000_000);
     for shift in [2_000, 86_400_000] {
-        let model = Chen::new(100, ms(100), ms(10)).and_then(|m| m.with_shift(ms(shift)));
+        let model = Chen::new(100, ms(100), ms(WIDE_MARGIN)).and_then(|m| m.with_shift(ms(shift)));
         let model = model.unwrap();
         let mut chance = Rng::new(1);
         let mut ring = vec![0; model.slots()];

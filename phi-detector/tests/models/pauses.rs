@@ -100,7 +100,47 @@ pub(crate) fn a_resumed_sender_is_trusted_while_its_delays_are_within_the_margin
     }
 }
 
-/// A pause within the shift is learned like jitter, so the margin must also cover one interval.
+/// After the recovery, one more suspicion may be needed to reveal that the schedule has moved.
+#[test]
+pub(crate) fn a_short_pause_causes_no_lasting_suspicions() {
+    for seed in 0..depth::scaled(2_000) {
+        let mut rng = Rng::new(seed);
+        let link = Link::random(&mut rng);
+        let mut receiver = Receiver::new(&mut rng, link.delay_bound());
+        let pause = rng.below(SHIFT);
+
+        let mut suspicions = 0;
+        for sequence in 1..2 * PHASE {
+            let sent = sequence * INTERVAL + if sequence >= PHASE { pause } else { 0 };
+            let was_trusted = receiver.receive(link.read_at(&mut rng, sent), sequence);
+            if sequence >= PHASE + 2 * RECOVERY {
+                suspicions += u32::from(!was_trusted);
+                receiver.assert_detects(sent, link, seed);
+            }
+        }
+        assert!(
+            suspicions <= 1,
+            "seed {seed}, {link:?}: {suspicions} suspicions after a pause of {pause} ms"
+        );
+    }
+}
+
+/// A burst of late heartbeats must not cost the window, whose mean is more accurate than that of a few.
+#[test]
+pub(crate) fn a_brief_rise_of_the_delay_does_not_restart_the_window() {
+    let model = Chen::new(1_000, ms(INTERVAL), ms(30)).unwrap();
+    let mut receiver = Receiver { peer: Detector::new(model), now: 0 };
+    for sequence in 1..=PHASE {
+        let delay = if sequence % 100 >= 85 { 50 } else { 0 };
+        receiver.receive(sequence * INTERVAL + delay, sequence);
+    }
+
+    // 30 of the 250 heartbeats were 50 ms late.
+    let deadline = receiver.peer.deadline(&Threshold::new(1.0).unwrap());
+    assert_eq!(deadline, Some(Time::ZERO + ms((PHASE + 1) * INTERVAL + 6 + 30)));
+}
+
+/// A pause within the shift is at first learned like jitter, so the margin must also cover one interval.
 #[test]
 fn a_wider_margin_tolerates_pauses_of_any_length() {
     for seed in 0..depth::scaled(1_000) {
