@@ -224,6 +224,23 @@ fn a_corrupt_directory_stops_its_node_which_rejoins_once_it_is_set_aside() {
 }
 
 #[test]
+fn a_wiped_node_that_was_started_without_the_flag_rejoins_as_its_hint_says() {
+    let mut nodes = start();
+    set(&nodes, 3, "before");
+    wipe(&mut nodes, 3);
+
+    let mut arguments = nodes.arguments(3);
+    arguments.retain(|argument| argument != "--rejoin");
+    let stopped = output(&arguments);
+    assert_contains(&stderr(&stopped), "move this directory aside and start the node with --rejoin");
+
+    fs::rename(nodes.data(3), nodes.folder.path().join("aside")).unwrap();
+    nodes.restart(3);
+    nodes.running(3).wait_for("this node has rejoined the cluster");
+    assert_kept(&mut nodes.client(3), "before");
+}
+
+#[test]
 fn a_single_node_with_rejoin_fails_with_the_reason() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
