@@ -81,8 +81,18 @@ impl PeerFolders {
 
     /// The known ids that a restored node shares with its peers.
     pub(crate) fn shared(&self) -> FolderIds {
+        self.of_all(&self.shared)
+    }
+
+    /// The known ids of these nodes.
+    pub(crate) fn of_all<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> FolderIds {
         let with_id = |node: &NodeId| self.of(*node).map(|id| (*node, id));
-        self.shared.iter().filter_map(with_id).collect()
+        nodes.into_iter().filter_map(with_id).collect()
+    }
+
+    /// Whether this node knows no peer's directory.
+    pub(crate) fn is_empty(&self) -> bool {
+        lock(&self.known).is_empty()
     }
 
     /// The directories that this node knows to belong to another restore.
@@ -149,11 +159,11 @@ impl PeerFolders {
         Ok(())
     }
 
-    /// Forgets all ids, which blocks.
-    pub(crate) fn clear(&self) -> io::Result<()> {
+    /// Stores these ids instead of the known ones, which blocks.
+    pub(crate) fn replace_all(&self, ids: FolderIds) -> io::Result<()> {
         let mut known = lock(&self.known);
-        self.store(&FolderIds::new())?;
-        known.clear();
+        self.store(&ids)?;
+        *known = ids;
         Ok(())
     }
 

@@ -1,7 +1,14 @@
 //! Hosts that run the replicated register from the examples of `quorate-machine`.
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses its part of this")]
 
-use std::{collections::BTreeMap, future::Future, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::Future,
+    net::SocketAddr,
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use quorate_host::{
@@ -68,6 +75,7 @@ pub struct Recorder {
     known_at_start: BTreeMap<NodeId, Address>,
     pub standing: Standing,
     pub start: Start,
+    voters: usize,
 }
 
 /// What the host has done with the machine at its start.
@@ -101,6 +109,10 @@ impl Application for Recorder {
 
     fn standing(&self, _: &Register) -> Standing {
         self.standing
+    }
+
+    fn is_quorum(&self, _: &Register, nodes: &BTreeSet<NodeId>) -> bool {
+        nodes.len() > self.voters / 2
     }
 
     fn hold(&mut self, _: &mut Register) {
@@ -207,6 +219,7 @@ impl Cluster {
             known_at_start,
             standing: self.standing,
             start: Start::NotHeld,
+            voters: self.addresses.len(),
         };
         (recorder, events)
     }

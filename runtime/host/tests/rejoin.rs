@@ -14,6 +14,7 @@ use crate::{
 };
 
 const ALL: [u64; 3] = [1, 2, 3];
+const FIVE: [u64; 5] = [1, 2, 3, 4, 5];
 
 /// How a node is started.
 struct Plan {
@@ -29,6 +30,14 @@ struct Plan {
 
 fn plan(node: u64, standing: Standing) -> Plan {
     Plan { node, standing, rejoin: true, founders: ALL.to_vec(), cut: Vec::new(), zombie: None }
+}
+
+fn member_of_five(node: u64, standing: Standing) -> Plan {
+    Plan { rejoin: false, founders: FIVE.to_vec(), ..plan(node, standing) }
+}
+
+fn empty_of_five(node: u64) -> Plan {
+    Plan { founders: FIVE.to_vec(), ..plan(node, Standing::Blank) }
 }
 
 struct Site {
@@ -54,6 +63,27 @@ impl Site {
         for node in nodes {
             node.handle.checkpoint().await.unwrap(); // so that each has a record
             node.stop().await;
+        }
+        site
+    }
+
+    /// Three stopped nodes, of which these have rejoined.
+    async fn after_losses(lost: &[u64]) -> Self {
+        let mut site = Self::bootstrapped().await;
+        for &node in lost {
+            let others = [node % 3 + 1, (node + 1) % 3 + 1];
+            let leader = site.start(plan(others[0], Standing::Leading));
+            let follower = site.start(plan(others[1], Standing::Following));
+
+            site.set_aside(node);
+            let rejoining = site.start(plan(node, Standing::Blank));
+            let stamp = stamp(&rejoining).await;
+            for other in others {
+                site.until_stored(other, stamp).await;
+            }
+
+            rejoining.handle.checkpoint().await.unwrap();
+            stop_all([leader, follower, rejoining]).await;
         }
         site
     }
@@ -95,6 +125,19 @@ impl Site {
     fn put_back(&self, node: u64, kept: PathBuf) {
         fs::remove_dir_all(self.cluster.data(node)).unwrap();
         fs::rename(kept, self.cluster.data(node)).unwrap();
+    }
+
+    /// Gives a node its directory of another cluster. Returns where its own is now.
+    fn borrow_from(&self, other: &Self, node: u64) -> PathBuf {
+        let own = self.set_aside(node);
+        fs::rename(other.cluster.data(node), self.cluster.data(node)).unwrap();
+        own
+    }
+
+    /// The stamps and the directory ids that a node has stored.
+    fn files(&self, node: u64) -> [String; 2] {
+        let data = self.cluster.data(node);
+        ["REJOIN", "PEERS"].map(|name| fs::read_to_string(data.join(name)).unwrap_or_default())
     }
 
     async fn until_stored(&self, by: u64, stamp: u64) {
@@ -266,28 +309,167 @@ pub(crate) async fn a_node_with_another_list_of_members_does_not_rejoin() {
     stop_all([leader, third, fourth]).await;
 }
 
-#[tokio::test]
-pub(crate) async fn a_node_does_not_rejoin_while_the_leader_has_a_peer_of_an_earlier_version() {
-    let mut site = Site::new(3);
-    let leader = site.start(Plan { rejoin: false, ..plan(1, Standing::Leading) });
+/// The leader has a quorum, and node 2 has sent it a frame with this body.
+async fn assert_waits_beside_an_old_peer(body: &[u8]) {
+    let mut site = Site::new(5);
+    let leader = site.start(member_of_five(1, Standing::Leading));
 
-    // The shortest notice of a release: a directory id, no known one, and a clock.
-    let body = [&[0xff; 20][..], b"host", &[7; 8], &[0; 16]].concat();
-    let mut notice = Vec::new();
+    let mut bytes = Vec::new();
     let fill = |buffer: &mut Vec<u8>| {
-        buffer.extend_from_slice(&body);
+        buffer.extend_from_slice(body);
         Ok::<_, std::io::Error>(())
     };
-    frame::encode(1 << 10, &mut notice, fill).unwrap();
+    frame::encode(1 << 10, &mut bytes, fill).unwrap();
 
     let introduction = capture_introduction(&site.cluster).await;
     let mut old = connect(site.cluster.addresses[&NodeId(1)], &introduction).await;
-    old.write_all(&notice).await.unwrap();
-    poll("the notice", async || leader.handle.has_met(NodeId(2))).await;
+    old.write_all(&bytes).await.unwrap();
+    poll("the frame", async || leader.handle.has_met(NodeId(2)) || leader.metrics.messages_received() > 0)
+        .await;
 
-    let third = site.start(plan(3, Standing::Blank));
+    let [fourth, fifth] = [4, 5].map(|node| site.start(member_of_five(node, Standing::Following)));
+    let third = site.start(empty_of_five(3));
     assert_waits(&third, "0.1.4 or later").await;
-    stop_all([leader, third]).await;
+    stop_all([leader, third, fourth, fifth]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_node_does_not_rejoin_while_the_leader_has_a_peer_of_an_earlier_version() {
+    // The shortest notice of a release: a directory id, no known one, and a clock.
+    let notice = [&[0xff; 20][..], b"host", &[7; 8], &[0; 16]].concat();
+    assert_waits_beside_an_old_peer(&notice).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_node_does_not_rejoin_while_the_leader_has_a_peer_that_sends_no_notices() {
+    let acknowledgement = [0; 8];
+    assert_waits_beside_an_old_peer(&acknowledgement).await;
+}
+
+/// Node 3 joins in the second round.
+#[tokio::test]
+pub(crate) async fn a_node_takes_no_stamp_until_the_leader_has_a_quorum_without_rejoining_nodes() {
+    for founders in [FIVE.to_vec(), vec![1, 2, 4, 5]] {
+        let mut site = Site::new(5);
+        let leader = site.start(member_of_five(1, Standing::Leading));
+        let [second, fifth] = [2, 5].map(|node| site.start(member_of_five(node, Standing::Following)));
+        let fourth = site.start(empty_of_five(4));
+        site.until_stored(1, stamp(&fourth).await).await;
+
+        let closed = leader.metrics.connections_closed();
+        fifth.stop().await;
+        poll("the disconnect", async || leader.metrics.connections_closed() > closed).await;
+
+        let third = site.start(Plan { founders, ..empty_of_five(3) });
+        poll("all peers", async || third.metrics.connections_accepted() >= 3).await;
+        poll("the empty peer", async || leader.handle.empty_peers() == [NodeId(3)]).await;
+        receive_more_notices(&third).await;
+        receive_more_notices(&third).await;
+        assert_waits(&third, "has lost its data directory").await;
+
+        let fifth = site.start(member_of_five(5, Standing::Following));
+        stamp(&third).await;
+        stop_all([leader, second, third, fourth, fifth]).await;
+    }
+}
+
+/// Node 4 has replaced the other initial members, which are then started again with empty directories.
+#[tokio::test]
+pub(crate) async fn a_member_that_a_node_does_not_list_keeps_it_from_bootstrapping() {
+    let mut site = Site::new(4);
+    let fourth = site.start(Plan { rejoin: false, ..plan(4, Standing::Following) });
+    let first = site.start(plan(1, Standing::Blank));
+    let is_refused = || first.metrics.refused_stranger() > 0;
+    poll("the notice", async || first.metrics.bytes_received() > 0 || is_refused()).await;
+    assert!(!is_refused());
+    fourth.stop().await;
+
+    let [second, third] = [2, 3].map(|node| site.start(plan(node, Standing::Blank)));
+    for node in [&first, &second, &third] {
+        assert_waits(node, "has lost its data directory").await;
+    }
+    stop_all([first, second, third]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_rejoined_directory_of_another_cluster_is_rejected_and_leaves_no_trace() {
+    let earlier = Site::after_losses(&[2, 3]).await;
+    let mut site = Site::after_losses(&[1]).await;
+    let own = site.borrow_from(&earlier, 3);
+    let files = ALL.map(|node| site.files(node));
+
+    let [mut first, stray] = [1, 3].map(|node| site.start(plan(node, Standing::Following)));
+    first.handle.submit(Tag(2), 2).await.unwrap();
+    let is_received = || stray.metrics.messages_received() > 0;
+    poll("the messages", async || stray.metrics.dropped_other_folder() > 0 || is_received()).await;
+    receive_more_notices(&first).await;
+    assert!(!is_received());
+    assert!(first.events.try_recv().is_err());
+    first.stop().await;
+
+    assert_stops(site.start(plan(2, Standing::Following))).await;
+    stray.stop().await;
+    assert_eq!(ALL.map(|node| site.files(node)), files);
+
+    site.put_back(3, own);
+    let [mut first, third] = [1, 3].map(|node| site.start(plan(node, Standing::Following)));
+    first.write(3).await;
+    stop_all([first, third]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_member_takes_no_stamp_from_a_node_of_another_cluster_that_has_never_met_it() {
+    let earlier = Site::after_losses(&[3]).await;
+    let mut site = Site::bootstrapped().await;
+    site.borrow_from(&earlier, 3);
+    fs::write(site.cluster.data(3).join("PEERS"), "").unwrap();
+    let files = site.files(2);
+
+    let [second, stray] = [2, 3].map(|node| site.start(plan(node, Standing::Following)));
+    receive_more_notices(&second).await;
+    assert_eq!(site.files(2), files);
+    stop_all([second, stray]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_rejoined_leftover_does_not_stop_a_node_of_a_second_restore() {
+    let earlier = Site::after_losses(&ALL).await;
+    let mut site = Site::bootstrapped().await;
+    site.borrow_from(&earlier, 3);
+
+    // Restores from one backup share a cluster id that is not derived from the members alone.
+    let cluster = fs::read(site.cluster.data(2).join("ID")).unwrap();
+    for node in [1, 3] {
+        fs::write(site.cluster.data(node).join("CLUSTER"), &cluster).unwrap();
+    }
+    let files = site.files(1);
+
+    let [first, leftover] = [1, 3].map(|node| site.start(plan(node, Standing::Following)));
+    poll("the first notice", async || first.metrics.bytes_received() > 0).await;
+    receive_more_notices(&leftover).await;
+    assert!(!first.running.is_finished());
+    assert_eq!(site.files(1), files);
+    stop_all([first, leftover]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_node_forgets_the_stamps_of_a_cluster_that_it_has_only_begun_to_rejoin() {
+    let mut earlier = Site::after_losses(&[2]).await;
+    earlier.set_aside(3);
+    let [leader, second] = earlier.start_leader_and_follower();
+    let third = earlier.start(plan(3, Standing::Blank));
+    stamp(&third).await;
+    stop_all([leader, second, third]).await;
+
+    let mut site = Site::bootstrapped().await;
+    site.borrow_from(&earlier, 3);
+    let [leader, second] = site.start_leader_and_follower();
+    let third = site.start(plan(3, Standing::Blank));
+    site.until_stored(1, stamp(&third).await).await;
+
+    let [stamps, _] = site.files(1);
+    assert!(!stamps.contains("node 2"), "{stamps}");
+    stop_all([leader, second, third]).await;
 }
 
 /// Their disks may only be unmounted.

@@ -177,3 +177,69 @@ fn fewer_than_three_nodes_are_rejected_before_anything_is_written() {
     }
     assert!(!site.directory.path().join("1").exists());
 }
+
+#[test]
+fn a_leftover_that_has_rejoined_does_not_stop_a_second_restore() {
+    type Memory = Sessions<InMemory>;
+
+    let original = Site::new();
+    let node = <Memory as Kind>::start(original.config(1, &[1]), &Tally::default()).unwrap();
+    write(&node, "0");
+    let backup = retry(|| <Memory as Kind>::backup(&node));
+    block_on(node.stop()).unwrap();
+
+    let site = Site::new();
+    let restore =
+        |id| <Memory as Kind>::restore(&backup, config(&site, id, &ALL), &Tally::default()).unwrap();
+    let mut nodes = ALL.map(restore);
+    lose_each_in_turn(&site, &mut nodes);
+    wipe(&site, 1, &nodes[0]);
+    wipe(&site, 2, &nodes[1]);
+
+    // A restart makes the leftover connect at once.
+    block_on(nodes[2].stop()).unwrap();
+    let second = [1, 2].map(restore);
+    let leftover = start::<Memory>(&site, 3, &ALL);
+    for node in &second {
+        write(node, "second");
+        assert_eq!(names(node), ["0", "second"]);
+    }
+    stop_all(second.iter().chain([&leftover]));
+}
+
+#[test]
+fn a_node_returns_after_all_other_nodes_of_its_list_were_replaced() {
+    let site = Site::new();
+    let start = |id, members: &[u64]| start::<Sessions<InMemory>>(&site, id, members);
+    let [first, second, third] = ALL.map(|id| start(id, &ALL));
+    write(&first, "before");
+
+    let [fourth, fifth] = [(second, 2, 4), (third, 3, 5)].map(|(retired, old, new)| {
+        let node = start(new, &[1, 3]);
+        retry(|| block_on(first.replace(old, new, site.address(new))).ok());
+        wait_until_ready(&node);
+        block_on(retired.stop()).unwrap();
+        node
+    });
+
+    wipe(&site, 1, &first);
+    let first = start(1, &ALL);
+    wait_until_ready(&first);
+    assert_eq!(names(&first), ["before"]);
+
+    block_on(fifth.stop()).unwrap();
+    write(&first, "with its vote");
+    stop_all([&first, &fourth]);
+}
+
+#[test]
+fn a_node_without_the_setting_joins_a_cluster_whose_nodes_have_all_rejoined() {
+    let site = Site::new();
+    let mut nodes = ALL.map(|id| start::<Sessions<InMemory>>(&site, id, &ALL));
+    lose_each_in_turn(&site, &mut nodes);
+
+    let fourth = Sessions::<InMemory>::start(site.config(4, &ALL), &Tally::default()).unwrap();
+    retry(|| block_on(nodes[0].replace(3, 4, site.address(4))).ok());
+    assert_eq!(names(&fourth), ["1", "2", "3"]);
+    stop_all(nodes.iter().chain([&fourth]));
+}

@@ -6,7 +6,7 @@ use quorate_journal::FolderId;
 use quorate_machine::NodeId;
 
 use super::Stamps;
-use crate::cluster::ClusterId;
+use crate::{cluster::ClusterId, peer_folders::FolderIds};
 
 /// The part of a notice that is about lost directories.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,9 +16,12 @@ pub(crate) struct Status {
     pub(crate) is_undecided: bool,
     /// Whether the sender knows that a node of the cluster has had a log entry.
     pub(crate) has_started: bool,
+    /// Whether the sender has a stamp, and does not vote yet.
+    pub(crate) is_rejoining: bool,
     pub(crate) is_leader: bool,
-    /// Whether the sender is connected to no peer but undecided ones.
-    pub(crate) is_alone: bool,
+    /// Whether the sender is a leader, and connected to a quorum of voters that are neither undecided nor
+    /// rejoining. It checks that only while a peer is undecided.
+    pub(crate) has_quorum: bool,
     /// Whether the sender is connected to a peer that sends no status.
     pub(crate) has_old_peer: bool,
     /// A hash of the initial members, if the sender is one of them and they are still the members.
@@ -27,11 +30,15 @@ pub(crate) struct Status {
     pub(crate) stamp: Option<u64>,
     /// The highest stamp that the sender knows of each node, including itself.
     pub(crate) stamps: Stamps,
+    /// With `has_quorum`, the directories by which the sender knows the members.
+    pub(crate) directories: FolderIds,
 }
 
 /// What a peer has said in its latest notice.
 #[derive(Clone, Debug)]
 pub(super) struct Report {
+    /// The peer's directory.
+    pub(super) folder: FolderId,
     /// The directory by which the peer knows this node.
     pub(super) known: Option<FolderId>,
     pub(super) cluster: Option<ClusterId>,
@@ -59,14 +66,15 @@ pub(super) struct Observer {
     pub(super) founders_id: ClusterId,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Decision {
     Wait(Reason),
     Bootstrap,
-    /// With the leader's cluster id, and the highest stamp that it knows of this node.
+    /// With the leader's cluster id, and the directories and stamps that it knows, including its own.
     Rejoin {
         cluster: Option<ClusterId>,
-        highest: Option<u64>,
+        directories: FolderIds,
+        stamps: Stamps,
     },
 }
 
@@ -124,14 +132,19 @@ impl Observer {
             return Decision::Wait(Reason::OldRelease);
         }
 
-        for report in reports.values().filter(|report| self.has_same_list(report)) {
+        for (peer, report) in reports.iter().filter(|(_, report)| self.has_same_list(report)) {
             let Some(status) = &report.status else { continue };
 
-            // A leader that has just lost all its followers can admit none of them, and is about to step down.
-            let can_commit = !status.is_alone || self.is_joining();
-            if status.is_leader && can_commit {
-                let highest = status.stamps.get(&self.node).copied();
-                return Decision::Rejoin { cluster: report.cluster, highest };
+            // A leader that has just lost its quorum can admit no node, and is about to step down. A stamp would
+            // then only keep the old directory from returning.
+            if status.has_quorum {
+                let mut directories = status.directories.clone();
+                directories.insert(*peer, report.folder);
+                return Decision::Rejoin {
+                    cluster: report.cluster,
+                    directories,
+                    stamps: status.stamps.clone(),
+                };
             }
         }
 

@@ -79,16 +79,17 @@ impl Stored {
         stamp >= self.highest.get(&node).copied()
     }
 
-    /// Gives this directory a stamp above `reported` and all that it has had.
+    /// Adopts the stamps that a leader has `reported`, and gives this directory one above that of its node and all
+    /// that it has had. Other stamps of an earlier attempt are dropped, since that may have been in another cluster.
     ///
     /// The random part makes it unique. The clock only helps it to exceed the stamp of a directory that was lost
     /// before any leader learned of it.
-    pub(super) fn with_new_stamp(&self, node: NodeId, reported: Option<u64>) -> Self {
-        let highest = reported.max(self.highest.get(&node).copied()).unwrap_or(0);
+    pub(super) fn with_new_stamp(&self, node: NodeId, reported: Stamps) -> Self {
+        let highest = reported.get(&node).max(self.highest.get(&node)).copied().unwrap_or(0);
         let random = RandomState::new().hash_one(node) % GAP;
         let stamp = highest.saturating_add(GAP).max(clock()).saturating_add(random);
 
-        let mut stamped = Self { is_lost: true, own: Some(stamp), highest: self.highest.clone() };
+        let mut stamped = Self { is_lost: true, own: Some(stamp), highest: reported };
         stamped.raise(node, stamp);
         stamped
     }
