@@ -1,4 +1,4 @@
-//! A node on its own thread, with sockets and a data directory.
+//! A node on its own thread, with sockets and a data directory. In names, a *part* is a shard.
 #![allow(clippy::disallowed_types, reason = "this module runs a machine, so it needs random seeds")]
 
 mod backup;
@@ -44,7 +44,7 @@ pub struct Shards<S> {
     id: u64,
     cluster: Arc<str>,
     handle: Handle<Callers>,
-    host: Arc<Metrics>,
+    host_metrics: Arc<Metrics>,
     /// Locked during a backup, because a later one of the same node would replace its copies.
     backups: Arc<AssertUnwindSafe<Mutex<()>>>,
     ended: watch::Receiver<Option<Ended>>,
@@ -70,13 +70,22 @@ impl<S: Part> Shards<S> {
     ) -> Result<Self, StartError> {
         let id = config.id;
         let cluster = config.cluster.as_str().into();
-        let start::Started { handle, host, ended } =
+        let start::Started { handle, host: host_metrics, ended } =
             start::start(config, machine::Config::new::<S>(id, []), Box::new(prepare))?;
-        // `start` has returned any error.
+
+        // Only a warning matters here: `start` fails if the initial state cannot be read back at all.
         if let Ok(Some(warning)) = quorate_replica::checks::check_initial_state(&mut S::default()) {
             tracing::warn!(node = id.0, "{warning}");
         }
-        Ok(Self { id: id.0, cluster, handle, host, backups: Arc::default(), ended, part: PhantomData })
+        Ok(Self {
+            id: id.0,
+            cluster,
+            handle,
+            host_metrics,
+            backups: Arc::default(),
+            ended,
+            part: PhantomData,
+        })
     }
 
     /// Validates a change, applies it once, and returns its reply.
@@ -153,10 +162,12 @@ impl<S: Part> Shards<S> {
     /// stopped or removed.
     pub async fn settled(&self) -> Result<(), Error> {
         self.call(Command::refresh(), Error::Stopped).await?;
+
+        let cluster_mismatch = self.watch_for_cluster_mismatch().await?;
         tokio::select! {
             biased;
             settled = self.wait_until(Node::is_settled) => settled,
-            error = self.other_cluster().await? => Err(error),
+            error = cluster_mismatch => Err(error),
         }
     }
 
@@ -198,7 +209,7 @@ impl<S: Part> Shards<S> {
     pub async fn metrics(&self) -> Result<String, Error> {
         let inspected = self.handle.inspect(|node, callers| (node.status(), callers.failures)).await;
         let (status, failures) = inspected.map_err(|_| Error::Stopped)?;
-        Ok(metrics::page(self.id, &status, &failures) + &self.host.prometheus())
+        Ok(metrics::page(self.id, &status, &failures) + &self.host_metrics.prometheus())
     }
 
     /// The id of the shard that owns this key, as in [`Status::parts`].
@@ -232,19 +243,26 @@ impl<S: Part> Shards<S> {
         if matches!(ended, Ended::Stopped) { Ok(()) } else { Err(ended) }
     }
 
-    /// Returns `lost` if the node stops before the call completes.
-    async fn call(&self, command: Command, lost: Error) -> Result<Vec<Reply>, Error> {
-        let result = self.submit(command).await.await.unwrap_or(Err(lost));
+    /// Submits a command, and waits for its replies. Returns `error_if_stopped` if the node stops before the
+    /// call completes.
+    async fn call(&self, command: Command, error_if_stopped: Error) -> Result<Vec<Reply>, Error> {
+        let receiver = self.submit(command).await;
+        let result = receiver.await.unwrap_or(Err(error_if_stopped));
         if result != Err(Error::Unavailable) {
             return result;
         }
+
+        // If a node is already known to belong to another cluster, that is the more useful error. The
+        // `select!` polls for it once, and does not wait.
+        let cluster_mismatch = self.watch_for_cluster_mismatch().await?;
         tokio::select! {
             biased;
-            error = self.other_cluster().await? => Err(error),
+            error = cluster_mismatch => Err(error),
             () = std::future::ready(()) => result,
         }
     }
 
+    /// Passes a command to the node, and returns the receiver of its result.
     async fn submit(&self, command: Command) -> oneshot::Receiver<Result<Vec<Reply>, Error>> {
         let (caller, result) = oneshot::channel();
         let entered =
@@ -252,6 +270,8 @@ impl<S: Part> Shards<S> {
         if entered.await.is_ok() {
             return result;
         }
+
+        // The node has stopped before it saw the command, so the command certainly has no effect.
         let (caller, result) = oneshot::channel();
         let _ = caller.send(Err(Error::Stopped)); // the receiver is alive
         result
@@ -268,8 +288,8 @@ impl<S: Part> Shards<S> {
         if has_part(&status) { Ok(status) } else { Err(Error::Invalid(format!("there is no shard {part}"))) }
     }
 
-    /// A future that is ready once a node turns out to belong to another cluster.
-    async fn other_cluster(&self) -> Result<impl Future<Output = Error>, Error> {
+    /// Returns a future that is ready once a node turns out to belong to another cluster.
+    async fn watch_for_cluster_mismatch(&self) -> Result<impl Future<Output = Error>, Error> {
         let nodes = self.handle.inspect(|node, _| node.expected()).await.map_err(|_| Error::Stopped)?;
         Ok(async move { Error::OtherCluster(self.handle.stranger_among(&nodes).await.0) })
     }

@@ -9,8 +9,9 @@ use crate::{id::CallId, queue_map::QueueMap, request::Outcome};
 
 /// The approximate encoded size of an outcome without its reply.
 const OUTCOME_BYTES: usize = 8;
-/// More outcomes than this, or one larger reply, are worth a log entry that drops them.
+/// More outcomes than this are worth a log entry that drops them.
 const SMALL_OUTCOMES_MAX: usize = 8;
+/// A single reply that is larger than this is worth such an entry, too.
 const SMALL_REPLY_BYTES_MAX: usize = 64;
 
 /// The outcomes of calls that may be retried (D. Ongaro's thesis, §6.3). The clients are the nodes, so a
@@ -21,10 +22,16 @@ pub(crate) struct Sessions(BTreeMap<NodeId, Session>);
 
 #[derive(Clone, Default)]
 struct Session {
-    /// The oldest call that may still be pending.
+    /// The oldest call that may still be pending. `None` until the node has asked to forget any calls.
     oldest: Option<CallId>,
     /// The outcomes, by call and by the position of the change in the call.
     outcomes: QueueMap<(CallId, usize), Outcome>,
+}
+
+impl Session {
+    fn is_forgotten(&self, call: CallId) -> bool {
+        self.oldest.is_some_and(|oldest| call < oldest)
+    }
 }
 
 /// The stored form of [`Sessions`]: two maps, each as its entries in order.
@@ -35,8 +42,9 @@ struct Stored<O> {
 }
 
 impl Sessions {
+    /// Whether the call is older than all that its node may still retry, so that its outcomes are not kept.
     pub(super) fn is_forgotten(&self, call: CallId) -> bool {
-        self.0.get(&call.node).is_some_and(|session| Some(call) < session.oldest)
+        self.0.get(&call.node).is_some_and(|session| session.is_forgotten(call))
     }
 
     pub(super) fn outcome(&self, call: CallId, index: usize) -> Option<&Outcome> {
@@ -45,16 +53,18 @@ impl Sessions {
 
     /// Whether the outcomes are large enough to drop them with a log entry of their own.
     pub(crate) fn are_large(&self) -> bool {
-        self.outcomes().nth(SMALL_OUTCOMES_MAX).is_some()
-            || self
-                .outcomes()
-                .flat_map(|(_, outcome)| outcome)
-                .any(|reply| reply.len() > SMALL_REPLY_BYTES_MAX)
+        let has_many_outcomes = self.outcomes().nth(SMALL_OUTCOMES_MAX).is_some();
+        if has_many_outcomes {
+            return true;
+        }
+
+        let mut replies = self.outcomes().filter_map(|(_, outcome)| outcome.as_ref().ok());
+        replies.any(|reply| reply.len() > SMALL_REPLY_BYTES_MAX)
     }
 
     pub(super) fn remember(&mut self, call: CallId, index: usize, outcome: Outcome) {
         let session = self.0.entry(call.node).or_default();
-        if Some(call) >= session.oldest {
+        if !session.is_forgotten(call) {
             session.outcomes.insert((call, index), outcome);
         }
     }
@@ -64,16 +74,18 @@ impl Sessions {
     pub(crate) fn end_of(&self, node: NodeId) -> Option<CallId> {
         let end = CallId { node, start: u64::MAX, number: u64::MAX };
         let (first_call, _) = self.0.get(&node)?.outcomes.first_key()?;
+        // An outcome with the id `end` itself cannot be forgotten, so the leader must not keep trying.
         (first_call < end).then_some(end)
     }
 
     /// Drops the outcomes of the node's earlier calls, and returns their approximate encoded size.
     pub(super) fn forget_before(&mut self, call: CallId) -> usize {
         let Session { oldest, outcomes } = self.0.entry(call.node).or_default();
-        if *oldest >= Some(call) {
+        if oldest.is_some_and(|oldest| call <= oldest) {
             return 0;
         }
         *oldest = Some(call);
+
         let mut bytes = 0;
         outcomes.remove_below((call, 0), |outcome| {
             bytes += OUTCOME_BYTES + outcome.as_ref().map_or(0, |reply| reply.len());
@@ -82,7 +94,9 @@ impl Sessions {
     }
 
     pub(crate) fn shrink_to_fit(&mut self) {
-        self.0.values_mut().for_each(|session| session.outcomes.shrink_to_fit());
+        for session in self.0.values_mut() {
+            session.outcomes.shrink_to_fit();
+        }
     }
 
     fn outcomes(&self) -> impl Iterator<Item = ((CallId, usize), &Outcome)> {
