@@ -1,4 +1,5 @@
-//! Checks that run in the liveness phase and at the end of a run, rather than after each step.
+//! The checks that span more than one step: for a livelock, for recovery in the liveness phase, and of the
+//! whole run at its end.
 
 use core::{mem, time::Duration};
 
@@ -10,7 +11,7 @@ use crate::{report::Verdict, subject::Subject, world::World};
 const EVENTS_PER_MILLISECOND_MAX: u64 = 100_000;
 
 impl<S: Subject> World<'_, S> {
-    /// Runs everything that is due by `end`.
+    /// Runs everything that is due by `end`. Reports a violation if virtual time stops advancing (a livelock).
     pub(crate) fn run_until(&mut self, end: Time) -> Result<(), Verdict> {
         let mut window_start = self.now;
         let mut events_before = self.events;
@@ -28,19 +29,22 @@ impl<S: Subject> World<'_, S> {
         Ok(())
     }
 
-    /// Asks the subject and all invariants whether the core has recovered.
+    /// Asks the subject and all invariants whether the core has recovered. The core is the set of nodes that
+    /// are healed for the liveness phase.
     pub(crate) fn check_quiescent(&mut self) -> Result<(), Verdict> {
         if let Err(why) = self.subject.at_rest(&self.view()) {
             return Err(Verdict::Stuck { invariant: "at rest", why });
         }
 
-        let mut waiting = self.nodes.iter().filter(|node| self.core.contains(node.id));
-        let unanswered = waiting.find_map(|node| Some((node.id, *node.open.first()?)));
-        if let Some((node, tag)) = unanswered {
-            let why = format!("{node} has not answered {tag:?}");
-            return Err(Verdict::Stuck { invariant: "one answer per command", why });
+        let core_nodes = self.nodes.iter().filter(|node| self.core.contains(node.id));
+        for node in core_nodes {
+            if let Some(tag) = node.open.first() {
+                let why = format!("{} has not answered {tag:?}", node.id);
+                return Err(Verdict::Stuck { invariant: "one answer per command", why });
+            }
         }
 
+        // The view borrows all of `self`, so the invariants are moved out while they run.
         let mut invariants = mem::take(&mut self.invariants);
         let view = self.view();
         let stuck = invariants.iter_mut().find_map(|invariant| {
@@ -55,24 +59,21 @@ impl<S: Subject> World<'_, S> {
     pub(crate) fn check_at_end(&mut self) -> Result<(), Verdict> {
         let mut invariants = mem::take(&mut self.invariants);
         let view = self.view();
-        let objections = invariants.iter_mut().filter_map(|invariant| {
-            let objection = invariant.at_end(&view).err()?;
-            Some((invariant.name(), objection))
-        });
-        let mut first = None;
-
-        for (name, objection) in objections {
-            let is_violation = objection.is_violation();
-            if first.is_none() || is_violation {
-                first = Some((name, objection));
-            }
-            if is_violation {
+        let mut violation = None;
+        let mut first_undecided = None;
+        for invariant in &mut invariants {
+            let Err(objection) = invariant.at_end(&view) else { continue };
+            if objection.is_violation() {
+                violation = Some((invariant.name(), objection));
                 break;
             }
+            if first_undecided.is_none() {
+                first_undecided = Some((invariant.name(), objection));
+            }
         }
-
         self.invariants = invariants;
-        let Some((invariant, objection)) = first else { return Ok(()) };
+
+        let Some((invariant, objection)) = violation.or(first_undecided) else { return Ok(()) };
         let is_violation = objection.is_violation();
         let (why, explanation) = objection.into_parts();
         self.explanation = explanation;
