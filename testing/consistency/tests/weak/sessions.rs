@@ -5,7 +5,7 @@ use crate::common::{
     accesses::{
         Oracle, SPEC, for_every_history, in_rounds, parse, random_programs, session_oracle, simulate_replicas,
     },
-    versions::{holds_by_definition, versions},
+    versions::{self, holds_by_definition},
 };
 use quorate_consistency::{
     CausalModel, Guarantee, Guarantees, RegisterHistory, SessionAction, SessionOp, VersionError,
@@ -92,7 +92,7 @@ fn session_guarantees_by_version_match_the_definitions() {
     for seed in 0..depth::scaled(3_000) {
         let mut rng = Rng(seed);
         let is_causal = rng.chance(20);
-        let ops = versions(&mut rng, is_causal);
+        let ops = versions::random_history(&mut rng, is_causal);
         let history = VersionedHistory::new(&ops).unwrap();
         let found = history.check(Guarantees::ALL).err().unwrap_or_default();
         assert!(!is_causal || found.is_empty(), "{ops:?}");
