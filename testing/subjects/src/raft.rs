@@ -133,7 +133,7 @@ impl Protocol for Cluster {
         }
     }
 
-    fn rules(&self) -> Vec<Box<dyn Invariant<Self>>> {
+    fn protocol_invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         let settings = |plan: &Plan| Settings { voters: plan.nodes.into(), leases: None };
         let spec = vec![raft_spec::invariant::<Self>(settings, |raft| raft, |event| Report::of(event))];
         [spec, invariants::all(), elections::all(), reads::all(), timing::all()]

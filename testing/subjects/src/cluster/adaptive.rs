@@ -40,7 +40,7 @@ impl Cluster {
         let bounds =
             Bounds { nodes: 5..=5, disks_lost_max: 0, faults_max: 2, commands_max, safety, ..churn() };
         let mut plan = generate::swarm(seed, &bounds);
-        self.prepare(&mut plan);
+        self.adapt_plan(&mut plan);
         aimed(*self, plan)
     }
 }

@@ -28,7 +28,7 @@ impl Cluster {
             plan.network.replay_span = 2 * ELECTION_TIMEOUT;
         }
 
-        self.prepare(&mut plan);
+        self.adapt_plan(&mut plan);
         let nodes = NodeSet::first(plan.nodes);
         let round_trip = 2 * plan.network.latency.end;
         let mut next_partition = Time::ZERO;

@@ -146,7 +146,7 @@ impl Protocol for Cluster {
         voters.has_quorum(|id| view.core().contains(id)).then_some(voters)
     }
 
-    fn rules(&self) -> Vec<Box<dyn Invariant<Self>>> {
+    fn protocol_invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         [invariants::all(*self), acceptors::all(), changes::all(), joins::all(*self)]
             .into_iter()
             .flatten()
@@ -161,7 +161,7 @@ impl Protocol for Cluster {
         self.changes_voters
     }
 
-    fn change(&self, rng: &mut Rng) -> Option<Command> {
+    fn random_membership_change(&self, rng: &mut Rng) -> Option<Command> {
         (self.changes_voters && rng.below(16) == 0).then(|| change_voters(rng))
     }
 
@@ -173,7 +173,7 @@ impl Protocol for Cluster {
 
     /// Over a link that holds one message, each request for a snapshot yields one chunk, and the next request
     /// follows up to two election timeouts later. The snapshot with the smallest chunks then takes 15 s.
-    fn prepare(&self, plan: &mut Plan) {
+    fn adapt_plan(&self, plan: &mut Plan) {
         if plan.network.capacity == 1 {
             plan.liveness *= 2;
         }

@@ -84,7 +84,7 @@ pub struct Cluster;
 /// to the limit.
 pub fn plan(seed: u64) -> Plan {
     let mut plan = crate::plans::five_nodes(seed);
-    Cluster.prepare(&mut plan);
+    Cluster.adapt_plan(&mut plan);
     plan
 }
 
@@ -160,7 +160,7 @@ impl Protocol for Cluster {
         up().all(|member| can_decide(member.members().voters())).then(|| latest.members().voters().clone())
     }
 
-    fn rules(&self) -> Vec<Box<dyn Invariant<Self>>> {
+    fn protocol_invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         let settings = |plan: &Plan| Settings {
             voters: INITIAL_MEMBERS.min(plan.nodes.into()),
             leases: leases::are_used(plan).then_some(ELECTION_TIMEOUT),
@@ -183,7 +183,7 @@ impl Protocol for Cluster {
         true
     }
 
-    fn change(&self, rng: &mut Rng) -> Option<Command> {
+    fn random_membership_change(&self, rng: &mut Rng) -> Option<Command> {
         match rng.below(64) {
             0..6 => {
                 let learners = if rng.below(2) == 0 { 0 } else { rng.below(32) };
@@ -202,7 +202,7 @@ impl Protocol for Cluster {
         reacts.then(|| Command::Change { target: rng.below(32) | 1 << (node.0 - 1) })
     }
 
-    fn prepare(&self, plan: &mut Plan) {
+    fn adapt_plan(&self, plan: &mut Plan) {
         if leases::are_selected_by(plan.seed) {
             leases::allow(plan);
         }

@@ -25,7 +25,7 @@ pub(super) fn contacts(id: NodeId, initial: &Voters, plan: &Plan) -> Voters {
 /// Five nodes. In a third of the plans, one initial member reaches only the joining nodes.
 pub fn plan(seed: u64) -> Plan {
     let mut plan = if seed % 3 == 2 { catch_up_from_joined(seed) } else { plans::five_nodes(seed) };
-    Cluster { changes_voters: true }.prepare(&mut plan);
+    Cluster { changes_voters: true }.adapt_plan(&mut plan);
     plan
 }
 

@@ -33,7 +33,7 @@ impl Cluster {
             plan.network.replay_span = 8 * ELECTION_TIMEOUT;
         }
 
-        self.prepare(&mut plan);
+        self.adapt_plan(&mut plan);
 
         let mut next_wipe = Time::ZERO;
         generate::aimed(self, plan, |view, step, aim| {

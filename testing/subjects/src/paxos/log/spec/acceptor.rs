@@ -108,7 +108,7 @@ impl NodeStep<'_> {
             self.lead(vote.ballot, log)?;
         } else {
             let branch = self.leaders_branch().ok_or("a node votes only for a leader of its epoch")?;
-            rule(last >= branch.found.index, "a vote covers all that the leader has adopted")?;
+            rule(last >= branch.adopted.index, "a vote covers all that the leader has adopted")?;
             let is_leaders = self.history.extends(branch.log, log) || last <= self.committed;
             rule(is_leaders, "a vote is for a prefix of the leader's log")?;
         }
@@ -135,7 +135,7 @@ impl NodeStep<'_> {
             rule(is_leaders, "only the leader's entries are acknowledged")?;
             let has_voted = disk.vote == Vote { epoch: self.node.epoch, ballot };
             rule(
-                upto < branch.found.index || has_voted,
+                upto < branch.adopted.index || has_voted,
                 "an acknowledgement waits for the vote to be durable",
             )?;
         }

@@ -124,7 +124,7 @@ impl NodeStep<'_> {
             "a leader has what lower ballots have chosen",
         )?;
 
-        let branch = Branch { epoch, found, log: found, ..Branch::default() };
+        let branch = Branch { epoch, adopted: found, log: found, ..Branch::default() };
         rule(self.history.branches.insert(ballot, branch).is_none(), "a ballot has one leader, once")?;
         self.node.leads = Some(ballot);
         Ok(())
@@ -156,7 +156,7 @@ impl NodeStep<'_> {
         let ballot = self.state().promised;
         rule(self.node.leads == Some(ballot), "only the leader of a ballot requests votes")?;
         let branch = self.branch(ballot)?;
-        rule(found == branch.found.index, "a leader asks for a vote for all that it has adopted")?;
+        rule(found == branch.adopted.index, "a leader asks for a vote for all that it has adopted")?;
         let mut sent = ids(prev.index.next(), entries).chain([prev]);
         rule(sent.all(|id| self.history.extends(branch.log, id)), "a leader sends its own log")
     }
@@ -167,7 +167,7 @@ impl NodeStep<'_> {
         let branch = self.branch(ballot)?;
         let index = self.committed;
         let log = history.prefix(branch.log, index).ok_or("a leader commits its own log")?;
-        rule(index >= branch.found.index, "a commit covers all that the leader has adopted")?;
+        rule(index >= branch.adopted.index, "a commit covers all that the leader has adopted")?;
 
         let own = (self.disk().vote.ballot == ballot).then(|| self.durable());
         let voted = |id| if id == self.id { own } else { branch.votes.get(&id).copied() };
@@ -181,7 +181,7 @@ impl NodeStep<'_> {
             .skip(1)
             .filter(|(_, later_branch)| later_branch.epoch == branch.epoch);
         rule(
-            later.all(|(_, later_branch)| history.extends(later_branch.found, log)),
+            later.all(|(_, later_branch)| history.extends(later_branch.adopted, log)),
             "a leader has what lower ballots have chosen",
         )?;
         if index > history.chosen.index {

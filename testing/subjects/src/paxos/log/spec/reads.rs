@@ -110,6 +110,6 @@ impl NodeStep<'_> {
         let vote = self.state().vote;
         let is_past = vote.epoch == self.node.epoch && answer.promised < vote.ballot;
         let branch = if is_past { self.history.branches.get(&vote.ballot) } else { None };
-        branch.map_or(answer.upto, |branch| answer.upto.min(branch.found.index))
+        branch.map_or(answer.upto, |branch| answer.upto.min(branch.adopted.index))
     }
 }
