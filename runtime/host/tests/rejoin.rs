@@ -300,13 +300,14 @@ pub(crate) async fn a_stamp_exceeds_that_of_a_directory_whose_clock_was_ahead() 
 #[tokio::test]
 pub(crate) async fn a_node_with_another_list_of_members_does_not_rejoin() {
     let mut site = Site::new(4);
-    let [leader, fourth] = [(1, Standing::Leading), (4, Standing::Following)].map(|(node, standing)| {
+    let members = [(1, Standing::Leading), (2, Standing::Following), (4, Standing::Following)];
+    let [leader, second, fourth] = members.map(|(node, standing)| {
         site.start(Plan { rejoin: false, founders: vec![1, 2, 3, 4], ..plan(node, standing) })
     });
     let third = site.start(plan(3, Standing::Blank));
 
     assert_waits(&third, "lists other nodes").await;
-    stop_all([leader, third, fourth]).await;
+    stop_all([leader, second, third, fourth]).await;
 }
 
 /// The leader has a quorum, and node 2 has sent it a frame with this body.
@@ -445,8 +446,11 @@ pub(crate) async fn a_rejoined_leftover_does_not_stop_a_node_of_a_second_restore
     let files = site.files(1);
 
     let [first, leftover] = [1, 3].map(|node| site.start(plan(node, Standing::Following)));
-    poll("the first notice", async || first.metrics.bytes_received() > 0).await;
-    receive_more_notices(&leftover).await;
+    for _ in 0..2 {
+        let before = first.metrics.bytes_received();
+        poll("a notice", async || first.metrics.bytes_received() > before || first.running.is_finished())
+            .await;
+    }
     assert!(!first.running.is_finished());
     assert_eq!(site.files(1), files);
     stop_all([first, leftover]).await;
