@@ -53,7 +53,11 @@ impl Archive for SharedArchive {
 
     fn read(&mut self, index: u64) -> Option<(u64, Vec<u8>)> {
         let (records, _) = &*self.shared.lock().unwrap();
-        records.range(..=index).next_back().map(|(_, it)| it.clone()).filter(|(last, _)| index <= *last)
+        records
+            .range(..=index)
+            .next_back()
+            .map(|(_, record)| record.clone())
+            .filter(|(last, _)| index <= *last)
     }
 
     fn clear(&mut self) {

@@ -12,7 +12,7 @@ use quorate_replica::{
 
 use crate::lab::{Look, config};
 
-/// The number of texts that were written. It restores a snapshot in two pieces, and nothing in the first.
+/// Counts the texts that were written. A restore takes two calls, of which the first changes nothing.
 #[derive(Default)]
 struct Count(u64);
 
@@ -41,7 +41,8 @@ impl StateMachine for Count {
 
 type Node = Detached<Count, Look<Count>>;
 
-struct Behind {
+/// A node whose applier works only when the test lets it.
+struct LaggingNode {
     node: Node,
     state: Applier<Count, Look<Count>>,
     /// How many jobs the state was given.
@@ -50,18 +51,19 @@ struct Behind {
     now: Time,
     sent: Vec<Body>,
     /// The events for callers.
-    told: Vec<Event<u64, u64>>,
+    events: Vec<Event<u64, u64>>,
 }
 
-impl Behind {
+impl LaggingNode {
     fn start(config: Config) -> Self {
         let state = Applier::new(Count::default(), &config);
         let node = Node::recover(config, Image::default(), 1, Time::ZERO).unwrap();
-        let (out, now) = (OutboxOf::<Node>::new(), Time::ZERO);
-        Self { node, state, jobs: 0, out, now, sent: Vec::new(), told: Vec::new() }
+        let out = OutboxOf::<Node>::new();
+        let now = Time::ZERO;
+        Self { node, state, jobs: 0, out, now, sent: Vec::new(), events: Vec::new() }
     }
 
-    /// Takes an input, syncs the disk, and does what is due.
+    /// Passes an input to the node, then confirms its writes and fires its timers.
     fn step(&mut self, input: InputOf<Node>) {
         self.feed(input);
         for _ in 0..5 {
@@ -80,13 +82,13 @@ impl Behind {
                     self.state.push(job);
                 }
                 Effect::Emit(detached::Event::Tell(Event::Role { .. })) | Effect::Persist { .. } => {}
-                Effect::Emit(detached::Event::Tell(event)) => self.told.push(event),
+                Effect::Emit(detached::Event::Tell(event)) => self.events.push(event),
                 Effect::Send { message, .. } => self.sent.push(message.body),
             }
         }
     }
 
-    fn ask(&mut self, tag: u64, command: quorate_replica::Command<String, Look<Count>>) {
+    fn submit(&mut self, tag: u64, command: quorate_replica::Command<String, Look<Count>>) {
         self.step(Input::Submit { tag: Tag(tag), command: Command::Ask(command) });
     }
 
@@ -95,7 +97,7 @@ impl Behind {
         self.step(Input::Receive { from: NodeId(3), message: Message { term: Term(1), body } });
     }
 
-    /// Has the state do all its work.
+    /// Runs the applier until it has no work left.
     fn catch_up(&mut self) {
         loop {
             if let Some(done) = self.state.work(self.now) {
@@ -109,52 +111,60 @@ impl Behind {
     }
 }
 
-const fn place(index: u64) -> LogId {
+const fn log_id(index: u64) -> LogId {
     LogId { term: Term(1), index: Index(index) }
 }
 
 #[test]
 pub(crate) fn a_snapshot_replaces_commands_that_the_state_has_not_applied() {
     let voters = Voters::majority((1..=3).map(NodeId)).unwrap();
-    let mut node = Behind::start(Config::new(quorate_raft::Config::new(NodeId(1), voters)));
+    let mut node = LaggingNode::start(Config::new(quorate_raft::Config::new(NodeId(1), voters)));
     let append = |entries, committed| {
         let committed = Index(committed);
         Body::Append { prev: LogId::default(), entries, committed, round: 0 }
     };
+
     let snapshot = |index: u64| Body::Snapshot {
-        last: place(index),
+        last: log_id(index),
         part: 0,
         parts: 1,
         bytes: index.to_le_bytes().to_vec().into(),
         round: 0,
     };
+
     node.receive(append(Entries::new(), 0));
 
-    // A write is committed, and a read is to see it.
-    node.ask(1, quorate_replica::Command::Write("a".to_owned()));
+    // A write is committed, and a later read must see it.
+    node.submit(1, quorate_replica::Command::Write("a".to_owned()));
     let Some(Body::Forward { incarnation, sequence, payloads }) = node.sent.pop() else {
         panic!("no proposal")
     };
     let entry = |data| Entry { term: Term(1), payload: Payload::Data(data) };
     node.receive(Body::Forwarded { incarnation, sequence, first: Some(Index(1)) });
     node.receive(append(payloads.iter().cloned().map(entry).collect(), 1));
-    node.ask(2, quorate_replica::Command::Read(Look(|count| count.0)));
+    node.submit(2, quorate_replica::Command::Read(Look(|count| count.0)));
+
     let Some(Body::AskRead { incarnation, sequence }) = node.sent.pop() else { panic!("no read") };
     node.receive(Body::AnsweredRead { incarnation, sequence, index: Index(1) });
-    assert_eq!((node.jobs, &node.told[..]), (2, &[][..]));
+    assert_eq!(node.jobs, 2);
+    assert_eq!(&node.events[..], &[][..]);
 
     // Before the state has done anything, the leader sends one snapshot after the other.
     for index in [10, 20, 30] {
         node.receive(snapshot(index));
         assert_eq!(node.jobs, 3, "later snapshots replace each other while the first one waits");
     }
+
     assert!(node.state.state_with(Seen::default()).is_some());
     assert!(node.state.work(node.now).is_none(), "the first of two pieces was restored");
     assert!(node.state.state_with(Seen::default()).is_none(), "a state in between can be read");
+
     node.catch_up();
     let lost = Event::Failed { tag: Tag(1), failure: Failure::Unknown };
-    assert_eq!(node.told, [lost, Event::Answered { tag: Tag(2), answer: 30 }]);
-    assert_eq!((node.jobs, node.state.state().0, node.node.applied()), (4, 30, Index(30)));
+    assert_eq!(node.events, [lost, Event::Answered { tag: Tag(2), answer: 30 }]);
+    assert_eq!(node.jobs, 4);
+    assert_eq!(node.state.state().0, 30);
+    assert_eq!(node.node.applied(), Index(30));
 }
 
 #[test]
@@ -162,28 +172,37 @@ fn writes_are_rejected_while_the_log_is_full_of_commands_that_the_state_has_not_
     let mut raft = config().raft;
     raft.log_bytes_max = 20_000;
     raft.log_keep_entries = 0;
-    let mut node = Behind::start(Config { snapshot_log_bytes_min: 5_000, ..Config::new(raft) });
+
+    let mut node = LaggingNode::start(Config { snapshot_log_bytes_min: 5_000, ..Config::new(raft) });
     while node.node.raft().role() != Role::Leader {
         node.now = node.now.max(node.node.deadline().unwrap());
         node.step(Input::Wake);
     }
+
     let write = || quorate_replica::Command::Write("x".repeat(1_000));
-    let refused = (1..=30).find(|tag| {
-        node.ask(*tag, write());
-        !node.told.is_empty()
-    });
-    let refused = refused.expect("a limit");
-    assert_eq!(mem::take(&mut node.told), [Event::Failed { tag: Tag(refused), failure: Failure::Busy }]);
-    assert!(refused > 15, "refused {refused}");
+    let mut rejected = 0;
+    while node.events.is_empty() {
+        rejected += 1;
+        assert!(rejected <= 30, "no write was rejected");
+        node.submit(rejected, write());
+    }
+
+    assert_eq!(mem::take(&mut node.events), [Event::Failed { tag: Tag(rejected), failure: Failure::Busy }]);
+    assert!(rejected > 15, "rejected {rejected}");
 
     node.catch_up();
-    let replies = mem::take(&mut node.told).into_iter().map(|event| {
+    let replies = mem::take(&mut node.events).into_iter().map(|event| {
         let Event::Applied { tag, reply, .. } = event else { panic!("{event:?}") };
         (tag, reply)
     });
-    assert!(replies.eq((1..refused).map(|nth| (Tag(nth), nth))));
+    assert!(replies.eq((1..rejected).map(|nth| (Tag(nth), nth))));
+
     // The state was written as a snapshot, so the log has capacity again.
-    node.ask(100, write());
+    node.submit(100, write());
     node.catch_up();
-    assert!(matches!(node.told[..], [Event::Applied { reply, .. }] if reply == refused), "{:?}", node.told);
+    assert!(
+        matches!(node.events[..], [Event::Applied { reply, .. }] if reply == rejected),
+        "{:?}",
+        node.events
+    );
 }

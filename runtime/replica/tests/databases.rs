@@ -1,5 +1,5 @@
-//! A cluster of persistent state machines in a `Lab`, with finite bandwidth. It checks all that must always
-//! hold.
+//! A cluster of persistent state machines in a `Lab`, with finite bandwidth. It checks the safety invariants
+//! after each tick.
 
 use std::{cell::Cell, collections::BTreeMap, rc::Rc, time::Duration};
 
@@ -22,8 +22,9 @@ pub(crate) type Node = Detached<Persistent<Ledger>, Look>;
 pub(crate) const TICK: Duration = Duration::from_millis(2);
 pub(crate) const LOG_BYTES_MAX: usize = 32 << 10;
 pub(crate) const STREAM_TIMEOUT: Duration = Duration::from_secs(5);
+const DATABASE_CALLS_PER_TICK: u32 = 8;
 /// By default, each link carries 200 kB in a second.
-const BYTE_TAKES: Duration = Duration::from_micros(5);
+const TIME_PER_BYTE: Duration = Duration::from_micros(5);
 
 pub(crate) struct Cluster {
     pub(crate) lab: Lab<Node>,
@@ -36,13 +37,13 @@ pub(crate) struct Cluster {
     pub(crate) archives: BTreeMap<NodeId, SharedArchive>,
     /// Gives nodes an archive, from their next start on.
     pub(crate) archive_bytes_max: Option<u64>,
-    pub(crate) byte_takes: Rc<Cell<Duration>>,
+    pub(crate) time_per_byte: Rc<Cell<Duration>>,
     /// A node whose links have more latency.
     pub(crate) far: Rc<Cell<Option<(NodeId, Duration)>>>,
     /// The databases of nodes that are down.
     pub(crate) closed: BTreeMap<NodeId, Ledger>,
     /// A node that never compacts its log, from its next start on.
-    pub(crate) hoarder: Option<NodeId>,
+    pub(crate) never_compacts: Option<NodeId>,
     /// Changes the settings of nodes, from their next start on.
     pub(crate) settings: fn(Persistent<Ledger>) -> Persistent<Ledger>,
     /// The links to this node carry only 3.3 kB of encoded messages in a second.
@@ -56,7 +57,7 @@ pub(crate) struct Cluster {
     compared: BTreeMap<NodeId, (u64, usize)>,
     /// The ids of acknowledged writes by their log index, and of writes that had no effect.
     pub(crate) acknowledged: BTreeMap<u64, u64>,
-    refused: Vec<u64>,
+    rejected: Vec<u64>,
     /// How many writes each node has acknowledged.
     pub(crate) acknowledged_on: BTreeMap<NodeId, u64>,
     /// Why commands have failed.
@@ -64,8 +65,8 @@ pub(crate) struct Cluster {
     /// How the commands that are neither reads nor writes have ended.
     pub(crate) outcomes: BTreeMap<Tag, Result<(), Failure>>,
     /// Broken nodes and failed streams.
-    pub(crate) troubles: Vec<(NodeId, Event<u64, u64>)>,
-    /// Of the nodes' earlier runs.
+    pub(crate) incidents: Vec<(NodeId, Event<u64, u64>)>,
+    /// How many snapshots the nodes have installed in their earlier runs.
     pub(crate) installed_before: u64,
     writes: u64,
 }
@@ -75,7 +76,7 @@ pub(crate) enum NodeCommand {
     Write {
         id: u64,
     },
-    /// With the highest index that was acknowledged before.
+    /// `after` is the highest index that was acknowledged before the read began.
     Read {
         after: u64,
     },
@@ -83,13 +84,16 @@ pub(crate) enum NodeCommand {
 
 pub(crate) fn config(id: NodeId) -> Config {
     let mut raft = quorate_raft::Config::new(id, Voters::majority([1, 2, 3].map(NodeId)).unwrap());
-    (raft.log_bytes_max, raft.snapshot_part_bytes_max) = (LOG_BYTES_MAX, 1 << 10);
-    (raft.proposal_bytes_max, raft.batch_bytes_max, raft.inflight_bytes_max) = (3 << 10, 4 << 10, 8 << 10);
+    raft.log_bytes_max = LOG_BYTES_MAX;
+    raft.snapshot_part_bytes_max = 1 << 10;
+    raft.proposal_bytes_max = 3 << 10;
+    raft.batch_bytes_max = 4 << 10;
+    raft.inflight_bytes_max = 8 << 10;
     Config { snapshot_log_bytes_min: 8 << 10, ..Config::new(raft) }
 }
 
 impl Cluster {
-    /// Nodes 1, 2 and 3.
+    /// Starts nodes 1, 2 and 3.
     pub(crate) fn new(seed: u64) -> Self {
         Self::with(seed, config, |ledger| ledger)
     }
@@ -99,11 +103,18 @@ impl Cluster {
         config: fn(NodeId) -> Config,
         settings: fn(Persistent<Ledger>) -> Persistent<Ledger>,
     ) -> Self {
-        let (mut lab, clock) = (Lab::<Node>::with_seed(seed), Rc::new(Cell::new(Time::ZERO)));
-        let (now, mut free_at) = (Rc::clone(&clock), BTreeMap::new());
+        let mut lab = Lab::<Node>::with_seed(seed);
+        let clock = Rc::new(Cell::new(Time::ZERO));
+        let now = Rc::clone(&clock);
+        let mut free_at = BTreeMap::new();
         let slow_link_to = Rc::new(Cell::new(None));
-        let (byte_takes, far) = (Rc::new(Cell::new(BYTE_TAKES)), Rc::new(Cell::new(None)));
-        let (slow, per_byte, distant) = (Rc::clone(&slow_link_to), Rc::clone(&byte_takes), Rc::clone(&far));
+        let time_per_byte = Rc::new(Cell::new(TIME_PER_BYTE));
+        let far = Rc::new(Cell::new(None));
+        let slow = Rc::clone(&slow_link_to);
+        let per_byte = Rc::clone(&time_per_byte);
+        let distant = Rc::clone(&far);
+
+        // Each link transmits one message at a time.
         lab.delay(move |from, to, message| {
             let free_at: &mut Time = free_at.entry((from, to)).or_insert(Time::ZERO);
             let is_slow = slow.get() == Some(to);
@@ -116,6 +127,7 @@ impl Cluster {
             let far = distant.get().filter(|(node, _)| [from, to].contains(node));
             free_at.since(now.get()) + far.map_or(TICK, |(_, latency)| latency)
         });
+
         let mut cluster = Self {
             lab,
             rng: Rng::new(seed),
@@ -125,10 +137,10 @@ impl Cluster {
             config,
             archives: BTreeMap::new(),
             archive_bytes_max: None,
-            byte_takes,
+            time_per_byte,
             far,
             closed: BTreeMap::new(),
-            hoarder: None,
+            never_compacts: None,
             settings,
             slow_link_to,
             busy_until: BTreeMap::new(),
@@ -136,34 +148,42 @@ impl Cluster {
             longest: Vec::new(),
             compared: BTreeMap::new(),
             acknowledged: BTreeMap::new(),
-            refused: Vec::new(),
+            rejected: Vec::new(),
             acknowledged_on: BTreeMap::new(),
             failures: Vec::new(),
             outcomes: BTreeMap::new(),
-            troubles: Vec::new(),
+            incidents: Vec::new(),
             installed_before: 0,
             writes: 0,
         };
-        (1..=3).for_each(|id| cluster.start(NodeId(id)).unwrap());
+
+        for id in 1..=3 {
+            cluster.start(NodeId(id)).unwrap();
+        }
         cluster
     }
 
     pub(crate) fn start(&mut self, id: NodeId) -> Result<(), RecoverError> {
-        let (mut config, owner, closed) =
-            ((self.config)(id), Owner::new("test", id, id.0), self.closed.remove(&id));
+        let mut config = (self.config)(id);
+        let owner = Owner::new("test", id, id.0);
+        let closed = self.closed.remove(&id);
         let is_new = closed.is_none();
+
         let mut ledger = Persistent::new(closed.unwrap_or_default()).with_stream_timeout(STREAM_TIMEOUT);
         if is_new {
             assert!(initialize(&mut ledger, &config, &owner)?.is_empty());
         }
-        if self.hoarder == Some(id) {
-            (config.raft.log_bytes_max, config.snapshot_log_bytes_min) = (1 << 30, 1 << 29);
+        if self.never_compacts == Some(id) {
+            config.raft.log_bytes_max = 1 << 30;
+            config.snapshot_log_bytes_min = 1 << 29;
         }
+
         let ledger = (self.settings)(ledger).with_archive_bytes_max(self.archive_bytes_max.unwrap_or(0));
         let mut applier = Applier::open(ledger, config, &owner)?;
         if self.archive_bytes_max.is_some() {
             applier = applier.with_archive(|bytes_max| self.archives.entry(id).or_default().open(bytes_max));
         }
+
         self.lab.start(id, applier.setup())?;
         self.appliers.insert(id, applier);
         Ok(())
@@ -192,7 +212,10 @@ impl Cluster {
 
     pub(crate) fn leader(&self) -> Option<NodeId> {
         let statuses = self.appliers.keys().map(|id| self.lab.node(*id).unwrap().raft().status());
-        statuses.filter(|it| it.role == Role::Leader).max_by_key(|it| it.term).map(|it| it.id)
+        statuses
+            .filter(|status| status.role == Role::Leader)
+            .max_by_key(|status| status.term)
+            .map(|status| status.id)
     }
 
     pub(crate) fn ledger(&self, id: NodeId) -> &Ledger {
@@ -220,10 +243,12 @@ impl Cluster {
     }
 
     /// Runs for this time. If `bytes` is not 0, the leader gets 50 writes of that size in a second.
-    pub(crate) fn run(&mut self, span: Duration, bytes: usize) {
-        for tick in 0..span.as_millis() / TICK.as_millis() {
-            if let Some(leader) = self.leader().filter(|_| bytes > 0 && tick % 10 == 0) {
-                self.write(leader, bytes);
+    pub(crate) fn run(&mut self, duration: Duration, bytes: usize) {
+        for tick in 0..duration.as_millis() / TICK.as_millis() {
+            let is_write_due = bytes > 0 && tick % 10 == 0;
+            match self.leader() {
+                Some(leader) if is_write_due => self.write(leader, bytes),
+                _ => {}
             }
             self.tick();
         }
@@ -238,6 +263,7 @@ impl Cluster {
                 detached::Event::Tell(event) => self.on_event(id, event),
             }
         }
+
         for id in self.running() {
             self.work(id);
             self.check(id);
@@ -245,9 +271,11 @@ impl Cluster {
     }
 
     fn work(&mut self, id: NodeId) {
-        let (now, applier) = (self.lab.now(), self.appliers.get_mut(&id).unwrap());
+        let now = self.lab.now();
+        let applier = self.appliers.get_mut(&id).unwrap();
         let free_at = self.busy_until.entry(id).or_insert(now);
         *free_at = now.max(*free_at);
+
         for nth in 0.. {
             if *free_at >= now + TICK {
                 break;
@@ -255,7 +283,11 @@ impl Cluster {
             if let Some(done) = self.results.remove(&id) {
                 self.lab.submit(id, detached::Command::Done(done));
             }
-            let Some(done) = (nth < 8).then(|| applier.work(*free_at)).flatten() else { break };
+            if nth >= DATABASE_CALLS_PER_TICK {
+                break;
+            }
+
+            let Some(done) = applier.work(*free_at) else { break };
             self.results.insert(id, done);
             *free_at += applier.state().take_time_spent();
         }
@@ -265,11 +297,12 @@ impl Cluster {
         if let Event::Failed { failure, .. } = event {
             self.failures.push(failure);
         }
-        let mut asked = |tag| self.waiting.remove(&tag).map(|(_, asked)| asked);
+
+        let mut take_command = |tag| self.waiting.remove(&tag).map(|(_, command)| command);
         match event {
             Event::Applied { tag, at, reply } => {
                 assert!(
-                    matches!(asked(tag), Some(NodeCommand::Write { id }) if id == reply),
+                    matches!(take_command(tag), Some(NodeCommand::Write { id }) if id == reply),
                     "a wrong reply"
                 );
                 assert_eq!(self.acknowledged.insert(at.0, reply), None);
@@ -277,35 +310,43 @@ impl Cluster {
             }
             Event::Answered { tag, answer } => {
                 assert!(
-                    matches!(asked(tag), Some(NodeCommand::Read { after }) if after <= answer),
+                    matches!(take_command(tag), Some(NodeCommand::Read { after }) if after <= answer),
                     "a stale read"
                 );
             }
             Event::Readable { tag, .. } => {
-                let Some(NodeCommand::Read { after }) = asked(tag) else {
+                let Some(NodeCommand::Read { after }) = take_command(tag) else {
                     panic!("nobody waits for {tag:?}")
                 };
                 assert!(after <= self.ledger(node).applied, "a stale read after a barrier");
             }
-            Event::Failed { tag, failure } => match asked(tag) {
-                Some(NodeCommand::Write { id }) if failure != Failure::Unknown => self.refused.push(id),
+            Event::Failed { tag, failure } => match take_command(tag) {
+                Some(NodeCommand::Write { id }) if failure != Failure::Unknown => self.rejected.push(id),
                 Some(_) => {}
-                None => drop(self.outcomes.insert(tag, Err(failure))),
+                None => {
+                    self.outcomes.insert(tag, Err(failure));
+                }
             },
-            Event::Done { tag } => drop(self.outcomes.insert(tag, Ok(()))),
-            Event::Broken(_) | Event::StreamFailed { .. } => self.troubles.push((node, event)),
+            Event::Done { tag } => {
+                self.outcomes.insert(tag, Ok(()));
+            }
+            Event::Broken(_) | Event::StreamFailed { .. } => self.incidents.push((node, event)),
             _ => {}
         }
     }
 
-    /// The marker is never ahead of what the database has synced, and all ledgers agree as far as they go.
+    /// Checks that Raft's snapshot marker is not ahead of what the database has synced, and that each ledger
+    /// is a prefix of the longest one.
     fn check(&mut self, id: NodeId) {
-        let (node, ledger) = (self.lab.node(id).unwrap(), self.appliers[&id].state());
+        let node = self.lab.node(id).unwrap();
+        let ledger = self.appliers[&id].state();
         let marker = node.raft().status().snapshot.index.0;
         assert!(marker <= ledger.synced(), "{id} has a marker at {marker}, but synced {}", ledger.synced());
+
         let installed = self.counters(id).installed;
         let compared = self.compared.insert(id, (installed, ledger.lines.len()));
         let from = compared.filter(|(before, _)| *before == installed).map_or(0, |(_, lines)| lines);
+
         for (nth, line) in ledger.lines.iter().enumerate().skip(from) {
             match self.longest.get(nth) {
                 Some(known) => assert_eq!(line, known, "{id} has another line {nth}"),
@@ -314,16 +355,18 @@ impl Cluster {
         }
     }
 
-    /// Once it is quiet: these nodes have all acknowledged writes, each once, and no rejected one.
+    /// Lets the cluster settle, and checks that `members` have each acknowledged write once, and no rejected one.
     pub(crate) fn check_end(&mut self, members: &[NodeId]) {
         self.run(Duration::from_secs(8), 0);
         assert!(self.waiting.is_empty(), "commands without an end: {:?}", self.waiting);
+
         for id in members {
             assert!(self.ledger(*id).lines == self.longest, "{id} lacks lines, or has others");
         }
+
         let indexes: BTreeMap<u64, u64> = self.longest.iter().map(|(index, id, _)| (*id, *index)).collect();
         assert_eq!(indexes.len(), self.longest.len(), "a command was applied twice");
         assert!(self.acknowledged.iter().all(|(index, id)| indexes.get(id) == Some(index)), "a lost write");
-        assert!(self.refused.iter().all(|id| !indexes.contains_key(id)), "a refused write was applied");
+        assert!(self.rejected.iter().all(|id| !indexes.contains_key(id)), "a refused write was applied");
     }
 }

@@ -31,7 +31,7 @@ use crate::{
 const STATE_BYTES: usize = 64 << 10;
 /// The time between two commands that reach the log.
 const INTERVAL: Duration = Duration::from_millis(50);
-/// A node has caught up if it lacks at most so many entries, which is two seconds of the load.
+/// A node has caught up if it lacks at most this many entries, which is two seconds of the load.
 const LAG_MAX: u64 = 40;
 
 /// A replica, or a machine on the leader.
@@ -50,14 +50,14 @@ pub(crate) trait Server:
     /// initial members.
     const NODES: u8;
     const INITIAL: u8;
-    /// One of so many commands reaches the log.
+    /// The number of commands for each one that reaches the log.
     const COMMANDS_PER_ENTRY: u32;
 
     fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Recover<Self>;
     fn command(k: u64, rng: &mut Rng) -> Self::Command;
     /// The command that an event answers, and whether it has succeeded.
     fn outcome(event: &Self::Event) -> Option<(Tag, bool)>;
-    fn of_log(message: &Self::Message) -> Option<&quorate_raft::Message>;
+    fn raft_message(message: &Self::Message) -> Option<&quorate_raft::Message>;
     fn log(&self) -> &Raft;
     /// The last entry whose effect is in the state.
     fn applied(&self) -> u64;
@@ -72,7 +72,8 @@ impl<K: Kind> Server for K {
 
     fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Recover<Self> {
         // With short pieces, writing or restoring the state takes a second.
-        let (snapshot_log_bytes_min, snapshot_piece_bytes) = (2 << 10, pick(rng, [64, 4 << 10, 4 << 10]));
+        let snapshot_log_bytes_min = 2 << 10;
+        let snapshot_piece_bytes = pick(rng, [64, 4 << 10, 4 << 10]);
         let config = Config { snapshot_log_bytes_min, snapshot_piece_bytes, ..Config::new(raft) };
         let config = (config, Counters::new(Counter::large(STATE_BYTES)));
         Box::new(move |image, seed, now| Kind::start(config, options, image, seed, now))
@@ -91,7 +92,7 @@ impl<K: Kind> Server for K {
         Some((event.tag()?, matches!(event, Event::Applied { .. })))
     }
 
-    fn of_log(message: &quorate_raft::Message) -> Option<&quorate_raft::Message> {
+    fn raft_message(message: &quorate_raft::Message) -> Option<&quorate_raft::Message> {
         Some(message)
     }
 
@@ -130,7 +131,7 @@ impl Server for OnLeader<Sum> {
         Some((crate::on_leader::Cluster.tag_of(event)?, matches!(event, on_leader::Event::Machine(_))))
     }
 
-    fn of_log(message: &Self::Message) -> Option<&quorate_raft::Message> {
+    fn raft_message(message: &Self::Message) -> Option<&quorate_raft::Message> {
         if let on_leader::Message::Log(message) = message { Some(message) } else { None }
     }
 
@@ -156,10 +157,12 @@ impl<S: Server> Subject for Cluster<S> {
     type App = ();
 
     fn config(&self, id: NodeId, plan: &Plan, (): &()) -> Start<S> {
-        let (options, mut rng) = (Options::of(plan), Rng::new(plan.seed).fork(0x6c69_6d69));
+        let options = Options::of(plan);
+        let mut rng = Rng::new(plan.seed).fork(0x6c69_6d69);
         let mut raft = options.raft(id, S::INITIAL);
         load::set_limits(&mut raft);
-        (raft.log_keep_entries, raft.snapshot_part_bytes_max) = (pick(&mut rng, [0, 4_096]), 256);
+        raft.log_keep_entries = pick(&mut rng, [0, 4_096]);
+        raft.snapshot_part_bytes_max = 256;
         (options, S::start(raft, options, &mut rng))
     }
 
@@ -187,7 +190,8 @@ impl<S: Server> Subject for Cluster<S> {
 
     /// Only entries and snapshots are scaled, so headers count for nothing.
     fn message_bytes(&self, message: &S::Message) -> usize {
-        S::of_log(message).map_or(0, |message| message.bytes_bound() - quorate_raft::Message::OVERHEAD_BYTES)
+        S::raft_message(message)
+            .map_or(0, |message| message.bytes_bound() - quorate_raft::Message::OVERHEAD_BYTES)
     }
 
     fn record_bytes(&self, record: &Record) -> usize {
@@ -220,8 +224,10 @@ impl<S: Server> Subject for Cluster<S> {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        let states =
-            same_states::<Self, _>(|node| node.machine().and_then(|it| Some((it.applied(), it.total()?))));
+        let states = same_states::<Self, _>(|node| {
+            node.machine().and_then(|server| Some((server.applied(), server.total()?)))
+        });
+
         // A follower holds up to twice the limit. The snapshot's size and the limit may be kept for a
         // transfer.
         let bounded_log = invariant("memory is bounded", |view: &View<'_, Self>, step| {
@@ -250,9 +256,13 @@ impl<S: Server> Subject for Cluster<S> {
     }
 
     fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
-        view.nodes().iter().filter_map(Node::lasting_fault).for_each(|fault| marks.hit(fault.name()));
+        for fault in view.nodes().iter().filter_map(Node::lasting_fault) {
+            marks.hit(fault.name());
+        }
+
         let Some(server) = view.node(step.node).and_then(Node::machine) else { return };
         let included = server.log().status().snapshot.index;
+
         // `log_keep_entries` keeps half of the limit at most.
         if server.log().status().log_bytes > LOG_BYTES_MAX && server.log().status().first < included {
             let kept = server.log().entries().take_while(|(at, _)| *at <= included);
@@ -270,6 +280,7 @@ fn have_caught_up<S: Server>(view: &View<'_, Cluster<S>>, lag_max: u64) -> Resul
     let has_joined = |raft: &Raft| {
         raft.members().voters().contains(NodeId(S::NODES.into())) && !raft.members().are_changing()
     };
+
     match core().find(|server| latest - server.applied() > lag_max || !has_joined(server.log())) {
         Some(server) => {
             Err(format!("{} of {latest} entries are applied: {:?}", server.applied(), server.log().status()))

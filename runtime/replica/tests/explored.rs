@@ -1,4 +1,4 @@
-//! Every interleaving of a small node, its state and crashes.
+//! Explores every interleaving of a single node's steps, its applier's work, and crashes.
 
 use core::sync::atomic::{AtomicI64, Ordering};
 
@@ -15,9 +15,9 @@ use crate::cluster::{Counter, Counters, Late, NodeCommand, NodeEvent, look};
 
 /// One node whose state works late. Each write adds another power of two, so that a sum shows which writes it
 /// includes.
-struct One;
+struct SingleNode;
 
-impl Subject for One {
+impl Subject for SingleNode {
     type Machine = Late;
     type App = ();
 
@@ -37,7 +37,7 @@ impl Subject for One {
     }
 }
 
-impl Explored for One {
+impl Explored for SingleNode {
     /// The writes that were acknowledged or read.
     type Ghost = i64;
 
@@ -48,15 +48,18 @@ impl Explored for One {
                 Effect::Emit(Event::Answered { answer, .. }) => *answer,
                 _ => continue,
             };
+
             if sum & *seen != *seen {
                 return Err(Breach::new(
                     "what was seen is kept",
                     format!("{sum:b} lacks something of {seen:b}"),
                 ));
             }
+
             *seen = sum;
             SEEN.fetch_or(sum, Ordering::Relaxed);
         }
+
         Ok(())
     }
 }
@@ -73,7 +76,7 @@ static SEEN: AtomicI64 = AtomicI64::new(0);
 #[test]
 fn a_late_state_loses_nothing_in_any_interleaving_with_crashes() {
     for text in if is_full() { &SCOPES[..] } else { &[QUICK_SCOPE] } {
-        let report = explore(&One, &text.parse::<Scope>().unwrap());
+        let report = explore(&SingleNode, &text.parse::<Scope>().unwrap());
         println!("{report}");
         report.proven().unwrap_or_else(|report| panic!("{report}"));
     }

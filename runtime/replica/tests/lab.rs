@@ -24,7 +24,7 @@ impl<S> Query<S> for Look<S> {
     }
 }
 
-/// Only counts its commands, beside data that never changes.
+/// Counts its commands. Its snapshots are padded with `other` bytes.
 #[derive(Debug, Default)]
 pub(crate) struct Texts {
     pub(crate) count: u64,
@@ -53,7 +53,7 @@ impl StateMachine for Texts {
 
 pub(crate) type TextLab = quorate_machine::Lab<Node<Texts>>;
 
-/// A number, and how a command changes it.
+/// A number, and the function that applies a command to it.
 pub(crate) struct Sum<C>(pub(crate) u64, pub(crate) fn(C, u64) -> u64);
 
 impl<C: Serialize + DeserializeOwned> StateMachine for Sum<C> {
@@ -80,7 +80,7 @@ pub(crate) fn config() -> Config {
 
 pub(crate) struct Lab<S: StateMachine> {
     net: quorate_machine::Lab<Node<S>>,
-    /// Must be another one after each restart, as for every machine.
+    /// The seed must differ after each restart, as for every machine.
     seed: u64,
 }
 
@@ -118,15 +118,17 @@ impl<S: StateMachine<Reply: Debug>> Lab<S> {
     /// the role.
     pub(crate) fn submit(&mut self, command: Command<S::Command, Look<S>>) -> Vec<NodeEvent<S>> {
         let tag = self.net.submit(NodeId(1), command);
-        let (mut told, mut within) = (Vec::new(), Duration::from_secs(10));
+        let mut events = Vec::new();
+        let mut within = Duration::from_secs(10);
         while let Some((_, event)) = self.net.next_event(within) {
             if event.tag() == Some(tag) {
                 within = Duration::ZERO;
             }
             if !matches!(event, Event::Role { .. }) {
-                told.push(event);
+                events.push(event);
             }
         }
-        told
+
+        events
     }
 }

@@ -55,7 +55,7 @@ impl Ledger {
         std::mem::take(&mut self.clock.lock().unwrap().1)
     }
 
-    /// The applied index that any power failure leaves.
+    /// The applied index that survives any power failure.
     pub(crate) fn synced(&self) -> u64 {
         self.unsynced.first().map_or(self.applied, |(_, applied, _)| *applied)
     }
@@ -65,7 +65,8 @@ impl Ledger {
         let kept = usize::try_from(rng.below(self.unsynced.len() as u64 + 1)).unwrap();
         if let Some((lines, applied, metadata)) = self.unsynced.get(kept).cloned() {
             self.lines.truncate(lines);
-            (self.applied, self.metadata) = (applied, metadata);
+            self.applied = applied;
+            self.metadata = metadata;
         }
         self.unsynced.clear();
     }

@@ -67,7 +67,9 @@ impl Machine for Tape {
             }
             Input::Persisted(upto) => {
                 let durable = self.waiting.iter().take_while(|(ticket, _)| *ticket <= upto).count();
-                self.waiting.drain(..durable).for_each(|(_, tag)| out.emit(tag));
+                for (_, tag) in self.waiting.drain(..durable) {
+                    out.emit(tag);
+                }
             }
             Input::Receive { .. } | Input::Wake => {}
         }
@@ -97,7 +99,9 @@ impl Durable for Tape {
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Vec<u8>)) {
-        self.kept.iter().cloned().for_each(record);
+        for bytes in &self.kept {
+            record(bytes.clone());
+        }
     }
 }
 
@@ -115,13 +119,18 @@ fn write(raft: quorate_raft::Config, steps: usize, records: usize, bytes: usize)
     let mut lab: Lab<OnLeader<Tape>> = Lab::new();
     lab.start(ID, config).unwrap();
     lab.run(Duration::from_secs(3));
-    let answered = (0..steps).filter(|_| {
+
+    let mut answered = 0;
+    for _ in 0..steps {
         while lab.next_event(Duration::ZERO).is_some() {}
         let tag = lab.submit(ID, vec![vec![7; bytes]; records]);
         let event = lab.next_event(Duration::from_secs(1));
-        matches!(event, Some((_, on_leader::Event::Machine(of))) if of == tag)
-    });
-    answered.count()
+        if matches!(event, Some((_, on_leader::Event::Machine(answered_tag))) if answered_tag == tag) {
+            answered += 1;
+        }
+    }
+
+    answered
 }
 
 #[test]
@@ -179,12 +188,18 @@ pub(crate) fn a_full_log_is_always_compacted() {
     let sizes: [&[usize]; 6] =
         [&[50], &[40, 5_600], &[2_000, 7_900], &[2_500], &[2_300, 2_300, 6_000], &[9_900]];
     let mut stuck = Vec::new();
-    // The quick tier tries every eleventh combination.
-    let mut is_chosen = (0..).map(|nth| is_full() || nth % 11 == 0);
+    let mut combinations = 0;
     for log_keep_entries in [0, 1, 2, 16, 4096] {
         for (snapshot_part_bytes_max, snapshot_parts_max) in [(1, 1), (16, 2), (1_000, 65_536)] {
             let cases = [0, 3_000].into_iter().flat_map(|other| sizes.map(|sizes| (other, sizes)));
-            for (other, sizes) in cases.filter(|_| is_chosen.next() == Some(true)) {
+            for (other, sizes) in cases {
+                // The quick tier tries every eleventh combination.
+                let is_chosen = is_full() || combinations % 11 == 0;
+                combinations += 1;
+                if !is_chosen {
+                    continue;
+                }
+
                 let limits = quorate_raft::Config {
                     log_bytes_max: LOG_BYTES_MAX,
                     log_keep_entries,
@@ -192,14 +207,16 @@ pub(crate) fn a_full_log_is_always_compacted() {
                     snapshot_parts_max,
                     ..raft()
                 };
+
                 let config =
                     Config { snapshot_log_bytes_min: LOG_BYTES_MAX as u64 / 2, ..Config::new(limits) };
                 let mut lab = TextLab::with_seed(7);
                 lab.start(ID, (config.clone(), Texts { count: 0, other })).unwrap();
                 lab.run(Duration::from_secs(1));
+
                 let count = LOG_BYTES_MAX * 3 / (sizes[0] + 50);
-                let mut all = sizes.iter().cycle().take(count);
-                if !all.all(|bytes| write_text(&mut lab, *bytes)) {
+                let mut lengths = sizes.iter().cycle().take(count);
+                if !lengths.all(|bytes| write_text(&mut lab, *bytes)) {
                     let parts = (snapshot_part_bytes_max, snapshot_parts_max);
                     stuck.push(format!(
                         "{log_keep_entries} kept, parts {parts:?}, state {other}, commands {sizes:?}"
@@ -208,6 +225,7 @@ pub(crate) fn a_full_log_is_always_compacted() {
             }
         }
     }
+
     assert!(stuck.is_empty(), "{} stuck:\n{}", stuck.len(), stuck.join("\n"));
 }
 
@@ -221,6 +239,7 @@ pub(crate) fn a_command_larger_than_the_log_is_rejected_as_too_large() {
     lab.run(Duration::from_secs(1));
     while lab.next_event(Duration::ZERO).is_some() {}
     lab.submit(ID, Command::Write("x".repeat(11_000)));
+
     let event = lab.next_event(Duration::from_secs(10));
     assert!(
         matches!(event, Some((_, Event::Failed { failure: Failure::TooLarge { max: 10_000, .. }, .. }))),
@@ -231,7 +250,7 @@ pub(crate) fn a_command_larger_than_the_log_is_rejected_as_too_large() {
 /// A node that was down needs the leader's snapshot, which is larger than its limits allow. It reports that,
 /// and catches up with higher limits.
 #[test]
-pub(crate) fn a_node_says_that_a_snapshot_is_too_large_for_it() {
+pub(crate) fn a_node_reports_a_snapshot_that_exceeds_its_limits() {
     let ids = [1, 2, 3].map(NodeId);
     let config = |id, snapshot_parts_max| {
         let raft = quorate_raft::Config {
@@ -244,10 +263,12 @@ pub(crate) fn a_node_says_that_a_snapshot_is_too_large_for_it() {
         let config = Config { snapshot_log_bytes_min: 5_000, ..Config::new(raft) };
         (config, Texts { count: 0, other: 30_000 })
     };
+
     let mut lab = TextLab::new();
     for id in ids {
         lab.start(id, config(id, 16)).unwrap();
     }
+
     lab.run(Duration::from_secs(2));
     lab.crash(NodeId(3));
     lab.run(Duration::from_secs(3)); // it may have led
@@ -268,7 +289,7 @@ pub(crate) fn a_node_says_that_a_snapshot_is_too_large_for_it() {
 
 /// One limit after the other is 1, 2 or 16. A node that was down catches up all the same.
 #[test]
-pub(crate) fn small_limits_stop_nothing() {
+pub(crate) fn a_node_catches_up_whichever_limit_is_small() {
     let ids = [1, 2, 3].map(NodeId);
     let adjust: [fn(&mut Config, usize); 9] = [
         |config, limit| config.raft.batch_entries_max = limit,
@@ -281,6 +302,7 @@ pub(crate) fn small_limits_stop_nothing() {
         |config, limit| config.snapshot_piece_bytes = limit,
         |config, limit| config.snapshot_log_bytes_min = limit as u64,
     ];
+
     for (nth, adjust) in adjust.into_iter().enumerate() {
         for limit in [1, 2, 16] {
             let config = |id| {
@@ -291,14 +313,17 @@ pub(crate) fn small_limits_stop_nothing() {
                 adjust(&mut config, limit);
                 (config, Texts { count: 0, other: 300 })
             };
+
             let mut lab = TextLab::new();
             for id in ids {
                 lab.start(id, config(id)).unwrap();
             }
+
             lab.run(Duration::from_secs(2));
             lab.crash(NodeId(3));
             lab.run(Duration::from_secs(3)); // it may have led
             assert!((0..30).all(|_| write_text(&mut lab, 1_000)), "limit {nth} is {limit}");
+
             lab.start(NodeId(3), config(NodeId(3))).unwrap();
             lab.run(Duration::from_secs(5));
             let counts = ids.map(|id| lab.node(id).unwrap().state().count);
@@ -318,8 +343,10 @@ pub(crate) fn a_state_that_outgrows_the_log_names_the_limit_that_it_needs() {
         lab.start(ID, (config.clone(), Texts { count: 0, other })).unwrap();
         lab.run(Duration::from_secs(1));
         assert!((0..10).all(|_| write_text(&mut lab, 1_000)));
+
         lab.run(Duration::from_secs(1));
         assert_eq!(lab.node(ID).unwrap().log_bytes_wanted(), wanted);
+
         lab.start(ID, (config, Texts { count: 0, other })).unwrap();
         assert_eq!(lab.node(ID).unwrap().log_bytes_wanted(), wanted);
     }
@@ -334,10 +361,12 @@ fn a_new_leader_commits_a_tail_that_exceeds_its_followers_limit() {
         let raft = quorate_raft::Config { log_bytes_max, batch_entries_max: 4, ..defaults };
         (Config { snapshot_log_bytes_min: 5_000, ..Config::new(raft) }, Texts::default())
     };
+
     let mut lab = TextLab::new();
     for id in ids {
         lab.start(id, settings(id, 1_000_000)).unwrap();
     }
+
     lab.run(Duration::from_secs(2));
 
     let leader = lab.node(ID).unwrap().raft().leader().unwrap();
@@ -345,9 +374,11 @@ fn a_new_leader_commits_a_tail_that_exceeds_its_followers_limit() {
     for id in &followers {
         lab.crash(*id);
     }
+
     for _ in 0..100 {
         lab.submit(leader, Command::Write("x".repeat(1_000)));
     }
+
     lab.run(Duration::from_secs(2));
 
     lab.start(followers[0], settings(followers[0], 10_000)).unwrap();

@@ -1,4 +1,4 @@
-//! A membership change whose outcome a node has to find out.
+//! Membership changes and their outcomes, and followers that are catching up.
 
 use core::time::Duration;
 
@@ -11,14 +11,15 @@ use crate::lab::{TextLab, Texts};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
-/// Three nodes, one that leads, and another one.
-fn three() -> (TextLab, NodeId, NodeId) {
+/// Starts three nodes. Returns them with the ids of the leader and of a follower.
+fn start_three_nodes() -> (TextLab, NodeId, NodeId) {
     let mut lab = TextLab::new();
     for id in IDS {
         let raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
         let config = Config { give_up_after: Duration::from_secs(9), ..Config::new(raft) };
         lab.start(id, (config, Texts::default())).unwrap();
     }
+
     lab.run(Duration::from_secs(3));
     let leads = |id: &NodeId| lab.node(*id).is_some_and(|node| node.role() == Role::Leader);
     let leader = IDS.into_iter().find(leads).unwrap();
@@ -30,7 +31,7 @@ fn three() -> (TextLab, NodeId, NodeId) {
 /// again.
 #[test]
 pub(crate) fn a_change_is_not_retried_after_it_was_undone() {
-    let (mut lab, leader, follower) = three();
+    let (mut lab, leader, follower) = start_three_nodes();
     lab.lose(|_, _, message| matches!(message.body, Body::Forwarded { .. }));
     let add = Change { add: vec![(NodeId(4), "four".into())], remove: vec![] };
     let added = lab.submit(follower, Command::Change(add));
@@ -38,6 +39,7 @@ pub(crate) fn a_change_is_not_retried_after_it_was_undone() {
     lab.submit(leader, Command::Change(Change { add: vec![], remove: vec![NodeId(4)] }));
     lab.run(Duration::from_millis(200));
     assert_eq!(lab.node(leader).unwrap().raft().members().target(), IDS);
+
     lab.lose(|_, _, _| false);
     lab.crash(leader);
 
@@ -56,24 +58,27 @@ fn the_members_are_reported_before_the_caller_of_a_change() {
     let raft = quorate_raft::Config::new(own, Voters::majority([own]).unwrap());
     lab.start(own, (Config::new(raft), Texts::default())).unwrap();
     lab.run(Duration::from_secs(1));
+
     let added =
         lab.submit(own, Command::Change(Change { add: vec![(NodeId(2), "two".into())], remove: vec![] }));
     let mut is_reported = false;
     while let Some((_, event)) = lab.next_event(Duration::from_secs(1)) {
         if matches!(event, Event::Done { tag } if tag == added) {
-            return assert!(is_reported);
+            assert!(is_reported);
+            return;
         }
         if let Event::Members { members, are_settled } = event {
             is_reported = !are_settled && members.target() == [own, NodeId(2)];
         }
     }
+
     panic!("the change has not begun");
 }
 
-/// It would be added again.
+/// Accepting the new address would add the node again.
 #[test]
 pub(crate) fn a_node_that_was_removed_does_not_return_by_announcing_its_address() {
-    let (mut lab, leader, follower) = three();
+    let (mut lab, leader, follower) = start_three_nodes();
     let address =
         |lab: &TextLab| lab.node(leader).unwrap().raft().members().addresses().get(&follower).cloned();
     lab.submit(follower, Command::Move("here".into()));
@@ -84,6 +89,7 @@ pub(crate) fn a_node_that_was_removed_does_not_return_by_announcing_its_address(
     // waits for a node that is down.
     let replace = Change { add: vec![(NodeId(4), "four".into())], remove: vec![follower] };
     lab.submit(leader, Command::Change(replace));
+
     let moved = lab.submit(follower, Command::Move("there".into()));
     let events = core::iter::from_fn(|| lab.next_event(Duration::from_secs(10))).map(|(_, event)| event);
     let failed = |event| matches!(event, Event::Failed { tag, .. } if tag == moved);
@@ -94,17 +100,19 @@ pub(crate) fn a_node_that_was_removed_does_not_return_by_announcing_its_address(
 /// A learner updates its address like any member, and is not promoted by that.
 #[test]
 pub(crate) fn a_learner_that_moves_stays_one() {
-    let (mut lab, leader, follower) = three();
-    let learns = |lab: &TextLab| {
+    let (mut lab, leader, follower) = start_three_nodes();
+    let learner_address = |lab: &TextLab| {
         let members = lab.node(leader).unwrap().raft().members().clone();
         members.learners().contains(&follower).then(|| members.addresses()[&follower].clone())
     };
+
     lab.submit(leader, Command::AddLearner(follower, "old".into()));
     lab.run(Duration::from_secs(1));
-    assert_eq!(learns(&lab).unwrap(), "old");
+    assert_eq!(learner_address(&lab).unwrap(), "old");
+
     lab.submit(follower, Command::Move("new".into()));
     lab.run(Duration::from_secs(1));
-    assert_eq!(learns(&lab).unwrap(), "new");
+    assert_eq!(learner_address(&lab).unwrap(), "new");
     assert!(!lab.node(leader).unwrap().raft().members().voters().contains(follower));
 
     let add = Change { add: vec![(follower, "newer".into())], remove: vec![] };
@@ -116,13 +124,14 @@ pub(crate) fn a_learner_that_moves_stays_one() {
 /// The follower gets the entry of its change only when the others have committed it.
 #[test]
 fn a_follower_that_lags_reports_the_members_before_the_outcome_of_its_change() {
-    let (mut lab, _, follower) = three();
+    let (mut lab, _, follower) = start_three_nodes();
     lab.lose(move |_, to, message| to == follower && matches!(message.body, Body::Append { .. }));
     let change = Change { add: vec![(NodeId(4), "four".into())], remove: vec![] };
     let added = lab.submit(follower, Command::Change(change));
     lab.run(Duration::from_millis(100));
     lab.lose(|_, _, _| false);
     lab.run(Duration::from_secs(1));
+
     let events: Vec<_> = lab.take_events().into_iter().filter(|(id, _)| *id == follower).collect();
     let done = events.iter().position(|(_, event)| matches!(event, Event::Done { tag } if *tag == added));
     let is_changing =
@@ -132,11 +141,12 @@ fn a_follower_that_lags_reports_the_members_before_the_outcome_of_its_change() {
 
 #[test]
 fn a_follower_that_waits_for_a_snapshot_reports_that_it_is_catching_up() {
-    let (mut lab, leader, follower) = three();
+    let (mut lab, leader, follower) = start_three_nodes();
     lab.lose(move |_, to, _| to == follower);
     for _ in 0..5 {
         lab.submit(leader, Command::Write(String::new()));
     }
+
     lab.run(Duration::from_millis(100));
     // Unlike the leader, the third node compacts the entries that the follower lacks.
     let third = IDS.into_iter().find(|id| ![leader, follower].contains(id)).unwrap();
@@ -146,11 +156,14 @@ fn a_follower_that_waits_for_a_snapshot_reports_that_it_is_catching_up() {
     lab.lose(|_, _, message| matches!(message.body, Body::Snapshot { .. }));
     lab.run(Duration::from_secs(1));
 
-    let (behind, third) = (lab.node(follower).unwrap(), lab.node(third).unwrap());
+    let behind = lab.node(follower).unwrap();
+    let third = lab.node(third).unwrap();
     assert!(behind.is_catching_up());
     assert_eq!(behind.committed(), third.committed());
+
     let member = third.members().into_iter().find(|member| member.id == follower.0).unwrap();
     assert!(member.progress.unwrap().is_receiving_snapshot);
+
     lab.lose(|_, _, _| false);
     lab.run(Duration::from_secs(1));
     assert!(!lab.node(follower).unwrap().is_catching_up());
@@ -160,7 +173,7 @@ fn a_follower_that_waits_for_a_snapshot_reports_that_it_is_catching_up() {
 #[test]
 pub(crate) fn a_follower_with_a_slower_disk_is_catching_up_only_if_it_falls_behind() {
     for (sync, falls_behind) in [(Duration::from_millis(20), false), (Duration::from_secs(2), true)] {
-        let (mut lab, leader, follower) = three();
+        let (mut lab, leader, follower) = start_three_nodes();
         lab.run(Duration::from_secs(1));
         lab.delay(|_, _, _| Duration::from_micros(100));
         lab.delay_disk(follower, sync);

@@ -34,7 +34,7 @@ pub(crate) struct Sum {
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Settings {
-    /// About how many bytes of records its checkpoint has that add nothing.
+    /// The approximate number of bytes with which its checkpoint is padded.
     pub(crate) ballast: usize,
     /// How often it adds zero by itself.
     pub(crate) tick: Option<Duration>,
@@ -64,7 +64,9 @@ impl Machine for Sum {
             }
             Input::Persisted(ticket) => {
                 let durable = self.waiting.iter().take_while(|(waiting, ..)| *waiting <= ticket).count();
-                self.waiting.drain(..durable).for_each(|(_, added)| out.emit(added));
+                for (_, added) in self.waiting.drain(..durable) {
+                    out.emit(added);
+                }
             }
             Input::Wake if self.ticks_at.is_some_and(|at| at <= now) => {
                 out.note((0, self.total));
@@ -108,7 +110,9 @@ impl Durable for Sum {
 
     fn checkpoint(&self, record: &mut dyn FnMut((u64, u64))) {
         // Each takes 11 bytes, and is replaced by the next.
-        (0..self.settings.ballast / 11).for_each(|_| record((u64::MAX, 0)));
+        for _ in 0..self.settings.ballast / 11 {
+            record((u64::MAX, 0));
+        }
         record((self.total, 0));
     }
 
@@ -128,15 +132,17 @@ pub(crate) struct Cluster;
 
 impl Subject for Cluster {
     type Machine = Driven<OnLeader<Sum>>;
-    type App = Eager;
+    type App = BurstingClient;
 
-    fn config(&self, id: NodeId, plan: &Plan, _: &Eager) -> Start<OnLeader<Sum>> {
-        let (options, mut rng) = (Options::of(plan), Rng::new(plan.seed).fork(0x6c69_6d69));
+    fn config(&self, id: NodeId, plan: &Plan, _: &BurstingClient) -> Start<OnLeader<Sum>> {
+        let options = Options::of(plan);
+        let mut rng = Rng::new(plan.seed).fork(0x6c69_6d69);
         let mut config = config(id, plan.nodes);
         options::draw_limits(&mut config.raft, plan, &mut rng);
         config.raft.snapshot_part_bytes_max = pick(&mut rng, [4, 64]);
         config.machine.tick = pick(&mut rng, [None, None, Some(Duration::from_millis(400))]);
         config.records_max = pick(&mut rng, [1, 10, 10_000, 10_000]);
+
         let recover = move |image: Image, seed, now| {
             if options.keeps_state {
                 config.raft.applied = image.committed.min(image.last());
@@ -150,8 +156,8 @@ impl Subject for Cluster {
         driver::are_equivalent(checkpoint, records)
     }
 
-    fn app(&self, _: NodeId, plan: &Plan) -> Eager {
-        Eager { commands_max: if Options::of(plan).replays_slowly { 30 } else { 1 }, bursts: 4 }
+    fn app(&self, _: NodeId, plan: &Plan) -> BurstingClient {
+        BurstingClient { commands_max: if Options::of(plan).replays_slowly { 30 } else { 1 }, bursts: 4 }
     }
 
     fn command(&self, _: u64, rng: &mut Rng) -> u64 {
@@ -172,7 +178,7 @@ impl Subject for Cluster {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(Kept::default())]
+        vec![Box::new(AcknowledgedIsKept::default())]
     }
 
     fn marks(&self) -> &'static [&'static str] {
@@ -191,6 +197,7 @@ impl Subject for Cluster {
                 marks.hit(INSTALLED);
             }
         }
+
         for effect in step.effects {
             match effect {
                 Effect::Emit(Event::Machine(_)) => marks.hit(ADDED),
@@ -214,6 +221,7 @@ impl Subject for Cluster {
         let images: BTreeSet<u64> = core.iter().map(|node| *node.image()).collect();
         let runs =
             view.nodes().iter().any(|node| node.machine().is_some_and(|node| node.machine().is_some()));
+
         if images.len() == 1 && runs {
             Ok(())
         } else {
@@ -224,13 +232,13 @@ impl Subject for Cluster {
 
 /// An application that has commands waiting whenever an instance begins.
 #[derive(Debug)]
-pub(crate) struct Eager {
+pub(crate) struct BurstingClient {
     commands_max: u64,
-    /// How often it still does so. A slow node would otherwise never become idle.
+    /// How many more bursts it submits. A slow node would otherwise never become idle.
     bursts: u8,
 }
 
-impl App<Driven<OnLeader<Sum>>> for Eager {
+impl App<Driven<OnLeader<Sum>>> for BurstingClient {
     type Op = ();
 
     fn on_event(&mut self, event: &Event<u64, Added>, answers: &mut Answers<'_, u64, ()>) {
@@ -257,18 +265,18 @@ fn is_replaying_own_begin(view: &View<'_, Cluster>, id: NodeId) -> bool {
     let status = raft.status();
     let mut replayed = raft.entries().filter(|(at, _)| status.delivered < *at && *at <= status.committed);
     replayed
-        .any(|(_, entry)| entry.term < status.term && entry.payload == Written::Begin { node: id }.payload())
+        .any(|(_, entry)| entry.term < status.term && entry.payload == LogEntry::Begin { node: id }.payload())
 }
 
 /// What was acknowledged is in the log, and in every later answer.
 #[derive(Debug, Default)]
-struct Kept {
+struct AcknowledgedIsKept {
     /// For each acknowledged addition, the sum before it and the sum after it. No two of these ranges
     /// overlap.
     acknowledged: BTreeMap<u64, u64>,
 }
 
-impl Invariant<Cluster> for Kept {
+impl Invariant<Cluster> for AcknowledgedIsKept {
     fn name(&self) -> &'static str {
         "acknowledged is kept"
     }
@@ -292,15 +300,17 @@ impl Invariant<Cluster> for Kept {
                 Effect::Send { .. } | Effect::Persist { .. } | Effect::Emit(_) => {}
             }
         }
+
         Ok(())
     }
 
     fn at_rest(&mut self, view: &View<'_, Cluster>) -> Result<(), String> {
         let acknowledged = self.acknowledged.last_key_value().map_or(0, |(_, sum)| *sum);
         let mut images = view.core().iter().filter_map(|id| Some(*view.node(id)?.machine()?.image()));
-        images
-            .find(|image| *image < acknowledged)
-            .map_or(Ok(()), |image| Err(format!("{image} is less than {acknowledged}")))
+        match images.find(|image| *image < acknowledged) {
+            Some(image) => Err(format!("{image} is less than {acknowledged}")),
+            None => Ok(()),
+        }
     }
 }
 
@@ -312,6 +322,7 @@ pub(crate) fn plan(seed: u64) -> Plan {
         latency_max: Duration::from_millis(15),
         ..Bounds::default()
     };
+
     let mut plan = generate::mix(seed, &bounds);
     if seed % 3 == 0 {
         for nth in 1..=6 {
@@ -321,17 +332,18 @@ pub(crate) fn plan(seed: u64) -> Plan {
             ));
         }
     }
+
     options::fit(plan)
 }
 
 /// An entry of the log, as `OnLeader` writes it.
 #[derive(serde::Serialize)]
-enum Written {
+enum LogEntry {
     Begin { node: NodeId },
     Record { instance: u64, number: u64, record: (u64, u64) },
 }
 
-impl Written {
+impl LogEntry {
     fn payload(&self) -> Payload {
         Payload::Data(postcard::to_allocvec(self).expect("it encodes").into())
     }
@@ -341,20 +353,21 @@ impl Written {
 #[test]
 pub(crate) fn late_records_of_an_ended_instance_have_no_effect() {
     let log = [
-        Written::Begin { node: NodeId(2) },
-        Written::Record { instance: 1, number: 0, record: (1, 0) },
-        Written::Begin { node: NodeId(3) },
-        Written::Record { instance: 1, number: 1, record: (2, 1) },
-        Written::Record { instance: 3, number: 0, record: (4, 1) },
+        LogEntry::Begin { node: NodeId(2) },
+        LogEntry::Record { instance: 1, number: 0, record: (1, 0) },
+        LogEntry::Begin { node: NodeId(3) },
+        LogEntry::Record { instance: 1, number: 1, record: (2, 1) },
+        LogEntry::Record { instance: 3, number: 0, record: (4, 1) },
     ];
     let term = Term(1);
-    let entry = |written: Written| Entry { term, payload: written.payload() };
+    let entry = |written: LogEntry| Entry { term, payload: written.payload() };
     let body = Body::Append {
         prev: LogId::default(),
         entries: log.into_iter().map(entry).collect(),
         committed: Index(5),
         round: 0,
     };
+
     let mut node =
         OnLeader::<Sum>::recover(config(NodeId(1), 3), Image::default(), 1, Time::ZERO).expect("a node");
     let mut inputs = VecDeque::from([Input::Receive {
@@ -370,6 +383,7 @@ pub(crate) fn late_records_of_an_ended_instance_have_no_effect() {
             }
         }
     }
+
     assert_eq!(*node.image(), 5);
 }
 
@@ -395,6 +409,7 @@ fn after_runs(runs: usize) -> Lab<OnLeader<Sum>> {
             lab.run(SECOND / 100);
         }
     }
+
     lab
 }
 
@@ -409,6 +424,7 @@ pub(crate) fn a_leader_that_replays_its_log_revives_no_earlier_instance() {
         lab.pause(ONLY);
         lab.run(SECOND / 100);
         lab.resume(ONLY);
+
         for (_, event) in lab.take_events() {
             if event == Event::Runs(true) {
                 lab.submit(ONLY, 1_000);
@@ -417,14 +433,18 @@ pub(crate) fn a_leader_that_replays_its_log_revives_no_earlier_instance() {
             }
         }
     }
-    assert_eq!((sums, lab.node(ONLY).map(|node| *node.image())), (vec![1_200], Some(1_200)));
+
+    assert_eq!(sums, vec![1_200]);
+    assert_eq!(lab.node(ONLY).map(|node| *node.image()), Some(1_200));
 }
 
 #[test]
 pub(crate) fn a_replay_ends_with_one_snapshot() {
     let mut lab = after_runs(1);
     start(&mut lab, |config| config.records_max = 2);
-    let (end, mut snapshots) = (lab.now() + SECOND, BTreeSet::new());
+    let end = lab.now() + SECOND;
+
+    let mut snapshots = BTreeSet::new();
     while lab.next_step(end).is_some() {
         snapshots.extend(lab.node(ONLY).map(|node| node.raft().status().snapshot.index));
         // The disk is as fast as a step.
@@ -432,8 +452,10 @@ pub(crate) fn a_replay_ends_with_one_snapshot() {
         lab.run(SECOND / 1_000);
         lab.resume(ONLY);
     }
+
     snapshots.remove(&Index::ZERO);
-    assert_eq!((snapshots.len(), lab.node(ONLY).map(|node| *node.image())), (1, Some(100)));
+    assert_eq!(snapshots.len(), 1);
+    assert_eq!(lab.node(ONLY).map(|node| *node.image()), Some(100));
 }
 
 /// The image is only in memory, so no part of the log may be skipped.
@@ -454,7 +476,7 @@ fn a_machine_outside_learns_that_its_driver_writes_checkpoints() {
 }
 
 #[test]
-pub(crate) fn what_is_acknowledged_survives_every_leader() {
+pub(crate) fn acknowledged_writes_survive_leader_changes() {
     sweep(&Cluster, 0..scaled(2_000), plan, &[]);
 }
 
@@ -465,6 +487,7 @@ fn nodes_respond_to_the_bytes_of_a_large_message() {
     for id in ids {
         lab.start(id, config(id, 2)).expect("a valid configuration");
     }
+
     lab.run(Duration::from_secs(3));
     lab.lose(|_, _, _| true);
     lab.run(Duration::from_millis(100));

@@ -47,9 +47,11 @@ fn every_node_lists_the_members_and_the_leader_their_progress() {
     use MemberRole::{Joining, Learner, Voter};
     let (mut cluster, leader, [down, up]) = three();
     assert_eq!(execute(&mut cluster, leader, Command::AddLearner(NodeId(4), "four:1".into())), Ok(()));
+
     cluster.run(SECOND / 4, 0);
     let add = Change { add: vec![(NodeId(5), "five:1".into())], remove: vec![] };
     assert_eq!(execute(&mut cluster, leader, Command::Change(add)), Ok(()));
+
     cluster.run(SECOND / 4, 0);
     cluster.kill(down);
     cluster.run(SECOND, 10);
@@ -63,7 +65,8 @@ fn every_node_lists_the_members_and_the_leader_their_progress() {
 
     let [own, up, down, learner] = [leader, up, down, NodeId(4)].map(|id| progress(&cluster, leader, id));
     assert_eq!([own.lag, up.lag, down.lag, learner.match_index], [0, 0, 50, 0]);
-    assert!(up.last_contact.unwrap() < SECOND / 10 && down.last_contact.unwrap() > SECOND);
+    assert!(up.last_contact.unwrap() < SECOND / 10);
+    assert!(down.last_contact.unwrap() > SECOND);
     assert_eq!(learner.last_contact, None);
 }
 
@@ -74,11 +77,13 @@ fn a_follower_in_a_snapshot_stream_reports_that_it_is_catching_up() {
     cluster.start(absent).unwrap();
     let follower = node(&cluster, absent);
     assert!(follower.applied() <= follower.committed());
+
     cluster.run(SECOND, 0);
 
     assert_eq!(execute(&mut cluster, absent, Command::ReadBarrier), Err(Failure::CatchingUp));
     let follower = node(&cluster, absent);
-    assert!(follower.is_catching_up() && !node(&cluster, leader).is_catching_up());
+    assert!(follower.is_catching_up());
+    assert!(!node(&cluster, leader).is_catching_up());
     assert_eq!(follower.committed(), node(&cluster, leader).committed());
     assert!(progress(&cluster, leader, absent).is_receiving_snapshot);
 
@@ -122,13 +127,16 @@ pub(crate) fn a_node_must_stay_while_another_one_has_just_stopped() {
     let (mut cluster, leader, [first, second]) = three();
     let check = |cluster: &mut Cluster, id| execute(cluster, leader, Command::OkToStop(id));
     assert_eq!(ALL.map(|id| check(&mut cluster, id)), [Ok(()); 3]);
+
     cluster.kill(first);
     for id in [second, leader] {
         assert_eq!(check(&mut cluster, id), Err(Failure::NeededForQuorum { node: id.0 }));
     }
+
     assert_eq!(check(&mut cluster, first), Ok(()));
     let stranger = NodeId(9);
     assert_eq!(check(&mut cluster, stranger), Err(Failure::Refused(Refusal::NotAMember { node: stranger })));
+
     let on_follower = execute(&mut cluster, second, Command::OkToStop(first));
     assert_eq!(on_follower, Err(Failure::NotLeader { leader: leader.0 }));
 }
@@ -140,8 +148,10 @@ pub(crate) fn a_node_must_stay_while_another_one_is_catching_up() {
     cluster.busy_until.insert(absent, cluster.lab.now() + 2 * SECOND);
     cluster.run(SECOND, 0);
     assert!(node(&cluster, leader).raft().hears(absent));
+
     let check = |cluster: &mut Cluster| execute(cluster, leader, Command::OkToStop(leader));
     assert_eq!(check(&mut cluster), Err(Failure::NeededForQuorum { node: leader.0 }));
+
     cluster.run(3 * SECOND, 0);
     assert_eq!(check(&mut cluster), Ok(()));
 }
@@ -153,8 +163,10 @@ fn a_compaction_empties_the_log_and_can_be_retried() {
         assert_eq!(execute(&mut cluster, id, Command::Compact), Ok(()));
         let status = node(&cluster, id).raft().status();
         assert!(status.committed > Index(20));
-        assert_eq!((status.snapshot.index, status.first), (status.committed, status.committed.next()));
+        assert_eq!(status.snapshot.index, status.committed);
+        assert_eq!(status.first, status.committed.next());
     }
+
     for id in ALL {
         cluster.cut_power(id);
         cluster.start(id).unwrap();
@@ -168,9 +180,11 @@ fn a_compaction_keeps_nothing_for_a_dead_follower_that_needs_a_snapshot_anyway()
     let status = |cluster: &Cluster| node(cluster, leader).raft().status();
     let before = status(&cluster);
     assert!(progress(&cluster, leader, absent).match_index + 1 < before.first.0);
+
     cluster.run(SECOND / 4, 0);
     assert_eq!(execute(&mut cluster, leader, Command::Compact), Ok(()));
     assert_eq!(status(&cluster).first, status(&cluster).committed.next());
+
     cluster.start(absent).unwrap();
     cluster.check_end(&ALL);
 }
@@ -181,8 +195,10 @@ pub(crate) fn a_compaction_keeps_the_entries_that_a_follower_lacks() {
     cluster.kill(down);
     cluster.run(SECOND / 2, 10);
     assert_eq!(execute(&mut cluster, leader, Command::Compact), Ok(()));
+
     let first = node(&cluster, leader).raft().status().first;
     assert_eq!(first.0, progress(&cluster, leader, down).match_index + 1);
+
     cluster.start(down).unwrap();
     cluster.check_end(&ALL);
     assert_eq!(cluster.counters(leader).opened, 0);
@@ -196,6 +212,7 @@ pub(crate) fn a_node_must_stay_while_another_one_is_being_removed() {
         for id in ALL {
             cluster.lab.delay_disk(id, SECOND / 10);
         }
+
         cluster.run(phase * SECOND / 100, 0);
         cluster.ask(leader, Command::Change(Change { add: vec![], remove: vec![removed] }));
         cluster.tick();

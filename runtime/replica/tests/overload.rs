@@ -104,6 +104,7 @@ pub(crate) fn the_excess_of_a_huge_burst_is_rejected_and_never_sent() {
         let failures = &cluster.workload.callers.failures;
         assert!(failures.iter().all(|failure| *failure == Failure::Busy), "{clients:?}: {failures:?}");
         assert_eq!(failures.len(), cluster.failures(), "no write is outstanding");
+
         let successes = cluster.successes().count();
         assert!(successes > 280, "{successes} writes are less than the links carry in 2.25 s");
         assert!(cluster.cost() < 1.55, "{}", cluster.cost());
@@ -118,6 +119,7 @@ fn writes_that_wait_for_a_leader_are_not_rejected_as_busy() {
             cluster.lab.crash(id);
         }
     }
+
     cluster.run(SECOND);
 
     burst(&mut cluster, 200);
@@ -177,6 +179,7 @@ fn an_old_timeout_does_not_limit_a_later_burst() {
     let scenario = Scenario { clients: Clients::OnLeader, ..Scenario::lan(1_000.0, 100_000) };
     let mut cluster = Cluster::<InMemory>::start(scenario);
     let followers: Vec<_> = IDS.into_iter().filter(|id| *id != cluster.clients[0]).collect();
+
     for (sync, writes) in [(4 * SECOND, 1), (SECOND, 70)] {
         for id in &followers {
             cluster.lab.delay_disk(*id, sync);
@@ -200,6 +203,7 @@ fn a_sole_voter_commits_a_large_burst_with_one_sync() {
     for _ in 0..30 {
         lab.submit(id, Command::Write(vec![7; 1_000_000].into()));
     }
+
     lab.run(SECOND * 3 / 2);
 
     let events = lab.take_events();

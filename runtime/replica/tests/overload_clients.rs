@@ -180,6 +180,7 @@ impl Workload for InMemory {
             Event::Applied { reply, .. } => assert_eq!(*reply, Response::Reply(())),
             _ => {}
         }
+
         if let Some(retry) = self.callers.on_event(&event, ended) {
             self.submit(lab, id, retry);
         }

@@ -12,25 +12,30 @@ use self::writes::{Write, Writes};
 
 #[test]
 fn writes_equal_a_map_and_gaps_stay_bounded() {
-    let (mut rng, mut writes, mut map, mut last) = (Rng::new(1), Writes::default(), BTreeMap::new(), 0);
+    let mut rng = Rng::new(1);
+    let mut writes = Writes::default();
+    let mut map = BTreeMap::new();
+    let mut last = 0;
     for _ in 0..5_000 {
-        let first = map.keys().next().copied().unwrap_or(Tag(0));
+        let oldest = map.keys().next().copied().unwrap_or(Tag(0));
         let recent = Tag(last - rng.draw() % 8 % (last + 1));
         match rng.draw() % 16 {
             0..7 => {
+                // One number in four is skipped.
                 last += 1 + rng.draw() % 4 / 3;
                 writes.push(Tag(last), Write { tag: Tag(!last), give_up_at: Time::ZERO, at: None });
                 map.insert(Tag(last), Tag(!last));
             }
-            7..9 => assert_eq!(writes.remove(first).map(|it| it.tag), map.remove(&first)),
-            9..15 => assert_eq!(writes.remove(recent).map(|it| it.tag), map.remove(&recent)),
+            7..9 => assert_eq!(writes.remove(oldest).map(|write| write.tag), map.remove(&oldest)),
+            9..15 => assert_eq!(writes.remove(recent).map(|write| write.tag), map.remove(&recent)),
             _ => {
                 writes.retain(|write| write.tag.0 % 5 != 0);
                 map.retain(|_, tag| tag.0 % 5 != 0);
             }
         }
-        assert_eq!(writes.get_mut(recent).map(|it| it.tag), map.get(&recent).copied());
-        assert!(writes.iter().map(|(number, it)| (number, it.tag)).eq(map.clone()));
+
+        assert_eq!(writes.get_mut(recent).map(|write| write.tag), map.get(&recent).copied());
+        assert!(writes.iter().map(|(number, write)| (number, write.tag)).eq(map.clone()));
         assert_eq!(writes.len(), map.len());
         assert!(writes.slots.len() <= 2 * map.len());
     }

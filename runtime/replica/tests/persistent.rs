@@ -42,8 +42,11 @@ pub(crate) fn one_snapshot_is_enough_although_the_log_is_compacted_during_the_tr
         cluster.run(SECOND, 1000);
         assert!(cluster.lab.node(leader).unwrap().raft().status().log_bytes <= LOG_BYTES_MAX);
     }
+
     assert!(lag(&cluster, leader, absent) < 10);
-    assert_eq!((cluster.counters(leader).opened, cluster.counters(absent).installed), (1, 1));
+    assert_eq!(cluster.counters(leader).opened, 1);
+    assert_eq!(cluster.counters(absent).installed, 1);
+
     cluster.check_end(&ALL);
 }
 
@@ -53,14 +56,17 @@ pub(crate) fn a_follower_that_lags_a_little_needs_no_snapshot() {
     cluster.run(2 * SECOND, 100);
     let leader = cluster.leader().unwrap();
     let absent = ALL.into_iter().find(|id| *id != leader).unwrap();
+
     for _ in 0..20 {
         cluster.cut_power(absent);
         cluster.run(SECOND / 4, 100);
         cluster.start(absent).unwrap();
         cluster.run(SECOND / 2, 100);
     }
+
     assert!(cluster.lab.node(leader).unwrap().counters().compactions > 5);
     assert_eq!(cluster.counters(leader).opened, 0);
+
     cluster.check_end(&ALL);
 }
 
@@ -76,6 +82,7 @@ pub(crate) fn the_log_is_compacted_although_each_run_writes_little() {
             cluster.busy_until.insert(id, cluster.lab.now() + SECOND / 2);
         }
     }
+
     assert!(cluster.ledger(ALL[0]).lines.len() > 500);
 }
 
@@ -97,10 +104,11 @@ pub(crate) fn a_snapshot_is_dropped_if_the_log_of_another_leader_was_faster() {
     cluster.run(SECOND, 0);
     let leader = cluster.leader().unwrap();
     let mut followers = ALL.into_iter().filter(|id| *id != leader);
-    let (absent, hoarder) = (followers.next().unwrap(), followers.next().unwrap());
-    cluster.hoarder = Some(hoarder);
-    cluster.kill(hoarder);
-    cluster.start(hoarder).unwrap();
+    let absent = followers.next().unwrap();
+    let never_compacts = followers.next().unwrap();
+    cluster.never_compacts = Some(never_compacts);
+    cluster.kill(never_compacts);
+    cluster.start(never_compacts).unwrap();
     cluster.kill(absent);
     cluster.run(10 * SECOND, 1);
 
@@ -111,6 +119,7 @@ pub(crate) fn a_snapshot_is_dropped_if_the_log_of_another_leader_was_faster() {
     cluster.start(absent).unwrap();
     cluster.run(SECOND / 2, 1);
     cluster.lab.lose(move |_, to, _| to == absent);
+
     let snapshot = cluster.ledger(leader).applied;
     cluster.ask(leader, Command::HandOver);
     cluster.run(SECOND, 2000);
@@ -118,9 +127,11 @@ pub(crate) fn a_snapshot_is_dropped_if_the_log_of_another_leader_was_faster() {
     while cluster.ledger(absent).applied <= snapshot {
         cluster.tick();
     }
-    cluster.lab.lose(move |from, to, _| (from, to) == (hoarder, absent));
+
+    cluster.lab.lose(move |from, to, _| (from, to) == (never_compacts, absent));
     cluster.run(SECOND, 0);
     assert!(cluster.counters(absent).bytes_received > 50_000, "the whole snapshot and the backlog arrive");
+
     cluster.lab.lose(|_, _, _| false);
     cluster.check_end(&ALL);
     assert_eq!(cluster.counters(absent).installed, 0);
@@ -135,6 +146,7 @@ pub(crate) fn a_stream_outlasts_databases_that_are_busy_for_longer_than_its_time
         cluster.busy_until.insert(busy, cluster.lab.now() + 2 * STREAM_TIMEOUT);
         cluster.run(2 * STREAM_TIMEOUT, 0);
     }
+
     cluster.check_end(&ALL);
     assert_eq!(cluster.counters(leader).opened, 1);
 }
@@ -158,13 +170,15 @@ pub(crate) fn a_snapshot_that_fails_does_not_stop_the_leader() {
         cluster.closed.get_mut(&id).unwrap().fault = Some(Fault::FailsToSnapshot);
         cluster.start(id).unwrap();
     }
+
     cluster.start(absent).unwrap();
     let before = cluster.acknowledged.len();
     cluster.run(5 * SECOND, 1000);
     assert!(cluster.acknowledged.len() > before + 150);
+
     let is_reported = |(_, event): &(_, _)| matches!(event, Event::StreamFailed { to, .. } if *to == absent);
-    assert!(cluster.troubles.iter().all(is_reported));
-    assert_eq!(cluster.troubles.len(), 2, "the follower pauses between attempts");
+    assert!(cluster.incidents.iter().all(is_reported));
+    assert_eq!(cluster.incidents.len(), 2, "the follower pauses between attempts");
 }
 
 #[test]
@@ -175,10 +189,12 @@ pub(crate) fn a_database_that_fails_or_forgets_its_index_stops_its_node_alone() 
         cluster.closed.get_mut(&NodeId(3)).unwrap().fault = Some(fault);
         cluster.start(NodeId(3)).unwrap();
         cluster.run(3 * SECOND, 0);
-        let [(NodeId(3), Event::Broken(Broken::Database(why)))] = &cluster.troubles[..] else {
-            panic!("{:?}", cluster.troubles);
+
+        let [(NodeId(3), Event::Broken(Broken::Database(why)))] = &cluster.incidents[..] else {
+            panic!("{:?}", cluster.incidents);
         };
         assert!(why.to_string().contains(text), "{why}");
+
         cluster.kill(NodeId(3));
         cluster.run(SECOND, 100);
         assert!(!cluster.acknowledged.is_empty());

@@ -14,6 +14,7 @@ fn with_absent_follower(archive_bytes_max: u64) -> (Cluster, NodeId) {
     cluster.archive_bytes_max = Some(archive_bytes_max);
     restart_all(&mut cluster);
     cluster.run(7 * SECOND, 1000);
+
     let absent = ALL.into_iter().find(|id| Some(*id) != cluster.leader()).unwrap();
     cluster.kill(absent);
     cluster.run(2 * SECOND, 1000);
@@ -40,7 +41,8 @@ pub(crate) fn a_follower_receives_only_what_it_lacks_from_restarted_nodes() {
     let (mut cluster, follower) = with_absent_follower(1 << 20);
     restart_all(&mut cluster);
     let (installed, kilobytes) = catch_up(&mut cluster, follower);
-    assert!(installed == 0 && (90..120).contains(&kilobytes), "{installed} snapshots, {kilobytes} kB");
+    assert_eq!(installed, 0, "{installed} snapshots, {kilobytes} kB");
+    assert!((90..120).contains(&kilobytes), "{installed} snapshots, {kilobytes} kB");
 }
 
 #[test]
@@ -79,6 +81,7 @@ pub(crate) fn a_follower_that_is_killed_after_an_install_continues_from_its_data
     while cluster.counters(follower).installed == 0 {
         cluster.run(SECOND / 50, 1000);
     }
+
     cluster.kill(follower);
     cluster.lab.lose(|_, _, _| false);
     assert_eq!(catch_up(&mut cluster, follower).0, 0);
@@ -93,5 +96,6 @@ pub(crate) fn a_follower_frees_its_archive_for_the_rows_that_it_stages() {
     while cluster.counters(follower).bytes_received < 100_000 {
         cluster.tick();
     }
-    assert_eq!((cluster.counters(follower).installed, cluster.archives[&follower].bytes()), (0, 0));
+    assert_eq!(cluster.counters(follower).installed, 0);
+    assert_eq!(cluster.archives[&follower].bytes(), 0);
 }

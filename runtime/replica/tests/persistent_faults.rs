@@ -20,18 +20,20 @@ const TRAILING_LOG_BYTES: usize = 8 << 20;
 
 #[test]
 pub(crate) fn no_write_is_lost_and_all_members_catch_up() {
-    let (mut reached, seeds) = (Reached::default(), if is_full() { 20 } else { 1 });
+    let mut reached = Reached::default();
+    let seeds = if is_full() { 20 } else { 1 };
     for seed in 0..seeds {
         println!("seed {seed}");
         Run::new(Cluster::new(seed), &mut reached).run(40);
     }
+
     println!("{reached:?}");
     assert!(reached.acknowledged > 0, "{reached:?}");
+
     if is_full() {
-        assert!(
-            reached.installs > seeds && reached.replaced > seeds && reached.ahead_of_log > 0,
-            "{reached:?}"
-        );
+        assert!(reached.installs > seeds, "{reached:?}");
+        assert!(reached.replaced > seeds, "{reached:?}");
+        assert!(reached.ahead_of_log > 0, "{reached:?}");
     }
 }
 
@@ -43,7 +45,7 @@ pub(crate) fn no_write_is_lost_while_databases_sync_early() {
     for seed in 0..seeds {
         println!("seed {seed}");
         let cluster = Cluster::with(seed, with_large_log, |ledger| ledger);
-        cluster.byte_takes.set(Duration::from_nanos(10));
+        cluster.time_per_byte.set(Duration::from_nanos(10));
         Run { has_large_writes: true, ..Run::new(cluster, &mut reached) }.run(8);
     }
 
@@ -107,14 +109,21 @@ impl<'a> Run<'a> {
         self.isolate(None);
         for _ in 0..faults {
             self.fault();
-            let span = self.cluster.rng.span(TICK..Duration::from_millis(1500));
-            (0..span.as_millis() / TICK.as_millis()).for_each(|_| self.tick());
+            let duration = self.cluster.rng.span(TICK..Duration::from_millis(1500));
+            for _ in 0..duration.as_millis() / TICK.as_millis() {
+                self.tick();
+            }
         }
+
         let members = self.heal();
         self.cluster.check_end(&members);
-        let broken = self.cluster.troubles.iter().find(|(_, event)| matches!(event, Event::Broken(_)));
+        let broken = self.cluster.incidents.iter().find(|(_, event)| matches!(event, Event::Broken(_)));
         assert!(broken.is_none(), "{broken:?}");
-        self.cluster.running().into_iter().for_each(|id| self.cluster.kill(id));
+
+        for id in self.cluster.running() {
+            self.cluster.kill(id);
+        }
+
         self.reached.installs += self.cluster.installed_before;
         self.reached.acknowledged += self.cluster.acknowledged.len();
     }
@@ -131,6 +140,7 @@ impl<'a> Run<'a> {
                 _ => {}
             }
         }
+
         self.cluster.tick();
 
         if self.has_large_writes {
@@ -160,7 +170,7 @@ impl<'a> Run<'a> {
         self.reached.early_syncs += u64::from(is_early);
     }
 
-    /// Has a lost message arrive, and keeps it to arrive again.
+    /// Delivers a lost message, and keeps it so that it can be delivered again.
     fn deliver_late(&mut self) {
         self.late.extend(self.cluster.lab.lost());
         self.late.drain(..self.late.len().saturating_sub(200));
@@ -170,8 +180,10 @@ impl<'a> Run<'a> {
     }
 
     fn fault(&mut self) {
-        let (up, down) = (self.cluster.running(), self.cluster.closed.keys().copied().collect::<Vec<_>>());
+        let up = self.cluster.running();
+        let down = self.cluster.closed.keys().copied().collect::<Vec<_>>();
         let node = self.pick(&up);
+
         match (self.cluster.rng.below(12), node) {
             (0 | 1, Some(node)) if down.len() < 2 => self.crash(node),
             (2, _) => {
@@ -191,7 +203,11 @@ impl<'a> Run<'a> {
                 self.cluster.lab.delay_disk(node, takes);
             }
             (7 | 8, _) => self.replace(),
-            _ => down.iter().for_each(|id| self.cluster.start(*id).unwrap()),
+            _ => {
+                for id in down {
+                    self.cluster.start(id).unwrap();
+                }
+            }
         }
     }
 
@@ -201,6 +217,7 @@ impl<'a> Run<'a> {
         } else {
             self.cluster.cut_power(id);
         }
+
         self.reached.crashes += 1;
         let is_after_early_sync = self.syncs.remove(&id).is_some_and(|sync| sync.is_early);
         self.reached.crashes_after_early_sync += u64::from(is_after_early_sync);
@@ -209,7 +226,7 @@ impl<'a> Run<'a> {
         self.reached.ahead_of_log += u64::from(self.cluster.closed[&id].applied > wal);
     }
 
-    /// Loses one message in fifty, and all of this node.
+    /// Loses one message in fifty, and all messages from and to `node`.
     fn isolate(&mut self, node: Option<NodeId>) {
         let mut rng = Rng::new(self.cluster.rng.draw());
         self.cluster
@@ -221,7 +238,8 @@ impl<'a> Run<'a> {
     fn replace(&mut self) {
         let Some((leader, members)) = self.settled() else { return };
         self.last_id += 1;
-        let (old, new) = (self.pick(&members).unwrap(), NodeId(self.last_id));
+        let old = self.pick(&members).unwrap();
+        let new = NodeId(self.last_id);
         self.cluster.start(new).unwrap();
         self.cluster
             .ask(leader, Command::Change(Change { add: vec![(new, "new".into())], remove: vec![old] }));
@@ -234,6 +252,7 @@ impl<'a> Run<'a> {
         while let Some(id) = self.cluster.closed.keys().next().copied() {
             self.cluster.start(id).unwrap();
         }
+
         for _ in 0..30 {
             self.cluster.run(Duration::from_secs(1), 200);
             let Some((leader, members)) = self.settled() else { continue };
@@ -242,6 +261,7 @@ impl<'a> Run<'a> {
                 return members;
             }
         }
+
         panic!("the members do not catch up");
     }
 

@@ -17,25 +17,28 @@ use crate::{
 const ID: NodeId = NodeId(1);
 
 /// A node that keeps two sessions.
-struct One {
+struct SingleNode {
     lab: Lab<Node>,
     applier: Applier<Ledger, Look>,
 }
 
-impl One {
+impl SingleNode {
     fn new() -> Self {
-        let (mut config, owner) = (config(ID), Owner::new("test", ID, 1));
+        let mut config = config(ID);
+        let owner = Owner::new("test", ID, 1);
         config.raft.voters = Voters::majority([ID]).unwrap();
         let mut ledger = Persistent::new(Ledger::default()).with_sessions_max(2);
         initialize(&mut ledger, &config, &owner).unwrap();
-        let (mut lab, applier) = (Lab::with_seed(1), Applier::open(ledger, config, &owner).unwrap());
+
+        let mut lab = Lab::with_seed(1);
+        let applier = Applier::open(ledger, config, &owner).unwrap();
         lab.start(ID, applier.setup()).unwrap();
         lab.run(Duration::from_secs(1));
         Self { lab, applier }
     }
 
-    /// The id of the new session, or the reply.
-    fn ask(&mut self, command: Command<(u64, String), Look>) -> Result<u64, Failure> {
+    /// Submits a command, and returns the id of the new session or the reply.
+    fn submit(&mut self, command: Command<(u64, String), Look>) -> Result<u64, Failure> {
         self.lab.submit(ID, detached::Command::Ask(command));
         let mut outcome = None;
         for _ in 0..10 {
@@ -50,15 +53,17 @@ impl One {
                     detached::Event::Tell(_) => {}
                 }
             }
+
             while let Some(done) = self.applier.work(self.lab.now()) {
                 self.lab.submit(ID, detached::Command::Done(done));
             }
         }
+
         outcome.unwrap()
     }
 
     fn write(&mut self, session: u64, number: u64, id: u64) -> Result<u64, Failure> {
-        self.ask(Command::WriteOnce { session, number, command: (id, String::new()) })
+        self.submit(Command::WriteOnce { session, number, command: (id, String::new()) })
     }
 
     fn applied_ids(&self) -> Vec<u64> {
@@ -68,8 +73,8 @@ impl One {
 
 #[test]
 pub(crate) fn a_command_is_applied_once_and_never_after_a_later_one() {
-    let mut node = One::new();
-    let session = node.ask(Command::OpenSession).unwrap();
+    let mut node = SingleNode::new();
+    let session = node.submit(Command::OpenSession).unwrap();
     assert_eq!(node.write(session, 1, 10), Ok(10));
     assert_eq!(node.write(session, 1, 11), Ok(10));
     assert_eq!(node.write(session, 3, 30), Ok(30));
@@ -79,10 +84,10 @@ pub(crate) fn a_command_is_applied_once_and_never_after_a_later_one() {
 
 #[test]
 pub(crate) fn the_least_recently_used_session_expires() {
-    let mut node = One::new();
-    let [first, second] = [(); 2].map(|()| node.ask(Command::OpenSession).unwrap());
+    let mut node = SingleNode::new();
+    let [first, second] = [(); 2].map(|()| node.submit(Command::OpenSession).unwrap());
     assert_eq!(node.write(first, 1, 10), Ok(10));
-    let third = node.ask(Command::OpenSession).unwrap();
+    let third = node.submit(Command::OpenSession).unwrap();
     assert_eq!(node.write(second, 1, 20), Err(Failure::Expired));
     assert_eq!(node.write(first, 1, 11), Ok(10));
     assert_eq!(node.write(third, 1, 30), Ok(30));

@@ -23,6 +23,7 @@ fn scaled_defaults(id: NodeId) -> Config {
     let mut config = Config::new(quorate_raft::Config::new(id, config(id).raft.voters));
     config.snapshot_log_bytes_min /= SCALE as u64;
     let raft = &mut config.raft;
+
     for bytes in [
         &mut raft.log_bytes_max,
         &mut raft.proposal_bytes_max,
@@ -32,12 +33,13 @@ fn scaled_defaults(id: NodeId) -> Config {
     ] {
         *bytes /= SCALE;
     }
+
     config
 }
 
 /// What happens to the third node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Third {
+enum ThirdNode {
     #[default]
     Runs,
     IsDown,
@@ -48,9 +50,9 @@ enum Third {
 #[derive(Clone, Copy, Debug, Default)]
 struct Schedule {
     seed: u64,
-    /// Of the leader, a follower and the third node.
+    /// The costs of the leader, a follower and the third node.
     costs: [Costs; 3],
-    third: Third,
+    third: ThirdNode,
     /// The one-way latency of the third node's links, from half a second after its return.
     later_latency: Option<Duration>,
     /// The bytes per second that clients submit without waiting for results.
@@ -62,6 +64,7 @@ impl Schedule {
         let mut rng = Rng::new(seed);
         let mut pick = |choices: &[u64]| choices[usize::try_from(rng.below(choices.len() as u64)).unwrap()];
         let is_uniform = pick(&[0, 1]) == 1;
+
         let mut costs = [(); 3].map(|()| Costs {
             apply_rate: pick(&[0, 0, 0, 3, 10]) * MB,
             scan_rate: pick(&[0, 30, 100]) * MB,
@@ -70,8 +73,9 @@ impl Schedule {
         if is_uniform {
             costs = [costs[0]; 3];
         }
-        let third =
-            [Third::Runs, Third::IsDown, Third::Returns, Third::Returns][usize::try_from(seed % 4).unwrap()];
+
+        let third = [ThirdNode::Runs, ThirdNode::IsDown, ThirdNode::Returns, ThirdNode::Returns]
+            [usize::try_from(seed % 4).unwrap()];
         let later_latency = (pick(&[0, 1]) == 1).then_some(Duration::from_millis(50));
         Self { seed, costs, third, later_latency, load: pick(&[1, 5, 20]) * MB }
     }
@@ -82,14 +86,14 @@ impl Schedule {
             let ledger = ledger.with_trailing_log_bytes((32 << 20) / SCALE as u64);
             ledger.with_stream_bytes_per_second((100 << 20) / SCALE as u64).with_stream_timeout(60 * SECOND)
         });
-        cluster.byte_takes.set(Duration::ZERO);
+        cluster.time_per_byte.set(Duration::ZERO);
         cluster.run(2 * SECOND, 0);
         let mut nodes = ALL;
         nodes.sort_by_key(|id| Some(*id) != cluster.leader());
-        if self.third != Third::Runs {
+        if self.third != ThirdNode::Runs {
             cluster.kill(nodes[2]);
         }
-        if self.third == Third::Returns {
+        if self.third == ThirdNode::Returns {
             run_second(&mut cluster, 75 * MB, false);
             run_second(&mut cluster, 75 * MB, false);
             cluster.run(SECOND, 0);
@@ -113,14 +117,17 @@ impl Schedule {
     fn check(&self, seconds: u32) {
         let (mut cluster, [leader, _, third]) = self.start();
         let status = |cluster: &Cluster, id| cluster.lab.node(id).unwrap().raft().status();
-        let (term, mut idle_seconds) = (status(&cluster, leader).term, 0);
+        let term = status(&cluster, leader).term;
+        let mut idle_seconds = 0;
         let is_responsive = self.keeps_up(0) && self.keeps_up(1) && self.costs[0].sync < SECOND;
+
         for _ in 0..seconds {
             let (writes, reads) = run_second(&mut cluster, self.load, true);
             idle_seconds = if writes == 0 { idle_seconds + 1 } else { 0 };
             assert!(idle_seconds < 5, "no write is acknowledged: {self:?}");
             assert!(!is_responsive || reads > 20, "only {reads} reads in a second: {self:?}");
             assert_eq!(status(&cluster, leader).term, term, "the leader has changed: {self:?}");
+
             for id in cluster.running() {
                 assert!(
                     status(&cluster, id).log_bytes < LOG_BYTES_MAX * 3 / 4,
@@ -128,13 +135,15 @@ impl Schedule {
                 );
             }
         }
-        let failed = |failure| cluster.failures.iter().filter(|it| **it == failure).count() as u64;
+
+        let failed = |failure| cluster.failures.iter().filter(|other| **other == failure).count() as u64;
         // When a cluster first slows down, it has admitted the writes of about a second.
         assert!(failed(Failure::Unknown) <= self.load / WRITE_BYTES, "writes time out: {self:?}");
+
         if (0..3).all(|node| self.keeps_up(node)) {
             assert_eq!(cluster.failures, [], "{self:?}");
             // A stream has at most 2 MiB in flight.
-            if self.third != Third::IsDown && (self.later_latency.is_none() || self.load < 20 * MB) {
+            if self.third != ThirdNode::IsDown && (self.later_latency.is_none() || self.load < 20 * MB) {
                 let lag =
                     status(&cluster, leader).last.index.distance_from(status(&cluster, third).last.index);
                 assert!(lag <= self.load / WRITE_BYTES, "the third node lacks {lag} entries: {self:?}");
@@ -145,23 +154,26 @@ impl Schedule {
 
 /// Writes these bytes on the leader. Returns how many writes were acknowledged, and how many reads one client
 /// has completed.
-fn run_second(cluster: &mut Cluster, bytes: u64, is_read: bool) -> (usize, u64) {
-    let (leader, before) = (cluster.leader().unwrap(), cluster.acknowledged.len());
+fn run_second(cluster: &mut Cluster, bytes: u64, has_reader: bool) -> (usize, u64) {
+    let leader = cluster.leader().unwrap();
+    let before = cluster.acknowledged.len();
     let ticks = u64::try_from(SECOND.as_millis() / TICK.as_millis()).unwrap();
-    let (writes, mut reads) = (bytes / WRITE_BYTES, 0);
+    let writes = bytes / WRITE_BYTES;
+
+    let mut reads = 0;
     for tick in 0..ticks {
         for _ in writes * tick / ticks..writes * (tick + 1) / ticks {
             cluster.write(leader, usize::try_from(WRITE_BYTES).unwrap());
         }
-        if is_read
-            && tick % 5 == 0
-            && !cluster.waiting.values().any(|it| matches!(it.1, NodeCommand::Read { .. }))
-        {
+
+        let is_read = |(_, command): &(NodeId, NodeCommand)| matches!(command, NodeCommand::Read { .. });
+        if has_reader && tick % 5 == 0 && !cluster.waiting.values().any(is_read) {
             cluster.read(leader, Command::Read(|ledger| ledger.applied));
             reads += 1;
         }
         cluster.tick();
     }
+
     (cluster.acknowledged.len() - before, reads)
 }
 
@@ -178,36 +190,36 @@ fn seconds() -> u32 {
     if is_full() { 20 } else { 10 }
 }
 
-const FREE: Costs = Costs { apply_rate: 0, scan_rate: 0, sync: Duration::ZERO };
+const NO_COSTS: Costs = Costs { apply_rate: 0, scan_rate: 0, sync: Duration::ZERO };
 
 #[test]
 pub(crate) fn a_slow_follower_that_the_quorum_needs_throttles_writes() {
-    let costs = [FREE, Costs { apply_rate: 10 * MB, ..FREE }, FREE];
-    Schedule { costs, third: Third::IsDown, load: 20 * MB, ..Schedule::default() }.check(seconds());
+    let costs = [NO_COSTS, Costs { apply_rate: 10 * MB, ..NO_COSTS }, NO_COSTS];
+    Schedule { costs, third: ThirdNode::IsDown, load: 20 * MB, ..Schedule::default() }.check(seconds());
 }
 
 #[test]
 pub(crate) fn an_overloaded_cluster_keeps_its_leader() {
-    Schedule { costs: [Costs { apply_rate: 5 * MB, ..FREE }; 3], load: 20 * MB, ..Schedule::default() }
+    Schedule { costs: [Costs { apply_rate: 5 * MB, ..NO_COSTS }; 3], load: 20 * MB, ..Schedule::default() }
         .check(seconds());
 }
 
 #[test]
 pub(crate) fn a_follower_catches_up_although_syncs_take_a_second() {
-    let costs = [Costs { sync: SECOND, ..FREE }; 3];
-    Schedule { costs, third: Third::Returns, load: 20 * MB, ..Schedule::default() }.check(seconds());
+    let costs = [Costs { sync: SECOND, ..NO_COSTS }; 3];
+    Schedule { costs, third: ThirdNode::Returns, load: 20 * MB, ..Schedule::default() }.check(seconds());
 }
 
 #[test]
 pub(crate) fn a_slow_scan_does_not_starve_the_leaders_clients() {
-    let costs = [Costs { scan_rate: 30 * MB, ..FREE }; 3];
-    Schedule { costs, third: Third::Returns, load: MB, ..Schedule::default() }.check(seconds());
+    let costs = [Costs { scan_rate: 30 * MB, ..NO_COSTS }; 3];
+    Schedule { costs, third: ThirdNode::Returns, load: MB, ..Schedule::default() }.check(seconds());
 }
 
 #[test]
 pub(crate) fn a_stream_recovers_its_speed_after_the_latency_has_risen() {
     let later_latency = Some(Duration::from_millis(50));
-    Schedule { third: Third::Returns, later_latency, load: MB, ..Schedule::default() }.check(seconds());
+    Schedule { third: ThirdNode::Returns, later_latency, load: MB, ..Schedule::default() }.check(seconds());
 }
 
 /// In each second, a follower gets 20 MB of writes, and the leader ten small ones.
@@ -223,22 +235,24 @@ fn check_light_client_is_served(schedule: Schedule) {
             }
             cluster.tick();
         }
+
         let acknowledged = cluster.acknowledged_on.remove(&leader).unwrap_or(0);
         assert!(acknowledged >= 10, "{acknowledged} of 50 writes in period {period}");
         assert!(cluster.lab.node(leader).unwrap().raft().status().log_bytes < LOG_BYTES_MAX * 3 / 4);
     }
+
     assert!(!cluster.failures.contains(&Failure::Unknown));
 }
 
 #[test]
 pub(crate) fn the_clients_of_one_node_do_not_cut_off_those_of_another() {
-    let costs = [FREE, Costs { apply_rate: 10 * MB, ..FREE }, FREE];
-    check_light_client_is_served(Schedule { costs, third: Third::IsDown, ..Schedule::default() });
+    let costs = [NO_COSTS, Costs { apply_rate: 10 * MB, ..NO_COSTS }, NO_COSTS];
+    check_light_client_is_served(Schedule { costs, third: ThirdNode::IsDown, ..Schedule::default() });
 }
 
 #[test]
 pub(crate) fn a_slow_leader_throttles_forwarded_writes() {
-    let costs = [Costs { apply_rate: 10 * MB, ..FREE }, FREE, FREE];
+    let costs = [Costs { apply_rate: 10 * MB, ..NO_COSTS }, NO_COSTS, NO_COSTS];
     check_light_client_is_served(Schedule { costs, ..Schedule::default() });
 }
 
@@ -257,8 +271,9 @@ fn syncs_under_load(
 ) -> Vec<Synced> {
     let defaults = |id| Config::new(quorate_raft::Config::new(id, config(id).raft.voters));
     let mut cluster = Cluster::with(1, defaults, settings);
-    cluster.byte_takes.set(Duration::ZERO);
+    cluster.time_per_byte.set(Duration::ZERO);
     cluster.run(3 * SECOND, 0);
+
     let leader = cluster.leader().unwrap();
     cluster.ledger(leader).set_costs(costs);
 
@@ -273,26 +288,27 @@ fn syncs_under_load(
             syncs.push(Synced { writes, at: cluster.lab.now() });
         }
     }
+
     syncs
 }
 
 #[test]
 pub(crate) fn a_database_syncs_early_after_large_writes() {
-    let syncs = syncs_under_load(|ledger| ledger, FREE, 75);
+    let syncs = syncs_under_load(|ledger| ledger, NO_COSTS, 75);
     assert_eq!(syncs.len(), 3, "{syncs:?}");
     assert!(syncs.iter().all(|sync| (21..25).contains(&sync.writes)), "{syncs:?}");
 }
 
 #[test]
 pub(crate) fn a_longer_sync_interval_allows_more_unsynced_writes() {
-    let syncs = syncs_under_load(|ledger| ledger.with_sync_interval(2 * SECOND), FREE, 75);
+    let syncs = syncs_under_load(|ledger| ledger.with_sync_interval(2 * SECOND), NO_COSTS, 75);
     assert!(matches!(syncs[..], [Synced { writes: 42..46, .. }]), "{syncs:?}");
 }
 
 #[test]
 pub(crate) fn early_syncs_take_at_most_half_of_the_time() {
     let sync = Duration::from_millis(60);
-    let syncs = syncs_under_load(|ledger| ledger, Costs { sync, ..FREE }, 160);
+    let syncs = syncs_under_load(|ledger| ledger, Costs { sync, ..NO_COSTS }, 160);
     assert!(syncs.len() >= 2, "{syncs:?}");
     for pair in syncs.windows(2) {
         assert!(pair[1].at.since(pair[0].at) + TICK >= 2 * sync, "{syncs:?}");

@@ -43,7 +43,8 @@ pub(crate) fn a_used_database_is_not_initialized_again() {
 pub(crate) fn only_a_sole_member_begins_with_data() {
     let mut ledger = Ledger::default();
     ledger.lines.push((0, 1, 1));
-    let (mut ledger, mut config) = (Persistent::new(ledger), config(ALL[0]));
+    let mut ledger = Persistent::new(ledger);
+    let mut config = config(ALL[0]);
     let owner = Owner::new("test", ALL[0], 1);
     assert_eq!(initialize(&mut ledger, &config, &owner), Err(DatabaseError::NotEmpty));
     config.raft.voters = Voters::majority([ALL[0]]).unwrap();
@@ -57,9 +58,11 @@ pub(crate) fn an_older_database_is_rejected() {
     cluster.start(absent).unwrap();
     cluster.run(2 * SECOND, 1000);
     cluster.kill(absent);
+
     let rescued =
         Export::with_log(&older, &Owner::new("test", absent, absent.0), cluster.lab.disk(absent).unwrap());
     assert!(matches!(rescued, Err(RescueError::Database(DatabaseError::BehindLog { .. }))), "{rescued:?}");
+
     cluster.closed.insert(absent, older);
     assert!(matches!(cluster.start(absent), Err(RecoverError::Database(DatabaseError::BehindLog { .. }))));
 }
@@ -68,12 +71,16 @@ pub(crate) fn an_older_database_is_rejected() {
 #[test]
 pub(crate) fn a_rescue_ignores_a_log_that_has_another_entry_at_the_applied_index() {
     let (cluster, _, id) = with_absent_follower(0);
-    let (ledger, mut wal) = (&cluster.closed[&id], cluster.lab.disk(id).unwrap().clone());
+    let ledger = &cluster.closed[&id];
+    let mut wal = cluster.lab.disk(id).unwrap().clone();
     let rescued = |wal: &_| Export::with_log(ledger, &Owner::new("test", id, id.0), wal).unwrap().last.index;
     wal.entries.extend(vec![wal.entries.back().unwrap().clone(); 10]);
     assert_eq!(rescued(&wal), wal.last());
+
     wal.base.term.0 += 1;
-    wal.entries.iter_mut().for_each(|entry| entry.term.0 += 1);
+    for entry in &mut wal.entries {
+        entry.term.0 += 1;
+    }
     assert_eq!(rescued(&wal).0, ledger.applied);
 }
 
@@ -93,9 +100,9 @@ fn with_older_logs() -> (Cluster, [Ledger; 3]) {
 }
 
 fn has_stopped(cluster: &Cluster, text: &str) -> bool {
-    let is_it =
+    let is_wanted =
         |event: &_| matches!(event, Event::Broken(Broken::Database(why)) if why.to_string().contains(text));
-    cluster.troubles.iter().any(|(_, event)| is_it(event))
+    cluster.incidents.iter().any(|(_, event)| is_wanted(event))
 }
 
 #[test]
@@ -105,7 +112,7 @@ pub(crate) fn a_leader_stops_if_its_log_is_older_than_its_database() {
         cluster.start(id).unwrap();
     }
     cluster.run(2 * SECOND, 0);
-    assert!(has_stopped(&cluster, "the cluster's log does not have"), "{:?}", cluster.troubles);
+    assert!(has_stopped(&cluster, "the cluster's log does not have"), "{:?}", cluster.incidents);
 }
 
 #[test]
@@ -115,8 +122,9 @@ pub(crate) fn a_follower_stops_if_its_database_has_other_entries_than_the_log() 
         cluster.closed.insert(id, ledger);
         cluster.start(id).unwrap();
     }
+
     cluster.run(2 * SECOND, 0);
     cluster.start(ALL[2]).unwrap();
     cluster.run(SECOND, 0);
-    assert!(has_stopped(&cluster, "is not the one that it has applied"), "{:?}", cluster.troubles);
+    assert!(has_stopped(&cluster, "is not the one that it has applied"), "{:?}", cluster.incidents);
 }

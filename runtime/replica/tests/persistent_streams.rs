@@ -22,6 +22,7 @@ fn with_stream(settings: fn(Persistent<Ledger>) -> Persistent<Ledger>) -> (Clust
         cluster.kill(id);
         cluster.start(id).unwrap();
     }
+
     cluster.run(2 * SECOND, 0);
     cluster.start(absent).unwrap();
     (cluster, absent)
@@ -60,10 +61,11 @@ pub(crate) fn the_largest_settings_are_no_limits() {
 pub(crate) fn a_stream_fails_if_its_backlog_outgrows_the_limit() {
     let (mut cluster, follower) = with_stream(|ledger| ledger.with_backlog_bytes_max(10_000));
     cluster.run(2 * SECOND, 1000);
-    let [(_, Event::StreamFailed { to, why })] = &cluster.troubles[..] else {
-        panic!("{:?}", cluster.troubles);
+    let [(_, Event::StreamFailed { to, why })] = &cluster.incidents[..] else {
+        panic!("{:?}", cluster.incidents);
     };
-    assert!(*to == follower && why.to_string().contains("backlog_bytes_max"), "{why}");
+    assert_eq!(*to, follower, "{why}");
+    assert!(why.to_string().contains("backlog_bytes_max"), "{why}");
     cluster.check_end(&ALL);
 }
 
@@ -72,14 +74,16 @@ pub(crate) fn the_stream_of_a_lost_follower_is_closed() {
     let (mut cluster, follower) = with_stream(|ledger| ledger.with_backlog_bytes_max(10_000));
     cluster.run(SECOND / 2, 0);
     assert_eq!(opened(&cluster), 1);
+
     cluster.kill(follower);
     cluster.run(STREAM_TIMEOUT + SECOND, 0);
     cluster.run(SECOND, 1000);
 
-    let [(sender, Event::StreamFailed { to, why })] = &cluster.troubles[..] else {
-        panic!("{:?}", cluster.troubles);
+    let [(sender, Event::StreamFailed { to, why })] = &cluster.incidents[..] else {
+        panic!("{:?}", cluster.incidents);
     };
-    assert!(*to == follower && why.to_string().contains("stream timeout"), "{why}");
+    assert_eq!(*to, follower, "{why}");
+    assert!(why.to_string().contains("stream timeout"), "{why}");
     assert_eq!(cluster.counters(*sender).failed, 1);
 }
 
@@ -89,12 +93,13 @@ pub(crate) fn the_stream_of_a_follower_that_has_caught_up_is_closed() {
     cluster.run(2 * SECOND, 0);
     assert_eq!(cluster.counters(follower).installed, 1);
     cluster.run(SECOND, 1000);
-    assert_eq!(cluster.troubles, [], "a backlog has grown");
+    assert_eq!(cluster.incidents, [], "a backlog has grown");
 }
 
 #[test]
 pub(crate) fn lost_chunks_are_retransmitted() {
-    let ((mut cluster, _), mut rng) = (with_stream(|ledger| ledger), Rng::new(1));
+    let (mut cluster, _) = with_stream(|ledger| ledger);
+    let mut rng = Rng::new(1);
     cluster.lab.lose(move |_, _, message| is_chunk(message) && rng.below(10) == 0);
     cluster.check_end(&ALL);
     assert_eq!(opened(&cluster), 1);
@@ -107,6 +112,7 @@ pub(crate) fn late_chunks_of_an_earlier_stream_are_ignored() {
     cluster.run(SECOND / 2, 0);
     let late = cluster.lab.lost();
     assert!(!late.is_empty());
+
     cluster.kill(follower);
     cluster.run(SECOND / 2, 1000);
     cluster.start(follower).unwrap();
@@ -123,7 +129,8 @@ pub(crate) fn a_stream_survives_a_link_on_which_a_chunk_outlasts_an_election_tim
     let (mut cluster, follower) = with_stream(|ledger| ledger);
     cluster.slow_link_to.set(Some(follower));
     cluster.run(240 * SECOND, 0);
-    assert_eq!((opened(&cluster), cluster.counters(follower).installed), (1, 1));
+    assert_eq!(opened(&cluster), 1);
+    assert_eq!(cluster.counters(follower).installed, 1);
 }
 
 #[test]
@@ -145,10 +152,12 @@ pub(crate) fn the_snapshot_of_a_follower_whose_database_hangs_is_released() {
     let (mut cluster, follower) = with_stream(|ledger| ledger);
     cluster.busy_until.insert(follower, cluster.lab.now() + 10 * STREAM_TIMEOUT + 2 * SECOND);
     cluster.run(10 * STREAM_TIMEOUT + 2 * SECOND, 0);
-    let [(_, Event::StreamFailed { to, why })] = &cluster.troubles[..] else {
-        panic!("{:?}", cluster.troubles);
+    let [(_, Event::StreamFailed { to, why })] = &cluster.incidents[..] else {
+        panic!("{:?}", cluster.incidents);
     };
-    assert!(*to == follower && why.to_string().contains("accepted nothing"), "{why}");
+    assert_eq!(*to, follower, "{why}");
+    assert!(why.to_string().contains("accepted nothing"), "{why}");
+
     cluster.check_end(&ALL);
 }
 
@@ -157,6 +166,7 @@ pub(crate) fn a_node_that_is_removed_during_its_stream_receives_no_more() {
     let (mut cluster, follower) = with_stream(|ledger| ledger);
     cluster.run(SECOND / 4, 0);
     assert_eq!(opened(&cluster), 1);
+
     cluster
         .ask(cluster.leader().unwrap(), Command::Change(Change { add: Vec::new(), remove: vec![follower] }));
     cluster.run(SECOND, 100);

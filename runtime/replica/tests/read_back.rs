@@ -1,4 +1,4 @@
-//! What can be written, but not read.
+//! Commands and snapshots that can be encoded, but not decoded again.
 
 use quorate_replica::{
     Broken, Command, Event, Failure, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, read_back,
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::lab::{Lab, Look, config};
 
-/// Without a note, this is as long as its number, and is read as a note.
+/// Without a note, only the number is encoded, and the decoder mistakes it for the note.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Noted {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -15,20 +15,20 @@ struct Noted {
     number: u64,
 }
 
-/// A state that is the last command.
-struct Latest {
+/// The sum of all commands.
+struct Total {
     value: Noted,
-    /// Whether a snapshot has the value as text.
-    is_fixed: bool,
+    /// Whether a snapshot has only the number. Otherwise it cannot be decoded.
+    omits_note: bool,
 }
 
-impl Latest {
-    const fn new(is_fixed: bool) -> Self {
-        Self { value: Noted { note: None, number: 0 }, is_fixed }
+impl Total {
+    const fn new(omits_note: bool) -> Self {
+        Self { value: Noted { note: None, number: 0 }, omits_note }
     }
 }
 
-impl StateMachine for Latest {
+impl StateMachine for Total {
     type Command = u64;
     type Reply = ();
 
@@ -37,19 +37,19 @@ impl StateMachine for Latest {
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        if self.is_fixed { to.write(&self.value.number) } else { to.write(&self.value) }
+        if self.omits_note { to.write(&self.value.number) } else { to.write(&self.value) }
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        if self.is_fixed { from.read_into(&mut self.value.number) } else { from.read_into(&mut self.value) }
+        if self.omits_note { from.read_into(&mut self.value.number) } else { from.read_into(&mut self.value) }
     }
 
     fn empty(&self) -> Option<Self> {
-        Some(Self::new(self.is_fixed))
+        Some(Self::new(self.omits_note))
     }
 }
 
-/// All nodes would stop at it permanently.
+/// Such a command would stop all nodes permanently if it reached the log.
 #[test]
 fn a_command_that_cannot_be_read_is_not_written() {
     struct Last(Noted);
@@ -64,13 +64,16 @@ fn a_command_that_cannot_be_read_is_not_written() {
             Ok(())
         }
     }
+
     let mut node = Lab::start(config(), Last(Noted::default()));
     node.write(Noted { note: Some("x".into()), number: 1 });
-    let told = node.submit(Command::Write(Noted { note: None, number: 2 }));
-    let [Event::Failed { failure: failure @ Failure::NotReadable { .. }, .. }] = told[..] else {
-        panic!("{told:?}")
+    let events = node.submit(Command::Write(Noted { note: None, number: 2 }));
+    let [Event::Failed { failure: failure @ Failure::NotReadable { .. }, .. }] = events[..] else {
+        panic!("{events:?}")
     };
-    assert!(failure.had_no_effect() && failure.to_string().contains("Noted"), "{failure}");
+    assert!(failure.had_no_effect(), "{failure}");
+    assert!(failure.to_string().contains("Noted"), "{failure}");
+
     node.write(Noted { note: Some("y".into()), number: 3 });
     assert_eq!(node.replica().state().0.number, 3);
 }
@@ -80,30 +83,31 @@ fn a_command_that_cannot_be_read_is_not_written() {
 fn nothing_is_removed_from_the_log_for_a_snapshot_that_cannot_be_read() {
     let mut settings = config();
     settings.snapshot_log_bytes_min = 1_000;
-    let mut node = Lab::start(settings.clone(), Latest::new(false));
+    let mut node = Lab::start(settings.clone(), Total::new(false));
     let mut written = 0;
     let why = loop {
-        let told = node.submit(Command::Write(1));
-        let broken = told
+        let events = node.submit(Command::Write(1));
+        let broken = events
             .iter()
             .find_map(|event| if let Event::Broken(why) = event { Some(why.clone()) } else { None });
-        written += u64::from(told.iter().any(|event| matches!(event, Event::Applied { .. })));
+        written += u64::from(events.iter().any(|event| matches!(event, Event::Applied { .. })));
         if let Some(why) = broken {
             break why;
         }
         assert!(written < 1_000);
     };
-    assert!(matches!(why, Broken::State(_)) && why.to_string().contains("read back"), "{why}");
+    assert!(matches!(why, Broken::State(_)), "{why}");
+    assert!(why.to_string().contains("read back"), "{why}");
 
-    let mut node = node.restart(settings, Latest::new(true));
-    let told = node.submit(Command::Read(Look(|state| state.value.number)));
-    assert!(matches!(told[..], [Event::Answered { answer, .. }] if answer >= written), "{told:?}");
+    let mut node = node.restart(settings, Total::new(true));
+    let events = node.submit(Command::Read(Look(|state| state.value.number)));
+    assert!(matches!(events[..], [Event::Answered { answer, .. }] if answer >= written), "{events:?}");
 }
 
 #[test]
-fn a_state_is_compared_with_what_its_snapshot_brings_back() {
-    assert!(read_back(&mut Latest::new(false)).is_err());
-    let mut state = Latest::new(true);
+fn read_back_accepts_only_a_state_that_its_snapshot_restores() {
+    assert!(read_back(&mut Total::new(false)).is_err());
+    let mut state = Total::new(true);
     state.apply(5);
     read_back(&mut state).unwrap();
     assert_eq!(state.value.number, 5);
@@ -128,8 +132,9 @@ fn a_deeply_nested_command_is_applied_and_replayed() {
             from.read_into(&mut self.0)
         }
     }
+
     let mut node = Lab::start(config(), Depth(0));
     node.write((1..300).fold(Nested(None), |inner, _| Nested(Some(Box::new(inner)))));
-    let told = node.restart(config(), Depth(0)).submit(Command::Read(Look(|depth| depth.0)));
-    assert!(matches!(told[..], [Event::Answered { answer: 300, .. }]), "{told:?}");
+    let events = node.restart(config(), Depth(0)).submit(Command::Read(Look(|depth| depth.0)));
+    assert!(matches!(events[..], [Event::Answered { answer: 300, .. }]), "{events:?}");
 }

@@ -28,7 +28,8 @@ fn reading_value_by_value_takes_linear_time() {
     for _ in 0..1_000 {
         assert_eq!(cursor.take(7).unwrap().concat(), [7; 7]);
     }
-    assert!(cursor.parts.is_empty() && looks.get() <= 4 * 1_000, "{} looks at a part", looks.get());
+    assert!(cursor.parts.is_empty(), "{} looks at a part", looks.get());
+    assert!(looks.get() <= 4 * 1_000, "{} looks at a part", looks.get());
 }
 
 #[test]
@@ -36,12 +37,14 @@ fn a_length_beyond_the_end_is_an_error_that_reads_nothing() {
     let parts = ["ab", "", "cde", "f"].map(Bytes::from);
     let mut from = SnapshotReader::new(&parts);
     assert_eq!(from.take(1).unwrap(), b"a");
+
     for length in [6, usize::MAX] {
         assert_eq!(
             from.take(length).unwrap_err().to_string(),
             format!("unexpected end: {length} bytes are needed, 5 are left")
         );
     }
+
     assert_eq!([3, 0, 2].map(|length| from.take(length).unwrap()), [&b"bcd"[..], b"", b"ef"]);
     assert!(from.parts().is_empty());
 }

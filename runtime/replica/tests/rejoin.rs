@@ -67,6 +67,7 @@ pub(crate) fn a_rejoining_node_is_shown_and_does_not_count_until_it_has_caught_u
     for id in ALL {
         start(&mut lab, id);
     }
+
     lab.run(2 * SECOND);
     let leader = ALL.into_iter().find(|id| lab.node(*id).unwrap().role() == Role::Leader).unwrap();
     let lost = ALL.into_iter().find(|id| *id != leader).unwrap();
@@ -84,11 +85,13 @@ pub(crate) fn a_rejoining_node_is_shown_and_does_not_count_until_it_has_caught_u
     };
     let tag = lab.submit(leader, Command::OkToStop(leader));
     assert!(matches!(outcome(&mut lab, tag), Event::Failed { failure: Failure::NeededForQuorum { .. }, .. }));
-    assert!(is_shown(&lab, leader) && is_shown(&lab, lost));
+    assert!(is_shown(&lab, leader));
+    assert!(is_shown(&lab, lost));
 
     lab.lose(|_, _, _| false);
     lab.run(5 * SECOND);
     let tag = lab.submit(leader, Command::OkToStop(leader));
     assert!(matches!(outcome(&mut lab, tag), Event::Done { .. }));
-    assert!(!is_shown(&lab, leader) && !is_shown(&lab, lost));
+    assert!(!is_shown(&lab, leader));
+    assert!(!is_shown(&lab, lost));
 }

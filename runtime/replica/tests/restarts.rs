@@ -31,7 +31,7 @@ fn restart_with_state(lab: &mut TextLab, mut config: Config) {
     lab.start(config.raft.id, (config, state)).unwrap();
 }
 
-/// Three nodes with these limits that have applied so many commands. Returns the configuration of a follower.
+/// Starts three nodes, and writes this number of commands. Also returns the configuration of a follower.
 fn cluster(commands: usize, adjust: fn(&mut Config)) -> (TextLab, Config) {
     let ids = [1, 2, 3].map(NodeId);
     let config = |id| {
@@ -39,14 +39,17 @@ fn cluster(commands: usize, adjust: fn(&mut Config)) -> (TextLab, Config) {
         adjust(&mut config);
         config
     };
+
     let mut lab = TextLab::new();
     for id in ids {
         lab.start(id, (config(id), Texts::default())).unwrap();
     }
+
     lab.run(SECOND);
     write(&mut lab, ID, commands);
     lab.run(SECOND);
     lab.take_events();
+
     let follower = ids.into_iter().find(|id| lab.node(*id).unwrap().role() == Role::Follower).unwrap();
     (lab, config(follower))
 }
@@ -57,15 +60,17 @@ pub(crate) fn a_state_that_the_application_has_kept_continues_at_its_index() {
     let id = config.raft.id;
     let (applied, seen) = lab.node(id).map(|node| (node.applied(), node.seen())).unwrap();
     restart_with_state(&mut lab, config);
+
     let node = lab.node(id).unwrap();
-    assert_eq!((node.applied(), node.seen()), (applied, seen));
+    assert_eq!(node.applied(), applied);
+    assert_eq!(node.seen(), seen);
     assert_eq!(node.state_with(seen).map(|state| state.count), Some(3));
 
     let tag = lab.submit(id, Command::Snapshot);
     lab.run(SECOND);
-    let is_it =
-        |event: &_| matches!(event, &Event::Snapshot { tag: of, upto, .. } if (of, upto) == (tag, applied));
-    assert!(lab.take_events().iter().any(|(_, event)| is_it(event)));
+    let is_snapshot = |event: &_| matches!(event, &Event::Snapshot { tag: answered, upto, .. } if answered == tag && upto == applied);
+    assert!(lab.take_events().iter().any(|(_, event)| is_snapshot(event)));
+
     write(&mut lab, id, 1);
     assert_eq!(lab.node(id).unwrap().state().count, 4);
 }
@@ -76,15 +81,18 @@ pub(crate) fn the_log_before_a_kept_state_counts_towards_the_next_snapshot() {
     let config = Config { snapshot_log_bytes_min: 20_000, ..config() };
     let mut lab = TextLab::new();
     lab.start(ID, (config.clone(), Texts::default())).unwrap();
+
     for _ in 0..20 {
         lab.run(SECOND);
         write(&mut lab, ID, 5);
         restart_with_state(&mut lab, config.clone());
     }
+
     lab.run(SECOND);
     let node = lab.node(ID).unwrap();
-    let unincluded = node.applied().distance_from(node.raft().status().snapshot.index);
-    assert!(node.state().count == 100 && unincluded < 30, "{node:?}");
+    let entries_after_snapshot = node.applied().distance_from(node.raft().status().snapshot.index);
+    assert_eq!(node.state().count, 100, "{node:?}");
+    assert!(entries_after_snapshot < 30, "{node:?}");
 }
 
 /// The node restarts with a limit that its log exceeds. Its state keeps up with the replay, and its clients
@@ -92,11 +100,14 @@ pub(crate) fn the_log_before_a_kept_state_counts_towards_the_next_snapshot() {
 #[test]
 pub(crate) fn a_full_log_is_not_compacted_after_each_batch_of_its_replay() {
     let (cluster, mut config) = cluster(600, |config| config.raft.batch_entries_max = 1);
-    (config.raft.log_bytes_max, config.snapshot_log_bytes_min) = (400_000, 200_000);
-    let (id, mut state) = (config.raft.id, Applier::new(Texts::default(), &config));
+    config.raft.log_bytes_max = 400_000;
+    config.snapshot_log_bytes_min = 200_000;
+    let id = config.raft.id;
+    let mut state = Applier::new(Texts::default(), &config);
     let mut lab: Lab<Detached<Texts, Look<Texts>>> = Lab::new();
     lab.replace_disk(id, cluster.disk(id).unwrap().clone());
     lab.start(id, config).unwrap();
+
     for _ in 0..700 {
         lab.submit(id, detached::Command::Ask(Command::Write("x".repeat(1_000))));
         lab.run(Duration::ZERO);
@@ -105,19 +116,19 @@ pub(crate) fn a_full_log_is_not_compacted_after_each_batch_of_its_replay() {
                 state.push(job);
             }
         }
+
         while let Some(done) = state.work(lab.now()) {
             lab.submit(id, detached::Command::Done(done));
         }
+
         // Each step of the replay takes a millisecond.
         lab.pause(id);
         lab.run(Duration::from_millis(1));
         lab.resume(id);
     }
+
     // A snapshot is due after 100 to 200 of these commands.
     let compactions = lab.node(id).unwrap().counters().compactions;
-    assert!(
-        state.state().count > 590 && (1..=7).contains(&compactions),
-        "{compactions} snapshots of {:?}",
-        state.state()
-    );
+    assert!(state.state().count > 590, "{compactions} snapshots of {:?}", state.state());
+    assert!((1..=7).contains(&compactions), "{compactions} snapshots of {:?}", state.state());
 }

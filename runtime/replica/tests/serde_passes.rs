@@ -84,6 +84,7 @@ fn a_snapshot_checks_only_the_replies_of_sessions_that_were_used_since_the_last(
         ENCODINGS.set(0);
         DECODINGS.set(0);
         write_state(&mut state, 1 << 18).unwrap();
-        assert_eq!((ENCODINGS.get(), DECODINGS.get()), (100 + 3 * used, used));
+        assert_eq!(ENCODINGS.get(), 100 + 3 * used);
+        assert_eq!(DECODINGS.get(), used);
     }
 }

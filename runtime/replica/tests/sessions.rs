@@ -42,7 +42,8 @@ pub(crate) fn a_command_that_was_given_up_is_rejected_after_the_next_one() {
 #[test]
 pub(crate) fn the_least_recently_used_session_ends_when_there_are_too_many() {
     let mut counter = Sessions::new(COUNTER);
-    let (first, second) = (open(&mut counter, 2), open(&mut counter, 2));
+    let first = open(&mut counter, 2);
+    let second = open(&mut counter, 2);
     counter.apply(add(1, first, 1));
     let third = open(&mut counter, 2);
     assert_eq!(counter.apply(add(1, second, 1)), Response::Expired);
@@ -60,9 +61,11 @@ pub(crate) fn a_snapshot_has_the_sessions_with_their_last_replies() {
         panic!("no session")
     };
     assert_eq!(node.write(add(5, session, 1)), Response::Reply(5));
+
     while node.replica().counters().compactions == 0 {
         node.write(Request::Plain(1));
     }
+
     let mut node = node.restart(config, Sessions::new(COUNTER));
     assert_eq!(node.write(add(5, session, 1)), Response::Reply(5));
     assert_eq!(node.replica().counters().restores, 1);
@@ -82,7 +85,9 @@ impl StateMachine for Blobs {
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        self.0.iter().for_each(|blob| to.put_part(blob.clone()));
+        for blob in &self.0 {
+            to.put_part(blob.clone());
+        }
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
@@ -101,6 +106,7 @@ pub(crate) fn a_backup_keeps_the_sessions_and_skips_the_ids_of_later_ones() {
         Response::Opened(session) => session,
         Response::Reply(_) | Response::Expired => panic!("no session"),
     };
+
     let restore = |state: &mut Sessions<Blobs>, part_bytes_max| {
         let parts = Sessions::<Blobs>::snapshot_to_backup(write_state(state, part_bytes_max).unwrap());
         assert!(parts.iter().all(|part| part.len() <= part_bytes_max));
@@ -109,6 +115,7 @@ pub(crate) fn a_backup_keeps_the_sessions_and_skips_the_ids_of_later_ones() {
         assert_eq!(restored.state().0, Blobs::snapshot_to_backup(state.state().0.clone()));
         restored
     };
+
     let once = |session, command| Request::Once { session, number: 1, command };
     for part_bytes_max in (1..20).chain([1_000]) {
         let mut state = Sessions::new(Blobs::default());
@@ -122,8 +129,10 @@ pub(crate) fn a_backup_keeps_the_sessions_and_skips_the_ids_of_later_ones() {
             assert!((later + (1 << 40)..1 << 53).contains(&fresh), "{later}, {fresh} in {generation}");
             assert_eq!(restored.apply(once(later, 3)), Response::Expired);
             assert_eq!(restored.apply(once(earlier, 4)), Response::Reply(1));
+
             let of_next_backup = open(&mut restore(&mut state, part_bytes_max));
             assert!(of_next_backup.abs_diff(fresh) > 1 << 30);
+
             state = restored;
         }
     }

@@ -33,11 +33,13 @@ impl StateMachine for List {
             to.write(&self.numbers.len());
             self.writing = Some((0, self.numbers.len()));
         }
+
         let (written, all) = self.writing.take().unwrap();
         let until = all.min(written + to.piece_bytes() / 8);
         for number in &self.numbers[written..until] {
             to.put(&number.to_le_bytes());
         }
+
         if until < all {
             self.writing = Some((until, all));
             to.to_be_continued();
@@ -49,10 +51,12 @@ impl StateMachine for List {
             self.numbers.clear();
             self.to_restore = from.read()?;
         }
+
         let now = self.to_restore.min(from.piece_bytes() / 8);
         for _ in 0..now {
             self.numbers.push(u64::from_le_bytes(from.take(8)?.as_slice().try_into()?));
         }
+
         self.to_restore -= now;
         if self.to_restore > 0 {
             from.to_be_continued();
@@ -73,6 +77,7 @@ pub(crate) fn commands_between_the_pieces_of_a_snapshot_are_not_part_of_it() {
         added += 1;
         assert_eq!(node.write(added), usize::try_from(added).unwrap());
     }
+
     assert!(node.replica().state().added_meanwhile > 0, "no number was added between two pieces");
 
     // The restarted node restores the last snapshot, and applies the commands after it. A number that was in
@@ -93,6 +98,7 @@ pub(crate) fn a_caller_gets_a_snapshot_with_every_command_before_it() {
         if number % 10 > 0 {
             continue;
         }
+
         let Some(Event::Snapshot { parts, .. }) = node.submit(Command::Snapshot).pop() else {
             panic!("no snapshot")
         };
@@ -100,6 +106,7 @@ pub(crate) fn a_caller_gets_a_snapshot_with_every_command_before_it() {
         copy.restore(&mut SnapshotReader::new(&parts)).unwrap();
         assert!(copy.numbers.iter().copied().eq(1..=number), "{copy:?}");
     }
+
     assert!(node.replica().counters().compactions > 0, "no caller asked while a snapshot was being written");
 }
 

@@ -16,7 +16,7 @@ use super::{
 
 pub(crate) type Late = Slow<Counters, LateApplier>;
 
-/// It needs up to a second for each unit of work. The results are delayed further.
+/// An applier that needs up to a second for each unit of work. The results are delayed further.
 #[derive(Clone, Debug)]
 pub(crate) struct LateApplier {
     applier: Applier<Counters, Look>,
@@ -57,10 +57,12 @@ impl Worker<Counters> for LateApplier {
         if self.works_at.is_none_or(|at| now < at) {
             return;
         }
+
         let Some(done) = self.applier.work(now) else {
             self.works_at = self.applier.deadline();
             return;
         };
+
         self.works_at = Some(now + self.pause());
         report(now + self.pause(), done);
     }

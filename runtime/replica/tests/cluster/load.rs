@@ -1,4 +1,4 @@
-//! What the clusters under steady load have in common. Sizes are scaled down.
+//! The limits and fault schedules that the clusters under steady load share. Sizes are scaled down.
 
 use core::time::Duration;
 
@@ -20,8 +20,11 @@ pub(crate) fn bandwidth() -> Bandwidth {
 pub(crate) fn set_limits(raft: &mut quorate_raft::Config) {
     // Below the second that a slow disk takes at least, also on a slow clock.
     raft.disk_timeout = Duration::from_millis(750);
-    (raft.log_bytes_max, raft.proposal_bytes_max, raft.batch_bytes_max) = (LOG_BYTES_MAX, 256, 512);
-    (raft.inflight_bytes_max, raft.inflight_messages_max) = (1 << 10, 4);
+    raft.log_bytes_max = LOG_BYTES_MAX;
+    raft.proposal_bytes_max = 256;
+    raft.batch_bytes_max = 512;
+    raft.inflight_bytes_max = 1 << 10;
+    raft.inflight_messages_max = 4;
 }
 
 pub(crate) fn add_node_4<C, Q>() -> Command<C, Q> {
@@ -31,22 +34,26 @@ pub(crate) fn add_node_4<C, Q>() -> Command<C, Q> {
 /// Random faults and a command at each interval, until the logs are compacted. The last node is down
 /// meanwhile. No disk is lost, so that a voter may be broken afterwards.
 pub(crate) fn plan(seed: u64, nodes: u8, interval: Duration) -> Plan {
-    let (quick, safety) = (Duration::from_millis(15), Duration::from_secs(10));
+    let delay_max = Duration::from_millis(15);
+    let safety = Duration::from_secs(10);
     let bounds = Bounds {
         nodes: nodes..=nodes,
         safety,
         liveness: Duration::from_secs(60),
-        latency_max: quick,
-        sync_max: quick,
+        latency_max: delay_max,
+        sync_max: delay_max,
         disks_lost_max: 0,
         ..Bounds::default()
     };
+
     let mut plan = generate::mix(seed, &bounds);
     options::fit_clocks(&mut plan);
     plan.disk.checkpoint_every = if Options::of(&plan).expects_checkpoints { 300 } else { 0 };
+
     let times = (0..).map(|nth| Time::ZERO + interval * nth).take_while(|at| *at < Time::ZERO + safety);
     let commands = times.zip((1..nodes.into()).map(NodeId).cycle()).zip(0..);
     plan.commands = commands.map(|((at, node), k)| PlannedCommand { at, node, k }).collect();
+
     let down = Fault::Crash { who: Who::Node(NodeId(nodes.into())), down: safety, loss: Loss::All };
     plan.faults.push((Trigger::At(Time::ZERO), down));
     plan

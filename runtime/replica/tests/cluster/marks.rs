@@ -1,4 +1,4 @@
-//! What must happen in some of the runs.
+//! The coverage marks: situations that some of the runs must reach.
 
 use quorate_machine::{Effect, NodeId};
 use quorate_raft::{Index, Record, Role};
@@ -9,7 +9,7 @@ use super::{Clients, Cluster, Kind, NodeEvent, options::Options};
 
 const SNAPSHOT: &str = "wrote a snapshot";
 const RESTORED: &str = "restored a snapshot";
-const ASKED_AGAIN: &str = "submitted a refused command to Raft again";
+const RESUBMITTED: &str = "submitted a refused command to Raft again";
 const RETRIED: &str = "repeated a command with an unknown outcome";
 const READ_SNAPSHOT: &str = "read the state from a snapshot";
 const SESSION_LOST: &str = "lost a session";
@@ -31,44 +31,54 @@ pub(super) const WITH_LARGE_STATE: &[&str] = &[REPLAYED];
 pub(super) const fn of(clients: Clients) -> &'static [&'static str] {
     macro_rules! common_and {
         ($($mark:ident),*) => {
-            &[SNAPSHOT, RESTORED, ASKED_AGAIN, READ_SNAPSHOT, IN_CHECKPOINT, ELECTED_IN_REPLAY, OWN_STATE, BY_LEASE, $($mark),*]
+            &[SNAPSHOT, RESTORED, RESUBMITTED, READ_SNAPSHOT, IN_CHECKPOINT, ELECTED_IN_REPLAY, OWN_STATE, BY_LEASE, $($mark),*]
         };
     }
+
     match clients {
         Clients::InFewSessions => common_and![RETRIED, SESSION_LOST],
         Clients::InSession => common_and![RETRIED, IN_BATCHES, FULL],
-        Clients::Restless => common_and![REPLACED, LEARNED, ONE_CONTACT, TRANSFERRED],
-        Clients::Plain | Clients::Careless | Clients::Forgetful => common_and![],
+        Clients::Reconfiguring => common_and![REPLACED, LEARNED, ONE_CONTACT, TRANSFERRED],
+        Clients::Plain | Clients::RetryingWithoutSession | Clients::LosingToken => common_and![],
     }
 }
 
 pub(super) fn mark<K: Kind>(view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster<K>>, marks: &mut Marks) {
     let Some(node) = view.node(step.node) else { return };
     let Some(machine) = node.machine() else { return };
-    let (client, counters, raft) = (node.app(), machine.counters(), machine.raft());
-    let (options, status) = (Options::of(view.plan()), raft.status());
-    let emits = |is_it: &dyn Fn(&NodeEvent) -> bool| {
-        step.effects.iter().any(|effect| matches!(effect, Effect::Emit(event) if is_it(event)))
+    let client = node.app();
+    let counters = machine.counters();
+    let raft = machine.raft();
+    let options = Options::of(view.plan());
+    let status = raft.status();
+
+    let emits = |is_wanted: &dyn Fn(&NodeEvent) -> bool| {
+        step.effects.iter().any(|effect| matches!(effect, Effect::Emit(event) if is_wanted(event)))
     };
-    let is_part = |effect: &_| matches!(effect, &Effect::Persist { record: Record::Part { .. }, .. });
+    let persists_chunk = |effect: &_| matches!(effect, &Effect::Persist { record: Record::Part { .. }, .. });
     let has_started = step.kind == StepKind::Started;
     let is_elected = emits(&|event| matches!(event, Event::Role { role: Role::Leader, .. }));
     let steps_down = emits(&|event| matches!(event, Event::Role { role: Role::Follower, leader: None, .. }));
-    let replaces = |event: &NodeEvent| matches!(event, Event::Members { members, are_settled: true } if !members.voters().contains(NodeId(1)));
+    let removes_node_1 = |event: &NodeEvent| match event {
+        Event::Members { members, are_settled: true } => !members.voters().contains(NodeId(1)),
+        _ => false,
+    };
+
     let is_learner = raft.members().learners().contains(&step.node);
     let has_joined = step.node.0 > 3 && raft.members().voters().contains(step.node);
+
     let reached = [
         (SNAPSHOT, counters.compactions > 0),
         (RESTORED, counters.restores > 0),
-        (ASKED_AGAIN, counters.retries > 0),
+        (RESUBMITTED, counters.retries > 0),
         (RETRIED, client.open.values().any(|open| open.repeated)),
         (READ_SNAPSHOT, client.read_snapshot),
         (SESSION_LOST, client.lost_session),
         (FULL, raft.needs_snapshot()),
-        (IN_BATCHES, matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(is_part)),
-        (REPLACED, emits(&replaces)),
+        (IN_BATCHES, matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(persists_chunk)),
+        (REPLACED, emits(&removes_node_1)),
         (LEARNED, is_learner && emits(&|event| matches!(event, Event::Answered { .. }))),
-        (ONE_CONTACT, client.clients == Clients::Restless && options.has_one_contact && has_joined),
+        (ONE_CONTACT, client.clients == Clients::Reconfiguring && options.has_one_contact && has_joined),
         // A transfer is the only command that ends with `Done` because its node steps down.
         (TRANSFERRED, steps_down && emits(&|event| matches!(event, Event::Done { .. }))),
         (ELECTED_IN_REPLAY, is_elected && node.incarnation() > 0 && status.delivered < status.committed),
@@ -77,7 +87,12 @@ pub(super) fn mark<K: Kind>(view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster
         (BY_LEASE, machine.has_read_by_lease()),
         (IN_CHECKPOINT, has_started && is_from_checkpoint(options, &status)),
     ];
-    reached.into_iter().filter(|(_, is_reached)| *is_reached).for_each(|(mark, _)| marks.hit(mark));
+
+    for (mark, is_reached) in reached {
+        if is_reached {
+            marks.hit(mark);
+        }
+    }
 }
 
 /// A node that expects checkpoints records only snapshots of its leader, and keeps no entries behind these.

@@ -34,7 +34,7 @@ pub(crate) struct Counter {
     /// Whether its snapshots are read back.
     is_checked: bool,
     /// How many calls of `tidy` it takes to clean up after the commands.
-    litter: u8,
+    tidy_calls_left: u8,
     /// How many bytes its snapshot has before the sum, and how many of these are still to be written or read.
     ballast: usize,
     unwritten: usize,
@@ -55,21 +55,26 @@ impl StateMachine for Counter {
 
     fn apply(&mut self, by: i64) -> i64 {
         self.sum += by;
-        self.litter = 2;
+        self.tidy_calls_left = 2;
         self.sum
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         if to.is_new() {
-            (self.being_written, self.unwritten) = (self.sum, self.ballast);
-            return to.to_be_continued();
+            self.being_written = self.sum;
+            self.unwritten = self.ballast;
+            to.to_be_continued();
+            return;
         }
+
         let piece = self.unwritten.min(to.piece_bytes());
         to.put(&vec![0; piece]);
         self.unwritten -= piece;
         if self.unwritten > 0 {
-            return to.to_be_continued();
+            to.to_be_continued();
+            return;
         }
+
         to.write(&self.being_written);
         to.put(&vec![0; self.padding]);
     }
@@ -78,6 +83,7 @@ impl StateMachine for Counter {
         if from.is_new() {
             self.unread = self.ballast;
         }
+
         self.unread -= from.take(self.unread.min(from.piece_bytes()))?.len();
         if self.unread > 0 || from.is_new() && from.piece_bytes() < usize::MAX {
             from.to_be_continued();
@@ -91,8 +97,8 @@ impl StateMachine for Counter {
     }
 
     fn tidy(&mut self) -> bool {
-        self.litter = self.litter.saturating_sub(1);
-        self.litter > 0
+        self.tidy_calls_left = self.tidy_calls_left.saturating_sub(1);
+        self.tidy_calls_left > 0
     }
 }
 
@@ -110,7 +116,7 @@ pub(crate) type NodeEvent = Event<Response<i64>, i64>;
 /// A node with its state.
 pub(crate) type Node = Replica<Counters, Look>;
 
-/// A kind of node, and what the tests look at.
+/// The interface through which the tests start and inspect each kind of node.
 pub(crate) trait Kind:
     Durable<
         Message = quorate_raft::Message,
@@ -204,16 +210,16 @@ pub(crate) enum Clients {
     InFewSessions,
     /// They give up. They also replace members, and submit an operator's other commands. Three of the five
     /// nodes are initial members.
-    Restless,
+    Reconfiguring,
     /// They retry it without a session, which is a bug.
-    Careless,
+    RetryingWithoutSession,
     /// They give up, and move to other nodes without their session token, which is a bug.
-    Forgetful,
+    LosingToken,
 }
 
 impl Clients {
     const fn give_up(self) -> bool {
-        matches!(self, Self::Plain | Self::Restless | Self::Forgetful)
+        matches!(self, Self::Plain | Self::Reconfiguring | Self::LosingToken)
     }
 }
 
@@ -243,14 +249,15 @@ impl<K: Kind> Subject for Cluster<K> {
     fn config(&self, id: NodeId, plan: &Plan, _: &Client) -> Start<K> {
         let mut options = Options::of(plan);
         let mut rng = Rng::new(plan.seed).fork(0x6c69_6d69);
-        let initial = if self.clients == Clients::Restless { 3 } else { u64::from(plan.nodes) };
+        let initial = if self.clients == Clients::Reconfiguring { 3 } else { u64::from(plan.nodes) };
         let contact = 1 + rng.below(initial);
         let known = if id.0 > initial && options.has_one_contact { contact..=contact } else { 1..=initial };
         let mut raft = quorate_raft::Config::new(id, Voters::majority(known.map(NodeId)).unwrap());
         options::draw_limits(&mut raft, plan, &mut rng);
-        if self.clients == Clients::Restless {
+        if self.clients == Clients::Reconfiguring {
             raft.snapshot_part_bytes_max = 200; // the members must fit into one
         }
+
         let has_large_state = self.has_large_state;
         if has_large_state {
             raft.log_bytes_max = LARGE_STATE_BYTES;
@@ -267,6 +274,7 @@ impl<K: Kind> Subject for Cluster<K> {
             snapshot_piece_bytes: pick(&mut rng, [1, 1 << 20, usize::MAX]),
             ..Config::new(raft)
         };
+
         let padding = if has_large_state { LARGE_STATE_BYTES } else { 0 };
         let mut state =
             Counters::new(Counter { is_checked: rng.below(2) == 0, padding, ..Counter::default() });
@@ -296,26 +304,30 @@ impl<K: Kind> Subject for Cluster<K> {
     fn command(&self, _: u64, rng: &mut Rng) -> NodeCommand {
         let by = 1 + rng.below(1_000);
         match (rng.below(3), self.clients) {
-            (0, Clients::Restless) if by % 32 == 0 => Command::HandOver,
-            (0, Clients::Restless) if by % 32 == 1 => Command::Move("elsewhere".into()),
-            (0, Clients::Restless) if by % 32 == 2 => {
+            (0, Clients::Reconfiguring) if by % 32 == 0 => Command::HandOver,
+            (0, Clients::Reconfiguring) if by % 32 == 1 => Command::Move("elsewhere".into()),
+            (0, Clients::Reconfiguring) if by % 32 == 2 => {
                 Command::AddLearner(NodeId(1 + rng.below(5)), "".into())
             }
-            (0, Clients::Restless) if by % 32 == 3 => Command::OkToStop(NodeId(1 + rng.below(5))),
-            (0, Clients::Restless) if by % 32 == 5 => {
+            (0, Clients::Reconfiguring) if by % 32 == 3 => Command::OkToStop(NodeId(1 + rng.below(5))),
+            (0, Clients::Reconfiguring) if by % 32 == 5 => {
                 Command::TransferLeadership(Some(NodeId(rng.below(6))).filter(|to| to.0 > 0))
             }
-            (0, Clients::Restless) if by % 32 == 6 => Command::CheckReady,
-            (0, Clients::Restless) if by % 16 == 7 => Command::Compact,
-            (0, Clients::Restless) if by % 4 == 0 => Command::Change(replacement(rng)),
+            (0, Clients::Reconfiguring) if by % 32 == 6 => Command::CheckReady,
+            (0, Clients::Reconfiguring) if by % 16 == 7 => Command::Compact,
+            (0, Clients::Reconfiguring) if by % 4 == 0 => Command::Change(replacement(rng)),
             (0, _) if by % 3 == 0 => Command::Snapshot,
             (0, _) => Command::Read(look),
             (_, Clients::InSession) => Command::Write(Request::Open { sessions_max: SESSIONS + by }),
             // The number is also the limit here.
             (_, Clients::InFewSessions) => Command::Write(Request::Open { sessions_max: 1 + by % 4 }),
-            (_, Clients::Plain | Clients::Restless | Clients::Careless | Clients::Forgetful) => {
-                Command::Write(Request::Plain(by as i64))
-            }
+            (
+                _,
+                Clients::Plain
+                | Clients::Reconfiguring
+                | Clients::RetryingWithoutSession
+                | Clients::LosingToken,
+            ) => Command::Write(Request::Plain(by as i64)),
         }
     }
 
@@ -324,7 +336,7 @@ impl<K: Kind> Subject for Cluster<K> {
     }
 
     fn disks_lost_max(&self, plan: &Plan) -> usize {
-        if self.clients == Clients::Restless { 0 } else { usize::from(plan.nodes - 1) / 2 }
+        if self.clients == Clients::Reconfiguring { 0 } else { usize::from(plan.nodes - 1) / 2 }
     }
 
     /// All nodes. A leader outside a smaller core may not reach all of it, and a client that retries would
@@ -358,7 +370,9 @@ impl<K: Kind> Subject for Cluster<K> {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         let mut invariants: Vec<Box<dyn Invariant<Self>>> = vec![
-            same_states::<Self, _>(|node| node.machine().and_then(|it| Some((it.applied().0, it.sum()?)))),
+            same_states::<Self, _>(|node| {
+                node.machine().and_then(|machine| Some((machine.applied().0, machine.sum()?)))
+            }),
             Box::new(Rescues::default()),
             invariant("reads ask a quorum unless leases are on", |view: &View<'_, Self>, step| {
                 let node = view.node(step.node).and_then(|node| node.machine());
@@ -369,13 +383,15 @@ impl<K: Kind> Subject for Cluster<K> {
                 Ok(())
             }),
         ];
+
         // Long logs have too many unknown outcomes for this check.
         if !self.has_large_state {
             invariants.push(Box::new(Linearizable::new(spec::Counter { initial: 0 })));
         }
+
         // The reply to a retried command can be older than what its client has read since.
         if self.clients.give_up() {
-            invariants.push(Box::new(SessionClients::new(self.clients == Clients::Forgetful)));
+            invariants.push(Box::new(SessionClients::new(self.clients == Clients::LosingToken)));
         }
         invariants
     }
@@ -456,6 +472,7 @@ impl<K: Kind> App<Driven<K>> for Client {
             }
             other => panic!("{other:?} is never the first request"),
         };
+
         answers.invoke(tag, Call::asked(op));
         self.open.insert(tag, Open { process: tag, op, session: None, repeated: false });
     }
@@ -483,15 +500,17 @@ impl<K: Kind> App<Driven<K>> for Client {
                 self.lost_session = true;
                 let Some(open) = self.open.remove(tag) else { return };
                 // Only an earlier attempt can have been applied.
-                return if open.repeated {
+                if open.repeated {
                     answers.info(open.process, Call::asked(open.op));
                 } else {
                     answers.fail(open.process, Call::asked(open.op));
-                };
+                }
+                return;
             }
             Event::Broken(why) => panic!("{why}"),
             _ => return,
         };
+
         let Some(open) = self.open.remove(tag) else { return };
         match value {
             Ok(value) => answers.ok(open.process, Call::answered(open.op, CounterRet::Value(value))),

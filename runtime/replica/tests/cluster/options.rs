@@ -28,12 +28,15 @@ pub(crate) struct Options {
 impl Options {
     /// A plan that is being reduced may get another seed, so its clocks are checked again.
     pub(crate) fn of(plan: &Plan) -> Self {
-        let drawn = Self::draw(plan.seed);
+        let options = Self::draw(plan.seed);
         let is_in_bound = u64::from(plan.clocks.drift_ppm) <= LEASE_DRIFT_PPM_MAX;
-        Self { uses_leases: drawn.uses_leases && is_in_bound && !plan.faults.iter().any(is_jump), ..drawn }
+        Self {
+            uses_leases: options.uses_leases && is_in_bound && !plan.faults.iter().any(is_jump),
+            ..options
+        }
     }
 
-    /// The configuration of a node, in a cluster with so many initial members.
+    /// The configuration of a node, in a cluster with `initial` initial members.
     pub(crate) fn raft(self, id: NodeId, initial: u8) -> quorate_raft::Config {
         let known = if id.0 > initial.into() && self.has_one_contact { 1 } else { initial };
         quorate_raft::Config::new(id, Voters::majority(NodeSet::first(known).iter()).unwrap())
@@ -68,10 +71,13 @@ pub(crate) fn draw_limits(raft: &mut quorate_raft::Config, plan: &Plan, rng: &mu
     raft.inflight_messages_max = pick(rng, [2, 64, 64]);
     raft.inflight_bytes_max = pick(rng, [200, 8 << 20, 8 << 20]);
     raft.outstanding_max = pick(rng, [3, 65_536, 65_536]);
-    (raft.proposal_bytes_max, raft.batch_bytes_max, raft.snapshot_part_bytes_max) = (200, 400, 64);
+    raft.proposal_bytes_max = 200;
+    raft.batch_bytes_max = 400;
+    raft.snapshot_part_bytes_max = 64;
     raft.outcome_timeout = Duration::from_secs(1);
     if Options::of(plan).replays_slowly {
-        (raft.batch_entries_max, raft.log_bytes_max) = (1, pick(rng, [3_000, 256 << 20]));
+        raft.batch_entries_max = 1;
+        raft.log_bytes_max = pick(rng, [3_000, 256 << 20]);
     }
 }
 
@@ -87,10 +93,12 @@ pub(crate) fn fit_clocks(plan: &mut Plan) {
 /// Fits a plan to the options of its seed.
 pub(crate) fn fit(mut plan: Plan) -> Plan {
     fit_clocks(&mut plan);
-    let (options, mut rng) = (Options::of(&plan), Rng::new(plan.seed).fork(0x66_6974));
+    let options = Options::of(&plan);
+    let mut rng = Rng::new(plan.seed).fork(0x66_6974);
     if options.replays_slowly {
         let step = Duration::from_millis(40 + rng.below(120));
-        (plan.clocks.lateness, plan.batching) = (step, Duration::ZERO..step);
+        plan.clocks.lateness = step;
+        plan.batching = Duration::ZERO..step;
         // If all nodes restart, the next leader is one that replays.
         for third in [1, 2] {
             let at =
@@ -99,5 +107,6 @@ pub(crate) fn fit(mut plan: Plan) -> Plan {
             plan.faults.extend(NodeSet::first(plan.nodes).iter().map(|node| (at, crash(node))));
         }
     }
+
     plan
 }

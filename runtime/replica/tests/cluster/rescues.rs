@@ -23,14 +23,15 @@ pub(crate) struct Rescues {
 impl Rescues {
     /// Notes the state of a running node.
     pub(crate) fn observe(&mut self, raft: &Raft, index: Index, sum: i64) -> Result<(), String> {
-        let Some(term) = raft.term_at(index).filter(|_| index <= raft.status().committed) else {
+        if index > raft.status().committed {
             return Ok(());
-        };
+        }
+        let Some(term) = raft.term_at(index) else { return Ok(()) };
         self.committed.insert(index, term);
         self.compare(LogId { term, index }, sum)
     }
 
-    /// After each restart, and after some syncs of a WAL.
+    /// A rescue is due after each restart, and after every sixteenth sync of a WAL.
     pub(crate) fn is_due(&mut self, step: StepKind) -> bool {
         let is_sync = matches!(step, StepKind::Persisted(_));
         self.syncs += u64::from(is_sync);
@@ -68,6 +69,7 @@ impl<K: Kind> Invariant<Cluster<K>> for Rescues {
         if !self.is_due(step.kind) {
             return Ok(());
         }
+
         let wal = node.image();
         self.check(wal, ids(wal).last().unwrap_or(wal.base), rescue_and_restore(wal)?)
     }

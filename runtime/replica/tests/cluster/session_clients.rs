@@ -15,16 +15,16 @@ const STEPS_PER_READ: u64 = 3;
 
 /// All session guarantees hold for such clients.
 ///
-/// Each client sends some of the plan's commands. In between it reads wherever a node has just worked. Every
+/// Each client sends some of the plan's commands. In between, it reads on the node of the latest step. Every
 /// addition makes the sum larger, so a sum shows which of them it includes.
 #[derive(Default)]
 pub(crate) struct SessionClients {
     clients: BTreeMap<u64, SessionClient>,
     /// Whether clients lose their tokens.
-    are_forgetful: bool,
+    lose_tokens: bool,
     steps: u64,
     /// What each client has done, in order.
-    history: Vec<(u64, Saw)>,
+    history: Vec<(u64, Observation)>,
 }
 
 #[derive(Default)]
@@ -35,16 +35,16 @@ struct SessionClient {
 }
 
 #[derive(Clone, Copy)]
-enum Saw {
-    /// The client has made this sum.
-    Made(i64),
+enum Observation {
+    /// The client's addition has resulted in this sum.
+    Wrote(i64),
     /// The client has read this sum.
     Read(i64),
 }
 
 impl SessionClients {
-    pub(crate) fn new(are_forgetful: bool) -> Self {
-        Self { are_forgetful, ..Self::default() }
+    pub(crate) fn new(lose_tokens: bool) -> Self {
+        Self { lose_tokens, ..Self::default() }
     }
 
     /// The client that sends this command.
@@ -65,45 +65,60 @@ impl<K: Kind> Invariant<Cluster<K>> for SessionClients {
             // The client gives up the command before this one, if it still waits.
             self.sender(tag).1.open = Some((step.node, tag));
         }
+
         for effect in step.effects {
-            let (tag, saw) = match effect {
+            let (tag, observation) = match effect {
                 Effect::Emit(Event::Applied { tag, reply: Response::Reply(sum), .. }) => {
-                    (*tag, Some(Saw::Made(*sum)))
+                    (*tag, Some(Observation::Wrote(*sum)))
                 }
-                Effect::Emit(Event::Answered { tag, answer }) => (*tag, Some(Saw::Read(*answer))),
+                Effect::Emit(Event::Answered { tag, answer }) => (*tag, Some(Observation::Read(*answer))),
                 Effect::Emit(Event::Failed { tag, .. }) => (*tag, None),
                 _ => continue,
             };
+
             let (nth, client) = self.sender(tag);
-            if client.open.take_if(|open| *open == (step.node, tag)).is_some() {
+            if client.open == Some((step.node, tag)) {
+                client.open = None;
                 client.seen = client.seen.merge(node.seen());
-                self.history.extend(saw.map(|saw| (nth, saw)));
+                if let Some(observation) = observation {
+                    self.history.push((nth, observation));
+                }
             }
         }
+
         self.steps += 1;
         if self.steps % STEPS_PER_READ == 0 {
-            let (nth, are_forgetful) = (self.steps / STEPS_PER_READ % CLIENTS, self.are_forgetful);
+            let nth = self.steps / STEPS_PER_READ % CLIENTS;
+            let lose_tokens = self.lose_tokens;
             let client = self.clients.entry(nth).or_default();
-            let token = if are_forgetful { Seen::default() } else { client.seen };
-            if let Some(sum) = node.sum_with(token).filter(|_| client.open.is_none()) {
+            let token = if lose_tokens { Seen::default() } else { client.seen };
+            if client.open.is_some() {
+                return Ok(());
+            }
+            if let Some(sum) = node.sum_with(token) {
                 client.seen = client.seen.merge(node.seen());
-                self.history.push((nth, Saw::Read(sum)));
+                self.history.push((nth, Observation::Read(sum)));
             }
         }
+
         Ok(())
     }
 
     fn at_end(&mut self, _: &View<'_, Cluster<K>>) -> Result<(), Objection> {
-        let made = |saw: &Saw| if let Saw::Made(sum) = saw { Some(*sum) } else { None };
-        let sums: Vec<i64> = self.history.iter().filter_map(|(_, saw)| made(saw)).collect();
+        let written_sum = |observation: &Observation| {
+            if let Observation::Wrote(sum) = observation { Some(*sum) } else { None }
+        };
+        let sums: Vec<i64> =
+            self.history.iter().filter_map(|(_, observation)| written_sum(observation)).collect();
         let covered = |read: i64| sums.iter().copied().filter(|sum| *sum <= read).collect();
-        let op = |(session, saw): &(u64, Saw)| {
-            let action = match saw {
-                Saw::Made(sum) => SessionAction::Wrote(*sum),
-                Saw::Read(sum) => SessionAction::Saw(covered(*sum)),
+        let op = |(session, observation): &(u64, Observation)| {
+            let action = match observation {
+                Observation::Wrote(sum) => SessionAction::Wrote(*sum),
+                Observation::Read(sum) => SessionAction::Saw(covered(*sum)),
             };
             SessionOp { session: *session, key: (), action }
         };
+
         let ops: Vec<_> = self.history.iter().map(op).collect();
         let history = VersionedHistory::new(&ops).map_err(|error| Objection::undecided(error.to_string()))?;
         history.check(Guarantees::ALL).map_err(|broken| Objection::violated(broken[0].to_string()))

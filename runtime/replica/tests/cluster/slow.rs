@@ -43,7 +43,7 @@ pub(crate) struct Slow<S: Replicated<Message: Clone + Debug>, W> {
     pub(super) worker: W,
     /// The applier's results, and when they reach the node.
     pub(super) done: VecDeque<(Time, Done<S::Reply, i64>)>,
-    /// Whether a read waits for the next wake, in which the node asks Raft.
+    /// Whether a read waits for the next wake, in which the node submits it to Raft.
     has_new_read: bool,
     pub(super) has_read_by_lease: bool,
     pub(super) replay: Replay,
@@ -66,7 +66,8 @@ impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Slow<S, W> {
 
     /// Whether the node leads other voters, and Raft has no command that waits for them.
     fn is_idle_leader(&self) -> bool {
-        let (status, voters) = (self.inner.raft().status(), self.inner.raft().members().voters());
+        let status = self.inner.raft().status();
+        let voters = self.inner.raft().members().voters();
         status.role == Role::Leader && status.outstanding == 0 && !voters.has_quorum(|id| id == status.id)
     }
 }
@@ -89,6 +90,7 @@ impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Machine for Slow<S, W>
             let Some((_, done)) = self.done.pop_front() else { break };
             self.feed(now, Input::Submit { tag: Tag(0), command: Command::Done(done) }, out);
         }
+
         let is_read = matches!(input, Input::Submit { command: quorate_replica::Command::Read(_), .. });
         let input = match input {
             Input::Receive { from, message } => Input::Receive { from, message },
@@ -96,11 +98,16 @@ impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Machine for Slow<S, W>
             Input::Persisted(ticket) => Input::Persisted(ticket),
             Input::Wake => Input::Wake,
         };
-        let asks = matches!(input, Input::Wake) && mem::take(&mut self.has_new_read);
+
+        // A read that ends in the wake that submits it has needed no quorum, so it has used the lease.
+        let submits_read = matches!(input, Input::Wake) && mem::take(&mut self.has_new_read);
         let outstanding = self.inner.outstanding();
         self.feed(now, input, out);
         self.has_new_read |= is_read && self.inner.outstanding() > outstanding;
-        self.has_read_by_lease |= asks && self.inner.outstanding() == outstanding && self.is_idle_leader();
+        self.has_read_by_lease |=
+            submits_read && self.inner.outstanding() == outstanding && self.is_idle_leader();
+
+        // Results reach the node in the order in which they were produced.
         self.worker.work(now, |at, done| {
             let at = self.done.back().map_or(at, |(last, _)| at.max(*last));
             self.done.push_back((at, done));

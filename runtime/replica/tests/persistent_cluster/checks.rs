@@ -1,4 +1,4 @@
-//! What must hold in all runs, and what must happen in some.
+//! The invariants of all runs, and the coverage marks that some runs must reach.
 
 use quorate_consistency::spec;
 use quorate_machine::{Effect, NodeId};
@@ -23,10 +23,12 @@ pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
         Some((state.applied, state.cells))
     });
     let no_stop = invariant("no node stops", |_: &View<'_, Cluster>, step| {
-        step.effects.iter().try_for_each(|effect| match effect {
-            Effect::Emit(Event::Broken(why)) => Err(format!("{}: {why}", step.node)),
-            _ => Ok(()),
-        })
+        for effect in step.effects {
+            if let Effect::Emit(Event::Broken(why)) = effect {
+                return Err(format!("{}: {why}", step.node));
+            }
+        }
+        Ok(())
     });
     let sessions = invariant("sessions expire only at their limit", move |view: &View<'_, Cluster>, step| {
         let has_lost = view.node(step.node).is_some_and(|node| node.app().lost_session);
@@ -36,7 +38,7 @@ pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![marker, no_stop, sessions, states, rescues::have_all_writes(), linearizable]
 }
 
-/// No member's database lacks more than so many entries of the most advanced one.
+/// Checks that no member's database is more than `lag_max` entries behind the most advanced one.
 pub(super) fn have_caught_up(view: &View<'_, Cluster>, lag_max: u64) -> Result<(), String> {
     let applied = |node: &Node<Cluster>| node.app().database.0.borrow().visible.applied;
     let core = || view.core().iter().filter_map(|id| view.node(id));
@@ -47,7 +49,9 @@ pub(super) fn have_caught_up(view: &View<'_, Cluster>, lag_max: u64) -> Result<(
     if raft.members().are_changing() {
         return Err(format!("the members are still changing: {:?}", raft.members()));
     }
-    let (members, latest) = (raft.members().target(), core().map(applied).max().unwrap_or(0));
+
+    let members = raft.members().target();
+    let latest = core().map(applied).max().unwrap_or(0);
     match core().find(|node| members.contains(&node.id()) && latest - applied(node) > lag_max) {
         Some(node) => Err(format!("{} has applied {} of {latest} entries", node.id(), applied(node))),
         None => Ok(()),
@@ -74,6 +78,7 @@ pub(super) const fn marks(cluster: Cluster) -> &'static [&'static str] {
             &[OPENED, INSTALLED, BACKLOG, INTERRUPTED, LOST, KEPT, BARRIER, STORED_REPLY, $($mark),*]
         };
     }
+
     match cluster {
         Cluster::Fixed => common_and![ARCHIVED, FAILED, AHEAD, EXPIRED],
         Cluster::Changing => common_and![ARCHIVED, FAILED, AHEAD, EXPIRED, JOINED],
@@ -91,11 +96,16 @@ pub(super) const fn marks(cluster: Cluster) -> &'static [&'static str] {
 }
 
 pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, declared: &[&str], marks: &mut Marks) {
-    view.nodes().iter().filter_map(Node::lasting_fault).for_each(|fault| marks.hit(fault.name()));
+    for fault in view.nodes().iter().filter_map(Node::lasting_fault) {
+        marks.hit(fault.name());
+    }
+
     let Some(node) = view.node(step.node) else { return };
     let Some(machine) = node.machine() else { return };
-    let (clients, raft) = (node.app(), machine.inner.raft());
-    let (disk, streams) = (clients.database.0.borrow(), machine.inner.stream_counters().unwrap());
+    let clients = node.app();
+    let raft = machine.inner.raft();
+    let disk = clients.database.0.borrow();
+    let streams = machine.inner.stream_counters().unwrap();
     let is_barrier =
         |effect: &Effect<_, _, NodeEvent>| matches!(effect, Effect::Emit(Event::Readable { .. }));
     let has_joined = step.node > NodeId(3) && raft.members().voters().contains(step.node);
@@ -115,7 +125,10 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, declared:
         (BARRIER, step.effects.iter().any(is_barrier)),
         (JOINED, has_joined && streams.installed > 0),
     ];
-    for (mark, _) in reached.into_iter().filter(|(mark, is_reached)| *is_reached && declared.contains(mark)) {
-        marks.hit(mark);
+
+    for (mark, is_reached) in reached {
+        if is_reached && declared.contains(&mark) {
+            marks.hit(mark);
+        }
     }
 }

@@ -24,13 +24,13 @@ const COMMANDS_PER_SESSION: u64 = 3;
 pub(crate) struct Clients {
     pub(crate) database: Database,
     retries_max: u32,
-    open: BTreeMap<Tag, Open>,
+    open: BTreeMap<Tag, PendingOp>,
     pub(crate) got_stored_reply: bool,
     pub(crate) lost_session: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Open {
+struct PendingOp {
     /// The client's name in the history.
     process: Tag,
     op: CounterOp,
@@ -48,10 +48,10 @@ impl Clients {
     fn add_once(&mut self, process: Tag, once: (u64, u64), answers: &mut Actions<'_>) {
         let op = CounterOp::Add(1 + answers.rng().below(1_000) as i64);
         answers.invoke(process, Call::asked(op));
-        self.submit(Open { process, op, once: Some(once), retries: 0 }, answers);
+        self.submit(PendingOp { process, op, once: Some(once), retries: 0 }, answers);
     }
 
-    fn submit(&mut self, open: Open, answers: &mut Actions<'_>) {
+    fn submit(&mut self, open: PendingOp, answers: &mut Actions<'_>) {
         let (CounterOp::Add(command), Some((session, number))) = (open.op, open.once) else { return };
         let command = Command::WriteOnce { session, number, command };
         self.open.insert(answers.submit_after(Duration::from_millis(20), command), open);
@@ -69,12 +69,13 @@ impl Clients {
         let Some(open) = self.open.remove(&tag) else { return };
         self.lost_session |= failure == Failure::Expired;
         let may_have_effect = open.retries > 0 || failure == Failure::Unknown;
+
         if may_have_effect
             && open.once.is_some()
             && failure != Failure::Expired
             && open.retries < self.retries_max
         {
-            self.submit(Open { retries: open.retries + 1, ..open }, answers);
+            self.submit(PendingOp { retries: open.retries + 1, ..open }, answers);
         } else if may_have_effect {
             answers.info(open.process, Call::asked(open.op));
         } else {
@@ -88,7 +89,7 @@ impl App<Driven<Node>> for Clients {
 
     fn on_start(&mut self, answers: &mut Actions<'_>) {
         for open in mem::take(&mut self.open).into_values() {
-            self.submit(Open { retries: open.retries + 1, ..open }, answers);
+            self.submit(PendingOp { retries: open.retries + 1, ..open }, answers);
         }
     }
 
@@ -99,7 +100,7 @@ impl App<Driven<Node>> for Clients {
             _ => return,
         };
         answers.invoke(tag, Call::asked(op));
-        self.open.insert(tag, Open { process: tag, op, once: None, retries: 0 });
+        self.open.insert(tag, PendingOp { process: tag, op, once: None, retries: 0 });
     }
 
     fn on_event(&mut self, event: &NodeEvent, answers: &mut Actions<'_>) {

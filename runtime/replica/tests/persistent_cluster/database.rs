@@ -1,4 +1,4 @@
-//! A counter in a simulated database, which a kill leaves as it is and a power failure cuts back.
+//! A counter in a simulated database. A kill loses nothing, and a power failure loses unsynced transactions.
 
 use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 
@@ -7,7 +7,7 @@ use quorate_replica::persistent::{Batch, Metadata, PersistentStateMachine, Repli
 
 use crate::archive::SharedArchive;
 
-/// The counter is the sum of so many rows, so that a mix of two snapshots shows.
+/// The counter is the sum of several rows, so that a mix of two snapshots is detected.
 const ROWS: usize = 8;
 pub(crate) type Cells = [i64; ROWS];
 
@@ -18,14 +18,14 @@ pub(crate) struct Database(pub(crate) Rc<RefCell<Disk>>);
 #[derive(Clone, Debug)]
 pub(crate) struct Disk {
     pub(crate) visible: Contents,
-    /// What any power failure leaves.
+    /// The contents that survive any power failure.
     pub(crate) synced: Contents,
     unsynced: Vec<(Cells, Metadata)>,
     /// The padding of each row of a snapshot, in bytes.
     padding: usize,
     /// Whether some snapshots end with an error.
     is_flaky: bool,
-    /// It is on the same disk.
+    /// The archive is on the same disk as the database.
     pub(crate) archive: SharedArchive,
     rng: Rng,
     pub(crate) reached: Reached,
@@ -52,7 +52,8 @@ pub(crate) struct Reached {
 
 impl Contents {
     fn store(&mut self, cells: Cells, metadata: &Metadata) {
-        (self.cells, self.applied) = (cells, metadata.applied_index());
+        self.cells = cells;
+        self.applied = metadata.applied_index();
         self.metadata.extend(metadata.iter().map(|(key, value)| (key, value.to_vec())));
     }
 }
@@ -64,7 +65,7 @@ impl Disk {
         self.unsynced.push((cells, metadata.clone()));
     }
 
-    /// Keeps only so many of the unsynced transactions.
+    /// Keeps only the first `kept` of the unsynced transactions.
     pub(crate) fn lose_power(&mut self, kept: usize) {
         self.unsynced.truncate(kept);
         self.sync();
@@ -72,24 +73,25 @@ impl Disk {
     }
 
     fn sync(&mut self) {
-        self.unsynced.drain(..).for_each(|(cells, metadata)| self.synced.store(cells, &metadata));
+        for (cells, metadata) in self.unsynced.drain(..) {
+            self.synced.store(cells, &metadata);
+        }
     }
 }
 
 impl Database {
     pub(crate) fn new(snapshot_bytes: usize, is_flaky: bool, rng: Rng) -> Self {
-        let (visible, synced, unsynced, archive, reached) = Default::default();
-        let padding = snapshot_bytes / ROWS;
-        Self(Rc::new(RefCell::new(Disk {
-            visible,
-            synced,
-            unsynced,
-            padding,
+        let disk = Disk {
+            visible: Contents::default(),
+            synced: Contents::default(),
+            unsynced: Vec::new(),
+            padding: snapshot_bytes / ROWS,
             is_flaky,
-            archive,
+            archive: SharedArchive::default(),
             rng,
-            reached,
-        })))
+            reached: Reached::default(),
+        };
+        Self(Rc::new(RefCell::new(disk)))
     }
 
     /// Another database with the same transactions, whose snapshots are small and never fail.
@@ -106,11 +108,13 @@ impl Database {
     pub(crate) fn crash(&self) {
         let disk = &mut *self.0.borrow_mut();
         disk.reached.crashed_while_staging |= disk.reached.is_staging;
-        (disk.reached.is_staging, disk.reached.ends_with_batch) = (false, false);
+        disk.reached.is_staging = false;
+        disk.reached.ends_with_batch = false;
         if disk.rng.below(2) == 0 {
             disk.reached.kept_unsynced |= !disk.unsynced.is_empty();
             return;
         }
+
         disk.archive.lose_power(&mut disk.rng);
         let kept = disk.rng.below(2) * disk.rng.below(disk.unsynced.len() as u64 + 1);
         disk.reached.lost_transactions |= kept < disk.unsynced.len() as u64;
@@ -149,7 +153,8 @@ impl PersistentStateMachine for Database {
 
     fn snapshot(&self) -> Result<Rows<Self::Row, Self::Error>, Self::Error> {
         let disk = &mut *self.0.borrow_mut();
-        let (padding, fails_at) = (disk.padding, disk.rng.below(4 * ROWS as u64));
+        let padding = disk.padding;
+        let fails_at = disk.rng.below(4 * ROWS as u64);
         let fails_at = disk.is_flaky.then_some(fails_at);
         let row = move |(cell, nth)| {
             if fails_at == Some(nth) { Err("a read has failed") } else { Ok((cell, " ".repeat(padding))) }
@@ -175,7 +180,8 @@ impl PersistentStateMachine for Database {
         let disk = &mut *self.0.borrow_mut();
         disk.commit(staging.try_into().map_err(|_| "rows are missing, or repeated")?, metadata);
         disk.sync();
-        (disk.reached.is_staging, disk.reached.ends_with_batch) = (false, false);
+        disk.reached.is_staging = false;
+        disk.reached.ends_with_batch = false;
         Ok(())
     }
 }

@@ -64,9 +64,11 @@ impl Cluster {
         } else {
             options::draw_limits(&mut raft, plan, &mut rng);
         }
+
         if self != Self::Fixed {
             raft.snapshot_part_bytes_max = 200; // the members must fit into one
         }
+
         let snapshot_log_bytes_min = pick(&mut rng, [100, 300, 1_500]).min(raft.log_bytes_max as u64 / 2);
         Config { snapshot_log_bytes_min, ..Config::new(raft) }
     }
@@ -83,6 +85,7 @@ impl Cluster {
         } else {
             (pick(rng, [0, 4 << 10, 100 << 20]), pick(rng, [0, 200, 4 << 30, 4 << 30]))
         };
+
         Persistent::new(database)
             .with_trailing_log_bytes(pick(rng, [0, 0, 200, 32 << 20]))
             .with_archive_bytes_max(pick(rng, [0, 300, 1 << 30]))
@@ -103,8 +106,10 @@ impl Subject for Cluster {
     type App = Clients;
 
     fn config(&self, id: NodeId, plan: &Plan, clients: &Clients) -> Start<Node> {
-        let (cluster, options, plan, database) =
-            (*self, Options::of(plan), plan.clone(), clients.database.clone());
+        let cluster = *self;
+        let options = Options::of(plan);
+        let plan = plan.clone();
+        let database = clients.database.clone();
         let recover = move |image, seed, now| {
             let mut rng = Rng::new(seed).fork(2);
             let archive = database.0.borrow().archive.clone();
@@ -130,10 +135,12 @@ impl Subject for Cluster {
             Self::Enduring => (32 << 10, false),
             _ => (pick(&mut rng, [0, 400, 2_000]), rng.below(4) == 0),
         };
+
         let database = Database::new(bytes, is_flaky, rng.fork(id.0));
         let mut state = Persistent::new(database.clone());
         let records = persistent::initialize(&mut state, &self.limits(id, plan), &owner(id)).unwrap();
         assert!(records.is_empty(), "the WAL beside an empty database begins empty");
+
         database.0.borrow_mut().lose_power(0);
         // Retries must end: a removed node never finds a leader, and they can overflow a tiny backlog again
         // and again.

@@ -33,28 +33,30 @@ pub(crate) struct SlowApplier {
 
 impl SlowApplier {
     fn pause(&mut self) -> Duration {
-        let shorter = match self.rng.below(100) {
+        let divisor = match self.rng.below(100) {
             0 => 1,
             1..=9 => 20,
             _ => 1_000,
         };
-        self.rng.span(Duration::from_nanos(1)..self.pause_max / shorter)
+        self.rng.span(Duration::from_nanos(1)..self.pause_max / divisor)
     }
 }
 
 impl Worker<Persistent<Database>> for SlowApplier {
-    /// With the longest time for a part of the work.
+    /// The applier, and the longest time for a unit of its work.
     type Config = (Applier<Database, Look>, Duration);
 
     fn start((applier, pause_max): Self::Config, rng: Rng) -> (Self, Setup) {
-        let (setup, applier) = (applier.setup(), Rc::new(RefCell::new(applier)));
+        let setup = applier.setup();
+        let applier = Rc::new(RefCell::new(applier));
         (Self { applier, works_at: None, is_idle: true, pause_max, rng }, setup)
     }
 
     fn push(&mut self, now: Time, job: Job<Look>) {
         self.applier.borrow_mut().push(job);
         if self.is_idle {
-            (self.works_at, self.is_idle) = (Some(now), false);
+            self.works_at = Some(now);
+            self.is_idle = false;
         }
     }
 

@@ -14,7 +14,8 @@ use super::{Cluster, database::Database, node::Node, options::pick, owner};
 use crate::cluster::rescues::{NAME, Rescues};
 
 pub(super) fn have_all_writes() -> Box<dyn Invariant<Cluster>> {
-    let (mut rescues, mut rng) = (Rescues::default(), Rng::new(0));
+    let mut rescues = Rescues::default();
+    let mut rng = Rng::new(0);
     invariant(NAME, move |view: &View<'_, Cluster>, step| {
         let Some(node) = view.node(step.node) else { return Ok(()) };
         let database = &node.app().database;
@@ -25,21 +26,25 @@ pub(super) fn have_all_writes() -> Box<dyn Invariant<Cluster>> {
         if !rescues.is_due(step.kind) {
             return Ok(());
         }
-        let (mut database, mut wal) = (database.copy(Rng::new(rng.draw())), node.image().clone());
+        let mut database = database.copy(Rng::new(rng.draw()));
+        let mut wal = node.image().clone();
         for generation in 0..2 {
             database.crash();
             let id = NodeId(step.node.0 + generation);
-            let (last, restored, first) =
+            let (last, restored, new_wal) =
                 restore(&database, id, &wal, &mut rng).map_err(|why| why.to_string())?;
+
             // The first entry of a restored log stands for the backup, even if that is empty.
             if last.index == Index::ZERO {
                 return rescues.check(&wal, last, restored.sum());
             }
-            if last.index.0 < database.0.borrow().visible.applied || first.base != last {
-                return Err(format!("it ends with {last:?}, and the new log follows {:?}", first.base));
+            if last.index.0 < database.0.borrow().visible.applied || new_wal.base != last {
+                return Err(format!("it ends with {last:?}, and the new log follows {:?}", new_wal.base));
             }
+
             rescues.check(&wal, last, restored.sum())?;
-            (database, wal) = (restored, first);
+            database = restored;
+            wal = new_wal;
         }
         Ok(())
     })
@@ -54,9 +59,12 @@ fn restore(
     rng: &mut Rng,
 ) -> Result<(LogId, Database, Image), Box<dyn Error>> {
     let mut export = Export::with_log(database, &owner(id), wal)?;
-    let (restored, mut first) = (Database::new(0, false, Rng::new(rng.draw())), Image::default());
+    let restored = Database::new(0, false, Rng::new(rng.draw()));
+    let mut new_wal = Image::default();
     let mut state = Persistent::new(restored.clone());
-    let (mut import, chunk_bytes) = (Import::new(&mut state), pick(rng, [40, 300, 1 << 20]));
+    let mut import = Import::new(&mut state);
+    let chunk_bytes = pick(rng, [40, 300, 1 << 20]);
+
     loop {
         let chunk = export.read(chunk_bytes).map_err(|why| why.to_string())?;
         if chunk.is_empty() {
@@ -64,8 +72,9 @@ fn restore(
         }
         import.write(&chunk)?;
     }
+
     for record in import.finish(&owner(NodeId(id.0 + 1)))? {
-        Node::absorb(&mut first, record)?;
+        Node::absorb(&mut new_wal, record)?;
     }
-    Ok((export.last, restored, first))
+    Ok((export.last, restored, new_wal))
 }
