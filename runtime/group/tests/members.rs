@@ -31,21 +31,23 @@ async fn start(id: u64, secret: &str) -> (Member, Receiver<Event>) {
 
 /// Two members that have joined each other.
 async fn pair() -> [(Member, Receiver<Event>); 2] {
-    let mut one = start(1, "secret").await;
-    let mut two = start(2, "secret").await;
-    two.0.join([one.0.address().to_string()]).await.unwrap();
-    assert_eq!(one.1.recv().await, Some(Event::Up { id: NodeId(2), address: two.0.address() }));
-    assert_eq!(two.1.recv().await, Some(Event::Up { id: NodeId(1), address: one.0.address() }));
-    [one, two]
+    let (one, mut events_of_one) = start(1, "secret").await;
+    let (two, mut events_of_two) = start(2, "secret").await;
+    two.join([one.address().to_string()]).await.unwrap();
+
+    assert_eq!(events_of_one.recv().await, Some(Event::Up { id: NodeId(2), address: two.address() }));
+    assert_eq!(events_of_two.recv().await, Some(Event::Up { id: NodeId(1), address: one.address() }));
+    [(one, events_of_one), (two, events_of_two)]
 }
 
 #[tokio::test]
 async fn members_find_each_other_through_any_of_them() {
     let [(one, mut events), (two, _)] = pair().await;
-    let (three, mut seen) = start(3, "secret").await;
+    let (three, mut other_events) = start(3, "secret").await;
     three.join([two.address().to_string()]).await.unwrap();
     assert_eq!(events.recv().await, Some(Event::Up { id: NodeId(3), address: three.address() }));
-    let mut addresses = [seen.recv().await.unwrap(), seen.recv().await.unwrap()];
+
+    let mut addresses = [other_events.recv().await.unwrap(), other_events.recv().await.unwrap()];
     addresses.sort_by_key(|event| matches!(event, Event::Up { id: NodeId(2), .. }));
     assert_eq!(
         addresses,
@@ -69,17 +71,20 @@ async fn published_keys_and_broadcasts_reach_another_member() {
         key: "port".into(),
         value: value.map(Into::into),
     };
+
     two.set("port", "80").await.unwrap();
     assert_eq!(events.recv().await, Some(set(Some("80"))));
 
     two.unset("port").await.unwrap();
     assert_eq!(events.recv().await, Some(set(None)));
+
     two.tell("hello").await.unwrap();
     assert_eq!(events.recv().await, Some(Event::Told { id: NodeId(2), message: "hello".into() }));
 
     two.leave().await.unwrap();
     assert_eq!(events.recv().await, Some(Event::Gone { id: NodeId(2), why: Why::Left }));
     assert!(matches!(two.tell("too late").await, Err(Error::Refused(Refusal::Gone))));
+
     one.tell("nobody has to hear this").await.unwrap();
 }
 
@@ -102,6 +107,7 @@ async fn a_snapshot_has_the_live_members_with_their_current_keys() {
 
     two.leave().await.unwrap();
     assert!(matches!(events.recv().await, Some(Event::Gone { .. })));
+
     members.remove(&NodeId(2));
     assert_eq!(one.snapshot().await.unwrap(), members);
     assert!(matches!(two.snapshot().await, Err(Error::Refused(Refusal::Gone))));
@@ -113,6 +119,7 @@ async fn both_sides_report_a_wrong_or_missing_key() {
         Some(key) => Member::start(config(id, "secret").encrypt([key; 32])),
         None => Member::start(config(id, "secret")),
     };
+
     for (group_key, own_key) in [(Some(1), Some(2)), (Some(1), None), (None, Some(2))] {
         let (group, _) = start(1, group_key).await.unwrap();
         let (new, _) = start(2, own_key).await.unwrap();
@@ -169,15 +176,17 @@ async fn a_group_with_another_secret_is_ignored() {
 
 #[tokio::test]
 async fn the_second_of_two_members_with_the_same_id_stops() {
-    let [(first, _), (other, mut seen)] = pair().await;
+    let [(first, _), (other, mut other_events)] = pair().await;
     first.set("key", "value").await.unwrap();
-    assert!(matches!(seen.recv().await, Some(Event::Set { .. })));
+    assert!(matches!(other_events.recv().await, Some(Event::Set { .. })));
+
     let (second, mut events) = start(1, "secret").await;
     second.join([other.address().to_string()]).await.unwrap();
     let mut last = None;
     while let Some(event) = events.recv().await {
         last = Some(event);
     }
+
     assert_eq!(last, Some(Event::Replaced { by: first.address() }));
     assert!(matches!(second.leave().await, Err(Error::Refused(Refusal::Gone))));
 }
@@ -192,16 +201,17 @@ async fn a_join_returns_the_member_count_or_the_cause_of_its_failure() {
 
     let error = stranger.join_within(Duration::from_secs(60), &at).await;
     assert!(matches!(error, Err(Error::OtherSecret)), "{error:?}");
+
     let unresponsive = UdpSocket::bind(LOOPBACK).unwrap();
     let nobody = unresponsive.local_addr().unwrap().to_string();
-    let (lonely, _) = start(4, "secret").await;
-    let error = lonely.join_within(Duration::from_millis(10), [nobody]).await;
+    let (isolated, _) = start(4, "secret").await;
+    let error = isolated.join_within(Duration::from_millis(10), [nobody]).await;
     assert!(matches!(error, Err(Error::NobodyAnswered)), "{error:?}");
 
     // This holds even if there is no third member to reveal the conflict.
-    for (id, at) in [(1, one.address()), (4, lonely.address())] {
-        let (double, _) = start(id, "secret").await;
-        let error = double.join_within(Duration::from_secs(60), [at.to_string()]).await;
+    for (id, at) in [(1, one.address()), (4, isolated.address())] {
+        let (duplicate, _) = start(id, "secret").await;
+        let error = duplicate.join_within(Duration::from_secs(60), [at.to_string()]).await;
         assert!(matches!(error, Err(Error::IdInUse)), "{error:?}");
     }
 }
@@ -221,6 +231,7 @@ async fn an_address_of_another_group_does_not_fail_the_join() {
         new.watch().wait_for(|view| view.datagrams.other_secret > 0).await.unwrap();
         proxy.send_to(&datagram[..length], friend.address()).await.unwrap();
     };
+
     let (joined, ()) = tokio::join!(new.join_within(Duration::from_secs(60), addresses), forward);
     assert_eq!(joined.unwrap(), 1);
 }
@@ -295,6 +306,7 @@ async fn unread_events_take_bounded_memory() {
     for nth in 16_000..17_000 {
         other.tell(nth.to_string()).await.unwrap();
     }
+
     assert!(matches!(events.recv().await, Some(Event::Gone { id: NodeId(1), why: Why::Silent { .. } })));
     assert!(unread.len() < 17_000);
 
@@ -306,7 +318,10 @@ async fn unread_events_take_bounded_memory() {
 }
 
 /// A thread that sends datagrams to a member as fast as it can, until this value is dropped.
-struct Flood(Arc<AtomicBool>, Option<JoinHandle<()>>);
+struct Flood {
+    is_over: Arc<AtomicBool>,
+    thread: Option<JoinHandle<()>>,
+}
 
 impl Flood {
     fn begin(to: SocketAddr) -> Self {
@@ -318,14 +333,16 @@ impl Flood {
                 let _ = socket.send_to(&[1; 1_000], to);
             }
         });
-        Self(is_over, Some(thread))
+        Self { is_over, thread: Some(thread) }
     }
 }
 
 impl Drop for Flood {
     fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-        self.1.take().map(JoinHandle::join);
+        self.is_over.store(true, Ordering::Relaxed);
+        if let Some(thread) = self.thread.take() {
+            let _ = thread.join();
+        }
     }
 }
 
@@ -347,6 +364,7 @@ async fn a_flood_of_datagrams_does_not_delay_timers() {
     let (member, _) = start(1, "secret").await;
     let _flood = Flood::begin(member.address());
     member.watch().wait_for(|view| view.datagrams.wrong_tag > 100).await.unwrap();
+
     // A contact that never answers is tried again and again.
     let contact = tokio::net::UdpSocket::bind(LOOPBACK).await.unwrap();
     member.join([contact.local_addr().unwrap().to_string()]).await.unwrap();
@@ -360,6 +378,7 @@ async fn configuration_errors_name_their_cause() {
     let error =
         |result: Result<_, Error>| result.map(|_: (Member, Receiver<Event>)| ()).unwrap_err().to_string();
     assert_eq!(error(Member::start(config(1, "")).await), "the group's secret is empty");
+
     let no_port = Config::new(1, "127.0.0.1", "secret");
     assert!(error(Member::start(no_port).await).starts_with("\"127.0.0.1\" is not an address"));
     assert!(!format!("{:?}", config(1, "hidden")).contains("hidden"));
@@ -367,6 +386,7 @@ async fn configuration_errors_name_their_cause() {
     let mut unspecified = config(1, "secret");
     unspecified.gossip.address = "0.0.0.0:9301".into();
     assert!(error(Member::start(unspecified).await).starts_with("others cannot send to 0.0.0.0:9301"));
+
     let (member, _) = start(1, "secret").await;
     let taken = Config::new(2, member.address().to_string(), "secret");
     assert!(
@@ -376,6 +396,7 @@ async fn configuration_errors_name_their_cause() {
     let mut large = config(2, "secret");
     large.gossip.message_bytes_max = 1_384;
     assert!(error(Member::start(large).await).contains("holds at most 1383"));
+
     let joined = member.join(["127.0.0.1"]).await.unwrap_err();
     assert_eq!(format!("{joined:?}"), joined.to_string());
     assert!(joined.to_string().starts_with("\"127.0.0.1\" is not an address"));
@@ -387,10 +408,12 @@ async fn the_settings_of_a_builder_take_effect() {
     let builder = GossipBuilder::lan(NodeId(1), "");
     let error = Member::start(Config::from_builder(builder.clone().fanout(0), LOOPBACK, "secret")).await;
     assert_eq!(error.unwrap_err().to_string(), "fanout is 0, but must be between 1 and 64");
+
     for (ttl, expires) in [(Duration::from_nanos(1), true), (Duration::MAX, false)] {
         let mut config = Config::from_builder(builder.clone().tombstone_ttl(ttl), LOOPBACK, "secret");
         config.gossip.state_bytes_max = 100;
         let (member, _) = Member::start(config).await.unwrap();
+
         let mut accepts_all = true;
         for job in 0..50 {
             accepts_all &= member.set(job.to_string(), "runs").await.is_ok();

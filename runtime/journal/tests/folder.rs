@@ -16,13 +16,16 @@ pub(crate) fn a_directory_of_other_members_is_rejected_and_not_changed() {
     let founders = |ids: &[u64]| ids.iter().copied().map(NodeId).collect::<BTreeSet<_>>();
     let open = |ids: &[u64]| Folder::open_for(&data, node(1), &founders(ids));
     drop(open(&[1, 2, 3]).unwrap());
+
     let incarnation = fs::read(data.join("INCARNATION")).unwrap();
     for others in [&[1, 2][..], &[1, 2, 3, 4], &[1, 2, 4]] {
         let error = open(others).unwrap_err();
         assert!(matches!(&error, FolderError::OtherMembers { found, .. } if *found == founders(&[1, 2, 3])));
     }
+
     assert_eq!(fs::read(data.join("INCARNATION")).unwrap(), incarnation);
     assert_eq!(Folder::founders(&data).unwrap(), Some(founders(&[1, 2, 3])));
+
     drop(open(&[1, 2, 3]).unwrap());
 }
 
@@ -46,6 +49,7 @@ fn a_new_directory_is_for_its_owner_and_an_old_one_keeps_its_permissions() {
     let mode = |path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     drop(Folder::open(&data, node(1)).unwrap());
     assert_eq!(mode(&data), 0o700);
+
     fs::set_permissions(&data, PermissionsExt::from_mode(0o750)).unwrap();
     drop(Folder::open(&data, node(1)).unwrap());
     assert_eq!(mode(&data), 0o750);

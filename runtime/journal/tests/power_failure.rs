@@ -59,6 +59,7 @@ impl Node {
             term = image.term.0;
             Raft::recover_member(config, image, 0, Time::ZERO)
         };
+
         let inherit_mutant = crate::inherit_mutant();
         let observe = move |report: Report<'_>| {
             inherit_mutant();
@@ -66,12 +67,13 @@ impl Node {
                 let _ = notify.send(());
             }
         };
+
         let (raft, journal, recovery) =
             Journal::open::<Raft, Padded>(folder, Limits::default(), recover, observe)?;
         Ok(Self { raft, journal, recovery, term, progressed })
     }
 
-    /// Returns when the record is written, and synced if `syncs`.
+    /// Writes a record and waits until it is in the file. If `syncs` is set, also waits for the sync.
     fn write(&mut self, term: u64, syncs: bool) {
         let record = Record::Vote { term: Term(term), vote: None };
         self.journal.persist::<_, Padded>(syncs.then_some(Ticket(term)), record).unwrap();
@@ -87,11 +89,13 @@ fn interrupted(synced: &[u8], written: &[u8], rng: &mut Rng) -> Vec<u8> {
     let mut file = synced.to_vec();
     file.resize(written.len(), 0);
     let surviving = rng.below(5);
+
     for (old, new) in file.chunks_mut(SECTOR_BYTES).zip(written.chunks(SECTOR_BYTES)) {
         if rng.below(4) < surviving {
             old.copy_from_slice(new);
         }
     }
+
     let between = synced.len() + rng.below((written.len() - synced.len()) as u64 + 1) as usize;
     file.truncate([synced.len(), between, written.len()][rng.below(3) as usize]);
     file
@@ -112,19 +116,22 @@ pub(crate) fn any_unsynced_sectors_may_survive() {
             let mut node = Node::open(data).unwrap();
             let recovered = node.recovery.records as usize;
             assert!((acknowledged..=terms.len()).contains(&recovered), "seed {seed}, start {start}");
+
             terms.truncate(recovered);
-            assert_eq!((node.term, node.recovery.torn_bytes), (terms.last().map_or(0, |t| *t), torn_bytes));
+            assert_eq!(node.term, terms.last().map_or(0, |term| *term));
+            assert_eq!(node.recovery.torn_bytes, torn_bytes);
 
             let mut synced = Vec::new();
             let mut written = fs::read(&wal).unwrap();
             for _ in 0..=rng.below(3) {
                 acknowledged = terms.len();
-                for later in (0..=rng.below(6)).rev() {
+                for writes_left in (0..=rng.below(6)).rev() {
                     terms.push(start * TERMS_PER_START + terms.len() as u64 + 1);
-                    node.write(terms[terms.len() - 1], later == 0);
+                    node.write(terms[terms.len() - 1], writes_left == 0);
                 }
                 synced = std::mem::replace(&mut written, fs::read(&wal).unwrap());
             }
+
             drop(node);
             let file = interrupted(&synced, &written, rng);
             fs::write(&wal, &file).unwrap();
@@ -132,10 +139,12 @@ pub(crate) fn any_unsynced_sectors_may_survive() {
             let folder = ReadOnlyFolder::open(data).unwrap().unwrap();
             let (_, dropped) = folder.read_image::<Raft, Padded>().unwrap();
             assert!(dropped.is_none() || (file != synced && file != written), "seed {seed}: {dropped:?}");
+
             torn_bytes = dropped.as_ref().map_or(0, |dropped| dropped.bytes);
             frames_after_a_hole += dropped.map_or(0, |dropped| dropped.intact_records);
         }
     }
+
     assert!(frames_after_a_hole > 10, "{frames_after_a_hole}");
 }
 
@@ -144,14 +153,17 @@ pub(crate) fn zeros_in_place_of_synced_records_are_reported() {
     let temporary = tempfile::tempdir().unwrap();
     let data = temporary.path();
     let wal = temporary.path().join("journal-0");
+
     let mut node = Node::open(data).unwrap();
     for term in 1..=9 {
         node.write(term, true);
     }
+
     let last = node.journal.journal_bytes() as usize;
     node.write(10, true);
     let crashed = fs::read(&wal).unwrap();
     drop(node);
+
     let closed = fs::read(&wal).unwrap();
 
     for sector in 1..last / SECTOR_BYTES {
@@ -160,12 +172,14 @@ pub(crate) fn zeros_in_place_of_synced_records_are_reported() {
         fs::write(&wal, file).unwrap();
         assert!(matches!(Node::open(data), Err(OpenError::Journal(JournalFolderError::Damaged { .. }))));
     }
+
     // No later frame vouches for the last one.
     for mut file in [closed.clone(), crashed] {
         file[last..closed.len()].fill(0);
         fs::write(&wal, file).unwrap();
         let recovery = Node::open(data).unwrap().recovery;
-        assert_eq!((recovery.records, recovery.torn_bytes), (9, (closed.len() - last) as u64));
+        assert_eq!(recovery.records, 9);
+        assert_eq!(recovery.torn_bytes, (closed.len() - last) as u64);
     }
 }
 
@@ -178,7 +192,9 @@ pub(crate) fn small_syncs_rarely_change_the_length() {
         node.write(term, true);
         lengths.insert(fs::metadata(temporary.path().join("journal-0")).unwrap().len());
     }
-    assert!(lengths.len() <= 6 && lengths.last() < Some(&(3 * node.journal.journal_bytes())), "{lengths:?}");
+
+    assert!(lengths.len() <= 6, "{lengths:?}");
+    assert!(lengths.last() < Some(&(3 * node.journal.journal_bytes())), "{lengths:?}");
 }
 
 #[test]
@@ -188,6 +204,7 @@ pub(crate) fn a_finished_segment_has_no_padding() {
     let kept = temporary.path().join("kept");
     let mut node = Node::open(&data).unwrap();
     node.write(1, true);
+
     let length = node.journal.journal_bytes();
     // The checkpoint deletes the segment. After a crash before that, it would be read.
     fs::hard_link(data.join("journal-0"), &kept).unwrap();

@@ -27,6 +27,7 @@ pub(super) fn write(data: &Path, terms: &[u64]) -> Vec<u8> {
         let record = Record::Vote { term: Term(term), vote: None };
         journal.persist::<_, Postcard>(Some(Ticket(term)), record).unwrap();
     }
+
     journal.finish().unwrap();
     fs::read(data.join("journal-0")).unwrap()
 }
@@ -51,6 +52,7 @@ pub(crate) fn a_corrupt_tail_is_reported_and_stays() {
     let wal = temporary.path().join("journal-0");
     let first = write(data, &[1]).len();
     let mut bytes = write(data, &[2, 3, 4]);
+
     // A start would delete or create these.
     fs::write(data.join("checkpoint-1"), "unfinished").unwrap();
     fs::remove_file(data.join("LOCK")).unwrap();
@@ -58,15 +60,21 @@ pub(crate) fn a_corrupt_tail_is_reported_and_stays() {
 
     fs::write(data.join("journal-1"), [0; 100]).unwrap();
     let dropped = read(data).unwrap().1.unwrap();
-    assert_eq!((&dropped.path, dropped.offset, dropped.bytes), (&data.join("journal-1"), 0, 100));
+    assert_eq!(&dropped.path, &data.join("journal-1"));
+    assert_eq!(dropped.offset, 0);
+    assert_eq!(dropped.bytes, 100);
+
     fs::remove_file(dropped.path).unwrap();
 
     bytes[first + 5] ^= 1;
     fs::write(&wal, &bytes).unwrap();
     let (term, dropped) = read(data).unwrap();
     let DroppedTail { path, offset, bytes: length, intact_records, .. } = dropped.unwrap();
-    assert_eq!((term, path, intact_records), (1, wal.clone(), 2));
-    assert_eq!((offset, offset + length), (first as u64, bytes.len() as u64));
+    assert_eq!(term, 1);
+    assert_eq!(path, wal.clone());
+    assert_eq!(intact_records, 2);
+    assert_eq!(offset, first as u64);
+    assert_eq!(offset + length, bytes.len() as u64);
 
     // Later records prove that the first one was synced.
     bytes[first - 1] ^= 1;
@@ -88,12 +96,16 @@ pub(crate) fn a_reader_and_a_node_exclude_each_other() {
 fn directories_without_a_usable_log() {
     let temporary = tempfile::tempdir().unwrap();
     let data = temporary.path().join("data");
-    assert!(ReadOnlyFolder::open(&data).unwrap().is_none() && !data.exists());
+    assert!(ReadOnlyFolder::open(&data).unwrap().is_none());
+    assert!(!data.exists());
+
     drop(open(&data).unwrap());
     assert_eq!(read(&data).unwrap(), (0, None));
+
     write(&data, &[1]);
     fs::remove_file(data.join("CURRENT")).unwrap();
     assert!(matches!(read(&data), Err(OpenError::Journal(JournalFolderError::Missing { .. }))));
+
     fs::write(data.join("FORMAT"), "format 2\n").unwrap();
     assert!(matches!(ReadOnlyFolder::open(&data), Err(FolderError::NewerFormat { .. })));
 }

@@ -42,11 +42,11 @@ fn write(node: &mut Runner<Raft>, number: u64) -> Result<(), RunError> {
             return Ok(());
         }
     }
-    panic!("it has stopped")
+    panic!("the runner has stopped")
 }
 
-/// The first numbers that a node delivers after its start.
-fn numbers(node: &mut Runner<Raft>, count: u64) -> Vec<u64> {
+/// Returns at least the first `count` numbers that a node delivers after its start.
+fn committed_numbers(node: &mut Runner<Raft>, count: u64) -> Vec<u64> {
     let mut numbers = Vec::new();
     while (numbers.len() as u64) < count {
         let Some(Output::Emit(Event::Committed { entries, .. })) = node.next_output().unwrap() else {
@@ -55,6 +55,7 @@ fn numbers(node: &mut Runner<Raft>, count: u64) -> Vec<u64> {
         let texts = entries.iter().filter_map(|entry| entry.payload.data());
         numbers.extend(texts.map(|text| std::str::from_utf8(text).unwrap().parse::<u64>().unwrap()));
     }
+
     numbers
 }
 
@@ -67,15 +68,20 @@ fn a_copy_of_the_directory_after_any_output_has_all_that_was_answered() {
     let mut answered = 0;
     let mut outputs = 0;
     node.submit(Tag(1), Command::Propose("1".into()));
+
     while answered < 20 {
         if let Some(Output::Emit(Event::Proposed { tag, .. })) = node.next_output().unwrap() {
             answered = tag.0;
             node.submit(Tag(answered + 1), Command::Propose((answered + 1).to_string().into()));
         }
+
         outputs += 1;
         let copy = temporary.path().join(format!("copy-{outputs}"));
         copy_all(&data, &copy).unwrap();
-        assert_eq!(numbers(&mut open(&copy, &limits), answered), (1..=answered).collect::<Vec<_>>());
+        assert_eq!(
+            committed_numbers(&mut open(&copy, &limits), answered),
+            (1..=answered).collect::<Vec<_>>()
+        );
     }
 }
 
@@ -88,45 +94,54 @@ fn checkpoints_replace_the_journal_and_lose_nothing() {
     let mut written = 0;
     let mut copies = 0;
     let mut files_max = 0;
+
     // No file is begun while a checkpoint is written, so a slow disk takes more writes.
     while written < 100 || copies <= 10 || files_max <= 2 {
         assert!(
             written < 5_000,
             "{copies} copies show a single moment, with up to {files_max} journal files"
         );
+
         written += 1;
         write(&mut node, written).unwrap();
         let copy = tempfile::tempdir().unwrap();
         let copy = copy.path().join("data");
+
         if copy_all(&data, &copy).is_ok() {
             copies += 1;
-            files_max = files_max.max(journals(&copy));
-            assert_eq!(numbers(&mut open(&copy, &limits), written), (1..=written).collect::<Vec<_>>());
+            files_max = files_max.max(count_journal_files(&copy));
+            assert_eq!(
+                committed_numbers(&mut open(&copy, &limits), written),
+                (1..=written).collect::<Vec<_>>()
+            );
         }
     }
+
     drop(node);
     assert!(!data.join("journal-0").exists(), "no checkpoint has replaced the first journal");
-    assert_eq!(numbers(&mut open(&data, &limits), written), (1..=written).collect::<Vec<_>>());
+    assert_eq!(committed_numbers(&mut open(&data, &limits), written), (1..=written).collect::<Vec<_>>());
 }
 
-fn journals(folder: &Path) -> usize {
+fn count_journal_files(folder: &Path) -> usize {
     let names = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name());
     names.filter(|name| name.to_string_lossy().starts_with("journal-")).count()
 }
 
 /// Fails if a file was created, deleted or published meanwhile: the copy would mix two moments.
 fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
-    let moment = || -> io::Result<_> {
+    let fingerprint = || -> io::Result<_> {
         let names = fs::read_dir(from)?.map(|entry| Ok(entry?.file_name()));
         Ok((names.collect::<io::Result<BTreeSet<_>>>()?, fs::read(from.join("CURRENT"))?))
     };
+
     fs::create_dir(to)?;
-    let before = moment()?;
+    let before = fingerprint()?;
+
     // Windows does not let others read a locked file.
     for name in before.0.iter().filter(|name| *name != "LOCK") {
         fs::copy(from.join(name), to.join(name))?;
     }
-    if moment()? == before { Ok(()) } else { Err(io::ErrorKind::Interrupted.into()) }
+    if fingerprint()? == before { Ok(()) } else { Err(io::ErrorKind::Interrupted.into()) }
 }
 
 /// The file that the next checkpoint writes is a link to a device that is always full.
@@ -140,6 +155,7 @@ pub(crate) fn a_full_disk_ends_the_runner_and_loses_nothing_that_was_answered() 
         let mut node = open(&data, &limits);
         let full = data.join(file);
         std::os::unix::fs::symlink("/dev/full", &full).unwrap();
+
         let mut written = 0;
         let error = loop {
             match write(&mut node, written + 1) {
@@ -147,13 +163,14 @@ pub(crate) fn a_full_disk_ends_the_runner_and_loses_nothing_that_was_answered() 
                 Err(error) => break error.to_string(),
             }
         };
-        assert!(error.starts_with("disk full while writing ") && error.contains(file), "{error}");
+        assert!(error.starts_with("disk full while writing "), "{error}");
+        assert!(error.contains(file), "{error}");
         assert!(node.next_output().unwrap().is_none(), "the machine goes on");
         assert_eq!(node.inbox().submit(Tag(0), Command::Read), Err(Ended));
 
         drop(node);
         fs::remove_file(full).unwrap();
-        let found = numbers(&mut open(&data, &limits), written);
+        let found = committed_numbers(&mut open(&data, &limits), written);
         assert_eq!(found, (1..=written).collect::<Vec<_>>());
     }
 }
@@ -170,7 +187,8 @@ pub(crate) fn a_torn_record_is_truncated_and_others_follow() {
         let mut journal = fs::OpenOptions::new().append(true).open(data.join("journal-0")).unwrap();
         journal.write_all(b"torn").unwrap();
     }
-    assert_eq!(numbers(&mut open(&data, &Limits::default()), 3), [1, 2, 3]);
+
+    assert_eq!(committed_numbers(&mut open(&data, &Limits::default()), 3), [1, 2, 3]);
 }
 
 #[test]
@@ -191,6 +209,7 @@ fn a_record_that_is_too_long_ends_the_runner() {
     let data = temporary.path().join("data");
     let mut limits = Limits::default();
     limits.record_bytes_max = 500;
+
     let mut node = open(&data, &limits);
     write(&mut node, 1).unwrap();
     node.submit(Tag(2), Command::Propose(vec![0; 1_000].into()));
@@ -201,8 +220,9 @@ fn a_record_that_is_too_long_ends_the_runner() {
     };
     assert!(matches!(error, RunError::Record(_)), "{error}");
     assert!(node.next_output().unwrap().is_none());
+
     drop(node);
-    assert_eq!(numbers(&mut open(&data, &limits), 1), [1]);
+    assert_eq!(committed_numbers(&mut open(&data, &limits), 1), [1]);
 }
 
 #[test]
@@ -211,19 +231,22 @@ fn other_threads_submit_commands_look_at_the_machine_and_stop_it() {
     let data = temporary.path().join("data");
     let mut limits = Limits::default();
     limits.inputs_max = 1;
+
     let mut node = open(&data, &limits);
     let inbox = node.inbox();
     let writer = std::thread::spawn(move || {
         for number in 1..=100 {
             inbox.submit(Tag(number), Command::Propose(number.to_string().into())).unwrap();
         }
-        let (tell, told) = std::sync::mpsc::channel();
-        inbox.visit(move |raft, _| tell.send(raft.status().id).unwrap()).unwrap();
-        assert_eq!(told.recv().unwrap(), NODE);
+        let (sender, receiver) = std::sync::mpsc::channel();
+        inbox.visit(move |raft, _| sender.send(raft.status().id).unwrap()).unwrap();
+        assert_eq!(receiver.recv().unwrap(), NODE);
         inbox
     });
+
     // Proposals that wait for a leader may be overtaken by later ones.
-    assert!((1..=100).eq(numbers(&mut node, 100).into_iter().collect::<BTreeSet<_>>()));
+    assert!((1..=100).eq(committed_numbers(&mut node, 100).into_iter().collect::<BTreeSet<_>>()));
+
     // A runner can move to another thread, here so that it answers the visit while the writer waits.
     let running = std::thread::spawn(move || while node.next_output().unwrap().is_some() {});
     let inbox = writer.join().unwrap();

@@ -16,12 +16,12 @@ pub(crate) struct Group {
     addresses: BTreeMap<u64, String>,
     suspicion_multiplier: u32,
     processes: BTreeMap<u64, Process>,
-    seen: BTreeMap<u64, Seen>,
+    seen: BTreeMap<u64, Reported>,
 }
 
 /// What a member has reported.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct Reported {
     /// The members that were declared dead, in order.
     pub(crate) dead: Vec<u64>,
     /// How many datagrams were plaintext or had another key, and were rejected for that.
@@ -56,8 +56,9 @@ impl Group {
 
         let process = Process::interactive(&mut command);
         assert_eq!(process.line(), "ready");
+
         self.processes.insert(id, process);
-        self.seen.insert(id, Seen::default());
+        self.seen.insert(id, Reported::default());
     }
 
     /// Kills a member with SIGKILL.
@@ -66,15 +67,15 @@ impl Group {
     }
 
     #[cfg(unix)]
-    pub(crate) fn signal(&self, whom: impl Fn(u64) -> bool, signal: &str) {
+    pub(crate) fn signal(&self, is_target: impl Fn(u64) -> bool, signal: &str) {
         for (id, process) in &self.processes {
-            if whom(*id) {
+            if is_target(*id) {
                 process.signal(signal);
             }
         }
     }
 
-    pub(crate) const fn seen(&self) -> &BTreeMap<u64, Seen> {
+    pub(crate) const fn seen(&self) -> &BTreeMap<u64, Reported> {
         &self.seen
     }
 
@@ -87,11 +88,11 @@ impl Group {
     }
 
     /// Waits until something is true of every member.
-    pub(crate) fn wait_for(&mut self, what: &str, is_true: impl Fn(u64, &Seen) -> bool) {
+    pub(crate) fn wait_for(&mut self, what: &str, is_true: impl Fn(u64, &Reported) -> bool) {
         self.wait(what, |all| all.iter().all(|(id, seen)| is_true(*id, seen)));
     }
 
-    fn wait(&mut self, what: &str, is_true: impl Fn(&BTreeMap<u64, Seen>) -> bool) {
+    fn wait(&mut self, what: &str, is_true: impl Fn(&BTreeMap<u64, Reported>) -> bool) {
         let start = Instant::now();
         while !is_true(&self.seen) {
             assert!(start.elapsed() < TIMEOUT, "{what}: not yet, but {:#?}", self.seen);
@@ -104,7 +105,7 @@ impl Group {
     }
 }
 
-impl Seen {
+impl Reported {
     fn update(&mut self, report: &str) {
         let words: Vec<&str> = report.split(' ').collect();
         match words[..] {

@@ -46,7 +46,8 @@ fn rolling_restarts_encrypt_and_rotate_the_key() {
             group.start_member(id, round);
             group.wait_for_agreement();
             for seen in group.seen().values() {
-                assert!(seen.dead.is_empty() && seen.rejected == 0, "round {round}, member {id}: {seen:?}");
+                assert!(seen.dead.is_empty(), "round {round}, member {id}: {seen:?}");
+                assert_eq!(seen.rejected, 0, "round {round}, member {id}: {seen:?}");
             }
         }
     }
