@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_consistency::{
     format::{Format, Order},
     generate::{
-        Isolation, ObjectKind, Objects, Rng as Chance, Shape, TransactionKind, Transactions, objects,
+        Isolation, ObjectKind, Objects, Rng as HistoryRng, Shape, TransactionKind, Transactions, objects,
         transactions,
     },
 };
@@ -35,16 +35,16 @@ use serde::Serialize;
 fn main() -> std::io::Result<()> {
     save("wire_frame", frames())?;
     save("wire_journal", journals())?;
-    let (machine, records) = (0..24).map(cluster).unzip::<_, _, Vec<_>, Vec<_>>();
+    let (machine, records) = (0..24).map(cluster).unzip();
     save("raft_machine", machine)?;
     save("raft_records", records)?;
 
     let (requests, batches) = commands();
     save("kv_requests", requests)?;
     save("kv_batches", batches)?;
-    let (bytes, judged) = histories().into_iter().unzip();
+    let (bytes, with_model) = histories().into_iter().unzip();
     save("history_bytes", bytes)?;
-    save("history_judged", judged)?;
+    save("history_judged", with_model)?;
 
     save("vclock_decode", clocks())?;
     save("vclock_shiviz", logs())?;
@@ -96,13 +96,14 @@ fn heartbeats(seed: u8) -> Vec<u8> {
         7 => &[20, 2_000 * ms, 2_000 * ms],
         _ => &[20, 10_000 * ms, 5_000 * ms, 5],
     };
+
     for &setting in settings {
         number(&mut script, setting);
     }
 
     for _ in 0..60 {
         let step = rng.below(8);
-        script.push(u8::try_from(step).expect("few"));
+        script.push(u8::try_from(step).expect("the step is below 8"));
         match step {
             0 | 1 => number(&mut script, 95 * ms + rng.below(10 * ms)),
             2 | 3 => {
@@ -117,10 +118,11 @@ fn heartbeats(seed: u8) -> Vec<u8> {
             6 => {}
             _ => {
                 number(&mut script, rng.below(1_000 * ms));
-                script.push(u8::try_from(rng.below(200)).expect("less"));
+                script.push(u8::try_from(rng.below(200)).expect("the number is below 200"));
             }
         }
     }
+
     script
 }
 
@@ -137,37 +139,38 @@ fn encoded<T: Serialize>(first: u8, values: &[T]) -> Vec<u8> {
 /// front.
 fn histories() -> Vec<(Vec<u8>, Vec<u8>)> {
     let shape = Shape { processes: 3, operations: 6, pending_percent: 10, failed_percent: 5 };
-    let mut made = Vec::new();
+    let mut recordings = Vec::new();
     for (model, kind) in [0, 1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13].into_iter().zip(ObjectKind::ALL) {
-        let what = Objects { kind, keys: 1 + usize::from(model % 3), values: 3 };
-        made.push((model, objects(what, &mut Chance(model.into()), shape)));
+        let workload = Objects { kind, keys: 1 + usize::from(model % 3), values: 3 };
+        recordings.push((model, objects(workload, &mut HistoryRng(model.into()), shape)));
     }
 
     for (model, kind) in
         [(15, TransactionKind::ListAppend), (16, TransactionKind::RwRegister), (16, TransactionKind::Mini)]
     {
-        let what = Transactions { kind, isolation: Isolation::ReadCommitted, keys: 2, length: 3 };
+        let workload = Transactions { kind, isolation: Isolation::ReadCommitted, keys: 2, length: 3 };
         let shape = Shape { pending_percent: 0, ..shape };
-        let mut recording = transactions(what, &mut Chance(model.into()), shape);
-        made.push((model, recording.clone()));
+        let mut recording = transactions(workload, &mut HistoryRng(model.into()), shape);
+        recordings.push((model, recording.clone()));
         recording.header.order = Order::Sessions;
-        made.push((model, recording));
+        recordings.push((model, recording));
     }
 
     let mut inputs = Vec::new();
-    for (model, recording) in made {
+    for (model, recording) in recordings {
         for format in Format::ALL {
             if let Ok(text) = recording.write(format) {
                 inputs.push((text.clone().into_bytes(), [&[model], text.as_bytes()].concat()));
             }
         }
     }
+
     inputs
 }
 
 /// A value of each kind, after the number of its kind.
 fn clocks() -> Vec<Vec<u8>> {
-    let after = |kind: u8, bytes: Vec<u8>| [vec![kind], bytes].concat();
+    let with_kind = |kind: u8, bytes: Vec<u8>| [vec![kind], bytes].concat();
     let dots = [(1, 1), (1, 2), (1, 5), (1, 200), (7, 3), (7, 64), (7, 65)];
     let context: CausalContext<u16> =
         dots.into_iter().filter_map(|(actor, counter)| Dot::new(actor, counter)).collect();
@@ -182,26 +185,26 @@ fn clocks() -> Vec<Vec<u8>> {
         CausalMessage { dot, after: VClock::from([(b"b".to_vec(), 300)]), payload: "said".to_owned() };
     let named: VClock<String> = [("a".to_owned(), 1), ("bob".to_owned(), 70_000)].into();
 
-    let (mut left, mut right) = Stamp::seed().fork().expect("room");
-    left.event().expect("room");
-    right.event().expect("room");
-    let (right, third) = right.fork().expect("room");
+    let (mut left, mut right) = Stamp::seed().fork().expect("the stamp is within its limits");
+    left.event().expect("the stamp is within its limits");
+    right.event().expect("the stamp is within its limits");
+    let (right, third) = right.fork().expect("the stamp is within its limits");
 
     vec![
-        after(0, VClock::from([(1_u8, 1), (255, 128)]).to_bytes()),
-        after(1, VClock::from([(1_u64, u64::MAX), (1 << 40, 7)]).to_bytes()),
-        after(2, named.to_bytes()),
-        after(3, VClock::from([([7_u8; 16], 3), ([8; 16], 1)]).to_bytes()),
-        after(4, VClock::from([((7_u32, 1_u16), 3), ((7, 2), 1)]).to_bytes()),
-        after(5, context.to_bytes()),
-        after(6, key.to_bytes()),
-        after(7, message.to_bytes()),
-        after(8, DotRange::new(7_u16, 3, 500).expect("a run").to_bytes()),
-        after(9, HlcStamp::new(1_700_000_000_000, 9).to_bytes()),
-        after(10, LamportStamp { time: 300, actor: 7_u64 }.to_bytes()),
-        after(11, DenseClock::from([0, 1, 127, 128, u64::MAX]).to_bytes()),
-        after(12, left.join(third).expect("apart").encode()),
-        after(12, right.encode()),
+        with_kind(0, VClock::from([(1_u8, 1), (255, 128)]).to_bytes()),
+        with_kind(1, VClock::from([(1_u64, u64::MAX), (1 << 40, 7)]).to_bytes()),
+        with_kind(2, named.to_bytes()),
+        with_kind(3, VClock::from([([7_u8; 16], 3), ([8; 16], 1)]).to_bytes()),
+        with_kind(4, VClock::from([((7_u32, 1_u16), 3), ((7, 2), 1)]).to_bytes()),
+        with_kind(5, context.to_bytes()),
+        with_kind(6, key.to_bytes()),
+        with_kind(7, message.to_bytes()),
+        with_kind(8, DotRange::new(7_u16, 3, 500).expect("the range is not empty").to_bytes()),
+        with_kind(9, HlcStamp::new(1_700_000_000_000, 9).to_bytes()),
+        with_kind(10, LamportStamp { time: 300, actor: 7_u64 }.to_bytes()),
+        with_kind(11, DenseClock::from([0, 1, 127, 128, u64::MAX]).to_bytes()),
+        with_kind(12, left.join(third).expect("the ids are disjoint").encode()),
+        with_kind(12, right.encode()),
     ]
 }
 
@@ -253,7 +256,7 @@ fn frames() -> Vec<Vec<u8>> {
 }
 
 fn journals() -> Vec<Vec<u8>> {
-    let damages: [fn() -> Vec<Act>; 7] = [
+    let corruptions: [fn() -> Vec<Act>; 7] = [
         Vec::new,
         || vec![Act::Cut(120)],
         || vec![Act::Flip(8 * 60 + 3)],
@@ -263,16 +266,16 @@ fn journals() -> Vec<Vec<u8>> {
         || vec![Act::Raw(b"rest of an older file".to_vec())],
     ];
 
-    let script = |floor, damage: fn() -> Vec<Act>| {
+    let script = |floor, corruption: fn() -> Vec<Act>| {
         let append = |body: &[u8]| Act::Append(body.to_vec());
         let mut acts = vec![append(b"one"), append(b""), Act::Sync, append(&[3; 40]), append(b"four")];
-        acts.extend(damage());
+        acts.extend(corruption());
         Script { salt: 0x5a17, first: 1, floor, acts }
     };
 
-    let scripts = damages.iter().map(|damage| encoded(1, &[script(None, *damage)]));
-    let floors = damages.iter().map(|damage| encoded(1, &[script(Some(3), *damage)]));
-    let files = damages.iter().map(|damage| [vec![0], written(&script(None, *damage))].concat());
+    let scripts = corruptions.iter().map(|corruption| encoded(1, &[script(None, *corruption)]));
+    let floors = corruptions.iter().map(|corruption| encoded(1, &[script(Some(3), *corruption)]));
+    let files = corruptions.iter().map(|corruption| [vec![0], written(&script(None, *corruption))].concat());
     scripts.chain(floors).chain(files).collect()
 }
 
@@ -290,30 +293,30 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
     }
 
     let mut rng = Rng::new(seed);
-    let mut agenda: BTreeMap<(Time, u64), (NodeId, InputOf<Raft>)> = BTreeMap::new();
+    let mut scheduled: BTreeMap<(Time, u64), (NodeId, InputOf<Raft>)> = BTreeMap::new();
     let mut turns: Vec<Turn> = Vec::new();
     let mut records: Vec<Record> = Vec::new();
     let mut now = start;
-    let mut told = start;
+    let mut previous_turn_at = start;
     let mut order = 0_u64;
     while turns.len() < 160 {
         let due = nodes.iter().filter_map(|(id, (raft, _))| Some((raft.deadline()?, *id))).min();
-        let (due, sleeper) = due.expect("a node of Raft always waits for something");
-        let next = agenda.first_key_value().map(|((at, _), _)| *at);
+        let (due, next_to_wake) = due.expect("a node of Raft always waits for something");
+        let next = scheduled.first_key_value().map(|((at, _), _)| *at);
         let (id, input) = match next.filter(|at| *at <= due) {
             Some(at) => {
                 now = now.max(at);
-                agenda.pop_first().expect("it was there").1
+                scheduled.pop_first().expect("an input is scheduled").1
             }
             None => {
                 now = now.max(due);
-                (sleeper, Input::Wake)
+                (next_to_wake, Input::Wake)
             }
         };
 
         if id == raft::ID {
-            let after_us = i32::try_from(now.since(told).as_micros()).unwrap_or(0) + 1;
-            told = now;
+            let after_us = i32::try_from(now.since(previous_turn_at).as_micros()).unwrap_or(0) + 1;
+            previous_turn_at = now;
             turns.push(Turn { after_us, happening: happening(&input) });
         }
 
@@ -326,19 +329,20 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
                 1 => Command::ProposeAll(vec![payload(5), payload(9)]),
                 _ => Command::Propose(payload(20)),
             };
-            agenda.insert((now, order << 8), (id, Input::Submit { tag: Tag(order), command }));
+            scheduled.insert((now, order << 8), (id, Input::Submit { tag: Tag(order), command }));
         }
 
-        let (raft, out) = nodes.get_mut(&id).expect("one of them");
+        let (raft, out) = nodes.get_mut(&id).expect("the node is a member");
         raft.step(now, input, out);
         for effect in out.drain() {
             order += 1;
             let later =
                 now + rng.span(core::time::Duration::from_micros(100)..core::time::Duration::from_millis(4));
+
             match effect {
                 Effect::Send { to, message } => {
                     if rng.below(12) != 0 {
-                        agenda.insert((later, order << 8), (to, Input::Receive { from: id, message }));
+                        scheduled.insert((later, order << 8), (to, Input::Receive { from: id, message }));
                     }
                 }
                 Effect::Persist { ticket, record } => {
@@ -346,13 +350,13 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
                         records.push(record);
                     }
                     if let Some(ticket) = ticket {
-                        agenda.insert((later, order << 8), (id, Input::Persisted(ticket)));
+                        scheduled.insert((later, order << 8), (id, Input::Persisted(ticket)));
                     }
                 }
                 Effect::Emit(Event::Committed { first, entries }) if first.0 % 3 == 0 => {
                     let upto = Index(first.0 + entries.len() as u64 - 1);
                     let command = Command::Compact { upto, parts: vec![Bytes::from_static(b"state"); 2] };
-                    agenda.insert((later, order << 8), (id, Input::Submit { tag: Tag(order), command }));
+                    scheduled.insert((later, order << 8), (id, Input::Submit { tag: Tag(order), command }));
                 }
                 Effect::Emit(_) => {}
             }
@@ -362,6 +366,7 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
     if seed % 3 == 0 {
         turns.insert(120, Turn { after_us: 5, happening: Happening::Crash(1) });
     }
+
     if seed % 2 == 0 {
         let (raft, _) = &nodes[&raft::ID];
         records.clear();
@@ -433,6 +438,7 @@ fn commands() -> (Vec<Vec<u8>>, Vec<Vec<u8>>) {
         let bodies: String = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())).collect();
         format!("*{}\r\n{bodies}", words.len())
     };
+
     let input = |stream: String| [&[5][..], stream.as_bytes()].concat();
     let single = lines.iter().flat_map(|line| [input(format!("{line}\r\n")), input(bulk(line))]);
     let all = [input(lines.join("\n")), input(lines.iter().map(|line| bulk(line)).collect())];
@@ -474,13 +480,13 @@ fn tables() -> Vec<Vec<u8>> {
             old = old.rebalanced();
         }
 
-        old.pin(old.epoch(), 7).expect("it is somebody's");
+        old.pin(old.epoch(), 7).expect("the slot has an owner");
         let new = old.drained(&["b"]).unwrap_or_else(|_| old.clone());
         let plan = Plan::between(&old, &new, 3).expect("they hash alike");
         let mut progress = Progress::new(&plan);
         let schedule = Schedule::new(&plan, MoveLimits::default(), |_| 1).expect("something may move");
-        for step in schedule.ready(&progress).expect("it is its progress") {
-            progress.start(&step).expect("it is its turn");
+        for step in schedule.ready(&progress).expect("the progress belongs to the plan") {
+            progress.start(&step).expect("the step is ready");
         }
 
         let text = serde_json::to_vec(&new).expect("tables can be written");
@@ -496,6 +502,7 @@ fn tables() -> Vec<Vec<u8>> {
         for name in ["a", "b", "c"] {
             ring.add(node(name, "n")).expect("the names differ");
         }
+
         let before = ring.clone();
         ring.add(node("d", "s")).expect("the names differ");
         let plan = Plan::between(&before, &ring, copies as usize).expect("they hash alike");
@@ -530,6 +537,7 @@ fn changes(seed: u64) -> Vec<u8> {
             _ => Op::Assign { range: byte(), value: byte() < 80, stale },
         }
     };
+
     let changes: Vec<_> = (0..12 + seed).map(|_| change()).collect();
     postcard::to_allocvec(&changes).expect("changes can be stored")
 }

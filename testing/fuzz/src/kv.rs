@@ -27,14 +27,16 @@ pub fn requests(data: &[u8]) {
     if stream.len() >= LINE_BYTES_MAX {
         return;
     }
+
     let whole = read(stream, stream.len());
     for chunk in [1, usize::from(*chunk) + 2] {
         assert_eq!(read(stream, chunk), whole, "in chunks of {chunk}");
     }
+
     let mut store = Store::new();
     for decoded in &whole.requests {
         check_charge(decoded);
-        carry_out(decoded, &mut store);
+        execute(decoded, &mut store);
     }
 }
 
@@ -48,7 +50,8 @@ struct Read {
 }
 
 fn read(stream: &[u8], chunk: usize) -> Read {
-    let (mut requests, mut buffer) = (Vec::new(), BytesMut::new());
+    let mut requests = Vec::new();
+    let mut buffer = BytesMut::new();
     let mut decoder = Decoder::new(COMMAND_BYTES_MAX);
     for bytes in stream.chunks(chunk.max(1)) {
         buffer.extend_from_slice(bytes);
@@ -60,6 +63,7 @@ fn read(stream: &[u8], chunk: usize) -> Read {
             }
         }
     }
+
     Read { requests, end: Ok(buffer.to_vec()) }
 }
 
@@ -69,7 +73,7 @@ fn check_charge(Decoded { words, bytes }: &Decoded) {
     assert!(words.iter().map(Bytes::len).sum::<usize>() < *bytes, "more words than were charged for");
 }
 
-fn carry_out(decoded: &Decoded, store: &mut Store) {
+fn execute(decoded: &Decoded, store: &mut Store) {
     match command::parse(&decoded.words) {
         Ok(Request::Write(operation)) => {
             let bound = operation.bytes_bound();
@@ -85,19 +89,22 @@ fn carry_out(decoded: &Decoded, store: &mut Store) {
         Ok(Request::Local(_)) => {}
         Err(error) => {
             let line = error.to_string();
-            assert!(!line.is_empty() && !line.contains(['\r', '\n']), "{line:?} is no error line");
+            assert!(!line.is_empty(), "{line:?} is no error line");
+            assert!(!line.contains(['\r', '\n']), "{line:?} is no error line");
         }
     }
 }
 
 fn batch_of(operation: Operation) -> Batch {
     let bound = Batch::OVERHEAD_BYTES + operation.bytes_bound();
-    let (sequence, at_ms) = (u64::MAX, 1 << 40);
+    let sequence = u64::MAX;
+    let at_ms = 1 << 40;
     let batch =
         Batch { origin: u64::MAX, sequence, at_ms, memory_bytes_max: u64::MAX, operations: vec![operation] };
     let encoded = batch.encode();
     assert!(encoded.len() <= bound, "{batch:?} takes {} bytes, bound by {bound}", encoded.len());
     assert_eq!(Batch::decode(&encoded).as_ref(), Ok(&batch));
+
     batch
 }
 
@@ -107,21 +114,25 @@ fn batch_of(operation: Operation) -> Batch {
 /// The first byte is the chunk length.
 pub fn batches(data: &[u8]) {
     let Some((part_bytes, mut rest)) = data.split_first() else { return };
-    let (mut one, mut other) = (Store::new(), Store::new());
+    let mut batched_store = Store::new();
+    let mut stepwise_store = Store::new();
     while let Ok((batch, more)) = postcard::take_from_bytes::<Batch>(rest) {
         rest = more;
         let encoded = batch.encode();
         assert_eq!(Batch::decode(&encoded).as_ref(), Ok(&batch), "it reads as something else");
         let bound = batch.operations.iter().map(Operation::bytes_bound).sum::<usize>();
         assert!(encoded.len() <= Batch::OVERHEAD_BYTES + bound, "{batch:?} takes {} bytes", encoded.len());
-        assert_eq!(one.apply(batch.clone()), apply_singly(&mut other, &batch));
-        assert!(one == other, "two stores differ");
+        assert_eq!(batched_store.apply(batch.clone()), apply_singly(&mut stepwise_store, &batch));
+        assert!(batched_store == stepwise_store, "two stores differ");
     }
-    let parts = one.parts(usize::from(*part_bytes) + 1);
+
+    let parts = batched_store.parts(usize::from(*part_bytes) + 1);
     assert!(parts.iter().all(|part| part.len() <= usize::from(*part_bytes) + 1), "a part is too long");
+
     let restored = Store::restore(&parts).expect("the parts of a store");
-    assert!(restored == one, "restored, it is another store");
-    assert_eq!(restored.usage(), one.usage());
+    assert!(restored == batched_store, "restored, it is another store");
+    assert_eq!(restored.usage(), batched_store.usage());
+
     // Also treat the input itself as a snapshot chunk. It is either rejected or restores a store.
     if let Ok(store) = Store::restore(&[Bytes::copy_from_slice(rest)]) {
         assert!(Store::restore(&store.parts(3)).as_ref() == Ok(&store), "what was restored is no store");
@@ -137,11 +148,15 @@ fn apply_singly(store: &mut Store, batch: &Batch) -> Vec<Reply> {
         // Time does not pass between the operations. Expired keys remain only if there are more than one
         // batch removes.
         replies.extend(store.apply(Batch { operations: vec![operation.clone()], ..batch.clone() }));
-        let (bytes, max) = (store.usage().bytes, batch.memory_bytes_max);
+
+        let bytes = store.usage().bytes;
+        let max = batch.memory_bytes_max;
+
         // As in Redis, operations that free memory later are never rejected. EXPIRE needs a little memory at
         // first.
         let exempt = matches!(operation, Operation::Expire { .. });
         assert!(exempt || bytes <= before.max(max), "{operation:?} takes {bytes} of {max}, {before} before");
     }
+
     replies
 }

@@ -18,70 +18,83 @@ use quorate_phi_detector::{
 pub fn detector(data: &[u8]) {
     let mut script = Script(data);
     let Some(model) = script.model() else { return };
-    let (mut peer, mut now) = (Detector::new(model), Time::ZERO);
+    let mut peer = Detector::new(model);
+    let mut now = Time::ZERO;
     for _ in 0..STEPS_MAX {
         let Some(step) = script.byte() else { break };
         match step % 8 {
             0 | 1 => {
-                now += script.span();
-                heard(&mut peer, now, None);
+                now += script.duration();
+                check_heartbeat(&mut peer, now, None);
             }
             2 | 3 => {
-                now += script.span();
+                now += script.duration();
                 let Stamp { generation, sequence } = peer.stamp().unwrap_or_default();
                 let sequence = sequence.saturating_add(script.number());
-                heard(&mut peer, now, Some(Stamp { generation, sequence }));
+                check_heartbeat(&mut peer, now, Some(Stamp { generation, sequence }));
             }
             4 => {
                 let stamp = Stamp { generation: script.number(), sequence: script.number() };
-                heard(&mut peer, now, Some(stamp));
+                check_heartbeat(&mut peer, now, Some(stamp));
             }
             5 => now = Time::from_nanos(script.number()),
             6 => {
                 let stats = *peer.stats();
                 peer.excuse(now);
-                assert_eq!(*peer.stats(), stats, "an excuse is nothing to learn from");
+                assert_eq!(*peer.stats(), stats, "an excuse must not change the statistics");
             }
-            _ => asked(&peer, now, script.number(), script.float()),
+            _ => check_queries(&peer, now, script.number(), script.float()),
         }
     }
-    asked(&peer, now, 1_000_000_000, 8.0);
+
+    check_queries(&peer, now, 1_000_000_000, 8.0);
 }
 
-/// More steps work, but take the fuzzer too long.
+/// Longer scripts would slow the fuzzer down.
 const STEPS_MAX: usize = 1_000;
 
-fn heard(peer: &mut Detector<AnyModel>, now: Time, stamp: Option<Stamp>) {
+fn check_heartbeat(peer: &mut Detector<AnyModel>, now: Time, stamp: Option<Stamp>) {
     let before = peer.clone();
     let beat = match stamp {
         Some(stamp) => peer.stamped(now, stamp),
         None => peer.heartbeat(now),
     };
     assert!(peer.last() >= before.last(), "the last heartbeat is never earlier");
-    assert!(peer.stamp() >= before.stamp(), "and never of a lesser stamp");
+    assert!(peer.stamp() >= before.stamp(), "the latest stamp never decreases");
+
     match beat {
         Beat::First => assert_eq!(before.last(), None),
         Beat::Stale => {
             assert!(stamp <= before.stamp());
-            assert_eq!((peer.stats(), peer.last()), (before.stats(), before.last()));
+            assert_eq!(peer.stats(), before.stats());
+            assert_eq!(peer.last(), before.last());
             assert_eq!(peer.counts().stale, before.counts().stale + 1);
         }
         Beat::Restarted => assert_eq!(peer.stats(), Detector::new(*peer.model()).stats()),
         Beat::Next { .. } => {
             let measured = before.last() <= Some(now);
-            assert!(measured || peer.stats() == before.stats(), "what was not measured is not learned");
+            assert!(
+                measured || peer.stats() == before.stats(),
+                "an unmeasured interval changed the statistics"
+            );
         }
     }
 }
 
-fn asked(peer: &Detector<AnyModel>, now: Time, silence: u64, level: f64) {
+fn check_queries(peer: &Detector<AnyModel>, now: Time, silence: u64, level: f64) {
     let later = Time::from_nanos(now.as_nanos().saturating_add(silence));
-    let (phi, after) = (peer.phi(now), peer.phi(later));
-    assert!(phi.is_finite() && phi >= 0.0, "φ is {phi}");
-    assert!(after.is_finite() && after >= phi, "φ is {phi}, and {after} after {silence}");
+    let phi = peer.phi(now);
+    let after = peer.phi(later);
+    assert!(phi.is_finite(), "φ is {phi}");
+    assert!(phi >= 0.0, "φ is {phi}");
+    assert!(after.is_finite(), "φ is {phi}, and {after} after {silence}");
+    assert!(after >= phi, "φ is {phi}, and {after} after {silence}");
+
     let Ok(threshold) = Threshold::new(level) else { return };
-    let (model, stats) = (peer.model(), peer.stats());
+    let model = peer.model();
+    let stats = peer.stats();
     let horizon = model.horizon(stats, &threshold);
+
     if horizon < u64::MAX {
         let at = model.phi(stats, horizon);
         assert!(at >= level, "φ is {at} at the horizon {horizon} of {level}");
@@ -91,10 +104,13 @@ fn asked(peer: &Detector<AnyModel>, now: Time, silence: u64, level: f64) {
         let end = model.phi(stats, u64::MAX - grain::grain(u64::MAX));
         assert!(end < level, "φ of {level} has no horizon, but gets to {end}");
     }
+
     let deadline = peer.last().and_then(|last| last.as_nanos().checked_add(horizon));
     assert_eq!(peer.deadline(&threshold).map(Time::as_nanos), deadline);
+
     let expected = model.expected(stats);
-    assert!(expected.is_finite() && expected >= 0.0, "the next one is expected after {expected}");
+    assert!(expected.is_finite(), "the next one is expected after {expected}");
+    assert!(expected >= 0.0, "the next one is expected after {expected}");
 }
 
 /// The rest of the input. After its end, all bytes are zero.
@@ -115,7 +131,7 @@ impl Script<'_> {
         number & u64::MAX.checked_shr(64 - bits).unwrap_or(0)
     }
 
-    fn span(&mut self) -> Duration {
+    fn duration(&mut self) -> Duration {
         Duration::from_nanos(self.number())
     }
 
@@ -133,29 +149,33 @@ impl Script<'_> {
 
     fn window(&mut self) -> Option<Window> {
         let beyond = if self.byte()? % 2 == 0 { Beyond::Drop } else { Beyond::Clamp };
-        Some(Window::new(self.samples(), self.span()).ok()?.with_beyond(beyond))
+        Some(Window::new(self.samples(), self.duration()).ok()?.with_beyond(beyond))
     }
 
     fn model(&mut self) -> Option<AnyModel> {
         Some(match self.byte()? % 9 {
-            0 => Timeout::new(self.span()).ok()?.into(),
+            0 => Timeout::new(self.duration()).ok()?.into(),
             1 => {
-                let model = Normal::new(self.window()?, self.span(), self.span()).ok()?;
-                model.with_pause(self.span()).ok()?.into()
+                let model = Normal::new(self.window()?, self.duration(), self.duration()).ok()?;
+                model.with_pause(self.duration()).ok()?.into()
             }
             2 => {
-                let decay = Decay::new(self.samples(), self.span()).ok()?;
-                Normal::new(decay, self.span(), self.span()).ok()?.with_pause(self.span()).ok()?.into()
+                let decay = Decay::new(self.samples(), self.duration()).ok()?;
+                Normal::new(decay, self.duration(), self.duration())
+                    .ok()?
+                    .with_pause(self.duration())
+                    .ok()?
+                    .into()
             }
             3 => {
-                let model = Exponential::new(self.window()?, self.span()).ok()?;
+                let model = Exponential::new(self.window()?, self.duration()).ok()?;
                 model.with_weight(self.samples()).into()
             }
             4 => {
                 let flags = self.byte()?;
-                let mut model = Chen::new(self.samples(), self.span(), self.span()).ok()?;
+                let mut model = Chen::new(self.samples(), self.duration(), self.duration()).ok()?;
                 if flags & 1 != 0 {
-                    model = model.with_shift(self.span()).ok()?;
+                    model = model.with_shift(self.duration()).ok()?;
                 }
                 if flags & 2 != 0 {
                     model = model.two_windows();
@@ -165,13 +185,13 @@ impl Script<'_> {
                 }
                 model.into()
             }
-            5 => Tail::new(self.window()?, self.span(), self.span()).ok()?.into(),
+            5 => Tail::new(self.window()?, self.duration(), self.duration()).ok()?.into(),
             6 => Akka {
                 threshold: self.float(),
                 max_sample_size: self.samples(),
-                min_std_deviation: self.span(),
-                acceptable_heartbeat_pause: self.span(),
-                first_heartbeat_estimate: self.span(),
+                min_std_deviation: self.duration(),
+                acceptable_heartbeat_pause: self.duration(),
+                first_heartbeat_estimate: self.duration(),
             }
             .model()
             .ok()?
@@ -179,8 +199,8 @@ impl Script<'_> {
             7 => Cassandra {
                 phi_convict_threshold: self.float(),
                 sample_size: self.samples(),
-                initial_value: self.span(),
-                max_interval: self.span(),
+                initial_value: self.duration(),
+                max_interval: self.duration(),
             }
             .model()
             .ok()?
@@ -188,8 +208,8 @@ impl Script<'_> {
             _ => Chitchat {
                 phi_threshold: self.float(),
                 sampling_window_size: self.samples(),
-                max_interval: self.span(),
-                initial_interval: self.span(),
+                max_interval: self.duration(),
+                initial_interval: self.duration(),
                 prior_weight: self.samples(),
             }
             .model()

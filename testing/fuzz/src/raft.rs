@@ -85,11 +85,11 @@ pub fn config(choice: u8, id: NodeId) -> Config {
 /// by byte.
 pub fn machine(data: &[u8]) {
     let Some((choice, rest)) = data.split_first() else { return };
-    let mut bench = Bench::new(config(*choice, ID));
+    let mut harness = Harness::new(config(*choice, ID));
     for turn in values::<Turn>(rest) {
-        bench.play(turn);
+        harness.play(turn);
     }
-    bench.check_checkpoint();
+    harness.check_checkpoint();
 }
 
 /// The values in `bytes`. Invalid ones are skipped byte by byte.
@@ -106,7 +106,7 @@ fn values<T: DeserializeOwned>(mut bytes: &[u8]) -> impl Iterator<Item = T> {
     })
 }
 
-struct Bench {
+struct Harness {
     config: Config,
     raft: Raft,
     out: OutboxOf<Raft>,
@@ -117,7 +117,7 @@ struct Bench {
     base: Image,
     issued: Vec<(Option<Ticket>, Record)>,
     acknowledged: usize,
-    asked: u64,
+    submitted: u64,
     unanswered: BTreeSet<Tag>,
     delivered: Index,
     committed: Index,
@@ -126,7 +126,7 @@ struct Bench {
     received_max: usize,
 }
 
-impl Bench {
+impl Harness {
     fn new(config: Config) -> Self {
         let now = Time::from_nanos(1 << 50);
         let raft = recover(&config, &Image::default(), now);
@@ -139,7 +139,7 @@ impl Bench {
             base: Image::default(),
             issued: Vec::new(),
             acknowledged: 0,
-            asked: 0,
+            submitted: 0,
             unanswered: BTreeSet::new(),
             delivered: Index::ZERO,
             committed: Index::ZERO,
@@ -185,23 +185,25 @@ impl Bench {
     }
 
     fn wake(&mut self) {
-        let early = self.raft.deadline().is_none_or(|due| due > self.latest);
+        let is_early = self.raft.deadline().is_none_or(|due| due > self.latest);
         let before = digest(&self.raft);
         let effects = self.step(Input::Wake);
         let due = self.raft.deadline();
         assert!(
             due.is_none_or(|due| due > self.latest),
-            "woken at {:?} it wants to be at {due:?}",
+            "after a wake at {:?}, the deadline is {due:?}",
             self.latest
         );
-        if early {
-            assert_eq!((effects, digest(&self.raft)), (0, before), "an early wake did something");
+
+        if is_early {
+            assert_eq!(effects, 0, "an early wake did something");
+            assert_eq!(digest(&self.raft), before, "an early wake did something");
         }
     }
 
     fn submit(&mut self, command: Command) {
-        self.asked += 1;
-        let tag = Tag(self.asked);
+        self.submitted += 1;
+        let tag = Tag(self.submitted);
         self.unanswered.insert(tag);
         self.step(Input::Submit { tag, command });
     }
@@ -221,10 +223,12 @@ impl Bench {
         self.raft.step(self.now, input, &mut self.out);
         let effects: Vec<_> = self.out.drain().collect();
         assert!(effects.len() <= self.effects_max(), "{} effects in one step", effects.len());
+
         let records = self.issued.len();
         for effect in &effects {
-            self.look(effect);
+            self.check_effect(effect);
         }
+
         self.check_status();
         if self.issued.len() > records {
             self.check_checkpoint();
@@ -239,11 +243,12 @@ impl Bench {
         2 * outstanding_max + peers * (inflight_messages_max + 8) + *snapshot_parts_max as usize + 16
     }
 
-    fn look(&mut self, effect: &EffectOf<Raft>) {
+    fn check_effect(&mut self, effect: &EffectOf<Raft>) {
         let limit = self.config.batch_bytes_max.max(self.received_max);
         match effect {
             Effect::Send { to, message } => {
-                assert!(*to != ID && self.config.voters.contains(*to), "{message:?} for {to}");
+                assert!(*to != ID, "{message:?} for {to}");
+                assert!(self.config.voters.contains(*to), "{message:?} for {to}");
                 check_encoding(message, message.bytes_bound());
                 assert!(message.bytes_bound() <= limit, "{message:?} is over {limit}");
             }
@@ -254,11 +259,11 @@ impl Bench {
                 assert!(ticket.is_none_or(|ticket| before < Some(ticket)), "{ticket:?} after {before:?}");
                 self.issued.push((*ticket, record.clone()));
             }
-            Effect::Emit(event) => self.hear(event),
+            Effect::Emit(event) => self.check_event(event),
         }
     }
 
-    fn hear(&mut self, event: &Event) {
+    fn check_event(&mut self, event: &Event) {
         match event {
             Event::Committed { first, entries } => {
                 assert_eq!(*first, self.delivered.next(), "not the next entries");
@@ -273,7 +278,7 @@ impl Bench {
             | Event::Compacted { tag, .. }
             | Event::Refused { tag, .. }
             | Event::Unknown { tag } => {
-                assert!(self.unanswered.remove(tag), "{event:?} answers what nobody asks");
+                assert!(self.unanswered.remove(tag), "{event:?} answers no outstanding command");
             }
             Event::Role { .. } => {}
         }
@@ -284,9 +289,11 @@ impl Bench {
         assert_eq!(status.delivered, self.delivered, "{status:?}");
         assert!(status.delivered <= status.committed, "{status:?}");
         assert!(status.committed <= status.last.index, "{status:?}");
-        assert!(status.durable <= status.last.index && status.last.term <= status.term, "{status:?}");
+        assert!(status.durable <= status.last.index, "{status:?}");
+        assert!(status.last.term <= status.term, "{status:?}");
         assert!(status.committed >= self.committed, "{status:?} after {:?}", self.committed);
         assert!(status.outstanding <= self.config.outstanding_max, "{status:?}");
+
         self.committed = status.committed;
     }
 
@@ -311,13 +318,15 @@ impl Bench {
         let kept = self.issued.len().saturating_sub(lost).max(self.acknowledged);
         self.base = self.fold(kept);
         self.raft = recover(&self.config, &self.base, self.now);
-        assert_eq!(fold_of_checkpoint(&self.raft), self.base, "recovered, it is another node");
+        assert_eq!(fold_of_checkpoint(&self.raft), self.base, "the recovered node differs from its image");
+
         self.out = OutboxOf::<Raft>::new();
         self.latest = self.now;
         self.issued.clear();
         self.acknowledged = 0;
         self.unanswered.clear();
-        (self.delivered, self.committed) = (Index::ZERO, Index::ZERO);
+        self.delivered = Index::ZERO;
+        self.committed = Index::ZERO;
     }
 }
 
@@ -337,7 +346,8 @@ fn check_encoding<T: Serialize>(value: &T, bound: usize) {
 }
 
 fn fold_of_checkpoint(raft: &Raft) -> Image {
-    let (mut image, mut count) = (Image::default(), 0_u32);
+    let mut image = Image::default();
+    let mut count = 0_u32;
     raft.checkpoint(&mut |record| {
         count += 1;
         assert!(count < CHECKPOINT_RECORDS_MAX, "a checkpoint has no end");
@@ -363,9 +373,11 @@ pub fn records(data: &[u8]) {
             return; // after an error, the image is not used
         }
     }
+
     let now = Time::from_nanos(1 << 50);
     let Ok(mut raft) = Raft::recover(config(*choice, ID), image.clone(), 7, now) else { return };
-    assert_eq!(fold_of_checkpoint(&raft), image, "recovered, it is another node");
+    assert_eq!(fold_of_checkpoint(&raft), image, "the recovered node differs from its image");
+
     let mut out = OutboxOf::<Raft>::new();
     for _ in 0..8 {
         let due = raft.deadline().unwrap_or(now);
@@ -375,8 +387,10 @@ pub fn records(data: &[u8]) {
                 Raft::absorb(&mut image, record).expect("its own records fold");
             }
         }
+
         assert_eq!(fold_of_checkpoint(&raft), image, "checkpoint and records differ");
         let status = raft.status();
-        assert!(status.delivered <= status.committed && status.committed <= status.last.index, "{status:?}");
+        assert!(status.delivered <= status.committed, "{status:?}");
+        assert!(status.committed <= status.last.index, "{status:?}");
     }
 }

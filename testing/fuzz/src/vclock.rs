@@ -14,23 +14,23 @@ use quorate_vclock::{
 pub fn decode(data: &[u8]) {
     let Some((kind, bytes)) = data.split_first() else { return };
     match kind % 13 {
-        0 => clock::<u8>(bytes),
-        1 => clock::<u64>(bytes),
-        2 => clock::<String>(bytes),
-        3 => clock::<[u8; 16]>(bytes),
-        4 => clock::<(u32, u16)>(bytes),
-        5 => context(bytes),
-        6 => drop(decoded::<Siblings<u64, Vec<u8>>>(bytes)),
-        7 => drop(decoded::<CausalMessage<Vec<u8>, String>>(bytes)),
-        8 => drop(decoded::<DotRange<u16>>(bytes)),
-        9 => drop(decoded::<HlcStamp>(bytes)),
-        10 => drop(decoded::<LamportStamp<u64>>(bytes)),
-        11 => drop(decoded::<DenseClock<5>>(bytes)),
-        _ => stamp(bytes),
+        0 => check_clock::<u8>(bytes),
+        1 => check_clock::<u64>(bytes),
+        2 => check_clock::<String>(bytes),
+        3 => check_clock::<[u8; 16]>(bytes),
+        4 => check_clock::<(u32, u16)>(bytes),
+        5 => check_context(bytes),
+        6 => drop(check_round_trip::<Siblings<u64, Vec<u8>>>(bytes)),
+        7 => drop(check_round_trip::<CausalMessage<Vec<u8>, String>>(bytes)),
+        8 => drop(check_round_trip::<DotRange<u16>>(bytes)),
+        9 => drop(check_round_trip::<HlcStamp>(bytes)),
+        10 => drop(check_round_trip::<LamportStamp<u64>>(bytes)),
+        11 => drop(check_round_trip::<DenseClock<5>>(bytes)),
+        _ => check_stamp(bytes),
     }
 }
 
-fn decoded<T: Wire + Debug>(bytes: &[u8]) -> Option<T> {
+fn check_round_trip<T: Wire + Debug>(bytes: &[u8]) -> Option<T> {
     match T::decode(bytes, &Limits::default()) {
         Ok(value) => {
             assert_eq!(value.to_bytes(), bytes, "{value:?}");
@@ -45,10 +45,10 @@ fn decoded<T: Wire + Debug>(bytes: &[u8]) -> Option<T> {
     }
 }
 
-fn clock<A: Actor + Clone + Debug>(bytes: &[u8]) {
-    let Some(clock) = decoded::<VClock<A>>(bytes) else { return };
-    let again: VClock<A> = clock.clone().into_iter().collect();
-    assert_eq!(again, clock);
+fn check_clock<A: Actor + Clone + Debug>(bytes: &[u8]) {
+    let Some(clock) = check_round_trip::<VClock<A>>(bytes) else { return };
+    let rebuilt: VClock<A> = clock.clone().into_iter().collect();
+    assert_eq!(rebuilt, clock);
     let mut merged = clock.clone();
     merged.merge(&VClock::new());
     merged.merge(&clock);
@@ -56,23 +56,26 @@ fn clock<A: Actor + Clone + Debug>(bytes: &[u8]) {
     assert_eq!(clock.diff(&VClock::new()).map(|range| u128::from(range.len())).sum::<u128>(), clock.total());
 }
 
-fn context(bytes: &[u8]) {
-    let Some(context) = decoded::<CausalContext<u16>>(bytes) else { return };
-    let mut again = CausalContext::new();
+fn check_context(bytes: &[u8]) {
+    let Some(context) = check_round_trip::<CausalContext<u16>>(bytes) else { return };
+    let mut rebuilt = CausalContext::new();
     for range in context.ranges() {
-        if again.insert_range(range.cloned()).is_err() {
+        if rebuilt.insert_range(range.cloned()).is_err() {
             return; // longer than a single insertion may be
         }
     }
-    assert_eq!(again, context);
+
+    assert_eq!(rebuilt, context);
     assert_eq!(context.ranges().map(|range| u128::from(range.len())).sum::<u128>(), context.total());
+
     let mut floor = CausalContext::from(context.floor());
     assert_eq!(floor.diff(&context).count(), 0);
+
     floor.union(&context);
     assert_eq!(floor, context);
 }
 
-fn stamp(bytes: &[u8]) {
+fn check_stamp(bytes: &[u8]) {
     let Ok(stamp) = Stamp::decode(bytes, itc::Limits::default()) else { return };
     assert_eq!(stamp.encode(), bytes);
     if let Ok((left, right)) = stamp.clone().fork() {
@@ -96,38 +99,53 @@ pub fn shiviz(data: &[u8]) {
         }
         Err(error) => assert!((1..=text.chars().count() + 1).contains(&error.column), "{error}"),
     }
+
     match text.parse::<Log>() {
-        Ok(log) => log.executions.iter().for_each(|execution| told(execution, text)),
+        Ok(log) => {
+            for execution in &log.executions {
+                check_execution(execution, text);
+            }
+        }
         Err(error) => assert!((1..=text.lines().count().max(1)).contains(&error.line), "{error}"),
     }
 }
 
-fn told(execution: &Execution, text: &str) {
+fn check_execution(execution: &Execution, text: &str) {
     let events = &execution.events;
     let lines = text.lines().count();
-    assert!(!events.is_empty() && events.iter().all(|event| (1..=lines).contains(&event.line)));
+    assert!(!events.is_empty());
+    assert!(events.iter().all(|event| (1..=lines).contains(&event.line)));
+
     let broken = execution.check();
     assert!(broken.iter().all(|broken| events[broken.event].line == broken.line));
-    let (messages, depths) = (execution.messages(), execution.depths());
+
+    let messages = execution.messages();
+    let depths = execution.depths();
     assert_eq!(depths.len(), events.len());
+
     for message in messages {
         assert_ne!(events[message.from].host, events[message.to].host);
         assert!(!broken.is_empty() || depths[message.from] < depths[message.to]);
     }
+
     // If an event's own clock does not count it, the written log has no entry for it.
     if events.iter().any(|event| event.number() == 0) {
         return;
     }
+
     let mut log = String::new();
     for event in events {
         write_event(&mut log, &event.host, &event.clock, &event.text).expect("its host was in a log");
     }
-    let again: Log = log.parse().unwrap_or_else(|error| panic!("{error} in {log:?}"));
-    assert_eq!(again.executions.len(), 1, "{log:?}");
-    let flat = |char: char| char.is_control() || matches!(char, '\u{2028}' | '\u{2029}');
-    for (event, again) in events.iter().zip(&again.executions[0].events) {
-        assert_eq!((&event.host, &event.clock), (&again.host, &again.clock), "{log:?}");
-        assert_eq!(event.text.replace(flat, " ").trim(), again.text.trim(), "{log:?}");
+
+    let reparsed: Log = log.parse().unwrap_or_else(|error| panic!("{error} in {log:?}"));
+    assert_eq!(reparsed.executions.len(), 1, "{log:?}");
+
+    let is_line_break = |char: char| char.is_control() || matches!(char, '\u{2028}' | '\u{2029}');
+    for (event, reparsed) in events.iter().zip(&reparsed.executions[0].events) {
+        assert_eq!(&event.host, &reparsed.host, "{log:?}");
+        assert_eq!(&event.clock, &reparsed.clock, "{log:?}");
+        assert_eq!(event.text.replace(is_line_break, " ").trim(), reparsed.text.trim(), "{log:?}");
     }
-    assert_eq!(events.len(), again.executions[0].events.len(), "{log:?}");
+    assert_eq!(events.len(), reparsed.executions[0].events.len(), "{log:?}");
 }

@@ -42,36 +42,41 @@ pub fn frame(data: &[u8]) {
     for chunk in [1, usize::from(*first) / 2 + 2] {
         assert_eq!(read(&stream, chunk), whole, "in chunks of {chunk}");
     }
-    let Read { bodies, left, .. } = whole;
-    let mut again = Vec::new();
+
+    let Read { bodies, remainder, .. } = whole;
+    let mut encoded = Vec::new();
     for body in &bodies {
         assert!(body.len() <= LIMIT as usize, "a body of {} bytes", body.len());
-        frame::encode(LIMIT, &mut again, |buffer| put(buffer, body)).expect("it was within the limit");
+        frame::encode(LIMIT, &mut encoded, |buffer| put(buffer, body)).expect("it was within the limit");
     }
-    again.extend_from_slice(&left);
-    assert_eq!(again, stream, "frames and rest are not the stream");
+
+    encoded.extend_from_slice(&remainder);
+    assert_eq!(encoded, stream, "frames and rest are not the stream");
 }
 
 #[derive(Debug, PartialEq)]
 struct Read {
     bodies: Vec<Bytes>,
-    stopped: Option<FrameError>,
-    left: Vec<u8>,
+    failure: Option<FrameError>,
+    remainder: Vec<u8>,
 }
 
 fn read(stream: &[u8], chunk: usize) -> Read {
-    let (mut bodies, mut stopped, mut buffer) = (Vec::new(), None, BytesMut::new());
+    let mut bodies = Vec::new();
+    let mut failure = None;
+    let mut buffer = BytesMut::new();
     for bytes in stream.chunks(chunk.max(1)) {
         buffer.extend_from_slice(bytes);
-        while stopped.is_none() {
+        while failure.is_none() {
             match frame::decode(LIMIT, &mut buffer) {
                 Ok(Some(body)) => bodies.push(body),
                 Ok(None) => break,
-                Err(error) => stopped = Some(error),
+                Err(error) => failure = Some(error),
             }
         }
     }
-    Read { bodies, stopped, left: buffer.to_vec() }
+
+    Read { bodies, failure, remainder: buffer.to_vec() }
 }
 
 /// The bytes of all parts.
@@ -81,7 +86,8 @@ pub fn stream(pieces: &[Piece]) -> Vec<u8> {
         match piece {
             Piece::Raw(bytes) => stream.extend_from_slice(bytes),
             Piece::Framed(body) => {
-                frame::encode(u32::MAX, &mut stream, |buffer| put(buffer, body)).expect("4 GiB are no input");
+                frame::encode(u32::MAX, &mut stream, |buffer| put(buffer, body))
+                    .expect("inputs are shorter than 4 GiB");
             }
             Piece::Header { version, length, body_sum } => {
                 let fields = [&[*version][..], &length.to_le_bytes(), &body_sum.to_le_bytes()].concat();
@@ -90,6 +96,7 @@ pub fn stream(pieces: &[Piece]) -> Vec<u8> {
             }
         }
     }
+
     stream
 }
 
@@ -130,33 +137,38 @@ pub struct Script {
 pub fn journal(data: &[u8]) {
     let Some((first, rest)) = data.split_first() else { return };
     if first % 2 == 0 {
-        return judge(rest.to_vec(), None);
+        check_journal(rest.to_vec(), None);
+        return;
     }
     let Ok((script, _)) = postcard::take_from_bytes::<Script>(rest) else { return };
-    judge(written(&script), script.floor);
+    check_journal(written(&script), script.floor);
 }
 
-fn judge(file: Vec<u8>, floor: Option<u64>) {
+fn check_journal(file: Vec<u8>, floor: Option<u64>) {
     let length = file.len() as u64;
     let Ok(Some(mut scan)) = Scan::open(Bytes::from(file.clone()), floor) else { return };
     let header = *scan.header();
     let frames: Vec<Frame> = scan.by_ref().collect();
     let end_of_frames = check_order(&header, &frames);
     assert!(end_of_frames <= length, "{end_of_frames} bytes of frames in {length}");
+
     let salvaged: Vec<_> =
         Salvage::new(Bytes::from(file.clone()), &header, HEADER_BYTES as u64).take(frames.len()).collect();
     assert_eq!(salvaged, frames, "salvage does not begin with what the scan found");
+
     let sequence_next = header.first() + frames.len() as u64;
     match scan.end() {
         Ok(end) => {
-            assert_eq!((end.valid_length, end.sequence_next), (end_of_frames, sequence_next));
+            assert_eq!(end.valid_length, end_of_frames);
+            assert_eq!(end.sequence_next, sequence_next);
             let torn = end.torn.map_or((length, 0), |torn| (torn.offset, torn.bytes));
             assert_eq!(torn, (end_of_frames, length - end_of_frames));
             check_truncated(file, floor, &frames, end_of_frames);
         }
         Err(JournalError::Corrupt { offset, sequence, synced, witness, .. }) => {
-            assert_eq!((offset, sequence), (end_of_frames, sequence_next));
-            assert!(synced >= sequence, "what is corrupt had been synced");
+            assert_eq!(offset, end_of_frames);
+            assert_eq!(sequence, sequence_next);
+            assert!(synced >= sequence, "only a synced frame counts as corrupt");
             match witness {
                 Some(witness) => {
                     assert!(scan.salvage().any(|frame| frame.offset == witness && frame.synced == synced));
@@ -170,12 +182,16 @@ fn judge(file: Vec<u8>, floor: Option<u64>) {
 
 /// Checks that frames have no gaps and that their numbers increase by one. Returns the end of the last one.
 fn check_order(header: &Header, frames: &[Frame]) -> u64 {
-    let (mut offset, mut sequence) = (HEADER_BYTES as u64, header.first());
+    let mut offset = HEADER_BYTES as u64;
+    let mut sequence = header.first();
     for frame in frames {
-        assert_eq!((frame.offset, frame.sequence), (offset, sequence));
+        assert_eq!(frame.offset, offset);
+        assert_eq!(frame.sequence, sequence);
         assert!(frame.synced < frame.sequence);
-        (offset, sequence) = (frame.end(), sequence + 1);
+        offset = frame.end();
+        sequence = frame.sequence + 1;
     }
+
     offset
 }
 
@@ -184,13 +200,17 @@ fn check_truncated(mut file: Vec<u8>, floor: Option<u64>, frames: &[Frame], vali
     let open = |file: &[u8]| Scan::open(Bytes::copy_from_slice(file), floor);
     let mut scan = open(&file).expect("its header was read before").expect("it has a header");
     let header = *scan.header();
-    assert_eq!(scan.by_ref().collect::<Vec<_>>(), frames, "cut where it ends, it holds other frames");
-    let end = scan.end().expect("it was cut where it ends");
-    assert_eq!((end.valid_length, end.torn), (valid_length, None));
+    assert_eq!(scan.by_ref().collect::<Vec<_>>(), frames, "the truncated file has other frames");
+
+    let end = scan.end().expect("the file was truncated to its valid length");
+    assert_eq!(end.valid_length, valid_length);
+    assert_eq!(end.torn, None);
+
     let sequence = Writer::resume(&header, &end, u32::MAX).append(&mut file, |buffer| put(buffer, b"more"));
     assert_eq!(sequence, Ok(end.sequence_next));
+
     let mut scan = open(&file).expect("its header was read before").expect("it has a header");
-    assert_eq!(scan.by_ref().count(), frames.len() + 1, "written on, it holds other frames");
+    assert_eq!(scan.by_ref().count(), frames.len() + 1, "an append must add exactly one frame");
     assert_eq!(scan.end().map(|end| end.torn), Ok(None));
 }
 
@@ -208,7 +228,7 @@ pub fn written(script: &Script) -> Vec<u8> {
 fn perform(act: &Act, file: &mut Vec<u8>, writer: &mut Writer) {
     match act {
         Act::Append(body) => {
-            writer.append(file, |buffer| put(buffer, body)).expect("4 GiB are no input");
+            writer.append(file, |buffer| put(buffer, body)).expect("inputs are shorter than 4 GiB");
         }
         Act::Sync => writer.mark_synced(u64::MAX),
         Act::Cut(length) => file.truncate(usize::from(*length)),
@@ -218,7 +238,9 @@ fn perform(act: &Act, file: &mut Vec<u8>, writer: &mut Writer) {
             }
         }
         Act::Blank(from, length) => {
-            file.iter_mut().skip(usize::from(*from)).take(usize::from(*length)).for_each(|byte| *byte = 0);
+            for byte in file.iter_mut().skip(usize::from(*from)).take(usize::from(*length)) {
+                *byte = 0;
+            }
         }
         Act::Copy(from, to, length) => {
             let piece: Vec<u8> =

@@ -13,10 +13,12 @@ fn replay(corpus: &str, target: fn(&[u8])) {
     let mut inputs: Vec<_> = entries.map(|entry| entry.expect("the folder can be read").path()).collect();
     inputs.sort();
     assert!(!inputs.is_empty(), "{} is empty", folder.display());
+
     let fails = |input: &&std::path::PathBuf| {
         let bytes = fs::read(input).expect("an input can be read");
         panic::catch_unwind(|| target(&bytes)).is_err()
     };
+
     let failed: Vec<_> = inputs.iter().filter(fails).collect();
     assert!(failed.is_empty(), "of {} inputs, these fail: {failed:#?}", inputs.len());
 }
@@ -50,7 +52,7 @@ replayed! {
 /// Random scripts for a failure detector. They start with settings that make a model, because random bytes
 /// rarely do.
 #[test]
-fn any_bytes_keep_the_promises_of_detectors() {
+fn detectors_keep_their_guarantees_for_random_scripts() {
     const SCRIPTS: u64 = 4_000;
     // A number of up to 30 bits.
     let number = |rng: &mut Rng, bits: u64| {
@@ -59,10 +61,12 @@ fn any_bytes_keep_the_promises_of_detectors() {
         let bytes = (0..count).map(|_| rng.draw().to_le_bytes()[0]).collect::<Vec<_>>();
         [&[u8::try_from(bits).unwrap_or(0)], &bytes[..]].concat()
     };
+
     let mut rng = Rng::new(17);
     for _ in 0..depth::scaled(SCRIPTS) {
         let kind = u8::try_from(rng.below(9)).unwrap_or(0);
         let mut script = vec![kind];
+
         // Flags, numbers of samples, durations.
         if matches!(kind, 1 | 3 | 4 | 5) {
             script.push(rng.draw().to_le_bytes()[0]);
@@ -73,9 +77,11 @@ fn any_bytes_keep_the_promises_of_detectors() {
         if kind != 0 {
             script.extend(number(&mut rng, 12));
         }
+
         for bits in [46, 30, 30, 40] {
             script.extend(number(&mut rng, bits));
         }
+
         for _ in 0..rng.below(60) {
             script.push(rng.draw().to_le_bytes()[0]);
             let bits = if rng.below(8) == 0 { 64 } else { 32 };
@@ -84,6 +90,7 @@ fn any_bytes_keep_the_promises_of_detectors() {
                 script.push(rng.draw().to_le_bytes()[0]);
             }
         }
+
         phi::detector(&script);
     }
 }

@@ -46,10 +46,12 @@ async fn a_counter_goes_on_from_its_sum() {
     for node in &running {
         assert_eq!(soon(node.read(|counter| counter.0)).await, Ok(42));
     }
+
     assert_eq!(soon(running[2].write(8)).await, Ok(50));
     stop(&running).await;
 
     let running = nodes(data.path());
     assert_eq!(soon(running[0].read(|counter| counter.0)).await, Ok(50));
+
     stop(&running).await;
 }

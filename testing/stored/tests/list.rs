@@ -32,9 +32,11 @@ async fn every_node_has_all_items_and_takes_more() {
     for node in &mut running {
         assert_eq!(items(node).await, ["bread", "milk", "salt"]);
     }
+
     let add =
         Command::Put { key: KEY, value: Some("tea".into()), copies: Copies::All, seen: Seen::default() };
     assert!(matches!(running[1].call(add).await, Event::Stored { .. }));
+
     stop(running).await;
 
     let mut running = nodes(data.path());

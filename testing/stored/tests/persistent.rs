@@ -29,11 +29,13 @@ fn words(node: &Node<Persistent<Words>>) -> String {
 #[test]
 fn a_database_continues_with_the_entries_that_only_its_log_has() {
     for commit in COMMITS {
-        let (directory, sessions) = (copy(&format!("{commit}/persistent")), sessions(commit));
+        let directory = copy(&format!("{commit}/persistent"));
+        let sessions = sessions(commit);
         let mut state: Words =
             postcard::from_bytes(&fs::read(path_of(&format!("{commit}/persistent.database"))).unwrap())
                 .unwrap();
         assert_eq!(state.words, ["existing", "first"]);
+
         for _restart in 0..2 {
             let node = Node::start_persistent(config(directory.path()), Persistent::new(state)).unwrap();
             assert_eq!(block_on(node.write_once(sessions[0], 1, "first".into())), Ok(2));
@@ -49,16 +51,15 @@ fn a_database_continues_with_the_entries_that_only_its_log_has() {
 #[test]
 fn a_cluster_starts_from_a_streamed_backup() {
     for commit in COMMITS {
-        let (directory, backup) = (
-            tempfile::tempdir().unwrap(),
-            fs::File::open(path_of(&format!("{commit}/persistent.backup"))).unwrap(),
-        );
+        let directory = tempfile::tempdir().unwrap();
+        let backup = fs::File::open(path_of(&format!("{commit}/persistent.backup"))).unwrap();
         let node =
             Node::start_persistent_from(backup, config(directory.path()), Persistent::new(Words::default()))
                 .unwrap();
         assert_eq!(block_on(node.write_once(sessions(commit)[1], 5, "second".into())), Ok(4));
         assert_eq!(block_on(node.write("new".into())), Ok(5));
         assert_eq!(words(&node), "existing first plain second new");
+
         block_on(node.stop()).unwrap();
     }
 }
@@ -87,6 +88,7 @@ fn a_follower_catches_up_from_archived_entries() {
 
     let found = (0..10).find_map(|_| block_on(nodes[2].read(|state| state.words.join(" "))).ok());
     assert_eq!(found, Some(archived_words()));
+
     let metrics = block_on(nodes[2].metrics()).unwrap();
     assert!(!metrics.contains("quorate_stream_bytes_received_total 0\n"), "the log had the entries");
     assert!(metrics.contains("quorate_streams_installed_total 0\n"), "it received the whole database");

@@ -33,22 +33,25 @@ where
 #[test]
 fn a_raft_node_recovers_its_snapshot_log_and_addresses() {
     use quorate_raft::node::{Builder, Command, Event, RaftNode};
-    let (node, mut lab) = (NODES[0], stored::<RaftNode>("c3b4687a/raft", &NODES[..1]));
+    let node = NODES[0];
+    let mut lab = stored::<RaftNode>("c3b4687a/raft", &NODES[..1]);
     let mut expected = [&["first and second"][..], &["third"; 9], &["last"]].concat();
     for line in ["today", "after a restart"] {
         lab.start(node, Builder::new(node, [(node, "overridden")]).unwrap()).unwrap();
         lab.run(SECOND);
         lab.submit(node, Command::Propose(line.into()));
         lab.run(SECOND);
+
         let found = lab.take_events().into_iter().flat_map(|(_, event)| match event {
             Event::Restore { snapshot } => snapshot.parts().to_vec(),
             Event::Committed { entries, .. } => {
-                entries.iter().filter_map(|it| it.payload.data().cloned()).collect()
+                entries.iter().filter_map(|entry| entry.payload.data().cloned()).collect()
             }
             _ => Vec::new(),
         });
         expected.push(line);
         assert_eq!(found.collect::<Vec<Bytes>>(), expected);
+
         let address = |id| lab.node(node).unwrap().address(id).unwrap().clone();
         assert_eq!([NODES[0], NODES[1]].map(address), ["one", "two"]);
     }
@@ -62,6 +65,7 @@ fn a_raft_membership_records_the_support_for_learners() {
     for &id in &NODES[..2] {
         lab.start(id, Builder::new(id, NODES.map(|id| (id, ""))).unwrap()).unwrap();
     }
+
     lab.run(5 * SECOND);
 
     let add = Change::AddLearner { id: NodeId(4), address: "four".into() };
@@ -77,13 +81,16 @@ fn a_paxos_log_recovers_the_snapshot_and_the_vote_of_a_node_that_joined() {
         Voters,
         log::{Command, Config, Event, Log},
     };
-    let (nodes, initial) = (&NODES[..2], Voters::majority([NODES[0]]).unwrap());
-    let (mut lab, mut expected) =
-        (stored::<Log>("c3b4687a/paxos", nodes), vec!["snapshot of first", "second"]);
+
+    let nodes = &NODES[..2];
+    let initial = Voters::majority([NODES[0]]).unwrap();
+    let mut lab = stored::<Log>("c3b4687a/paxos", nodes);
+    let mut expected = vec!["snapshot of first", "second"];
     for line in ["today", "after a restart"] {
         for &id in nodes {
             lab.start(id, Config { joins: id != NODES[0], ..Config::new(id, initial.clone()) }).unwrap();
         }
+
         lab.run(5 * SECOND);
         lab.submit(NODES[1], Command::Propose(line.into()));
         lab.run(SECOND);
@@ -91,7 +98,7 @@ fn a_paxos_log_recovers_the_snapshot_and_the_vote_of_a_node_that_joined() {
         let found = events.flat_map(|(_, event)| match event {
             Event::Restore { snapshot } => snapshot.parts().to_vec(),
             Event::Committed { entries, .. } => {
-                entries.iter().filter_map(|it| it.payload.data().cloned()).collect()
+                entries.iter().filter_map(|entry| entry.payload.data().cloned()).collect()
             }
             _ => Vec::new(),
         });
@@ -107,13 +114,17 @@ fn an_executor_continues_a_generated_plan_and_a_cancellation() {
         Config, Plan, Report, Step,
         executor::{Command, Event, Executor, Failure},
     };
+
     let plan = Plan::from_input("vm", |plan, disks| {
         let plan = plan.stage(disks.iter().map(|disk| Step::undoable("disk").indexed((*disk).into())));
         Some(plan.stage([Step::pivot("boot").takes("disk")]))
     });
-    let (node, mut lab) = (NODES[0], stored::<Executor>("c3b4687a/sagas", &NODES[..1]));
+    let node = NODES[0];
+    let mut lab = stored::<Executor>("c3b4687a/sagas", &NODES[..1]);
     lab.start(node, Config::new(node, vec![plan])).unwrap();
-    let (mut calls, mut outcomes) = (Vec::new(), Vec::new());
+
+    let mut calls = Vec::new();
+    let mut outcomes = Vec::new();
     while let Some((_, event)) = lab.next_event(SECOND) {
         match event {
             Event::Run(run) => {
@@ -121,12 +132,14 @@ fn an_executor_continues_a_generated_plan_and_a_cancellation() {
                 lab.submit(node, Command::Report { key: run.key, report: Report::Done("today".into()) });
             }
             Event::Ended { saga, outcome, .. } => {
-                let disks = outcome.map(|results| results.all("disk").map(|it| it.1.clone()).collect());
+                let disks =
+                    outcome.map(|results| results.all("disk").map(|(_, result)| result.clone()).collect());
                 outcomes.push((saga.number, disks));
             }
             _ => {}
         }
     }
+
     assert_eq!(calls, [("disk", 7, false), ("disk", 9, true), ("boot", 0, false)]);
     assert_eq!(
         outcomes,
@@ -141,6 +154,7 @@ fn the_compensations_of_open_sagas_get_what_their_actions_took() {
         Act, Config, Job, NotDone, Script,
         executor::{Event, Executor},
     };
+
     type Deleted = mpsc::Sender<(u32, Option<String>)>;
 
     let refuse = |_, _: Job<u32>| async { Err::<u32, _>(NotDone::Refused) };
@@ -149,6 +163,7 @@ fn the_compensations_of_open_sagas_get_what_their_actions_took() {
         deleted.send((job.takes, disk))?;
         Ok(())
     };
+
     let script = Script::new("vm")
         .stage([Act::undoable("id", refuse, |_, _| async { Ok(()) })])
         .stage([Act::undoable_with_takes("disk", create, delete).takes("id")])
@@ -158,6 +173,7 @@ fn the_compensations_of_open_sagas_get_what_their_actions_took() {
     let mut lab = stored::<Executor>("20208aa5/sagas", &[node]);
     lab.start(node, Config::new(node, vec![script.plan()])).unwrap();
     let (sender, deleted) = mpsc::channel();
+
     while let Some((_, event)) = lab.next_event(SECOND) {
         if let Event::Run(run) = event {
             lab.submit(node, script.execute_now(sender.clone(), &run));
@@ -176,8 +192,10 @@ fn a_decision_without_cooperative_termination_reaches_each_participant() {
     for id in NODES {
         lab.start(id, Config::new(id)).unwrap();
     }
+
     let branches = |id| lab.node(id).unwrap().in_doubt().map(|(_, branch)| branch.clone());
     assert_eq!(NODES.into_iter().flat_map(branches).collect::<Vec<_>>(), ["two", "three"]);
+
     let mut finished = Vec::new();
     while let Some((node, event)) = lab.next_event(5 * SECOND) {
         if let Event::Finish { txn, outcome } = event {
@@ -185,6 +203,7 @@ fn a_decision_without_cooperative_termination_reaches_each_participant() {
             lab.submit(node, Command::Done { txn });
         }
     }
+
     finished.sort_by_key(|(node, _)| *node);
     assert_eq!(finished, [(NODES[1], Outcome::Commit), (NODES[2], Outcome::Commit)]);
     assert!(NODES.iter().all(|id| lab.node(*id).unwrap().open() == 0));

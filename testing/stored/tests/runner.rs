@@ -17,7 +17,9 @@ async fn append(data: &Path, line: &'static str) -> Vec<Bytes> {
     let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
     let mut node: Runner<Raft> = Runner::open(folder, config, Limits::default()).unwrap();
     let recovery = node.recovery();
-    assert!(recovery.checkpoint_records > 0 && recovery.torn_bytes == 0, "{recovery:?}");
+    assert!(recovery.checkpoint_records > 0, "{recovery:?}");
+    assert_eq!(recovery.torn_bytes, 0, "{recovery:?}");
+
     node.submit(Tag(1), Command::Propose(line.into()));
 
     let _stop = StopOnDrop(node.inbox());

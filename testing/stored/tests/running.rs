@@ -34,6 +34,7 @@ pub(crate) fn copy(stored: &str) -> TempDir {
             fs::copy(file.path(), to.join(file.file_name())).unwrap();
         }
     }
+
     copy
 }
 

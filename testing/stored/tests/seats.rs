@@ -24,11 +24,14 @@ async fn a_hall_keeps_its_bookings_and_takes_more() {
     let data = copy("8d47aaad/seats");
     let node = start(data.path());
     assert_eq!(names(&node).await, ["Ann", "Ben"]);
+
     let book = Command::Book { seat: 9, name: "Cleo".into() };
     assert_eq!(soon(node.write(Request::Plain(book))).await, Ok(Response::Reply(Reply::Done)));
+
     soon(node.stop()).await.unwrap();
 
     let node = start(data.path());
     assert_eq!(names(&node).await, ["Ann", "Ben", "Cleo"]);
+
     soon(node.stop()).await.unwrap();
 }

@@ -49,10 +49,12 @@ async fn expect(nodes: &[Service], sessions: &[(u64, usize)], lines: &[String]) 
         // Waits for a leader: on a busy host, an election can outlast one call.
         soon(async { while node.read(|_| ()).await.is_err() {} }).await;
     }
+
     for &(id, reply) in sessions {
         let session = Session { node: nodes[0].clone(), id, number: 1, attempts_max: 10 };
         assert_eq!(soon(session.retry("a duplicate".into())).await, Ok(reply), "session {id}");
     }
+
     for node in nodes {
         assert_eq!(soon(node.read(|sessions| sessions.state().0.clone())).await.unwrap(), lines);
     }
@@ -72,6 +74,7 @@ async fn a_service_keeps_its_state_sessions_and_members() {
     for node in &nodes {
         assert_eq!(node.watch().borrow().members, [1, 3]);
     }
+
     write_in_a_new_session(&nodes[2]).await;
     stop(&nodes).await;
 
@@ -82,8 +85,11 @@ async fn a_service_keeps_its_state_sessions_and_members() {
 
 #[tokio::test]
 async fn a_new_cluster_starts_from_a_backup() {
-    let (backup, data) = (backup(), tempfile::tempdir().unwrap());
-    assert_eq!((backup.cluster(), backup.last()), ("service", (3, 53)));
+    let backup = backup();
+    let data = tempfile::tempdir().unwrap();
+    assert_eq!(backup.cluster(), "service");
+    assert_eq!(backup.last(), (3, 53));
+
     let config = config("new", data.path(), 1, &addresses([1]));
     let nodes = [Node::start_from(&backup, config, Sessions::new(Lines::default())).unwrap()];
     expect(&nodes, &SESSIONS[..2], &lines(&[])).await;
@@ -131,7 +137,9 @@ async fn a_stored_cluster_id_keeps_other_clusters_out() {
         Node::start(config("restored", data.path(), id, addresses), Sessions::new(Lines::default())).unwrap()
     });
     expect(&nodes[..2], &[], &lines(&["third session"])).await;
+
     let added = soon(nodes[0].add(3, addresses[2].1.parse().unwrap())).await;
     assert_eq!(added, Err(Error::OtherCluster { node: 3 }));
+
     stop(&nodes).await;
 }

@@ -27,8 +27,10 @@ async fn a_setting_keeps_its_version_and_can_be_changed() {
     for node in &mut running {
         assert_eq!(node.call(Command::Read { key: KEY }).await, holds(3, "green"));
     }
+
     let swap = Command::Swap { key: KEY, version: 3, value: Some("blue".into()) };
     assert_eq!(running[0].call(swap).await, holds(4, "blue"));
+
     stop(running).await;
 
     let mut running = nodes(data.path());

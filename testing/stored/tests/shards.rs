@@ -18,8 +18,8 @@ fn balances(changes: &[(&str, i64)]) -> Balances {
     accounts.0
 }
 
-/// On new addresses, and with the default settings: the layout and the replication factor must come from the
-/// stored data.
+/// Starts the nodes on new addresses and with the default settings, so the layout and the replication factor
+/// must come from the stored data.
 fn start<const N: usize>(cluster: &str, data: &Path, ids: [u64; N]) -> [Shards<Accounts>; N] {
     let addresses = addresses(ids);
     ids.map(|id| {
@@ -36,12 +36,13 @@ async fn stop(nodes: &[Shards<Accounts>]) {
 }
 
 /// Each shard has exactly those accounts that are routed to it.
-async fn expect(node: &Shards<Accounts>, balances: Balances) {
+async fn assert_balances(node: &Shards<Accounts>, balances: Balances) {
     soon(node.settled()).await.unwrap();
     let mut shards = BTreeMap::<_, Balances>::new();
     for (name, balance) in balances {
         shards.entry(node.part_of(name.clone()).await.unwrap()).or_default().insert(name, balance);
     }
+
     assert_eq!(shards.len(), node.status().await.unwrap().parts.len());
     for accounts in shards.values() {
         for name in accounts.keys() {
@@ -52,7 +53,7 @@ async fn expect(node: &Shards<Accounts>, balances: Balances) {
 
 /// Checks the balances, then runs a transaction over all keys, which shows that none is still locked, and
 /// checks that it survives a restart.
-async fn all_accounts_are_kept<const N: usize>(
+async fn assert_accounts_are_kept<const N: usize>(
     cluster: &str,
     ids: [u64; N],
     layout: Layout,
@@ -61,9 +62,10 @@ async fn all_accounts_are_kept<const N: usize>(
     let data = copy(&format!("1be35dc3/{cluster}"));
     let mut balances = balances(changes);
     let nodes = start(cluster, data.path(), ids);
-    expect(&nodes[0], balances.clone()).await;
+    assert_balances(&nodes[0], balances.clone()).await;
     let status = nodes[0].status().await.unwrap();
-    assert_eq!((status.layout, status.nodes), (Some(layout), ids.to_vec()));
+    assert_eq!(status.layout, Some(layout));
+    assert_eq!(status.nodes, ids.to_vec());
     assert!(status.parts.iter().all(|part| part.nodes.len() == 2), "{:?}", status.parts);
     soon(nodes[1].transact(balances.keys().map(|name| (name.clone(), 1)))).await.unwrap();
     stop(&nodes).await;
@@ -72,23 +74,23 @@ async fn all_accounts_are_kept<const N: usize>(
         *balance += 1;
     }
     let nodes = start(cluster, data.path(), ids);
-    expect(&nodes[N - 1], balances).await;
+    assert_balances(&nodes[N - 1], balances).await;
     stop(&nodes).await;
     status.parts.into_iter().map(|part| part.first).collect()
 }
 
-/// After two splits, and moves to a third node. The writer exited right after the last transaction had
-/// returned.
+/// The stored cluster has split twice, and has moved shards to a third node. The writer exited right after
+/// the last transaction had returned.
 #[tokio::test]
 async fn ranges_keep_their_accounts_and_bounds() {
     let changes = [("a", -30), ("z", 30), ("b", -12), ("m", 5), ("y", 7)];
-    let first_keys = all_accounts_are_kept("ranges", [1, 2, 3], Layout::Ranges, &changes).await;
+    let first_keys = assert_accounts_are_kept("ranges", [1, 2, 3], Layout::Ranges, &changes).await;
     assert_eq!(first_keys, ["", "h", "q"].map(|key| Some(key.into())));
 }
 
 #[tokio::test]
 async fn keys_are_hashed_to_the_shards_that_have_them() {
-    all_accounts_are_kept("hashes", [1, 2], Layout::Hash(4), &[("a", -30), ("z", 30)]).await;
+    assert_accounts_are_kept("hashes", [1, 2], Layout::Hash(4), &[("a", -30), ("z", 30)]).await;
 }
 
 #[tokio::test]
@@ -98,16 +100,21 @@ async fn a_backup_restores_its_accounts_and_bounds() {
 }
 
 async fn restore(file: &str) {
-    let (data, addresses) = (tempfile::tempdir().unwrap(), addresses([1, 2]));
+    let data = tempfile::tempdir().unwrap();
+    let addresses = addresses([1, 2]);
     let nodes = [1, 2].map(|id| {
         let backup = Backup::read_from(std::fs::File::open(path_of(file)).unwrap()).unwrap();
-        assert_eq!((backup.cluster(), backup.layout()), ("ranges", Layout::Ranges));
+        assert_eq!(backup.cluster(), "ranges");
+        assert_eq!(backup.layout(), Layout::Ranges);
         let nodes = addresses.iter().map(|(id, address)| (*id, address.as_str()));
         let config = Config::new("restored", id, data.path().join(id.to_string()), nodes).unwrap();
         Shards::start_from(backup, config).unwrap()
     });
-    expect(&nodes[1], balances(&[("a", -30), ("z", 30)])).await;
-    let first_keys: Vec<_> = nodes[0].status().await.unwrap().parts.into_iter().map(|it| it.first).collect();
+    assert_balances(&nodes[1], balances(&[("a", -30), ("z", 30)])).await;
+
+    let first_keys: Vec<_> =
+        nodes[0].status().await.unwrap().parts.into_iter().map(|part| part.first).collect();
     assert_eq!(first_keys, ["", "h", "q"].map(|key| Some(key.into())));
+
     stop(&nodes).await;
 }

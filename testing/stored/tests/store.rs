@@ -31,49 +31,52 @@ async fn start(data: &Path, id: u64) -> Node {
 }
 
 /// Sends these requests to a node, and expects these replies.
-async fn expect(node: &Node, calls: &[(&str, &str)]) {
+async fn assert_replies(node: &Node, calls: &[(&str, &str)]) {
     let mut client = TcpStream::connect(node.client_address()).await.unwrap();
     for (request, reply) in calls {
         client.write_all(format!("{request}\r\n").as_bytes()).await.unwrap();
-        let mut heard = vec![0; reply.len()];
-        soon(client.read_exact(&mut heard)).await.unwrap();
-        assert_eq!(String::from_utf8_lossy(&heard), *reply, "{request}");
+        let mut received = vec![0; reply.len()];
+        soon(client.read_exact(&mut received)).await.unwrap();
+        assert_eq!(String::from_utf8_lossy(&received), *reply, "{request}");
     }
 }
 
 /// Node `id` still has all keys. It accepts another write, which survives a restart.
-async fn all_keys_are_kept(stored: &str, id: u64, more: &[(&str, &str)]) {
+async fn assert_keys_are_kept(stored: &str, id: u64, more: &[(&str, &str)]) {
     let data = copy(stored);
     let node = start(data.path(), id).await;
-    expect(&node, &KEPT).await;
-    expect(&node, more).await;
-    expect(&node, &[("INCR count", ":43\r\n"), ("PERSIST lease", ":1\r\n")]).await;
+    assert_replies(&node, &KEPT).await;
+    assert_replies(&node, more).await;
+    assert_replies(&node, &[("INCR count", ":43\r\n"), ("PERSIST lease", ":1\r\n")]).await;
+
     soon(node.stop()).await.unwrap();
 
     let node = start(data.path(), id).await;
-    expect(&node, &[("GET count", "$2\r\n43\r\n"), ("PTTL lease", ":-1\r\n"), KEPT[0], KEPT[6]]).await;
-    expect(&node, more).await;
+    assert_replies(&node, &[("GET count", "$2\r\n43\r\n"), ("PTTL lease", ":-1\r\n"), KEPT[0], KEPT[6]])
+        .await;
+    assert_replies(&node, more).await;
+
     soon(node.stop()).await.unwrap();
 }
 
 #[tokio::test]
-async fn a_store_of_the_first_format() {
-    all_keys_are_kept("f15a821/store", 1, &[]).await;
+async fn a_store_of_the_first_format_keeps_its_keys() {
+    assert_keys_are_kept("f15a821/store", 1, &[]).await;
 }
 
-/// Since then, snapshots have the numbers of changes, and the log has transactions.
+/// In this format, snapshots have the numbers of changes, and the log has transactions.
 #[tokio::test]
-async fn a_store_with_transactions() {
-    all_keys_are_kept("20e18b4/store", 1, &[("GET watched", "$1\r\n2\r\n")]).await;
+async fn a_store_with_transactions_keeps_its_keys() {
+    assert_keys_are_kept("20e18b4/store", 1, &[("GET watched", "$1\r\n2\r\n")]).await;
 }
 
 /// The cluster was bootstrapped with node 1. Only the stored membership change says that node 2 replaced it.
 #[tokio::test]
-async fn a_store_whose_members_have_changed() {
-    all_keys_are_kept("d58f5e6/store", 2, &[("GET watched", "$1\r\n2\r\n")]).await;
+async fn a_store_whose_members_have_changed_keeps_its_keys() {
+    assert_keys_are_kept("d58f5e6/store", 2, &[("GET watched", "$1\r\n2\r\n")]).await;
 }
 
-/// With [`KEPT`], all keys of `1be35dc3`.
+/// The keys that `1be35dc3` stored in addition to [`KEPT`].
 const KEPT_BY_1BE35DC3: [(&str, &str); 6] = [
     ("GET watched", "$1\r\n2\r\n"),
     ("GET filler", "$44\r\n100 of 100, so that the log gets long enough\r\n"),
@@ -85,8 +88,8 @@ const KEPT_BY_1BE35DC3: [(&str, &str); 6] = [
 
 /// The directory has a cluster id, and the log has the writes of `SET … IFEQ` and `DELEX`.
 #[tokio::test]
-async fn a_store_with_conditional_writes() {
-    all_keys_are_kept("1be35dc3/store", 2, &KEPT_BY_1BE35DC3).await;
+async fn a_store_with_conditional_writes_keeps_its_keys() {
+    assert_keys_are_kept("1be35dc3/store", 2, &KEPT_BY_1BE35DC3).await;
 }
 
 #[tokio::test]
@@ -94,7 +97,7 @@ async fn a_dump_is_restored() {
     let data = tempfile::tempdir().unwrap();
     let node = start(data.path(), 1).await;
     soon(dump::restore(node.client_address(), &path_of("1be35dc3/store.dump"))).await.unwrap();
-    expect(&node, &KEPT).await;
-    expect(&node, &KEPT_BY_1BE35DC3).await;
+    assert_replies(&node, &KEPT).await;
+    assert_replies(&node, &KEPT_BY_1BE35DC3).await;
     soon(node.stop()).await.unwrap();
 }

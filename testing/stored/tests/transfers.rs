@@ -31,6 +31,7 @@ async fn a_decided_transfer_is_done_everywhere() {
     let txn = Txn { node: NodeId(1), number: (1 << 32) + 2 };
     let ([coordinator, first, mut second], promised) = nodes(data.path()).await;
     assert_eq!(promised, [vec![], vec![], vec![(txn, ("ben".to_owned(), 12))]]);
+
     finish(&mut second, txn).await;
     let is_open = || async { coordinator.handle.inspect(|commit, _| commit.open()).await.unwrap() > 0 };
     soon(async { while is_open().await {} }).await;
@@ -38,6 +39,7 @@ async fn a_decided_transfer_is_done_everywhere() {
 
     let ([mut coordinator, mut first, mut second], promised) = nodes(data.path()).await;
     assert_eq!(promised, [vec![], vec![], vec![]]);
+
     let shares = vec![(NodeId(2), "one".into()), (NodeId(3), "two".into())];
     coordinator.handle.submit(Tag(1), Command::Begin { shares }).await.unwrap();
     let mut begun = txn;
@@ -47,9 +49,11 @@ async fn a_decided_transfer_is_done_everywhere() {
         begun = txn;
         participant.call(Command::Vote { txn, vote: Vote::Yes }).await;
     }
+
     assert!(begun > txn, "{begun} had its name before");
     let decided = Event::Decided { tag: Tag(1), txn: begun, outcome: Outcome::Commit };
     assert_eq!(coordinator.event().await, decided);
+
     finish(&mut first, begun).await;
     finish(&mut second, begun).await;
     stop(vec![coordinator, first, second]).await;

@@ -47,7 +47,9 @@ async fn a_trip_goes_on_where_it_was_killed() {
     let trips = &mut running[0];
     book(trips, key(1, 2), "payment", &["flight-1", "hotel-1"], "payment-1").await;
     assert_eq!(trips.event().await, Event::Ended { saga: key(1, 0).saga, is_done: true });
+
     let next = trips.call(Command::Start { plan: "trip", input: "ben".into() }).await;
     assert_eq!(next, Event::Started { tag: Tag(1), saga: key(2, 0).saga });
+
     stop(running).await;
 }
