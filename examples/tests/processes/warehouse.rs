@@ -53,7 +53,7 @@ pub(crate) fn survives_kills_and_rejects_bad_requests(_kills: u32) {
     let new_token = sell_out_and_await_restock(&cluster, "washer");
     nodes[leader - 1] = Some(cluster.start("start", leader));
     assert_eq!(cluster.retry(leader, "GET /stock/bolt", &Value::Null), (200, json!(WRITES)));
-    let is_ready = || cluster.send(leader, "GET /ready", &Value::Null).is_ok_and(|it| it.0 == 200);
+    let is_ready = || cluster.send(leader, "GET /ready", &Value::Null).is_ok_and(|(status, _)| status == 200);
     assert!((0..10).any(|_| cluster.retry(leader, "GET /stock/bolt", &Value::Null).0 == 200 && is_ready()));
 
     // The former leader's late write reaches the new one.
@@ -142,7 +142,7 @@ fn joins_by_a_snapshot_with_a_gapless_feed(cluster: &Cluster) {
 
     let metrics = cluster.send(4, "GET /metrics", &Value::Null).unwrap().1;
     let installed =
-        metrics.as_str().unwrap().lines().find(|it| it.starts_with("quorate_streams_installed_total"));
+        metrics.as_str().unwrap().lines().find(|line| line.starts_with("quorate_streams_installed_total"));
     assert!(!installed.unwrap().ends_with(" 0"), "node 4 has installed a snapshot");
 }
 
@@ -185,7 +185,9 @@ impl Cluster {
 
     /// Tries the first three nodes in turn, from `node` on, until one is available.
     pub(crate) fn retry(&self, node: usize, request: &str, body: &Value) -> (u16, Value) {
-        let attempt = |nth| self.send((node - 1 + nth) % 3 + 1, request, body).ok().filter(|it| it.0 != 503);
+        let attempt = |nth| {
+            self.send((node - 1 + nth) % 3 + 1, request, body).ok().filter(|(status, _)| *status != 503)
+        };
         (0..100).find_map(attempt).expect("a node that is available")
     }
 

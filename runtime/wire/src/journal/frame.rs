@@ -54,7 +54,9 @@ impl FrameHeader {
     fn parse(bytes: &[u8]) -> Option<(Self, Sealed<'_>)> {
         let sealed = Sealed::front::<FRAME_HEADER_BYTES>(bytes)?;
         let mut fields = sealed;
-        let (length, sequence, synced) = (fields.u32()?, fields.u64()?, fields.u64()?);
+        let length = fields.u32()?;
+        let sequence = fields.u64()?;
+        let synced = fields.u64()?;
         Some((Self { length, sequence, synced, body_sum: fields.u32()? }, sealed))
     }
 

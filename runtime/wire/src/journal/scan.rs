@@ -84,7 +84,8 @@ impl Scan {
     /// others.
     pub fn end(&mut self) -> Result<End, JournalError> {
         self.by_ref().for_each(drop);
-        let (offset, sequence) = (self.at as u64, self.next);
+        let offset = self.at as u64;
+        let sequence = self.next;
         let fault = self.fault();
         let lost = |synced, witness| JournalError::Corrupt { offset, sequence, synced, fault, witness };
         if let Some(witness) = self.salvage().find(|frame| frame.synced >= sequence) {

@@ -31,7 +31,8 @@ pub(super) fn without_suffixes(text: &str) -> Cow<'_, str> {
                 if text.get(token_start..offset).is_some_and(has_suffix) {
                     suffixes.push(offset - 1);
                 }
-                (in_comment, token_start) = (byte == b';', offset + 1);
+                in_comment = byte == b';';
+                token_start = offset + 1;
             }
             _ => {}
         }

@@ -24,7 +24,8 @@ pub fn random_stale_history(rng: &mut Rng, operations: usize, keys: usize) -> St
     let mut builder = HistoryBuilder::new();
     let mut running: Vec<Option<(u8, Option<u8>)>> = vec![None; 1 + rng.below(4)];
     let mut processes: Vec<u64> = (0..).take(running.len()).collect();
-    let (mut invoked, mut written) = (0, vec![vec![0]; keys]);
+    let mut invoked = 0;
+    let mut written = vec![vec![0]; keys];
     while invoked < operations || running.iter().any(Option::is_some) {
         let client = rng.below(running.len());
         match running[client].take() {

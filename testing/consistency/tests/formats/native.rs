@@ -43,7 +43,8 @@ fn entry(rng: &mut Rng, line: usize) -> Entry {
 
 #[test]
 fn the_native_format_preserves_every_recording() {
-    let (mut entries, mut others) = (0, [0; 4]);
+    let mut entries = 0;
+    let mut others = [0; 4];
     for seed in 0..depth::scaled(3_000) {
         let mut rng = Rng(seed);
         let model = rng.chance(50).then(|| (*rng.pick(&WORDS)).to_owned());

@@ -82,7 +82,8 @@ fn every_history(operations: usize, mut each: impl FnMut(&[End], &[&Variant], bo
     let pending = pending();
     for shape in shapes(operations, 3) {
         let time_of = |end| shape.iter().position(|other| *other == end).unwrap_or(usize::MAX);
-        let (mut called_at, mut returned_at) = ([0; 4], [usize::MAX; 4]);
+        let mut called_at = [0; 4];
+        let mut returned_at = [usize::MAX; 4];
         for index in 0..operations {
             called_at[index] = time_of(End::Call(index));
             returned_at[index] = time_of(End::Return(index));
