@@ -31,11 +31,13 @@ fn a_cluster_continues_from_the_backup_of_another_one() {
     let configs = cluster(new.path(), 3);
     let nodes = restore_all(&configs, &backup);
     assert_eq!(block_on(nodes[0].write(1)), Ok(13));
+
     stop_all(&nodes);
     let nodes = start_all(&configs);
     for node in &nodes {
         assert_eq!(block_on(node.read(|counter| counter.0)), Ok(13));
     }
+
     stop_all(&nodes);
     let again = Node::start_from(&backup, configs[0].clone(), Counter(0));
     assert!(matches!(again, Err(StartError::Backup(BackupError::NotNew { .. }))));
@@ -49,12 +51,14 @@ fn a_file_with_a_backup_is_read_whole_or_rejected() {
     let mut file = Vec::new();
     backup.write_to(&mut file).unwrap();
     assert_eq!(Backup::read_from(&file[..]).unwrap(), backup);
+
     for length in 0..file.len() {
         assert!(Backup::read_from(&file[..length]).is_err(), "{length} of {} bytes", file.len());
         let mut damaged = file.clone();
         damaged[length] ^= 1;
         assert!(Backup::read_from(&damaged[..]).is_err(), "another byte at {length}");
     }
+
     file.push(0);
     assert!(matches!(Backup::read_from(&file[..]), Err(BackupError::Damaged)));
 }
@@ -79,10 +83,12 @@ fn an_interrupted_start_from_a_backup_is_not_treated_as_a_new_node() {
     let backup = twelve(old.path());
     let config = cluster(new.path(), 1).remove(0);
     stop_all(&start_all(std::slice::from_ref(&config)));
+
     let data = fs::read_dir(new.path()).unwrap().next().unwrap().unwrap().path();
     fs::write(data.join("TEMPORARY-BACKUP"), "").unwrap();
     let refused = Node::start(config.clone(), Counter(0));
     assert!(matches!(refused, Err(StartError::Backup(BackupError::Interrupted { .. }))));
+
     let nodes = restore_all(&[config], &backup);
     assert_eq!(block_on(nodes[0].read(|counter| counter.0)), Ok(12));
 }
@@ -95,16 +101,20 @@ fn a_new_cluster_begins_with_what_one_node_has_left() {
     for config in &mut configs {
         config.replica.snapshot_log_bytes_min = 500;
     }
+
     let nodes = start_all(&configs);
     for (sum, node) in (1..=100).zip(nodes.iter().cycle()) {
         assert_eq!(block_on(node.write(1)), Ok(sum));
     }
+
     assert_eq!(block_on(nodes[2].read(|counter| counter.0)), Ok(100));
     stop_all(&nodes);
     let missing = Backup::rescue(&cluster(&old.path().join("mistyped"), 1)[0], Counter(0));
     assert!(matches!(missing, Err(BackupError::NoNode { .. })));
+
     let rescued = Backup::rescue(&configs[2], Counter(0)).unwrap();
     assert!(rescued.last().1 > 100, "{:?}", rescued.last());
+
     let nodes = restore_all(&cluster(new.path(), 1), &rescued);
     assert_eq!(block_on(nodes[0].write(1)), Ok(101));
     assert_eq!(

@@ -88,6 +88,7 @@ async fn start(folder: &Path, time_per_byte: Duration) -> Vec<Node<Discard>> {
         config.listen = socket;
         nodes.push(Node::start(config, Discard).unwrap());
     }
+
     nodes
 }
 
@@ -106,11 +107,13 @@ async fn a_follower_under_steady_load_recovers_from_a_burst() {
     for node in &nodes {
         while node.read(|_| ()).await.is_err() {}
     }
+
     let follower = nodes.iter().find(|node| node.watch().borrow().role != Role::Leader).unwrap();
 
     for _ in 0..BURST_WRITES {
         write(follower);
     }
+
     let mut ticks = interval(Duration::from_secs(1) / WRITES_PER_SECOND);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     for _ in 0..5 * WRITES_PER_SECOND {
@@ -144,6 +147,7 @@ async fn assert_large_write_keeps_the_leader(nodes: &[Node<Discard>], role: Role
         for node in nodes {
             while node.read(|_| ()).await.is_err() {}
         }
+
         let Some(node) = nodes.iter().find(|node| node.watch().borrow().role == role) else { continue };
 
         let term = node.watch().borrow().term;
@@ -152,6 +156,7 @@ async fn assert_large_write_keeps_the_leader(nodes: &[Node<Discard>], role: Role
             return;
         }
     }
+
     panic!("each large write on a {role:?} has failed, or deposed the leader");
 }
 

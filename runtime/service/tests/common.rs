@@ -23,7 +23,7 @@ pub(crate) fn cluster(folder: &Path, nodes: u64) -> Vec<Config> {
         .collect()
 }
 
-/// The same with a certificate for each node.
+/// Like [`cluster`], with a certificate for each node.
 pub(crate) fn certified_cluster(folder: &Path, nodes: u64) -> Vec<Config> {
     let mut configs = cluster(folder, nodes);
     crate::certificates::issue(folder, &name(folder), configs.len());
@@ -38,7 +38,9 @@ pub(crate) fn start_all(configs: &[Config]) -> Vec<Node<Counter>> {
 }
 
 pub(crate) fn stop_all<'a, S: Replicated + 'a>(nodes: impl IntoIterator<Item = &'a Node<S>>) {
-    nodes.into_iter().for_each(|node| block_on(node.stop()).unwrap());
+    for node in nodes {
+        block_on(node.stop()).unwrap();
+    }
 }
 
 /// Directories and addresses for up to six nodes.

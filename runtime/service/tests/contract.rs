@@ -19,7 +19,7 @@ use crate::common::name;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Bug {
-    /// These four are correct.
+    // The first four variants are correct implementations.
     None,
     SyncsEachBatch,
     RepliesWithIndex,
@@ -62,7 +62,7 @@ enum Bug {
     PanicsInMidBatch,
 }
 
-/// It cannot be decoded if it is `None`.
+/// A number that cannot be decoded if it is `None`.
 #[derive(Serialize, Deserialize)]
 struct Number(#[serde(skip_serializing_if = "Option::is_none")] Option<u64>, Sign);
 
@@ -110,6 +110,7 @@ impl Db {
         if bug == Bug::RecoversStaged {
             tables.counts.append(&mut tables.staged);
         }
+
         Self {
             bug,
             visible: Arc::new(Mutex::new(tables)),
@@ -127,9 +128,11 @@ impl Db {
     }
 
     fn persist(&self, data: bool, metadata: bool) {
-        let (visible, disk) = (self.visible.lock().unwrap().clone(), &mut *self.disk.lock().unwrap());
+        let visible = self.visible.lock().unwrap().clone();
+        let disk = &mut *self.disk.lock().unwrap();
         if data {
-            (disk.counts, disk.staged) = (visible.counts, visible.staged);
+            disk.counts = visible.counts;
+            disk.staged = visible.staged;
         }
         if metadata {
             disk.metadata = visible.metadata;
@@ -149,14 +152,18 @@ impl PersistentStateMachine for Db {
     }
 
     fn apply(&mut self, batch: Batch<String>) -> Result<Replies<Reply>, Self::Error> {
-        let (bug, mut tables) = (self.bug, self.visible.lock().unwrap().clone());
+        let bug = self.bug;
+        let mut tables = self.visible.lock().unwrap().clone();
         let before = tables.counts.clone();
         let replies = batch.try_map(|index, name| {
             assert!(name != "poison", "a bug at {index}");
             assert!(bug != Bug::PanicsInMidBatch || tables.counts == before, "a bug at {index}");
-            let old = if bug == Bug::ReadsBeforeBatch { &before } else { &tables.counts }.get(&name);
-            let new = old.unwrap_or(&0) + if bug == Bug::LocalData { self.local } else { 1 };
+
+            let counts = if bug == Bug::ReadsBeforeBatch { &before } else { &tables.counts };
+            let increment = if bug == Bug::LocalData { self.local } else { 1 };
+            let new = counts.get(&name).unwrap_or(&0) + increment;
             tables.counts.insert(name, new);
+
             let total = tables.counts.entry(String::new()).or_default();
             if bug == Bug::InstallKeepsCache {
                 *total = self.cached_total.unwrap_or(*total);
@@ -173,14 +180,17 @@ impl PersistentStateMachine for Db {
             Ok::<_, Self::Error>(Reply(Number((bug != Bug::BadReply).then_some(reply), sign)))
         })?;
         assert!(bug != Bug::PanicsInCommit || tables.counts.is_empty(), "a bug in the commit");
+
         if bug == Bug::DropsOtherMetadata {
             tables.metadata.clear();
         }
+
         for (key, value) in replies.metadata().iter() {
             if bug != Bug::KeepsFirstMetadata || !tables.metadata.contains_key(&key) {
                 tables.metadata.insert(key, value.to_vec());
             }
         }
+
         *self.visible.lock().unwrap() = tables;
         let both = bug == Bug::SyncsEachBatch;
         self.persist(both || bug == Bug::WritesDataThrough, both || bug == Bug::WritesMetadataThrough);
@@ -193,21 +203,26 @@ impl PersistentStateMachine for Db {
     }
 
     fn snapshot(&self) -> Result<Rows<Self::Row, Self::Error>, Self::Error> {
-        let (bug, live) = (self.bug, Arc::clone(&self.visible));
-        let (mut seen, mut previous) = (live.lock().unwrap().clone(), None::<String>);
+        let bug = self.bug;
+        let live = Arc::clone(&self.visible);
+        let mut source = live.lock().unwrap().clone();
+        let mut previous = None::<String>;
         if bug == Bug::SnapshotLacksUnsynced {
-            seen = self.disk.lock().unwrap().clone();
+            source = self.disk.lock().unwrap().clone();
         }
+
         let rows = std::iter::from_fn(move || {
             let live = live.lock().unwrap();
             match bug {
-                Bug::SnapshotStartsLate if previous.is_none() => seen = live.clone(),
-                Bug::SnapshotPagesLiveData if previous.is_some() => seen = live.clone(),
-                Bug::InstallEndsSnapshots if live.installs != seen.installs => return None,
-                Bug::InstallFailsSnapshots if live.installs != seen.installs => return Some(Err("replaced")),
+                Bug::SnapshotStartsLate if previous.is_none() => source = live.clone(),
+                Bug::SnapshotPagesLiveData if previous.is_some() => source = live.clone(),
+                Bug::InstallEndsSnapshots if live.installs != source.installs => return None,
+                Bug::InstallFailsSnapshots if live.installs != source.installs => {
+                    return Some(Err("replaced"));
+                }
                 _ => {}
             }
-            let (name, count) = seen.counts.iter().find(|(name, _)| Some(*name) > previous.as_ref())?;
+            let (name, count) = source.counts.iter().find(|(name, _)| Some(*name) > previous.as_ref())?;
             previous = Some(name.clone());
             let sign = if bug == Bug::MisreadRow { Sign::Plus } else { Sign::None };
             Some(Ok((name.clone(), Number((bug != Bug::BadRow).then_some(*count), sign))))
@@ -244,17 +259,20 @@ impl PersistentStateMachine for Db {
     }
 
     fn finish_install(&mut self, _: Self::Staging, metadata: &Metadata) -> Result<(), Self::Error> {
-        let (bug, mut tables) = (self.bug, self.visible.lock().unwrap());
+        let bug = self.bug;
+        let mut tables = self.visible.lock().unwrap();
         let mut buffer = tables.counts.clone();
         buffer.retain(|name, count| self.disk.lock().unwrap().counts.get(name) != Some(count));
         if bug != Bug::InstallMerges {
             tables.counts.clear();
         }
+
         let staged = std::mem::take(&mut tables.staged);
         tables.counts.extend(staged);
         if bug == Bug::InstallKeepsBuffer {
             tables.counts.extend(buffer);
         }
+
         let stored = metadata.iter().filter(|(key, _)| bug != Bug::InstallSkipsSession || *key != 1);
         tables.metadata.extend(stored.map(|(key, value)| (key, value.to_vec())));
         tables.installs += 1;
@@ -270,15 +288,15 @@ fn check(bug: Bug, commands: &[&str]) -> Result<(), ContractError> {
     let disks = Mutex::new(BTreeMap::<String, Shared>::new());
     let open = |name: &str| {
         let disks = &mut *disks.lock().unwrap();
-        let disk =
-            Arc::clone(disks.entry(if bug == Bug::IgnoresName { "" } else { name }.into()).or_default());
+        let name = if bug == Bug::IgnoresName { "" } else { name };
+        let disk = Arc::clone(disks.entry(name.into()).or_default());
         Ok(Db::open(bug, disk, disks.len() as u64))
     };
-    check_contract(open, commands.iter().map(|it| (*it).to_owned()), |db| Ok(db.read()))
+    check_contract(open, commands.iter().map(|command| (*command).to_owned()), |db| Ok(db.read()))
 }
 
 #[test]
-fn correct_implementations_pass() {
+fn correct_implementations_pass_the_contract_check() {
     for bug in [Bug::None, Bug::RepliesWithIndex, Bug::SyncsEachBatch, Bug::InstallFailsSnapshots] {
         assert_eq!(check(bug, COMMANDS), Ok(()), "{bug:?}");
     }
@@ -329,6 +347,7 @@ fn each_bug_violates_its_rule() {
             missed.push((bug, result));
         }
     }
+
     assert_eq!(missed, []);
 }
 
@@ -350,6 +369,7 @@ fn a_panic_in_a_command_is_reported_with_its_index() {
     let node = start_alone(directory.path(), Bug::None);
     assert!((0..20).any(|_| block_on(node.write("a".into())).is_ok()));
     assert!(block_on(node.write("poison".into())).is_err());
+
     let ended = block_on(node.ended());
     let Ended::Broken(Broken::Panicked { at, message }) = ended else { panic!("{ended}") };
     assert_eq!(message, format!("a bug at {}", at.0));
@@ -389,31 +409,38 @@ fn a_row_that_cannot_be_read_back_fails_a_backup_with_advice() {
         let node = start_alone(directory.path(), bug);
         block_on(node.write("a".into())).unwrap();
         let error = block_on(node.stream_backup()).unwrap().write_to(Vec::new()).unwrap_err().to_string();
-        assert!(error.contains("a row") && error.contains("skip_serializing_if"), "{bug:?}: {error}");
+        assert!(error.contains("a row"), "{bug:?}: {error}");
+        assert!(error.contains("skip_serializing_if"), "{bug:?}: {error}");
         block_on(node.stop()).unwrap();
     }
 }
 
 #[tokio::test]
 async fn a_row_that_cannot_be_decoded_fails_its_stream_at_the_sender() {
-    let (directory, addresses) = (tempfile::tempdir().unwrap(), free_addresses::<2>());
-    let (path, nodes) = (directory.path(), [(1, &addresses[0][..]), (2, &addresses[1][..])]);
+    let directory = tempfile::tempdir().unwrap();
+    let addresses = free_addresses::<2>();
+    let path = directory.path();
+    let nodes = [(1, &addresses[0][..]), (2, &addresses[1][..])];
     let start = |config: Result<Config, _>, counts| {
-        let (mut config, disk) = (config.unwrap(), Tables { counts, ..Tables::default() });
+        let mut config = config.unwrap();
+        let disk = Tables { counts, ..Tables::default() };
         config.host.drain_max = Duration::from_millis(1); // `add` never ends
         Node::start_persistent(config, Persistent::new(Db::open(Bug::BadRow, Arc::new(disk.into()), 0)))
             .unwrap()
     };
+
     let leader = start(Config::new(&name(path), 1, path.join("1"), [nodes[0]]), [("a".into(), 1)].into());
     let joining = start(Config::joining(&name(path), 2, path.join("2"), nodes), Counts::new());
     let add = async { while leader.add(2, addresses[1].parse().unwrap()).await.is_err() {} };
     let failure =
         async { while leader.metrics().await.unwrap().contains("\nquorate_streams_failed_total 0\n") {} };
+
     tokio::select! {
         () = add => panic!("the node has joined"),
         ended = joining.ended() => panic!("{ended}"),
         () = failure => {}
     }
+
     assert!(leader.metrics().await.unwrap().contains("\nquorate_streams_failed_total "));
     leader.stop().await.unwrap();
     joining.stop().await.unwrap();

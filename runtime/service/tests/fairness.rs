@@ -65,10 +65,12 @@ fn writes_overtake_slow_local_reads<K: Kind>() {
         take_time();
         K::counts(state).values().sum::<u64>()
     };
+
     let mut reads: Vec<_> = (0..100).map(|_| begin(node.read_stale(scan))).collect();
     for nth in 1..=200 {
         drop(begin(K::write(&node, session, number + nth, "name".into())));
     }
+
     wait_until_committed(&node, before + 200);
     drop(release);
 
@@ -102,6 +104,7 @@ fn abandoned_reads_neither_run_nor_pile_up() {
     for _ in 0..100 {
         drop(begin(node.read_stale(count())));
     }
+
     let queued = Arc::strong_count(&runs) - 1;
     drop(begin(node.read(count())));
     drop(release);
@@ -110,6 +113,7 @@ fn abandoned_reads_neither_run_nor_pile_up() {
     block_on(node.read_stale(|_| ())).unwrap();
     assert_eq!(runs.load(SeqCst), 0);
     assert!(queued <= 8, "{queued} reads were queued");
+
     block_on(node.stop()).unwrap();
 }
 
@@ -152,6 +156,7 @@ fn an_incremental_snapshot_does_not_starve_commands() {
     block_on(node.write(())).unwrap();
     let _backup = begin(node.backup());
     while block_on(node.read_stale(|state| state.pieces)) == Ok(0) {}
+
     let before = block_on(node.status()).unwrap().last_index;
 
     let release = occupy(&node);
@@ -162,5 +167,6 @@ fn an_incremental_snapshot_does_not_starve_commands() {
     let replies: Vec<u64> = writes.into_iter().map(|write| block_on(write).unwrap()).collect();
     let pieces = replies[replies.len() - 1] - replies[0];
     assert!(pieces < COMMANDS / 2, "the commands waited for {pieces} pieces");
+
     block_on(node.stop()).unwrap();
 }

@@ -100,7 +100,7 @@ impl PersistentStateMachine for List {
 
 type Lists = Node<Persistent<List>>;
 
-fn single(directory: &Path, name: &str) -> Config {
+fn single_node_config(directory: &Path, name: &str) -> Config {
     Config::new(name, 1, directory.join(name), [(1, "127.0.0.1:0")]).unwrap()
 }
 
@@ -112,7 +112,8 @@ fn rows_at_stop(node: &Lists) -> Vec<u64> {
 
 /// A backup with the rows 7 and 8.
 fn backup(directory: &Path) -> Vec<u8> {
-    let node = Node::start_persistent(single(directory, "source"), List::with(&[7]).state()).unwrap();
+    let node =
+        Node::start_persistent(single_node_config(directory, "source"), List::with(&[7]).state()).unwrap();
     block_on(node.write(8)).unwrap();
     let mut bytes = Vec::new();
     block_on(node.stream_backup()).unwrap().write_to(&mut bytes).unwrap();
@@ -128,7 +129,8 @@ fn fail_each_step(
 ) -> u32 {
     let directory = tempfile::tempdir().unwrap();
     for step in 0.. {
-        let (config, list) = (single(directory.path(), &format!("step-{step}")), List::with(rows));
+        let config = single_node_config(directory.path(), &format!("step-{step}"));
+        let list = List::with(rows);
         list.tables().fails_after = Some(step);
         if let Ok(node) = start(config.clone(), &list) {
             let _ = block_on(node.stop()); // the failure may have reached the running node
@@ -136,6 +138,7 @@ fn fail_each_step(
         }
         assert_eq!(rows_at_stop(&start(config, &list).unwrap()), expected, "step {step}");
     }
+
     unreachable!("a start has few steps")
 }
 
@@ -148,13 +151,14 @@ fn a_start_from_existing_data_can_be_retried_after_each_failure() {
 fn a_restore_can_be_retried_after_each_failure() {
     let directory = tempfile::tempdir().unwrap();
     let backup = backup(directory.path());
-    let restore = |config: Config, list: &List| match Node::start_persistent_from(
-        &backup[..],
-        config.clone(),
-        list.state(),
-    ) {
-        Err(StartError::Backup(BackupError::NotNew { .. })) => Node::start_persistent(config, list.state()),
-        started => started,
+    let restore = |config: Config, list: &List| {
+        let started = Node::start_persistent_from(&backup[..], config.clone(), list.state());
+        match started {
+            Err(StartError::Backup(BackupError::NotNew { .. })) => {
+                Node::start_persistent(config, list.state())
+            }
+            started => started,
+        }
     };
     assert!(fail_each_step(&[], &[7, 8], restore) > 5);
 }
@@ -162,8 +166,11 @@ fn a_restore_can_be_retried_after_each_failure() {
 #[test]
 fn a_truncated_or_corrupt_backup_leaves_the_database_empty() {
     let directory = tempfile::tempdir().unwrap();
-    let (backup, config, list) = (backup(directory.path()), single(directory.path(), "new"), List::default());
+    let backup = backup(directory.path());
+    let config = single_node_config(directory.path(), "new");
+    let list = List::default();
     let restore = |bytes: &[u8]| Node::start_persistent_from(bytes, config.clone(), list.state());
+
     for at in (0..backup.len()).step_by(11) {
         let mut corrupt = backup.clone();
         corrupt[at] ^= 1;
@@ -176,6 +183,7 @@ fn a_truncated_or_corrupt_backup_leaves_the_database_empty() {
             assert!(list.tables().rows.is_empty());
         }
     }
+
     let started = Node::start_persistent(config.clone(), list.state());
     assert!(matches!(started, Err(StartError::Backup(BackupError::Interrupted { .. }))));
     assert_eq!(rows_at_stop(&restore(&backup).unwrap()), [7, 8]);
@@ -185,11 +193,16 @@ fn a_truncated_or_corrupt_backup_leaves_the_database_empty() {
 /// applies the command twice.
 #[test]
 fn a_database_that_changes_while_its_snapshot_is_taken_gives_no_backup() {
-    let (directory, list) = (tempfile::tempdir().unwrap(), List::default());
-    let node = Arc::new(Node::start_persistent(single(directory.path(), "running"), list.state()).unwrap());
-    let (session, writer) = (block_on(node.open_session()).unwrap(), Arc::clone(&node));
+    let directory = tempfile::tempdir().unwrap();
+    let list = List::default();
+    let node = Arc::new(
+        Node::start_persistent(single_node_config(directory.path(), "running"), list.state()).unwrap(),
+    );
+    let session = block_on(node.open_session()).unwrap();
+    let writer = Arc::clone(&node);
     list.tables().before_snapshot =
         Some(Box::new(move || block_on(writer.write_once(session, 1, 7)).unwrap()));
+
     let error = BackupStream::of_database(&list).unwrap_err();
     assert!(error.to_string().contains("stream_backup"), "{error}");
     assert_eq!(rows_at_stop(&node), [7]);
@@ -200,7 +213,9 @@ fn a_database_that_changes_while_its_snapshot_is_taken_gives_no_backup() {
 #[test]
 fn the_database_of_a_failed_first_start_is_rejected_once_another_has_taken_its_place() {
     let directory = tempfile::tempdir().unwrap();
-    let (config, first) = (single(directory.path(), "swapped"), List::with(&[7]));
+    let config = single_node_config(directory.path(), "swapped");
+    let first = List::with(&[7]);
+
     for step in 0.. {
         first.tables().fails_after = Some(step);
         assert!(Node::start_persistent(config.clone(), first.state()).is_err());
@@ -208,9 +223,11 @@ fn the_database_of_a_failed_first_start_is_rejected_once_another_has_taken_its_p
             break;
         }
     }
+
     assert!(
         rows_at_stop(&Node::start_persistent(config.clone(), List::default().state()).unwrap()).is_empty()
     );
+
     let error = Node::start_persistent(config, first.state()).map(drop).unwrap_err();
     assert_eq!(error.to_string(), DatabaseError::OtherLog.to_string());
 }

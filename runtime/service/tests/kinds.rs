@@ -58,10 +58,13 @@ pub(crate) fn in_memory() -> Sessions<InMemory> {
 /// Short timeouts, and several chunks and checkpoints for a small state.
 pub(crate) fn quick(mut config: Config) -> Config {
     let raft = &mut config.replica.raft;
-    [raft.heartbeat, raft.election_timeout, raft.outcome_timeout, config.host.drain_max] =
-        [10, 60, 600, 10].map(Duration::from_millis);
+    raft.heartbeat = Duration::from_millis(10);
+    raft.election_timeout = Duration::from_millis(60);
+    raft.outcome_timeout = Duration::from_millis(600);
+    config.host.drain_max = Duration::from_millis(10);
     config.replica.give_up_after = raft.outcome_timeout;
-    (raft.snapshot_part_bytes_max, config.host.checkpoint_bytes_min) = (200, 1 << 10);
+    raft.snapshot_part_bytes_max = 200;
+    config.host.checkpoint_bytes_min = 1 << 10;
     config
 }
 
@@ -75,7 +78,7 @@ pub(crate) struct Rescued {
     pub(crate) file: Vec<u8>,
 }
 
-/// A state in memory ignores the database.
+/// The operations that both kinds of state machine offer. A state in memory ignores `database`.
 pub(crate) trait Kind: Replicated<Command: Send, Reply: Send> + Sized + 'static {
     fn start(config: Config, database: &Tally) -> Result<Node<Self>, StartError>;
     fn restore(file: &[u8], config: Config, database: &Tally) -> Result<Node<Self>, StartError>;
@@ -103,7 +106,8 @@ impl Kind for Sessions<InMemory> {
     }
 
     fn rescue(config: &Config, _: &Tally) -> Rescued {
-        let (backup, mut file) = (Backup::rescue(config, in_memory()).unwrap(), Vec::new());
+        let backup = Backup::rescue(config, in_memory()).unwrap();
+        let mut file = Vec::new();
         backup.write_to(&mut file).unwrap();
         Rescued { last: backup.last(), has_dropped_tail: backup.dropped_tail().is_some(), file }
     }
@@ -146,8 +150,10 @@ impl Kind for Persistent<Tally> {
     }
 
     fn rescue(config: &Config, database: &Tally) -> Rescued {
-        let (backup, mut file) = (BackupStream::rescue(config, database).unwrap(), Vec::new());
-        let (last, has_dropped_tail) = (backup.last(), backup.dropped_tail().is_some());
+        let backup = BackupStream::rescue(config, database).unwrap();
+        let mut file = Vec::new();
+        let last = backup.last();
+        let has_dropped_tail = backup.dropped_tail().is_some();
         backup.write_to(&mut file).unwrap();
         Rescued { last, has_dropped_tail, file }
     }

@@ -216,6 +216,7 @@ fn unread_values_in_the_snapshot_of_the_replay_give_a_warning() {
     let node = Node::start(config, Forgetful::default()).unwrap();
     block_on(node.read_stale(|_| ())).unwrap();
     assert_eq!(warnings(), 1);
+
     block_on(node.stop()).unwrap();
 }
 
@@ -223,6 +224,7 @@ fn unread_values_in_the_snapshot_of_the_replay_give_a_warning() {
 fn a_replay_logs_its_progress_and_warns_if_the_state_machine_waits() {
     logged();
     let directory = tempfile::tempdir().unwrap();
+
     // No other test has a node with this id.
     let config =
         Config::new("replay", 7_001, directory.path().join("data"), [(7_001, "127.0.0.1:0")]).unwrap();

@@ -12,7 +12,8 @@ use crate::{
 
 /// Node 1 bootstraps a cluster at the first address, and any other node joins it at the second.
 fn start(folder: &Path, addresses: &[String; 2], id: u64, data: &str) -> Node<Counter> {
-    let (first, data) = ((1, addresses[0].as_str()), folder.join(data));
+    let first = (1, addresses[0].as_str());
+    let data = folder.join(data);
     let config = match id {
         1 => Config::new(&name(folder), id, data, [first]),
         _ => Config::joining(&name(folder), id, data, [first, (id, &addresses[1])]),
@@ -29,16 +30,22 @@ pub(crate) fn bytes_in(directory: &Path) -> u64 {
 
 #[test]
 fn a_learner_is_in_the_members_and_the_metrics() {
-    let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses());
+    let folder = tempfile::tempdir().unwrap();
+    let addresses = free_addresses();
     let leader = start(folder.path(), &addresses, 1, "1");
     assert_eq!(block_on(leader.write(5)), Ok(5));
-    let listed = || block_on(leader.members()).unwrap().into_iter().map(|it| (it.id, it.address, it.role));
+
+    let listed = || {
+        block_on(leader.members()).unwrap().into_iter().map(|member| (member.id, member.address, member.role))
+    };
     let first = (1, addresses[0].clone(), MemberRole::Voter);
     assert_eq!(listed().next(), Some(first.clone()));
 
     assert_eq!(block_on(leader.add_learner(7, addresses[1].parse().unwrap())), Ok(()));
     assert_eq!(listed().collect::<Vec<_>>(), [first, (7, addresses[1].clone(), MemberRole::Learner)]);
-    let (text, status) = (block_on(leader.metrics()).unwrap(), block_on(leader.status()).unwrap());
+
+    let text = block_on(leader.metrics()).unwrap();
+    let status = block_on(leader.status()).unwrap();
     for line in [
         r#"quorate_member_info{member="7",role="learner"} 1"#,
         r#"quorate_member_last_contact_seconds{member="7"} +Inf"#,
@@ -48,65 +55,87 @@ fn a_learner_is_in_the_members_and_the_metrics() {
     ] {
         assert!(text.lines().any(|found| found == line), "{line} is not in {text}");
     }
+
     assert_eq!(block_on(leader.ok_to_stop(7)), Ok(()));
     assert_eq!(block_on(leader.ok_to_stop(1)), Err(Error::NeededForQuorum { node: 1 }));
+
     block_on(leader.stop()).unwrap();
 }
 
 #[test]
 fn a_compaction_shrinks_the_wal_and_keeps_the_state() {
-    let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses());
+    let folder = tempfile::tempdir().unwrap();
+    let addresses = free_addresses();
     let node = start(folder.path(), &addresses, 1, "1");
-    (1..=100).for_each(|sum| assert_eq!(block_on(node.write(1)), Ok(sum)));
+    for sum in 1..=100 {
+        assert_eq!(block_on(node.write(1)), Ok(sum));
+    }
+
     let before = bytes_in(&folder.path().join("1"));
     for _ in 0..2 {
         assert_eq!(block_on(node.compact()), Ok(()));
-        let (after, status) = (bytes_in(&folder.path().join("1")), block_on(node.status()).unwrap());
+        let after = bytes_in(&folder.path().join("1"));
+        let status = block_on(node.status()).unwrap();
         assert!(after < before / 4, "{after} of {before} bytes remain");
-        assert!(status.snapshot_index > 100 && status.first_index > 100, "{status:?}");
+        assert!(status.snapshot_index > 100, "{status:?}");
+        assert!(status.first_index > 100, "{status:?}");
     }
+
     block_on(node.stop()).unwrap();
     assert_eq!(block_on(node.compact()), Err(Error::Stopped));
 
     let node = start(folder.path(), &addresses, 1, "1");
     assert_eq!(block_on(node.read(|counter| counter.0)), Ok(100));
     assert!(!block_on(node.status()).unwrap().is_catching_up);
+
     block_on(node.stop()).unwrap();
 }
 
 /// The second check takes as long as the first promotion would need to fail.
 #[test]
 fn a_promotion_waits_for_a_learner_that_is_down_but_a_reused_id_fails() {
-    let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses());
+    let folder = tempfile::tempdir().unwrap();
+    let addresses = free_addresses();
     let start = |id, data| start(folder.path(), &addresses, id, data);
-    let (leader, address) = (start(1, "1"), || addresses[1].parse().unwrap());
+    let leader = start(1, "1");
+    let address = || addresses[1].parse().unwrap();
     assert_eq!(block_on(leader.add_learner(2, address())), Ok(()));
+
     let learner = start(2, "2");
     assert!((0..20).any(|_| block_on(learner.read(|_| ())).is_ok()));
+
     block_on(learner.stop()).unwrap();
 
-    let (promoting, at) = (leader.clone(), address());
+    let promoting = leader.clone();
+    let at = address();
     let promotion = thread::spawn(move || block_on(promoting.add(2, at)));
     block_on(leader.watch().wait_for(|view| view.members == [1, 2])).unwrap();
     an_id_can_be_added_again_only_with_its_data_directory();
+
     let learner = start(2, "2");
     assert_eq!(promotion.join().unwrap(), Ok(()));
+
     stop_all(&[learner, leader]);
 }
 
 fn an_id_can_be_added_again_only_with_its_data_directory() {
-    let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses());
+    let folder = tempfile::tempdir().unwrap();
+    let addresses = free_addresses();
     let start = |id, data| start(folder.path(), &addresses, id, data);
-    let (leader, old) = (start(1, "1"), start(2, "old"));
+    let leader = start(1, "1");
+    let old = start(2, "old");
     let address = || addresses[1].parse().unwrap();
+
     // As a learner, node 2 cannot take the leadership.
     assert_eq!(block_on(leader.add_learner(2, address())), Ok(()));
     assert!((0..20).any(|_| block_on(old.read(|_| ())).is_ok()));
     assert_eq!(block_on(leader.remove(2)), Ok(()));
+
     block_on(old.stop()).unwrap();
 
     let empty = start(2, "empty");
     assert_eq!(block_on(leader.add(2, address())), Err(Error::ReusedId { node: 2 }));
+
     drop(block_on(empty.stop())); // an error if it has noticed that it is rejected
 
     let old = start(2, "old");

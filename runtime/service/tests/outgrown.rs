@@ -27,8 +27,10 @@ fn a_node_warns_once_when_its_state_outgrows_the_log_and_each_line_names_its_nod
             while block_on(Kind::write(&node, session, first + number, name.clone())) == Err(Error::Busy) {}
         }
     };
+
     write(1..=8);
     assert_eq!(warnings(), 0);
+
     write(9..=88);
     block_on(node.stop()).unwrap();
     assert_eq!(warnings(), 1);
@@ -36,6 +38,7 @@ fn a_node_warns_once_when_its_state_outgrows_the_log_and_each_line_names_its_nod
     let log = logged();
     let (complete, _) = log.rsplit_once('\n').unwrap();
     assert!(complete.contains("role changed node=98"), "{log}");
+
     for line in complete.lines().filter(|line| line.contains(" quorate_")) {
         assert!(line.contains(" node="), "{line}");
     }

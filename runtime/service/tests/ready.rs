@@ -31,11 +31,15 @@ fn a_broken_node_reports_no_leader() {
 
     assert_eq!(block_on(node.ready()), Err(NotReady::Stopped));
     let view = node.watch().borrow().clone();
-    assert_eq!((view.role, view.leader), (Role::Follower, None));
+    assert_eq!(view.role, Role::Follower);
+    assert_eq!(view.leader, None);
+
     let status = block_on(node.status()).unwrap();
-    assert_eq!((status.role, status.leader), (Role::Follower, None));
+    assert_eq!(status.role, Role::Follower);
+    assert_eq!(status.leader, None);
     assert_eq!(block_on(node.members()).unwrap()[0].progress, None);
     assert_metrics(&node, &["quorate_leads 0", "quorate_leader 0", "quorate_has_leader 0"]);
+
     block_on(node.stop()).unwrap_err();
 }
 
@@ -65,6 +69,7 @@ fn a_node_is_ready_from_its_quorum_until_its_stop() {
     block_on(second.stop()).unwrap();
     assert_eq!(block_on(second.ready()), Err(NotReady::Stopped));
     assert!(block_on(first.ready()).is_err());
+
     block_on(first.stop()).unwrap();
 }
 
@@ -165,6 +170,7 @@ fn a_node_is_not_ready_while_its_database_hangs_in_sync() {
     block_on(node.write(())).unwrap();
     hangs.recv().unwrap();
     assert_ready_only_after(&node, release);
+
     block_on(node.stop()).unwrap();
 }
 

@@ -68,7 +68,7 @@ struct Run<K: Kind> {
     name: String,
     members: BTreeMap<u64, Member<K>>,
     /// The backup that this cluster starts from.
-    origin: Option<Saved>,
+    origin: Option<SavedBackup>,
     /// A node of the previous cluster with its id, and the writes that were sent to that cluster.
     leftover: Option<(u64, Node<K>, Writes)>,
     is_leftover_corrupt: bool,
@@ -76,7 +76,7 @@ struct Run<K: Kind> {
     sent: Writes,
     acknowledged: Writes,
     clients: Vec<Client>,
-    backups: Vec<Saved>,
+    backups: Vec<SavedBackup>,
     marks: Marks,
 }
 
@@ -93,7 +93,7 @@ struct Member<K: Kind> {
 }
 
 #[derive(Clone)]
-struct Saved {
+struct SavedBackup {
     file: Vec<u8>,
     writes: Writes,
     is_online: bool,
@@ -132,10 +132,13 @@ impl<K: Kind> Run<K> {
     fn run(mut self) -> Marks {
         self.begin_cluster(0);
         for cluster in 1..=RESTORES {
-            (0..STEPS).for_each(|_| self.step());
+            for _ in 0..STEPS {
+                self.step();
+            }
             self.lose_cluster();
             self.begin_cluster(cluster);
         }
+
         self.stop_cluster();
         self.marks
     }
@@ -149,9 +152,13 @@ impl<K: Kind> Run<K> {
         for id in &ids {
             self.start(*id);
         }
+
         self.open_session(ids[0]);
         let new = self.clients.len() - 1;
-        (0..new).rev().for_each(|client| self.send(client, ids[0], true));
+        for client in (0..new).rev() {
+            self.send(client, ids[0], true);
+        }
+
         self.clients[new].writes += 1;
         self.send(new, ids[0], true);
         assert_eq!(self.read(ids[ids.len() - 1]), self.acknowledged);
@@ -175,15 +182,18 @@ impl<K: Kind> Run<K> {
 
     fn step(&mut self) {
         let id = 1 + self.rng.below(self.members.len() as u64);
-        let (action, client) = (self.rng.below(12), self.rng.below(3));
+        let action = self.rng.below(12);
+        let client = self.rng.below(3);
         let is_running = self.members[&id].node.is_some();
+
         if !is_running && action < 4 {
             self.start(id);
         } else if !is_running {
             return;
         }
-        let has_quorum =
-            2 * self.members.values().filter(|it| it.node.is_some()).count() > self.members.len();
+
+        let running = self.members.values().filter(|member| member.node.is_some()).count();
+        let has_quorum = 2 * running > self.members.len();
         match action {
             // Often on a node that has just returned, and lags.
             0 if has_quorum => self.back_up(id),
@@ -211,13 +221,21 @@ impl<K: Kind> Run<K> {
         let name = format!("{nth}/{writes}");
         self.sent.insert(name.clone());
         let write = || K::write(self.node(id), session, number + writes, name.clone());
+
         if !waits {
-            return block_on(async {
+            // Polls the write once, and abandons it.
+            block_on(async {
                 tokio::select! { biased; _ = write() => {}, () = ready(()) => {} }
             });
+            return;
         }
-        if retry(|| Some(block_on(write())).filter(|it| matches!(it, Ok(()) | Err(Error::Expired)))).is_err()
-        {
+
+        let outcome = retry(|| match block_on(write()) {
+            outcome @ (Ok(()) | Err(Error::Expired)) => Some(outcome),
+            Err(_) => None,
+        });
+
+        if outcome.is_err() {
             // Two restores of one backup in memory issue the same ids, and the later client keeps the
             // session.
             let is_reissued = self.clients[nth + 1..].iter().any(|later| later.session == session);
@@ -225,6 +243,7 @@ impl<K: Kind> Run<K> {
             self.marks.insert("a session expired in a restore");
             return;
         }
+
         if self.origin.as_ref().is_some_and(|origin| origin.writes.contains(&name)) {
             self.marks.insert("a retry was deduplicated after a restore");
         }
@@ -235,25 +254,31 @@ impl<K: Kind> Run<K> {
         let file = retry(|| K::backup(self.node(id)));
         let writes = self.inspect(&file);
         assert_has(&writes, &self.acknowledged, "an online backup");
-        self.backups.push(Saved { file, writes, is_online: true, was_restored: false });
+        self.backups.push(SavedBackup { file, writes, is_online: true, was_restored: false });
     }
 
     fn start(&mut self, id: u64) {
         if self.leftover.as_ref().is_some_and(|(taken, ..)| *taken == id) {
             self.stop_leftover();
         }
+
         let member = self.members.get_mut(&id).unwrap();
-        let node = match self.origin.as_ref().filter(|_| !member.has_run) {
-            Some(origin) => member.restore(&origin.file, &mut self.rng, &mut self.marks),
-            None => K::start(member.config.clone(), &member.database).unwrap(),
+        let node = match &self.origin {
+            Some(origin) if !member.has_run => member.restore(&origin.file, &mut self.rng, &mut self.marks),
+            _ => K::start(member.config.clone(), &member.database).unwrap(),
         };
-        (member.node, member.has_run) = (Some(node), true);
+
+        member.node = Some(node);
+        member.has_run = true;
     }
 
     fn stop(&mut self, id: u64) {
-        let (is_graceful, member) = (self.one_in(3), self.members.get_mut(&id).unwrap());
+        let is_graceful = self.one_in(3);
+        let member = self.members.get_mut(&id).unwrap();
         let Some(node) = member.node.take() else { return };
-        let applied = once_each(block_on(node.read_stale(K::counts)).unwrap_or_default(), &self.sent);
+        let applied =
+            assert_applied_once(block_on(node.read_stale(K::counts)).unwrap_or_default(), &self.sent);
+
         // The entries of a snapshot stream's backlog are in no WAL, so a power failure can lose them.
         let has_streamed =
             |line: &str| line.starts_with("quorate_stream_bytes_received") && !line.ends_with(" 0");
@@ -268,7 +293,7 @@ impl<K: Kind> Run<K> {
 
     fn stop_leftover(&mut self) {
         let Some((_, node, sent)) = self.leftover.take() else { return };
-        once_each(block_on(node.read_stale(K::counts)).unwrap_or_default(), &sent);
+        assert_applied_once(block_on(node.read_stale(K::counts)).unwrap_or_default(), &sent);
 
         // Its database may be ahead of its WAL. If it has become the leader by now, it has noticed that.
         let stopped = block_on(node.stop());
@@ -278,7 +303,8 @@ impl<K: Kind> Run<K> {
     /// Returns the ids of the nodes that have run.
     fn stop_cluster(&mut self) -> Vec<u64> {
         self.stop_leftover();
-        let ids: Vec<u64> = self.members.iter().filter(|(_, it)| it.has_run).map(|(id, _)| *id).collect();
+        let ids: Vec<u64> =
+            self.members.iter().filter(|(_, member)| member.has_run).map(|(id, _)| *id).collect();
         for id in &ids {
             self.stop(*id);
         }
@@ -294,37 +320,44 @@ impl<K: Kind> Run<K> {
         let best = self.rescue(&survivors);
         self.backups.push(best);
 
-        let (is_rescue, restored) = (self.one_in(2), self.backups.iter().rposition(|it| it.was_restored));
+        let is_rescue = self.one_in(2);
+        let restored = self.backups.iter().rposition(|backup| backup.was_restored);
         let chosen = match restored {
             _ if is_rescue => self.backups.len() - 1,
             Some(restored) if self.one_in(2) => restored,
             _ => self.pick(self.backups.len()),
         };
+
         let origin = self.backups[chosen].clone();
         self.backups[chosen].was_restored = true;
+
         // With the same name and backup, only nodes that have met a leftover node can recognize it.
         let keeps_name = is_rescue && !self.one_in(3);
         if !keeps_name {
             self.name.push('n');
         }
+
         let has_leftover = !self.one_in(3);
         if has_leftover {
             let Member { config, database, is_corrupt, .. } = &self.members[&ids[kept]];
             self.is_leftover_corrupt = *is_corrupt;
             self.leftover = Some((ids[kept], K::start(config.clone(), database).unwrap(), self.sent.clone()));
         }
+
         self.mark(has_leftover && keeps_name, "a leftover node ran under the same cluster name");
         self.mark(origin.was_restored, "a backup was restored twice");
         self.mark(origin.is_online, "an online backup was restored");
         for (nth, client) in self.clients.iter_mut().enumerate() {
             client.is_known = origin.writes.iter().any(|name| name.starts_with(&format!("{nth}/")));
         }
-        (self.sent, self.acknowledged) = (origin.writes.clone(), origin.writes.clone());
+
+        self.sent.clone_from(&origin.writes);
+        self.acknowledged.clone_from(&origin.writes);
         self.origin = Some(origin);
     }
 
     /// Rescues each survivor, and returns the backup with the highest last entry.
-    fn rescue(&mut self, survivors: &[u64]) -> Saved {
+    fn rescue(&mut self, survivors: &[u64]) -> SavedBackup {
         let mut results = Vec::new();
         for id in survivors {
             let is_corrupt = self.one_in(6) && corrupt_tail(&self.members[id].data);
@@ -333,23 +366,27 @@ impl<K: Kind> Run<K> {
             let rescued = K::rescue(config, database);
             let writes = self.inspect(&rescued.file);
             assert_eq!(rescued.has_dropped_tail, is_corrupt, "a dropped tail must be reported");
+
             if !is_corrupt {
                 assert_has(&writes, stored, "a rescue");
             }
+
             self.mark(is_corrupt, "a rescue reported a corrupt tail");
             results.push((rescued, writes));
         }
+
         results.sort_by_key(|(rescued, _)| rescued.last);
         let intact = results.iter().filter(|(rescued, _)| !rescued.has_dropped_tail).count();
         let (Rescued { last, file, .. }, writes) = results.pop().unwrap();
         for (_, others) in results.iter().filter(|(other, _)| other.last.0 == last.0) {
             assert_has(&writes, others, "the longest rescue of a term");
         }
+
         if 2 * intact > self.members.len() {
             assert_has(&writes, &self.acknowledged, "the best rescue of a majority");
             self.marks.insert("a majority was rescued");
         }
-        Saved { file, writes, is_online: false, was_restored: false }
+        SavedBackup { file, writes, is_online: false, was_restored: false }
     }
 
     /// The writes of a backup, as a node that is restored from it has them.
@@ -359,11 +396,11 @@ impl<K: Kind> Run<K> {
         let node = K::restore(file, quick(config), &Tally::default()).unwrap();
         let counts = retry(|| block_on(node.read_stale(K::counts)).ok());
         block_on(node.stop()).unwrap();
-        once_each(counts, &self.sent)
+        assert_applied_once(counts, &self.sent)
     }
 
     fn read(&self, id: u64) -> Writes {
-        once_each(retry(|| block_on(self.node(id).read(K::counts)).ok()), &self.sent)
+        assert_applied_once(retry(|| block_on(self.node(id).read(K::counts)).ok()), &self.sent)
     }
 
     fn node(&self, id: u64) -> &Node<K> {
@@ -371,7 +408,9 @@ impl<K: Kind> Run<K> {
     }
 
     fn mark(&mut self, is_reached: bool, mark: &'static str) {
-        self.marks.extend(is_reached.then_some(mark));
+        if is_reached {
+            self.marks.insert(mark);
+        }
     }
 
     fn one_in(&mut self, cases: u64) -> bool {
@@ -393,6 +432,7 @@ impl<K: Kind> Member<K> {
             let node =
                 K::restore(&file[..usize::try_from(bytes).unwrap()], self.config.clone(), &self.database);
             self.database.lose_power(|| drop(node.map(|node| block_on(node.stop()))));
+
             // An operator restarts the node without the backup.
             match self.data.exists().then(start) {
                 Some(Ok(node)) => return node,
@@ -401,11 +441,12 @@ impl<K: Kind> Member<K> {
             }
             marks.insert("a restore was retried");
         }
+
         K::restore(file, self.config.clone(), &self.database).unwrap()
     }
 }
 
-fn once_each(counts: Counts, sent: &Writes) -> Writes {
+fn assert_applied_once(counts: Counts, sent: &Writes) -> Writes {
     for (name, count) in &counts {
         assert!(sent.contains(name), "{name} was sent to another cluster");
         assert_eq!(*count, 1, "{name} was applied more than once");

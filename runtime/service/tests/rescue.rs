@@ -31,6 +31,7 @@ fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let (config, data) = stopped(folder.path());
     assert_eq!(Backup::rescue(&config, Counter(0)).unwrap().dropped_tail(), None);
+
     let wal = data.join("journal-0");
     let intact = fs::read(&wal).unwrap();
     fs::write(&wal, [&intact[..], b"torn"].concat()).unwrap();
@@ -38,11 +39,17 @@ fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
     let before = files(&data);
     let backup = Backup::rescue(&config, Counter(0)).unwrap();
     assert!(files(&data) == before, "the data directory has changed");
+
     let dropped = backup.dropped_tail().unwrap();
-    assert_eq!((&dropped.path, dropped.offset, dropped.bytes), (&wal, intact.len() as u64, 4));
-    let (mut counter, mut file) = (Counter(0), Vec::new());
+    assert_eq!(&dropped.path, &wal);
+    assert_eq!(dropped.offset, intact.len() as u64);
+    assert_eq!(dropped.bytes, 4);
+
+    let mut counter = Counter(0);
+    let mut file = Vec::new();
     backup.read(&mut counter).unwrap();
     assert_eq!(counter.0, 12);
+
     backup.write_to(&mut file).unwrap();
     assert_eq!(Backup::read_from(&file[..]).unwrap(), backup);
 }

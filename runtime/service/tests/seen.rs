@@ -22,6 +22,7 @@ fn a_client_finds_what_it_has_seen_on_every_node() {
     let (last, others) = nodes.split_first().unwrap();
     stop_all(others);
     assert_eq!(block_on(last.read_at_least(seen, |counter| counter.0)), Ok(465));
+
     let ahead = "sffff".parse().unwrap();
     assert_eq!(block_on(last.read_at_least(ahead, |counter| counter.0)), Err(Error::NoLeader));
 }

@@ -85,6 +85,7 @@ fn a_leader_continues_while_a_command_takes_many_election_timeouts() {
     });
     let (nodes, gates): (Vec<_>, Vec<_>) = configs.map(start).unzip();
     assert_eq!(block_on(nodes[0].write(5)), Ok(5));
+
     let before = until(&nodes[0], |status| status.leader.is_some());
 
     thread::scope(|scope| {
@@ -97,9 +98,11 @@ fn a_leader_continues_while_a_command_takes_many_election_timeouts() {
         for node in &nodes {
             // The next command is committed, but not applied.
             let status = until(node, |status| status.committed > status.applied + 1);
-            assert_eq!((status.term, status.leader), (before.term, before.leader), "another leader");
+            assert_eq!(status.term, before.term, "another leader");
+            assert_eq!(status.leader, before.leader, "another leader");
         }
-        assert!(!slow.is_finished() && !waiting.is_finished());
+        assert!(!slow.is_finished());
+        assert!(!waiting.is_finished());
         drop(gates);
         assert_eq!(slow.join().unwrap(), Ok(5));
         assert_eq!(waiting.join().unwrap(), Ok(7));
@@ -121,7 +124,8 @@ fn writes_are_rejected_while_too_many_wait_for_a_slow_command() {
         assert_eq!(block_on(node.write(2)), Err(Error::Busy));
         assert!(block_on(node.ready()).is_err());
         drop(gate);
-        assert_eq!((slow.join().unwrap(), waiting.join().unwrap()), (Ok(0), Ok(1)));
+        assert_eq!(slow.join().unwrap(), Ok(0));
+        assert_eq!(waiting.join().unwrap(), Ok(1));
     });
 }
 
@@ -132,12 +136,14 @@ fn a_node_stops_although_a_command_does_not_end() {
     config.host.drain_max = Duration::from_millis(50);
     let (node, gate) = start(config.clone());
     assert_eq!(block_on(node.write(3)), Ok(3));
+
     thread::scope(|scope| {
         let slow = scope.spawn(|| block_on(node.write(0)));
         gate.begun.recv().unwrap();
         block_on(node.stop()).unwrap();
         assert_eq!(slow.join().unwrap(), Err(Error::Unknown));
     });
+
     // The command is in the log, so the new node applies it, too.
     let (again, new_gate) = start(config);
     new_gate.begun.recv().unwrap();
@@ -164,6 +170,7 @@ fn a_request_that_was_answered_counts_as_done() {
     config.replica.commands_max = 1;
     let (node, _gate) = start(config);
     assert_eq!(block_on(node.write(1)), Ok(1));
+
     let first = block_on(node.status()).unwrap().applied;
     for sum in (3..100).step_by(2) {
         assert_eq!(block_on(node.write(1)), Ok(sum - 1));
@@ -171,7 +178,9 @@ fn a_request_that_was_answered_counts_as_done() {
         assert_eq!(block_on(node.read(|slow| slow.sum)), Ok(sum - 1));
         assert_eq!(block_on(node.write(1)), Ok(sum));
         let status = block_on(node.status()).unwrap();
-        assert!(status.waiting == 0 && status.applied + 1 >= first + sum.unsigned_abs(), "{status:?}");
+        assert_eq!(status.waiting, 0, "{status:?}");
+        assert!(status.applied + 1 >= first + sum.unsigned_abs(), "{status:?}");
     }
+
     block_on(node.stop()).unwrap();
 }

@@ -59,7 +59,8 @@ impl Tally {
         self.tables().writes_left = Some(0);
         end();
         let tables = &mut *self.tables();
-        ((tables.counts, tables.metadata), tables.writes_left) = (tables.synced.clone(), None);
+        (tables.counts, tables.metadata) = tables.synced.clone();
+        tables.writes_left = None;
     }
 
     fn writable(&self) -> Result<MutexGuard<'_, Tables>, &'static str> {
@@ -98,8 +99,12 @@ impl PersistentStateMachine for Tally {
 
     fn apply(&mut self, batch: Batch<String>) -> Result<Replies<u64>, Self::Error> {
         let mut tables = self.writable()?;
-        let count =
-            |_, name| Ok::<_, Self::Error>(*tables.counts.entry(name).and_modify(|it| *it += 1).or_insert(1));
+        let count = |_, name| {
+            let count = tables.counts.entry(name).or_default();
+            *count += 1;
+            Ok::<_, Self::Error>(*count)
+        };
+
         let replies = batch.try_map(count)?;
         tables.store(replies.metadata());
         Ok(replies)

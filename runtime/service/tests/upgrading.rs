@@ -59,16 +59,19 @@ fn upgrade<V1: FirstVersion, V2: SecondVersion>(assert_rejected: fn(Result<Node<
     cluster.discard_logs();
     let first = cluster.start::<V2>(1);
     assert_too_early(&first, "{1: Some(2), 2: Some(0), 3: Some(0)}");
+
     cluster.stop(2);
     let second = cluster.start::<V2>(2);
     cluster.stop(3);
     assert_too_early(&first, "{1: Some(2), 2: Some(2), 3: None}");
+
     let third = cluster.start::<V2>(3);
 
     // Node 3 is rolled back. It reads what the second version has stored, and then a snapshot from it.
     block_on(third.compact()).unwrap();
     cluster.stop(3);
     cluster.discard_logs();
+
     let rolled_back = cluster.start::<V1>(3);
     let session = eventually("a session", || V1::open_session(&rolled_back));
     assert_too_early(&first, "{1: Some(2), 2: Some(2), 3: Some(0)}");
@@ -81,6 +84,7 @@ fn upgrade<V1: FirstVersion, V2: SecondVersion>(assert_rejected: fn(Result<Node<
     // Now a rollback fails, with `EnableV2` in the log or in the snapshot, and harms nothing.
     cluster.stop(3);
     assert_rejected(cluster.try_start(3));
+
     let third = cluster.start::<V2>(3);
     block_on(third.compact()).unwrap();
     cluster.stop(3);
@@ -88,6 +92,7 @@ fn upgrade<V1: FirstVersion, V2: SecondVersion>(assert_rejected: fn(Result<Node<
 
     // Nodes 3 and 4 get the new field from a snapshot.
     assert_eq!(outcome(|| block_on(V2::freeze(&first, FROZEN))), Ok(Reply::Done));
+
     cluster.discard_logs();
     let third = cluster.start::<V2>(3);
     let fourth = add_a_node::<V1, V2>(&mut cluster, &first);
@@ -107,11 +112,13 @@ fn add_a_node<V1: FirstVersion, V2: SecondVersion>(cluster: &mut Cluster, member
     let outdated = cluster.try_start::<V1>(4).unwrap();
     eventually("a learner", || block_on(member.add_learner(4, cluster.site.address(4))).ok());
     assert_breaks(&outdated);
+
     cluster.serve();
 
     let node = cluster.start::<V2>(4);
     let version = eventually("its version", || block_on(member.member_versions()).ok()?[&4]);
     assert_eq!(version, 2);
+
     eventually("a voter", || block_on(member.add(4, cluster.site.address(4))).ok());
     node
 }

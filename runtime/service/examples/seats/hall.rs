@@ -72,6 +72,7 @@ impl StateMachine for Hall {
         let booked = from.read();
         let has_version = from.clone().take(1).is_ok();
         let enabled = if has_version { from.read()? } else { 1 };
+
         if enabled > VERSION {
             let why =
                 format!("the data needs version {enabled} of this program, but this is version {VERSION}");
@@ -95,6 +96,7 @@ fn reads_a_snapshot_without_a_version_and_only_appends_one() -> Result<(), Snaps
 
     let version_1 = b"\x01\0\0\0\0\0\0\0\x01";
     assert_eq!(write_state(&mut hall, 100)?.concat(), [unversioned, version_1].concat());
+
     Ok(())
 }
 

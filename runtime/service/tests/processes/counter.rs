@@ -28,17 +28,20 @@ pub(crate) fn additions_survive_killed_leaders(kind: Kind) {
     let (ended_in, ended) = mpsc::channel();
     let clients: Vec<_> = (0..CLIENTS)
         .map(|nth| {
-            let (client, ended) = (Client::new(cluster.folder(), nth % NODES + 1), ended_in.clone());
+            let client = Client::new(cluster.folder(), nth % NODES + 1);
+            let ended = ended_in.clone();
             thread::spawn(move || add_numbers(client, kind, &ended))
         })
         .collect();
     drop(ended_in);
+
     for _ in 0..kills {
         wait_for_additions(&ended, additions);
         let killed = cluster.kill_leader();
         wait_for_additions(&ended, additions);
         cluster.restart(killed);
     }
+
     wait_for_additions(&ended, additions);
     drop(ended);
     let outcomes: Vec<Outcomes> = clients.into_iter().map(|client| client.join().unwrap()).collect();
@@ -48,7 +51,9 @@ pub(crate) fn additions_survive_killed_leaders(kind: Kind) {
 /// Waits until this many more additions have completed.
 fn wait_for_additions(ended: &Receiver<()>, count: usize) {
     while ended.try_recv().is_ok() {}
-    (0..count).for_each(|_| ended.recv().expect("the clients go on"));
+    for _ in 0..count {
+        ended.recv().expect("the clients go on");
+    }
 }
 
 /// The sum that all nodes read. An addition with an unknown outcome may still be applied between two reads,
@@ -76,11 +81,13 @@ fn check_sum(kind: Kind, outcomes: &[Outcomes], sum: i64) {
         replies.len(),
         sum - acknowledged,
     );
+
     // Each addition moved the sum from one value to another. No two of these intervals overlap.
     replies.sort_unstable();
     for pair in replies.windows(2) {
         assert!(pair[0].1 <= pair[1].0, "two replies contradict each other: {pair:?}");
     }
+
     assert!((acknowledged..=acknowledged + unknown).contains(&sum), "an addition was lost or applied twice");
     assert!(kind == Kind::Plain || unknown == 0, "a session leaves no outcome unknown");
 }

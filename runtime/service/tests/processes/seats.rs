@@ -26,7 +26,9 @@ const CLIENTS: usize = 6;
 /// The arguments are those of the example.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run_node(arguments: &[&str]) {
-    crate::seats_example::run(&arguments.iter().map(|&it| it.to_owned()).collect::<Vec<_>>()).await.unwrap();
+    crate::seats_example::run(&arguments.iter().map(|&argument| argument.to_owned()).collect::<Vec<_>>())
+        .await
+        .unwrap();
 }
 
 /// Starts a node, and waits until it accepts clients.
@@ -58,6 +60,7 @@ impl Service {
         let peers = addresses[..NODES].to_vec();
         let http = addresses[NODES..].to_vec();
         crate::certificates::issue(folder.path(), "seats", NODES);
+
         let processes =
             (0..NODES).map(|nth| start_node(nth + 1, folder.path(), &http[nth], &peers)).collect();
 
@@ -87,11 +90,13 @@ impl Service {
     /// Checks that every node has exactly the acknowledged bookings.
     fn finish(self) {
         drop(self.changed);
-        let booked: BTreeMap<_, _> = self.clients.into_iter().flat_map(|it| it.join().unwrap()).collect();
+        let booked: BTreeMap<_, _> =
+            self.clients.into_iter().flat_map(|client| client.join().unwrap()).collect();
         let expected = serde_json::to_string(&booked).unwrap();
         for first in 0..NODES {
             assert_eq!(Client::new(&self.http, first).insist("GET", "/seats", ""), (200, expected.clone()));
         }
+
         for mut process in self.processes {
             process.stop();
         }
@@ -133,8 +138,10 @@ pub(crate) fn bookings_survive_a_rolling_restart() {
         let next = id % NODES + 1;
         assert!((0..100).any(|_| ok_to_stop(&mut operator, id) == 204), "node {id} can never be stopped");
         assert_eq!(client::ask(&address, "POST", "/compact").0, 204);
+
         let status: Value = serde_json::from_str(&client::ask(&address, "GET", "/status").1).unwrap();
         assert!(status["snapshot_index"].as_u64() > Some(0), "{status}");
+
         if status["leads"] == true {
             assert!((0..100).any(|_| operator.insist("POST", &format!("/transfer/{next}"), "").0 == 204));
         }
@@ -142,6 +149,7 @@ pub(crate) fn bookings_survive_a_rolling_restart() {
         service.processes[id - 1].stop();
         service.serve();
         assert_eq!(ok_to_stop(&mut operator, next), 409, "node {id} is down");
+
         let members: Value = serde_json::from_str(&operator.insist("GET", "/members", "").1).unwrap();
         assert_eq!(members[id - 1]["address"], service.peers[id - 1], "{members}");
 
@@ -177,10 +185,12 @@ fn book_and_free(mut client: Client, nth: usize, changed: &mpsc::Sender<()>) -> 
                 assert_eq!(client.look(seat), (200, body), "seat {seat} in turn {turn}");
                 booked.insert(seat, name);
             }
+
             if changed.send(()).is_err() {
                 return booked;
             }
         }
     }
+
     booked
 }

@@ -33,10 +33,12 @@ impl Client {
                 let address = fs::read_to_string(address_file(&self.folder, self.node));
                 self.stream = address.and_then(TcpStream::connect).ok().map(BufReader::new);
             }
+
             let Some(stream) = &mut self.stream else {
                 self.turn_to_next_node();
                 continue;
             };
+
             match exchange(stream, request).as_deref() {
                 None => {
                     self.turn_to_next_node();
@@ -47,6 +49,7 @@ impl Client {
                 Some(number) => return Some(number.parse().expect("a number")),
             }
         }
+
         panic!("no node answers {request:?}")
     }
 
@@ -97,13 +100,16 @@ pub(crate) fn add_numbers(mut client: Client, kind: Kind, ended: &Sender<()>) ->
             Some(session) => Some(client.insist(&format!("add {number} in {session} {nth}"))),
             None => client.ask(&format!("add {number}")),
         };
+
         match sum {
             Some(sum) => outcomes.acknowledged.push((number, sum)),
             None => outcomes.unknown += number,
         }
+
         if ended.send(()).is_err() {
             break;
         }
     }
+
     outcomes
 }

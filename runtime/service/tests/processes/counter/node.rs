@@ -16,13 +16,16 @@ use crate::kinds::Counter;
 /// The arguments are its id, the directory, and the addresses of all nodes.
 pub(crate) fn run_node(arguments: &[&str]) {
     let [id, folder, addresses @ ..] = arguments else { panic!("{arguments:?}") };
-    let (id, folder): (u64, _) = (id.parse().unwrap(), Path::new(folder));
+    let id: u64 = id.parse().unwrap();
+    let folder = Path::new(folder);
     let nodes = (1..).zip(addresses.iter().copied());
     let mut config = Config::new("processes", id, folder.join(id.to_string()), nodes).unwrap();
+
     // Small enough that restarted nodes find snapshots.
     config.replica.snapshot_log_bytes_min = 5_000;
     let node = Node::start(config, Sessions::new(Counter(0))).unwrap();
     let clients = TcpListener::bind("127.0.0.1:0").unwrap();
+
     // Renamed, so that no client reads half of it.
     let unfinished = folder.join(format!("{id}.new"));
     fs::write(&unfinished, clients.local_addr().unwrap().to_string()).unwrap();
@@ -56,7 +59,8 @@ fn answer(node: &Node<Sessions<Counter>>, line: &str) -> Result<i64, Error> {
         },
         ["open"] => Ok(block_on(Session::open(node, 1_000))?.id.try_into().unwrap()),
         ["add", number, "in", id, nth] => {
-            let (id, nth) = (id.parse().unwrap(), nth.parse().unwrap());
+            let id = id.parse().unwrap();
+            let nth = nth.parse().unwrap();
             let session = Session { node: node.clone(), id, number: nth, attempts_max: 10 };
             block_on(session.retry(number.parse().unwrap()))
         }

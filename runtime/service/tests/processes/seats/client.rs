@@ -46,6 +46,7 @@ impl Client {
             if self.number > 0 {
                 headers = format!("Request: {}-{}\r\nSeen: {}\r\n", self.session, self.number, self.seen);
             }
+
             match exchange(&self.nodes[0], method, path, &headers, body) {
                 Some(((503 | 504, _), _)) | None => self.nodes.rotate_left(1),
                 Some((answer, seen)) => {
@@ -54,6 +55,7 @@ impl Client {
                 }
             }
         }
+
         panic!("no node answers {method} {path}")
     }
 }
@@ -78,6 +80,7 @@ fn exchange(
          Content-Type: application/json\r\nContent-Length: {length}\r\n\r\n{body}"
     );
     stream.write_all(request.as_bytes()).ok()?;
+
     let mut answer = String::new();
     stream.read_to_string(&mut answer).ok()?;
     let (head, body) = answer.split_once("\r\n\r\n")?;
