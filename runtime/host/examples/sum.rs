@@ -85,6 +85,7 @@ async fn add_once(config: Config, number: u64) -> Result<u64, Box<dyn Error>> {
     let handle = host.handle();
     let running = tokio::spawn(host.run());
     handle.submit(Tag(1), number).await?;
+
     let sum = sums.recv().await.ok_or("the host has stopped")?;
     handle.stop();
     running.await??;

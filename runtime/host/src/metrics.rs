@@ -5,9 +5,9 @@ use crate::slow_disk::SlowDisk;
 
 /// A counter or gauge that any thread can change.
 #[derive(Debug, Default)]
-pub(crate) struct Number(AtomicU64);
+pub(crate) struct AtomicMetric(AtomicU64);
 
-impl Number {
+impl AtomicMetric {
     pub(crate) fn add(&self, more: u64) {
         self.0.fetch_add(more, Ordering::Relaxed);
     }
@@ -30,12 +30,12 @@ macro_rules! metrics {
         /// The counters of a host. Reading them does not delay its event loop.
         #[derive(Debug, Default)]
         pub struct Metrics {
-            $(pub(crate) $field: Number,)*
+            $(pub(crate) $field: AtomicMetric,)*
             pub(crate) slow_disk: SlowDisk,
             /// The bytes that wait for the disk, as of the last turn of the event loop.
-            pub(crate) journal_queued_bytes: Number,
+            pub(crate) journal_queued_bytes: AtomicMetric,
             /// In seconds since the Unix epoch. Zero without TLS.
-            pub(crate) certificate_expiry: Number,
+            pub(crate) certificate_expiry: AtomicMetric,
         }
 
         impl Metrics {

@@ -10,6 +10,7 @@ async fn three_hosts_commit_writes() {
     for value in 1..=100 {
         assert_eq!(nodes[0].write(value).await.number, value);
     }
+
     for node in nodes {
         assert!(node.metrics.journal_syncs() > 0);
         node.stop().await;
@@ -23,12 +24,16 @@ async fn committed_writes_survive_a_restart_of_all_hosts() {
     for value in 1..=10 {
         nodes[0].write(value).await;
     }
+
     for node in nodes {
         node.stop().await;
     }
+
     let mut nodes: Vec<_> = (1..=3).map(|node| cluster.start(node)).collect();
-    assert_eq!((nodes[0].recovery.incarnation, nodes[0].recovery.records), (2, 10));
+    assert_eq!(nodes[0].recovery.incarnation, 2);
+    assert_eq!(nodes[0].recovery.records, 10);
     assert_eq!(nodes[0].write(11).await.number, 11);
+
     for node in nodes {
         node.stop().await;
     }
@@ -48,6 +53,7 @@ async fn writes_need_only_a_majority_and_a_lost_peer_is_connected_again() {
     let third = cluster.start(3);
     writer.write(2).await;
     until("a connection lost", || writer.metrics.connections_lost() > 0).await;
+
     let records = third.handle.inspect(|_, recorder| recorder.received).await.unwrap();
     assert_eq!(records, 0, "only the writer hears events");
 
@@ -68,11 +74,13 @@ async fn messages_for_a_dead_peer_are_limited_and_dropped_ones_are_counted() {
     cluster.limits.backoff_min = std::time::Duration::from_secs(60);
     cluster.limits.backoff_max = std::time::Duration::from_secs(60);
     drop(cluster.listener(2));
+
     let writer = cluster.start(1);
     until("a failed dial", || writer.metrics.dials_failed() == 1).await;
     writer.handle.submit(Tag(1), 1).await.unwrap();
     until("a full queue", || writer.metrics.dropped_queue_full() >= 3).await;
     assert_eq!(writer.metrics.messages_sent(), 0);
+
     writer.stop().await;
 }
 
@@ -87,10 +95,12 @@ async fn a_stopping_host_finishes_submitted_commands_and_accepts_no_more() {
         })
         .await
         .unwrap();
+
     let handle = node.handle.clone();
     handle.stop();
     let event = soon("the answer", node.events.recv()).await.unwrap();
     assert!(matches!(event, crate::common::Event::Written { tag: Tag(5), .. }), "{event:?}");
+
     node.stop().await;
     assert!(handle.submit(Tag(6), 6).await.is_err());
     assert_eq!(cluster.start(1).recovery.records, 1);
@@ -105,8 +115,10 @@ async fn a_stopping_host_takes_answers_until_nothing_is_pending() {
     handle.stop();
     while handle.enter(|_, _| {}).await.is_ok() {}
     handle.answer(Tag(5), 5).unwrap();
+
     let event = soon("the answer", node.events.recv()).await.unwrap();
     assert!(matches!(event, crate::common::Event::Written { tag: Tag(5), .. }), "{event:?}");
+
     node.stop().await;
     assert!(handle.answer(Tag(6), 6).is_err());
 }
@@ -116,6 +128,7 @@ async fn a_stopping_host_ends_after_drain_max() {
     let mut cluster = Cluster::new(2);
     cluster.limits.drain_max = std::time::Duration::from_millis(50);
     let node = cluster.start(1);
+
     // This gets no answer, since the second node is down.
     node.handle
         .enter(|recorder, commands| {
@@ -135,6 +148,7 @@ async fn time_limits_may_be_infinite() {
     cluster.limits.drain_max = forever;
     cluster.limits.handshake_max = forever;
     cluster.limits.backoff_max = forever;
+
     let mut writer = cluster.start(1);
     let other = cluster.start(2);
     writer.write(1).await;
@@ -161,14 +175,17 @@ async fn commands_wait_for_a_slow_disk_and_none_is_lost() {
             handle.submit(Tag(value), value).await.unwrap();
         }
     });
+
     let mut answered = Vec::new();
     while answered.len() < 500 {
         answered.push(match soon("an answer", node.events.recv()).await.unwrap() {
             crate::common::Event::Written { tag, .. } | crate::common::Event::Refused { tag, .. } => tag,
         });
     }
+
     submitting.await.unwrap();
     answered.sort();
     assert!(answered.iter().copied().eq((0..500).map(Tag)), "an answer is missing, or came twice");
+
     node.stop().await;
 }

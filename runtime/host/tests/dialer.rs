@@ -31,9 +31,11 @@ pub(crate) async fn a_peer_must_introduce_itself_as_it_was_authenticated() {
     let (mut near, far) = duplex(1_024);
     near.write_all(&capture_introduction(&cluster).await).await.unwrap(); // of node 2
     node.handle.accept(Connection::authenticated_as(3, far)).unwrap();
+
     let accepted = || node.metrics.connections_accepted() > 0;
     until("an answer", || node.metrics.refused_certificate() == 1 || accepted()).await;
     assert!(!accepted(), "node 3 has acted as node 2");
+
     node.stop().await;
 }
 
@@ -49,6 +51,7 @@ pub(crate) async fn nothing_is_sent_to_another_node_than_was_dialed() {
     let node = cluster.open_with_dialer(1, dialer).unwrap().start();
     let mut stream = soon("a connection", streams.recv()).await.unwrap();
     assert_eq!(soon("its end", stream.read(&mut [0])).await.unwrap(), 0);
+
     node.stop().await;
 }
 
@@ -72,12 +75,15 @@ async fn a_connection_that_is_stuck_in_the_handshake_is_closed() {
     let introduction = capture_introduction(&cluster).await; // of node 2
     cluster.limits.handshake_max = Duration::from_millis(50);
     let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
+
     for accepted_or_rejected in [2, 3] {
-        let ((mut near, far), (_unread, full)) = (duplex(1_024), duplex(1));
+        let (mut near, far) = duplex(1_024);
+        let (_unread, full) = duplex(1);
         near.write_all(&introduction).await.unwrap();
         node.handle.accept(Connection::authenticated_as(accepted_or_rejected, join(far, full))).unwrap();
         assert_eq!(soon("the end", near.read(&mut [0])).await.unwrap(), 0);
     }
+
     node.stop().await;
 }
 
@@ -97,12 +103,14 @@ async fn a_rejected_connection_is_shut_down_and_kept_until_the_peer_closes_it() 
     let introduction = capture_introduction(&cluster).await; // of node 2
     cluster.limits.handshake_max = Duration::from_secs(3_600);
     let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
-    let ((mut near, far), probe) = (duplex(1_024), Arc::<Probe>::default());
+    let (mut near, far) = duplex(1_024);
+    let probe = Arc::<Probe>::default();
     near.write_all(&introduction).await.unwrap();
     node.handle.accept(Connection::authenticated_as(3, Probed(far, Arc::clone(&probe)))).unwrap();
     assert_ne!(soon("the reason", near.read_to_end(&mut Vec::new())).await.unwrap(), 0);
     assert!(probe.is_shut_down.load(Relaxed));
     assert_eq!(Arc::strong_count(&probe), 2, "the stream was dropped");
+
     drop(near);
     until("the stream is dropped", || Arc::strong_count(&probe) == 1).await;
     node.stop().await;
@@ -110,9 +118,11 @@ async fn a_rejected_connection_is_shut_down_and_kept_until_the_peer_closes_it() 
 
 #[tokio::test]
 async fn a_node_reconnects_after_a_panic_in_a_dialed_stream() {
-    let (cluster, probe) = (Cluster::new(2), Arc::<Probe>::default());
+    let cluster = Cluster::new(2);
+    let probe = Arc::<Probe>::default();
     let receiver = cluster.open_with_dialer(2, Dialer::new(|_, _| pending())).unwrap().start();
-    let (handle, shared) = (receiver.handle.clone(), Arc::clone(&probe));
+    let handle = receiver.handle.clone();
+    let shared = Arc::clone(&probe);
     let dialer = Dialer::new(move |peer, _| {
         let (near, far) = duplex(1_024);
         handle.accept(Connection::authenticated_as(1, far)).unwrap();
@@ -124,6 +134,7 @@ async fn a_node_reconnects_after_a_panic_in_a_dialed_stream() {
         until("a connection", || node.metrics.connections_made() >= made).await;
         *probe.panics_in.lock().unwrap() = vec![call, "drop"];
     }
+
     until("a connection", || node.metrics.connections_made() >= 4).await;
     node.stop().await;
     receiver.stop().await;
@@ -142,7 +153,7 @@ impl Probed {
     fn enter(&mut self, call: &str) -> Pin<&mut DuplexStream> {
         let mut calls = self.1.panics_in.lock().unwrap();
         let panics = calls.contains(&call);
-        calls.retain(|it| *it != call);
+        calls.retain(|other| *other != call);
         drop(calls);
         assert!(!panics, "a bug in the transport's {call}");
         Pin::new(&mut self.0)

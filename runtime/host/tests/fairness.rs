@@ -96,5 +96,6 @@ async fn a_request_does_not_overtake_earlier_answers() {
         }
         assert_eq!(node.handle.inspect(|_, recorder| recorder.received).await, Ok(answers));
     }
+
     node.stop().await;
 }

@@ -35,6 +35,7 @@ fn a_directory_of_another_node_or_cluster_is_rejected() {
         error.to_string(),
         "the data directory belongs to node 1 of cluster \"test\", not to node 2 of cluster \"test\""
     );
+
     fs::write(cluster.data(2).join("FORMAT"), "format 1\ncluster other\nnode 2\n").unwrap();
     assert!(matches!(refused(&mut cluster, 2), FolderError::Foreign { .. }));
 }
@@ -48,6 +49,7 @@ fn a_directory_of_other_members_is_rejected_and_not_changed() {
     let error = refused(&mut cluster, 1);
     assert!(matches!(error, FolderError::OtherMembers { .. }));
     assert!(error.to_string().contains("of the nodes 1, 2, 3, not 1, 2: start it with"), "{error}");
+
     cluster.addresses.extend([(NodeId(3), third), (NodeId(4), third)]);
     assert!(refused(&mut cluster, 1).to_string().contains("1, 2, 3, not 1, 2, 3, 4"));
     assert_eq!(fs::read(cluster.data(1).join("INCARNATION")).unwrap(), incarnation);
@@ -103,9 +105,11 @@ fn a_directory_below_a_file_is_unwritable() {
     fs::write(&file, "").unwrap();
     let mut config = cluster.config(1);
     config.data = file.join("below");
+
     let identity = config.identity;
     let error = quorate_host::Folder::open(&config.data, identity).unwrap_err();
     assert!(matches!(error, FolderError::Unwritable { .. }), "{error}");
+
     drop(cluster.listener(1));
 }
 

@@ -13,7 +13,7 @@ use tokio::{
 };
 
 /// A host of the cluster `name` that connects to `target`.
-fn caller(cluster: &Cluster, name: &str, node: u64, target: (u64, SocketAddr)) -> Node {
+fn start_caller(cluster: &Cluster, name: &str, node: u64, target: (u64, SocketAddr)) -> Node {
     let folder = cluster.folder.path().join(format!("caller-{name}-{node}"));
     let config = Config {
         identity: Identity { cluster: name.into(), node: NodeId(node) },
@@ -30,18 +30,19 @@ pub(crate) async fn unknown_nodes_foreign_clusters_and_wrong_targets_are_rejecte
     let node = cluster.start(1);
     let address = cluster.addresses[&NodeId(1)];
 
-    let stranger = caller(&cluster, crate::common::CLUSTER, 9, (1, address));
+    let stranger = start_caller(&cluster, crate::common::CLUSTER, 9, (1, address));
     until("a stranger refused", || node.metrics.refused_stranger() > 0).await;
     until("the stranger to notice", || stranger.metrics.dials_failed() > 0).await;
     stranger.stop().await;
 
-    let foreign = caller(&cluster, "elsewhere", 2, (1, address));
+    let foreign = start_caller(&cluster, "elsewhere", 2, (1, address));
     let accepted = || node.metrics.connections_accepted() > 0;
     until("an answer to a foreign cluster", || node.metrics.refused_cluster() > 0 || accepted()).await;
     assert!(!accepted(), "a foreign cluster was accepted");
+
     foreign.stop().await;
 
-    let misdirected = caller(&cluster, crate::common::CLUSTER, 2, (3, address));
+    let misdirected = start_caller(&cluster, crate::common::CLUSTER, 2, (3, address));
     until("a wrong target refused", || node.metrics.refused_target() > 0).await;
     misdirected.stop().await;
 
@@ -56,7 +57,7 @@ pub(crate) async fn unknown_nodes_foreign_clusters_and_wrong_targets_are_rejecte
 /// Accepts one connection from a host without answering, and returns the introduction that the host sent.
 pub(crate) async fn capture_introduction(cluster: &Cluster) -> Vec<u8> {
     let listener = TcpListener::bind(loopback()).await.unwrap();
-    let node = caller(cluster, crate::common::CLUSTER, 2, (1, listener.local_addr().unwrap()));
+    let node = start_caller(cluster, crate::common::CLUSTER, 2, (1, listener.local_addr().unwrap()));
     let (mut stream, _) = soon("a call", listener.accept()).await.unwrap();
     let mut introduction = vec![0; 1024];
     let length = soon("an introduction", stream.read(&mut introduction)).await.unwrap();
@@ -72,7 +73,7 @@ pub(crate) async fn connect(address: SocketAddr, introduction: &[u8]) -> TcpStre
 }
 
 /// Reads until the other side closes.
-async fn closed(mut stream: TcpStream) {
+async fn wait_until_closed(mut stream: TcpStream) {
     let mut rest = Vec::new();
     let _ = soon("the connection to be closed", stream.read_to_end(&mut rest)).await;
 }
@@ -82,21 +83,25 @@ pub(crate) async fn the_newest_connection_and_the_newest_incarnation_win() {
     let mut cluster = Cluster::new(2);
     let node = cluster.start(1);
     let address = cluster.addresses[&NodeId(1)];
-    let (older, newer) = (capture_introduction(&cluster).await, capture_introduction(&cluster).await);
+    let older = capture_introduction(&cluster).await;
+    let newer = capture_introduction(&cluster).await;
 
     let first = connect(address, &older).await;
     until("the first connection", || node.metrics.connections_accepted() == 1).await;
     let again = connect(address, &older).await;
     until("its successor", || node.metrics.connections_accepted() == 2).await;
-    closed(first).await;
+    wait_until_closed(first).await;
+
     let restarted = connect(address, &newer).await;
     until("the restarted peer", || node.metrics.connections_accepted() == 3).await;
-    closed(again).await;
+    wait_until_closed(again).await;
 
     let _outdated = connect(address, &older).await;
     until("an answer", || node.metrics.refused_stale() == 1 || node.metrics.connections_accepted() > 3).await;
-    assert_eq!((node.metrics.refused_stale(), node.metrics.connections_accepted()), (1, 3));
+    assert_eq!(node.metrics.refused_stale(), 1);
+    assert_eq!(node.metrics.connections_accepted(), 3);
     assert_eq!(node.metrics.connections_closed(), 2, "the newest connection was closed");
+
     drop(restarted);
     node.stop().await;
 }
@@ -109,8 +114,9 @@ async fn a_bad_frame_ends_its_connection_and_is_counted() {
     let mut stream = connect(cluster.addresses[&NodeId(1)], &introduction).await;
     until("the connection", || node.metrics.connections_accepted() == 1).await;
     stream.write_all(&[0xEE; 64]).await.unwrap();
-    closed(stream).await;
+    wait_until_closed(stream).await;
     assert_eq!(node.metrics.frames_bad(), 1);
+
     node.stop().await;
 }
 
@@ -120,15 +126,18 @@ async fn a_host_of_an_earlier_version_which_sends_no_notice_is_accepted() {
     let node = cluster.start(1);
     let introduction = capture_introduction(&cluster).await;
     let mut stream = connect(cluster.addresses[&NodeId(1)], &introduction).await;
-    let (mut message, stored) = (Vec::new(), 7_u64.to_le_bytes());
+    let mut message = Vec::new();
+    let stored = 7_u64.to_le_bytes();
     let body = |body: &mut Vec<u8>| {
         body.extend_from_slice(&stored);
         Ok::<_, std::io::Error>(())
     };
+
     frame::encode(8, &mut message, body).unwrap();
     stream.write_all(&message).await.unwrap();
     until("the message", || node.metrics.messages_received() == 1).await;
     assert_eq!(node.metrics.dropped_other_folder(), 0);
+
     node.stop().await;
 }
 
@@ -138,16 +147,19 @@ async fn a_notice_comes_before_messages_that_wait() {
     cluster.limits.peer_queue_messages_max = 1;
     let listener = TcpListener::bind(loopback()).await.unwrap();
     cluster.addresses.insert(NodeId(2), listener.local_addr().unwrap());
+
     let node = cluster.start(1);
     let (mut stream, _) = soon("a call", listener.accept()).await.unwrap();
     node.handle.submit(Tag(1), 1).await.unwrap();
     until("a full queue", || node.metrics.dropped_queue_full() > 0).await;
 
-    let (mut accepted, mut received) = (Vec::new(), BytesMut::new());
+    let mut accepted = Vec::new();
+    let mut received = BytesMut::new();
     let body = |body: &mut Vec<u8>| {
         body.push(0);
         Ok::<_, std::io::Error>(())
     };
+
     frame::encode(1, &mut accepted, body).unwrap();
     stream.write_all(&accepted).await.unwrap();
     let mut frames = Vec::new();
@@ -157,8 +169,10 @@ async fn a_notice_comes_before_messages_that_wait() {
             frames.push(frame);
         }
     }
+
     let is_notice = |frame: &Bytes| frame.starts_with(&[0xFF; 20]);
     assert_eq!(frames.iter().map(is_notice).collect::<Vec<_>>()[..3], [false, true, false]);
+
     node.stop().await;
 }
 
@@ -168,11 +182,11 @@ async fn connections_are_limited() {
     cluster.limits.connections_max = 1;
     let node = cluster.start(1);
     let address = cluster.addresses[&NodeId(1)];
-    let silent = TcpStream::connect(address).await.unwrap();
-    let crowd = TcpStream::connect(address).await.unwrap();
+    let idle = TcpStream::connect(address).await.unwrap();
+    let excess = TcpStream::connect(address).await.unwrap();
     until("one too many", || node.metrics.refused_crowded() == 1).await;
-    closed(crowd).await;
-    drop(silent);
+    wait_until_closed(excess).await;
+    drop(idle);
     node.stop().await;
 }
 
@@ -214,11 +228,14 @@ async fn metrics_are_served_over_http() {
     let page = get(address, "GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
     assert!(page.starts_with("HTTP/1.1 200 OK\r\n"), "{page}");
     assert!(page.contains("\nquorate_journal_records_total 1\n"), "{page}");
+
     let page = get(address, "GET /health HTTP/1.1\r\n\r\n").await;
-    assert!(page.starts_with("HTTP/1.1 503") && page.ends_with("\r\n\r\nno leader\n"), "{page}");
+    assert!(page.starts_with("HTTP/1.1 503"), "{page}");
+    assert!(page.ends_with("\r\n\r\nno leader\n"), "{page}");
     assert!(get(address, "GET /else HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 404"));
     assert!(get(address, "POST /metrics HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 405"));
     assert!(get(address, &"x".repeat(4096)).await.starts_with("HTTP/1.1 431"));
+
     server.abort();
     node.stop().await;
 }
@@ -230,13 +247,16 @@ async fn the_usual_probes_get_the_status_of_the_page() {
         let address = listener.address();
         let pages = quorate_host::serve_metrics_and_health(listener, String::new, move || health.clone());
         let server = tokio::spawn(pages);
+
         for probe in ["HEAD /health", "OPTIONS /health", "GET /health?from=balancer"] {
             let page = get(address, &format!("{probe} HTTP/1.0\r\n\r\n")).await;
             assert!(page.starts_with(status), "{probe}: {page}");
             assert_eq!(page.ends_with("\r\n\r\n"), probe.starts_with("HEAD"), "{probe}: {page}");
         }
+
         assert!(get(address, "GET /health HTTP/1.0\n\n").await.starts_with(status));
         assert!(get(address, "GET /metrics?a=b HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 200 "));
+
         server.abort();
     }
 }
@@ -247,10 +267,12 @@ async fn idle_connections_do_not_keep_a_probe_waiting() {
     let listener = Listener::bind(loopback()).unwrap();
     let address = listener.address();
     let server = tokio::spawn(quorate_host::serve_metrics(listener, String::new));
+
     let mut idle = Vec::new();
     for _ in 0..120 {
         idle.push(TcpStream::connect(address).await.unwrap());
     }
+
     assert!(get(address, "GET /metrics HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 200 "));
     server.abort();
 }

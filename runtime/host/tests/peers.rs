@@ -33,8 +33,10 @@ async fn a_peer_can_be_added_moved_and_removed_while_the_host_runs() {
     connect(&first, 2, cluster.addresses[&NodeId(2)]).await;
     first.events.recv().await.unwrap();
     assert_eq!(first.write(1).await.number, 2);
+
     connect(&first, 2, cluster.addresses[&NodeId(2)]).await;
-    assert_eq!((first.write(2).await.number, first.metrics.connections_made()), (3, 1));
+    assert_eq!(first.write(2).await.number, 3);
+    assert_eq!(first.metrics.connections_made(), 1);
 
     second.stop().await;
     let moved = quorate_host::Listener::bind(crate::common::loopback()).unwrap();
@@ -43,7 +45,8 @@ async fn a_peer_can_be_added_moved_and_removed_while_the_host_runs() {
     connect(&first, 2, address).await;
     assert_eq!(first.write(3).await.number, 4);
 
-    let (refused, closed) = (first.metrics.refused_stranger(), first.metrics.connections_closed());
+    let refused = first.metrics.refused_stranger();
+    let closed = first.metrics.connections_closed();
     first.handle.enter(|_, commands| commands.disconnect(NodeId(2))).await.unwrap();
     until("a closed connection", || first.metrics.connections_closed() > closed).await;
     until("a refused member", || first.metrics.refused_stranger() > refused).await;
@@ -65,7 +68,9 @@ async fn a_member_that_a_peer_knows_is_accepted() {
     connect(&first, 3, addresses[2]).await;
     until("a refused stranger", || third.metrics.refused_stranger() > 0).await;
     connect(&second, 3, addresses[2]).await;
-    assert_eq!((second.metrics.connections_made(), third.metrics.messages_received()), (0, 0));
+    assert_eq!(second.metrics.connections_made(), 0);
+    assert_eq!(third.metrics.messages_received(), 0);
+
     connect(&second, 1, addresses[0]).await;
     assert_eq!(first.write(1).await.number, 1);
     assert!(third.metrics.messages_received() > 0);
@@ -74,6 +79,7 @@ async fn a_member_that_a_peer_knows_is_accepted() {
     third.handle.enter(|_, commands| commands.disconnect_others([NodeId(2)])).await.unwrap();
     let received = third.metrics.messages_received();
     assert_eq!(first.write(2).await.number, 2);
+
     until("another message", || third.metrics.messages_received() > received).await;
 
     // The application's own information takes precedence.
@@ -100,9 +106,11 @@ async fn a_member_that_a_removed_peer_has_advertised_stays() {
     connect(&second, 1, addresses[&NodeId(1)]).await;
     until("the second node's connection", || second.metrics.connections_made() > 0).await;
     assert_eq!(first.metrics.connections_made(), 0);
+
     connect(&third, 2, addresses[&NodeId(2)]).await;
     connect(&third, 1, addresses[&NodeId(1)]).await;
     connect(&first, 3, addresses[&NodeId(3)]).await;
+
     // The host applies the update at its next turn.
     while first.metrics.connections_made() < 2 {
         first.write(1).await;
@@ -120,13 +128,16 @@ async fn a_peer_is_found_at_any_of_its_addresses() {
     let mut cluster = Cluster::new(3);
     let addresses = [3, 2].map(|node| cluster.addresses[&NodeId(node)].into());
     let mut first = open_alone(&mut cluster, 1, [1, 2, 3]).start();
+
     // Another node has the first address now.
-    let (second, third) = (cluster.start(2), cluster.start(3));
+    let second = cluster.start(2);
+    let third = cluster.start(3);
     let connect = |_: &mut _, commands: &mut quorate_host::Commands<u64>| {
         commands.connect_any(NodeId(2), addresses);
     };
     first.handle.enter(connect).await.unwrap();
     assert_eq!(first.write(1).await.number, 1);
+
     for node in [first, second, third] {
         node.stop().await;
     }
@@ -148,6 +159,7 @@ async fn an_application_connects_to_the_members_that_its_machine_knows() {
 fn the_directory_keeps_the_initial_members_while_the_peers_change() {
     let mut cluster = Cluster::new(4);
     assert_eq!(Folder::founders(&cluster.data(1)).unwrap(), None);
+
     drop(open_alone(&mut cluster, 1, [1, 2]));
     assert_eq!(Folder::founders(&cluster.data(1)).unwrap(), Some([NodeId(1), NodeId(2)].into()));
 
@@ -177,6 +189,7 @@ async fn names_of_hosts_are_looked_up() {
     let network = Network::new([(NodeId(2), name)]);
     let mut first = cluster.open_on(&network, config, listener).unwrap().start();
     assert_eq!(first.write(1).await.number, 1);
+
     first.stop().await;
     second.stop().await;
 }

@@ -42,6 +42,7 @@ impl Pair {
             body.push(0);
             Ok::<_, Infallible>(())
         };
+
         let mut accepted = Vec::new();
         frame::encode(1, &mut accepted, body).unwrap();
 

@@ -13,7 +13,7 @@ use quorate_wire::journal::{FRAME_HEADER_BYTES, HEADER_BYTES, JournalError};
 /// The body of each frame is a version of the register: two numbers of eight bytes.
 const FRAME_BYTES: usize = FRAME_HEADER_BYTES + 16;
 
-async fn written(values: u64) -> (Cluster, PathBuf) {
+async fn cluster_after_writes(values: u64) -> (Cluster, PathBuf) {
     let mut cluster = Cluster::new(1);
     let mut node = cluster.start(1);
     for value in 1..=values {
@@ -26,26 +26,30 @@ async fn written(values: u64) -> (Cluster, PathBuf) {
 
 #[tokio::test]
 async fn a_torn_tail_is_truncated_and_reported() {
-    let (mut cluster, journal) = written(5).await;
+    let (mut cluster, journal) = cluster_after_writes(5).await;
     let whole = fs::read(&journal).unwrap();
     for torn in [&b"garbage"[..], &[0; 100], &whole[HEADER_BYTES..HEADER_BYTES + 20]] {
         OpenOptions::new().append(true).open(&journal).unwrap().write_all(torn).unwrap();
         let recovery = cluster.open(1).unwrap().host.recovery();
-        assert_eq!((recovery.records, recovery.torn_bytes), (5, torn.len() as u64));
+        assert_eq!(recovery.records, 5);
+        assert_eq!(recovery.torn_bytes, torn.len() as u64);
         assert_eq!(fs::read(&journal).unwrap(), whole);
     }
+
     let mut node = cluster.start(1);
     assert_eq!(node.recovery.torn_bytes, 0);
     assert_eq!(node.write(6).await.number, 6);
+
     node.stop().await;
 }
 
 #[tokio::test]
 async fn a_flipped_bit_in_a_synced_frame_is_an_error_with_its_offset_and_changes_no_file() {
-    let (mut cluster, journal) = written(5).await;
+    let (mut cluster, journal) = cluster_after_writes(5).await;
     let mut bytes = fs::read(&journal).unwrap();
     let third = HEADER_BYTES + 2 * FRAME_BYTES;
     bytes[third + FRAME_BYTES - 1] ^= 1;
+
     // The torn tail after the corruption must not be truncated either.
     bytes.extend_from_slice(b"torn");
     fs::write(&journal, &bytes).unwrap();
@@ -54,7 +58,9 @@ async fn a_flipped_bit_in_a_synced_frame_is_an_error_with_its_offset_and_changes
     else {
         panic!("another error: {error}")
     };
-    assert_eq!((path, *offset, *sequence), (&journal, third as u64, 3));
+    assert_eq!(path, &journal);
+    assert_eq!(*offset, third as u64);
+    assert_eq!(*sequence, 3);
     assert!(error.to_string().contains("journal-0"), "{error}");
     assert!(error.to_string().contains(&third.to_string()), "{error}");
     assert_eq!(fs::read(&journal).unwrap(), bytes);
@@ -70,6 +76,7 @@ async fn checkpoints_replace_the_journal_and_keep_the_state() {
         written += 1;
         node.write(written).await;
     }
+
     node.stop().await;
 
     // Each of the three checkpoints has one record, and has replaced at least 1,000 bytes of journal.
@@ -78,6 +85,7 @@ async fn checkpoints_replace_the_journal_and_keep_the_state() {
     assert!(node.recovery.records <= written - replaced + 1, "{:?} after {written}", node.recovery);
     assert_eq!(node.recovery.checkpoint_records, 1);
     assert_eq!(node.write(written + 1).await.number, written + 1);
+
     node.stop().await;
 }
 
@@ -90,16 +98,20 @@ async fn a_copy_of_the_directory_at_any_moment_has_all_acknowledged_writes() {
     for value in 1..=50 {
         let number = node.write(value).await.number;
         let copy = tempfile::tempdir().unwrap();
+
         // If a checkpoint is published while files are copied, the copy mixes two moments and does not
         // count.
         let Ok(()) = try_copy(&cluster.data(1), copy.path()) else { continue };
-        let mut twin = Cluster::new(1);
-        twin.folder = copy;
-        let latest = twin.open(1).unwrap().host;
-        let found = image_of(latest).await;
+        let mut recovered = Cluster::new(1);
+        recovered.folder = copy;
+
+        let latest = recovered.open(1).unwrap().host;
+        let found = latest_version(latest).await;
         assert!(found >= number, "{found} after {number} was acknowledged");
+
         copies += 1;
     }
+
     assert!(copies > 10, "only {copies} copies show a single moment");
     node.stop().await;
 }
@@ -108,6 +120,7 @@ fn try_copy(from: &std::path::Path, to: &std::path::Path) -> std::io::Result<()>
     let data = to.join("n1");
     fs::create_dir(&data)?;
     let marker = fs::read(from.join("CURRENT"))?;
+
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         // Windows does not let others read a locked file.
@@ -115,13 +128,14 @@ fn try_copy(from: &std::path::Path, to: &std::path::Path) -> std::io::Result<()>
             fs::copy(entry.path(), data.join(entry.file_name()))?;
         }
     }
+
     if fs::read(from.join("CURRENT"))? != marker || fs::read(data.join("CURRENT"))? != marker {
         return Err(std::io::ErrorKind::Interrupted.into());
     }
     Ok(())
 }
 
-async fn image_of(host: quorate_host::Host<crate::common::Recorder>) -> u64 {
+async fn latest_version(host: quorate_host::Host<crate::common::Recorder>) -> u64 {
     let handle = host.handle();
     let running = tokio::spawn(host.run());
     let image = handle
@@ -146,6 +160,7 @@ async fn a_full_disk_ends_the_host_and_loses_no_acknowledged_write() {
         cluster.limits.checkpoint_bytes_min = 300;
         let mut node = cluster.start(1);
         node.write(1).await;
+
         let full = cluster.data(1).join(file);
         std::os::unix::fs::symlink("/dev/full", &full).unwrap();
         let mut acknowledged = 1;
@@ -155,6 +170,7 @@ async fn a_full_disk_ends_the_host_and_loses_no_acknowledged_write() {
                 _ => break,
             }
         }
+
         let error = crate::common::soon("the end", node.running).await.unwrap().unwrap_err();
         assert!(matches!(error, quorate_host::RunError::Journal(_)), "{error}");
         assert!(error.to_string().starts_with("disk full while writing "), "{error}");
@@ -164,6 +180,7 @@ async fn a_full_disk_ends_the_host_and_loses_no_acknowledged_write() {
         let mut node = cluster.start(1);
         let next = node.write(8).await.number;
         assert!(next > acknowledged, "{next} after {acknowledged} was acknowledged");
+
         node.stop().await;
     }
 }

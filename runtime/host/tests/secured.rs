@@ -36,16 +36,19 @@ fn issue(cluster: &Cluster, authority: &Authority, node: u64) -> CertificateFile
 
 #[tokio::test]
 async fn hosts_with_certificates_commit_writes() {
-    let (mut cluster, authority) = (Cluster::new(3), Authority::new(&new_key().unwrap()).unwrap());
+    let mut cluster = Cluster::new(3);
+    let authority = Authority::new(&new_key().unwrap()).unwrap();
     let mut nodes = Vec::new();
     for node in 1..=3 {
         let network = Network::default().with_certificates(issue(&cluster, &authority, node));
         let listener = cluster.listener(node);
         nodes.push(cluster.open_on(&network, cluster.config(node), listener).unwrap().start());
     }
+
     for value in 1..=100 {
         assert_eq!(nodes[0].write(value).await.number, value);
     }
+
     for node in nodes {
         node.stop().await;
     }
@@ -65,6 +68,7 @@ async fn the_metrics_have_the_expiry_of_the_certificate_in_use() {
         let seconds = until.duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs();
         format!("\nquorate_certificate_expiry_timestamp_seconds {seconds}\n")
     };
+
     let sample = renew_ca(10);
     let network = Network::default().with_certificates(files.clone());
     let listener = cluster.listener(1);
@@ -79,13 +83,15 @@ async fn the_metrics_have_the_expiry_of_the_certificate_in_use() {
             scrapes.tick().await;
         }
     };
+
     soon("the new expiry", renewal).await;
     node.stop().await;
 }
 
 #[tokio::test]
 pub(crate) async fn a_node_is_rejected_with_the_certificate_of_another_or_without_any() {
-    let (mut cluster, authority) = (Cluster::new(3), Authority::new(&new_key().unwrap()).unwrap());
+    let mut cluster = Cluster::new(3);
+    let authority = Authority::new(&new_key().unwrap()).unwrap();
     let network = Network::default().with_certificates(issue(&cluster, &authority, 1));
     let listener = cluster.listener(1);
     let node = cluster.open_on(&network, cluster.config(1), listener).unwrap().start();
@@ -97,9 +103,11 @@ pub(crate) async fn a_node_is_rejected_with_the_certificate_of_another_or_withou
     let mut stream = third.connect(&name(1), socket).await.unwrap();
     stream.write_all(&introduction).await.unwrap();
     stream.flush().await.unwrap();
+
     let accepted = || node.metrics.connections_accepted() > 0;
     until("an answer", || node.metrics.refused_certificate() == 1 || accepted()).await;
     assert!(!accepted(), "the certificate of node 3 was taken for that of node 2");
+
     let mut rest = Vec::new();
     let _ = soon("the end", stream.read_to_end(&mut rest)).await;
 
@@ -107,18 +115,21 @@ pub(crate) async fn a_node_is_rejected_with_the_certificate_of_another_or_withou
     let unsecured = cluster.start(2);
     until("a refused node without TLS", || node.metrics.refused_malformed() > malformed).await;
     assert_eq!(node.metrics.connections_accepted(), 0);
+
     unsecured.stop().await;
     node.stop().await;
 }
 
 #[test]
 pub(crate) fn addresses_beyond_loopback_need_certificates() {
-    let (mut cluster, authority) = (Cluster::new(2), Authority::new(&new_key().unwrap()).unwrap());
+    let mut cluster = Cluster::new(2);
+    let authority = Authority::new(&new_key().unwrap()).unwrap();
     drop(cluster.listener(1));
     let everywhere = || Listener::bind_any(([0, 0, 0, 0], 0).into()).unwrap();
     let config = cluster.config(1);
     let opened = cluster.open_with(config.clone(), everywhere());
     assert!(matches!(opened, Err(OpenError::Address(AddressError::NotLoopback { .. }))));
+
     let remote = Network::new([(NodeId(2), "192.0.2.1:7102".parse().unwrap())]);
     let opened = cluster.open_on(&remote, config.clone(), Listener::bind(loopback()).unwrap());
     assert!(matches!(opened, Err(OpenError::Address(AddressError::NotLoopback { .. }))));
@@ -127,6 +138,7 @@ pub(crate) fn addresses_beyond_loopback_need_certificates() {
     let opened = cluster.open_on(&wrong, config.clone(), everywhere());
     assert!(matches!(opened, Err(OpenError::Tls(TlsError::Unacceptable { .. }))));
     assert!(!cluster.data(1).exists());
+
     cluster.open_on(&remote.with_certificates(issue(&cluster, &authority, 1)), config, everywhere()).unwrap();
 }
 
