@@ -204,7 +204,8 @@ impl Cluster {
 
     pub fn open_with_dialer(&self, node: u64, dialer: quorate_host::Dialer) -> Opening {
         let (recorder, events) = self.recorder();
-        let (network, register) = (Network::default(), self.register(node));
+        let network = Network::default();
+        let register = self.register(node);
         let host = Host::open_with_dialer(&network, self.config(node), dialer, register, recorder)?;
         Ok(Opened { host, events })
     }

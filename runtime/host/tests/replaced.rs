@@ -12,9 +12,11 @@ use quorate_machine::{NodeId, Tag};
 #[tokio::test]
 async fn a_member_with_an_empty_directory_ends_and_can_return_with_the_old_one() {
     let mut cluster = Cluster::new(2);
-    let (mut writer, second) = (cluster.start(1), cluster.start(2));
+    let mut writer = cluster.start(1);
+    let second = cluster.start(2);
     writer.write(1).await;
     second.stop().await;
+
     // The writer remembers the second node over a restart.
     writer.stop().await;
     let mut writer = cluster.start(1);
@@ -30,6 +32,7 @@ async fn a_member_with_an_empty_directory_ends_and_can_return_with_the_old_one()
     fs::rename(kept, cluster.data(2)).unwrap();
     let second = cluster.start(2);
     assert_eq!(writer.write(2).await.number, 2);
+
     writer.stop().await;
     second.stop().await;
 }
@@ -37,24 +40,27 @@ async fn a_member_with_an_empty_directory_ends_and_can_return_with_the_old_one()
 #[tokio::test]
 pub(crate) async fn messages_of_a_member_with_an_empty_directory_are_rejected() {
     let mut cluster = Cluster::new(2);
-    let (mut writer, second) = (cluster.start(1), cluster.start(2));
+    let mut writer = cluster.start(1);
+    let second = cluster.start(2);
     writer.write(1).await;
     writer.stop().await;
     second.stop().await;
 
     fs::remove_dir_all(cluster.data(1)).unwrap();
-    // The second node cannot reach the writer, so the writer does not learn that its directory is another
-    // one, and continues.
-    let silent = Listener::bind(loopback()).unwrap();
+    // Node 2 cannot reach node 1, so node 1 does not learn that its directory was replaced, and continues.
+    let unresponsive = Listener::bind(loopback()).unwrap();
     let mut config = cluster.config(2);
-    config.peers.insert(NodeId(1), silent.address());
+    config.peers.insert(NodeId(1), unresponsive.address());
+
     let listener = cluster.listener(2);
     let second = cluster.open_with(config, listener).unwrap().start();
     let writer = cluster.start(1);
     writer.handle.submit(Tag(2), 2).await.unwrap();
+
     let received = || second.metrics.messages_received() > 0;
     until("a message", || second.metrics.dropped_other_folder() > 0 || received()).await;
     assert_eq!(second.metrics.messages_received(), 0);
+
     writer.stop().await;
     second.stop().await;
 }
@@ -63,26 +69,32 @@ pub(crate) async fn messages_of_a_member_with_an_empty_directory_are_rejected() 
 #[tokio::test]
 pub(crate) async fn messages_of_a_copy_that_begins_apart_are_rejected() {
     let mut cluster = Cluster::new(2);
-    let (mut writer, second) = (cluster.start(1), cluster.start(2));
+    let mut writer = cluster.start(1);
+    let second = cluster.start(2);
     writer.write(1).await;
     writer.stop().await;
 
     let path = cluster.data(1);
     assert!(!lacks_founders(&path).unwrap());
+
     let folder = Folder::open(&path, cluster.config(1).identity).unwrap();
     begin_apart(&folder, &[NodeId(1), NodeId(2)].into(), [&b"data"[..]]).unwrap();
     drop(folder);
-    let (received, refused) = (second.metrics.messages_received(), second.metrics.dropped_other_folder());
+    let received = second.metrics.messages_received();
+    let refused = second.metrics.dropped_other_folder();
     let copy = cluster.start(1);
     copy.handle.submit(Tag(2), 2).await.unwrap();
+
     let is_received = || second.metrics.messages_received() > received;
     until("a message", || second.metrics.dropped_other_folder() > refused || is_received()).await;
     assert_eq!(second.metrics.messages_received(), received);
+
     copy.stop().await;
     second.stop().await;
 
     fs::remove_file(path.join("MEMBERS")).unwrap();
     assert!(lacks_founders(&path).unwrap());
+
     fs::remove_file(path.join("ID")).unwrap(); // as after a crash in the very first start
     assert!(!lacks_founders(&path).unwrap());
 }
@@ -92,25 +104,30 @@ async fn a_host_remembers_whom_it_has_met() {
     let mut cluster = Cluster::new(2);
     let mut writer = cluster.start(1);
     assert!(!writer.handle.has_met(NodeId(2)));
+
     let second = cluster.start(2);
     writer.write(1).await;
     until("the second node to introduce itself", || writer.handle.has_met(NodeId(2))).await;
     second.stop().await;
     writer.stop().await;
+
     let writer = cluster.start(1);
     assert!(writer.handle.has_met(NodeId(2)));
+
     writer.stop().await;
 }
 
-/// Only its connection shows that it is there: it may have nothing to say.
+/// An earlier version sends no notices and may send no messages, so only its connection reveals it.
 #[tokio::test]
 pub(crate) async fn a_peer_that_went_back_to_an_earlier_version_is_noticed() {
     let mut cluster = Cluster::new(2);
-    let (node, second) = (cluster.start(1), cluster.start(2));
+    let node = cluster.start(1);
+    let second = cluster.start(2);
     until("the second node to introduce itself", || node.handle.has_met(NodeId(2))).await;
     second.stop().await;
+
     let introduction = capture_introduction(&cluster).await;
-    let _silent = connect(cluster.addresses[&NodeId(1)], &introduction).await;
+    let _idle_connection = connect(cluster.addresses[&NodeId(1)], &introduction).await;
     until("the doubt", || !node.handle.has_met(NodeId(2))).await;
     node.stop().await;
 }
