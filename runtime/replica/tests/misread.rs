@@ -236,7 +236,9 @@ fn every_small_order_that_is_decoded_as_another_is_detected() {
     for length in 2..=7 {
         for digits in 0..5_u32.pow(length) {
             let numbers: Vec<u32> = (0..length).map(|place| digits / 5_u32.pow(place) % 5).collect();
-            let (discount, second, quantities) = (numbers[0], numbers[1], &numbers[2..]);
+            let discount = numbers[0];
+            let second = numbers[1];
+            let quantities = &numbers[2..];
             if discount > 1 || second > 1 {
                 continue;
             }

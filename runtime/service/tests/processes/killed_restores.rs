@@ -19,7 +19,8 @@ pub(crate) fn restore_if_child<K: Kind>() {
 
 pub(crate) fn a_restore_can_be_retried_after_each_step<K: Kind>() {
     let (backup, session, number) = rescue::<K>();
-    let (complete, mut interrupted) = (Counts::from([("kept".into(), 1)]), 0);
+    let complete = Counts::from([("kept".into(), 1)]);
+    let mut interrupted = 0;
     for call in ["write", "fsync", "fdatasync"] {
         for nth in 1.. {
             let directory = tempfile::tempdir().unwrap();
@@ -28,8 +29,11 @@ pub(crate) fn a_restore_can_be_retried_after_each_step<K: Kind>() {
             if !is_killed::<K>(directory, call, nth) {
                 break;
             }
+
             // Without the backup, a node starts only if the restore is complete or has stored nothing.
-            let (data, database) = (directory.join("data"), Tally::open(directory.join("database")));
+            let data = directory.join("data");
+            let database = Tally::open(directory.join("database"));
+
             if data.exists() {
                 let copied = Command::new("cp").arg("-R").arg(&data).arg(directory.join("copy")).status();
                 assert!(copied.unwrap().success());
@@ -40,22 +44,27 @@ pub(crate) fn a_restore_can_be_retried_after_each_step<K: Kind>() {
                     Err(error) => panic!("{call} {nth}: {error}"),
                 }
             }
+
             let node = match restore::<K>(directory) {
                 Err(StartError::Backup(BackupError::NotNew { .. })) => K::start(config(&data), &database),
                 restored => restored,
             };
+
             let node = node.unwrap_or_else(|error| panic!("{call} {nth}: {error}"));
             assert_eq!(retry(|| block_on(node.read(K::counts)).ok()), complete, "{call} {nth}");
+
             retry(|| block_on(K::write(&node, session, number, "kept".into())).ok());
             assert_eq!(counts_at_stop(&node), complete, "{call} {nth}");
         }
     }
+
     assert!(interrupted > 10, "only {interrupted} kills have interrupted the restore");
 }
 
 /// A backup with one write, and that write's session and number. A database has lost it, and the WAL has it.
 fn rescue<K: Kind>() -> (Vec<u8>, u64, u64) {
-    let (directory, database) = (tempfile::tempdir().unwrap(), Tally::default());
+    let directory = tempfile::tempdir().unwrap();
+    let database = Tally::default();
     let config = config(directory.path());
     let node = K::start(config.clone(), &database).unwrap();
     let (session, number) = retry(|| K::open_session(&node));
@@ -67,20 +76,24 @@ fn rescue<K: Kind>() -> (Vec<u8>, u64, u64) {
 /// Runs the restore in a process that is killed when one of its threads makes this system call for the `nth`
 /// time.
 fn is_killed<K: Kind>(directory: &Path, call: &str, nth: u32) -> bool {
-    let (mut strace, child) = (Command::new("strace"), child(type_name::<K>()));
+    let mut strace = Command::new("strace");
+    let child = child(type_name::<K>());
     strace.arg("-f").arg(format!("-etrace={call}")).arg(format!("-einject={call}:signal=KILL:when={nth}"));
     strace.arg(child.get_program()).arg(directory);
     strace.envs(child.get_envs().filter_map(|(name, value)| Some((name, value?))));
+
     let output = strace.output().expect("strace");
     assert!(
         output.status.success() || String::from_utf8_lossy(&output.stderr).contains("killed by SIGKILL"),
         "{output:?}"
     );
+
     !output.status.success()
 }
 
 fn restore<K: Kind>(directory: &Path) -> Result<Node<K>, StartError> {
-    let (backup, database) = (fs::read(directory.join("backup")).unwrap(), directory.join("database"));
+    let backup = fs::read(directory.join("backup")).unwrap();
+    let database = directory.join("database");
     K::restore(&backup, config(&directory.join("data")), &Tally::open(database))
 }
 
