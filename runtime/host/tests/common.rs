@@ -75,7 +75,7 @@ pub struct Recorder {
     known_at_start: BTreeMap<NodeId, Address>,
     pub standing: Standing,
     pub start: Start,
-    voters: usize,
+    pub voters: usize,
 }
 
 /// What the host has done with the machine at its start.

@@ -22,6 +22,8 @@ struct Plan {
     standing: Standing,
     rejoin: bool,
     founders: Vec<u64>,
+    /// The nodes that it lists in addition to the initial members.
+    added: Vec<u64>,
     /// The peers that this node cannot connect to.
     cut: Vec<u64>,
     /// A directory and an address of its own, for a process that should have been stopped.
@@ -29,7 +31,15 @@ struct Plan {
 }
 
 fn plan(node: u64, standing: Standing) -> Plan {
-    Plan { node, standing, rejoin: true, founders: ALL.to_vec(), cut: Vec::new(), zombie: None }
+    Plan {
+        node,
+        standing,
+        rejoin: true,
+        founders: ALL.to_vec(),
+        added: Vec::new(),
+        cut: Vec::new(),
+        zombie: None,
+    }
 }
 
 fn member_of_five(node: u64, standing: Standing) -> Plan {
@@ -90,7 +100,7 @@ impl Site {
 
     fn start(&mut self, plan: Plan) -> Node {
         let mut config = self.cluster.config(plan.node);
-        config.peers.retain(|peer, _| plan.founders.contains(&peer.0));
+        config.peers.retain(|peer, _| plan.founders.contains(&peer.0) || plan.added.contains(&peer.0));
         for peer in plan.cut {
             config.peers.insert(NodeId(peer), self.silent.address());
         }
@@ -393,6 +403,41 @@ pub(crate) async fn a_member_that_a_node_does_not_list_keeps_it_from_bootstrappi
 }
 
 #[tokio::test]
+pub(crate) async fn an_unlisted_node_is_refused_once_a_node_has_bootstrapped() {
+    let mut site = Site::new(4);
+    let stranger = site.start(Plan { rejoin: false, cut: vec![2, 3], ..plan(4, Standing::Blank) });
+    let first = site.start(plan(1, Standing::Blank));
+    poll("the notice", async || first.metrics.bytes_received() > 0).await;
+
+    let [second, third] = [2, 3].map(|node| site.start(plan(node, Standing::Blank)));
+    assert_eq!(decision(&first).await, Start::New);
+    let is_accepted = || first.handle.has_met(NodeId(4));
+    poll("the verdict", async || first.metrics.refused_stranger() > 0 || is_accepted()).await;
+    assert!(!is_accepted());
+    stop_all([first, second, third, stranger]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn an_unlisted_node_is_refused_once_a_node_has_rejoined() {
+    let mut site = Site::new(4);
+    let stranger = site.start(Plan { rejoin: false, cut: vec![1, 2], ..plan(4, Standing::Blank) });
+    let third = site.start(plan(3, Standing::Blank));
+    poll("the notice", async || third.metrics.bytes_received() > 0).await;
+
+    let leader = site.start(Plan { rejoin: false, ..plan(1, Standing::Leading) });
+    let second = site.start(Plan { rejoin: false, ..plan(2, Standing::Following) });
+    leader.handle.enter(|recorder, _| recorder.voters = 3).await.unwrap();
+    stamp(&third).await;
+    poll("both peers", async || third.handle.has_met(NodeId(1)) && third.handle.has_met(NodeId(2))).await;
+    receive_more_notices(&third).await;
+    assert_eq!(third.metrics.refused_stranger(), 0);
+
+    third.handle.enter(|recorder, _| recorder.standing = Standing::Following).await.unwrap();
+    poll("the refusal", async || third.metrics.refused_stranger() > 0).await;
+    stop_all([leader, second, third, stranger]).await;
+}
+
+#[tokio::test]
 pub(crate) async fn a_rejoined_directory_of_another_cluster_is_rejected_and_leaves_no_trace() {
     let earlier = Site::after_losses(&[2, 3]).await;
     let mut site = Site::after_losses(&[1]).await;
@@ -430,6 +475,45 @@ pub(crate) async fn a_member_takes_no_stamp_from_a_node_of_another_cluster_that_
     receive_more_notices(&second).await;
     assert_eq!(site.files(2), files);
     stop_all([second, stray]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn joining_nodes_that_have_met_each_other_first_accept_a_member_with_stamps() {
+    let grown = |node, standing| Plan { rejoin: false, added: vec![4, 5], ..plan(node, standing) };
+    let mut site = Site::new(5);
+    site.start(grown(1, Standing::Following)).stop().await;
+    fs::write(site.cluster.data(1).join("REJOIN"), "node 3 7\n").unwrap();
+
+    let [fourth, fifth] = [4, 5].map(|node| site.start(grown(node, Standing::Blank)));
+    poll("the first contact", async || fourth.handle.has_met(NodeId(5))).await;
+    fifth.stop().await;
+
+    let member = site.start(grown(1, Standing::Following));
+    poll("the member", async || fourth.metrics.connections_accepted() >= 2).await;
+    receive_more_notices(&fourth).await;
+    receive_more_notices(&fourth).await;
+    assert!(fourth.handle.has_met(NodeId(1)));
+    stop_all([member, fourth]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_joining_node_that_has_met_a_member_takes_no_stamp_from_another_cluster() {
+    let grown = |node, standing| Plan { rejoin: false, added: vec![4], ..plan(node, standing) };
+    let mut site = Site::new(4);
+    site.start(grown(3, Standing::Following)).stop().await;
+    fs::write(site.cluster.data(3).join("REJOIN"), "own 7\nnode 3 7\n").unwrap();
+
+    let member = site.start(grown(1, Standing::Following));
+    let fourth = site.start(grown(4, Standing::Blank));
+    poll("the first contact", async || fourth.handle.has_met(NodeId(1))).await;
+    member.stop().await;
+    let files = site.files(4);
+
+    let stray = site.start(grown(3, Standing::Following));
+    poll("the other node", async || fourth.metrics.connections_accepted() >= 2).await;
+    receive_more_notices(&fourth).await;
+    assert_eq!(site.files(4), files);
+    stop_all([fourth, stray]).await;
 }
 
 #[tokio::test]

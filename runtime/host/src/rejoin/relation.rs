@@ -21,10 +21,12 @@ pub(crate) enum Relation {
 }
 
 impl Relation {
+    /// `is_unattached` says that this node has neither a term nor a cluster id, so it has met no member yet.
     pub(super) fn of(
         node: NodeId,
         stored: &Stored,
         folders: &PeerFolders,
+        is_unattached: bool,
         peer: NodeId,
         notice: &Notice,
     ) -> Self {
@@ -44,8 +46,9 @@ impl Relation {
             return Self::Conflicting;
         }
 
-        // A new node belongs to the cluster that it meets first.
-        let is_new = folders.is_empty() && stored.highest.is_empty();
+        // A new node belongs to the cluster that it meets first. Other joining nodes do not count.
+        let has_met_member = !folders.is_empty() && !is_unattached;
+        let is_new = !has_met_member && stored.highest.is_empty();
         if is_new && !reported.contains_key(&node) { Self::Related } else { Self::Unknown }
     }
 }

@@ -47,6 +47,11 @@ impl Directory {
         }
     }
 
+    /// Makes the stored lists count as new.
+    pub(crate) fn mark_changed(&self) {
+        self.reports.lock().unwrap_or_else(PoisonError::into_inner).is_new = true;
+    }
+
     /// The latest list of each peer, if one is new.
     pub(crate) fn take_changes(&self) -> Option<BTreeMap<NodeId, Members>> {
         let mut reports = self.reports.lock().unwrap_or_else(PoisonError::into_inner);
