@@ -4,6 +4,7 @@
 use alloc::boxed::Box;
 
 use bytes::Bytes;
+use quorate_machine::Rng;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::spill::SpillBuffer;
@@ -16,8 +17,8 @@ const VARINT_BYTES_MAX: usize = 10;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin {
     pub(crate) id: u64,
-    /// The varint of the id, padded to a constant length, which postcard permits. Earlier releases write
-    /// shorter origins too.
+    /// The varint of a hash of the id. Its highest bit is set, so that its length is constant. Earlier releases
+    /// write shorter origins too.
     bytes: [u8; VARINT_BYTES_MAX],
 }
 
@@ -30,12 +31,12 @@ pub(crate) struct CommandEnvelope<C> {
 
 impl Origin {
     pub(crate) fn new(id: u64) -> Self {
-        let mut bytes = [0; VARINT_BYTES_MAX];
-        let encoded = postcard::to_slice(&(id | 1 << 63), &mut bytes);
-        debug_assert!(encoded.is_ok(), "every u64 fits");
+        // The id is hashed first, or two ids that differ only in the highest bit would get the same bytes.
+        let full_length = Rng::new(id).draw() | 1 << 63;
 
-        // The tenth byte holds only the 64th bit, which was set to get the full length.
-        bytes[VARINT_BYTES_MAX - 1] = u8::from(id >> 63 == 1);
+        let mut bytes = [0; VARINT_BYTES_MAX];
+        let encoded = postcard::to_slice(&full_length, &mut bytes);
+        debug_assert!(encoded.is_ok(), "every u64 fits");
         Self { id, bytes }
     }
 
