@@ -180,13 +180,31 @@ fn follower_behind_a_long_tail() -> (Lab<Raft>, NodeId) {
 
 #[test]
 pub(crate) fn a_new_leader_commits_a_tail_that_exceeds_its_followers_limit() {
-    let (mut lab, follower) = follower_behind_a_long_tail();
-    assert!(delivered(&lab, follower) < Index(10), "the limit holds while a compaction can free space");
-
-    assert!(lab.node(follower).is_some_and(Raft::should_compact));
-    compact(&mut lab, follower, 1);
-    lab.run(Duration::from_secs(3));
+    let (lab, follower) = follower_behind_a_long_tail();
     assert!(delivered(&lab, follower) > Index(100), "only {} is delivered", delivered(&lab, follower));
+}
+
+/// A compaction frees these, so the follower can wait for that.
+#[test]
+pub(crate) fn committed_entries_of_an_earlier_term_do_not_exceed_a_followers_limit() {
+    let mut lab = cluster(&IDS, |config| config.batch_entries_max = 4);
+    let leader = lab.node(IDS[0]).and_then(Raft::leader).expect("a leader");
+    let short = if leader == IDS[0] { IDS[1] } else { IDS[0] };
+    lab.crash(short);
+    for _ in 0..100 {
+        lab.submit(leader, Command::Propose(vec![7; 1_000].into()));
+    }
+    lab.run(Duration::from_secs(1));
+
+    lab.crash(leader);
+    lab.start(leader, with_log_limit(leader, 1_000_000)).expect("a valid configuration");
+    lab.run(Duration::from_secs(3));
+
+    lab.start(short, with_log_limit(short, 10_000)).expect("a valid configuration");
+    lab.run(Duration::from_secs(3));
+    let follower = lab.node(short).expect("it runs");
+    assert!((10..25).contains(&follower.entries().count()), "{:?}", follower.status());
+    assert!(follower.should_compact());
 }
 
 /// The leader can commit what the follower has, so the follower can wait for that.
