@@ -1,8 +1,10 @@
 //! Guides to topics that span several types.
 
+/// [The guide of `quorate-journal`]: #
 #[doc = include_str!("../docs/how-it-works.md")]
 pub mod design {}
 
+/// [the guide of `quorate-raft`]: #
 #[doc = include_str!("../docs/replaced-folders.md")]
 pub mod lost_data {}
 

@@ -6,6 +6,8 @@ pub mod database {}
 #[doc = include_str!("../docs/metrics.md")]
 pub mod metrics {}
 
+/// [The guide of `quorate-host`]: #
+/// [The page on Kubernetes]: #
 #[doc = include_str!("../docs/operating.md")]
 pub mod operating {}
 
