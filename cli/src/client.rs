@@ -10,7 +10,7 @@ use clap::Args;
 use tokio::runtime::Runtime;
 
 use crate::{
-    connection::{Access, CallError, Connection, DEFAULT_CLIENTS, Pass},
+    connection::{Access, CallError, Connection, Credentials, DEFAULT_CLIENTS},
     display,
     problem::Problem,
     reply::Reply,
@@ -35,7 +35,7 @@ pub(crate) struct Options {
     #[arg(long = "client", value_name = "ADDRESS", value_parser = units::reachable, default_values = DEFAULT_CLIENTS)]
     clients: Vec<String>,
     /// Timeout for a connection or a reply
-    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = units::duration)]
     timeout: Duration,
     #[command(flatten)]
     access: Access,
@@ -45,8 +45,8 @@ pub(crate) struct Options {
 }
 
 pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
-    let pass = options.access.pass()?;
-    let mut session = Session { runtime: crate::runtime()?, connection: None, pass, options };
+    let credentials = options.access.credentials()?;
+    let mut session = Session { runtime: crate::runtime()?, connection: None, credentials, options };
     if options.command.is_empty() {
         return prompt(&mut session);
     }
@@ -55,10 +55,11 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     Ok(exit_code(reply.is_error()))
 }
 
+/// A blocking client that connects on demand.
 struct Session<'a> {
     runtime: Runtime,
     connection: Option<Connection>,
-    pass: Pass,
+    credentials: Credentials,
     options: &'a Options,
 }
 
@@ -68,7 +69,7 @@ impl Session<'_> {
         let Options { clients, timeout, .. } = self.options;
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
-            None => self.runtime.block_on(Connection::open_any(clients, &self.pass, *timeout))?,
+            None => self.runtime.block_on(Connection::open_any(clients, &self.credentials, *timeout))?,
         };
         let reply = self.runtime.block_on(connection.call(command)).map_err(connection_lost)?;
         self.connection = Some(connection);
@@ -80,6 +81,7 @@ fn connection_lost(error: CallError) -> Problem {
     Problem::new(error).hint("if the command was a write, it may or may not have happened; read to find out")
 }
 
+/// Executes the commands on standard input. A failed command affects the exit code only in a script.
 fn prompt(session: &mut Session<'_>) -> Result<ExitCode, Problem> {
     let interactive = io::stdin().is_terminal() && io::stdout().is_terminal();
     let mut failed = false;
@@ -93,7 +95,7 @@ fn prompt(session: &mut Session<'_>) -> Result<ExitCode, Problem> {
         let command = match words::split(&line) {
             Ok(command) => command,
             Err(error) => {
-                terminal::remark(format_args!("error: {error}"));
+                terminal::eprint(format_args!("error: {error}"));
                 failed = true;
                 continue;
             }
@@ -107,7 +109,7 @@ fn prompt(session: &mut Session<'_>) -> Result<ExitCode, Problem> {
                     show(&reply);
                     failed |= reply.is_error();
                 }
-                Err(problem) if interactive => terminal::remark(problem),
+                Err(problem) if interactive => terminal::eprint(problem),
                 Err(problem) => return Err(problem),
             },
         }
@@ -117,7 +119,7 @@ fn prompt(session: &mut Session<'_>) -> Result<ExitCode, Problem> {
 fn show(reply: &Reply) {
     let mut stdout = io::stdout();
     if stdout.is_terminal() {
-        terminal::say(display::readable(reply));
+        terminal::print(display::readable(reply));
     } else {
         let mut bytes = display::raw(reply);
         bytes.push(b'\n');

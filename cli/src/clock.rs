@@ -69,12 +69,12 @@ pub(crate) fn run(options: &Options) -> ExitCode {
         Command::Check(options) => return check::run(options),
         Command::Draw(options) => draw(options),
     };
-    problem::told(result)
+    problem::to_exit_code(result)
 }
 
 fn open(file: &Path) -> Result<Log, Problem> {
     text::open(file)?.parse().map_err(|error| {
-        Problem::new(error).of(file).hint("see quorate clock --help for what a log looks like")
+        Problem::new(error).in_file(file).hint("see quorate clock --help for what a log looks like")
     })
 }
 
@@ -90,7 +90,7 @@ fn draw(options: &DrawOptions) -> Result<ExitCode, Problem> {
 
     if execution_count > 1 {
         let number = options.execution;
-        terminal::remark(format_args!(
+        terminal::eprint(format_args!(
             "{name}: this is execution {number} of {execution_count}; --execution draws another"
         ));
     }
@@ -99,8 +99,8 @@ fn draw(options: &DrawOptions) -> Result<ExitCode, Problem> {
     warn_of_omissions_and_errors(&layout, execution, &options.log);
     let picture = picture::draw(&layout);
     match &options.out {
-        Some(out) => fs::write(out, picture).map_err(|error| Problem::new(error).of(out))?,
-        None => terminal::say_data(picture.trim_end()),
+        Some(out) => fs::write(out, picture).map_err(|error| Problem::new(error).in_file(out))?,
+        None => terminal::print_data(picture.trim_end()),
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -112,14 +112,14 @@ fn warn_of_omissions_and_errors(layout: &Layout<'_>, execution: &Execution, log:
     let event_count = execution.events.len();
 
     if drawn_count < event_count {
-        terminal::remark(format_args!(
+        terminal::eprint(format_args!(
             "{name}: only the first {drawn_count} of {event_count} events are drawn"
         ));
     }
 
     if let Some(first) = layout.broken.values().next() {
         let count = layout.broken.len();
-        terminal::remark(format_args!("{name}: invalid clocks, drawn in red: {count}"));
-        terminal::remark(format_args!("{name}: {}", terminal::escaped(first)));
+        terminal::eprint(format_args!("{name}: invalid clocks, drawn in red: {count}"));
+        terminal::eprint(format_args!("{name}: {}", terminal::escaped(first)));
     }
 }

@@ -88,6 +88,7 @@ fn check_members(layout: &Layout) -> Result<(), Problem> {
     .hint(format!("use --nodes {count}, or another directory with --data")))
 }
 
+/// The running nodes, by id.
 struct Cluster {
     layout: Layout,
     nodes: BTreeMap<u16, NodeProcess>,
@@ -119,7 +120,7 @@ impl Cluster {
                 NodeEvent::Ready => ready += 1,
                 NodeEvent::Role { .. } => {}
                 NodeEvent::Stderr(line) => {
-                    terminal::remark(format_args!("node {id}: {line}"));
+                    terminal::eprint(format_args!("node {id}: {line}"));
                     last_error = line;
                 }
                 NodeEvent::Exited(status) => {
@@ -144,25 +145,25 @@ impl Cluster {
             let pid = node.pid();
             let client = layout.client(*id);
             let data_directory = layout.data_directory(*id);
-            terminal::say(format_args!(
+            terminal::print(format_args!(
                 "node {id}  pid {pid}  clients at {client}  data in {}",
                 data_directory.display()
             ));
         }
 
         let clients: Vec<_> = layout.ids().map(|id| format!("--client {}", layout.client(id))).collect();
-        let last = layout.client(layout.nodes);
-        let second = layout.client(layout.nodes.min(2));
+        let last_node = layout.client(layout.nodes);
+        let second_node = layout.client(layout.nodes.min(2));
         let pid = self.nodes.values().next().map_or(0, NodeProcess::pid);
         let program = std::env::args().next().unwrap_or_else(|| "quorate".to_owned());
-        terminal::say(format_args!(
+        terminal::print(format_args!(
             "\nTry it from another terminal, with any node:\n  \
              redis-cli -p {} SET greeting hello\n  \
-             {program} client --client {last} GET greeting\n  \
+             {program} client --client {last_node} GET greeting\n  \
              {program} status {}\n  \
              {} {pid}\n\n\
              Data stays in {}; run the same command to resume. Ctrl-C stops all nodes.\n",
-            second.port(),
+            second_node.port(),
             clients.join(" "),
             platform::KILL,
             layout.data.display(),
@@ -213,7 +214,7 @@ impl Cluster {
     }
 
     fn print_with_time(&self, line: impl std::fmt::Display) {
-        terminal::say(format_args!("{:7.1} s  {line}", self.started.elapsed().as_secs_f64()));
+        terminal::print(format_args!("{:7.1} s  {line}", self.started.elapsed().as_secs_f64()));
     }
 
     /// Stops the nodes that still run, and waits for them.
@@ -231,16 +232,16 @@ impl Cluster {
                     NodeEvent::Exited(_) => {
                         self.nodes.remove(&id);
                     }
-                    NodeEvent::Stderr(line) => terminal::remark(format_args!("node {id}: {line}")),
+                    NodeEvent::Stderr(line) => terminal::eprint(format_args!("node {id}: {line}")),
                     NodeEvent::Ready | NodeEvent::Role { .. } => {}
                 }
             }
         };
 
         if timeout(STOP_TIMEOUT, all_exited).await.is_err() {
-            terminal::remark("some nodes did not stop in time and are killed");
+            terminal::eprint("some nodes did not stop in time and are killed");
         } else {
-            terminal::say("all nodes have stopped");
+            terminal::print("all nodes have stopped");
         }
     }
 }

@@ -44,21 +44,27 @@ pub(crate) struct Options {
     json: bool,
 }
 
+const TABLE_HEADER: [&str; 8] =
+    ["members", "loss", "update", "crash: first", "all", "suspected/h", "false positives", "bytes/s"];
+
 pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let mut measurements = Vec::new();
     for nodes in &options.nodes {
         for loss in &options.loss {
             let measured = measure(*nodes, *loss, options.seed);
             if options.json {
-                terminal::say(to_json(&measured));
+                terminal::print(to_json(&measured));
             }
             measurements.push(measured);
         }
     }
 
     if !options.json {
-        aligned([Align::Right; 8], &table(&measurements)).into_iter().for_each(terminal::say);
+        for line in table(&measurements) {
+            terminal::print(line);
+        }
     }
+
     if let Some(file) = &options.svg {
         let picture = chart::draw(&measurements).map_err(Problem::new)?;
         fs::write(file, picture).map_err(|error| Problem::new(format!("{}: {error}", file.display())))?;
@@ -80,11 +86,11 @@ fn to_json(measured: &Measured) -> String {
     .to_string()
 }
 
-fn table(measurements: &[Measured]) -> Vec<[String; 8]> {
-    let header =
-        ["members", "loss", "update", "crash: first", "all", "suspected/h", "false positives", "bytes/s"];
-    let row = |measured: &Measured| {
-        [
+/// The lines of a table with one row per measurement.
+fn table(measurements: &[Measured]) -> Vec<String> {
+    let mut rows = vec![TABLE_HEADER.map(str::to_owned)];
+    for measured in measurements {
+        rows.push([
             measured.nodes.to_string(),
             format!("{} %", measured.loss),
             format!("{:.1} s", measured.news.as_secs_f64()),
@@ -93,7 +99,7 @@ fn table(measurements: &[Measured]) -> Vec<[String; 8]> {
             format!("{:.1}", measured.suspected),
             measured.false_downs.to_string(),
             format!("{:.0}", measured.bytes),
-        ]
-    };
-    core::iter::once(header.map(str::to_owned)).chain(measurements.iter().map(row)).collect()
+        ]);
+    }
+    aligned([Align::Right; TABLE_HEADER.len()], &rows)
 }

@@ -18,7 +18,7 @@ use crate::{
     platform,
     problem::Problem,
     process::Layout,
-    terminal::{self, count, span},
+    terminal::{self, format_count, format_duration},
 };
 
 const EXAMPLES: &str = "\
@@ -40,6 +40,7 @@ pub(crate) struct Options {
 const NODES: u16 = 3;
 /// How long to watch the clients after each event.
 const OBSERVATION_TIME: Duration = Duration::from_millis(1_500);
+/// How long the leader is paused.
 const PAUSE: Duration = Duration::from_secs(2);
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
@@ -60,10 +61,12 @@ async fn run_steps(clients: u64) -> Result<ExitCode, Problem> {
     let layout = Layout::on_free_ports(NODES, directory.path())?;
     let recorder = Arc::new(Recorder::new());
 
-    terminal::say("1. Three nodes start, each with its own process and data directory, and elect a leader.");
+    terminal::print(
+        "1. Three nodes start, each with its own process and data directory, and elect a leader.",
+    );
     let mut nodes = Nodes::open(layout).await?;
 
-    terminal::say(format_args!(
+    terminal::print(format_args!(
         "\n2. {clients} clients send GET, SET, SETNX and APPEND to all three nodes. Their history is recorded."
     ));
 
@@ -82,18 +85,19 @@ async fn run_steps(clients: u64) -> Result<ExitCode, Problem> {
     nodes.read_all_keys(&recorder).await?;
     let verdict = recorder.check();
     nodes.close().await;
-    terminal::say(format_args!(
+
+    terminal::print(format_args!(
         "\n6. The verdict, on {} calls to {} keys:",
-        count(verdict.calls),
-        count(verdict.keys)
+        format_count(verdict.calls),
+        format_count(verdict.keys)
     ));
-    terminal::say(format_args!(
+    terminal::print(format_args!(
         "   {} calls were acknowledged, {} were rejected without effect, and the outcome of {} is unknown:",
-        count(verdict.acknowledged),
-        count(verdict.rejected),
-        count(verdict.unknown)
+        format_count(verdict.acknowledged),
+        format_count(verdict.rejected),
+        format_count(verdict.unknown)
     ));
-    terminal::say("   a node failed before it replied, so they may or may not have taken effect.");
+    terminal::print("   a node failed before it replied, so they may or may not have taken effect.");
 
     match verdict.linearizability {
         Linearizability::Linearizable => {}
@@ -106,40 +110,41 @@ async fn run_steps(clients: u64) -> Result<ExitCode, Problem> {
         }
     }
 
-    terminal::say(
+    terminal::print(
         "   The history is linearizable: it is as if a single server had executed one call at a time,",
     );
-    terminal::say(
+    terminal::print(
         "   each at some moment between its request and its reply. No acknowledged write was lost.",
     );
-    terminal::say(format_args!(
+    terminal::print(format_args!(
         "\nThat took {}. `quorate cluster` starts a cluster that keeps running.",
-        span(start.elapsed())
+        format_duration(start.elapsed())
     ));
     Ok(ExitCode::SUCCESS)
 }
 
 async fn kill_the_leader(nodes: &mut Nodes, recorder: &Recorder) -> Result<(), Problem> {
-    let (leader, _) = nodes.leader().await?;
-    terminal::say(format_args!("\n3. kill -9 of node {leader}, the leader. The others get no warning."));
+    let leader = nodes.wait_for_leader().await?.id;
+    terminal::print(format_args!("\n3. kill -9 of node {leader}, the leader. The others get no warning."));
     recorder.reset_longest_gap();
     nodes.kill(leader).await?;
-    nodes.leader().await?;
+    nodes.wait_for_leader().await?;
     print_throughput(recorder).await;
     print_outage(recorder);
-    terminal::say(format_args!("   Node {leader} recovers from its write-ahead log and catches up."));
+
+    terminal::print(format_args!("   Node {leader} recovers from its write-ahead log and catches up."));
     nodes.start(leader).await?;
     nodes.wait_until_caught_up(leader).await
 }
 
 async fn pause_the_leader(nodes: &mut Nodes, recorder: &Recorder) -> Result<(), Problem> {
     if !platform::CAN_PAUSE {
-        terminal::say("\n4. Pausing the leader is skipped: this system has no SIGSTOP.");
+        terminal::print("\n4. Pausing the leader is skipped: this system has no SIGSTOP.");
         return Ok(());
     }
 
-    let (leader, _) = nodes.leader().await?;
-    terminal::say(format_args!(
+    let leader = nodes.wait_for_leader().await?.id;
+    terminal::print(format_args!(
         "\n4. Node {leader}, the leader, is paused (SIGSTOP). The others elect a new leader."
     ));
     recorder.reset_longest_gap();
@@ -147,7 +152,7 @@ async fn pause_the_leader(nodes: &mut Nodes, recorder: &Recorder) -> Result<(), 
     tokio::time::sleep(PAUSE).await;
     print_outage(recorder);
     nodes.resume(leader);
-    terminal::say(
+    terminal::print(
         "   It resumes as a stale leader, but serves no stale reads, because each read needs a quorum.",
     );
     print_throughput(recorder).await;
@@ -155,7 +160,7 @@ async fn pause_the_leader(nodes: &mut Nodes, recorder: &Recorder) -> Result<(), 
 }
 
 async fn kill_all(nodes: &mut Nodes, recorder: &Recorder) -> Result<(), Problem> {
-    terminal::say("\n5. kill -9 of all three at once, and a restart. Only the data on disk survives.");
+    terminal::print("\n5. kill -9 of all three at once, and a restart. Only the data on disk survives.");
     recorder.reset_longest_gap();
     for id in nodes.ids() {
         nodes.kill(id).await?;
@@ -165,7 +170,7 @@ async fn kill_all(nodes: &mut Nodes, recorder: &Recorder) -> Result<(), Problem>
         nodes.start(id).await?;
     }
 
-    nodes.leader().await?;
+    nodes.wait_for_leader().await?;
     print_throughput(recorder).await;
     print_outage(recorder);
     Ok(())
@@ -175,12 +180,16 @@ async fn print_throughput(recorder: &Recorder) {
     let before = recorder.acknowledged();
     tokio::time::sleep(OBSERVATION_TIME).await;
     let done = recorder.acknowledged() - before;
-    terminal::say(format_args!("   {} calls acknowledged in {}.", count(done), span(OBSERVATION_TIME)));
+    terminal::print(format_args!(
+        "   {} calls acknowledged in {}.",
+        format_count(done),
+        format_duration(OBSERVATION_TIME)
+    ));
 }
 
 fn print_outage(recorder: &Recorder) {
-    terminal::say(format_args!(
+    terminal::print(format_args!(
         "   Longest time without a reply to any client: {}.",
-        span(recorder.longest_gap())
+        format_duration(recorder.longest_gap())
     ));
 }

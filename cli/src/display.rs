@@ -42,21 +42,22 @@ fn write(text: &mut String, reply: &Reply, indent: usize) {
         Reply::Text(bytes) => write!(text, "{}", String::from_utf8_lossy(bytes)),
         Reply::Number(digits) => write!(text, "{}", String::from_utf8_lossy(digits)),
         Reply::List(items) => {
-            list(text, items, ')', indent);
+            write_list(text, items, ')', indent);
             Ok(())
         }
         Reply::Set(items) => {
-            list(text, items, '~', indent);
+            write_list(text, items, '~', indent);
             Ok(())
         }
         Reply::Map(pairs) => {
-            map(text, pairs, indent);
+            write_map(text, pairs, indent);
             Ok(())
         }
     };
 }
 
-fn list(text: &mut String, items: &[Reply], mark: char, indent: usize) {
+/// Appends numbered items. `mark` follows each number, as in `1)`.
+fn write_list(text: &mut String, items: &[Reply], mark: char, indent: usize) {
     if items.is_empty() {
         text.push_str("(empty array)");
     }
@@ -67,7 +68,7 @@ fn list(text: &mut String, items: &[Reply], mark: char, indent: usize) {
     }
 }
 
-fn map(text: &mut String, pairs: &[(Reply, Reply)], indent: usize) {
+fn write_map(text: &mut String, pairs: &[(Reply, Reply)], indent: usize) {
     if pairs.is_empty() {
         text.push_str("(empty hash)");
     }
@@ -101,20 +102,20 @@ pub(crate) fn quoted(bytes: &[u8]) -> String {
                 '\t' => text.push_str("\\t"),
                 control if control.is_control() => {
                     let mut buffer = [0; 4];
-                    hexadecimal(&mut text, control.encode_utf8(&mut buffer).as_bytes());
+                    write_hex_escapes(&mut text, control.encode_utf8(&mut buffer).as_bytes());
                 }
                 plain => text.push(plain),
             }
         }
 
-        hexadecimal(&mut text, chunk.invalid());
+        write_hex_escapes(&mut text, chunk.invalid());
     }
 
     text.push('"');
     text
 }
 
-fn hexadecimal(text: &mut String, bytes: &[u8]) {
+fn write_hex_escapes(text: &mut String, bytes: &[u8]) {
     for byte in bytes {
         let _ = write!(text, "\\x{byte:02x}");
     }

@@ -99,26 +99,24 @@ fn print_stats(options: &StatsOptions) -> Result<ExitCode, Problem> {
     for file in &options.files {
         let name = file.display();
         let recording = Source::open(file, options.format).and_then(|source| source.recording());
-        let stats = recording.and_then(|recording| {
-            Stats::of(&recording.entries)
-                .map_err(|(line, message)| Problem::new(format!("{name}: line {line}: {message}")))
-        });
+        let stats = recording
+            .and_then(|recording| Stats::of(&recording.entries).map_err(|error| error.in_file(file)));
 
         match stats {
             Ok(stats) if options.json => {
                 let name = name.to_string();
                 let line = stats.to_json(&name);
-                terminal::say(serde_json::to_string(&line).map_err(Problem::new)?);
+                terminal::print(serde_json::to_string(&line).map_err(Problem::new)?);
             }
             Ok(stats) => {
-                terminal::say_line(name);
+                terminal::print_line(name);
                 for line in stats.lines() {
-                    terminal::say_line(format_args!("  {line}"));
+                    terminal::print_line(format_args!("  {line}"));
                 }
             }
             Err(problem) => {
                 code = ExitCode::from(exit_code::BAD_INPUT);
-                terminal::remark(problem);
+                terminal::eprint(problem);
             }
         }
     }
@@ -155,7 +153,7 @@ fn write_output(text: &str, out: Option<&Path>) -> Result<ExitCode, Problem> {
         Some(out) => {
             fs::write(out, text).map_err(|error| Problem::new(format!("{}: {error}", out.display())))?;
         }
-        None => terminal::say_data(text.trim_end()),
+        None => terminal::print_data(text.trim_end()),
     }
     Ok(ExitCode::SUCCESS)
 }

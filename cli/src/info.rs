@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::{
-    connection::{Connection, Pass},
+    connection::{Connection, Credentials},
     reply::Reply,
 };
 
@@ -16,16 +16,20 @@ pub(crate) struct NodeInfo {
     pub(crate) role: String,
     pub(crate) term: u64,
     pub(crate) leader: Option<u64>,
+    /// The commit index, as far as the node knows.
     pub(crate) committed: u64,
+    /// The index of the last entry that the node has applied.
     pub(crate) applied: u64,
     pub(crate) log_entries: u64,
     pub(crate) log_bytes: u64,
     pub(crate) keys: u64,
+    /// The number of connected clients.
     pub(crate) clients: u64,
     pub(crate) uptime_seconds: u64,
+    /// The process id.
     pub(crate) process: u64,
     pub(crate) disk_full: bool,
-    /// `None` before version 0.1.2.
+    /// Nodes before version 0.1.2 do not report this field and those below.
     pub(crate) catching_up: Option<bool>,
     pub(crate) first_index: Option<u64>,
     pub(crate) last_index: Option<u64>,
@@ -33,8 +37,13 @@ pub(crate) struct NodeInfo {
 }
 
 /// Sends INFO to a node, and parses the reply.
-pub(crate) async fn ask(address: &str, pass: &Pass, timeout: Duration) -> Result<NodeInfo, String> {
-    let mut connection = Connection::open(address, pass, timeout).await.map_err(|error| error.to_string())?;
+pub(crate) async fn ask(
+    address: &str,
+    credentials: &Credentials,
+    timeout: Duration,
+) -> Result<NodeInfo, String> {
+    let mut connection =
+        Connection::open(address, credentials, timeout).await.map_err(|error| error.to_string())?;
     let reply = connection.call(&["INFO"]).await.map_err(|error| error.to_string())?;
     if let Reply::Error(line) = reply {
         return Err(line);

@@ -102,7 +102,7 @@ struct Nodes {
     #[arg(long = "client", value_name = "ADDRESS", value_parser = units::reachable, default_values = DEFAULT_CLIENTS)]
     clients: Vec<String>,
     /// Timeout for a reply
-    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = units::duration)]
     timeout: Duration,
     /// Print JSON
     #[arg(long)]
@@ -114,19 +114,16 @@ struct Nodes {
 impl Nodes {
     fn cluster(&self) -> Result<Cluster, Problem> {
         let Self { clients, timeout, access, .. } = self;
-        Ok(Cluster { clients: clients.clone(), pass: access.pass()?, timeout: *timeout })
+        Ok(Cluster { clients: clients.clone(), credentials: access.credentials()?, timeout: *timeout })
     }
 }
 
-/// How long no node may know a leader before a change is given up.
+/// How long to retry a change that does not begin, for example because there is no leader.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a new member may be unresponsive before that is reported.
-const UNRESPONSIVE_MAX: Duration = Duration::from_secs(2);
 /// The pause between two queries of a change's progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
-    let text = |id: u64| id.to_string();
     let (change, nodes) = match options.action {
         Action::List(nodes) => {
             let view = nodes.cluster()?.fetch_view().await?;
@@ -137,13 +134,15 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
         Action::Transfer { id, nodes } => return operator::transfer(id, &nodes).await,
         Action::Compact { id, nodes } => return operator::compact(id, &nodes).await,
         Action::Add { id, address, nodes } => {
-            (Change { words: vec!["ADD".into(), text(id), address], adds: Some(id), removes: None }, nodes)
+            let words = vec!["ADD".into(), id.to_string(), address];
+            (Change { words, adds: Some(id), removes: None }, nodes)
         }
         Action::Remove { id, nodes } => {
-            (Change { words: vec!["REMOVE".into(), text(id)], adds: None, removes: Some(id) }, nodes)
+            let words = vec!["REMOVE".into(), id.to_string()];
+            (Change { words, adds: None, removes: Some(id) }, nodes)
         }
         Action::Replace { id, new, address, nodes } => {
-            let words = vec!["REPLACE".into(), text(id), text(new), address];
+            let words = vec!["REPLACE".into(), id.to_string(), new.to_string(), address];
             (Change { words, adds: Some(new), removes: Some(id) }, nodes)
         }
     };
@@ -155,7 +154,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     tokio::select! {
         begun = change.begin(&cluster) => begun?,
         _ = &mut ctrl_c => {
-            terminal::remark("interrupted; `quorate member list` shows whether the change has begun");
+            terminal::eprint("interrupted; `quorate member list` shows whether the change has begun");
             return Ok(ExitCode::from(interrupt::EXIT_CODE));
         }
     }
@@ -166,7 +165,10 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
             Ok(ExitCode::SUCCESS)
         }
         _ = &mut ctrl_c => {
-            terminal::remark(format_args!("the change continues in the background; `quorate member list` shows its progress{}", change.cancel_hint()));
+            let cancel_hint = change.cancel_hint();
+            terminal::eprint(format_args!(
+                "the change continues in the background; `quorate member list` shows its progress{cancel_hint}"
+            ));
             Ok(ExitCode::from(interrupt::EXIT_CODE))
         }
     }
@@ -174,17 +176,20 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
 
 fn show(view: &View, nodes: &Nodes) -> Result<(), Problem> {
     if nodes.json {
-        terminal::say(serde_json::to_string_pretty(view).map_err(Problem::new)?);
+        terminal::print(serde_json::to_string_pretty(view).map_err(Problem::new)?);
     } else {
-        terminal::say(view.table());
+        terminal::print(view.table());
     }
     Ok(())
 }
 
+/// A membership change that the user has requested.
 struct Change {
     /// The arguments of `QUORATE MEMBERS`.
     words: Vec<String>,
+    /// The id of the node that the change adds.
     adds: Option<u64>,
+    /// The id of the node that the change removes.
     removes: Option<u64>,
 }
 
@@ -200,7 +205,7 @@ impl Change {
                 Err(ChangeError::Transient(reason)) => reason,
             };
 
-            // The answer may have been lost, and not the change.
+            // The change may have begun although its reply was lost.
             if cluster.fetch_view().await.is_ok_and(|view| self.is_reflected_in(&view)) {
                 return Ok(());
             }
@@ -221,25 +226,27 @@ impl Change {
         loop {
             let message = match cluster.fetch_view().await {
                 Ok(view) if view.settled && self.is_reflected_in(&view) => return Ok(view),
-                // A node that lags behind the leader may not know of the change yet.
+                // Until the change has been seen, a settled view may come from a node that lags behind.
                 Ok(view) if view.settled && has_begun => {
                     return Err(Problem::new("another change has reverted this one"));
                 }
                 Ok(view) => {
                     has_begun |= !view.settled;
-                    view.progress_message(started_at.elapsed() > UNRESPONSIVE_MAX)
+                    view.progress_message(started_at.elapsed())
                 }
                 Err(_) => "no reachable node knows a leader".to_owned(),
             };
 
             if message != last_message {
-                terminal::remark(&message);
+                terminal::eprint(&message);
                 last_message = message;
             }
             sleep(POLL_INTERVAL).await;
         }
     }
 
+    /// Whether the view has the members that this change asks for, now or once its change in progress
+    /// completes.
     fn is_reflected_in(&self, view: &View) -> bool {
         self.adds.is_none_or(|id| view.will_have(id)) && self.removes.is_none_or(|id| !view.will_have(id))
     }

@@ -62,5 +62,5 @@ pub(crate) fn run(options: &Options) -> ExitCode {
         Command::Compare(options) => compare::run(options),
         Command::Make(options) => make::run(options),
     };
-    problem::told(result)
+    problem::to_exit_code(result)
 }

@@ -1,5 +1,5 @@
-//! What differs between operating systems: signals, child processes, permissions, the shell. Both files
-//! define the same names.
+//! What differs between operating systems: signals, child processes, permissions, the shell. The modules
+//! `unix` and `windows` define the same names.
 
 #[cfg(unix)]
 mod unix;

@@ -102,11 +102,18 @@ impl Layout {
 
     /// A layout whose ports are all free now.
     pub(crate) fn on_free_ports(nodes: u16, data: &Path) -> Result<Self, Problem> {
-        // These ports are below the ephemeral range. The first one depends on the process id, so that several
-        // demos can run concurrently.
-        let first = 10_000 + u16::try_from(std::process::id() % 1_500).unwrap_or(0) * 10;
-        let mut layouts =
-            (0..100).map(|attempt| Self { nodes, port: first + attempt * 30, data: data.to_owned() });
+        /// All ports that are tried lie between this one and the ephemeral range.
+        const LOWEST_PORT: u16 = 10_000;
+        /// The process id selects one of this many blocks, so that several demos can run concurrently.
+        const BLOCKS: u32 = 1_500;
+        const BLOCK_PORTS: u16 = 10;
+        const ATTEMPTS: u16 = 100;
+        const PORTS_BETWEEN_ATTEMPTS: u16 = 30;
+
+        let block = u16::try_from(std::process::id() % BLOCKS).unwrap_or(0);
+        let first_port = LOWEST_PORT + block * BLOCK_PORTS;
+        let ports = (0..ATTEMPTS).map(|attempt| first_port + attempt * PORTS_BETWEEN_ATTEMPTS);
+        let mut layouts = ports.map(|port| Self { nodes, port, data: data.to_owned() });
         layouts
             .find(|layout| layout.check_ports().is_ok())
             .ok_or_else(|| Problem::new("no free ports were found"))
@@ -140,7 +147,7 @@ pub(crate) struct NodeProcess {
     pid: u32,
     /// Asks the task that owns the child to kill it.
     kill: Arc<Notify>,
-    /// The node stops when this closes, however this process ends.
+    /// The node stops when this pipe closes, so it cannot outlive this process.
     stdin: Option<ChildStdin>,
 }
 
@@ -230,6 +237,7 @@ async fn for_each_line(source: Option<impl AsyncRead + Unpin>, mut on_line: impl
     }
 }
 
+/// Parses a line of a node's standard output.
 fn parse(line: &str) -> Option<NodeEvent> {
     let mut words = line.split(' ');
     match words.next()? {
@@ -247,10 +255,12 @@ fn parse(line: &str) -> Option<NodeEvent> {
 
 /// Describes how a process ended.
 pub(crate) fn describe_exit(status: ExitStatus) -> String {
+    const SIGKILL: i32 = 9;
+
     match (status.code(), platform::fatal_signal(status)) {
         (Some(0), _) => "stopped".to_owned(),
         (Some(code), _) => format!("exited with code {code}"),
-        (None, Some(9)) => "was killed (signal 9)".to_owned(),
+        (None, Some(SIGKILL)) => "was killed (signal 9)".to_owned(),
         (None, Some(signal)) => format!("was terminated by signal {signal}"),
         (None, None) => "ended".to_owned(),
     }

@@ -9,7 +9,7 @@ use quorate_kv::rescue::{Report, RescueError, Rescued, rescue_with_report};
 use crate::{
     dump,
     problem::Problem,
-    terminal::{self, count},
+    terminal::{self, format_count},
 };
 
 const EXAMPLES: &str = "\
@@ -42,22 +42,22 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let file = dump::destination(file)?;
     let Report { rescued: Rescued { summary, term, entries }, dropped_tail, .. } =
         rescue_with_report(data, file).map_err(|error| explain(&error))?;
-    let keys = count(summary.keys);
-    let bytes = count(summary.bytes);
+    let keys = format_count(summary.keys);
+    let bytes = format_count(summary.bytes);
     dump::print_status(
         file,
         format_args!("{keys} keys ({bytes} bytes of keys and values) are in {}", file.display()),
     );
     dump::print_status(
         file,
-        format_args!("the node's log ends in term {term}, after {} entries", count(entries)),
+        format_args!("the node's log ends in term {term}, after {} entries", format_count(entries)),
     );
     dump::print_status(
         file,
         "writes that only the lost nodes had are missing, even if they were acknowledged",
     );
     if let Some(dropped) = dropped_tail {
-        terminal::remark(format_args!("warning: {dropped}"));
+        terminal::eprint(format_args!("warning: {dropped}"));
     }
     Ok(ExitCode::SUCCESS)
 }

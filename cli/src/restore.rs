@@ -11,7 +11,7 @@ use crate::{
     connection::Access,
     dump,
     problem::Problem,
-    terminal::{self, count},
+    terminal::{self, format_count},
     units,
 };
 
@@ -42,9 +42,9 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let summary = quorate_kv::dump::restore_to(dump::server(client, access)?, file)
         .await
         .map_err(|error| dump::explain(&error))?;
-    let keys = count(summary.keys);
-    let bytes = count(summary.bytes);
-    terminal::say(format_args!(
+    let keys = format_count(summary.keys);
+    let bytes = format_count(summary.bytes);
+    terminal::print(format_args!(
         "{keys} keys ({bytes} bytes of keys and values) are restored from {}",
         file.display()
     ));

@@ -37,18 +37,21 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let mut signals = Signals::catch()?;
     raise_open_files_limit();
     let (network, config) = options.config()?;
-    let mut node = Node::start_on(network, config).await.map_err(|error| explain::start(&error, &options))?;
+    let mut node =
+        Node::start_on(network, config).await.map_err(|error| explain::start_error(&error, &options))?;
     tokio::spawn(release_free_memory());
+
     announce(&node, &options);
     notify("READY=1");
     print_roles_until_stopped(&mut node, &mut signals, &options).await?;
+
     notify("STOPPING=1");
     tokio::select! {
-        stopped = node.stop() => stopped.map_err(|error| explain::end(&error))?,
-        () = signals.again() => return Err(Problem::new("second signal: stopped without draining")),
+        stopped = node.stop() => stopped.map_err(|error| explain::end_error(&error))?,
+        () = signals.second_request() => return Err(Problem::new("second signal: stopped without draining")),
     }
 
-    terminal::say(format_args!("stopped node={}", options.id));
+    terminal::print(format_args!("stopped node={}", options.id));
     Ok(ExitCode::SUCCESS)
 }
 
@@ -58,26 +61,26 @@ async fn print_roles_until_stopped(
     options: &Options,
 ) -> Result<(), Problem> {
     let mut role = node.role();
-    let stdin = options.until_stdin_closes.then(stdin_closes);
-    let stdin = async {
-        match stdin {
-            Some(closes) => drop(closes.await),
+    let stdin_watcher = options.until_stdin_closes.then(stdin_closes);
+    let stdin_closed = async {
+        match stdin_watcher {
+            Some(watcher) => drop(watcher.await),
             None => pending().await,
         }
     };
 
-    tokio::pin!(stdin);
+    tokio::pin!(stdin_closed);
     loop {
         tokio::select! {
             () = signals.next() => return Ok(()),
-            () = &mut stdin => return Ok(()),
-            error = node.ended() => return Err(explain::end(&error)),
-            Ok(()) = role.changed() => terminal::say(role_line(options.id, *role.borrow_and_update())),
+            () = &mut stdin_closed => return Ok(()),
+            error = node.ended() => return Err(explain::end_error(&error)),
+            Ok(()) = role.changed() => terminal::print(role_line(options.id, *role.borrow_and_update())),
         }
     }
 }
 
-/// Prints the lines that people and programs read.
+/// Prints the `ready` line, with the node's addresses. `quorate cluster` waits for it.
 fn announce(node: &Node, options: &Options) {
     let id = options.id;
     let pid = std::process::id();
@@ -85,7 +88,7 @@ fn announce(node: &Node, options: &Options) {
     let peer = node.peer_address();
     let data = options.data.display();
     let metrics = node.metrics_address().map(|address| format!(" metrics={address}")).unwrap_or_default();
-    terminal::say(format_args!(
+    terminal::print(format_args!(
         "{READY} node={id} pid={pid} client={client} peer={peer}{metrics} data={data}"
     ));
 }
@@ -101,12 +104,17 @@ fn role_line(id: u64, view: RoleView) -> String {
     format!("{ROLE} node={id} role={role} term={} leader={leader}", view.term.0)
 }
 
-/// The allocator returns free pages to the system a second after they became free, but only when it frees
-/// another page. An idle node frees none, so this does: a large block has a page of its own.
+/// Makes the allocator return free memory to the system, even while the node is idle.
+///
+/// The allocator returns pages a second after they became free, but only when it frees another page. So this
+/// task repeatedly allocates and frees a block that is large enough to have a page of its own.
 async fn release_free_memory() {
+    const INTERVAL: Duration = Duration::from_millis(500);
+    const BLOCK_BYTES: usize = 8 << 20;
+
     loop {
-        tokio::time::sleep(Duration::from_millis(500)).await;
-        drop(hint::black_box(Vec::<u8>::with_capacity(8 << 20)));
+        tokio::time::sleep(INTERVAL).await;
+        drop(hint::black_box(Vec::<u8>::with_capacity(BLOCK_BYTES)));
     }
 }
 
@@ -156,6 +164,7 @@ mod tests {
     #[test]
     fn the_log_filter_selects_levels_per_crate() {
         let targets = |filter: &str| targets(filter).ok();
+        // Counts the enabled levels of two crates: 0 is none, 1 is only errors, and 4 includes debug.
         let levels = |filter: &str| {
             let targets = targets(filter)?;
             Some(["quorate_host::ledger", "quorate_kv"].map(|name| {

@@ -9,7 +9,7 @@ use crate::{platform, problem::Problem};
 pub(crate) struct Signals {
     terminate: platform::Terminate,
     interrupt: platform::CtrlC,
-    /// Without it, the system's or the caller's rule applies.
+    /// `None` if SIGHUP is ignored, as under `nohup`.
     hangup: Option<platform::Hangup>,
 }
 
@@ -41,7 +41,7 @@ impl Signals {
 
     /// Waits until a stopping process is asked again. SIGHUP does not count: the shell and the terminal both
     /// send it.
-    pub(crate) async fn again(&mut self) {
+    pub(crate) async fn second_request(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}
             _ = self.interrupt.recv() => {}

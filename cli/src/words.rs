@@ -18,7 +18,8 @@ impl std::fmt::Display for WordsError {
     }
 }
 
-/// Splits at spaces. `"…"` may hold spaces and the escapes `\n \r \t \\ \" \xFF`, `'…'` holds all but `'`.
+/// Splits a line at spaces. A word in double quotes may contain spaces and the escapes `\n \r \t \\ \" \xFF`.
+/// A word in single quotes is taken literally.
 pub(crate) fn split(line: &str) -> Result<Vec<Vec<u8>>, WordsError> {
     let mut words = Vec::new();
     let mut rest = line.as_bytes().trim_ascii();
@@ -73,7 +74,7 @@ fn quoted(mut rest: &[u8]) -> Result<(Vec<u8>, &[u8]), WordsError> {
 const fn hex_value(byte: u8) -> u8 {
     match byte {
         b'0'..=b'9' => byte - b'0',
-        _ => (byte | 0x20) - b'a' + 10,
+        _ => byte.to_ascii_lowercase() - b'a' + 10,
     }
 }
 

@@ -15,6 +15,12 @@ pub(super) struct Arrow {
     bend: f64,
 }
 
+/// The `d` attributes of the two SVG paths of an arrow.
+pub(super) struct ArrowPaths {
+    pub(super) line: String,
+    pub(super) head: String,
+}
+
 /// The bends to try, smallest first.
 const BENDS: [f64; 7] = [0.0, 10.0, -10.0, 20.0, -20.0, 36.0, -36.0];
 /// The least distance between an arrow and the centre of another event's dot.
@@ -55,6 +61,7 @@ impl Arrow {
         let x = dot.x - self.from.x;
         let y = dot.y - self.from.y;
         let length = (self.to.x - self.from.x).hypot(self.to.y - self.from.y).max(1.0);
+        // How far along the line the dot is: 0 at the start, and 1 at the end.
         let fraction = (x * along.x + y * along.y) / length;
         if !(0.0..=1.0).contains(&fraction) {
             return f64::INFINITY;
@@ -65,8 +72,8 @@ impl Arrow {
         (x * normal.x + y * normal.y - bent).abs()
     }
 
-    /// Returns the SVG paths of the line and the head. The tip is `gap` pixels from the end.
-    pub(super) fn paths(self, gap: f64, head: f64) -> (String, String) {
+    /// Returns the SVG paths. The tip is `gap` pixels from the end.
+    pub(super) fn paths(self, gap: f64, head_length: f64) -> ArrowPaths {
         let (_, normal) = self.axes();
         let Self { from, to, bend } = self;
         let middle_x = f64::midpoint(from.x, to.x);
@@ -74,11 +81,14 @@ impl Arrow {
 
         // The middle of a quadratic Bézier curve lies halfway to its control point.
         let control = Point { x: middle_x + normal.x * bend * 2.0, y: middle_y + normal.y * bend * 2.0 };
+
+        // The head points in the direction in which the curve ends.
         let (along, normal) = Self { from: control, to, bend: 0.0 }.axes();
-        let back = |by: f64| Point { x: to.x - along.x * by, y: to.y - along.y * by };
-        let tip = back(gap);
-        let base = back(gap + head);
-        let half_width = head / 2.0;
+        let before_end = |pixels: f64| Point { x: to.x - along.x * pixels, y: to.y - along.y * pixels };
+        let tip = before_end(gap);
+        let base = before_end(gap + head_length);
+        let half_width = head_length / 2.0;
+
         let curve = if bend == 0.0 { "L".to_owned() } else { format!("Q{:.1} {:.1} ", control.x, control.y) };
         let line = format!("M{:.1} {:.1}{curve}{:.1} {:.1}", from.x, from.y, base.x, base.y);
         let head = format!(
@@ -90,7 +100,7 @@ impl Arrow {
             base.x - normal.x * half_width,
             base.y - normal.y * half_width
         );
-        (line, head)
+        ArrowPaths { line, head }
     }
 }
 
@@ -103,10 +113,12 @@ mod tests {
         let from = Point { x: 0.0, y: 0.0 };
         let to = Point { x: 200.0, y: 40.0 };
         let free = Arrow::avoiding(from, to, &[Point { x: 100.0, y: 60.0 }].into_iter());
-        assert_eq!(free.paths(0.0, 6.0).0.find('Q'), None);
+        // `Q` begins a curve in an SVG path.
+        assert_eq!(free.paths(0.0, 6.0).line.find('Q'), None);
+
         let dot = Point { x: 100.0, y: 20.0 };
         let bent = Arrow::avoiding(from, to, &[dot].into_iter());
         assert!(bent.distance(dot) >= CLEARANCE);
-        assert!(bent.paths(0.0, 6.0).0.contains('Q'));
+        assert!(bent.paths(0.0, 6.0).line.contains('Q'));
     }
 }

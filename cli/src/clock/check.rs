@@ -28,13 +28,16 @@ pub(super) struct Options {
 /// The most errors that are printed per execution.
 const PRINTED_VIOLATIONS_MAX: usize = 20;
 
+/// The JSON object of a file.
 #[derive(Serialize)]
 struct FileReport<'a> {
     file: &'a str,
+    /// Whether all its clocks are valid.
     sound: bool,
     executions: Vec<ExecutionReport<'a>>,
 }
 
+/// The counts and the invalid clocks of one execution. A log can hold several executions.
 #[derive(Serialize)]
 struct ExecutionReport<'a> {
     label: &'a str,
@@ -44,6 +47,7 @@ struct ExecutionReport<'a> {
     broken: Vec<Violation>,
 }
 
+/// An invalid clock: its line, and the rule that it violates.
 #[derive(Serialize)]
 struct Violation {
     line: usize,
@@ -58,7 +62,7 @@ pub(super) fn run(options: &Options) -> ExitCode {
             Ok(is_sound) => has_violation |= !is_sound,
             Err(problem) => {
                 has_bad_input = true;
-                terminal::remark(problem);
+                terminal::eprint(problem);
             }
         }
     }
@@ -81,11 +85,11 @@ fn check(file: &Path, json: bool) -> Result<bool, Problem> {
 
     if json {
         let line = FileReport { file: &name, sound, executions };
-        terminal::say(serde_json::to_string(&line).map_err(Problem::new)?);
+        terminal::print(serde_json::to_string(&line).map_err(Problem::new)?);
         return Ok(sound);
     }
 
-    terminal::say_verdict(name, sound);
+    terminal::print_verdict(name, sound);
     for execution in &executions {
         execution.print();
     }
@@ -110,19 +114,23 @@ impl<'a> ExecutionReport<'a> {
         let prefix = if label.is_empty() { String::new() } else { format!("{label}: ") };
         let events = counted(*events, "event");
         let hosts = counted(*hosts, "host");
-        terminal::say_line(format_args!("  {prefix}{events} at {hosts}, {}", counted(*messages, "message")));
+        terminal::print_line(format_args!(
+            "  {prefix}{events} at {hosts}, {}",
+            counted(*messages, "message")
+        ));
         for Violation { line, rule } in broken.iter().take(PRINTED_VIOLATIONS_MAX) {
-            terminal::say_line(format_args!("  line {line}: {rule}"));
+            terminal::print_line(format_args!("  line {line}: {rule}"));
         }
 
         let more = broken.len().saturating_sub(PRINTED_VIOLATIONS_MAX);
         if more > 0 {
-            terminal::say(format_args!("  and {more} more; --json has all of them"));
+            terminal::print(format_args!("  and {more} more; --json has all of them"));
         }
     }
 }
 
+/// Formats a number with its noun, as in `1 event` or `2 events`.
 fn counted(number: usize, noun: &str) -> String {
     let suffix = if number == 1 { "" } else { "s" };
-    format!("{} {noun}{suffix}", terminal::count(number as u64))
+    format!("{} {noun}{suffix}", terminal::format_count(number as u64))
 }

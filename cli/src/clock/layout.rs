@@ -12,9 +12,9 @@ pub(super) struct Layout<'a> {
     /// The hosts, in the order of the file.
     pub(super) hosts: Vec<&'a str>,
     pub(super) rows: Vec<Row<'a>>,
-    /// Messages, by the rows of their ends.
+    /// The messages, whose `from` and `to` are rows.
     pub(super) messages: Vec<Message>,
-    /// Broken rules, by row.
+    /// The invalid clocks, by row.
     pub(super) broken: BTreeMap<usize, Broken>,
 }
 
@@ -34,6 +34,7 @@ impl<'a> Layout<'a> {
         event_order.truncate(EVENTS_MAX);
         let row_of: BTreeMap<usize, usize> =
             event_order.iter().enumerate().map(|(row, index)| (*index, row)).collect();
+
         let mut columns: BTreeMap<&str, usize> = BTreeMap::new();
         let mut hosts = Vec::new();
         for event in row_of.keys().filter_map(|index| execution.events.get(*index)) {
@@ -47,25 +48,27 @@ impl<'a> Layout<'a> {
             let event = execution.events.get(*index)?;
             Some(Row { event, column: *columns.get(event.host.as_str())? })
         };
-
         let rows = event_order.iter().filter_map(row).collect();
+
+        // Messages and invalid clocks are left out if their events are beyond `EVENTS_MAX`.
         let to_rows =
             |Message { from, to }| Some(Message { from: *row_of.get(&from)?, to: *row_of.get(&to)? });
         let messages = execution.messages().into_iter().filter_map(to_rows).collect();
-        let broken = execution.check().into_iter();
-        let broken = broken.filter_map(|broken| Some((*row_of.get(&broken.event)?, broken))).collect();
+        let with_row = |broken: Broken| Some((*row_of.get(&broken.event)?, broken));
+        let broken = execution.check().into_iter().filter_map(with_row).collect();
+
         Self { hosts, rows, messages, broken }
     }
 
     /// The first and the last row of each host.
-    pub(super) fn spans(&self) -> Vec<(usize, usize)> {
-        let mut spans = vec![None; self.hosts.len()];
+    pub(super) fn host_row_ranges(&self) -> Vec<(usize, usize)> {
+        let mut ranges = vec![None; self.hosts.len()];
         for (index, row) in self.rows.iter().enumerate() {
-            let span = &mut spans[row.column];
-            let (first, _) = span.unwrap_or((index, index));
-            *span = Some((first, index));
+            let range = &mut ranges[row.column];
+            let first = range.map_or(index, |(first, _)| first);
+            *range = Some((first, index));
         }
-        spans.into_iter().flatten().collect()
+        ranges.into_iter().flatten().collect()
     }
 
     /// The rows of events that send messages.

@@ -5,12 +5,13 @@ use std::fmt::Write as _;
 use quorate_page::{Escaped, escaped_lines, picture, shorten, shorten_inside};
 
 use super::{
-    arrow::{Arrow, Point},
+    arrow::{Arrow, ArrowPaths, Point},
     layout::{Layout, Row},
 };
 
 const STYLE: &str = concat!("\n", include_str!("picture.css"));
 
+// Lengths are in pixels.
 const ROW_HEIGHT: usize = 18;
 /// The host names are repeated above each band of this many rows.
 const ROWS_PER_BAND: usize = 50;
@@ -21,9 +22,11 @@ const DOT_RADIUS: f64 = 4.5;
 const ARROWHEAD_LENGTH: f64 = 6.5;
 /// The approximate width of a character.
 const CHAR_WIDTH: usize = 7;
-/// Longer texts and names are cut. The tooltip has the whole text.
+/// The most characters of an event's text. The tooltip has the whole text.
 const TEXT_MAX: usize = 110;
+/// The most characters of a host name.
 const NAME_MAX: usize = 26;
+/// The number of colour classes in `picture.css`: `c0`, `c1` and so on.
 const COLOURS: usize = 10;
 
 /// Converts rows and columns to pixels.
@@ -82,20 +85,20 @@ impl<'a> Canvas<'a> {
     }
 
     fn write(&self, svg: &mut String) -> std::fmt::Result {
-        self.rows(svg)?;
-        self.lanes(svg)?;
+        self.write_backgrounds(svg)?;
+        self.write_lanes(svg)?;
         for message in &self.layout.messages {
-            self.arrow(message.from, message.to, svg)?;
+            self.write_arrow(message.from, message.to, svg)?;
         }
 
         for band in (0..self.layout.rows.len()).step_by(ROWS_PER_BAND) {
-            self.names(band, svg)?;
+            self.write_host_names(band, svg)?;
         }
-        self.events(svg)
+        self.write_events(svg)
     }
 
     /// The background of the rows, with a tooltip about each event.
-    fn rows(&self, svg: &mut String) -> std::fmt::Result {
+    fn write_backgrounds(&self, svg: &mut String) -> std::fmt::Result {
         for (index, Row { event, .. }) in self.layout.rows.iter().enumerate() {
             let broken = self.layout.broken.get(&index);
             let class = if broken.is_some() { "row bad" } else { "row" };
@@ -113,9 +116,10 @@ impl<'a> Canvas<'a> {
         Ok(())
     }
 
-    fn lanes(&self, svg: &mut String) -> std::fmt::Result {
+    /// The vertical line of each host, which is coloured from its first event to its last.
+    fn write_lanes(&self, svg: &mut String) -> std::fmt::Result {
         let bottom = self.height - 4;
-        for (column, (first, last)) in self.layout.spans().into_iter().enumerate() {
+        for (column, (first, last)) in self.layout.host_row_ranges().into_iter().enumerate() {
             let x = self.x(column);
             let colour = column % COLOURS;
             let top = self.header_height - 4;
@@ -130,7 +134,8 @@ impl<'a> Canvas<'a> {
         Ok(())
     }
 
-    fn names(&self, row: usize, svg: &mut String) -> std::fmt::Result {
+    /// The host names above this row.
+    fn write_host_names(&self, row: usize, svg: &mut String) -> std::fmt::Result {
         let y = self.y(row) - ROW_HEIGHT / 2 - 8;
         for (column, host) in self.layout.hosts.iter().enumerate() {
             let x = self.x(column);
@@ -149,12 +154,13 @@ impl<'a> Canvas<'a> {
         Ok(())
     }
 
-    fn arrow(&self, from: usize, to: usize, svg: &mut String) -> std::fmt::Result {
+    /// The arrow of a message between two rows.
+    fn write_arrow(&self, from: usize, to: usize, svg: &mut String) -> std::fmt::Result {
         let colour = self.layout.rows[from].column % COLOURS;
         let first = from.min(to);
         let last = from.max(to);
         let between = (first + 1..last).map(|row| self.centre(row));
-        let (line, head) = Arrow::avoiding(self.centre(from), self.centre(to), &between)
+        let ArrowPaths { line, head } = Arrow::avoiding(self.centre(from), self.centre(to), &between)
             .paths(DOT_RADIUS + 1.0, ARROWHEAD_LENGTH);
         writeln!(
             svg,
@@ -168,7 +174,8 @@ impl<'a> Canvas<'a> {
         Point { x: self.x(self.layout.rows[row].column) as f64, y: self.y(row) as f64 }
     }
 
-    fn events(&self, svg: &mut String) -> std::fmt::Result {
+    /// The dot, the line number and the text of each event.
+    fn write_events(&self, svg: &mut String) -> std::fmt::Result {
         let senders = self.layout.senders();
         for (index, row) in self.layout.rows.iter().enumerate() {
             let x = self.x(row.column);

@@ -7,7 +7,7 @@ use quorate_machine::Rng;
 use tokio::time::sleep;
 
 use super::history::Recorder;
-use crate::connection::{CallError, Connection, Pass};
+use crate::connection::{CallError, Connection, Credentials};
 
 /// The timeout of a call. It is longer than an election, and shorter than the pause of the leader.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -23,6 +23,7 @@ pub(super) struct DemoClient {
     id: u64,
     /// The number of values written so far.
     written: u64,
+    /// The index of the current node in `addresses`, modulo their number.
     node_index: usize,
     addresses: Vec<SocketAddr>,
     rng: Rng,
@@ -52,7 +53,7 @@ impl DemoClient {
 
     async fn call_until_error(&mut self) -> Result<(), CallError> {
         let Some(address) = self.addresses.get(self.node_index % self.addresses.len()) else { return Ok(()) };
-        let mut connection = Connection::open(&address.to_string(), &Pass::default(), TIMEOUT).await?;
+        let mut connection = Connection::open(&address.to_string(), &Credentials::default(), TIMEOUT).await?;
         loop {
             let round = self.recorder.calls() / CALLS_PER_ROUND;
             let key = format!("demo:{round}:{}", self.rng.below(KEYS_PER_ROUND));
@@ -65,6 +66,7 @@ impl DemoClient {
         // Each value is written only once.
         self.written += 1;
         let value = format!("{}.{},", self.id, self.written);
+        // Of 8 calls, 4 are GET, 2 are SET, 1 is APPEND and 1 is SETNX.
         let (op, words) = match self.rng.below(8) {
             0..4 => (KvOp::Get(key.clone()), vec!["GET", &key]),
             4 | 5 => (KvOp::Put(key.clone(), value.clone()), vec!["SET", &key, &value]),

@@ -27,12 +27,15 @@ pub(super) struct Recorder {
 struct State {
     history: HistoryBuilder<KvOp<String>, KvRet>,
     keys: BTreeSet<String>,
-    /// Processes without an open call.
+    /// The processes without an open call. A process is a client in the history, with one call at a time.
     idle: Vec<u64>,
+    /// The number of processes so far.
     processes: u64,
     calls: u64,
     acknowledged: u64,
+    /// The time of the latest acknowledgement.
     last_reply: Instant,
+    /// The longest time between two acknowledgements.
     longest_gap: Duration,
 }
 
@@ -110,7 +113,7 @@ impl Recorder {
         state.last_reply = Instant::now();
     }
 
-    /// The longest time without a reply since `start_watch`.
+    /// The longest time without a reply since `reset_longest_gap`.
     pub(super) fn longest_gap(&self) -> Duration {
         let state = self.state();
         state.longest_gap.max(state.last_reply.elapsed())
@@ -195,11 +198,12 @@ impl State {
     }
 }
 
-/// The recorder calls the processes correctly, so the only possible error is a history that is too long.
+/// Asserts that the history has accepted an event. It rejects one only if it has become too long.
 fn debug_assert_recorded<E: core::fmt::Debug>(result: &Result<OpId, E>) {
     debug_assert!(result.is_ok(), "{result:?}");
 }
 
+/// Converts a reply to the result that the checker expects.
 fn returned(op: &KvOp<String>, reply: &Reply) -> KvRet {
     match (op, reply) {
         (KvOp::Get(_), Reply::Nil) => KvRet::Value(None),

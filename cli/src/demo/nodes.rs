@@ -10,7 +10,7 @@ use tokio::{
 
 use super::history::Recorder;
 use crate::{
-    connection::{Connection, Pass},
+    connection::{Connection, Credentials},
     info::{self, NodeInfo},
     problem::Problem,
     process::{Layout, NodeEvent, NodeProcess},
@@ -19,6 +19,14 @@ use crate::{
 /// No step of the demo takes this long, unless something is wrong.
 const TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(30);
+/// The timeout of an INFO request.
+const INFO_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// A node that a majority follows.
+pub(super) struct Leader {
+    pub(super) id: u16,
+    term: u64,
+}
 
 /// The nodes of the demo.
 pub(super) struct Nodes {
@@ -36,8 +44,8 @@ impl Nodes {
         for id in nodes.ids() {
             nodes.start(id).await?;
         }
-        let (leader, term) = nodes.leader().await?;
-        crate::terminal::say(format_args!("   Node {leader} is the leader in term {term}."));
+        let Leader { id, term } = nodes.wait_for_leader().await?;
+        crate::terminal::print(format_args!("   Node {id} is the leader in term {term}."));
         Ok(nodes)
     }
 
@@ -97,8 +105,7 @@ impl Nodes {
         Err(Problem::new(format!("node {id} failed during the demo ({reason})")))
     }
 
-    /// Waits for a leader that a majority follows. Returns it with its term.
-    pub(super) async fn leader(&self) -> Result<(u16, u64), Problem> {
+    pub(super) async fn wait_for_leader(&self) -> Result<Leader, Problem> {
         let found = async {
             loop {
                 if let Some(leader) = self.try_leader().await {
@@ -110,45 +117,47 @@ impl Nodes {
         timeout(TIMEOUT, found).await.map_err(|_| Problem::new("no leader was elected"))
     }
 
-    async fn try_leader(&self) -> Option<(u16, u64)> {
-        let mut votes: BTreeMap<(u64, u64), u16> = BTreeMap::new();
+    async fn try_leader(&self) -> Option<Leader> {
+        // How many nodes report each term and leader.
+        let mut reports: BTreeMap<(u64, u64), u16> = BTreeMap::new();
         for id in self.processes.keys() {
-            if let Ok(NodeInfo { term, leader: Some(leader), .. }) = self.ask(*id).await {
-                *votes.entry((term, leader)).or_default() += 1;
+            if let Ok(NodeInfo { term, leader: Some(leader), .. }) = self.fetch_info(*id).await {
+                *reports.entry((term, leader)).or_default() += 1;
             }
         }
 
-        let ((term, leader), _) = votes.into_iter().find(|(_, votes)| *votes > self.layout.nodes / 2)?;
-        let leader = u16::try_from(leader).ok()?;
-        self.processes.contains_key(&leader).then_some((leader, term))
+        let ((term, leader), _) = reports.into_iter().find(|(_, count)| *count > self.layout.nodes / 2)?;
+        let id = u16::try_from(leader).ok()?;
+        let is_running = self.processes.contains_key(&id);
+        is_running.then_some(Leader { id, term })
     }
 
     /// Waits until a node has applied everything that was committed when this was called.
     pub(super) async fn wait_until_caught_up(&self, id: u16) -> Result<(), Problem> {
-        let (leader, _) = self.leader().await?;
+        let leader = self.wait_for_leader().await?.id;
         let caught_up = async {
             let commit_index = loop {
-                match self.ask(leader).await {
+                match self.fetch_info(leader).await {
                     Ok(info) => break info.committed,
                     Err(_) => sleep(POLL_INTERVAL).await,
                 }
             };
-            while self.ask(id).await.map_or(0, |info| info.applied) < commit_index {
+            while self.fetch_info(id).await.map_or(0, |info| info.applied) < commit_index {
                 sleep(POLL_INTERVAL).await;
             }
         };
         timeout(TIMEOUT, caught_up).await.map_err(|_| Problem::new(format!("node {id} does not catch up")))
     }
 
-    async fn ask(&self, id: u16) -> Result<NodeInfo, String> {
-        info::ask(&self.layout.client(id).to_string(), &Pass::default(), Duration::from_millis(500)).await
+    async fn fetch_info(&self, id: u16) -> Result<NodeInfo, String> {
+        info::ask(&self.layout.client(id).to_string(), &Credentials::default(), INFO_TIMEOUT).await
     }
 
     /// Reads all keys through each node.
     pub(super) async fn read_all_keys(&self, recorder: &Recorder) -> Result<(), Problem> {
         for address in self.clients() {
             let mut connection =
-                Connection::open_any(&[address.to_string()], &Pass::default(), TIMEOUT).await?;
+                Connection::open_any(&[address.to_string()], &Credentials::default(), TIMEOUT).await?;
             for key in recorder.keys() {
                 let call = recorder.begin(KvOp::Get(key.clone()));
                 let reply = connection.call(&["GET", &key]).await.map_err(Problem::new)?;

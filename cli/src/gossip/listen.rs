@@ -10,14 +10,18 @@ pub(super) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
     Ok(if_addrs::get_if_addrs().map_err(failed)?.iter().map(if_addrs::Interface::ip).collect())
 }
 
-/// Whether a member may listen on this address, given whether its group has its own secret and whether it
-/// advertises another address.
-pub(super) fn check(
-    listen: SocketAddr,
-    has_secret: bool,
-    advertises: bool,
-    own: &[IpAddr],
-) -> Result<(), Problem> {
+/// The options that decide whether a member may listen on a non-loopback address.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ListenOptions {
+    /// Whether the group has a secret of its own.
+    pub(super) has_secret: bool,
+    /// Whether the member advertises another address.
+    pub(super) advertises: bool,
+}
+
+/// Checks that a member may listen on this address. `own` lists the addresses of this host.
+pub(super) fn check(listen: SocketAddr, options: ListenOptions, own: &[IpAddr]) -> Result<(), Problem> {
+    let ListenOptions { has_secret, advertises } = options;
     let ip = listen.ip();
     if ip.is_loopback() {
         return Ok(());
@@ -42,28 +46,40 @@ pub(super) fn check(
 
 /// A member on loopback can only reach members on this machine.
 pub(super) fn check_reach(listen: SocketAddr, join: &[SocketAddr]) -> Result<(), Problem> {
-    match join.iter().find(|other| listen.ip().is_loopback() && !other.ip().is_loopback()) {
-        Some(other) => Err(Problem::new(format!("{other} cannot be reached from {}", listen.ip()))
-            .hint("use --listen with an address of this host that the other member can reach")),
-        None => Ok(()),
+    if listen.ip().is_loopback()
+        && let Some(other) = first_remote(join)
+    {
+        return Err(Problem::new(format!("{other} cannot be reached from {}", listen.ip()))
+            .hint("use --listen with an address of this host that the other member can reach"));
     }
+    Ok(())
 }
 
 /// Members on other hosts cannot respond to a loopback address.
 pub(super) fn check_advertised(advertised: Option<SocketAddr>, join: &[SocketAddr]) -> Result<(), Problem> {
-    let loopback = advertised.filter(|address| address.ip().is_loopback());
-    match loopback.zip(join.iter().find(|other| !other.ip().is_loopback())) {
-        Some((own, other)) => Err(Problem::new(format!("{own} cannot be reached from {}", other.ip()))
-            .hint("use --advertise with an address that the other member can reach")),
-        None => Ok(()),
+    if let Some(own) = advertised
+        && own.ip().is_loopback()
+        && let Some(other) = first_remote(join)
+    {
+        return Err(Problem::new(format!("{own} cannot be reached from {}", other.ip()))
+            .hint("use --advertise with an address that the other member can reach"));
     }
+    Ok(())
+}
+
+/// The first address that is not on loopback.
+fn first_remote(addresses: &[SocketAddr]) -> Option<&SocketAddr> {
+    addresses.iter().find(|address| !address.ip().is_loopback())
 }
 
 #[cfg(test)]
 mod tests {
     use std::net::SocketAddr;
 
-    use super::{check, check_advertised, check_reach};
+    use super::{ListenOptions, check, check_advertised, check_reach};
+
+    const NO_SECRET: ListenOptions = ListenOptions { has_secret: false, advertises: false };
+    const SECRET: ListenOptions = ListenOptions { has_secret: true, advertises: false };
 
     fn address(text: &str) -> SocketAddr {
         text.parse().unwrap()
@@ -72,36 +88,36 @@ mod tests {
     #[test]
     fn a_member_listens_on_addresses_of_this_machine() {
         let own = ["127.0.0.1:0", "192.0.2.7:0", "[2001:db8::7]:0"].map(|own| address(own).ip());
-        let outcome = |listen, has_secret| match check(address(listen), has_secret, false, &own) {
+        let outcome = |listen, options| match check(address(listen), options, &own) {
             Ok(()) => "fine".to_owned(),
             Err(problem) => problem.to_string(),
         };
 
         for listen in ["127.0.0.1:1", "127.1.2.3:1", "[::1]:1"] {
-            assert_eq!(outcome(listen, false), "fine");
+            assert_eq!(outcome(listen, NO_SECRET), "fine");
         }
 
         for listen in ["192.0.2.7:1", "[2001:db8::7]:1"] {
-            assert_eq!(outcome(listen, true), "fine");
-            assert!(outcome(listen, false).contains("could join the group\nhint: give all members"));
+            assert_eq!(outcome(listen, SECRET), "fine");
+            assert!(outcome(listen, NO_SECRET).contains("could join the group\nhint: give all members"));
         }
 
         for listen in ["0.0.0.0:1", "[::]:1"] {
-            assert!(outcome(listen, true).contains("means every address of this host"));
+            assert!(outcome(listen, SECRET).contains("means every address of this host"));
         }
 
         for listen in ["192.0.2.8:1", "224.0.0.1:1", "255.255.255.255:1"] {
-            assert!(outcome(listen, true).ends_with("is not an address of this host"));
+            assert!(outcome(listen, SECRET).ends_with("is not an address of this host"));
         }
     }
 
     #[test]
     fn listening_on_every_address_needs_an_advertised_one_and_a_secret() {
         for listen in ["0.0.0.0:1", "[::]:1"].map(address) {
-            assert!(check(listen, true, true, &[]).is_ok());
-            assert!(
-                check(listen, false, true, &[]).unwrap_err().to_string().contains("could join the group")
-            );
+            assert!(check(listen, ListenOptions { advertises: true, ..SECRET }, &[]).is_ok());
+
+            let error = check(listen, ListenOptions { advertises: true, ..NO_SECRET }, &[]).unwrap_err();
+            assert!(error.to_string().contains("could join the group"));
         }
 
         let join = [address("192.0.2.8:1")];

@@ -7,13 +7,13 @@ use crate::{problem::Problem, terminal};
 /// The text of the file, without surrounding white space. A byte order mark stays, because running groups
 /// have it in their secret.
 pub(super) fn read(file: &Path) -> Result<String, Problem> {
-    let bytes = fs::read(file).map_err(|error| Problem::new(error).of(file))?;
+    let bytes = fs::read(file).map_err(|error| Problem::new(error).in_file(file))?;
     let text = String::from_utf8(bytes).map_err(|_| {
-        Problem::new("the secret is not UTF-8 text").of(file).hint("save the file as UTF-8, not UTF-16")
+        Problem::new("the secret is not UTF-8 text").in_file(file).hint("save the file as UTF-8, not UTF-16")
     })?;
 
     if text.starts_with('\u{feff}') {
-        terminal::remark(format_args!(
+        terminal::eprint(format_args!(
             "warning: {} begins with a byte order mark, which is part of the secret: the files of all members must have it",
             file.display()
         ));

@@ -15,16 +15,17 @@ pub(super) enum OutputFormat {
 }
 
 impl OutputFormat {
+    /// Prints that this member has started, with the address at which others reach it.
     pub(super) fn ready(self, id: u64, address: SocketAddr, is_advertised: bool) {
         match self {
-            Self::Text if is_advertised => terminal::say(format_args!("member {id} advertises {address}")),
-            Self::Text => terminal::say(format_args!("member {id} listens on {address}")),
-            Self::Json => terminal::say(json!({ "event": "ready", "id": id, "address": address })),
+            Self::Text if is_advertised => terminal::print(format_args!("member {id} advertises {address}")),
+            Self::Text => terminal::print(format_args!("member {id} listens on {address}")),
+            Self::Json => terminal::print(json!({ "event": "ready", "id": id, "address": address })),
         }
     }
 
     pub(super) fn event(self, event: &Event) {
-        terminal::say(match self {
+        terminal::print(match self {
             Self::Text => text(event),
             Self::Json => terminal::escaped(json(event)),
         });

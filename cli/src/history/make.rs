@@ -58,6 +58,12 @@ pub(super) struct Options {
     pub(super) out: Option<PathBuf>,
 }
 
+const DEFAULT_MULTI_REGISTER_KEYS: u32 = 3;
+const DEFAULT_TRANSACTION_KEYS: u32 = 5;
+const DEFAULT_VALUES: u32 = 5;
+/// With this number of values, each value is written only once.
+const UNIQUE_VALUES: u32 = 0;
+
 /// What a history can be generated for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GeneratedModel {
@@ -118,17 +124,21 @@ pub(super) fn make(options: &Options) -> Result<String, Problem> {
     let mut rng = Rng(options.seed);
     let (mut recording, kind) = match options.model {
         GeneratedModel::Objects(kind) => {
-            let keys = size(options.keys.unwrap_or(if kind == ObjectKind::MultiRegister { 3 } else { 1 }));
+            let default_keys =
+                if kind == ObjectKind::MultiRegister { DEFAULT_MULTI_REGISTER_KEYS } else { 1 };
+            let keys = size(options.keys.unwrap_or(default_keys));
+
             // Histories with equal values are expensive to check for these objects.
             let is_container =
                 matches!(kind, ObjectKind::Queue | ObjectKind::UnorderedQueue | ObjectKind::Stack);
-            let values = size(options.values.unwrap_or(if is_container { 0 } else { 5 }));
+            let values =
+                size(options.values.unwrap_or(if is_container { UNIQUE_VALUES } else { DEFAULT_VALUES }));
             (objects(Objects { kind, keys, values }, &mut rng, shape), kind)
         }
         GeneratedModel::Transactions(kind) => {
             let isolation = options.level;
             let length = size(options.length);
-            let keys = size(options.keys.unwrap_or(5));
+            let keys = size(options.keys.unwrap_or(DEFAULT_TRANSACTION_KEYS));
             let recording = transactions(Transactions { kind, isolation, keys, length }, &mut rng, shape);
             // `--bad` corrupts a read of a transaction like a read of a multi-register.
             (recording, ObjectKind::MultiRegister)
@@ -140,7 +150,7 @@ pub(super) fn make(options: &Options) -> Result<String, Problem> {
             Problem::new("no operation can get a wrong result").hint("ask for more --operations")
         })?;
         if options.format == FormatName::Native {
-            terminal::remark(format_args!("the impossible result is in line {line}"));
+            terminal::eprint(format_args!("the impossible result is in line {line}"));
         }
     }
 
@@ -156,15 +166,15 @@ pub(super) fn make(options: &Options) -> Result<String, Problem> {
     serialize(&recording, format)
 }
 
-/// In this format missing keys read as "", and nothing is deleted.
+/// Adapts a history to Porcupine's store, in which a missing key reads as "". A deletion becomes a put of "".
 fn as_porcupine(recording: &mut Recording) {
     for entry in &mut recording.entries {
-        let is_empty =
-            entry.f == "delete" || entry.f == "get" && entry.kind == Kind::Ok && entry.value == Value::Nil;
-        if is_empty {
+        let is_deletion = entry.f == "delete";
+        let reads_missing_key = entry.f == "get" && entry.kind == Kind::Ok && entry.value == Value::Nil;
+        if is_deletion || reads_missing_key {
             entry.value = Value::Text(String::new());
         }
-        if entry.f == "delete" {
+        if is_deletion {
             "put".clone_into(&mut entry.f);
         }
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_consistency::format::{Entry, Kind};
 use serde::Serialize;
 
-use crate::terminal;
+use crate::{problem::LineError, terminal};
 
 /// Statistics of a history.
 #[derive(Debug, Default, Serialize)]
@@ -18,7 +18,7 @@ pub(super) struct Stats {
     processes: usize,
     /// The maximum number of concurrent operations. Pending ones stay open.
     open_max: usize,
-    /// The same without the pending ones.
+    /// The maximum number of concurrent operations, without the pending ones.
     concurrent_max: usize,
     keys: usize,
     /// Number of operations of each kind.
@@ -27,29 +27,31 @@ pub(super) struct Stats {
 
 /// The JSON object of a file.
 #[derive(Serialize)]
-pub(super) struct Line<'a> {
+pub(super) struct JsonStats<'a> {
     file: &'a str,
     #[serde(flatten)]
     stats: &'a Stats,
 }
 
 impl Stats {
-    /// Counts the entries. An end without a start, or a second start, is an error with its line.
-    pub(super) fn of(entries: &[Entry]) -> Result<Self, (usize, &'static str)> {
+    /// Counts the entries. Fails unless the invocations and completions of each process alternate.
+    pub(super) fn of(entries: &[Entry]) -> Result<Self, LineError> {
         let mut stats = Self::default();
         let mut processes = BTreeSet::new();
         let mut keys = BTreeSet::new();
+        // For each process, the index of its open invocation.
         let mut open = BTreeMap::new();
 
         // The change in the number of open operations at each entry, without pending ones.
         let mut deltas = vec![0_i8; entries.len()];
         let mut open_now = 0;
         for (index, entry) in entries.iter().enumerate() {
+            let error = |message: &str| LineError { line: entry.line, message: message.to_owned() };
             processes.insert(entry.process);
             keys.extend(&entry.key);
             if entry.kind == Kind::Invoke {
                 if open.insert(entry.process, index).is_some() {
-                    return Err((entry.line, "this process already has an open operation"));
+                    return Err(error("this process already has an open operation"));
                 }
                 *stats.by_operation.entry(entry.f.clone()).or_default() += 1;
                 stats.operations += 1;
@@ -59,7 +61,7 @@ impl Stats {
             }
 
             let Some(invoked_at) = open.remove(&entry.process) else {
-                return Err((entry.line, "this process has no open operation"));
+                return Err(error("this process has no open operation"));
             };
 
             match entry.kind {
@@ -85,14 +87,14 @@ impl Stats {
         Ok(stats)
     }
 
-    pub(super) const fn to_json<'a>(&'a self, file: &'a str) -> Line<'a> {
-        Line { file, stats: self }
+    pub(super) const fn to_json<'a>(&'a self, file: &'a str) -> JsonStats<'a> {
+        JsonStats { file, stats: self }
     }
 
     /// The statistics as text.
     pub(super) fn lines(&self) -> Vec<String> {
         let Self { operations, returned, failed, pending, .. } = self;
-        let count = |number: &u64| terminal::count(*number);
+        let count = |number: &u64| terminal::format_count(*number);
         let mut kinds: Vec<_> =
             self.by_operation.iter().map(|(f, number)| format!("{} {f}", count(number))).collect();
         if self.keys > 0 {

@@ -9,15 +9,16 @@ use tokio::{
 
 use super::{POLL_INTERVAL, view::View};
 use crate::{
-    connection::{Connection, Pass},
+    connection::{Connection, Credentials},
     problem::Problem,
     reply::Reply,
 };
 
 /// The nodes that the user has named.
 pub(crate) struct Cluster {
+    /// Their client addresses.
     pub(crate) clients: Vec<String>,
-    pub(crate) pass: Pass,
+    pub(crate) credentials: Credentials,
     pub(crate) timeout: Duration,
 }
 
@@ -31,7 +32,8 @@ pub(super) enum ChangeError {
 impl Cluster {
     /// The members according to the node that knows them best.
     pub(crate) async fn fetch_view(&self) -> Result<View, Problem> {
-        Ok(self.latest_view().await?.1)
+        let (_address, view) = self.latest_view().await?;
+        Ok(view)
     }
 
     /// Sends the membership change to the leader if its address is known, because only the leader explains a
@@ -41,7 +43,7 @@ impl Cluster {
         let command: Vec<&str> =
             ["QUORATE", "MEMBERS"].into_iter().chain(words.iter().map(String::as_str)).collect();
 
-        match call(&address, &self.pass, self.timeout, &command).await {
+        match call(&address, &self.credentials, self.timeout, &command).await {
             Ok(Reply::Error(line)) if is_transient(&line) => Err(ChangeError::Transient(line)),
             Ok(Reply::Error(line)) => {
                 let problem = Problem::new(line.strip_prefix("ERR ").unwrap_or(&line));
@@ -64,7 +66,7 @@ impl Cluster {
         address: &str,
         words: &[&str],
     ) -> Result<Result<(), String>, Problem> {
-        match call(address, &self.pass, self.timeout, &[&["QUORATE"], words].concat()).await {
+        match call(address, &self.credentials, self.timeout, &[&["QUORATE"], words].concat()).await {
             Ok(Reply::Error(line)) if line.starts_with("ERR usage") => {
                 Err(Problem::new(format!("the node at {address} runs a version without this command")))
             }
@@ -86,7 +88,7 @@ impl Cluster {
         let (address, view) = self.find(|view| view.leads, self.timeout).await?;
         match view.leader {
             _ if view.leads => Ok(address),
-            Some(id) => Err(not_found(id).also(", and it is the leader")),
+            Some(id) => Err(not_found(id).append(", and it is the leader")),
             None => Err(Problem::new("no reachable node knows a leader")
                 .hint("is a majority of the nodes running? `quorate status` shows them")),
         }
@@ -94,15 +96,17 @@ impl Cluster {
 
     /// The members according to one node.
     pub(super) async fn fetch_view_at(&self, address: &str) -> Result<View, Problem> {
-        view_at(address, &self.pass, self.timeout).await.map_err(Problem::new)
+        view_at(address, &self.credentials, self.timeout).await.map_err(Problem::new)
     }
 
+    /// Asks all nodes, and returns the address and the view of the one that is most up to date.
     async fn latest_view(&self) -> Result<(String, View), Problem> {
         self.find(|_| false, Duration::ZERO).await
     }
 
-    /// The address and view of the first node whose view is wanted, without waiting for nodes that hang.
-    /// Polls each node that responds for `poll_for`, and then returns the latest view instead.
+    /// Asks all nodes concurrently, and returns the address and view of the first one whose view is wanted,
+    /// without waiting for nodes that hang. Each node is polled for `poll_for`. If no view is wanted by then,
+    /// returns the latest view.
     async fn find(
         &self,
         is_wanted: impl Fn(&View) -> bool + Copy + Send + 'static,
@@ -111,11 +115,11 @@ impl Cluster {
         let mut queries = JoinSet::new();
         let started_at = Instant::now();
         for address in self.clients.clone() {
-            let pass = self.pass.clone();
+            let credentials = self.credentials.clone();
             let timeout = self.timeout;
             queries.spawn(async move {
                 loop {
-                    match view_at(&address, &pass, timeout).await {
+                    match view_at(&address, &credentials, timeout).await {
                         Ok(view) if !is_wanted(&view) && started_at.elapsed() < poll_for => {
                             sleep(POLL_INTERVAL).await;
                         }
@@ -147,8 +151,8 @@ fn not_found(id: u64) -> Problem {
     Problem::new(format!("node {id} responds at none of the addresses")).hint("name it with --client")
 }
 
-async fn view_at(address: &str, pass: &Pass, timeout: Duration) -> Result<View, String> {
-    let reply = call(address, pass, timeout, &["QUORATE", "MEMBERS"]).await?;
+async fn view_at(address: &str, credentials: &Credentials, timeout: Duration) -> Result<View, String> {
+    let reply = call(address, credentials, timeout, &["QUORATE", "MEMBERS"]).await?;
     if let Reply::Error(line) = reply {
         return Err(line);
     }
@@ -161,7 +165,13 @@ fn is_transient(line: &str) -> bool {
     ["UNKNOWN", "CLUSTERDOWN", "BUSY"].iter().any(|code| line.starts_with(code))
 }
 
-async fn call(address: &str, pass: &Pass, timeout: Duration, words: &[&str]) -> Result<Reply, String> {
-    let mut connection = Connection::open(address, pass, timeout).await.map_err(|error| error.to_string())?;
+async fn call(
+    address: &str,
+    credentials: &Credentials,
+    timeout: Duration,
+    words: &[&str],
+) -> Result<Reply, String> {
+    let mut connection =
+        Connection::open(address, credentials, timeout).await.map_err(|error| error.to_string())?;
     connection.call(words).await.map_err(|error| error.to_string())
 }

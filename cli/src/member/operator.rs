@@ -8,7 +8,7 @@ use super::{Nodes, cluster::Cluster};
 use crate::{
     info,
     problem::Problem,
-    terminal::{self, count},
+    terminal::{self, format_count},
 };
 
 pub(super) async fn transfer(to: Option<u64>, nodes: &Nodes) -> Result<ExitCode, Problem> {
@@ -23,29 +23,29 @@ pub(super) async fn transfer(to: Option<u64>, nodes: &Nodes) -> Result<ExitCode,
     let leader = leader.ok_or_else(|| Problem::new("another election has begun since the transfer"))?;
 
     if nodes.json {
-        terminal::say(format_args!("{:#}", json!({ "leader": leader })));
+        terminal::print(format_args!("{:#}", json!({ "leader": leader })));
     } else {
-        terminal::say(format_args!("node {leader} is the leader"));
+        terminal::print(format_args!("node {leader} is the leader"));
     }
     Ok(ExitCode::SUCCESS)
 }
 
 pub(super) async fn ok_to_stop(id: u64, nodes: &Nodes) -> Result<ExitCode, Problem> {
-    let outcome = check_stop(&nodes.cluster()?, id).await;
+    let outcome = check_ok_to_stop(&nodes.cluster()?, id).await;
     if nodes.json {
-        let reason = outcome.as_ref().err().map(Problem::what);
-        terminal::say(format_args!(
+        let reason = outcome.as_ref().err().map(Problem::message);
+        terminal::print(format_args!(
             "{:#}",
             json!({ "node": id, "ok_to_stop": reason.is_none(), "reason": reason })
         ));
     } else if outcome.is_ok() {
-        terminal::say(format_args!("node {id} can be stopped"));
+        terminal::print(format_args!("node {id} can be stopped"));
     }
 
     outcome.map(|()| ExitCode::SUCCESS)
 }
 
-async fn check_stop(cluster: &Cluster, id: u64) -> Result<(), Problem> {
+async fn check_ok_to_stop(cluster: &Cluster, id: u64) -> Result<(), Problem> {
     let outcome =
         cluster.send_admin_command(&cluster.leader().await?, &["OK-TO-STOP", &id.to_string()]).await?;
     outcome.map_err(|reason| {
@@ -57,14 +57,14 @@ pub(super) async fn compact(id: u64, nodes: &Nodes) -> Result<ExitCode, Problem>
     let cluster = nodes.cluster()?;
     let address = cluster.address_of(id).await?;
     cluster.send_admin_command(&address, &["COMPACT"]).await?.map_err(Problem::new)?;
-    let info = info::ask(&address, &cluster.pass, cluster.timeout).await.map_err(Problem::new)?;
+    let info = info::ask(&address, &cluster.credentials, cluster.timeout).await.map_err(Problem::new)?;
 
     if nodes.json {
-        terminal::say(serde_json::to_string_pretty(&info).map_err(Problem::new)?);
+        terminal::print(serde_json::to_string_pretty(&info).map_err(Problem::new)?);
     } else {
-        let snapshot = count(info.snapshot_index.unwrap_or(0));
-        let entries = count(info.log_entries);
-        terminal::say(format_args!(
+        let snapshot = format_count(info.snapshot_index.unwrap_or(0));
+        let entries = format_count(info.log_entries);
+        terminal::print(format_args!(
             "node {id} has a snapshot at index {snapshot}, and {entries} log entries"
         ));
     }

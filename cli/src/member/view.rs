@@ -1,25 +1,30 @@
 //! Parses and prints the members of a cluster, as one node reports them.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use serde::Serialize;
 
-use crate::terminal::count;
+use crate::terminal::format_count;
+
+/// How long a joining node may be unresponsive before that is reported.
+const UNRESPONSIVE_MAX: Duration = Duration::from_secs(2);
 
 /// The members, as one node knows them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct View {
     /// The node that was asked.
     pub(super) node: u64,
+    /// Whether that node is the leader.
     pub(super) leads: bool,
     pub(super) leader: Option<u64>,
     term: u64,
-    /// The entry of the log with the latest change.
+    /// The log index of the latest membership change.
     changed_at: u64,
     /// Whether no change is in progress.
     pub(super) settled: bool,
     /// The length of this node's log.
-    log: u64,
+    #[serde(rename = "log")]
+    log_length: u64,
     members: Vec<Member>,
 }
 
@@ -29,12 +34,13 @@ struct Member {
     /// `member`, `joining` or `leaving`.
     state: String,
     address: String,
-    /// How much of the log it has, if the leader was asked.
-    log: Option<u64>,
-    /// How many committed entries it lacks. Only a leader of version 0.1.2 or later reports this and the
-    /// rest.
+    /// The length of its log, if the leader was asked.
+    #[serde(rename = "log")]
+    log_length: Option<u64>,
+    /// How many committed entries it lacks. Only a leader of version 0.1.2 or later reports the lag, the last
+    /// contact and a snapshot transfer.
     lag: Option<u64>,
-    /// `None` as well if it has never responded to this leader.
+    /// The time since its last response. It is also `None` if the member has never responded to this leader.
     last_contact_ms: Option<u64>,
     receiving_snapshot: Option<bool>,
     /// Whether it has lost its data directory and has not caught up.
@@ -59,7 +65,7 @@ impl View {
                 id,
                 state,
                 address,
-                log: number(line, "log"),
+                log_length: number(line, "log"),
                 lag: number(line, "lag"),
                 last_contact_ms: number(line, "contact-ms"),
                 receiving_snapshot: number(line, "snapshot").map(|flag| flag == 1),
@@ -74,12 +80,13 @@ impl View {
             term: number(header, "term")?,
             changed_at: number(header, "changed-at")?,
             settled: number(header, "settled")? == 1,
-            log: number(header, "log")?,
+            log_length: number(header, "log")?,
             members: lines.map(member).collect::<Option<_>>()?,
         })
     }
 
-    /// The greatest of several views is the latest. A removed node keeps its last one, but knows no leader.
+    /// A sort key that is greatest for the latest view. A known leader counts first, because a removed node
+    /// keeps its last view but knows no leader.
     pub(super) const fn rank(&self) -> (bool, u64, bool, u64) {
         (self.leader.is_some(), self.term, self.leads, self.changed_at)
     }
@@ -89,16 +96,17 @@ impl View {
         self.members.iter().any(|member| member.id == id && member.state != "leaving")
     }
 
-    /// The members that are none of these nodes, with their addresses.
-    pub(crate) fn without(&self, nodes: &BTreeSet<u64>) -> Vec<String> {
+    /// Describes each member that is not among these nodes, with its address.
+    pub(crate) fn describe_members_except(&self, nodes: &BTreeSet<u64>) -> Vec<String> {
         let others = self.members.iter().filter(|member| !nodes.contains(&member.id));
         others.map(|Member { id, address, .. }| format!("node {id} ({address})")).collect()
     }
 
-    /// What a change in progress waits for. With `is_late`, a joining node should have responded.
-    pub(super) fn progress_message(&self, is_late: bool) -> String {
+    /// Says what a change waits for, which has been in progress for `elapsed`.
+    pub(super) fn progress_message(&self, elapsed: Duration) -> String {
+        let is_overdue = elapsed > UNRESPONSIVE_MAX;
         match self.members.iter().find(|member| member.state == "joining") {
-            Some(Member { id, log: None, address, .. }) if self.leads && is_late => {
+            Some(Member { id, log_length: None, address, .. }) if self.leads && is_overdue => {
                 format!("node {id} does not respond at {address} yet; was it started with --join?")
             }
             Some(Member { id, .. }) => format!("node {id} is catching up"),
@@ -111,27 +119,31 @@ impl View {
         let rows: Vec<_> =
             [headers].into_iter().chain(self.members.iter().map(|member| self.row(member))).collect();
         let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(String::len).max();
-        let [ids, addresses, states, lags] = [0, 1, 2, 3].map(|column| width(column).unwrap_or(0));
+        let [id_width, address_width, state_width, lag_width] =
+            [0, 1, 2, 3].map(|column| width(column).unwrap_or(0));
         let line = |[id, address, state, lag, contact]: &[String; 5]| {
-            format!("{id:ids$}  {address:addresses$}  {state:states$}  {lag:lags$}  {contact}")
+            format!(
+                "{id:id_width$}  {address:address_width$}  {state:state_width$}  {lag:lag_width$}  {contact}"
+            )
         };
         rows.iter().map(line).collect::<Vec<_>>().join("\n")
     }
 
     fn row(&self, member: &Member) -> [String; 5] {
-        let Member { id, state, address, log, lag, last_contact_ms, receiving_snapshot, rejoining } = member;
+        let Member { id, state, address, log_length, lag, last_contact_ms, receiving_snapshot, rejoining } =
+            member;
         let unknown = || "-".to_owned();
-        let note = match log {
+        let note = match log_length {
             _ if self.leader == Some(*id) => ", leader".to_owned(),
             _ if *receiving_snapshot == Some(true) => ", receiving a snapshot".to_owned(),
-            Some(log) if state == "joining" => {
-                format!(", has {} of {} log entries", count(*log), count(self.log))
+            Some(length) if state == "joining" => {
+                format!(", has {} of {} log entries", format_count(*length), format_count(self.log_length))
             }
             _ => String::new(),
         };
         let rejoining = if *rejoining { ", rejoining" } else { "" };
         let contact = match (last_contact_ms, lag) {
-            (Some(ms), _) => format!("{} ms", count(*ms)),
+            (Some(ms), _) => format!("{} ms", format_count(*ms)),
             (None, Some(_)) => "never".to_owned(),
             (None, None) => unknown(),
         };
@@ -140,7 +152,7 @@ impl View {
             id.to_string(),
             address,
             format!("{state}{rejoining}{note}"),
-            lag.map_or_else(unknown, count),
+            lag.map_or_else(unknown, format_count),
             contact,
         ]
     }
@@ -148,23 +160,27 @@ impl View {
 
 #[cfg(test)]
 mod tests {
-    use super::View;
+    use std::time::Duration;
+
+    use super::{UNRESPONSIVE_MAX, View};
 
     #[test]
     fn the_progress_of_a_change_is_described() {
         let header = "node=1 leads=1 leader=1 term=2 changed-at=9 settled=0 log=5000\n";
         let old = "id=1 state=member address=127.0.0.1:7101\nid=3 state=leaving address= log=5000\n";
         let view = |new: &str| View::parse(&format!("{header}{old}{new}")).unwrap();
+        let late = 2 * UNRESPONSIVE_MAX;
+
         let unresponsive = view("id=4 state=joining address=node-d:7101\n");
         assert!(
-            unresponsive.progress_message(true).starts_with("node 4 does not respond at node-d:7101 yet"),
+            unresponsive.progress_message(late).starts_with("node 4 does not respond at node-d:7101 yet"),
             "{}",
-            unresponsive.progress_message(true)
+            unresponsive.progress_message(late)
         );
 
         let behind = view("id=4 state=joining address=node-d:7101 log=1200\n");
         assert_eq!(
-            [behind.progress_message(true), unresponsive.progress_message(false)],
+            [behind.progress_message(late), unresponsive.progress_message(Duration::ZERO)],
             ["node 4 is catching up"; 2]
         );
         assert_eq!([1, 3, 4, 5].map(|id| behind.will_have(id)), [true, false, true, false]);

@@ -24,7 +24,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode, Problem> {
     match options.target {
         Target::Tcp(address) => {
             let listener = TcpListener::bind(address).await.map_err(failed)?;
-            terminal::say(format_args!("tcp:{} answers", listener.local_addr().map_err(failed)?));
+            terminal::print(format_args!("tcp:{} answers", listener.local_addr().map_err(failed)?));
             tokio::select! {
                 () = accept(&listener) => {}
                 _ = signal::ctrl_c() => {}
@@ -32,7 +32,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode, Problem> {
         }
         Target::Udp(address) => {
             let socket = UdpSocket::bind(address).await.map_err(failed)?;
-            terminal::say(format_args!("udp:{} answers", socket.local_addr().map_err(failed)?));
+            terminal::print(format_args!("udp:{} answers", socket.local_addr().map_err(failed)?));
             tokio::select! {
                 () = echo(&socket) => {}
                 _ = signal::ctrl_c() => {}
@@ -48,8 +48,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 async fn accept(listener: &TcpListener) {
     loop {
-        // Ignore failed connections: their callers see them as silence. Other errors, like too many open
-        // files, may pass.
+        // Errors are ignored. To the prober, a failed connection is a lost heartbeat, and other errors, such as
+        // too many open files, may be temporary.
         if listener.accept().await.is_err() {
             time::sleep(RETRY_DELAY).await;
         }

@@ -12,7 +12,7 @@ use quorate_machine::Time;
 use quorate_phi_detector::Stamp;
 
 use crate::{
-    problem::{Mistake, Problem},
+    problem::{LineError, Problem},
     text,
 };
 
@@ -33,7 +33,8 @@ pub(super) enum Unit {
 }
 
 impl Unit {
-    /// Suggests another unit if the number of digits fits a current Unix timestamp in that unit.
+    /// Suggests another unit if `whole`, the part of a time before its decimal point, has as many digits as a
+    /// current Unix timestamp in that unit.
     fn advice(self, whole: &str) -> &'static str {
         match (self, whole.len()) {
             (Self::S, 13) => "; if it is in milliseconds, use --unit ms",
@@ -72,7 +73,7 @@ pub(super) enum Record {
     End,
 }
 
-/// In the form that is read with [`Unit::S`].
+/// Writes the time in seconds, so that the line can be read with [`Unit::S`].
 impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nanos = self.at.as_nanos();
@@ -90,34 +91,35 @@ impl fmt::Display for Line {
 pub(super) fn read(file: &Path, unit: Unit, on_line: impl FnMut(Line)) -> Result<(), Problem> {
     if file.as_os_str() == "-" {
         return read_from(io::stdin().lock(), unit, on_line)
-            .map_err(|mistake| mistake.of(file).hint(FORMAT_HINT));
+            .map_err(|error| error.in_file(file).hint(FORMAT_HINT));
     }
-    let opened = File::open(file).map_err(|error| Problem::new(error).of(file))?;
-    read_from(BufReader::new(opened), unit, on_line).map_err(|mistake| mistake.of(file).hint(FORMAT_HINT))
+    let opened = File::open(file).map_err(|error| Problem::new(error).in_file(file))?;
+    read_from(BufReader::new(opened), unit, on_line).map_err(|error| error.in_file(file).hint(FORMAT_HINT))
 }
 
 /// The longest line. It keeps a binary file without line breaks out of memory.
 const LINE_MAX: u64 = 4096;
 
-fn read_from(source: impl BufRead, unit: Unit, on_line: impl FnMut(Line)) -> Result<(), Mistake> {
+fn read_from(source: impl BufRead, unit: Unit, on_line: impl FnMut(Line)) -> Result<(), LineError> {
     read_lines(text::stream(source)?, unit, on_line)
 }
 
-fn read_lines(mut source: impl BufRead, unit: Unit, mut on_line: impl FnMut(Line)) -> Result<(), Mistake> {
+fn read_lines(mut source: impl BufRead, unit: Unit, mut on_line: impl FnMut(Line)) -> Result<(), LineError> {
     let mut bytes = Vec::new();
-    for line in 1.. {
-        let mistake = |what: String| Mistake { line, what };
+    for line_number in 1.. {
+        let invalid = |message: String| LineError { line: line_number, message };
         bytes.clear();
-        let read = io::Read::take(&mut source, LINE_MAX).read_until(b'\n', &mut bytes);
-        if read.map_err(|error| mistake(error.to_string()))? == 0 {
+        let result = io::Read::take(&mut source, LINE_MAX).read_until(b'\n', &mut bytes);
+        let bytes_read = result.map_err(|error| invalid(error.to_string()))?;
+        if bytes_read == 0 {
             break;
         }
         if bytes.len() as u64 == LINE_MAX && bytes.last() != Some(&b'\n') {
-            return Err(mistake(format!("this is longer than {LINE_MAX} bytes")));
+            return Err(invalid(format!("this is longer than {LINE_MAX} bytes")));
         }
 
-        let text = std::str::from_utf8(&bytes).map_err(|_| mistake("this is not UTF-8".into()))?;
-        if let Some(line) = parse(text, unit).map_err(mistake)? {
+        let text = std::str::from_utf8(&bytes).map_err(|_| invalid("this is not UTF-8".into()))?;
+        if let Some(line) = parse(text, unit).map_err(invalid)? {
             on_line(line);
         }
     }
@@ -150,7 +152,7 @@ fn parse(text: &str, unit: Unit) -> Result<Option<Line>, String> {
     }
 }
 
-/// A decimal number with up to nanoseconds. Further digits are ignored.
+/// Parses a decimal number in this unit. Digits that are finer than nanoseconds are ignored.
 fn time(word: &str, unit: Unit) -> Result<Time, String> {
     let invalid = || format!("{word:?} is not a time; write a number like 12.345");
     let (whole, fraction) = word.split_once('.').unwrap_or((word, ""));
@@ -171,7 +173,7 @@ fn time(word: &str, unit: Unit) -> Result<Time, String> {
 mod tests {
     use super::*;
 
-    fn lines(text: &str, unit: Unit) -> Result<Vec<(u64, Record)>, Mistake> {
+    fn lines(text: &str, unit: Unit) -> Result<Vec<(u64, Record)>, LineError> {
         let mut lines = Vec::new();
         read_from(text.as_bytes(), unit, |line| lines.push((line.at.as_nanos(), line.record)))?;
         Ok(lines)
@@ -216,13 +218,13 @@ mod tests {
             ("1700000000000000", "--unit us"),
             ("1700000000000000000", "--unit ns"),
         ] {
-            assert!(lines(time, Unit::S).unwrap_err().what.ends_with(advice), "{time}");
+            assert!(lines(time, Unit::S).unwrap_err().message.ends_with(advice), "{time}");
         }
     }
 
     #[test]
     fn an_invalid_line_is_reported_with_its_number() {
-        for (text, line, what) in [
+        for (text, line, message) in [
             ("1\nsoon", 2, "\"soon\" is not a time"),
             ("-1", 1, "is not a time"),
             ("NaN", 1, "is not a time"),
@@ -233,13 +235,13 @@ mod tests {
             ("1 -2", 1, "\"-2\" is not a sequence number"),
             ("\n\n99999999999999999999", 3, "more than 64 bits"),
         ] {
-            let mistake = lines(text, Unit::S).unwrap_err();
-            assert_eq!(mistake.line, line, "{text}: {mistake:?}");
-            assert!(mistake.what.contains(what), "{text}: {mistake:?}");
+            let error = lines(text, Unit::S).unwrap_err();
+            assert_eq!(error.line, line, "{text}: {error:?}");
+            assert!(error.message.contains(message), "{text}: {error:?}");
         }
 
-        assert!(lines(&"1".repeat(5000), Unit::S).unwrap_err().what.contains("longer than 4096"));
-        let mistake = read_from(&b"1\n\xff\n"[..], Unit::S, |_| ()).unwrap_err();
-        assert_eq!(mistake, Mistake { line: 2, what: "this is not UTF-8".into() });
+        assert!(lines(&"1".repeat(5000), Unit::S).unwrap_err().message.contains("longer than 4096"));
+        let error = read_from(&b"1\n\xff\n"[..], Unit::S, |_| ()).unwrap_err();
+        assert_eq!(error, LineError { line: 2, message: "this is not UTF-8".into() });
     }
 }

@@ -1,4 +1,4 @@
-//! `quorate phi compare`.
+//! `quorate phi compare`: runs every model on the same heartbeats, and prints one table.
 
 use std::{path::PathBuf, process::ExitCode};
 
@@ -7,8 +7,8 @@ use clap::{Args, ValueEnum as _};
 use super::{
     arrivals::{self, Line, Unit},
     make::{self, Kind, TraceOptions},
-    model::{Levels, Name, Parameters, levels},
-    summary::{Level, Summary, number, span},
+    model::{Levels, ModelName, Parameters, levels},
+    summary::{Level, Summary, optional_number, optional_seconds},
     watch::Observer,
 };
 use crate::{
@@ -44,7 +44,7 @@ pub(super) struct Options {
 pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let lines = options.lines()?;
     let mut summaries = Vec::new();
-    for name in Name::value_variants() {
+    for name in ModelName::value_variants() {
         summaries.push(options.summarize(*name, &lines)?);
     }
 
@@ -54,13 +54,13 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
 
     if options.json {
         for summary in &summaries {
-            terminal::say(serde_json::to_string(summary).map_err(Problem::new)?);
+            terminal::print(serde_json::to_string(summary).map_err(Problem::new)?);
         }
         return Ok(ExitCode::SUCCESS);
     }
 
     for line in table(&summaries) {
-        terminal::say(line);
+        terminal::print(line);
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -75,7 +75,7 @@ impl Options {
         Ok(lines)
     }
 
-    fn summarize(&self, name: Name, lines: &[Line]) -> Result<Summary, Problem> {
+    fn summarize(&self, name: ModelName, lines: &[Line]) -> Result<Summary, Problem> {
         let mut observer = Observer::new(self.parameters.build(name)?, self.levels.0.clone(), None)?;
         for line in lines {
             observer.process(*line, &mut |_| ());
@@ -98,7 +98,9 @@ fn table(summaries: &[Summary]) -> Vec<String> {
 
     let mut columns = [Align::Right; 8];
     columns[0] = Align::Left;
-    let mut lines: Vec<_> = summaries.first().map(Summary::observed).into_iter().flatten().collect();
+
+    // All models have seen the same heartbeats, so the first one describes them.
+    let mut lines = summaries.first().map(Summary::trace_lines).unwrap_or_default();
     lines.extend(aligned(columns, &rows));
     lines
 }
@@ -107,11 +109,11 @@ fn cells(name: String, level: &Level) -> [String; 8] {
     [
         name,
         level.phi.to_string(),
-        number(level.measured, 2),
+        optional_number(level.measured, 2),
         level.limits(),
-        terminal::count(level.mistakes),
-        number(level.mistakes_per_hour, 2),
-        span(level.mistake_duration),
+        terminal::format_count(level.mistakes),
+        optional_number(level.mistakes_per_hour, 2),
+        optional_seconds(level.mistake_duration),
         level.detected(),
     ]
 }

@@ -2,13 +2,25 @@
 
 use hdrhistogram::Histogram;
 
-/// φ over time, as points of seconds and φ. A long curve is downsampled so that its peaks stay.
+const NANOS_PER_MICRO: u64 = 1000;
+const MICROS_PER_SECOND: f64 = 1e6;
+/// The precision of the histogram of intervals.
+const SIGNIFICANT_DIGITS: u8 = 3;
+
+/// The value of φ at a time.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Point {
+    pub(super) seconds: f64,
+    pub(super) phi: f64,
+}
+
+/// φ over time. A long curve is downsampled: of each group of consecutive points, only the highest is kept.
 #[derive(Debug, Default)]
 pub(super) struct Curve {
-    points: Vec<(f64, f64)>,
-    /// The number of added points per kept point.
+    points: Vec<Point>,
+    /// The size of a group. 0 counts as 1.
     stride: usize,
-    /// The number of added points that the last kept point stands for, or 0 if it is complete.
+    /// The number of points in the last group so far, or 0 if that group is complete.
     pending: usize,
 }
 
@@ -20,11 +32,11 @@ impl Curve {
         let stride = self.stride.max(1);
         match self.points.last_mut() {
             Some(last) if self.pending > 0 => {
-                if phi >= last.1 {
-                    *last = (seconds, phi);
+                if phi >= last.phi {
+                    *last = Point { seconds, phi };
                 }
             }
-            _ => self.points.push((seconds, phi)),
+            _ => self.points.push(Point { seconds, phi }),
         }
 
         self.pending = (self.pending + 1) % stride;
@@ -35,22 +47,31 @@ impl Curve {
 
     /// Halves the number of points, and keeps the higher one of each pair.
     fn downsample(&mut self) {
-        let higher = |pair: &[(f64, f64)]| match *pair {
-            [a, b] if b.1 > a.1 => b,
-            [a, ..] => a,
-            [] => (0.0, 0.0),
+        let higher = |pair: &[Point]| match *pair {
+            [first, second] if second.phi > first.phi => second,
+            [first, ..] => first,
+            [] => Point::default(),
         };
         self.points = self.points.chunks(2).map(higher).collect();
         self.stride = self.stride.max(1) * 2;
         self.pending = 0;
     }
 
-    pub(super) fn points(&self) -> &[(f64, f64)] {
+    pub(super) fn points(&self) -> &[Point] {
         &self.points
     }
 }
 
-/// A histogram of intervals in microseconds, with three significant digits.
+/// The bars of a histogram. Times are in seconds.
+pub(super) struct Bins {
+    /// The start of the first bin.
+    pub(super) from: f64,
+    /// The width of each bin.
+    pub(super) width: f64,
+    pub(super) counts: Vec<u64>,
+}
+
+/// The distribution of the intervals between heartbeats. They are stored in microseconds.
 #[derive(Debug)]
 pub(super) struct Intervals {
     histogram: Histogram<u64>,
@@ -59,12 +80,12 @@ pub(super) struct Intervals {
 impl Intervals {
     /// Never returns `None`, because the bounds are constants.
     pub(super) fn new() -> Option<Self> {
-        Histogram::new(3).ok().map(|histogram| Self { histogram })
+        Histogram::new(SIGNIFICANT_DIGITS).ok().map(|histogram| Self { histogram })
     }
 
     pub(super) fn add(&mut self, nanos: u64) {
         // Fails only for intervals of many years.
-        let _ = self.histogram.record(nanos / 1000);
+        let _ = self.histogram.record(nanos / NANOS_PER_MICRO);
     }
 
     pub(super) fn len(&self) -> u64 {
@@ -74,21 +95,21 @@ impl Intervals {
     /// A percentile of the intervals, in seconds.
     #[expect(clippy::cast_precision_loss, reason = "three digits are kept")]
     pub(super) fn percentile(&self, percent: f64) -> f64 {
-        self.histogram.value_at_percentile(percent) as f64 / 1e6
+        self.histogram.value_at_percentile(percent) as f64 / MICROS_PER_SECOND
     }
 
     pub(super) fn mean(&self) -> f64 {
-        self.histogram.mean() / 1e6
+        self.histogram.mean() / MICROS_PER_SECOND
     }
 
     pub(super) fn deviation(&self) -> f64 {
-        self.histogram.stdev() / 1e6
+        self.histogram.stdev() / MICROS_PER_SECOND
     }
 
-    /// Divides the range from the shortest interval to the 99.9th percentile into bins. Returns its start,
-    /// the width of a bin, and the counts. The last bin includes all longer intervals.
+    /// Divides the range from the shortest interval to the 99.9th percentile into bins. The last bin includes
+    /// all longer intervals.
     #[expect(clippy::cast_precision_loss, reason = "three digits are kept")]
-    pub(super) fn bins(&self, bins: usize) -> (f64, f64, Vec<u64>) {
+    pub(super) fn bins(&self, bins: usize) -> Bins {
         let low = self.histogram.min();
         let high = self.histogram.value_at_percentile(99.9);
         let width = high.saturating_sub(low) / (bins as u64).max(1) + 1;
@@ -102,7 +123,7 @@ impl Intervals {
             }
         }
 
-        (low as f64 / 1e6, width as f64 / 1e6, counts)
+        Bins { from: low as f64 / MICROS_PER_SECOND, width: width as f64 / MICROS_PER_SECOND, counts }
     }
 }
 
@@ -119,9 +140,9 @@ mod tests {
         }
 
         assert!(curve.points().len() <= Curve::POINTS_MAX);
-        let peaks: Vec<_> = curve.points().iter().filter(|(_, phi)| *phi > 1.0).collect();
+        let peaks: Vec<_> = curve.points().iter().filter(|point| point.phi > 1.0).collect();
         assert_eq!(peaks.len(), 11);
-        assert!(curve.points().windows(2).all(|pair| pair[0].0 < pair[1].0), "time goes on");
+        assert!(curve.points().windows(2).all(|pair| pair[0].seconds < pair[1].seconds), "times must rise");
     }
 
     #[test]
@@ -132,7 +153,7 @@ mod tests {
         }
 
         intervals.add(60_000_000_000);
-        let (from, width, counts) = intervals.bins(40);
+        let Bins { from, width, counts } = intervals.bins(40);
         assert!((from - 1.0).abs() < 1e-3, "{from} {width}");
         assert!((width - 0.025).abs() < 1e-3, "{from} {width}");
         assert_eq!(counts.len(), 40);

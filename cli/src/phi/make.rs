@@ -33,10 +33,10 @@ pub(super) struct TraceOptions {
     #[arg(long, value_name = "N", default_value_t = 10_000)]
     heartbeats: usize,
     /// Time at which the sender crashes
-    #[arg(long, value_name = "DURATION", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", value_parser = units::duration)]
     crash: Option<Duration>,
     /// How long the recording continues after the crash
-    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = units::duration)]
     end: Duration,
 }
 
@@ -83,12 +83,14 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
     }
 }
 
-/// The lines of the file. The crash comes after the last heartbeat that was still on its way.
+/// Generates the lines of a trace. If the sender crashes, the `down` line follows the last heartbeat that was
+/// still in flight.
 pub(super) fn lines(kind: Kind, trace: &TraceOptions) -> Result<Vec<Line>, Problem> {
     let arrivals = kind.trace(trace)?;
     let heartbeat =
         |arrival: Arrival| Line { at: arrival.at, record: Record::Heartbeat(Some(arrival.stamp)) };
     let mut lines: Vec<_> = arrivals.take(trace.heartbeats).map(heartbeat).collect();
+
     let last = lines.last().map_or(Time::ZERO, |line| line.at);
     let has_ended_early = lines.len() < trace.heartbeats;
 

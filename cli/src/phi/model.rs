@@ -16,7 +16,7 @@ use crate::{problem::Problem, units};
 
 /// The models of the command line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Name {
+pub(super) enum ModelName {
     /// Normally distributed intervals, as in the paper on φ accrual
     Normal,
     /// Like normal, with exponentially decaying memory instead of a window
@@ -41,12 +41,14 @@ pub(super) enum Name {
     Chitchat,
 }
 
-impl Name {
-    /// How much the model's own φ rises while that of this crate rises by 1, if they differ.
+impl ModelName {
+    /// The factor from the φ of `quorate_phi_detector` to this model's own φ, if they differ. Chitchat counts
+    /// mean intervals of silence, which amounts to a natural logarithm instead of a decimal one.
     pub(super) const fn scale(self) -> Option<f64> {
         if matches!(self, Self::Chitchat) { Some(std::f64::consts::LN_10) } else { None }
     }
 
+    /// The name on the command line.
     pub(super) fn text(self) -> String {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
@@ -59,22 +61,22 @@ pub(super) struct Parameters {
     #[arg(long, value_name = "N", default_value_t = 1000)]
     window: u16,
     /// Expected interval until the first one is measured; for chen, the sender's interval
-    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = units::duration)]
     interval: Duration,
     /// Acceptable heartbeat pause, added to the expected interval in normal models
-    #[arg(long, value_name = "DURATION", default_value = "0ms", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "0ms", value_parser = units::duration)]
     pause: Duration,
     /// Minimum standard deviation
-    #[arg(long, value_name = "DURATION", default_value = "10ms", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "10ms", value_parser = units::duration)]
     min_deviation: Duration,
     /// Longest interval that the model learns from
-    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = units::duration)]
     longest: Duration,
     /// Delay per φ, for chen and two-windows
-    #[arg(long, value_name = "DURATION", default_value = "100ms", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "100ms", value_parser = units::duration)]
     margin: Duration,
     /// Silence per φ, for timeout
-    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = units::duration)]
     timeout: Duration,
 }
 
@@ -84,22 +86,24 @@ impl Parameters {
         self.interval
     }
 
-    pub(super) fn build(&self, name: Name) -> Result<AnyModel, Problem> {
+    pub(super) fn build(&self, name: ModelName) -> Result<AnyModel, Problem> {
         let window = || Window::new(self.window, self.longest).map_err(Problem::new);
         let decay = || Decay::new(self.window, self.longest).map_err(Problem::new);
         Ok(match name {
-            Name::Normal => self.normal(window()?)?.into(),
-            Name::Decay => self.normal(decay()?)?.into(),
-            Name::Tail => {
+            ModelName::Normal => self.normal(window()?)?.into(),
+            ModelName::Decay => self.normal(decay()?)?.into(),
+            ModelName::Tail => {
                 Tail::new(window()?, self.min_deviation, self.interval).map_err(Problem::new)?.into()
             }
-            Name::Exponential => Exponential::new(window()?, self.interval).map_err(Problem::new)?.into(),
-            Name::Chen => self.chen()?.into(),
-            Name::TwoWindows => self.chen()?.two_windows().into(),
-            Name::Timeout => Timeout::new(self.timeout).map_err(Problem::new)?.into(),
-            Name::Akka => Akka::default().model().map_err(Problem::new)?.into(),
-            Name::Cassandra => Cassandra::default().model().map_err(Problem::new)?.into(),
-            Name::Chitchat => Chitchat::default().model().map_err(Problem::new)?.into(),
+            ModelName::Exponential => {
+                Exponential::new(window()?, self.interval).map_err(Problem::new)?.into()
+            }
+            ModelName::Chen => self.chen()?.into(),
+            ModelName::TwoWindows => self.chen()?.two_windows().into(),
+            ModelName::Timeout => Timeout::new(self.timeout).map_err(Problem::new)?.into(),
+            ModelName::Akka => Akka::default().model().map_err(Problem::new)?.into(),
+            ModelName::Cassandra => Cassandra::default().model().map_err(Problem::new)?.into(),
+            ModelName::Chitchat => Chitchat::default().model().map_err(Problem::new)?.into(),
         })
     }
 

@@ -1,6 +1,12 @@
 //! `quorate phi ping`: sends requests to an address, and watches the replies.
 
-use std::{io, net::SocketAddr, process::ExitCode, sync::Arc, time::Duration};
+use std::{
+    io,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    process::ExitCode,
+    sync::Arc,
+    time::Duration,
+};
 
 use clap::Args;
 use quorate_machine::Time;
@@ -62,7 +68,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode, Problem> {
     let prober = Prober::start(options.target, reply_sender).await?;
     observe(options, &mut observer, interval, &prober, &mut replies).await;
     if observer.heartbeats == 0 {
-        terminal::remark("nothing answered");
+        terminal::eprint("nothing answered");
         return Ok(ExitCode::FAILURE);
     }
 
@@ -87,7 +93,7 @@ async fn observe(
     tokio::pin!(interrupted);
 
     loop {
-        let due = observer.deadline().map(|due| started_at + due.since(Time::ZERO));
+        let next_report = observer.deadline().map(|deadline| started_at + deadline.since(Time::ZERO));
         tokio::select! {
             biased;
             _ = &mut interrupted => break,
@@ -96,8 +102,9 @@ async fn observe(
                 observer.advance_to(at, &mut print_event);
                 observer.heartbeat(at, Some(Stamp { generation: 0, sequence }), &mut print_event);
             }
-            due = probe_timer.tick() => {
-                if due.elapsed() > STALL_THRESHOLD {
+            probe_due = probe_timer.tick() => {
+                if probe_due.elapsed() > STALL_THRESHOLD {
+                    // The silence was caused by this process, and not by the target.
                     observer.excuse(now());
                 }
                 if options.count == Some(probes_sent) {
@@ -106,7 +113,7 @@ async fn observe(
                 probes_sent += 1;
                 prober.probe(probes_sent, interval).await;
             }
-            () = sleep_until(due) => observer.advance_to(now(), &mut print_event),
+            () = sleep_until(next_report) => observer.advance_to(now(), &mut print_event),
         }
     }
 
@@ -164,8 +171,9 @@ impl Prober {
 const CONNECT_TIMEOUT_INTERVALS: u32 = 10;
 
 async fn connect_udp(to: SocketAddr) -> io::Result<UdpSocket> {
-    let any: SocketAddr = if to.is_ipv4() { ([0, 0, 0, 0], 0).into() } else { ([0_u16; 8], 0).into() };
-    let socket = UdpSocket::bind(any).await?;
+    let any_ip: IpAddr =
+        if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let socket = UdpSocket::bind(SocketAddr::new(any_ip, 0)).await?;
     socket.connect(to).await?;
     Ok(socket)
 }
@@ -186,15 +194,17 @@ async fn receive_replies(socket: Arc<UdpSocket>, reply_sender: Sender<u64>) {
 
 /// A UDP probe consists of these bytes and its sequence number.
 const MAGIC: [u8; 8] = *b"quorate?";
+const PACKET_BYTES: usize = MAGIC.len() + size_of::<u64>();
 
-fn packet(sequence: u64) -> [u8; 16] {
-    let mut bytes = [0; 16];
+fn packet(sequence: u64) -> [u8; PACKET_BYTES] {
+    let mut bytes = [0; PACKET_BYTES];
     let (magic, rest) = bytes.split_at_mut(MAGIC.len());
     magic.copy_from_slice(&MAGIC);
     rest.copy_from_slice(&sequence.to_be_bytes());
     bytes
 }
 
+/// Returns the sequence number of a probe, or `None` for any other packet.
 fn unpack(bytes: &[u8]) -> Option<u64> {
     let sequence = bytes.strip_prefix(&MAGIC)?;
     sequence.try_into().ok().map(u64::from_be_bytes)

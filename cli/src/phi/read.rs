@@ -8,7 +8,7 @@ use quorate_phi_detector::Threshold;
 use super::{
     arrivals::{self, Unit},
     chart::Chart,
-    model::{Levels, Name, Parameters, levels},
+    model::{Levels, ModelName, Parameters, levels},
     summary::{self, Summary},
     watch::{Event, Observer},
 };
@@ -32,14 +32,14 @@ pub(super) struct Options {
 pub(super) struct DetectorOptions {
     /// Model of the heartbeats
     #[arg(long, value_name = "NAME", default_value = "normal")]
-    pub(super) model: Name,
+    pub(super) model: ModelName,
     #[command(flatten)]
     pub(super) parameters: Parameters,
     /// Thresholds of φ to report
     #[arg(long, value_name = "PHI,…", default_value = "1,3,8", value_parser = levels)]
     pub(super) levels: Levels,
     /// Print φ at this interval
-    #[arg(long, value_name = "DURATION", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", value_parser = units::duration)]
     every: Option<Duration>,
     /// Print only the summary
     #[arg(long)]
@@ -57,11 +57,14 @@ impl DetectorOptions {
         if self.every.is_some_and(|every| every.is_zero()) {
             return Err(Problem::new("--every must be greater than zero"));
         }
+
+        // The user gives the thresholds in the model's own unit of φ, but the detector needs the standard
+        // unit.
         let scale = self.model.scale();
         let unscaled =
             |level: &Threshold| Threshold::new(level.phi() / scale.unwrap_or(1.0)).map_err(Problem::new);
         let levels = self.levels.0.iter().map(unscaled).collect::<Result<_, _>>()?;
-        Ok(Observer::new(self.parameters.build(self.model)?, levels, self.every)?.in_scale(scale))
+        Ok(Observer::new(self.parameters.build(self.model)?, levels, self.every)?.with_scale(scale))
     }
 
     pub(super) fn print_event(&self, event: &Event) {
@@ -69,9 +72,9 @@ impl DetectorOptions {
             return;
         }
         if self.json {
-            terminal::say(summary::object(event));
+            terminal::print(summary::event_json(event));
         } else {
-            terminal::say(summary::line(event));
+            terminal::print(summary::event_line(event));
         }
     }
 
@@ -80,10 +83,10 @@ impl DetectorOptions {
         observer.finish();
         let summary = Summary::of(self.model.text(), &observer);
         if self.json {
-            terminal::say(serde_json::to_string(&summary).map_err(Problem::new)?);
+            terminal::print(serde_json::to_string(&summary).map_err(Problem::new)?);
         } else {
             for line in summary.lines() {
-                terminal::say(line);
+                terminal::print(line);
             }
         }
 
@@ -97,7 +100,7 @@ impl DetectorOptions {
         };
 
         let svg = chart.draw().map_err(Problem::new)?;
-        fs::write(out, svg).map_err(|error| Problem::new(error).of(out))
+        fs::write(out, svg).map_err(|error| Problem::new(error).in_file(out))
     }
 }
 
@@ -107,7 +110,7 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
         observer.process(line, &mut |event| options.detector.print_event(&event));
     })?;
     if observer.heartbeats == 0 {
-        return Err(Problem::new("there are no heartbeats").of(&options.file));
+        return Err(Problem::new("there are no heartbeats").in_file(&options.file));
     }
 
     options.detector.print_summary(observer)?;

@@ -15,16 +15,17 @@ use crate::{
 
 /// The level of the confidence intervals for the rate of late heartbeats.
 const CONFIDENCE_LEVEL: f64 = 0.95;
+const SECONDS_PER_HOUR: f64 = 3600.0;
 
 /// An event as text.
-pub(super) fn line(event: &Event) -> String {
+pub(super) fn event_line(event: &Event) -> String {
     let at = seconds(event.at);
     match event.kind {
         EventKind::Reached { phi, silence } => {
-            format!("{at:>14.3}  φ reaches {phi} after {} of silence", terminal::span(silence))
+            format!("{at:>14.3}  φ reaches {phi} after {} of silence", terminal::format_duration(silence))
         }
         EventKind::Trusted { silence } => {
-            format!("{at:>14.3}  heartbeat received after {}", terminal::span(silence))
+            format!("{at:>14.3}  heartbeat received after {}", terminal::format_duration(silence))
         }
         EventKind::Restarted { generation } => {
             format!("{at:>14.3}  restarted: this is generation {generation}")
@@ -35,7 +36,7 @@ pub(super) fn line(event: &Event) -> String {
 }
 
 /// An event as JSON.
-pub(super) fn object(event: &Event) -> Value {
+pub(super) fn event_json(event: &Event) -> Value {
     let at = seconds(event.at);
     match event.kind {
         EventKind::Reached { phi, silence } => {
@@ -59,11 +60,14 @@ fn seconds(at: Time) -> f64 {
 pub(super) struct Summary {
     pub(super) model: String,
     pub(super) heartbeats: u64,
+    /// The number of heartbeats that were ignored as duplicates or as out of order.
     pub(super) stale: u64,
+    /// The number of heartbeats with an earlier time than the previous one.
     pub(super) backwards: u64,
+    /// The length of the observation.
     pub(super) seconds: f64,
     pub(super) intervals: Option<IntervalStats>,
-    /// The last φ.
+    /// The value of φ at the end.
     pub(super) phi: f64,
     /// Whether φ is above a threshold at the end although the sender is not known to be down. This counts as
     /// a false positive.
@@ -85,22 +89,26 @@ pub(super) struct IntervalStats {
 #[derive(Debug, Serialize)]
 pub(super) struct Level {
     pub(super) phi: f64,
-    /// Number of heartbeats that came later than this threshold allows, out of `of`.
+    /// The number of heartbeats that came later than this threshold allows.
     pub(super) late: u64,
+    /// The number of heartbeats that were tested for lateness.
     pub(super) of: u64,
-    /// `−log₁₀` of that share; `null` if none was late.
+    /// The measured φ, `−log₁₀(late / of)`. It is `null` if no heartbeat was late.
     pub(super) measured: Option<f64>,
     /// The 95 % confidence limits of `measured`, if heartbeats are late independently.
     pub(super) low: f64,
     pub(super) high: Option<f64>,
     pub(super) mistakes: u64,
     pub(super) mistakes_per_hour: Option<f64>,
-    /// This and the following times are in seconds.
+    /// The mean duration of a mistake. All times are in seconds.
     pub(super) mistake_duration: Option<f64>,
+    /// The mean time from the start of one mistake to the start of the next.
     pub(super) mistake_recurrence: Option<f64>,
+    /// The fraction of the time in which a live sender was trusted.
     pub(super) query_accuracy: Option<f64>,
     pub(super) crashes_detected: u64,
     pub(super) crashes_undetected: u64,
+    /// The mean time from a crash to its detection.
     pub(super) detection_time: Option<f64>,
     pub(super) detection_time_longest: Option<f64>,
 }
@@ -109,7 +117,7 @@ impl Summary {
     pub(super) fn of(model: String, observer: &Observer) -> Self {
         let counts = observer.detector().counts();
         let intervals = &observer.intervals;
-        let spread = || IntervalStats {
+        let interval_stats = || IntervalStats {
             mean: intervals.mean(),
             deviation: intervals.deviation(),
             p99: intervals.percentile(99.0),
@@ -123,7 +131,7 @@ impl Summary {
             stale: counts.stale,
             backwards: counts.backwards,
             seconds: observer.duration().as_secs_f64(),
-            intervals: (intervals.len() > 0).then(spread),
+            intervals: (intervals.len() > 0).then(interval_stats),
             phi: observer.phi(),
             doubted: observer.is_suspected(),
             levels: levels
@@ -140,22 +148,22 @@ impl Summary {
     }
 
     fn heartbeat_counts(&self) -> String {
-        let duration = terminal::span(Duration::from_secs_f64(self.seconds));
+        let duration = terminal::format_duration(Duration::from_secs_f64(self.seconds));
         let optional_count = |count: u64, label: &str| match count {
             0 => String::new(),
-            _ => format!(", {} {label}", terminal::count(count)),
+            _ => format!(", {} {label}", terminal::format_count(count)),
         };
 
         format!(
             "{} heartbeats in {duration}{}{}",
-            terminal::count(self.heartbeats),
+            terminal::format_count(self.heartbeats),
             optional_count(self.stale, "stale"),
             optional_count(self.backwards, "with a backward timestamp")
         )
     }
 
     /// The statistics of the intervals, which do not depend on the model.
-    pub(super) fn observed(&self) -> Vec<String> {
+    pub(super) fn trace_lines(&self) -> Vec<String> {
         let mut lines = vec![self.heartbeat_counts()];
         lines.extend(self.intervals.as_ref().map(IntervalStats::line));
         lines
@@ -193,8 +201,8 @@ impl Summary {
 
 impl IntervalStats {
     fn line(&self) -> String {
-        let [mean, deviation, p99, longest] =
-            [self.mean, self.deviation, self.p99, self.longest].map(|seconds| span(Some(seconds)));
+        let [mean, deviation, p99, longest] = [self.mean, self.deviation, self.p99, self.longest]
+            .map(|seconds| optional_seconds(Some(seconds)));
         format!("intervals {mean} ± {deviation}, 99 % of them at most {p99}, the longest {longest}")
     }
 }
@@ -202,7 +210,7 @@ impl IntervalStats {
 impl Level {
     fn of(lateness: &Lateness, quality: &Quality, to_reported_unit: impl Fn(f64) -> f64) -> Self {
         let limits = lateness.limits(CONFIDENCE_LEVEL);
-        let seconds = |span: Option<Duration>| span.map(|span| span.as_secs_f64());
+        let seconds = |duration: Option<Duration>| duration.map(|duration| duration.as_secs_f64());
         Self {
             phi: to_reported_unit(lateness.claimed()),
             late: lateness.late(),
@@ -211,7 +219,7 @@ impl Level {
             low: to_reported_unit(limits.low),
             high: limits.high.map(&to_reported_unit),
             mistakes: quality.mistakes(),
-            mistakes_per_hour: quality.mistake_rate().map(|rate| rate * 3600.0),
+            mistakes_per_hour: quality.mistake_rate().map(|rate| rate * SECONDS_PER_HOUR),
             mistake_duration: seconds(quality.mistake_duration().mean()),
             mistake_recurrence: seconds(quality.mistake_recurrence().mean()),
             query_accuracy: quality.query_accuracy(),
@@ -225,18 +233,19 @@ impl Level {
     fn cells(&self) -> [String; 9] {
         [
             self.phi.to_string(),
-            format!("{} of {}", terminal::count(self.late), terminal::count(self.of)),
-            number(self.measured, 2),
+            format!("{} of {}", terminal::format_count(self.late), terminal::format_count(self.of)),
+            optional_number(self.measured, 2),
             self.limits(),
-            terminal::count(self.mistakes),
-            number(self.mistakes_per_hour, 2),
-            span(self.mistake_duration),
+            terminal::format_count(self.mistakes),
+            optional_number(self.mistakes_per_hour, 2),
+            optional_seconds(self.mistake_duration),
             self.query_accuracy.map_or_else(missing_value, |fraction| format!("{:.3} %", fraction * 100.0)),
             self.detected(),
         ]
     }
 
-    /// `2.94 to 3.10`, or `above 3.5` if there was no mistake.
+    /// The confidence interval of the measured φ, such as `2.94 to 3.10`, or `above 3.5` without an upper
+    /// limit.
     pub(super) fn limits(&self) -> String {
         match self.high {
             _ if self.of == 0 => missing_value(),
@@ -245,8 +254,9 @@ impl Level {
         }
     }
 
+    /// The mean detection time, with the number of crashes that were never detected.
     pub(super) fn detected(&self) -> String {
-        let time = span(self.detection_time);
+        let time = optional_seconds(self.detection_time);
         match self.crashes_undetected {
             0 => time,
             missed if self.crashes_detected == 0 => format!("never ({missed})"),
@@ -259,10 +269,10 @@ fn missing_value() -> String {
     "-".to_owned()
 }
 
-pub(super) fn number(number: Option<f64>, decimals: usize) -> String {
+pub(super) fn optional_number(number: Option<f64>, decimals: usize) -> String {
     number.map_or_else(missing_value, |number| format!("{number:.decimals$}"))
 }
 
-pub(super) fn span(seconds: Option<f64>) -> String {
-    seconds.map_or_else(missing_value, |seconds| terminal::span(Duration::from_secs_f64(seconds)))
+pub(super) fn optional_seconds(seconds: Option<f64>) -> String {
+    seconds.map_or_else(missing_value, |seconds| terminal::format_duration(Duration::from_secs_f64(seconds)))
 }

@@ -55,16 +55,19 @@ pub(super) struct Observer {
     thresholds: Vec<Threshold>,
     /// The number of thresholds that φ has reached.
     reached: usize,
+    /// Counts the late heartbeats at each threshold, which gives the measured φ.
     calibration: Calibration,
     /// One entry per threshold, from the first heartbeat on.
     stats: Vec<ThresholdStats>,
-    /// The φ of the model's own unit per φ of this crate, if they differ.
+    /// The factor from the detector's φ to the reported φ, if they differ.
     scale: Option<f64>,
+    /// How often φ is reported, if at all.
     sample_interval: Option<Duration>,
     next_sample: Option<Time>,
     /// The arrival of the first heartbeat.
     started_at: Option<Time>,
     now: Time,
+    /// Whether the trace has marked the sender as down since its last heartbeat.
     is_down: bool,
     pub(super) curve: Curve,
     pub(super) intervals: Intervals,
@@ -106,9 +109,9 @@ impl Observer {
         })
     }
 
-    /// Reports φ in another unit. The thresholds stay those of this crate.
+    /// Multiplies each reported φ by `scale`. The thresholds stay in the detector's unit.
     #[must_use]
-    pub(super) fn in_scale(self, scale: Option<f64>) -> Self {
+    pub(super) fn with_scale(self, scale: Option<f64>) -> Self {
         Self { scale, ..self }
     }
 
@@ -187,10 +190,11 @@ impl Observer {
             Some(stamp) => self.calibration.stamped(&mut self.detector, at, stamp),
         };
 
+        let is_in_order = last.is_some_and(|last| last <= at);
         match beat {
             Beat::Stale => return,
             Beat::First => self.begin(),
-            Beat::Next { .. } if !self.is_down && last.is_some_and(|last| last <= at) => {
+            Beat::Next { .. } if !self.is_down && is_in_order => {
                 self.intervals.add(u64::try_from(silence.as_nanos()).unwrap_or(u64::MAX));
             }
             Beat::Next { .. } => {}
@@ -204,6 +208,7 @@ impl Observer {
         self.trust(silence, emit);
     }
 
+    /// Starts the measurements, at the first heartbeat.
     fn begin(&mut self) {
         self.started_at = Some(self.now);
         self.next_sample = self.sample_interval.map(|interval| self.now + interval);
@@ -231,6 +236,7 @@ impl Observer {
         }
     }
 
+    /// Records that the sender has crashed.
     fn down(&mut self, emit: &mut dyn FnMut(Event)) {
         if self.is_down || self.started_at.is_none() {
             return;
@@ -242,7 +248,7 @@ impl Observer {
         emit(Event { at: self.now, kind: EventKind::Down });
     }
 
-    /// Measures the silence from `at` on, because the local process was paused or did not listen.
+    /// Restarts the measurement of the silence at `at`, because this process was paused until then.
     pub(super) fn excuse(&mut self, at: Time) {
         self.now = self.now.max(at);
         self.detector.excuse(self.now);
@@ -257,6 +263,7 @@ impl Observer {
             let phi = self.to_reported_unit(self.detector.phi(at));
             self.curve.add(at.since(started_at).as_secs_f64(), phi);
         }
+        // φ drops to zero at the heartbeat.
         self.curve.add(self.now.since(started_at).as_secs_f64(), 0.0);
     }
 

@@ -28,6 +28,9 @@ pub(crate) const CAN_PAUSE: bool = true;
 /// Whether [`create_private_directory`] and temporary files keep other users out.
 pub(crate) const RESTRICTS_ACCESS: bool = true;
 
+/// The bit of SIGHUP, signal 1, in a signal mask of `/proc`.
+const SIGHUP_BIT: u64 = 1;
+
 /// Catches SIGTERM.
 pub(crate) fn terminate() -> io::Result<Terminate> {
     signal(SignalKind::terminate())
@@ -39,15 +42,16 @@ pub(crate) fn hangup() -> io::Result<Option<Hangup>> {
     is_fatal.then(|| signal(SignalKind::hangup())).transpose()
 }
 
-/// Only Linux has this file.
+/// Whether SIGHUP would kill this process, according to `/proc`. Returns `None` on systems other than Linux.
 fn hangup_is_fatal_in_procfs() -> Option<bool> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
-    // The last bit is that of signal 1.
-    Some(u64::from_str_radix(ignored.trim(), 16).ok()? & 1 == 0)
+    let hex_mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
+    let ignored_signals = u64::from_str_radix(hex_mask.trim(), 16).ok()?;
+    Some(ignored_signals & SIGHUP_BIT == 0)
 }
 
-/// A child inherits ignored signals. Asking the system directly would take unsafe code.
+/// Whether SIGHUP kills this shell. A child inherits ignored signals, so the result also holds for this
+/// process. Asking the system directly would need unsafe code.
 fn hangup_kills(mut shell: Command) -> bool {
     let output = shell.args(["-c", "kill -HUP $$"]).output();
     output.is_ok_and(|output| output.status.signal() == Some(Signal::HUP.as_raw()))
@@ -66,6 +70,7 @@ pub(crate) fn set_paused(pid: u32, is_paused: bool) {
     }
 }
 
+/// The signal that has terminated a process, if any.
 pub(crate) fn fatal_signal(status: ExitStatus) -> Option<i32> {
     status.signal()
 }
@@ -79,8 +84,8 @@ pub(crate) fn shell_word(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
 
-/// Each client takes a file descriptor. The usual soft limit of 1,024, or 256 on macOS, exists only for
-/// programs that use `select`.
+/// Raises the soft limit on open files to the hard limit, because each client needs a file descriptor. The
+/// usual soft limit of 1,024, or 256 on macOS, exists only for programs that use `select`.
 pub(crate) fn raise_open_files_limit() {
     /// Some versions of macOS reject a higher soft limit, although the hard one is infinite.
     const OPEN_MAX: u64 = 10_240;
@@ -111,11 +116,11 @@ pub(crate) fn notify(state: &str) {
     let Some(socket) = env::var_os("NOTIFY_SOCKET").filter(|socket| !socket.is_empty()) else { return };
     let sent = address(&socket).and_then(|to| UnixDatagram::unbound()?.send_to_addr(state.as_bytes(), &to));
     if let Err(error) = sent {
-        crate::terminal::remark(format_args!("warning: {state} cannot be sent to NOTIFY_SOCKET: {error}"));
+        crate::terminal::eprint(format_args!("warning: {state} cannot be sent to NOTIFY_SOCKET: {error}"));
     }
 }
 
-/// `@` begins a name in the abstract namespace of Linux.
+/// Parses the value of `NOTIFY_SOCKET`: a path, or `@` and a name in the abstract namespace of Linux.
 fn address(socket: &OsStr) -> io::Result<SocketAddr> {
     #[cfg(target_os = "linux")]
     if let Some(name) = socket.as_encoded_bytes().strip_prefix(b"@") {

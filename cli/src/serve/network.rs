@@ -17,7 +17,7 @@ pub(super) struct NetworkOptions {
     #[arg(long, value_name = "DIR")]
     certificates: Option<PathBuf>,
     /// Address to bind for peers, if the one in --peer is forwarded to it
-    #[arg(long, value_name = "ADDRESS", value_parser = units::local)]
+    #[arg(long, value_name = "ADDRESS", value_parser = units::listen_address)]
     listen: Option<SocketAddr>,
     /// Require TLS from clients, with tls.crt and tls.key from this directory; it may be the same as
     /// --certificates
@@ -34,9 +34,10 @@ pub(super) struct NetworkOptions {
 }
 
 impl NetworkOptions {
-    pub(super) fn network(&self, own: u64, peers: BTreeMap<NodeId, Address>) -> Result<Network, Problem> {
+    pub(super) fn network(&self, own_id: u64, peers: BTreeMap<NodeId, Address>) -> Result<Network, Problem> {
         let mut network = Network::default();
-        network.listen = self.listen.or_else(|| Some(peers.get(&NodeId(own))?.to_listen()));
+        let own_address = peers.get(&NodeId(own_id));
+        network.listen = self.listen.or_else(|| own_address.map(Address::to_listen));
         network.nodes = quorate_host::Network::new(peers);
         if let Some(folder) = &self.certificates {
             network.nodes = network.nodes.with_certificates(CertificateFiles::in_folder(folder));

@@ -41,11 +41,11 @@ pub(crate) struct Options {
     #[arg(long, value_name = "DIR")]
     pub(crate) data: PathBuf,
     /// Address to listen on for clients
-    #[arg(long, value_name = "ADDRESS", value_parser = units::local)]
+    #[arg(long, value_name = "ADDRESS", value_parser = units::listen_address)]
     pub(crate) client: SocketAddr,
     /// Id and peer address of a node; repeat it for each node, including this one. Only `quorate member` can
     /// change the set of ids
-    #[arg(long = "peer", value_name = "ID=ADDRESS", value_parser = units::numbered, required = true)]
+    #[arg(long = "peer", value_name = "ID=ADDRESS", value_parser = units::id_and_address, required = true)]
     pub(crate) peers: Vec<(u64, String)>,
     /// Join the running cluster that --peer names, instead of bootstrapping one; then run
     /// `quorate member add` or `replace`
@@ -56,7 +56,7 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) rejoin: bool,
     /// Address for Prometheus metrics (/metrics) and health checks (/ready, /health)
-    #[arg(long, value_name = "ADDRESS", value_parser = units::local)]
+    #[arg(long, value_name = "ADDRESS", value_parser = units::listen_address)]
     pub(crate) metrics: Option<SocketAddr>,
     /// Cluster name; nodes of other clusters are rejected
     #[arg(long, value_name = "NAME", default_value = "quorate")]
@@ -102,13 +102,13 @@ struct LimitOptions {
     #[arg(long, value_name = "BYTES", default_value = "64M", value_parser = units::bytes)]
     checkpoint_bytes_min: u64,
     /// Election timeout; each follower waits a random time between once and twice this long
-    #[arg(long, value_name = "DURATION", default_value = "300ms", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "300ms", value_parser = units::duration)]
     election_timeout: Duration,
     /// Heartbeat interval; at most half of --election-timeout
-    #[arg(long, value_name = "DURATION", default_value = "50ms", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "50ms", value_parser = units::duration)]
     heartbeat: Duration,
     /// Time after which a pending command is rejected, or its outcome is reported as unknown
-    #[arg(long, value_name = "DURATION", default_value = "3s", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "3s", value_parser = units::duration)]
     outcome_timeout: Duration,
 }
 
@@ -124,6 +124,7 @@ impl Options {
                 .map_err(Problem::new)?;
         config.metrics = self.metrics;
         self.limits.apply(&mut config)?;
+
         config.core.raft.validate().map_err(Problem::new)?;
         config.core.validate().map_err(Problem::new)?;
         config.host.check().map_err(Problem::new)?;
@@ -145,9 +146,10 @@ impl Options {
 
     fn address_book(&self) -> Result<BTreeMap<NodeId, Address>, Problem> {
         let mut addresses = BTreeMap::new();
-        for (number, address) in &self.peers {
-            if addresses.insert(NodeId(*number), address.parse().map_err(Problem::new)?).is_some() {
-                return Err(Problem::new(format!("--peer names node {number} twice")));
+        for (id, address) in &self.peers {
+            let address = address.parse().map_err(Problem::new)?;
+            if addresses.insert(NodeId(*id), address).is_some() {
+                return Err(Problem::new(format!("--peer names node {id} twice")));
             }
         }
 

@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::machines::Machine;
 use crate::{
     problem::Problem,
-    terminal::{self, count, span},
+    terminal::{self, format_count, format_duration},
 };
 
 /// The JSON output.
@@ -20,16 +20,22 @@ use crate::{
 struct Summary<'a> {
     machine: &'static str,
     scope: String,
+    /// Whether the search has visited every state in the scope.
     closed: bool,
     states: u64,
     states_per_second: u64,
     transitions: u64,
+    /// The number of distinct states of individual nodes.
     node_states: u64,
     depth: u32,
     elapsed_seconds: f64,
+    /// How often each kind of action was tried.
     coverage: BTreeMap<&'static str, u64>,
+    /// The name of the violated invariant.
     violated: Option<&'a str>,
+    /// How the invariant was violated.
     why: Option<&'a str>,
+    /// The trace that leads to the violation.
     play: &'a [String],
 }
 
@@ -47,10 +53,14 @@ pub(super) fn run(machine: &Machine, scope: &Scope, json: bool) -> Result<ExitCo
     if json {
         let text = serde_json::to_string_pretty(&summary(machine.name, &exploration, elapsed))
             .map_err(Problem::new)?;
-        terminal::say(text);
+        terminal::print(text);
     } else {
-        terminal::say(&exploration);
-        terminal::say(format_args!("{} states/s in {}", count(rate(&exploration, elapsed)), span(elapsed)));
+        terminal::print(&exploration);
+        terminal::print(format_args!(
+            "{} states/s in {}",
+            format_count(states_per_second(&exploration, elapsed)),
+            format_duration(elapsed)
+        ));
     }
 
     Ok(if exploration.counterexample.is_none() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -63,7 +73,7 @@ fn summary<'a>(machine: &'static str, exploration: &'a Exploration, elapsed: Dur
         scope: exploration.scope.to_string(),
         closed: exploration.closed,
         states: exploration.states,
-        states_per_second: rate(exploration, elapsed),
+        states_per_second: states_per_second(exploration, elapsed),
         transitions: exploration.transitions,
         node_states: exploration.node_states,
         depth: exploration.depth,
@@ -75,7 +85,7 @@ fn summary<'a>(machine: &'static str, exploration: &'a Exploration, elapsed: Dur
     }
 }
 
-fn rate(exploration: &Exploration, elapsed: Duration) -> u64 {
+fn states_per_second(exploration: &Exploration, elapsed: Duration) -> u64 {
     let micros = elapsed.as_micros().max(1);
     u64::try_from(u128::from(exploration.states) * 1_000_000 / micros).unwrap_or(u64::MAX)
 }

@@ -1,4 +1,4 @@
-//! Runs plans until one fails, all have passed, or the user interrupts.
+//! Runs plans (fault schedules) until one fails, all have passed, or the user interrupts.
 
 use std::{
     fs,
@@ -17,7 +17,7 @@ use super::{
 use crate::{
     interrupt::{self, Interrupt},
     problem::Problem,
-    terminal::{self, count},
+    terminal::{self, format_count},
 };
 
 /// The number of seeds between two updates of the progress bar.
@@ -26,7 +26,8 @@ const CHUNK_SEEDS: u64 = 50;
 const SHRINK_RUNS: u64 = 2_000;
 
 pub(super) fn run(machine: &Machine, options: &Options) -> Result<ExitCode, Problem> {
-    let shrink_runs = options.shrink.unwrap_or(if options.plan.is_some() { 0 } else { SHRINK_RUNS });
+    let default_shrink_runs = if options.plan.is_some() { 0 } else { SHRINK_RUNS };
+    let shrink_runs = options.shrink.unwrap_or(default_shrink_runs);
     let check = Check { threads: options.threads, shrink_runs, environment: false, ..Check::default() };
     let started_at = Instant::now();
     let (mut tally, outcome) = match &options.plan {
@@ -37,6 +38,7 @@ pub(super) fn run(machine: &Machine, options: &Options) -> Result<ExitCode, Prob
     tally.elapsed = started_at.elapsed();
     let mut summary = Summary::new(machine.name, &tally, &outcome);
     if options.html.is_some() || options.export.is_some() {
+        // Draw or export the plan that has failed, or else the first one.
         let plan = match (&outcome, &options.plan) {
             (Outcome::Failed(failure), _) => failure.plan.clone(),
             (_, Some(file)) => read(file)?,
@@ -57,16 +59,16 @@ pub(super) fn run(machine: &Machine, options: &Options) -> Result<ExitCode, Prob
     }
 
     if options.json {
-        summary.say_json()?;
+        summary.print_json()?;
     } else {
-        summary.say(&tally, &outcome);
+        summary.print(&tally, &outcome);
     }
 
     match outcome {
         Outcome::Passed => Ok(ExitCode::SUCCESS),
         Outcome::Interrupted => Ok(ExitCode::from(interrupt::EXIT_CODE)),
         Outcome::Failed(_) if options.json => Ok(ExitCode::FAILURE),
-        Outcome::Failed(failure) => Err(problem(machine.name, &failure, summary.saved.as_deref())),
+        Outcome::Failed(failure) => Err(failure_problem(machine.name, &failure, summary.saved.as_deref())),
     }
 }
 
@@ -79,9 +81,9 @@ fn run_plan(machine: &Machine, check: &Check, plan: &Plan) -> (Tally, Outcome) {
 
 fn run_seeds(machine: &Machine, check: &Check, options: &Options) -> Result<(Tally, Outcome), Problem> {
     let interrupt = Interrupt::watch()?;
-    terminal::remark(format_args!(
+    terminal::eprint(format_args!(
         "{} plans of {} on {} threads; Ctrl-C prints the coverage so far",
-        count(options.seeds),
+        format_count(options.seeds),
         machine.name,
         options.threads
     ));
@@ -95,18 +97,20 @@ fn run_seeds(machine: &Machine, check: &Check, options: &Options) -> Result<(Tal
         if first >= end {
             break Outcome::Passed;
         }
-        if interrupt.is_noticed() {
+        if interrupt.is_pressed() {
             break Outcome::Interrupted;
         }
+
         let chunk = first..end.min(first.saturating_add(CHUNK_SEEDS));
         first = chunk.end;
         match machine.subject.check(check, chunk, &|seed| machine.plan(seed, options.mix, options.nodes)) {
             Ok(tally) => total += &tally,
             Err(failure) => break Outcome::Failed(failure),
         }
+
         total.elapsed = started_at.elapsed();
         bar.set_position(total.plans);
-        bar.set_message(format!("{} events/s", count(total.events_per_second())));
+        bar.set_message(format!("{} events/s", format_count(total.events_per_second())));
     };
 
     bar.finish_and_clear();
@@ -125,7 +129,7 @@ fn write(file: &Path, text: &str) -> Result<(), Problem> {
     fs::write(file, text).map_err(|error| Problem::new(format!("{}: {error}", file.display())))
 }
 
-fn problem(machine: &str, failure: &Failure, saved: Option<&Path>) -> Problem {
+fn failure_problem(machine: &str, failure: &Failure, saved: Option<&Path>) -> Problem {
     let problem = Problem::new(format!("seed {}: ", failure.seed)).details(failure.verdict());
     match saved {
         Some(file) => {

@@ -25,10 +25,13 @@ pub(super) struct Summary {
     events_per_second: u64,
     virtual_seconds: f64,
     elapsed_seconds: f64,
+    /// A hash of all runs, which does not depend on their order.
     fingerprint: String,
     counters: BTreeMap<&'static str, u64>,
+    /// How often each coverage mark was hit.
     marks: BTreeMap<&'static str, u64>,
     failure: Option<FailureSummary>,
+    /// The file in which the failing plan was saved.
     pub(super) saved: Option<PathBuf>,
     pub(super) html: Option<PathBuf>,
     pub(super) exported: Option<PathBuf>,
@@ -40,8 +43,10 @@ struct FailureSummary {
     invariant: Option<&'static str>,
     verdict: String,
     plan: String,
+    /// The size of the plan before shrinking.
     size_before: String,
     size_after: String,
+    /// The trace of the failing run.
     play: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     explanation: Option<String>,
@@ -74,36 +79,36 @@ impl Summary {
         }
     }
 
-    pub(super) fn say_json(&self) -> Result<(), Problem> {
+    pub(super) fn print_json(&self) -> Result<(), Problem> {
         let text = serde_json::to_string_pretty(self).map_err(Problem::new)?;
-        terminal::say(text);
+        terminal::print(text);
         Ok(())
     }
 
-    pub(super) fn say(&self, tally: &Tally, outcome: &Outcome) {
+    pub(super) fn print(&self, tally: &Tally, outcome: &Outcome) {
         match outcome {
-            Outcome::Passed => terminal::say(format_args!("{tally}\nno invariant was violated")),
+            Outcome::Passed => terminal::print(format_args!("{tally}\nno invariant was violated")),
             Outcome::Interrupted => {
-                terminal::say(format_args!("{tally}\ninterrupted: no invariant was violated so far"));
+                terminal::print(format_args!("{tally}\ninterrupted: no invariant was violated so far"));
             }
             Outcome::Failed(failure) => {
-                terminal::say(&failure.report.recording);
+                terminal::print(&failure.report.recording);
                 if let Some(explanation) = &failure.report.explanation {
-                    terminal::say(explanation);
+                    terminal::print(explanation);
                 }
-                terminal::say(format_args!(
+                terminal::print(format_args!(
                     "the plan, shrunk from {} to {}:\n",
                     failure.before, failure.after
                 ));
-                terminal::say(&failure.plan);
+                terminal::print(&failure.plan);
             }
         }
 
         if let Some(file) = &self.exported {
-            terminal::say(format_args!("the run is exported to {}", file.display()));
+            terminal::print(format_args!("the run is exported to {}", file.display()));
         }
         if let Some(file) = &self.html {
-            terminal::say(format_args!("the picture is in {}", file.display()));
+            terminal::print(format_args!("the picture is in {}", file.display()));
         }
     }
 }

@@ -22,66 +22,73 @@ use self::{
 use crate::{
     connection::Connection,
     problem::Problem,
-    terminal::{self, count},
+    terminal::{self, format_count},
 };
 
 pub use self::options::Options;
 
+const MILLIS_PER_SECOND: u64 = 1_000;
 const REDRAW_EVERY: Duration = Duration::from_millis(100);
 
 pub fn run(options: Options) -> Pin<Box<dyn Future<Output = Result<ExitCode, Problem>>>> {
-    // An async function is compiled where it is awaited. The box has it compiled in this crate.
+    // An async function would be compiled in the crate that awaits it. A boxed future is compiled here.
     Box::pin(measure(options))
 }
 
 async fn measure(options: Options) -> Result<ExitCode, Problem> {
-    let pass = options.access.pass()?;
+    let credentials = options.access.credentials()?;
     // If no node can be reached, report an error instead of a measurement.
-    drop(Connection::open_any(&options.clients, &pass, options.timeout).await?);
+    drop(Connection::open_any(&options.clients, &credentials, options.timeout).await?);
     let start = Instant::now();
     let end = start + Duration::from_secs(options.seconds);
     let tally = Arc::new(Mutex::new(Tally::new(start)?));
-    let load = Arc::new(Load::new(&options, pass, end));
+    let load = Arc::new(Load::new(&options, credentials, end));
 
     let mut clients = JoinSet::new();
     for id in 0..options.connections {
         clients.spawn(BenchClient::new(id, Arc::clone(&load), Arc::clone(&tally)).run());
     }
 
-    let draw = draw(&tally, start, options.seconds);
+    let progress_bar = show_progress(&tally, start, options.seconds);
     let all_done = async { while clients.join_next().await.is_some() {} };
     tokio::select! {
         () = all_done => {}
-        never = draw => match never {},
+        never = progress_bar => match never {},
         interrupted = tokio::signal::ctrl_c() => interrupted.map_err(Problem::new)?,
     }
 
     let mut tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
-    tally.close(Instant::now());
+    tally.update_longest_gap(Instant::now());
     let summary = Summary::new(&options, &tally, start.elapsed());
 
     if options.json {
-        terminal::say(serde_json::to_string_pretty(&summary).map_err(Problem::new)?);
+        terminal::print(serde_json::to_string_pretty(&summary).map_err(Problem::new)?);
     } else {
-        terminal::say(summary);
+        terminal::print(summary);
     }
-    Ok(if tally.done() == 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    Ok(if tally.succeeded() == 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
 /// Updates the progress bar until it is dropped.
-async fn draw(tally: &Mutex<Tally>, start: Instant, seconds: u64) -> std::convert::Infallible {
-    let bar = terminal::bar(seconds * 1_000, "{bar:30} {msg}");
-    let mut before = 0;
+async fn show_progress(tally: &Mutex<Tally>, start: Instant, seconds: u64) -> std::convert::Infallible {
+    let bar = terminal::bar(seconds * MILLIS_PER_SECOND, "{bar:30} {msg}");
+    let mut previously_done = 0;
     loop {
         tokio::time::sleep(REDRAW_EVERY).await;
         let (done, failed) = {
             let tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
-            (tally.done(), tally.failed())
+            (tally.succeeded(), tally.failed())
         };
 
         bar.set_position(u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX));
-        let rate = (done - before) * 1_000 / u64::try_from(REDRAW_EVERY.as_millis()).unwrap_or(1);
-        bar.set_message(format!("{} op/s  {} done  {} failed", count(rate), count(done), count(failed)));
-        before = done;
+        let rate = (done - previously_done) * MILLIS_PER_SECOND
+            / u64::try_from(REDRAW_EVERY.as_millis()).unwrap_or(1);
+        bar.set_message(format!(
+            "{} op/s  {} done  {} failed",
+            format_count(rate),
+            format_count(done),
+            format_count(failed)
+        ));
+        previously_done = done;
     }
 }

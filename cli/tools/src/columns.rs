@@ -7,7 +7,7 @@ pub enum Align {
     Right,
 }
 
-/// Aligns the rows, with two spaces between columns. The first row is the head.
+/// Aligns the rows, with two spaces between columns. The header is a row like the others.
 pub fn aligned<const N: usize>(columns: [Align; N], rows: &[[String; N]]) -> Vec<String> {
     let mut widths = [0; N];
     for row in rows {

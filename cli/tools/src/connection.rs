@@ -37,25 +37,26 @@ pub struct Access {
 
 /// The credentials that the files of [`Access`] contain.
 #[derive(Clone, Debug, Default)]
-pub struct Pass {
+pub struct Credentials {
     pub tls: Option<Client>,
     pub password: Option<String>,
 }
 
 impl Access {
-    pub fn pass(&self) -> Result<Pass, Problem> {
+    pub fn credentials(&self) -> Result<Credentials, Problem> {
         let tls = self.authority.as_deref().map(Client::open).transpose().map_err(Problem::new)?;
-        Ok(Pass { tls, password: self.password_file.as_deref().map(first_password).transpose()? })
+        Ok(Credentials { tls, password: self.password_file.as_deref().map(first_password).transpose()? })
     }
 }
 
-/// Nodes accept the passwords of all lines, so a client may have the same file.
+/// Reads the first password of a file. Nodes accept all passwords of their file, so a client can use the same
+/// file.
 fn first_password(file: &Path) -> Result<String, Problem> {
-    let failed = |what: &dyn Display| Problem::new(what).of(file);
+    let failed = |what: &dyn Display| Problem::new(what).in_file(file);
     let bytes = fs::read(file).map_err(|error| failed(&error))?;
     let parsed = Passwords::parse(&bytes).map_err(|error| failed(&error))?;
     for warning in parsed.warnings {
-        terminal::remark(format_args!("warning: {}: {warning}", file.display()));
+        terminal::eprint(format_args!("warning: {}: {warning}", file.display()));
     }
 
     let first = parsed.passwords.into_iter().next();
@@ -64,6 +65,7 @@ fn first_password(file: &Path) -> Result<String, Problem> {
     String::from_utf8(first).map_err(|_| failed(&"the password is not UTF-8"))
 }
 
+/// A connection that speaks RESP, the Redis protocol.
 pub struct Connection {
     reader: RespReader<ReadHalf<Stream>>,
     writer: RespWriter<BufWriter<WriteHalf<Stream>>>,
@@ -76,9 +78,9 @@ pub enum CallError {
     Connect(io::Error),
     Broken(RespError),
     /// The password, or another command before the first request, was rejected with this line.
-    Refused(String),
+    Rejected(String),
     /// The timeout has passed.
-    Late,
+    TimedOut,
 }
 
 impl Display for CallError {
@@ -89,41 +91,48 @@ impl Display for CallError {
                 write!(f, "connection lost: {}", without_error_number(error))
             }
             Self::Broken(RespError::EndOfInput) => f.write_str("connection lost: closed by the node"),
-
             Self::Broken(RespError::UnknownType(TLS_ALERT)) => {
                 f.write_str("the node requires TLS; use --authority FILE")
             }
             Self::Broken(error) => write!(f, "connection lost: {error}"),
-            Self::Refused(line) => f.write_str(line),
-            Self::Late => f.write_str("timed out"),
+            Self::Rejected(line) => f.write_str(line),
+            Self::TimedOut => f.write_str("timed out"),
         }
     }
 }
 
 impl Connection {
     /// Connects. This and each later call take at most `time_limit`.
-    pub async fn open(address: &str, pass: &Pass, time_limit: Duration) -> Result<Self, CallError> {
-        let stream = match timeout(time_limit, dial(address, pass.tls.as_ref())).await {
+    pub async fn open(
+        address: &str,
+        credentials: &Credentials,
+        time_limit: Duration,
+    ) -> Result<Self, CallError> {
+        let stream = match timeout(time_limit, dial(address, credentials.tls.as_ref())).await {
             Ok(stream) => stream.map_err(CallError::Connect)?,
-            Err(_) => return Err(CallError::Late),
+            Err(_) => return Err(CallError::TimedOut),
         };
 
         let (reader, writer) = split(stream);
         let reader = RespReader::new(reader, RespConfig::default());
         let mut connection = Self { reader, writer: RespWriter::new(BufWriter::new(writer)), time_limit };
-        if let Some(password) = &pass.password
+        if let Some(password) = &credentials.password
             && let Reply::Error(line) = connection.call(&["AUTH", password]).await?
         {
-            return Err(CallError::Refused(line));
+            return Err(CallError::Rejected(line));
         }
         Ok(connection)
     }
 
     /// Connects to the first of these nodes that can be reached.
-    pub async fn open_any(addresses: &[String], pass: &Pass, time_limit: Duration) -> Result<Self, Problem> {
+    pub async fn open_any(
+        addresses: &[String],
+        credentials: &Credentials,
+        time_limit: Duration,
+    ) -> Result<Self, Problem> {
         let mut errors = Vec::new();
         for address in addresses {
-            match Self::open(address, pass, time_limit).await {
+            match Self::open(address, credentials, time_limit).await {
                 Ok(connection) => return Ok(connection),
                 Err(error) => errors.push(format!("{address}: {error}")),
             }
@@ -181,11 +190,11 @@ async fn with_timeout<T>(
 ) -> Result<T, CallError> {
     match timeout(time_limit, exchange).await {
         Ok(result) => result.map_err(CallError::Broken),
-        Err(_) => Err(CallError::Late),
+        Err(_) => Err(CallError::TimedOut),
     }
 }
 
-/// Removes the error number of the operating system.
+/// Describes an error in lower case, without the error number of the operating system.
 fn without_error_number(error: &io::Error) -> String {
     // The most common error gets the same text everywhere. On Windows it is a long sentence.
     if error.kind() == io::ErrorKind::ConnectionRefused {

@@ -16,7 +16,9 @@ pub const EXIT_CODE: u8 = 130;
 
 /// Whether the user has pressed Ctrl-C since `watch`.
 #[derive(Clone, Debug, Default)]
-pub struct Interrupt(Arc<AtomicBool>);
+pub struct Interrupt {
+    is_pressed: Arc<AtomicBool>,
+}
 
 impl Interrupt {
     /// Catches Ctrl-C from now on.
@@ -29,11 +31,12 @@ impl Interrupt {
             platform::ctrl_c().map_err(failed)?
         };
 
-        let noticed = interrupt.clone();
+        let is_pressed = Arc::clone(&interrupt.is_pressed);
         thread::spawn(move || {
             runtime.block_on(async move {
                 while signals.recv().await.is_some() {
-                    if noticed.0.swap(true, Ordering::Relaxed) {
+                    let was_pressed = is_pressed.swap(true, Ordering::Relaxed);
+                    if was_pressed {
                         process::exit(i32::from(EXIT_CODE));
                     }
                 }
@@ -45,10 +48,10 @@ impl Interrupt {
     /// Acts as if the user had pressed Ctrl-C.
     #[cfg(test)]
     pub fn press(&self) {
-        self.0.store(true, Ordering::Relaxed);
+        self.is_pressed.store(true, Ordering::Relaxed);
     }
 
-    pub fn is_noticed(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
+    pub fn is_pressed(&self) -> bool {
+        self.is_pressed.load(Ordering::Relaxed)
     }
 }

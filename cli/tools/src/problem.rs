@@ -7,25 +7,27 @@ use crate::{exit_code, terminal};
 /// An error, and perhaps advice for the user.
 #[derive(Debug)]
 pub struct Problem {
-    what: String,
+    /// The error, in one line.
+    message: String,
+    /// The continuation of the message, which may have several lines.
     details: String,
     hint: Option<String>,
 }
 
 impl Problem {
-    pub fn new(what: impl fmt::Display) -> Self {
-        Self { what: what.to_string(), details: String::new(), hint: None }
+    pub fn new(message: impl fmt::Display) -> Self {
+        Self { message: message.to_string(), details: String::new(), hint: None }
     }
 
     /// The error without advice.
-    pub fn what(&self) -> &str {
-        &self.what
+    pub fn message(&self) -> &str {
+        &self.message
     }
 
     /// Adds to the end of the error.
     #[must_use]
-    pub fn also(self, more: impl fmt::Display) -> Self {
-        Self { what: format!("{}{more}", self.what), ..self }
+    pub fn append(self, more: impl fmt::Display) -> Self {
+        Self { message: format!("{}{more}", self.message), ..self }
     }
 
     /// Continues the error with a text that may have several lines. Elsewhere, newlines are escaped.
@@ -36,8 +38,8 @@ impl Problem {
 
     /// Adds the name of the file.
     #[must_use]
-    pub fn of(self, file: &Path) -> Self {
-        Self { what: format!("{}: {}", file.display(), self.what), ..self }
+    pub fn in_file(self, file: &Path) -> Self {
+        Self { message: format!("{}: {}", file.display(), self.message), ..self }
     }
 
     #[must_use]
@@ -49,7 +51,7 @@ impl Problem {
 /// Prints the error and then the advice, in the same form as clap.
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "error: {}{}", terminal::escaped(&self.what), self.details)?;
+        write!(f, "error: {}{}", terminal::escaped(&self.message), self.details)?;
         match &self.hint {
             Some(hint) => write!(f, "\nhint: {}", terminal::escaped(hint)),
             None => Ok(()),
@@ -57,23 +59,23 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Returns the exit code of a result. An error is printed, and gives [`exit_code::BAD_INPUT`].
-pub fn told(result: Result<ExitCode, Problem>) -> ExitCode {
+/// Returns the exit code of a subcommand. An error is printed, and gives [`exit_code::BAD_INPUT`].
+pub fn to_exit_code(result: Result<ExitCode, Problem>) -> ExitCode {
     result.unwrap_or_else(|problem| {
-        terminal::remark(problem);
+        terminal::eprint(problem);
         ExitCode::from(exit_code::BAD_INPUT)
     })
 }
 
 /// An error in a line of a file.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Mistake {
+pub struct LineError {
     pub line: usize,
-    pub what: String,
+    pub message: String,
 }
 
-impl Mistake {
-    pub fn of(&self, file: &Path) -> Problem {
-        Problem::new(format!("line {}: {}", self.line, self.what)).of(file)
+impl LineError {
+    pub fn in_file(&self, file: &Path) -> Problem {
+        Problem::new(format!("line {}: {}", self.line, self.message)).in_file(file)
     }
 }

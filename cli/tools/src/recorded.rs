@@ -54,7 +54,8 @@ pub struct Source {
     file: PathBuf,
     pub text: String,
     pub format: Format,
-    is_kv: bool,
+    /// Whether the format is `porcupine-kv`, which implies the model and the initial value.
+    is_porcupine_kv: bool,
     /// Whether bytes that are not UTF-8 were replaced.
     is_lossy: bool,
 }
@@ -62,15 +63,22 @@ pub struct Source {
 impl Source {
     pub fn open(file: &Path, format: FormatName) -> Result<Self, Problem> {
         let (text, invalid_line) = text::open_lossy(file)?;
-        let is_kv = format == FormatName::PorcupineKv;
+        let is_porcupine_kv = format == FormatName::PorcupineKv;
         let format = format.format().unwrap_or_else(|| Format::guess(&text));
         match invalid_line {
             // Java writes logs in the code page of the system. That only matters within operations.
             Some(line) if format != Format::Etcd => Err(text::not_utf8(file, line)),
-            _ => Ok(Self { file: file.to_owned(), text, format, is_kv, is_lossy: invalid_line.is_some() }),
+            _ => Ok(Self {
+                file: file.to_owned(),
+                text,
+                format,
+                is_porcupine_kv,
+                is_lossy: invalid_line.is_some(),
+            }),
         }
     }
 
+    /// Parses the text with the default settings. A history without operations is an error.
     pub fn recording(&self) -> Result<Recording, Problem> {
         let empty = || self.problem(&FormatError { line: 1, mistake: Mistake::Empty });
         self.read(Reader::default())?.ok_or_else(empty)
@@ -78,26 +86,29 @@ impl Source {
 
     /// Parses the text, and prints which entries are skipped. Returns `None` if there are no others.
     pub fn read(&self, mut reader: Reader) -> Result<Option<Recording>, Problem> {
-        let read = match reader.read(&self.text, self.format) {
+        let parsed = match reader.read(&self.text, self.format) {
+            Ok(recording) => Some(recording),
             Err(error) if error.mistake == Mistake::Empty && reader.skipped().next().is_some() => None,
-            read => Some(read.map_err(|error| self.problem(&error))?),
+            Err(error) => return Err(self.problem(&error)),
         };
 
         for (process, count) in reader.skipped() {
             let name = self.file.display();
             let entries = if count == 1 { "entry" } else { "entries" };
             let note = format!("note: {name}: skipped {count} {entries} of {process}, which is no client");
-            terminal::remark(terminal::escaped(note));
+            terminal::eprint(terminal::escaped(note));
         }
 
-        let Some(mut recording) = read else { return Ok(None) };
-        // Different values could have become equal.
-        let is_altered =
-            |entry: &&Entry| self.is_lossy && format!("{}{}", entry.f, entry.value).contains('\u{fffd}');
+        let Some(mut recording) = parsed else { return Ok(None) };
+
+        // An operation must not contain a replaced byte, because different values could have become equal.
+        let is_altered = |entry: &&Entry| {
+            self.is_lossy && format!("{}{}", entry.f, entry.value).contains(char::REPLACEMENT_CHARACTER)
+        };
         if let Some(entry) = recording.entries.iter().find(is_altered) {
             return Err(text::not_utf8(&self.file, entry.line));
         }
-        if self.is_kv {
+        if self.is_porcupine_kv {
             recording.header.model = Some("kv".to_owned());
             recording.header.init = Some(Value::Text(String::new()));
         }
@@ -105,6 +116,6 @@ impl Source {
     }
 
     pub fn problem(&self, error: &FormatError) -> Problem {
-        Problem::new(error).of(&self.file)
+        Problem::new(error).in_file(&self.file)
     }
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use respite::{RespError, RespFrame, RespReader};
 use tokio::io::AsyncRead;
 
-/// A reply. A status is not a string, so that both can be shown as they are.
+/// A reply. A status and a bulk string are separate variants, because they are printed differently.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
     Nil,
@@ -16,6 +16,7 @@ pub enum Reply {
     Bulk(Bytes),
     /// Text that is shown unchanged.
     Text(Bytes),
+    /// The digits of a big number.
     Number(Bytes),
     List(Vec<Reply>),
     Map(Vec<(Reply, Reply)>),
@@ -46,7 +47,7 @@ impl Reply {
     }
 }
 
-async fn read<R>(reader: &mut RespReader<R>, depth: usize) -> Result<Reply, RespError>
+async fn read<R>(reader: &mut RespReader<R>, depth_left: usize) -> Result<Reply, RespError>
 where
     R: AsyncRead + Unpin + Send + 'static,
 {
@@ -62,14 +63,14 @@ where
         RespFrame::Verbatim(_, bytes) => Reply::Text(bytes),
         RespFrame::Bignum(digits) => Reply::Number(digits),
         RespFrame::Array(size) | RespFrame::Push(size) => {
-            Reply::List(read_elements(reader, size, depth).await?)
+            Reply::List(read_elements(reader, size, depth_left).await?)
         }
-        RespFrame::Set(size) => Reply::Set(read_elements(reader, size, depth).await?),
-        RespFrame::Map(size) => Reply::Map(read_pairs(reader, size, depth).await?),
+        RespFrame::Set(size) => Reply::Set(read_elements(reader, size, depth_left).await?),
+        RespFrame::Map(size) => Reply::Map(read_pairs(reader, size, depth_left).await?),
         RespFrame::Attribute(size) => {
             // Attributes describe the reply that follows. Skip them.
-            read_pairs(reader, size, depth).await?;
-            Box::pin(read(reader, depth)).await?
+            read_pairs(reader, size, depth_left).await?;
+            Box::pin(read(reader, depth_left)).await?
         }
     })
 }
@@ -77,15 +78,15 @@ where
 async fn read_elements<R>(
     reader: &mut RespReader<R>,
     size: usize,
-    depth: usize,
+    depth_left: usize,
 ) -> Result<Vec<Reply>, RespError>
 where
     R: AsyncRead + Unpin + Send + 'static,
 {
-    let depth = depth.checked_sub(1).ok_or(RespError::RespPrimitive)?;
+    let depth_left = depth_left.checked_sub(1).ok_or(RespError::RespPrimitive)?;
     let mut replies = Vec::new();
     for _ in 0..size {
-        replies.push(Box::pin(read(reader, depth)).await?);
+        replies.push(Box::pin(read(reader, depth_left)).await?);
     }
     Ok(replies)
 }
@@ -93,12 +94,12 @@ where
 async fn read_pairs<R>(
     reader: &mut RespReader<R>,
     size: usize,
-    depth: usize,
+    depth_left: usize,
 ) -> Result<Vec<(Reply, Reply)>, RespError>
 where
     R: AsyncRead + Unpin + Send + 'static,
 {
-    let mut replies = read_elements(reader, size.saturating_mul(2), depth).await?.into_iter();
+    let mut replies = read_elements(reader, size.saturating_mul(2), depth_left).await?.into_iter();
     Ok(std::iter::from_fn(|| Some((replies.next()?, replies.next()?))).collect())
 }
 

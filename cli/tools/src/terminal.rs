@@ -15,16 +15,22 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 pub use self::detached::Detached;
 
-/// Standard output and standard error, of commands that must not wait for a reader.
-static DETACHED: OnceLock<[Detached; 2]> = OnceLock::new();
+/// The outputs of a command that must not wait for a reader. They are set by [`detach`].
+static DETACHED: OnceLock<DetachedOutputs> = OnceLock::new();
+
+#[derive(Default)]
+struct DetachedOutputs {
+    out: Detached,
+    err: Detached,
+}
 
 /// From now on, printing never blocks. If the output is not read, lines are eventually dropped and counted.
 /// Call [`flush`] before the process exits. Returns standard error, for the log.
 pub fn detach() -> &'static Detached {
     let mut is_new = false;
-    let [out, err] = DETACHED.get_or_init(|| {
+    let DetachedOutputs { out, err } = DETACHED.get_or_init(|| {
         is_new = true;
-        Default::default()
+        DetachedOutputs::default()
     });
     if is_new {
         thread::spawn(move || out.write_to(io::stdout(), |dropped| report_dropped(dropped, "output")));
@@ -34,12 +40,12 @@ pub fn detach() -> &'static Detached {
 }
 
 fn report_dropped(lines: usize, stream: &str) {
-    remark(format_args!("standard {stream} was blocked for a while, so {lines} lines of it were dropped"));
+    eprint(format_args!("standard {stream} was blocked for a while, so {lines} lines of it were dropped"));
 }
 
-/// Writes what waits for the threads of [`detach`], if there is a reader.
+/// Waits briefly until the threads of [`detach`] have written their backlog.
 pub fn flush() {
-    if let Some([out, err]) = DETACHED.get() {
+    if let Some(DetachedOutputs { out, err }) = DETACHED.get() {
         out.flush();
         err.flush();
     }
@@ -47,43 +53,44 @@ pub fn flush() {
 
 /// Prints lines of the result on standard output. Control characters other than newlines and tabs are
 /// escaped. A name from a file may contain those two as well, so pass it through [`escaped`].
-pub fn say(lines: impl Display) {
-    print(&escape(lines.to_string(), is_layout));
+pub fn print(lines: impl Display) {
+    write_stdout(&escape(lines.to_string(), is_newline_or_tab));
 }
 
 /// Prints one line of the result, with all control characters escaped.
-pub fn say_line(line: impl Display) {
-    print(&escaped(line));
+pub fn print_line(line: impl Display) {
+    write_stdout(&escaped(line));
 }
 
 /// Prints the name of a file, a tab, and the result for it.
-pub fn say_verdict(file: impl Display, verdict: impl Display) {
-    print(&format!("{}\t{}", escaped(file), escaped(verdict)));
+pub fn print_verdict(file: impl Display, verdict: impl Display) {
+    write_stdout(&format!("{}\t{}", escaped(file), escaped(verdict)));
 }
 
 /// Prints data for other programs unchanged, unless standard output is a terminal.
-pub fn say_data(lines: impl Display) {
+pub fn print_data(lines: impl Display) {
     let text = lines.to_string();
-    let needs_escapes = text.contains(|character: char| character.is_control() && !is_layout(character));
+    let needs_escapes =
+        text.contains(|character: char| character.is_control() && !is_newline_or_tab(character));
     if needs_escapes && io::stdout().is_terminal() {
-        say(text);
+        print(text);
     } else {
-        print(&text);
+        write_stdout(&text);
     }
 }
 
-fn print(text: &str) {
+fn write_stdout(text: &str) {
     match DETACHED.get() {
-        Some([out, _]) => out.push(format!("{text}\n").as_bytes()),
+        Some(outputs) => outputs.out.push(format!("{text}\n").as_bytes()),
         None => drop(writeln!(io::stdout(), "{text}")),
     }
 }
 
-/// Prints a remark on standard error, escaped as by [`say`].
-pub fn remark(lines: impl Display) {
-    let text = escape(lines.to_string(), is_layout);
+/// Prints lines on standard error, escaped as by [`print()`].
+pub fn eprint(lines: impl Display) {
+    let text = escape(lines.to_string(), is_newline_or_tab);
     match DETACHED.get() {
-        Some([_, err]) => err.push(format!("{text}\n").as_bytes()),
+        Some(outputs) => outputs.err.push(format!("{text}\n").as_bytes()),
         None => drop(writeln!(io::stderr(), "{text}")),
     }
 }
@@ -93,7 +100,7 @@ pub fn escaped(text: impl Display) -> String {
     escape(text.to_string(), |_| false)
 }
 
-fn is_layout(character: char) -> bool {
+fn is_newline_or_tab(character: char) -> bool {
     matches!(character, '\n' | '\t')
 }
 
@@ -123,7 +130,7 @@ fn escape(text: String, is_kept: fn(char) -> bool) -> String {
 /// A progress bar on standard error. It is hidden if that is not a terminal.
 pub fn bar(length: u64, template: &str) -> ProgressBar {
     let bar = ProgressBar::new(length);
-    // If a template were wrong, the default style would do.
+    // The bar keeps its default style if the template is invalid.
     if let Ok(style) = ProgressStyle::with_template(template) {
         bar.set_style(style.progress_chars("=> "));
     }
@@ -131,8 +138,8 @@ pub fn bar(length: u64, template: &str) -> ProgressBar {
 }
 
 /// Formats a duration, as in `1.50 s`, `2.31 ms`, `870 µs`.
-pub fn span(span: Duration) -> String {
-    let micros = span.as_secs_f64() * 1e6;
+pub fn format_duration(duration: Duration) -> String {
+    let micros = duration.as_secs_f64() * 1e6;
     match micros {
         ..1e3 => format!("{micros:.0} µs"),
         ..1e6 => format!("{:.2} ms", micros / 1e3),
@@ -141,7 +148,7 @@ pub fn span(span: Duration) -> String {
 }
 
 /// Formats a number with thousands separators, as in `1,234,567`.
-pub fn count(number: u64) -> String {
+pub fn format_count(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (index, digit) in digits.chars().enumerate() {
@@ -158,16 +165,16 @@ pub fn count(number: u64) -> String {
 mod tests {
     use std::time::Duration;
 
-    use super::{count, span};
+    use super::{format_count, format_duration};
 
     #[test]
     fn numbers_are_grouped() {
-        assert_eq!([0, 999, 1_000, 1_234_567].map(count), ["0", "999", "1,000", "1,234,567"]);
+        assert_eq!([0, 999, 1_000, 1_234_567].map(format_count), ["0", "999", "1,000", "1,234,567"]);
     }
 
     #[test]
     fn a_duration_is_printed_in_a_fitting_unit() {
-        let spans = [870, 2_310, 1_500_000].map(Duration::from_micros);
-        assert_eq!(spans.map(span), ["870 µs", "2.31 ms", "1.50 s"]);
+        let durations = [870, 2_310, 1_500_000].map(Duration::from_micros);
+        assert_eq!(durations.map(format_duration), ["870 µs", "2.31 ms", "1.50 s"]);
     }
 }

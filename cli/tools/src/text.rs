@@ -8,11 +8,12 @@ use std::{
 
 use quorate_tls::text::{BOM, decode, is_utf16};
 
-use crate::problem::{Mistake, Problem};
+use crate::problem::{LineError, Problem};
 
 const NOT_UTF8: &str = "this is not UTF-8";
 const SAVE_AS_UTF8: &str = "save the file as UTF-8";
 
+/// Reads a text file in UTF-8 or UTF-16.
 pub fn open(file: &Path) -> Result<String, Problem> {
     match open_lossy(file)? {
         (text, None) => Ok(text),
@@ -20,16 +21,17 @@ pub fn open(file: &Path) -> Result<String, Problem> {
     }
 }
 
-/// Like [`open`], but replaces bytes that are not UTF-8 with U+FFFD. Also returns the line of the first.
+/// Like [`open`], but replaces bytes that are not UTF-8 with U+FFFD. Also returns the number of the first
+/// line with such a byte.
 pub fn open_lossy(file: &Path) -> Result<(String, Option<usize>), Problem> {
-    let bytes = fs::read(file).map_err(|error| Problem::new(error).of(file))?;
-    if let Some(what) = describe_archive(&bytes) {
-        return Err(Problem::new(what).of(file));
+    let bytes = fs::read(file).map_err(|error| Problem::new(error).in_file(file))?;
+    if let Some(message) = describe_archive(&bytes) {
+        return Err(Problem::new(message).in_file(file));
     }
-    decode_lossy(&bytes).map_err(|mistake| mistake.of(file).hint(SAVE_AS_UTF8))
+    decode_lossy(&bytes).map_err(|error| error.in_file(file).hint(SAVE_AS_UTF8))
 }
 
-/// Says what to do with a file that begins like a compressed one or an archive.
+/// Recognizes a compressed file or an archive by its magic number, and says what to do with it.
 fn describe_archive(start: &[u8]) -> Option<String> {
     let program = match start {
         [0x1f, 0x8b, ..] => "gzip",
@@ -48,20 +50,20 @@ fn describe_archive(start: &[u8]) -> Option<String> {
 
 /// The problem of a file that is not UTF-8 in this line.
 pub fn not_utf8(file: &Path, line: usize) -> Problem {
-    Mistake { line, what: NOT_UTF8.into() }.of(file).hint(SAVE_AS_UTF8)
+    LineError { line, message: NOT_UTF8.into() }.in_file(file).hint(SAVE_AS_UTF8)
 }
 
-fn decode_strict(bytes: &[u8]) -> Result<String, Mistake> {
+fn decode_strict(bytes: &[u8]) -> Result<String, LineError> {
     match decode_lossy(bytes)? {
         (text, None) => Ok(text),
-        (_, Some(line)) => Err(Mistake { line, what: NOT_UTF8.into() }),
+        (_, Some(line)) => Err(LineError { line, message: NOT_UTF8.into() }),
     }
 }
 
 /// Converts UTF-8 or UTF-16. Byte order marks are removed from the start of each line, where concatenated
 /// files have them.
-fn decode_lossy(bytes: &[u8]) -> Result<(String, Option<usize>), Mistake> {
-    let bytes = decode(bytes).map_err(|error| Mistake { line: 1, what: error.to_string() })?;
+fn decode_lossy(bytes: &[u8]) -> Result<(String, Option<usize>), LineError> {
+    let bytes = decode(bytes).map_err(|error| LineError { line: 1, message: error.to_string() })?;
     let (mut text, invalid_line) = match String::from_utf8(bytes.into_owned()) {
         Ok(text) => (text, None),
         Err(error) => {
@@ -83,18 +85,19 @@ fn decode_lossy(bytes: &[u8]) -> Result<(String, Option<usize>), Mistake> {
 
 /// Decodes a stream like a file. UTF-8 with the usual line ends is passed on as it arrives. Anything else is read to
 /// its end first.
-pub fn stream<'a>(mut source: impl BufRead + 'a) -> Result<Box<dyn BufRead + 'a>, Mistake> {
-    let unreadable = |error: io::Error| Mistake { line: 1, what: error.to_string() };
+pub fn stream<'a>(mut source: impl BufRead + 'a) -> Result<Box<dyn BufRead + 'a>, LineError> {
+    let unreadable = |error: io::Error| LineError { line: 1, message: error.to_string() };
     let start = source.fill_buf().map_err(unreadable)?;
     if start.is_empty() {
-        // After Ctrl-D, a terminal would wait for more.
+        // Do not read again, because a terminal would wait for more input even after Ctrl-D.
         return Ok(Box::new(io::empty()));
     }
-    if let Some(what) = describe_archive(start) {
-        return Err(Mistake { line: 1, what });
+    if let Some(message) = describe_archive(start) {
+        return Err(LineError { line: 1, message });
     }
 
-    if is_utf16(start) || (start.contains(&b'\r') && !start.contains(&b'\n')) {
+    let has_mac_line_ends = start.contains(&b'\r') && !start.contains(&b'\n');
+    if is_utf16(start) || has_mac_line_ends {
         let mut bytes = Vec::new();
         source.read_to_end(&mut bytes).map_err(unreadable)?;
         return Ok(Box::new(Cursor::new(decode_strict(&bytes)?)));
@@ -108,7 +111,8 @@ pub fn stream<'a>(mut source: impl BufRead + 'a) -> Result<Box<dyn BufRead + 'a>
 
 /// The lines of standard input. Nothing is read before the first one is asked for.
 pub fn input_lines() -> impl Iterator<Item = Result<String, Problem>> {
-    let failed = |Mistake { line, what }| Problem::new(format!("standard input, line {line}: {what}"));
+    let failed =
+        |LineError { line, message }| Problem::new(format!("standard input, line {line}: {message}"));
     let mut lines = None;
     let mut number = 0;
     std::iter::from_fn(move || {
@@ -116,14 +120,14 @@ pub fn input_lines() -> impl Iterator<Item = Result<String, Problem>> {
             Some(lines) => lines,
             None => match stream(io::stdin().lock()) {
                 Ok(source) => lines.insert(source.lines()),
-                Err(mistake) => return Some(Err(failed(mistake))),
+                Err(error) => return Some(Err(failed(error))),
             },
         };
         number += 1;
         Some(match lines.next()? {
             // Concatenated files have a byte order mark in a later line.
             Ok(line) => Ok(line.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(line)),
-            Err(error) => Err(failed(Mistake { line: number, what: error.to_string() })),
+            Err(error) => Err(failed(LineError { line: number, message: error.to_string() })),
         })
     })
 }
@@ -143,7 +147,10 @@ mod tests {
             assert_eq!(decode_strict(&bytes).as_deref(), Ok(text));
         }
 
-        assert_eq!(decode_strict(b"a\nb\xfc"), Err(Mistake { line: 2, what: "this is not UTF-8".into() }));
+        assert_eq!(
+            decode_strict(b"a\nb\xfc"),
+            Err(LineError { line: 2, message: "this is not UTF-8".into() })
+        );
         assert!(decode_strict(&[0xff, 0xfe, 0x41]).is_err());
     }
 }

@@ -9,9 +9,9 @@ use crate::terminal;
 
 const ADDRESS_FORM: &str = "write an address as 127.0.0.1:7001 or node-a:7001, or the port alone";
 
-/// Bytes, like `4096`, `64K`, `1MiB` or `2G`. Units are powers of 1024.
+/// Parses a size in bytes, like `4096`, `64K`, `1MiB` or `2G`. Units are powers of 1024.
 pub fn bytes(text: &str) -> Result<u64, String> {
-    let (number, unit) = split(text);
+    let (number, unit) = split_number_and_unit(text);
     let shift = match unit.to_ascii_lowercase().trim_end_matches('b').trim_end_matches('i') {
         "" => 0,
         "k" => 10,
@@ -24,9 +24,9 @@ pub fn bytes(text: &str) -> Result<u64, String> {
     number.checked_mul(1 << shift).ok_or_else(|| "that is more than 64 bits can hold".to_owned())
 }
 
-/// A duration, like `250ms`, `2s` or `1m`.
-pub fn span(text: &str) -> Result<Duration, String> {
-    let (number, unit) = split(text);
+/// Parses a duration, like `250ms`, `2s` or `1m`.
+pub fn duration(text: &str) -> Result<Duration, String> {
+    let (number, unit) = split_number_and_unit(text);
     let millis: u64 = match unit {
         "ms" => 1,
         "s" => 1_000,
@@ -39,17 +39,20 @@ pub fn span(text: &str) -> Result<Duration, String> {
     number.checked_mul(millis).map(Duration::from_millis).ok_or_else(|| "that is too long".to_owned())
 }
 
-/// `127.0.0.1:7001`, `localhost:7001`, or the port alone.
+/// Parses an address that needs no lookup: `127.0.0.1:7001`, `localhost:7001`, or the port alone.
 fn address(text: &str) -> Option<SocketAddr> {
-    let port = text.split_once(':').filter(|(host, _)| host.eq_ignore_ascii_case("localhost"));
-    let port = port.map_or(text, |(_, port)| port);
+    let port = match text.split_once(':') {
+        Some((host, port)) if host.eq_ignore_ascii_case("localhost") => port,
+        _ => text,
+    };
     match port.parse() {
         Ok(port) => Some(SocketAddr::from((Ipv4Addr::LOCALHOST, port))),
         Err(_) => text.parse().ok(),
     }
 }
 
-/// `192.0.2.7:7001`, `node-a:7001`, or the port alone. A name is not resolved.
+/// Parses an address to connect to: `192.0.2.7:7001`, `node-a:7001`, or the port alone. A name is not
+/// resolved.
 pub fn reachable(text: &str) -> Result<String, String> {
     if let Some(address) = address(text) {
         return Ok(address.to_string());
@@ -80,7 +83,7 @@ pub fn resolved(text: &str) -> Result<SocketAddr, String> {
 }
 
 /// Like [`resolved`], for an address to listen on: a name must have an address on this host.
-pub fn local(text: &str) -> Result<SocketAddr, String> {
+pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
     if let Some(address) = address(text) {
         return Ok(address);
     }
@@ -91,7 +94,7 @@ pub fn local(text: &str) -> Result<SocketAddr, String> {
     };
     if own.ip().is_loopback() {
         // Many systems map their own name to loopback, in /etc/hosts.
-        terminal::remark(format_args!("warning: {text} is {own} here, which other hosts cannot reach"));
+        terminal::eprint(format_args!("warning: {text} is {own} here, which other hosts cannot reach"));
     }
     Ok(own)
 }
@@ -114,8 +117,8 @@ fn look_up(text: &str) -> Result<Vec<SocketAddr>, String> {
     Ok(found)
 }
 
-/// `1=127.0.0.1:7101`: a node's number and its address.
-pub fn numbered(text: &str) -> Result<(u64, String), String> {
+/// Parses a node's id and its address, like `1=127.0.0.1:7101`.
+pub fn id_and_address(text: &str) -> Result<(u64, String), String> {
     let Some((number, node)) = text.split_once('=') else {
         return Err("write the node's id before its address, as in 1=127.0.0.1:7101".to_owned());
     };
@@ -123,7 +126,7 @@ pub fn numbered(text: &str) -> Result<(u64, String), String> {
     Ok((number, reachable(node)?))
 }
 
-fn split(text: &str) -> (&str, &str) {
+fn split_number_and_unit(text: &str) -> (&str, &str) {
     let end = text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len());
     text.split_at(end)
 }
@@ -132,7 +135,7 @@ fn split(text: &str) -> (&str, &str) {
 mod tests {
     use std::{net::SocketAddr, time::Duration};
 
-    use super::{bytes, choose_local, local, numbered, reachable, span};
+    use super::{bytes, choose_local, duration, id_and_address, listen_address, reachable};
 
     #[test]
     fn sizes_have_binary_units() {
@@ -147,18 +150,18 @@ mod tests {
 
     #[test]
     fn a_duration_needs_a_unit() {
-        assert_eq!(span("250ms"), Ok(Duration::from_millis(250)));
-        assert_eq!(span("1m"), Ok(Duration::from_secs(60)));
+        assert_eq!(duration("250ms"), Ok(Duration::from_millis(250)));
+        assert_eq!(duration("1m"), Ok(Duration::from_secs(60)));
         for wrong in ["", "5", "s", "1h", "18446744073709551615m"] {
-            assert!(span(wrong).is_err(), "{wrong}");
+            assert!(duration(wrong).is_err(), "{wrong}");
         }
     }
 
     #[test]
     fn a_peer_needs_an_id_and_an_address() {
-        assert_eq!(numbered("2=127.0.0.1:7102"), Ok((2, "127.0.0.1:7102".to_owned())));
+        assert_eq!(id_and_address("2=127.0.0.1:7102"), Ok((2, "127.0.0.1:7102".to_owned())));
         for wrong in ["127.0.0.1:7101", "a=127.0.0.1:7101", "1=localhost", "1="] {
-            assert!(numbered(wrong).is_err(), "{wrong}");
+            assert!(id_and_address(wrong).is_err(), "{wrong}");
         }
     }
 
@@ -176,10 +179,10 @@ mod tests {
     #[test]
     fn a_port_alone_or_localhost_means_loopback() {
         for written in ["7001", "localhost:7001", "LocalHost:7001", "127.0.0.1:7001"] {
-            assert_eq!(local(written), Ok(([127, 0, 0, 1], 7001).into()), "{written}");
+            assert_eq!(listen_address(written), Ok(([127, 0, 0, 1], 7001).into()), "{written}");
         }
         for wrong in ["", "70000", "127.1:7001", "0:7001", "127.0.0.1"] {
-            assert!(local(wrong).is_err(), "{wrong}");
+            assert!(listen_address(wrong).is_err(), "{wrong}");
         }
     }
 

@@ -9,7 +9,7 @@ use quorate_machine::Rng;
 
 use super::{Options, Tally};
 use crate::{
-    connection::{CallError, Connection, Pass},
+    connection::{CallError, Connection, Credentials},
     reply::Reply,
 };
 
@@ -19,21 +19,23 @@ const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// The settings that all clients share.
 pub(super) struct Load {
     addresses: Vec<String>,
-    pass: Pass,
+    credentials: Credentials,
+    /// The value of every write.
     value: Vec<u8>,
     write_percent: u64,
     keys: u64,
     pipeline: u64,
     readonly: bool,
     timeout: Duration,
+    /// The time at which the clients stop sending.
     end: Instant,
 }
 
 impl Load {
-    pub(super) fn new(options: &Options, pass: Pass, end: Instant) -> Self {
+    pub(super) fn new(options: &Options, credentials: Credentials, end: Instant) -> Self {
         Self {
             addresses: options.clients.clone(),
-            pass,
+            credentials,
             value: vec![b'x'; usize::try_from(options.value_bytes).unwrap_or(usize::MAX)],
             write_percent: options.write_percent,
             keys: options.keys,
@@ -72,7 +74,7 @@ impl BenchClient {
     pub(super) async fn run(mut self) {
         while Instant::now() < self.load.end {
             if let Err(error) = self.call_until_error().await {
-                self.tally().fail(error.to_string(), 1);
+                self.tally().record_failure(error.to_string());
                 self.node_index += 1;
                 tokio::time::sleep(RETRY_DELAY).await;
             }
@@ -83,11 +85,11 @@ impl BenchClient {
     async fn call_until_error(&mut self) -> Result<(), CallError> {
         let load = Arc::clone(&self.load);
         let Some(address) = load.addresses.get(self.node_index % load.addresses.len()) else { return Ok(()) };
-        let mut connection = Connection::open(address, &load.pass, load.timeout).await?;
+        let mut connection = Connection::open(address, &load.credentials, load.timeout).await?;
         if load.readonly
             && let Reply::Error(line) = connection.call(&["READONLY"]).await?
         {
-            return Err(CallError::Refused(line));
+            return Err(CallError::Rejected(line));
         }
 
         while Instant::now() < load.end {
@@ -98,8 +100,8 @@ impl BenchClient {
                 .pipeline(&requests, |reply| {
                     let mut tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
                     match reply {
-                        Reply::Error(text) => tally.fail(text, 1),
-                        _ => tally.succeed(sent, Instant::now()),
+                        Reply::Error(text) => tally.record_failure(text),
+                        _ => tally.record_success(sent, Instant::now()),
                     }
                 })
                 .await?;

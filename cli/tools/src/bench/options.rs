@@ -1,3 +1,5 @@
+//! The options of `quorate bench`.
+
 use std::time::Duration;
 
 use clap::Args;
@@ -52,7 +54,7 @@ pub struct Options {
     #[arg(long)]
     pub readonly: bool,
     /// Timeout for a reply, after which the client reconnects
-    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = units::duration)]
     pub timeout: Duration,
     /// Print JSON
     #[arg(long)]

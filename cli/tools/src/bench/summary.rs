@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt, time::Duration};
 use serde::Serialize;
 
 use super::{Options, Tally};
-use crate::terminal::{count, span};
+use crate::terminal::{format_count, format_duration};
 
 /// The results. Times are in microseconds.
 #[derive(Debug, Serialize)]
@@ -35,8 +35,8 @@ impl Summary {
             value_bytes: options.value_bytes,
             write_percent: options.write_percent,
             seconds: elapsed.as_secs_f64(),
-            operations: tally.done(),
-            operations_per_second: per_second(tally.done(), elapsed),
+            operations: tally.succeeded(),
+            operations_per_second: per_second(tally.succeeded(), elapsed),
             p50_us: micros(50.0),
             p90_us: micros(90.0),
             p99_us: micros(99.0),
@@ -56,7 +56,8 @@ fn per_second(operations: u64, elapsed: Duration) -> f64 {
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { clients, pipeline, value_bytes, write_percent, seconds, .. } = self;
-        let micros = |micros: u128| span(Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)));
+        let micros =
+            |micros: u128| format_duration(Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)));
         write!(f, "{clients} clients")?;
         if *pipeline > 1 {
             write!(f, " with {pipeline} pipelined requests")?;
@@ -68,8 +69,8 @@ impl fmt::Display for Summary {
             clippy::cast_sign_loss,
             reason = "shown as a whole number"
         )]
-        let rate = count(self.operations_per_second as u64);
-        writeln!(f, "throughput   {rate} op/s ({} operations)", count(self.operations))?;
+        let rate = format_count(self.operations_per_second as u64);
+        writeln!(f, "throughput   {rate} op/s ({} operations)", format_count(self.operations))?;
         writeln!(
             f,
             "latency      p50 {}  p90 {}  p99 {}  p99.9 {}  max {}",
@@ -80,9 +81,9 @@ impl fmt::Display for Summary {
             micros(self.max_us)
         )?;
         writeln!(f, "longest gap  {} without a success", micros(self.longest_gap_us))?;
-        write!(f, "errors       {}", count(self.errors.values().sum()))?;
+        write!(f, "errors       {}", format_count(self.errors.values().sum()))?;
         for (text, times) in &self.errors {
-            write!(f, "\n  {:>8} × {text}", count(*times))?;
+            write!(f, "\n  {:>8} × {text}", format_count(*times))?;
         }
         Ok(())
     }

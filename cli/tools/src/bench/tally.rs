@@ -11,41 +11,45 @@ use crate::problem::Problem;
 
 /// Longer latencies count as one hour.
 const MICROS_MAX: u64 = 3_600_000_000;
+const SIGNIFICANT_DIGITS: u8 = 3;
 /// The most kinds of errors that are counted separately.
 const ERROR_KINDS_MAX: usize = 100;
 
 /// The results of all clients.
 pub(super) struct Tally {
+    /// The latencies of the successful requests, in microseconds.
     micros: Histogram<u64>,
+    /// How often each error has occurred.
     errors: BTreeMap<String, u64>,
     last_success: Instant,
+    /// The longest time without a success.
     longest_gap: Duration,
 }
 
 impl Tally {
     pub(super) fn new(start: Instant) -> Result<Self, Problem> {
-        let micros = Histogram::new_with_max(MICROS_MAX, 3).map_err(Problem::new)?;
+        let micros = Histogram::new_with_max(MICROS_MAX, SIGNIFICANT_DIGITS).map_err(Problem::new)?;
         Ok(Self { micros, errors: BTreeMap::new(), last_success: start, longest_gap: Duration::ZERO })
     }
 
-    pub(super) fn succeed(&mut self, sent: Instant, answered: Instant) {
+    pub(super) fn record_success(&mut self, sent: Instant, answered: Instant) {
         let micros = answered.saturating_duration_since(sent).as_micros();
         self.micros.saturating_record(u64::try_from(micros).unwrap_or(u64::MAX));
-        self.close(answered);
+        self.update_longest_gap(answered);
         self.last_success = answered;
     }
 
-    pub(super) fn fail(&mut self, text: String, times: u64) {
+    pub(super) fn record_failure(&mut self, text: String) {
         let text = if self.errors.len() < ERROR_KINDS_MAX { text } else { "other errors".to_owned() };
-        *self.errors.entry(text).or_default() += times;
+        *self.errors.entry(text).or_default() += 1;
     }
 
-    /// Ends the measurement, and counts the time since the last success as a gap.
-    pub(super) fn close(&mut self, now: Instant) {
+    /// Counts the time since the last success as a gap. It must also be called at the end of the measurement.
+    pub(super) fn update_longest_gap(&mut self, now: Instant) {
         self.longest_gap = self.longest_gap.max(now.saturating_duration_since(self.last_success));
     }
 
-    pub(super) fn done(&self) -> u64 {
+    pub(super) fn succeeded(&self) -> u64 {
         self.micros.len()
     }
 
@@ -75,21 +79,23 @@ impl Tally {
 mod tests {
     use std::time::{Duration, Instant};
 
-    use super::Tally;
+    use super::{ERROR_KINDS_MAX, Tally};
 
     #[test]
     fn gaps_run_from_success_to_success_and_to_the_end() {
         let start = Instant::now();
         let at = |millis| start + Duration::from_millis(millis);
         let mut tally = Tally::new(start).unwrap();
-        tally.succeed(start, at(10));
-        tally.fail("lost".to_owned(), 3);
-        tally.succeed(at(30), at(40));
+        tally.record_success(start, at(10));
+        for _ in 0..3 {
+            tally.record_failure("lost".to_owned());
+        }
+        tally.record_success(at(30), at(40));
         assert_eq!(tally.longest_gap(), Duration::from_millis(30));
 
-        tally.close(at(100));
+        tally.update_longest_gap(at(100));
         assert_eq!(tally.longest_gap(), Duration::from_millis(60));
-        assert_eq!(tally.done(), 2);
+        assert_eq!(tally.succeeded(), 2);
         assert_eq!(tally.failed(), 3);
 
         // The histogram keeps three digits.
@@ -100,9 +106,9 @@ mod tests {
     fn the_number_of_different_errors_is_bounded() {
         let mut tally = Tally::new(Instant::now()).unwrap();
         for number in 0..1_000 {
-            tally.fail(number.to_string(), 1);
+            tally.record_failure(number.to_string());
         }
         assert_eq!(tally.failed(), 1_000);
-        assert!(tally.errors().len() <= 101);
+        assert!(tally.errors().len() <= ERROR_KINDS_MAX + 1);
     }
 }

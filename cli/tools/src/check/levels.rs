@@ -14,7 +14,9 @@ use crate::problem::Problem;
 enum Checker {
     /// Looks for the anomalies in `READ_UNCOMMITTED`.
     Anomalies,
+    /// Checks a level up to causal consistency, which needs no search.
     Weak(Level),
+    /// Searches for an order of the transactions.
     Solver(Isolation),
 }
 
@@ -22,8 +24,8 @@ enum Checker {
 /// the version that it read, and values that were never written.
 const READ_UNCOMMITTED: [Anomaly; 3] = [Anomaly::G0, Anomaly::CyclicVersions, Anomaly::GarbageRead];
 
-/// The levels of registers and how to check them. All but the first respect sessions, whatever their names
-/// say.
+/// The levels of registers, and how to check them. All but read uncommitted respect session order, even if
+/// their names do not say so.
 const LEVELS: [(Model, Checker); 11] = [
     (Model::ReadUncommitted, Checker::Anomalies),
     (Model::ReadCommitted, Checker::Weak(Level::ReadCommitted)),
@@ -55,9 +57,11 @@ pub(super) struct LevelResult {
     pub(super) level: Model,
     /// `None` if the result is unknown.
     pub(super) holds: Option<bool>,
+    /// Why the level is violated, or why the result is unknown.
     pub(super) reasons: Vec<String>,
 }
 
+/// Checks one level, within this number of search steps.
 pub(super) fn check<K, V>(
     history: &History<RegisterOp<K, V>>,
     level: Model,

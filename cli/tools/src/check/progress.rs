@@ -39,20 +39,22 @@ impl Progress {
         self.is_interrupted.get()
     }
 
-    /// Runs a search until its end, a number of steps, or Ctrl-C.
+    /// Runs a search until it ends, has taken `steps` steps, or is interrupted by Ctrl-C. `resume` continues
+    /// the search for a number of steps, and `is_unfinished` says whether its result needs more.
     pub(super) fn run<T>(
         &self,
         steps: u64,
-        mut run: impl FnMut(u64) -> T,
-        has_more: impl Fn(&T) -> bool,
+        mut resume: impl FnMut(u64) -> T,
+        is_unfinished: impl Fn(&T) -> bool,
     ) -> T {
         let mut done = 0;
         loop {
             let chunk_steps = CHUNK_STEPS.min(steps - done);
-            let result = run(chunk_steps);
+            let result = resume(chunk_steps);
             done += chunk_steps;
 
-            if !has_more(&result) || done == steps || !self.update_display(done, steps) {
+            let continues = is_unfinished(&result) && done < steps && self.update_display(done, steps);
+            if !continues {
                 if let Some(display) = self.display.get() {
                     display.bar.set_position(0);
                 }
@@ -77,7 +79,7 @@ impl Progress {
         let display = self.display.get_or_init(|| {
             let interrupt = Interrupt::watch().ok();
             if interrupt.is_some() {
-                terminal::remark(
+                terminal::eprint(
                     "this search is taking a while: Ctrl-C stops it and prints the results so far",
                 );
             }
@@ -92,7 +94,7 @@ impl Progress {
 
         display.bar.set_length(steps);
         display.bar.set_position(done);
-        self.is_interrupted.set(display.interrupt.as_ref().is_some_and(Interrupt::is_noticed));
+        self.is_interrupted.set(display.interrupt.as_ref().is_some_and(Interrupt::is_pressed));
         !self.is_interrupted()
     }
 }
@@ -112,7 +114,7 @@ mod tests {
         let mut chunk_steps = Vec::new();
         progress.run(2 * CHUNK_STEPS + 7, |steps| chunk_steps.push(steps), |()| true);
         assert_eq!(chunk_steps, [CHUNK_STEPS, CHUNK_STEPS, 7]);
-        assert!(progress.display.get().is_none(), "nothing is shown of short ones");
+        assert!(progress.display.get().is_none(), "a short search has no progress bar");
     }
 
     #[test]

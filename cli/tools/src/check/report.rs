@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use super::explain::ViolationDetails;
 
+/// Whether a history satisfies its model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     True,
@@ -34,10 +35,11 @@ pub(super) struct Report {
     pub(super) operations: usize,
     /// The number of operations that failed or are pending.
     pub(super) unreturned: usize,
+    /// The number of steps that the search took.
     pub(super) steps: u64,
     pub(super) violation: Option<Violation>,
     /// The return that no order explains.
-    pub(super) returned: Option<Entry>,
+    pub(super) unexplained_return: Option<Entry>,
     pub(super) details: Option<ViolationDetails>,
 }
 
@@ -56,6 +58,7 @@ pub(super) struct Violation {
     key: Option<String>,
     /// The return that no order explains.
     returned: Call,
+    /// The line of that operation's invocation.
     invoked_line: usize,
     configurations: Vec<Configuration>,
 }
@@ -64,6 +67,7 @@ pub(super) struct Violation {
 #[derive(Debug, Serialize)]
 struct Configuration {
     state: String,
+    /// The other operations that are open in this state, and have not taken effect.
     waiting: Vec<Call>,
 }
 

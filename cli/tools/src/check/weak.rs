@@ -84,8 +84,17 @@ struct RegisterChecker<'a> {
     progress: &'a Progress,
 }
 
-/// A verdict, and the reason if it is false.
-type Outcome = (Verdict, Option<String>);
+/// The result for one model.
+struct Outcome {
+    verdict: Verdict,
+    /// Why the verdict is false, if that is known.
+    reason: Option<String>,
+}
+
+impl Outcome {
+    const HOLDS: Self = Self { verdict: Verdict::True, reason: None };
+    const UNKNOWN: Self = Self { verdict: Verdict::Unknown, reason: None };
+}
 
 /// Checks one model, or finds the strongest that hold.
 pub(super) fn check(
@@ -99,14 +108,14 @@ pub(super) fn check(
     let assembled = assemble(&spec, entries, FailedCas::NotDone).map_err(|error| error.to_string())?;
     let operations = assembled.history.operations().len();
     let checker = RegisterChecker { spec, assembled, entries, steps, progress };
-    let (verdict, answer, reason) = if let Some(model) = model {
-        let (verdict, reason) = checker.check(model)?;
-        (verdict, verdict.to_string(), reason)
-    } else {
-        let (verdict, answer) = checker.strongest()?;
-        (verdict, answer, None)
-    };
-    Ok(WeakReport { verdict, answer, reason, operations })
+
+    if let Some(model) = model {
+        let Outcome { verdict, reason } = checker.check(model)?;
+        return Ok(WeakReport::new(verdict, reason, operations));
+    }
+
+    let (verdict, answer) = checker.strongest()?;
+    Ok(WeakReport { verdict, answer, reason: None, operations })
 }
 
 impl RegisterChecker<'_> {
@@ -123,9 +132,11 @@ impl RegisterChecker<'_> {
             WeakModel::Causal => causal(CausalModel::Causal),
             WeakModel::Pram => causal(CausalModel::Pram),
             WeakModel::Sessions => self.causal(|history| {
-                // This checks all four guarantees at once and is faster. Find out which are broken only if it
-                // fails.
-                history.check_causal(CausalModel::CausalMemory).err()?;
+                // Causal memory implies all four guarantees, and is faster to check than each of them.
+                if history.check_causal(CausalModel::CausalMemory).is_ok() {
+                    return None;
+                }
+
                 let (broken, violation) = history.broken_guarantees()?;
                 let names: Vec<_> = broken.iter().map(Guarantee::name).collect();
                 Some(if broken == Guarantees::NONE {
@@ -141,9 +152,9 @@ impl RegisterChecker<'_> {
         let mut search = Linearizer::new(&self.spec, &self.assembled.history, Options::default());
         let is_unfinished = |verdict: &SearchResult<_, _>| *verdict == SearchResult::Unknown(Unknown::Steps);
         match self.progress.run(self.steps, |steps| search.run(steps), is_unfinished) {
-            SearchResult::Ok(_) => (Verdict::True, None),
-            SearchResult::Violation(_) => (Verdict::False, self.staleness()),
-            SearchResult::Unknown(_) => (Verdict::Unknown, None),
+            SearchResult::Ok(_) => Outcome::HOLDS,
+            SearchResult::Violation(_) => Outcome { verdict: Verdict::False, reason: self.staleness() },
+            SearchResult::Unknown(_) => Outcome::UNKNOWN,
         }
     }
 
@@ -154,12 +165,12 @@ impl RegisterChecker<'_> {
     }
 
     fn sequential(&self) -> Result<Outcome, String> {
-        // These models imply the place of each write, and are checked without a search.
+        // Sequential consistency implies these two models, which can be checked without a search.
         for model in [CausalModel::CausalMemory, CausalModel::CausalConvergent] {
             if let Ok(history) = RegisterHistory::new(&self.spec, &self.assembled.history)
                 && let Err(violation) = history.check_causal(model)
             {
-                return Ok((Verdict::False, Some(self.with_line_numbers(&violation.to_string()))));
+                return Ok(self.violation(&violation.to_string()));
             }
         }
 
@@ -169,8 +180,8 @@ impl RegisterChecker<'_> {
         let is_unfinished =
             |verdict: &SequentialVerdict| *verdict == SequentialVerdict::Unknown(Unknown::Steps);
         Ok(match self.progress.run(self.steps, |steps| search.run(steps), is_unfinished) {
-            SequentialVerdict::Ok(_) => (Verdict::True, None),
-            SequentialVerdict::Unknown(_) => (Verdict::Unknown, None),
+            SequentialVerdict::Ok(_) => Outcome::HOLDS,
+            SequentialVerdict::Unknown(_) => Outcome::UNKNOWN,
             SequentialVerdict::Violation(stuck) => {
                 let waiting: Vec<_> = stuck.waiting.iter().map(ToString::to_string).collect();
                 let reason = format!(
@@ -178,28 +189,35 @@ impl RegisterChecker<'_> {
                     stuck.order.len(),
                     waiting.join(", ")
                 );
-                (Verdict::False, Some(self.with_line_numbers(&reason)))
+                self.violation(&reason)
             }
         })
     }
 
-    fn causal(&self, violation: impl Fn(&RegisterHistory) -> Option<String>) -> Result<Outcome, String> {
+    /// Runs a check that needs no search. `find_violation` describes a violation if there is one.
+    fn causal(&self, find_violation: impl Fn(&RegisterHistory) -> Option<String>) -> Result<Outcome, String> {
         let history = RegisterHistory::new(&self.spec, &self.assembled.history);
-        let reason = violation(&history.map_err(|error| self.describe_error(error))?);
-        let verdict = if reason.is_none() { Verdict::True } else { Verdict::False };
-        Ok((verdict, reason.map(|reason| self.with_line_numbers(&reason))))
+        let history = history.map_err(|error| self.describe_error(error))?;
+        Ok(match find_violation(&history) {
+            Some(reason) => self.violation(&reason),
+            None => Outcome::HOLDS,
+        })
     }
 
-    /// The strongest models that hold. Causal memory and causal convergence do not imply each other,
-    /// nor do causal consistency and PRAM.
+    fn violation(&self, reason: &str) -> Outcome {
+        Outcome { verdict: Verdict::False, reason: Some(self.with_line_numbers(reason)) }
+    }
+
+    /// Returns the verdict, and the names of the strongest models that hold. There can be several: causal
+    /// memory and causal convergence do not imply each other, nor do causal consistency and PRAM.
     fn strongest(&self) -> Result<(Verdict, String), String> {
-        let holds = |model| Ok::<_, String>(self.check(model)?.0 == Verdict::True);
+        let holds = |model| Ok::<_, String>(self.check(model)?.verdict == Verdict::True);
         let memory = holds(WeakModel::CausalMemory)?;
         let convergent = holds(WeakModel::CausalConvergent)?;
 
         if memory && convergent {
             for model in [WeakModel::Linearizable, WeakModel::Sequential] {
-                match self.check(model)?.0 {
+                match self.check(model)?.verdict {
                     Verdict::True => return Ok((Verdict::True, model.name().to_owned())),
                     Verdict::Unknown => return Ok((Verdict::Unknown, Verdict::Unknown.to_string())),
                     Verdict::False => {}
@@ -207,6 +225,7 @@ impl RegisterChecker<'_> {
             }
         }
 
+        // A model is left out if a stronger one holds.
         let results = [
             (WeakModel::CausalMemory, memory),
             (WeakModel::CausalConvergent, convergent),

@@ -39,6 +39,7 @@ pub(super) struct Options {
     nodes: PathBuf,
 }
 
+/// The result. The field names are those of the JSON output.
 #[derive(Serialize)]
 struct Report<'a> {
     algorithm: &'a str,
@@ -52,7 +53,7 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let nodes = nodes::read(&options.nodes, options.table.naming())?;
     let table = options.table.build(&nodes, None)?;
     if table.nodes().is_empty() {
-        return Err(Problem::new("there are no nodes").of(&options.nodes));
+        return Err(Problem::new("there are no nodes").in_file(&options.nodes));
     }
 
     let exact = table.exact_shares();
@@ -61,16 +62,16 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let report = Report { algorithm: options.table.name(), keys, balance: balance(&shares), nodes: &shares };
 
     if options.json {
-        terminal::say(serde_json::to_string(&report).map_err(Problem::new)?);
+        terminal::print(serde_json::to_string(&report).map_err(Problem::new)?);
     } else {
         for line in report.lines() {
-            terminal::say(line);
+            terminal::print(line);
         }
     }
 
     if let Some(out) = &options.svg {
         fs::write(out, picture::draw(&report.title(), &shares))
-            .map_err(|error| Problem::new(error).of(out))?;
+            .map_err(|error| Problem::new(error).in_file(out))?;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -79,7 +80,7 @@ impl Report<'_> {
     fn title(&self) -> String {
         let basis = match self.keys {
             None => "exact shares of all hashes".to_owned(),
-            Some(keys) => format!("shares of {} keys", terminal::count(u64::from(keys))),
+            Some(keys) => format!("shares of {} keys", terminal::format_count(u64::from(keys))),
         };
         format!("{}, {} nodes: {basis}", self.algorithm, self.nodes.len())
     }
@@ -132,8 +133,9 @@ fn bar(actual: f64, fair: f64) -> String {
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
     clippy::cast_precision_loss,
-    reason = "between none and all cells"
+    reason = "the result is between 0 and BAR_WIDTH"
 )]
+/// The number of characters for this fraction of the longest bar.
 fn cells(fraction: f64) -> usize {
     (fraction.clamp(0.0, 1.0) * BAR_WIDTH as f64).round() as usize
 }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::{
     algorithm::{Algorithm, Settings},
     limits,
-    measure::{self, Balance, balance, minimum, moved, sampled, to_f64},
+    measure::{self, Balance, balance, minimum_moved, moved, sampled, to_f64},
     nodes,
     picture::percent,
     servers::Naming,
@@ -17,7 +17,7 @@ use super::{
 use crate::{
     columns::{Align, aligned},
     problem::Problem,
-    terminal::{self, count},
+    terminal::{self, format_count},
 };
 
 /// Compare all algorithms on one membership change: moved keys, balance, memory and lookup time
@@ -52,6 +52,7 @@ enum Change {
     RemoveMiddle,
 }
 
+/// The result. The field names are those of the JSON output.
 #[derive(Serialize)]
 struct Report {
     nodes_before: usize,
@@ -79,12 +80,13 @@ enum Outcome {
         /// The fraction of the keys that moved between two nodes that did not change.
         needless: f64,
         balance: Balance,
+        /// The size of the lookup table.
         bytes: usize,
+        /// The time of one lookup.
         nanoseconds: f64,
     },
-    Refused {
-        refused: String,
-    },
+    /// The algorithm cannot handle these nodes, for this reason.
+    Refused { refused: String },
 }
 
 /// The exact balance of rings, by the number of tokens per node.
@@ -95,7 +97,7 @@ struct TokenBalance {
     rings: usize,
     /// The standard deviation of all shares of all rings, relative to the fair share.
     deviation: f64,
-    /// One divided by the square root of the tokens.
+    /// The deviation that theory predicts: one divided by the square root of the number of tokens.
     expected: f64,
     /// The largest share of a ring, on average.
     most: f64,
@@ -121,16 +123,16 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
         nodes_before: before.len(),
         nodes_after: after.len(),
         keys: options.keys,
-        minimum: minimum(&before, &after),
+        minimum: minimum_moved(&before, &after),
         algorithms: rows,
         virtual_nodes: options.settings.virtual_nodes(&before)?,
     };
 
     if options.json {
-        terminal::say(serde_json::to_string(&report).map_err(Problem::new)?);
+        terminal::print(serde_json::to_string(&report).map_err(Problem::new)?);
     } else {
         for line in report.lines() {
-            terminal::say(line);
+            terminal::print(line);
         }
     }
 
@@ -138,6 +140,7 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
 }
 
 impl Options {
+    /// Reads or generates the nodes before and after the change.
     fn lists(&self) -> Result<(Vec<Node>, Vec<Node>), Problem> {
         if let [before, after] = self.lists.as_slice() {
             let before = nodes::read(before, Naming::Plain)?;
@@ -178,40 +181,42 @@ impl Settings {
             needless: fraction(moved_keys.needless),
             balance: balance(&after.exact_shares().unwrap_or_else(|| sampled(&*after, keys.iter()))),
             bytes: after.table_bytes(),
-            nanoseconds: measure::lookup(&*after, keys),
+            nanoseconds: measure::lookup_nanos(&*after, keys),
         }
     }
 
     /// Measures rings with several numbers of tokens and several seeds. Omits the rings that the weights make
     /// too large.
     fn virtual_nodes(&self, nodes: &[Node]) -> Result<Vec<TokenBalance>, Problem> {
+        const TOKENS_PER_WEIGHT: [u32; 5] = [1, 4, 16, 64, 256];
+        /// Each round builds a ring with another seed.
         const ROUNDS_MAX: usize = 20;
+        /// The budget of tokens for all rounds of one row.
         const TOKENS_MAX: usize = 1_000_000;
+        /// A single ring may exceed the budget by having this many tokens for each of up to `NODES_MAX` nodes.
+        const TOKENS_PER_NODE_MAX: usize = 256;
+        const NODES_MAX: usize = 100_000;
+
+        let ring_tokens_max = TOKENS_MAX.max(nodes.len().min(NODES_MAX) * TOKENS_PER_NODE_MAX);
         let mut rows = Vec::new();
-        for tokens in [1, 4, 16, 64, 256] {
+        for tokens in TOKENS_PER_WEIGHT {
             let total_tokens = usize::try_from(limits::tokens(nodes, tokens)).unwrap_or(usize::MAX);
-            if total_tokens > TOKENS_MAX.max(nodes.len().min(100_000) * 256) {
+            if total_tokens > ring_tokens_max {
                 break;
             }
 
             let rounds = (TOKENS_MAX / total_tokens.max(1)).clamp(1, ROUNDS_MAX);
-            let mut row = TokenBalance {
-                tokens,
-                rings: rounds,
-                deviation: 0.0,
-                expected: f64::from(tokens).sqrt().recip(),
-                most: 0.0,
-            };
-
+            let mut variance = 0.0;
+            let mut most = 0.0;
             for round in (0..).take(rounds) {
                 let ring = self.with_tokens(tokens, round).build(Algorithm::Ring, nodes)?;
                 let balance = balance(&ring.exact_shares().unwrap_or_default());
-                row.deviation += balance.deviation.powi(2) / to_f64(rounds as u64);
-                row.most += balance.most / to_f64(rounds as u64);
+                variance += balance.deviation.powi(2) / to_f64(rounds as u64);
+                most += balance.most / to_f64(rounds as u64);
             }
 
-            row.deviation = row.deviation.sqrt();
-            rows.push(row);
+            let expected = f64::from(tokens).sqrt().recip();
+            rows.push(TokenBalance { tokens, rings: rounds, deviation: variance.sqrt(), expected, most });
         }
 
         Ok(rows)
@@ -224,7 +229,7 @@ impl Report {
         let mut lines = vec![
             format!(
                 "{nodes_before} nodes, then {nodes_after}; of {} keys {} have to move at least",
-                count(u64::from(*keys)),
+                format_count(u64::from(*keys)),
                 percent(*minimum)
             ),
             String::new(),
@@ -276,16 +281,9 @@ impl Row {
     fn cells(&self) -> [String; 8] {
         let name = self.algorithm.to_owned();
         let Outcome::Measured { moved, needless, balance, bytes, nanoseconds } = &self.outcome else {
-            return [
-                name,
-                "-".into(),
-                "-".into(),
-                "-".into(),
-                "-".into(),
-                "-".into(),
-                "-".into(),
-                "-".into(),
-            ];
+            let mut cells = ["-"; 8].map(str::to_owned);
+            cells[0] = name;
+            return cells;
         };
         [
             name,
@@ -294,7 +292,7 @@ impl Row {
             format!("{:.3}", balance.most),
             format!("{:.3}", balance.least),
             percent(balance.deviation),
-            count(*bytes as u64),
+            format_count(*bytes as u64),
             format!("{nanoseconds:.1}"),
         ]
     }

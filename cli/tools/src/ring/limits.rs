@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 
 use quorate_hashring::Node;
 
-use crate::{problem::Problem, terminal::count};
+use crate::{problem::Problem, terminal::format_count};
 
-/// The tokens of one ring.
+/// The most tokens (virtual nodes) of one ring.
 const TOKENS_MAX: u64 = 1 << 25;
-/// The tokens of each ring of a change, times the replicas.
+/// The limit for the tokens of a ring in a plan, multiplied by the replication factor.
 const CHANGE_TOKENS_MAX: u64 = 1 << 24;
-/// The moves of a plan.
+/// The most moves of a plan.
 const MOVES_MAX: u64 = 1 << 21;
-/// The tokens that a plan visits to find all replicas, or the moves that its schedule visits.
+/// The most tokens that a plan may visit to find all replicas, and the most moves that its schedule may
+/// visit.
 const VISITS_MAX: u64 = 1 << 32;
 
 const HINT: &str = "divide the weights by a common factor, lower --tokens, or use --by slots";
@@ -26,30 +27,39 @@ pub(super) fn check_ring(nodes: &[Node], per_weight: u32) -> Result<(), Problem>
     check("the ring would have", tokens(nodes, per_weight), "tokens", TOKENS_MAX)
 }
 
-/// Checks one of the two rings of a change.
-pub(super) fn check_change(nodes: &[Node], tokens: u64, copies: u16) -> Result<(), Problem> {
+/// Checks the ring before or after a membership change, which has this many tokens.
+pub(super) fn check_ring_of_plan(nodes: &[Node], tokens: u64, copies: u16) -> Result<(), Problem> {
     let copies = usize::from(copies).clamp(1, nodes.len().max(1));
     check("the ring would have", tokens, "tokens", CHANGE_TOKENS_MAX / copies as u64)?;
-    // The search for the last replica passes the tokens of the other replicas, which may be the heaviest.
+
+    // The search for the last replica skips the tokens of the nodes that have the other replicas. In the worst
+    // case, those are the heaviest nodes.
     let mut weights: Vec<_> = nodes.iter().map(weight).collect();
     weights.sort_unstable();
-    let others: u64 = weights.iter().rev().skip(copies - 1).sum();
-    let visits = tokens.saturating_mul(weights.iter().sum::<u64>() / others.max(1));
+    let total_weight: u64 = weights.iter().sum();
+    let remaining_weight: u64 = weights.iter().rev().skip(copies - 1).sum();
+    let visits = tokens.saturating_mul(total_weight / remaining_weight.max(1));
     check("with such uneven weights, the plan would visit", visits, "tokens", VISITS_MAX)
 }
 
 /// Checks the tokens that a change adds or removes, each of which may move an arc for every replica.
-pub(super) fn check_changed(
+pub(super) fn check_changed_tokens(
     before: &[Node],
     after: &[Node],
     per_weight: u32,
     copies: u16,
 ) -> Result<(), Problem> {
-    let mut old: BTreeMap<_, _> = before.iter().map(|node| (node.name(), weight(node))).collect();
-    let changed: u64 =
-        after.iter().map(|node| weight(node).abs_diff(old.remove(node.name()).unwrap_or(0))).sum();
-    let changed = (changed + old.values().sum::<u64>()).saturating_mul(per_weight.into());
-    check("the plan would have up to", changed.saturating_mul(copies.into()), "moves", MOVES_MAX)
+    let mut old_weights: BTreeMap<_, _> = before.iter().map(|node| (node.name(), weight(node))).collect();
+    let mut changed_weight = 0;
+    for node in after {
+        let old_weight = old_weights.remove(node.name()).unwrap_or(0);
+        changed_weight += weight(node).abs_diff(old_weight);
+    }
+    // The nodes that remain in the map are removed by the change.
+    changed_weight += old_weights.values().sum::<u64>();
+
+    let changed_tokens = changed_weight.saturating_mul(per_weight.into());
+    check("the plan would have up to", changed_tokens.saturating_mul(copies.into()), "moves", MOVES_MAX)
 }
 
 pub(super) fn check_moves(moves: u32) -> Result<(), Problem> {
@@ -57,10 +67,10 @@ pub(super) fn check_moves(moves: u32) -> Result<(), Problem> {
         .map_err(|problem| problem.hint("use fewer tokens or slots"))
 }
 
-/// Each wave is chosen from all moves.
+/// Checks the cost of a schedule, which visits all moves for each wave. A wave is a set of concurrent moves.
 pub(super) fn check_waves(waves: usize, moves: u32) -> Result<(), Problem> {
     let max = VISITS_MAX / u64::from(moves.max(1));
-    check(&format!("{} moves would take at least", count(moves.into())), waves as u64, "waves", max)
+    check(&format!("{} moves would take at least", format_count(moves.into())), waves as u64, "waves", max)
         .map_err(|problem| problem.hint("raise --per-node, or use fewer tokens or slots"))
 }
 
@@ -68,7 +78,12 @@ fn check(subject: &str, number: u64, unit: &str, max: u64) -> Result<(), Problem
     if number <= max {
         return Ok(());
     }
-    Err(Problem::new(format!("{subject} {} {unit}; the limit is {}", count(number), count(max))).hint(HINT))
+    Err(Problem::new(format!(
+        "{subject} {} {unit}; the limit is {}",
+        format_count(number),
+        format_count(max)
+    ))
+    .hint(HINT))
 }
 
 fn weight(node: &Node) -> u64 {

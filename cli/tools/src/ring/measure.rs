@@ -21,7 +21,7 @@ pub(super) struct Balance {
     pub(super) deviation: f64,
 }
 
-/// The share of a node and its fair share.
+/// The fraction of the keys that a node has, and the fraction that its weight entitles it to.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(super) struct Share {
     pub(super) node: String,
@@ -43,7 +43,7 @@ pub(super) fn shares(table: &dyn Place, actual: impl Fn(&Node) -> f64) -> Vec<Sh
     table.nodes().by_name().map(|(_, node)| share(node)).collect()
 }
 
-/// The shares of the nodes in these keys.
+/// Estimates the shares of the nodes by placing these keys.
 pub(super) fn sampled(table: &dyn Place, keys: impl ExactSizeIterator<Item: AsRef<str>>) -> Vec<Share> {
     let total = to_f64(keys.len() as u64).max(1.0);
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
@@ -97,7 +97,7 @@ pub(super) fn moved(before: &dyn Place, after: &dyn Place, keys: &[String]) -> M
 }
 
 /// The smallest fraction of the keys that has to move: the growth of all nodes whose relative weight grows.
-pub(super) fn minimum(before: &[Node], after: &[Node]) -> f64 {
+pub(super) fn minimum_moved(before: &[Node], after: &[Node]) -> f64 {
     let weight_fractions = |nodes: &[Node]| -> BTreeMap<String, f64> {
         let total: f64 = nodes.iter().map(|node| f64::from(node.weight().get())).sum();
         nodes.iter().map(|node| (node.name().to_owned(), f64::from(node.weight().get()) / total)).collect()
@@ -109,7 +109,7 @@ pub(super) fn minimum(before: &[Node], after: &[Node]) -> f64 {
 
 /// Measures the time in nanoseconds from the bytes of a key to its node, for sequential lookups. Returns the
 /// best of several rounds.
-pub(super) fn lookup(table: &dyn Place, keys: &[String]) -> f64 {
+pub(super) fn lookup_nanos(table: &dyn Place, keys: &[String]) -> f64 {
     const ROUNDS: u32 = 5;
     let round = || {
         let started = Instant::now();
@@ -123,7 +123,7 @@ pub(super) fn lookup(table: &dyn Place, keys: &[String]) -> f64 {
     best.as_secs_f64() * 1e9 / to_f64(keys.len() as u64).max(1.0)
 }
 
-#[expect(clippy::cast_precision_loss, reason = "for people")]
+#[expect(clippy::cast_precision_loss, reason = "the result is only displayed")]
 pub(super) fn to_f64(count: u64) -> f64 {
     count as f64
 }

@@ -42,13 +42,15 @@ fn write(title: &str, shares: &[Share], svg: &mut String) -> fmt::Result {
     Ok(())
 }
 
+/// Writes the row of one node. The share `largest` fills the whole width of a bar.
+#[expect(clippy::cast_precision_loss, reason = "pixels are small numbers")]
 fn bar(row: usize, share: &Share, largest: f64, svg: &mut String) -> fmt::Result {
     let y = TITLE_HEIGHT + row * ROW_HEIGHT;
     let baseline = y + 15;
-    let pixels = |fraction: f64| fraction / largest * 480.0;
+    let pixels = |fraction: f64| fraction / largest * BAR_WIDTH as f64;
     let class = if share.actual > share.fair { "much" } else { "few" };
     let name = shorten_inside(&share.node, NAME_MAX);
-    let mark = 200.0 + pixels(share.fair);
+    let mark = NAMES_WIDTH as f64 + pixels(share.fair);
     writeln!(
         svg,
         "<g><title>{}: {} of all, {} is fair</title>\
@@ -71,7 +73,7 @@ fn bar(row: usize, share: &Share, largest: f64, svg: &mut String) -> fmt::Result
     )
 }
 
-/// `9.09 %`
+/// Formats a fraction as a percentage, as in `9.09 %`.
 pub(super) fn percent(fraction: f64) -> String {
     format!("{:.2} %", fraction * 100.0)
 }

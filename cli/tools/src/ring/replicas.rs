@@ -19,12 +19,18 @@ pub(super) struct Replicas {
 
 impl Replicas {
     pub(super) fn rule(&self) -> Rule {
-        let rule = self.even.iter().fold(Rule::copies(self.count), |rule, &level| rule.even(level));
-        self.strict.iter().fold(rule, |rule, &level| rule.strict(level))
+        let mut rule = Rule::copies(self.count);
+        for level in &self.even {
+            rule = rule.even(*level);
+        }
+        for level in &self.strict {
+            rule = rule.strict(*level);
+        }
+        rule
     }
 
     /// The widest level at which each domain has at most one replica.
-    pub(super) fn apart(&self) -> Option<u32> {
+    pub(super) fn separation_level(&self) -> Option<u32> {
         self.strict.iter().min().and_then(|&level| u32::try_from(level).ok())
     }
 }

@@ -2,6 +2,8 @@
 
 use std::net::Ipv6Addr;
 
+const UNPRIVILEGED_PORT_MIN: u16 = 1024;
+
 /// What the names in a list of nodes mean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Naming {
@@ -15,7 +17,7 @@ pub(super) enum Naming {
 
 impl Naming {
     /// Splits a server into the name that is hashed and the weight, if it has one.
-    pub(super) fn split(self, server: &str) -> Option<(&str, &str)> {
+    pub(super) fn split_weight(self, server: &str) -> Option<(&str, &str)> {
         if self == Self::Plain {
             return None;
         }
@@ -32,8 +34,9 @@ impl Naming {
         let (host, port) = address.rsplit_once(':')?;
         let is_host = if host.contains(':') {
             // `::1:6379:1` could also be a host and a port, but no cache listens on such a low port.
-            let could_be_port = weight.parse::<u16>().is_ok_and(|port| port >= 1024);
-            is_ipv6(host) && !(is_ipv6(address) && could_be_port)
+            let could_be_port = weight.parse::<u16>().is_ok_and(|port| port >= UNPRIVILEGED_PORT_MIN);
+            let is_host_and_port = is_ipv6(address) && could_be_port;
+            is_ipv6(host) && !is_host_and_port
         } else {
             !host.is_empty()
         };
@@ -41,7 +44,7 @@ impl Naming {
     }
 
     /// Rewrites a line with such a server as `NAME weight=N`. The words after it stay.
-    pub(super) fn line(self, line: &str) -> Result<String, String> {
+    pub(super) fn normalize_line(self, line: &str) -> Result<String, String> {
         let mut item = line.trim();
         if self == Self::Twemproxy {
             if item == "servers:" {
@@ -56,14 +59,15 @@ impl Naming {
         }
 
         let mut words = item.split_whitespace().peekable();
-        let Some((mut name, weight)) = words.next().and_then(|server| self.split(server)) else {
+        let Some((mut name, weight)) = words.next().and_then(|server| self.split_weight(server)) else {
             return Ok(line.to_owned());
         };
 
         if self == Self::Twemproxy
             && let Some(alias) = words.next_if(|word| !word.contains('='))
         {
-            // The ring omits this port from names, which twemproxy does only for addresses.
+            // Our ring drops memcached's default port from every name before it hashes it. twemproxy drops it
+            // only from addresses, so the placements would differ.
             if alias.ends_with(":11211") {
                 return Err(format!(
                     "a server name that ends in :11211, such as {alias:?}, is not supported"
@@ -88,11 +92,11 @@ mod tests {
     #[test]
     fn only_a_number_after_the_port_is_a_weight() {
         for address in ["cache:11211", "10.0.0.1:6379", "[::1]:6379", "::1:6379", "2001:db8::7:1:11211"] {
-            assert_eq!(Naming::Twemproxy.split(address), None, "{address}");
-            assert_eq!(Naming::Twemproxy.split(&format!("{address}:2")), Some((address, "2")));
+            assert_eq!(Naming::Twemproxy.split_weight(address), None, "{address}");
+            assert_eq!(Naming::Twemproxy.split_weight(&format!("{address}:2")), Some((address, "2")));
         }
-        assert_eq!(Naming::Twemproxy.split("/run/cache:2"), Some(("/run/cache:", "2")));
-        assert_eq!(Naming::Twemproxy.split("north:rack:2"), None);
-        assert_eq!(Naming::Plain.split("cache:11211:2"), None);
+        assert_eq!(Naming::Twemproxy.split_weight("/run/cache:2"), Some(("/run/cache:", "2")));
+        assert_eq!(Naming::Twemproxy.split_weight("north:rack:2"), None);
+        assert_eq!(Naming::Plain.split_weight("cache:11211:2"), None);
     }
 }

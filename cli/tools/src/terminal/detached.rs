@@ -13,7 +13,7 @@ const BYTES_MAX: usize = 1 << 20;
 /// How long the end of the process may wait for a reader.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// One of the two outputs of a process.
+/// The queue in front of standard output or standard error.
 #[derive(Debug, Default)]
 pub struct Detached {
     backlog: Mutex<Backlog>,
@@ -33,7 +33,7 @@ impl Detached {
     pub(super) fn push(&self, lines: &[u8]) {
         let mut backlog = self.lock();
         if backlog.lines.len() + lines.len() > BYTES_MAX {
-            backlog.dropped += count(&backlog.lines);
+            backlog.dropped += count_lines(&backlog.lines);
             backlog.lines.clear();
         }
         backlog.lines.extend_from_slice(lines);
@@ -78,7 +78,7 @@ impl Detached {
     }
 }
 
-/// The log writes each event at once.
+/// For the logger, which writes each event in one call.
 impl Write for &Detached {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.push(bytes);
@@ -90,7 +90,7 @@ impl Write for &Detached {
     }
 }
 
-fn count(lines: &[u8]) -> usize {
+fn count_lines(lines: &[u8]) -> usize {
     lines.split_inclusive(|byte| *byte == b'\n').count()
 }
 
