@@ -1,5 +1,5 @@
 //! `quorate certificate`.
-#![allow(clippy::disallowed_types, reason = "certificates end at a time")]
+#![allow(clippy::disallowed_types, reason = "the expiry of a certificate is a wall-clock time")]
 
 use std::{
     fs,
@@ -47,7 +47,7 @@ fn certificates_do_not_outlive_their_authority() {
     assert_eq!(read("node-1/ca.crt"), read("ca.crt"));
     assert_eq!(read("ca.key"), key);
 
-    // Another authority's certificate in the same file would be lost.
+    // A file with several certificates is not renewed, because the others would be lost.
     fs::write(file("ca.crt"), old.repeat(2)).unwrap();
     let rejected = certify("90");
     assert!(!rejected.status.success());

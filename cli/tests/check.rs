@@ -116,7 +116,7 @@ fn a_malformed_file_gets_an_error_and_no_verdict() {
         let bad = files.write(name, &text);
         let result = check(&["--model", "cas-register", &bad, &good]);
         assert_eq!(result.status.code(), Some(BAD_INPUT), "{name}");
-        assert_eq!(stdout(&result), format!("{good}\ttrue\n"), "the others are judged");
+        assert_eq!(stdout(&result), format!("{good}\ttrue\n"), "the other file is still checked");
         let error = stderr(&result);
         assert!(error.contains(&format!("error: {bad}: {expected}")), "{expected} is not in {error}");
     }
@@ -152,40 +152,36 @@ fn every_format_is_read() {
     assert_eq!(check(&["--model", "kv", "--format", "porcupine-kv", &kv]).status.code(), Some(SUCCESS));
 }
 
-/// Operations in sequence: a process, and `w` or `r` with a key and a value.
-fn registers(steps: &[(u64, &str, &str, u64)]) -> String {
-    let line = |(process, f, key, value): &(u64, &str, &str, u64)| {
-        let f = if *f == "w" { "write" } else { "read" };
-        let end = |kind| format!("{{:process {process}, :type :{kind}, :f :{f}, :value [:{key} {value}]}}\n");
-        end("invoke") + &end("ok")
-    };
-    steps.iter().map(line).collect()
+/// A write that completes before the next operation begins.
+fn write(process: u64, key: &str, value: u64) -> String {
+    completed(process, "write", &format!("[:{key} {value}]"))
+}
+
+/// A read that returns `value` before the next operation begins.
+fn read(process: u64, key: &str, value: u64) -> String {
+    completed(process, "read", &format!("[:{key} {value}]"))
+}
+
+/// The invocation of an operation, followed by its successful completion.
+fn completed(process: u64, f: &str, value: &str) -> String {
+    entry(process, "invoke", f, value) + &entry(process, "ok", f, value)
 }
 
 #[test]
 fn each_weak_model_forbids_exactly_its_litmus_tests() {
     let files = Files::new();
-    let store_buffering = files.write(
-        "sb.edn",
-        registers(&[(0, "w", "x", 1), (0, "r", "y", 0), (1, "w", "y", 1), (1, "r", "x", 0)]),
-    );
-    let message_passing = files.write(
-        "mp.edn",
-        registers(&[(0, "w", "x", 1), (0, "w", "y", 1), (1, "r", "y", 1), (1, "r", "x", 0)]),
-    );
+    let store_buffering = files
+        .write("sb.edn", [write(0, "x", 1), read(0, "y", 0), write(1, "y", 1), read(1, "x", 0)].concat());
+    let message_passing = files
+        .write("mp.edn", [write(0, "x", 1), write(0, "y", 1), read(1, "y", 1), read(1, "x", 0)].concat());
     let causality = files.write(
         "wrc.edn",
-        registers(&[
-            (0, "w", "x", 1),
-            (1, "r", "x", 1),
-            (1, "w", "y", 1),
-            (2, "r", "y", 1),
-            (2, "r", "x", 0),
-        ]),
+        [write(0, "x", 1), read(1, "x", 1), write(1, "y", 1), read(2, "y", 1), read(2, "x", 0)].concat(),
     );
-    let stale = files.write("stale.edn", registers(&[(0, "w", "x", 1), (1, "r", "x", 0)]));
-    let good = files.write("good.edn", registers(&[(0, "w", "x", 1), (1, "r", "x", 1)]));
+    let stale = files.write("stale.edn", [write(0, "x", 1), read(1, "x", 0)].concat());
+    let good = files.write("good.edn", [write(0, "x", 1), read(1, "x", 1)].concat());
 
+    // The verdicts are for these histories: store buffering, message passing, causality, stale and good.
     for (model, verdicts) in [
         ("linearizable", [false, false, false, false, true]),
         ("sequential", [false, false, false, true, true]),
@@ -238,7 +234,7 @@ fn each_weak_model_forbids_exactly_its_litmus_tests() {
 #[test]
 fn causal_models_reject_a_value_that_is_written_twice() {
     let files = Files::new();
-    let twice = files.write("twice.edn", registers(&[(0, "w", "x", 1), (1, "w", "x", 1), (0, "r", "x", 1)]));
+    let twice = files.write("twice.edn", [write(0, "x", 1), write(1, "x", 1), read(0, "x", 1)].concat());
     let result = check(&["--model", "causal", &twice]);
     assert_eq!(result.status.code(), Some(BAD_INPUT));
     assert_eq!(stdout(&result), "");
@@ -300,6 +296,7 @@ fn transactions_are_checked_at_the_requested_level() {
 #[test]
 fn anomalies_of_registers_are_explained() {
     let files = Files::new();
+    // Each transaction has its own process, and all are concurrent.
     let history = |txns: &[&str]| {
         let line = |kind, (process, ops): (usize, &&str)| {
             format!("{{:process {process}, :type :{kind}, :f :txn, :value {ops}}}\n")
@@ -401,12 +398,9 @@ fn a_bank_must_keep_its_total_and_have_no_negative_balance() {
 #[test]
 fn a_long_fork_violates_prefix_consistency() {
     let files = Files::new();
-    let write = |key| format!("[[:w {key} 1]]");
     let fork = [
-        entry(0, "invoke", "write", &write(0)),
-        entry(0, "ok", "write", &write(0)),
-        entry(1, "invoke", "write", &write(1)),
-        entry(1, "ok", "write", &write(1)),
+        completed(0, "write", "[[:w 0 1]]"),
+        completed(1, "write", "[[:w 1 1]]"),
         entry(2, "invoke", "read", "[[:r 0 nil] [:r 1 nil]]"),
         entry(2, "ok", "read", "[[:r 0 1] [:r 1 nil]]"),
         entry(3, "invoke", "read", "[[:r 1 nil] [:r 0 nil]]"),

@@ -9,6 +9,7 @@ use crate::{
     exit_code::{BAD_INPUT, SUCCESS, VIOLATION},
 };
 
+/// A valid log, in which alice sends a message to bob and gets a reply.
 const PING: &str = "\
 asks
 alice {\"alice\": 1}
@@ -61,7 +62,6 @@ fn an_invalid_clock_is_reported_with_its_column() {
     assert_contains(&stderr(&result), "hint: write a clock as {a:1, b:2}");
 }
 
-/// An export of the simulator keeps the rules of vector clocks.
 #[test]
 fn logs_exported_by_the_simulator_have_valid_clocks() {
     let files = Files::new();

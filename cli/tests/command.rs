@@ -4,8 +4,8 @@ use std::{net::TcpListener, process::Output};
 
 use crate::{
     common::{
-        Client, Nodes, Process, assert_contains, eventually, free_ports, output, output_for, quorate, stderr,
-        stdout,
+        Client, Nodes, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, output,
+        output_for, quorate, stderr, stdout,
     },
     exit_code::{FAILURE, SUCCESS, USAGE},
 };
@@ -129,13 +129,13 @@ fn bench_reports_throughput_and_latency() {
 fn bench_skips_an_unreachable_node() {
     let nodes = Nodes::start(1);
     let unused_port = free_ports(1).to_string();
-    let only = nodes.address(1);
+    let reachable = nodes.address(1);
     let bench = output(&[
         "bench",
         "--client",
         &unused_port,
         "--client",
-        &only,
+        &reachable,
         "--clients",
         "1",
         "--seconds",
@@ -165,7 +165,7 @@ fn bench_continues_after_the_leader_is_killed() {
     eventually("more writes", || applied(&nodes, leader).filter(|applied| *applied > before + 100));
 }
 
-/// `quorate cluster`, with the port of its first node.
+/// Starts `quorate cluster` with this port for its first node, and waits for a leader.
 pub(crate) fn cluster(folder: &std::path::Path, port: u16) -> Process {
     let data = folder.join("data");
     let port = port.to_string();
@@ -175,6 +175,7 @@ pub(crate) fn cluster(folder: &std::path::Path, port: u16) -> Process {
     running
 }
 
+/// Sets a key to 1 through the node at this port, and retries until that succeeds.
 pub(crate) fn set(port: u16, key: &str) {
     eventually("a write", || (Client::open(port)?.call(&["SET", key, "1"])? == "OK").then_some(()));
 }
@@ -196,11 +197,12 @@ fn cluster_explains_busy_ports_and_other_members() {
     let folder = tempfile::tempdir().unwrap();
     let port = free_ports(3);
     let data = folder.path().to_str().unwrap();
-    let busy = TcpListener::bind(("127.0.0.1", port + 101)).unwrap();
+    let peer_port_of_node_2 = port + PEER_PORT_OFFSET + 1;
+    let busy = TcpListener::bind(("127.0.0.1", peer_port_of_node_2)).unwrap();
     let rejected = output(&["cluster", "--port", &port.to_string(), "--data", data]);
     assert_eq!(rejected.status.code(), Some(FAILURE));
 
-    let expected = format!("127.0.0.1:{} is in use by another program; node 2 needs it", port + 101);
+    let expected = format!("127.0.0.1:{peer_port_of_node_2} is in use by another program; node 2 needs it");
     assert_contains(&stderr(&rejected), &expected);
     assert_contains(&stderr(&rejected), "--port");
 

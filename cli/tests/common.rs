@@ -163,34 +163,51 @@ pub fn wait_for_a_leader_among(node: &Process, nodes: &[u16]) {
 pub fn free_ports(count: u16) -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     thread_local!(static RESERVED: Cell<Vec<UdpSocket>> = const { Cell::new(Vec::new()) });
-    assert!(count <= 10);
+    assert!(count <= BLOCK_PORTS);
 
     let is_free = |port| TcpListener::bind(("127.0.0.1", port)).is_ok();
+    let is_free_for_node =
+        |port| is_free(port) && is_free(port + PEER_PORT_OFFSET) && is_free(port + METRICS_PORT_OFFSET);
     let (port, reservation) = eventually("free ports", || {
-        let block =
-            u16::try_from(std::process::id().wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % 600)
-                .unwrap();
-        let port = 12_000 + block / 10 * 300 + block % 10 * 10;
+        let attempt = NEXT.fetch_add(1, Ordering::Relaxed);
+        let port = first_port_of_block(std::process::id().wrapping_add(attempt));
         let reservation = UdpSocket::bind(("127.0.0.1", port)).ok()?;
-        (port..port + count)
-            .all(|port| {
-                is_free(port) && is_free(port + PEER_PORT_OFFSET) && is_free(port + METRICS_PORT_OFFSET)
-            })
-            .then_some((port, reservation))
+        (port..port + count).all(is_free_for_node).then_some((port, reservation))
     });
+
     let mut reserved = RESERVED.take();
     reserved.push(reservation);
     RESERVED.set(reserved);
     port
 }
 
+/// The number of client ports in a block.
+const BLOCK_PORTS: u16 = 10;
+
+/// The first port of the block with this number, modulo the number of blocks.
+///
+/// Ten blocks form a group. Its 100 client ports are followed by 100 peer ports and 100 metrics ports.
+fn first_port_of_block(number: u32) -> u16 {
+    const LOWEST_PORT: u16 = 12_000;
+    const BLOCKS: u32 = 600;
+    const BLOCKS_PER_GROUP: u16 = 10;
+    const GROUP_PORTS: u16 = 300;
+
+    let block = u16::try_from(number % BLOCKS).unwrap();
+    let group = block / BLOCKS_PER_GROUP;
+    let block_in_group = block % BLOCKS_PER_GROUP;
+    LOWEST_PORT + group * GROUP_PORTS + block_in_group * BLOCK_PORTS
+}
+
 /// Several nodes, each started with `quorate serve`.
 pub struct Nodes {
     pub folder: TempDir,
+    /// The client port of node 1.
     pub port: u16,
     count: u16,
     /// More options of `quorate serve`.
     options: &'static [&'static str],
+    /// The process of each node, or `None` if it was killed.
     running: Vec<Option<Process>>,
 }
 
@@ -236,11 +253,11 @@ impl Nodes {
         self.restart_with(id, |arguments| quorate(arguments));
     }
 
-    /// `call` makes the command from its arguments.
-    pub fn restart_with(&mut self, id: u16, call: impl FnOnce(&[&str]) -> Command) {
+    /// Starts a node with the command that `make_command` builds from the node's arguments.
+    pub fn restart_with(&mut self, id: u16, make_command: impl FnOnce(&[&str]) -> Command) {
         let arguments = self.arguments(id);
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-        let running = Process::start(call(&arguments));
+        let running = Process::start(make_command(&arguments));
         running.wait_for("ready node=");
         *self.slot(id) = Some(running);
     }
@@ -272,7 +289,7 @@ impl Nodes {
         self.slot(id).as_mut().unwrap()
     }
 
-    /// `kill -9`
+    /// Kills a node as `kill -9` does, by dropping its process.
     pub fn kill(&mut self, id: u16) {
         *self.slot(id) = None;
     }
@@ -281,7 +298,7 @@ impl Nodes {
         self.running.get_mut(usize::from(id) - 1).unwrap()
     }
 
-    /// The leader that a majority follows.
+    /// Waits for a leader that a majority follows.
     pub fn leader(&mut self) -> u16 {
         let alive: Vec<u16> = self.ids().filter(|id| self.slot(*id).is_some()).collect();
         for node in self.running.iter().flatten() {
@@ -297,7 +314,7 @@ impl Nodes {
         })
     }
 
-    /// A line of INFO.
+    /// The value of a field in a node's reply to INFO.
     pub fn info(&self, id: u16, field: &str) -> Option<String> {
         let text = Client::open(self.client_port(id))?.call(&["INFO"])?;
         let line = text.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'))?;
@@ -322,7 +339,8 @@ impl Client {
         Some(Self { stream: BufReader::new(stream) })
     }
 
-    /// The reply without the first byte of strings and numbers; `None` if the connection broke.
+    /// Sends a command, and returns the reply as text: a string or number as it is, nil as `(nil)`, and an
+    /// error with its leading `-`. Returns `None` if the connection broke.
     pub fn call(&mut self, words: &[&str]) -> Option<String> {
         let mut request = format!("*{}\r\n", words.len());
         for word in words {
@@ -338,7 +356,7 @@ impl Client {
         match line.split_at_checked(1)? {
             ("$", "-1") => Some("(nil)".to_owned()),
             ("$", length) => {
-                let mut bytes = vec![0; length.parse::<usize>().ok()? + 2];
+                let mut bytes = vec![0; length.parse::<usize>().ok()? + "\r\n".len()];
                 self.stream.read_exact(&mut bytes).ok()?;
                 String::from_utf8(bytes).ok()?.strip_suffix("\r\n").map(str::to_owned)
             }

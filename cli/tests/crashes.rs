@@ -47,7 +47,7 @@ fn writes_continue_after_the_leader_is_killed_and_it_rejoins() {
     assert_eq!(nodes.client(leader).call(&["GET", "before"]).as_deref(), Some("1"));
     assert_eq!(nodes.client(leader).call(&["GET", "meanwhile"]).as_deref(), Some("2"));
 
-    // This node is needed again, because there is no majority without it.
+    // Once another node is killed, every majority needs the restarted node.
     let other = nodes.ids().find(|id| *id != leader && *id != survivor).unwrap();
     nodes.kill(other);
     set(&nodes, leader, "after", "3");
@@ -72,9 +72,11 @@ fn killing_all_nodes_loses_no_acknowledged_write() {
             })
         })
         .collect();
+
+    let keys_min = if is_full() { 600 } else { 90 };
     eventually("enough writes", || {
         let keys: u32 = nodes.client(1).call(&["DBSIZE"])?.parse().ok()?;
-        (keys >= if is_full() { 600 } else { 90 }).then_some(())
+        (keys >= keys_min).then_some(())
     });
     for id in nodes.ids() {
         nodes.kill(id);
@@ -107,7 +109,10 @@ fn without_a_majority_nothing_is_acknowledged() {
     set(&nodes, 3, "before", "1");
     let leader = nodes.leader();
     let survivor = nodes.ids().find(|id| *id != leader).unwrap();
-    nodes.ids().filter(|id| *id != survivor).for_each(|id| nodes.kill(id));
+    for id in nodes.ids().filter(|id| *id != survivor) {
+        nodes.kill(id);
+    }
+
     let reply = nodes.client(survivor).call(&["SET", "lonely", "1"]).unwrap();
     // The node may have forwarded the command to a leader whose loss it has not noticed yet.
     assert!(reply.starts_with("-CLUSTERDOWN") || reply.starts_with("-UNKNOWN"), "{reply}");

@@ -12,8 +12,8 @@ fn a_dump_is_restored_into_an_empty_store_only() {
     let nodes = Nodes::start(1);
     let file = nodes.folder.path().join("store.quorate");
     let file = file.to_str().unwrap();
-    let client = ["--client", &nodes.address(1)];
-    let run = |command: &str| output(&[command, file, client[0], client[1]]);
+    let address = nodes.address(1);
+    let run = |command: &str| output(&[command, file, "--client", &address]);
     let long = "x".repeat(100_000);
     assert_eq!(nodes.client(1).call(&["MSET", "a", "1", "b", &long]).as_deref(), Some("OK"));
 
@@ -103,7 +103,11 @@ fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
 
     // Skip the file's header and the frames, up to the padding.
     let mut intact = FILE_HEADER_BYTES;
-    while let length @ ..PADDING = u32::from_le_bytes(bytes[intact..][..4].try_into().unwrap()) {
+    loop {
+        let length = u32::from_le_bytes(bytes[intact..][..4].try_into().unwrap());
+        if length >= PADDING {
+            break;
+        }
         intact += FRAME_HEADER_BYTES + length as usize;
     }
 

@@ -106,7 +106,7 @@ fn a_plan_is_read_in_each_encoding() {
 #[test]
 fn certificates_and_keys_are_read_in_each_encoding() {
     let folder = tempfile::tempdir().unwrap();
-    // This reads the files that exist, and opens those of the node as the node does.
+    // A renewal reads the existing files, and then loads the node's files as the node would.
     let renew = || output(&["certificate", "1=node-a", "--folder", folder.path().to_str().unwrap()]);
     assert!(renew().status.success());
 

@@ -4,9 +4,10 @@ use serde_json::{Value, json};
 
 use crate::common::{Files, assert_contains, output, stderr, stdout, success};
 
-/// It would change the color, and add a line that looks like a verdict.
+/// A name that would change the color, and add a line that looks like a verdict, if it were not escaped.
 const NAME: &str = "x\u{1b}[31m\u{9b}\nother.edn\ttrue";
 
+/// A history in JSON, with one entry of the operation `f` for each of these types.
 fn history(process: &Value, f: &str, types: &[&str]) -> String {
     let entry = |kind| json!({ "process": process, "type": kind, "f": f, "value": 1 }).to_string() + "\n";
     types.iter().map(entry).collect()

@@ -7,7 +7,7 @@ use crate::{
     exit_code::{BAD_INPUT, FAILURE, SUCCESS, VIOLATION},
 };
 
-/// A write, a pending write, and a read of the initial value.
+/// A history with a stale read in lines 8 and 9: it returns 7 after 1 was written. The write of 2 is pending.
 const STALE: &str = "\
 {:process 0, :type :invoke, :f :write, :value 7}
 {:process 0, :type :ok, :f :write, :value 7}
@@ -84,7 +84,7 @@ fn a_minimized_history_keeps_its_format_and_its_violation() {
 {:process 2, :type :ok, :f :read, :value 7}
 ";
     assert_eq!(files.read("small.edn"), expected);
-    assert_eq!(check(&[&out]).status.code(), Some(VIOLATION), "it is a violation still");
+    assert_eq!(check(&[&out]).status.code(), Some(VIOLATION), "the minimized history is a violation too");
 
     let json = r#"[{"process": 0, "type": "invoke", "f": "write", "value": "a\"b"},
 {"process": 0, "type": "ok", "f": "write", "value": "a\"b"},

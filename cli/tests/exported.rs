@@ -1,17 +1,17 @@
-//! Tests `quorate check` and `quorate clock` on exports of `quorate sim`, and other small commands.
+//! Tests `quorate check` on the histories that the simulator exports.
 
 use std::{fs, path::Path};
+
+use quorate_consistency::spec::{CasOp, CasRet};
+use quorate_machine::{Tag, Time};
+use quorate_sim::{Call, History, Kind, depth::is_full, export::Exported};
+use quorate_subjects::replicas::{FOLLOWER_READS, PRIMARY_READS, Replicas, Trouble, history, plan};
+use tempfile::TempDir;
 
 use crate::{
     common::{assert_contains, output, stderr, stdout},
     exit_code::{BAD_INPUT, SUCCESS, VIOLATION},
 };
-use quorate_consistency::spec::{CasOp, CasRet};
-use quorate_machine::{Tag, Time};
-use quorate_sim::depth::is_full;
-use quorate_sim::{Call, History, Kind, export::Exported};
-use quorate_subjects::replicas::{FOLLOWER_READS, PRIMARY_READS, Replicas, Trouble, history, plan};
-use tempfile::TempDir;
 
 /// Checks a file. Returns the verdict with its explanation, and the exit code.
 fn check(model: &[&str], file: &Path) -> (String, Option<i32>) {
@@ -38,6 +38,7 @@ fn exported_histories_of_raft_and_the_store_are_linearizable() {
             let sim = output(&[&["sim", machine][..], &arguments].concat());
             assert!(sim.status.success(), "{}", stderr(&sim));
 
+            // A history in which nothing succeeded would have the verdict `unknown`.
             let success_marker = if extension == "edn" { ":ok" } else { "\"Output\":{" };
             if !fs::read_to_string(&file).unwrap().contains(success_marker) {
                 continue;
@@ -59,8 +60,8 @@ fn exported_histories_of_raft_and_the_store_are_linearizable() {
     assert!(files >= files_min);
 }
 
-/// Replicas that reply from their own state are found by the export alone. With a primary there is no
-/// violation.
+/// Reads from followers can be stale, and the exported file is enough to show that. Reads from the primary
+/// are linearizable.
 #[test]
 fn a_stale_read_is_found_in_the_file() {
     let folder = TempDir::new().unwrap();
@@ -93,6 +94,7 @@ fn a_stale_read_is_found_in_the_file() {
     assert_eq!(fresh, 8);
 }
 
+/// Writes a history in Jepsen's and in Porcupine's format, and returns both files.
 fn export<Op: Exported>(folder: &TempDir, name: &str, history: &History<Op>) -> [std::path::PathBuf; 2] {
     [("edn", history.jepsen()), ("json", history.porcupine())].map(|(extension, text)| {
         let file = folder.path().join(format!("{name}.{extension}"));
@@ -131,7 +133,8 @@ fn an_exported_cas_register_history_keeps_its_verdict() {
     history.push(Tag(6), Kind::Invoke, Call::asked(CasOp::Read), Time::ZERO);
     history.push(Tag(6), Kind::Ok, Call::answered(CasOp::Read, CasRet::Value(5)), Time::ZERO);
     for file in export(&folder, "bad", &history) {
-        assert!(check(&["cas-register", "--init", "0"], &file).0.starts_with("false\n"));
+        let (verdict, _) = check(&["cas-register", "--init", "0"], &file);
+        assert!(verdict.starts_with("false\n"));
     }
 }
 

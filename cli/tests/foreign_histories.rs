@@ -7,6 +7,7 @@ use crate::{
 
 /// The result of `quorate check` for one file.
 struct Outcome {
+    /// The verdict, or the whole line with `--json`.
     verdict: String,
     exit_code: Option<i32>,
     errors: String,
@@ -109,9 +110,9 @@ fn a_history_in_which_nothing_succeeded_is_unknown() {
         }
     }
 
-    let Outcome { verdict: json, exit_code, .. } =
-        check("aborted.plume", "w(1,1,0,-1)\n", &["--weakest", "--json"]);
-    assert_eq!(exit_code, Some(UNKNOWN), "{json}");
+    let outcome = check("aborted.plume", "w(1,1,0,-1)\n", &["--weakest", "--json"]);
+    let json = outcome.verdict;
+    assert_eq!(outcome.exit_code, Some(UNKNOWN), "{json}");
     assert!(json.contains(r#""strongest":[],"holds":null"#), "{json}");
 }
 

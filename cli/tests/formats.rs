@@ -170,7 +170,7 @@ fn conversion_to_native_keeps_the_meaning_of_a_failed_cas() {
     assert_eq!(stderr(&result), "");
     assert_eq!(result.status.code(), Some(SUCCESS));
 
-    // By default, the failure means that it found another value, which is impossible here.
+    // In this format, a failed cas has found another value. That is impossible here, since the register is nil.
     for arguments in [&["--model", "cas-register", &log][..], &[native]] {
         assert_eq!(check(arguments).exit_code, Some(VIOLATION), "{arguments:?}");
     }
@@ -192,14 +192,7 @@ fn a_porcupine_history_survives_conversion_to_native_and_back() {
     assert_eq!(check(&[native]), Checked::new(format!("{native}\ttrue\n"), SUCCESS));
 
     let back = convert(&["--to", "porcupine-kv", native]);
-    assert!(
-        stdout(&back).ends_with(
-            ":f :get, :value \"\", :key \"k\"}
-"
-        ),
-        "{}",
-        stdout(&back)
-    );
+    assert!(stdout(&back).ends_with(":f :get, :value \"\", :key \"k\"}\n"), "{}", stdout(&back));
 }
 
 #[test]

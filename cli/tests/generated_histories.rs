@@ -25,6 +25,7 @@ const MODELS: [&str; 13] = [
     "log",
 ];
 
+/// Runs `quorate history gen`, and returns its standard output.
 pub(crate) fn generate(arguments: &[&str]) -> String {
     success("history", &[&["gen"], arguments].concat())
 }
@@ -36,6 +37,7 @@ fn a_generated_history_is_linearizable_unless_bad_is_given() {
     let mut corrupted = Vec::new();
     for model in MODELS {
         let sizes = ["--seed", "7", "--operations", "60", "--processes", "4"];
+        // The quick tier runs only the first two cases.
         for (keys, bad) in [("1", false), ("3", true), ("3", false), ("1", true)].into_iter().take(scaled(4))
         {
             let name = format!("{model}-{keys}-{bad}.jsonl");
@@ -47,7 +49,11 @@ fn a_generated_history_is_linearizable_unless_bad_is_given() {
             }
 
             assert_eq!(generate(&[&options[..], &[&out]].concat()), "");
-            assert_eq!(fs::read_to_string(&out).unwrap(), generate(&options), "it follows from the seed");
+            assert_eq!(
+                fs::read_to_string(&out).unwrap(),
+                generate(&options),
+                "the seed determines the history"
+            );
 
             if bad {
                 corrupted.push(out);

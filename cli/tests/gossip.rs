@@ -92,7 +92,10 @@ fn others_send_to_the_advertised_address() {
     let first = Member::start(1, &[]);
     let _second = Member::with_flags(2, &[&first.address], &["--advertise", &address]);
     assert_eq!(first.next("up"), json!({ "event": "up", "id": 2, "address": address }));
-    assert_eq!(advertised.recv_from(&mut [0; 1_400]).unwrap().1.to_string(), first.address);
+
+    let mut datagram = [0; 1_400];
+    let (_, sender) = advertised.recv_from(&mut datagram).unwrap();
+    assert_eq!(sender.to_string(), first.address);
 }
 
 #[test]
@@ -114,7 +117,8 @@ fn a_byte_order_mark_stays_in_the_secret_with_a_warning() {
         ]))
     };
 
-    // Without the mark this secret would be empty, which is reported before the address that is in use.
+    // If the mark were removed, the error would be that the secret is empty. Instead, the member gets as far
+    // as binding its address, which is in use.
     let marked = errors("\u{feff}\n".as_bytes());
     assert!(marked.contains("begins with a byte order mark"), "{marked}");
     assert!(marked.contains("cannot listen"), "{marked}");
@@ -128,9 +132,9 @@ fn a_mistyped_ip_address_is_not_joined_as_a_name() {
     let first = Member::start(1, &[]);
     let mistyped = first.address.replace("127.0.0.1", "127.1");
 
-    // The interval makes a member exit that accepts the address.
-    let told = output(&["gossip", "--id", "2", "--interval", "0ms", "--join", &mistyped]);
-    assert!(stderr(&told).contains("write an address as"), "{}", stderr(&told));
+    // If the address were accepted, the invalid interval would still make the member exit.
+    let rejected = output(&["gossip", "--id", "2", "--interval", "0ms", "--join", &mistyped]);
+    assert_contains(&stderr(&rejected), "write an address as");
 }
 
 #[test]

@@ -9,21 +9,21 @@ use crate::{
 
 const PAGE: &str = include_str!("../docs/kubernetes.md");
 
-fn lines() -> impl Iterator<Item = &'static str> {
+fn page_lines() -> impl Iterator<Item = &'static str> {
     PAGE.lines().map(str::trim)
 }
 
 /// The container's arguments for a pod, whose volumes are in a directory of its own.
 fn arguments(ordinal: u8) -> String {
     let listed =
-        lines().skip_while(|line| *line != "args:").skip(1).map_while(|line| line.strip_prefix("- "));
+        page_lines().skip_while(|line| *line != "args:").skip(1).map_while(|line| line.strip_prefix("- "));
     let arguments = listed.collect::<Vec<_>>().join(" ");
     arguments.replace("$(ORDINAL)", &ordinal.to_string()).replace("=/", &format!("=pod-{ordinal}/"))
 }
 
 /// The path and the port that a probe requests.
 fn probe(kind: &str) -> (&'static str, &'static str) {
-    let line = lines().skip_while(|line| !line.starts_with(kind)).nth(1).unwrap();
+    let line = page_lines().skip_while(|line| !line.starts_with(kind)).nth(1).unwrap();
     let fields = line.strip_prefix("httpGet: { path: ").unwrap().strip_suffix(" }").unwrap();
     fields.split_once(", port: ").unwrap()
 }
@@ -32,6 +32,7 @@ fn probe(kind: &str) -> (&'static str, &'static str) {
 struct StatefulSet {
     pods: BTreeMap<u8, Process>,
     machines: Machines,
+    /// The last byte of each pod's IP address.
     addresses: [u8; 3],
 }
 
@@ -48,14 +49,14 @@ impl StatefulSet {
 
     fn mount_secret(&self) {
         let folder = self.machines.folder.path();
-        let certificate = lines().find_map(|line| line.strip_prefix("quorate certificate ")).unwrap();
+        let certificate = page_lines().find_map(|line| line.strip_prefix("quorate certificate ")).unwrap();
         let made = output_of(self.machines.quorate(1, &format!("certificate {certificate}")));
         assert!(made.status.success(), "{}", stderr(&made));
         fs::write(folder.join("password"), "open sesame\n").unwrap();
 
         let sources = PAGE.split_whitespace().filter_map(|word| word.strip_prefix("--from-file="));
         let secret: BTreeMap<&str, &str> = sources.map(|source| source.split_once('=').unwrap()).collect();
-        for item in lines().filter_map(|line| line.strip_prefix("- { key: ")) {
+        for item in page_lines().filter_map(|line| line.strip_prefix("- { key: ")) {
             let (key, path) = item.strip_suffix(" }").unwrap().split_once(", path: ").unwrap();
             for ordinal in 0..3 {
                 let mounted = folder.join(format!("pod-{ordinal}/secret/{path}"));
@@ -66,8 +67,9 @@ impl StatefulSet {
     }
 
     fn publish_names(&self) {
-        let line =
-            |(ordinal, last): (usize, &u8)| format!("10.99.0.{last} quorate-{ordinal}.quorate store\n");
+        let line = |(ordinal, last_byte): (usize, &u8)| {
+            format!("10.99.0.{last_byte} quorate-{ordinal}.quorate store\n")
+        };
         let hosts: Vec<String> = self.addresses.iter().enumerate().map(line).collect();
         self.machines.set_hosts(&hosts.concat());
     }
@@ -78,19 +80,19 @@ impl StatefulSet {
         self.pods.insert(ordinal, pod);
     }
 
-    /// The new pod has another IP address, and an empty volume.
+    /// Replaces a pod. The new one has another IP address, and an empty volume.
     fn replace(&mut self, ordinal: u8) {
         self.pods.remove(&ordinal);
         fs::remove_dir_all(self.machines.folder.path().join(format!("pod-{ordinal}/data"))).unwrap();
 
-        let last = 100 + ordinal;
-        self.addresses[usize::from(ordinal)] = last;
-        self.machines.set_address(ordinal + 1, last);
+        let last_byte = 100 + ordinal;
+        self.addresses[usize::from(ordinal)] = last_byte;
+        self.machines.set_address(ordinal + 1, last_byte);
         self.publish_names();
         self.start(ordinal);
     }
 
-    /// The probes come from another machine.
+    /// Waits until all probes of a pod succeed. They are sent from the machine of another pod.
     fn wait_for_probes(&self, ordinal: u8) {
         for kind in ["startupProbe", "livenessProbe", "readinessProbe"] {
             let (path, port) = probe(kind);
@@ -99,7 +101,8 @@ impl StatefulSet {
             );
 
             eventually(kind, || {
-                let mut command = self.machines.command((ordinal + 1) % 3 + 1, "bash");
+                let next_ordinal = (ordinal + 1) % 3;
+                let mut command = self.machines.command(next_ordinal + 1, "bash");
                 command.args(["-c", &request]);
                 stdout(&output_of(command)).contains(" 200 ").then_some(())
             });
@@ -125,11 +128,11 @@ fn the_pods_of_the_manifest_bootstrap_and_survive_the_loss_of_each_volume() {
     for ordinal in 0..3 {
         set.wait_for_probes(ordinal);
     }
-    set.machines.expect(1, "store", "SET greeting hello", "OK");
+    set.machines.wait_for_reply(1, "store", "SET greeting hello", "OK");
 
     for ordinal in 0..3 {
         set.replace(ordinal);
         set.wait_for_probes(ordinal);
-        set.machines.expect(1, &format!("quorate-{ordinal}.quorate"), "GET greeting", "hello");
+        set.machines.wait_for_reply(1, &format!("quorate-{ordinal}.quorate"), "GET greeting", "hello");
     }
 }

@@ -9,18 +9,20 @@ fn check(arguments: &[&str]) -> Checked {
     Checked::run(&[&["--model", "rw-register"], arguments].concat())
 }
 
-/// Transactions of one process each, either concurrent or in sequence.
-fn jepsen(txns: &[&str], is_sequential: bool) -> String {
-    let line = |(process, ops): (usize, &&str), kind: &str| {
-        format!("{{:process {process}, :type :{kind}, :f :txn, :value {ops}}}\n")
-    };
-    if is_sequential {
-        let both = |txn: (usize, &&str)| line(txn, "invoke") + &line(txn, "ok");
-        return txns.iter().enumerate().map(both).collect();
-    }
+/// A history in which all these transactions overlap. Each has its own process.
+fn concurrent(txns: &[&str]) -> String {
+    let lines = |kind| txns.iter().enumerate().map(move |(process, ops)| entry(process, kind, ops));
+    lines("invoke").chain(lines("ok")).collect()
+}
 
-    let all = |kind: &str| txns.iter().enumerate().map(|txn| line(txn, kind)).collect::<String>();
-    all("invoke") + &all("ok")
+/// A history in which each transaction completes before the next begins. Each has its own process.
+fn sequential(txns: &[&str]) -> String {
+    let lines = |(process, ops): (usize, &&str)| entry(process, "invoke", ops) + &entry(process, "ok", ops);
+    txns.iter().enumerate().map(lines).collect()
+}
+
+fn entry(process: usize, kind: &str, ops: &str) -> String {
+    format!("{{:process {process}, :type :{kind}, :f :txn, :value {ops}}}\n")
 }
 
 const WRITE_SKEW: [&str; 2] = ["[[:r :x nil] [:w :y 1]]", "[[:r :y nil] [:w :x 1]]"];
@@ -32,12 +34,13 @@ const STALE_READ: [&str; 2] = ["[[:w :x 1]]", "[[:r :x nil]]"];
 #[test]
 fn each_level_forbids_exactly_its_anomalies() {
     let files = Files::new();
-    let skew = files.write("skew.edn", jepsen(&WRITE_SKEW, false));
-    let lost = files.write("lost.edn", jepsen(&LOST_UPDATE, false));
-    let fork = files.write("fork.edn", jepsen(&LONG_FORK, false));
-    let stale = files.write("stale.edn", jepsen(&STALE_READ, true));
+    let skew = files.write("skew.edn", concurrent(&WRITE_SKEW));
+    let lost = files.write("lost.edn", concurrent(&LOST_UPDATE));
+    let fork = files.write("fork.edn", concurrent(&LONG_FORK));
+    let stale = files.write("stale.edn", sequential(&STALE_READ));
     let all = [&skew, &lost, &fork, &stale];
 
+    // The columns are write skew, lost update, long fork and stale read.
     for (level, holds) in [
         ("causal", [true, true, true, true]),
         ("prefix", [true, true, false, true]),
@@ -73,7 +76,7 @@ fn read_uncommitted_allows_dirty_reads_but_no_write_cycles() {
         (["[[:r :x 2] [:w :x 1]]", "[[:r :x 1] [:w :x 2]]"], VIOLATION),
         (["[[:w :x 1]]", "[[:r :x 7]]"], VIOLATION),
     ] {
-        let file = files.write("history.edn", jepsen(&txns, false));
+        let file = files.write("history.edn", concurrent(&txns));
         assert_eq!(check(&["--level", "read-uncommitted", &file]).exit_code, Some(exit_code), "{txns:?}");
     }
 }
@@ -81,7 +84,7 @@ fn read_uncommitted_allows_dirty_reads_but_no_write_cycles() {
 #[test]
 fn a_violated_level_is_explained_as_text_and_json() {
     let files = Files::new();
-    let skew = files.write("skew.edn", jepsen(&WRITE_SKEW, false));
+    let skew = files.write("skew.edn", concurrent(&WRITE_SKEW));
     let explanation = check(&["--level", "serializable", "--explain", &skew]).stdout;
     assert_eq!(
         explanation,
@@ -115,7 +118,7 @@ fn reaching_the_step_limit_gives_unknown() {
     let files = Files::new();
     // Two orders of the writers of x remain, so the check needs a search.
     let undecided = ["[[:w :x 1]]", "[[:w :x 2] [:r :y nil]]", "[[:r :x 1] [:w :y 1]]", "[[:r :x 2]]"];
-    let undecided = files.write("open.edn", jepsen(&undecided, false));
+    let undecided = files.write("open.edn", concurrent(&undecided));
     let result = check(&["--level", "serializable", "--steps", "0", "--explain", &undecided]);
     assert_eq!(
         result,
@@ -154,7 +157,7 @@ fn real_time_levels_are_rejected_for_session_formats() {
 #[test]
 fn options_that_do_not_fit_the_model_are_rejected() {
     let files = Files::new();
-    let skew = files.write("skew.edn", jepsen(&WRITE_SKEW, false));
+    let skew = files.write("skew.edn", concurrent(&WRITE_SKEW));
     for (arguments, expected_error) in [
         (["--model", "queue", "--weakest", &skew], "--weakest is for registers"),
         (["--model", "rw-register", "--level=causal", "--weakest"], "cannot be used with"),

@@ -40,6 +40,7 @@ fn ip(arguments: &str) {
 }
 
 impl Machines {
+    /// Connects the machines to a bridge, which has the namespace with the number 0.
     fn connect(&self) {
         let name = &self.name;
         ip(&format!("-n {name}-0 link add switch type bridge"));
@@ -55,13 +56,13 @@ impl Machines {
         }
     }
 
-    /// Gives a machine the address 10.99.0.`last`.
-    pub(crate) fn set_address(&self, id: u8, last: u8) {
+    /// Gives a machine the address 10.99.0.`last_byte`.
+    pub(crate) fn set_address(&self, id: u8, last_byte: u8) {
         ip(&format!("-n {}-{id} address flush dev eth0", self.name));
-        ip(&format!("-n {}-{id} address add 10.99.0.{last}/24 dev eth0", self.name));
+        ip(&format!("-n {}-{id} address add 10.99.0.{last_byte}/24 dev eth0", self.name));
     }
 
-    /// Sets what the machines know as node-1, node-2 and node-3.
+    /// Sets the addresses to which the names node-1, node-2 and node-3 resolve.
     fn set_names(&self, addresses: [String; 3]) {
         let lines = IDS.iter().zip(addresses).map(|(id, address)| format!("{address} node-{id}\n"));
         self.set_hosts(&lines.collect::<String>());
@@ -70,14 +71,14 @@ impl Machines {
     /// Sets the file `/etc/hosts` of all machines.
     pub(crate) fn set_hosts(&self, hosts: &str) {
         for id in IDS {
-            let folder = self.settings(id);
+            let folder = self.etc_directory(id);
             fs::create_dir_all(&folder).unwrap();
             fs::write(folder.join("hosts"), hosts).unwrap();
         }
     }
 
-    /// What `ip netns exec` puts in place of the files in /etc.
-    fn settings(&self, id: u8) -> PathBuf {
+    /// The directory whose files `ip netns exec` mounts over those in /etc.
+    fn etc_directory(&self, id: u8) -> PathBuf {
         Path::new("/etc/netns").join(format!("{}-{id}", self.name))
     }
 
@@ -110,8 +111,8 @@ impl Machines {
         command
     }
 
-    /// Starts a node on each machine. `host` is the name or address of one, and `client` where its node
-    /// listens for clients.
+    /// Starts a node on each machine. For a machine's id, `host` returns its name or IP address, and `client`
+    /// the address on which its node listens for clients.
     fn serve(&mut self, host: impl Fn(u8) -> String, client: impl Fn(u8) -> String) {
         let names: Vec<_> = IDS.iter().map(|id| format!("{id}={}", host(*id))).collect();
         let issued = output_of(self.quorate(1, &format!("certificate {}", names.join(" "))));
@@ -144,10 +145,10 @@ impl Machines {
         output_of(self.quorate(from, &format!("client --client {to}:7001 {access} {command}")))
     }
 
-    /// Waits until a command gets this answer.
-    pub(crate) fn expect(&self, from: u8, to: &str, command: &str, answer: &str) {
-        eventually(&format!("{command}: {answer}"), || {
-            (stdout(&self.ask(from, to, command)).trim_end() == answer).then_some(())
+    /// Waits until a command gets this reply.
+    pub(crate) fn wait_for_reply(&self, from: u8, to: &str, command: &str, reply: &str) {
+        eventually(&format!("{command}: {reply}"), || {
+            (stdout(&self.ask(from, to, command)).trim_end() == reply).then_some(())
         });
     }
 
@@ -163,8 +164,8 @@ impl Drop for Machines {
     fn drop(&mut self) {
         self.nodes.clear();
         for id in IDS {
-            // It has none if the nodes have addresses without names.
-            let _ = fs::remove_dir_all(self.settings(id));
+            // The directory exists only if the test has set host names.
+            let _ = fs::remove_dir_all(self.etc_directory(id));
             let _ = run("ip", &format!("netns delete {}-{id}", self.name));
         }
         let _ = run("ip", &format!("netns delete {}-0", self.name));
@@ -180,8 +181,8 @@ fn address(id: u8) -> String {
 fn machines_serve_clients_over_tls_while_one_of_them_is_cut_off() {
     let mut machines = machines("cut");
     machines.serve(address, |id| format!("{}:7001", address(id)));
-    machines.expect(1, &address(2), "SET greeting hello", "OK");
-    machines.expect(2, &address(3), "GET greeting", "hello");
+    machines.wait_for_reply(1, &address(2), "SET greeting hello", "OK");
+    machines.wait_for_reply(2, &address(3), "GET greeting", "hello");
 
     let rejected = |arguments: &str| {
         let output = output_of(machines.quorate(1, &format!("client --client 10.99.0.2:7001 {arguments}")));
@@ -190,15 +191,15 @@ fn machines_serve_clients_over_tls_while_one_of_them_is_cut_off() {
     };
     assert!(rejected("GET greeting").contains("the node requires TLS; use --authority FILE"));
 
-    let unknown = rejected("--authority certificates/ca.crt GET greeting");
-    assert!(unknown.starts_with("NOAUTH Authentication required."), "{unknown}");
+    let unauthenticated = rejected("--authority certificates/ca.crt GET greeting");
+    assert!(unauthenticated.starts_with("NOAUTH Authentication required."), "{unauthenticated}");
 
     let leader = machines.leader(&address(1));
     let other = IDS.into_iter().find(|id| *id != leader).unwrap();
     machines.cut(leader);
-    machines.expect(other, &address(other), "SET greeting goodbye", "OK");
+    machines.wait_for_reply(other, &address(other), "SET greeting goodbye", "OK");
     machines.heal(leader);
-    machines.expect(other, &address(leader), "GET greeting", "goodbye");
+    machines.wait_for_reply(other, &address(leader), "GET greeting", "goodbye");
 }
 
 #[test]
@@ -207,13 +208,13 @@ fn a_machine_may_move_to_another_address() {
     let mut machines = machines("move");
     machines.set_names(IDS.map(address));
     machines.serve(|id| format!("node-{id}"), |_| "0.0.0.0:7001".to_owned());
-    machines.expect(1, "node-3", "SET greeting hello", "OK");
+    machines.wait_for_reply(1, "node-3", "SET greeting hello", "OK");
 
     machines.set_address(3, 33);
     machines.set_names([1, 2, 33].map(address));
-    machines.expect(1, "node-3", "GET greeting", "hello");
-    machines.expect(3, "node-3", "SET greeting goodbye", "OK");
-    machines.expect(3, "node-1", "GET greeting", "goodbye");
+    machines.wait_for_reply(1, "node-3", "GET greeting", "hello");
+    machines.wait_for_reply(3, "node-3", "SET greeting goodbye", "OK");
+    machines.wait_for_reply(3, "node-1", "GET greeting", "goodbye");
 }
 
 #[test]
@@ -227,6 +228,6 @@ fn names_may_stand_for_ipv6_addresses_alone() {
 
     machines.set_names(IDS.map(|id| format!("fd99::{id}")));
     machines.serve(|id| format!("node-{id}"), |_| "[::]:7001".to_owned());
-    machines.expect(1, "node-3", "SET greeting hello", "OK");
-    machines.expect(2, "node-2", "GET greeting", "hello");
+    machines.wait_for_reply(1, "node-3", "SET greeting hello", "OK");
+    machines.wait_for_reply(2, "node-2", "GET greeting", "hello");
 }

@@ -30,6 +30,7 @@ use crate::{
 /// Nodes that may come and go.
 struct Cluster {
     folder: TempDir,
+    /// The client port of node 1.
     port: u16,
     running: BTreeMap<u16, Process>,
     /// The ports of all members for clients.
@@ -44,7 +45,7 @@ impl Cluster {
         let mut cluster = Self { folder, port, running: BTreeMap::new(), clients: Arc::default() };
         let ids: Vec<u16> = (1..=count).collect();
         for id in &ids {
-            cluster.run(*id, &ids, false);
+            cluster.start_member(*id, &ids);
         }
 
         cluster.use_clients(&ids);
@@ -54,13 +55,21 @@ impl Cluster {
         cluster
     }
 
-    fn run(&mut self, id: u16, members: &[u16], joins: bool) {
+    /// Starts a node as an initial member of a cluster with these members.
+    fn start_member(&mut self, id: u16, members: &[u16]) {
+        self.start_node(id, members, &[]);
+    }
+
+    /// Starts a node with `--join`, for the running cluster with these members.
+    fn start_joining(&mut self, id: u16, members: &[u16]) {
+        self.start_node(id, members, &["--join"]);
+    }
+
+    fn start_node(&mut self, id: u16, members: &[u16], flags: &[&str]) {
         let data = self.folder.path().join(format!("n{id}"));
         let mut command = quorate(&["serve", "--log", "info", "--data", data.to_str().unwrap()]);
         command.args(["--id", &id.to_string(), "--client", &self.client(id).to_string()]);
-        if joins {
-            command.arg("--join");
-        }
+        command.args(flags);
 
         for peer in members.iter().filter(|peer| **peer != id).chain([&id]) {
             command.args(["--peer".to_owned(), format!("{peer}={}", self.peer(*peer))]);
@@ -80,6 +89,7 @@ impl Cluster {
         self.port + PEER_PORT_OFFSET + id - 1
     }
 
+    /// Directs the writers and `quorate member` to these nodes.
     fn use_clients(&self, members: &[u16]) {
         *self.clients.lock().unwrap() = members.iter().map(|id| self.client(*id)).collect();
     }
@@ -119,6 +129,11 @@ impl Cluster {
         self.running[&id].wait_for(words);
     }
 
+    /// Kills a node as `kill -9` does, by dropping its process.
+    fn kill(&mut self, id: u16) {
+        self.running.remove(&id);
+    }
+
     /// Asks a node to stop, as an operator would.
     fn stop(&mut self, id: u16) {
         self.running.remove(&id).unwrap().stop();
@@ -131,6 +146,10 @@ struct Writer {
     thread: JoinHandle<WriteLog>,
 }
 
+/// In the quick tier, a writer pauses after this many turns, until it is resumed.
+const BURST_TURNS: usize = 50;
+
+/// What a writer has written.
 #[derive(Debug, Default)]
 struct WriteLog {
     /// The acknowledged keys.
@@ -139,6 +158,7 @@ struct WriteLog {
     increments: i64,
     /// The increments that may have happened, or may still happen.
     in_doubt: i64,
+    /// The value that the latest acknowledged increment returned.
     last: i64,
 }
 
@@ -156,7 +176,7 @@ impl Writer {
                 }
 
                 // In the quick tier, each replacement meets a burst of writes instead of a steady load.
-                if !is_full() && turn % 50 == 49 {
+                if !is_full() && turn % BURST_TURNS == BURST_TURNS - 1 {
                     thread::park();
                 }
 
@@ -184,7 +204,7 @@ impl Writer {
 }
 
 impl WriteLog {
-    /// Returns `None` if the connection should be replaced.
+    /// Sets a new key and increments the counter. Returns `None` if the connection should be replaced.
     fn write(&mut self, client: &mut Client, name: &str, turn: usize) -> Option<()> {
         let key = format!("{name}:{turn}");
         if client.call(&["SET", &key, "kept"])? == "OK" {
@@ -212,12 +232,14 @@ impl WriteLog {
         None
     }
 
+    /// Whether the counter can have this value.
     fn is_possible(&self, value: i64) -> bool {
         (self.increments..=self.increments + self.in_doubt).contains(&value)
     }
 }
 
-/// Five nodes are replaced, one by one. The old one, the new one, and the leader are killed in between.
+/// Five nodes are replaced, one by one. In the first replacement the old node is killed, in the second the
+/// new node, and in the third the leader.
 #[test]
 fn all_members_are_replaced_under_load() {
     let mut cluster = Cluster::start(5, 10);
@@ -233,27 +255,33 @@ fn all_members_are_replaced_under_load() {
 
         match old {
             1 => {
-                cluster.running.remove(&old); // kill -9
-                cluster.run(new, &members, true);
+                cluster.kill(old);
+                cluster.start_joining(new, &members);
                 cluster.replace(old, new);
             }
             2 => {
                 let mut replacing = cluster.begin_to_replace(old, new);
-                cluster.run(new, &members, true);
-                cluster.running.remove(&new);
-                cluster.run(new, &members, true);
+                cluster.start_joining(new, &members);
+                cluster.kill(new);
+                cluster.start_joining(new, &members);
                 assert!(replacing.wait().success(), "{}", replacing.output());
             }
             3 => {
                 let mut replacing = cluster.begin_to_replace(old, new);
                 let leader = cluster.leader();
-                cluster.running.remove(&leader);
-                cluster.run(new, &members, true);
+                cluster.kill(leader);
+                cluster.start_joining(new, &members);
                 assert!(replacing.wait().success(), "{}", replacing.output());
-                cluster.run(leader, &members, leader > 5);
+
+                let is_initial_member = leader <= 5;
+                if is_initial_member {
+                    cluster.start_member(leader, &members);
+                } else {
+                    cluster.start_joining(leader, &members);
+                }
             }
             _ => {
-                cluster.run(new, &members, true);
+                cluster.start_joining(new, &members);
                 cluster.replace(old, new);
             }
         }
@@ -295,7 +323,7 @@ fn a_member_is_added_and_removed() {
     });
     assert_eq!(listed.lines().count(), 4, "{listed}");
 
-    cluster.run(4, &[1, 2, 3], true);
+    cluster.start_joining(4, &[1, 2, 3]);
     let added = cluster.member(&format!("add 4 {}", cluster.peer(4)));
     assert!(added.status.success(), "{}", stderr(&added));
     assert_contains(&stdout(&added), &format!("4     127.0.0.1:{}  member", cluster.peer(4)));
@@ -352,28 +380,28 @@ fn the_last_node_bootstraps_a_new_cluster() {
     let mut cluster = Cluster::start(3, 4);
     assert_eq!(Client::open(cluster.client(1)).unwrap().call(&["SET", "a", "kept"]).as_deref(), Some("OK"));
 
-    cluster.run(4, &[1, 2, 3], true);
+    cluster.start_joining(4, &[1, 2, 3]);
     cluster.replace(3, 4);
     cluster.running.clear();
 
-    let founders = cluster.folder.path().join("n1").join("MEMBERS");
-    std::fs::remove_file(&founders).unwrap();
+    let initial_members = cluster.folder.path().join("n1").join("MEMBERS");
+    std::fs::remove_file(&initial_members).unwrap();
     for _ in 0..2 {
-        cluster.running.remove(&1);
-        cluster.run(1, &[1], false);
+        cluster.kill(1);
+        cluster.start_member(1, &[1]);
         eventually("the old data", || {
             let value = Client::open(cluster.client(1))?.call(&["GET", "a"])?;
             (value == "kept").then_some(())
         });
-        assert_eq!(std::fs::read_to_string(&founders).unwrap(), "members 1\n");
+        assert_eq!(std::fs::read_to_string(&initial_members).unwrap(), "members 1\n");
     }
 
-    // These two are a majority. The first one still counts as a member.
-    cluster.run(2, &[1, 2, 4], false);
+    // Node 2 still has the old membership, which includes node 1. But node 1 now belongs to another cluster.
+    cluster.start_member(2, &[1, 2, 4]);
     cluster.wait_for_log(2, "refused: the connecting node is not a member");
     cluster.use_clients(&[1]);
 
-    let _mixed = Process::start(quorate(&cluster.arguments(&format!("add 2 {}", cluster.peer(2)))));
+    let _adding = Process::start(quorate(&cluster.arguments(&format!("add 2 {}", cluster.peer(2)))));
     cluster.wait_for_log(2, "rejecting all messages of a peer that belongs to another cluster");
 }
 
@@ -387,7 +415,7 @@ fn transfer_compact_and_ok_to_stop_work_and_wait_for_no_hung_node() {
         |words: &str| serde_json::from_slice::<serde_json::Value>(&run(words).stdout).unwrap_or_default();
 
     // On a busy computer, an election can interrupt any of these commands.
-    let until = |words: &str, field: &str, value: serde_json::Value| {
+    let wait_for_field = |words: &str, field: &str, value: serde_json::Value| {
         eventually(words, || Some(json(words)).filter(|printed| printed[field] == value))
     };
 
@@ -395,13 +423,13 @@ fn transfer_compact_and_ok_to_stop_work_and_wait_for_no_hung_node() {
     let hung = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let hung = format!("--client {} --timeout 3600s", hung.local_addr().unwrap());
     let next = nodes.leader() % 3 + 1;
-    until(&format!("member transfer {next} --json {hung}"), "leader", next.into());
+    wait_for_field(&format!("member transfer {next} --json {hung}"), "leader", next.into());
     eventually("a rejection", || {
         stderr(&run("member transfer 9")).contains("9 is not a voter").then_some(())
     });
 
     eventually("a write", || nodes.client(1).call(&["SET", "key", "value"]).filter(|reply| reply == "OK"));
-    let compacted = until(&format!("member compact 1 --json {hung}"), "log_entries", 0.into());
+    let compacted = wait_for_field(&format!("member compact 1 --json {hung}"), "log_entries", 0.into());
     assert_eq!(compacted["keys"], 1);
     assert_eq!(compacted["catching_up"], false);
     assert_eq!(compacted["snapshot_index"], compacted["last_index"]);
@@ -413,11 +441,17 @@ fn transfer_compact_and_ok_to_stop_work_and_wait_for_no_hung_node() {
     eventually("a write", || nodes.client(1).call(&["SET", "key", "later"]).filter(|reply| reply == "OK"));
 
     let reason = "stopping node 2 would leave no quorum of responsive, up-to-date voters";
-    assert_eq!(until("member ok-to-stop 2 --json", "reason", reason.into())["ok_to_stop"], false);
+    assert_eq!(wait_for_field("member ok-to-stop 2 --json", "reason", reason.into())["ok_to_stop"], false);
     assert_eq!(run("member ok-to-stop 2").status.code(), Some(FAILURE));
-    assert!(until("member list --json", "leads", true.into())["members"][2]["lag"].as_u64() > Some(0));
+    assert!(
+        wait_for_field("member list --json", "leads", true.into())["members"][2]["lag"].as_u64() > Some(0)
+    );
     assert!(stderr(&run("member compact 3")).contains("node 3 responds at none of the addresses"));
 
     nodes.kill(2);
-    until("member ok-to-stop 1 --json --timeout 100ms", "reason", "no reachable node knows a leader".into());
+    wait_for_field(
+        "member ok-to-stop 1 --json --timeout 100ms",
+        "reason",
+        "no reachable node knows a leader".into(),
+    );
 }

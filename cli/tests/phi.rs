@@ -105,16 +105,23 @@ fn compare_runs_every_model_on_the_same_heartbeats() {
     let read = phi(&[&["compare", "--json", file.to_str().unwrap()], &settings[..]].concat());
     let make_arguments =
         ["compare", "--json", "--make", "wan", "--seed", "3", "--heartbeats", "4000", "--crash", "300s"];
-    assert_eq!(phi(&[&make_arguments, &settings[..]].concat()), read, "made and read are the same");
+    assert_eq!(
+        phi(&[&make_arguments, &settings[..]].concat()),
+        read,
+        "--make gives the same trace as the file"
+    );
 
     let models = json_lines(&read);
     assert_eq!(models.len(), 10);
 
     for model in models {
-        let [first, fourth] = [0, 1].map(|level| &model["levels"][level]);
-        assert_eq!(first["crashes_detected"], 1, "{model}");
-        assert!(first["mistakes"].as_u64() >= fourth["mistakes"].as_u64(), "{model}");
-        assert!(first["detection_time"].as_f64() <= fourth["detection_time"].as_f64(), "{model}");
+        let [low_threshold, high_threshold] = [0, 1].map(|level| &model["levels"][level]);
+        assert_eq!(low_threshold["crashes_detected"], 1, "{model}");
+        assert!(low_threshold["mistakes"].as_u64() >= high_threshold["mistakes"].as_u64(), "{model}");
+        assert!(
+            low_threshold["detection_time"].as_f64() <= high_threshold["detection_time"].as_f64(),
+            "{model}"
+        );
     }
 
     let table = phi(&["compare", "--make", "lan", "--heartbeats", "500"]);
@@ -128,15 +135,18 @@ fn ping_suspects_a_killed_process() {
     for transport in ["tcp", "udp"] {
         let server = Process::start(quorate(&["phi", "answer", &format!("{transport}:127.0.0.1:0")]));
         let ready = server.line();
+        let (address, _) = ready.split_once(' ').unwrap();
         let levels = ["--model", "exponential", "--interval", "20ms", "--levels", "5,8,40"];
-        let arguments = [&["phi", "ping", "--json", ready.split_once(' ').unwrap().0], &levels[..]].concat();
+        let arguments = [&["phi", "ping", "--json", address], &levels[..]].concat();
         let ping = Process::start(quorate(&[&arguments[..], &["--every", "20ms"]].concat()));
+
         let mut server = Some(server);
         let mut reached = Vec::new();
         let mut samples = 0;
         for line in ping.lines() {
             let line: Value = serde_json::from_str(&line).unwrap();
             samples += usize::from(line.get("phi").is_some());
+            // Kill the server once the detector has run for a while.
             if samples == 25 {
                 drop(server.take());
             }
@@ -216,8 +226,10 @@ fn chitchat_counts_in_its_own_unit() {
         json_lines(&phi(&["read", "--json", "--model", "chitchat", "--levels", "8", file.to_str().unwrap()]));
     let reached = events.iter().find(|line| line["reached"] == 8.0).unwrap();
 
-    // The mean of 100 intervals of 1 s, and of 5 s with the weight of five intervals.
-    let expected = 8.0 * (100.0 + 5.0 * 5.0) / 105.0;
+    // Chitchat's φ counts mean intervals. The mean includes 100 measured intervals of 1 s, and a prior of 5 s
+    // with the weight of five intervals.
+    let mean_interval = (100.0 + 5.0 * 5.0) / 105.0;
+    let expected = 8.0 * mean_interval;
     assert!((reached["silence"].as_f64().unwrap() - expected).abs() < 1e-3, "{reached}");
     assert_eq!(events.last().unwrap()["levels"][0]["phi"], 8.0);
 }

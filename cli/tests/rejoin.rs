@@ -30,14 +30,17 @@ struct Load {
     history: Mutex<HistoryBuilder<CasOp<u32>, CasRet<u32>>>,
     /// The source of values, and of process numbers for the history.
     next: AtomicU32,
+    /// The keys whose writes were acknowledged.
     acknowledged: Mutex<Vec<u32>>,
     is_over: AtomicBool,
 }
 
 impl Load {
+    /// Acts as a client of the node at this port, until the test is over.
     fn run(&self, port: u16) {
         while !self.is_over.load(Ordering::Relaxed) {
             let is_over = || self.is_over.load(Ordering::Relaxed);
+            // The inner `None` ends the wait for a connection when the test is over.
             let connect = || if is_over() { Some(None) } else { Client::open(port).map(Some) };
             let Some(mut client) = eventually("a connection", connect) else { return };
 
@@ -46,7 +49,8 @@ impl Load {
         }
     }
 
-    /// Returns `None` after an unknown outcome, which ends the process.
+    /// Reads and writes the register, and sets a new key. Returns `None` after an unknown outcome, after
+    /// which the history needs a new process number.
     fn round(&self, client: &mut Client, process: u32) -> Option<()> {
         let value = self.next.fetch_add(1, Ordering::Relaxed) + 1;
         self.call(client, process, CasOp::Read, &["GET", "register"])?;
@@ -58,6 +62,7 @@ impl Load {
         Some(())
     }
 
+    /// Sends a command, and records it in the history. Returns `None` if its outcome is unknown.
     fn call(&self, client: &mut Client, process: u32, op: CasOp<u32>, words: &[&str]) -> Option<()> {
         let process = process.into();
         self.history.lock().unwrap().invoke(process, op).unwrap();
@@ -101,7 +106,7 @@ fn wipe(nodes: &mut Nodes, id: u16) {
     fs::remove_dir_all(nodes.data(id)).unwrap();
 }
 
-/// Only a node with all entries, and the others' votes, can lead.
+/// Transfers leadership to a node. That succeeds only if the node has all entries and gets the others' votes.
 fn make_leader(nodes: &mut Nodes, id: u16) {
     eventually("a leadership transfer", || {
         let leader = nodes.leader();
@@ -133,9 +138,9 @@ fn each_node_is_wiped_in_turn_under_load_and_the_history_is_linearizable() {
             scope.spawn(move || load.run(port));
         }
 
-        // Node 1 is lost twice in a row, the second time as the leader, and so is node 3 in the end.
-        for (id, as_leader) in [(1, false), (1, true), (2, false), (3, true)] {
-            make_leader(&mut nodes, if as_leader { id } else { id % 3 + 1 });
+        // Node 1 is wiped as a follower and then as the leader, node 2 as a follower, and node 3 as the leader.
+        for (id, leader) in [(1, 2), (1, 1), (2, 3), (3, 3)] {
+            make_leader(&mut nodes, leader);
             load.wait_for_more_writes();
             wipe(&mut nodes, id);
             load.wait_for_more_writes();
@@ -168,11 +173,11 @@ fn with_two_of_three_directories_lost_the_cluster_stays_down_and_logs_the_reason
     set(&nodes, 3, "before");
     make_leader(&mut nodes, 3);
 
-    let aside = |id: u16| nodes.folder.path().join(format!("aside-{id}"));
-    let lost = [1, 2].map(|id| (id, aside(id)));
-    for (id, aside) in &lost {
-        nodes.kill(*id);
-        fs::rename(nodes.data(*id), aside).unwrap();
+    let folder = nodes.folder.path().to_owned();
+    let aside = |id: u16| folder.join(format!("aside-{id}"));
+    for id in [1, 2] {
+        nodes.kill(id);
+        fs::rename(nodes.data(id), aside(id)).unwrap();
     }
 
     for id in [1, 2] {
@@ -190,7 +195,7 @@ fn with_two_of_three_directories_lost_the_cluster_stays_down_and_logs_the_reason
 
     // With one directory back, the other node can rejoin.
     wipe(&mut nodes, 1);
-    fs::rename(&lost[0].1, nodes.data(1)).unwrap();
+    fs::rename(aside(1), nodes.data(1)).unwrap();
     nodes.restart(1);
     nodes.running(2).wait_for("this node has rejoined the cluster");
     assert_kept(&mut nodes.client(2), "before");

@@ -9,7 +9,7 @@ use crate::{
     exit_code::{BAD_INPUT, FAILURE},
 };
 
-const FOUR: &str = "cache-1 weight=2 in=north/r1 # the large one\ncache-2 in=north/r2\ncache-3 in=south/r1\ncache-4 in=south/r2\n";
+const FOUR_NODES: &str = "cache-1 weight=2 in=north/r1 # the large one\ncache-2 in=north/r2\ncache-3 in=south/r1\ncache-4 in=south/r2\n";
 
 /// The output of a successful call.
 fn ring(arguments: &[&str]) -> String {
@@ -23,8 +23,8 @@ fn json(arguments: &[&str]) -> Value {
 #[test]
 fn placement_does_not_depend_on_the_order_or_format_of_the_list() {
     let lists = Files::new();
-    let text = lists.write("four.txt", FOUR);
-    let reversed: Vec<_> = FOUR.lines().rev().collect();
+    let text = lists.write("four.txt", FOUR_NODES);
+    let reversed: Vec<_> = FOUR_NODES.lines().rev().collect();
     let reversed = lists.write("turned.txt", reversed.join("\n"));
     let toml = lists.write(
         "four.toml",
@@ -41,7 +41,7 @@ fn placement_does_not_depend_on_the_order_or_format_of_the_list() {
 #[test]
 fn replicas_are_in_different_failure_domains_or_reported_as_missing() {
     let lists = Files::new();
-    let list = lists.write("four.txt", FOUR);
+    let list = lists.write("four.txt", FOUR_NODES);
     for by in ["ring", "hrw", "slots"] {
         let line = json(&["place", &list, "user:1", "--copies", "2", "--strict", "0", "--by", by]);
         let nodes: Vec<_> =
@@ -96,7 +96,7 @@ fn a_plan_lists_the_moves_in_waves() {
 #[test]
 fn balance_is_exact_or_names_its_sample_size() {
     let lists = Files::new();
-    let list = lists.write("four.txt", FOUR);
+    let list = lists.write("four.txt", FOUR_NODES);
     let picture = lists.path("shares.svg");
     let text = ring(&["balance", &list, "--svg", picture.to_str().unwrap()]);
     assert!(
@@ -116,12 +116,14 @@ fn balance_is_exact_or_names_its_sample_size() {
     assert!(deviation < 0.02, "{report}");
 }
 
-/// Known properties of the algorithms: the remainder moves n of n + 1 keys, and consistent hashing 1 of
-/// n + 1. The shares of virtual nodes deviate by one over the square root of their number.
+/// Known properties of the algorithms: when a node joins n others, hashing modulo n moves n of n + 1 keys,
+/// and consistent hashing 1 of n + 1. The shares on a ring deviate by one over the square root of the number
+/// of virtual nodes.
 #[test]
 fn compare_confirms_the_known_properties_of_the_algorithms() {
     let report = json(&["compare", "--nodes", "10", "--keys", "20000"]);
-    assert_eq!(report["minimum"].as_f64().map(|part| (part * 1e6).round()), Some(90_909.0));
+    let minimum = report["minimum"].as_f64().unwrap();
+    assert!((minimum - 1.0 / 11.0).abs() < 4e-7, "{minimum}");
 
     let rows = report["algorithms"].as_array().unwrap();
     assert_eq!(rows.len(), 8);
@@ -198,11 +200,12 @@ fn keys_are_placed_as_other_programs_do() {
     let lists = Files::new();
     let list = lists.write("nodes.txt", "10.0.1.1:11211\n10.0.1.2:11211\n10.0.1.3:11212\n10.0.1.4:11211\n");
 
-    for (dialect, servers) in [("libmemcached", PLAIN_SERVERS), ("libmemcached-weighted", WEIGHTED_SERVERS)] {
+    // The servers on which libmemcached 1.1.4 places the four keys, by the last digit of their IP address.
+    for (dialect, expected) in [("libmemcached", "1241"), ("libmemcached-weighted", "1324")] {
         let placed = ring(&["place", &list, "--by", dialect, "user:0", "user:1", "user:2", "user:3"]);
-        let found: Vec<_> =
-            placed.lines().filter_map(|line| line.split("\t10.0.1.").nth(1)?.chars().next()).collect();
-        assert_eq!(found, servers.chars().collect::<Vec<_>>(), "{dialect}");
+        let last_digit = |line: &str| line.split("\t10.0.1.").nth(1)?.chars().next();
+        let found: String = placed.lines().filter_map(last_digit).collect();
+        assert_eq!(found, expected, "{dialect}");
     }
 
     for dialect in ["libketama", "spymemcached", "twemproxy", "envoy-ring", "envoy-maglev"] {
@@ -213,14 +216,10 @@ fn keys_are_placed_as_other_programs_do() {
     }
 }
 
-/// The servers on which libmemcached 1.1.4 places the four keys, by the last digit of their IP address.
-const PLAIN_SERVERS: &str = "1241";
-const WEIGHTED_SERVERS: &str = "1324";
-
 #[test]
 fn rings_and_plans_past_a_limit_are_rejected_before_they_are_built() {
     let lists = Files::new();
-    let four = lists.write("four.txt", FOUR);
+    let four = lists.write("four.txt", FOUR_NODES);
     let heavy = |weight: u32| {
         lists.write(&format!("{weight}.txt"), format!("a weight={weight}\nb weight={weight}\nc"))
     };
@@ -251,8 +250,8 @@ fn rings_and_plans_past_a_limit_are_rejected_before_they_are_built() {
 #[test]
 fn byte_order_marks_do_not_rename_nodes() {
     let lists = Files::new();
-    let joined = lists.write("joined.txt", FOUR.replace("cache-3", "\u{feff}cache-3"));
-    assert_eq!(ring(&["balance", &joined]), ring(&["balance", &lists.write("four.txt", FOUR)]));
+    let joined = lists.write("joined.txt", FOUR_NODES.replace("cache-3", "\u{feff}cache-3"));
+    assert_eq!(ring(&["balance", &joined]), ring(&["balance", &lists.write("four.txt", FOUR_NODES)]));
     let glued = output(&["ring", "balance", &lists.write("glued.txt", "a\nb\u{feff}c\n")]);
     assert_contains(&stderr(&glued), "line 2: \"b\\u{feff}c\" contains an invisible");
 }

@@ -44,14 +44,14 @@ fn used_directory() -> (TempDir, String) {
 }
 
 /// The arguments of the first node of a cluster of three, whose other nodes are off.
-pub(crate) fn alone(data: &Path, port: u16) -> Vec<String> {
+pub(crate) fn arguments_without_majority(data: &Path, port: u16) -> Vec<String> {
     let mut arguments = vec!["serve".to_owned(), "--id=1".to_owned(), format!("--data={}", data.display())];
     arguments.extend([format!("--client={port}"), format!("--metrics={}", port + METRICS_PORT_OFFSET)]);
     arguments.extend((1..=3).map(|id| format!("--peer={id}={}", port + PEER_PORT_OFFSET + id - 1)));
     arguments
 }
 
-fn get(port: u16, path: &str) -> String {
+fn http_get(port: u16, path: &str) -> String {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
     stream.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
     io::read_to_string(stream).unwrap()
@@ -61,7 +61,7 @@ fn get(port: u16, path: &str) -> String {
 fn a_node_without_a_majority_names_the_unreachable_nodes_once() {
     let folder = tempfile::tempdir().unwrap();
     let port = free_ports(3);
-    let node = Process::start(quorate(&alone(&folder.path().join("n1"), port)));
+    let node = Process::start(quorate(&arguments_without_majority(&folder.path().join("n1"), port)));
     let missing = "this node has no leader, and cannot connect to node 2, node 3\n";
     node.wait_for(missing);
 
@@ -69,11 +69,11 @@ fn a_node_without_a_majority_names_the_unreachable_nodes_once() {
     assert_eq!(log.matches("role node=1").count(), 1, "{log}");
     assert!(!log.contains('\x1b'), "colours in a file: {log:?}");
 
-    let page = get(port + METRICS_PORT_OFFSET, "/health");
+    let page = http_get(port + METRICS_PORT_OFFSET, "/health");
     assert!(page.starts_with("HTTP/1.1 503 "), "{page}");
     assert!(page.ends_with(missing), "{page}");
 
-    let page = get(port + METRICS_PORT_OFFSET, "/metrics");
+    let page = http_get(port + METRICS_PORT_OFFSET, "/metrics");
     for line in ["# TYPE quorate_term gauge", r#"quorate_member_info{member="3",role="voter"} 1"#] {
         assert!(page.lines().any(|found| found == line), "{line} is not in {page}");
     }
@@ -87,8 +87,10 @@ fn a_flushed_store_releases_its_memory_while_it_is_idle() {
     let limits = ["--snapshot-log-bytes-min", "8M", "--log-bytes-max", "16M"];
     let node = start_single(folder.path().join("n1"), port, &limits);
     let statistics = format!("/proc/{}/statm", node.id());
-    let pages =
-        || fs::read_to_string(&statistics).unwrap().split(' ').nth(1).unwrap().parse::<u64>().unwrap();
+    let resident_pages = || {
+        let fields = fs::read_to_string(&statistics).unwrap();
+        fields.split(' ').nth(1).unwrap().parse::<u64>().unwrap()
+    };
 
     let mut client = Client::open(port).unwrap();
     let value = "x".repeat(300);
@@ -99,10 +101,10 @@ fn a_flushed_store_releases_its_memory_while_it_is_idle() {
         assert_eq!(client.call(&words).as_deref(), Some("OK"));
     }
 
-    let full = pages();
+    let full = resident_pages();
     assert_eq!(client.call(&["FLUSHALL"]).as_deref(), Some("OK"));
 
-    eventually("half of the memory", || (pages() < full / 2).then_some(()));
+    eventually("half of the memory", || (resident_pages() < full / 2).then_some(()));
 }
 
 #[test]
@@ -170,7 +172,7 @@ fn metrics_are_served_beyond_loopback_only_on_request() {
     assert_explains(&failed_start(data, port, &["--metrics", &everywhere]), "loopback", "--public-metrics");
 
     let _node = start_single(data, port, &["--metrics", &everywhere, "--public-metrics"]);
-    let page = get(port + METRICS_PORT_OFFSET, "/health");
+    let page = http_get(port + METRICS_PORT_OFFSET, "/health");
     assert!(page.starts_with("HTTP/1.1 200 "), "{page}");
 }
 
@@ -197,21 +199,24 @@ fn certificates_are_renewed_and_keys_are_kept() {
     let make = || {
         let output = output(&["certificate", "1=node-a", "--folder", path]);
         assert!(output.status.success(), "{}", stderr(&output));
-        ["ca.key", "ca.crt", "node-1/tls.key", "node-1/tls.crt"]
-            .map(|file| fs::read(folder.path().join(file)).unwrap())
     };
+    let read = |file: &str| fs::read(folder.path().join(file)).unwrap();
+    let kept_files = ["ca.key", "ca.crt", "node-1/tls.key"];
 
-    let first = make();
-    let second = make();
-    assert_eq!(first[..3], second[..3]);
-    assert_ne!(first[3], second[3]);
+    make();
+    let kept = kept_files.map(read);
+    let old_certificate = read("node-1/tls.crt");
+
+    make();
+    assert_eq!(kept_files.map(read), kept);
+    assert_ne!(read("node-1/tls.crt"), old_certificate);
 
     #[cfg(unix)]
     for key in ["ca.key", "node-1/tls.key"] {
         assert_eq!(crate::common::mode(&folder.path().join(key)), 0o600, "{key}");
     }
-    fs::write(folder.path().join("ca.key"), "not a key").unwrap();
 
+    fs::write(folder.path().join("ca.key"), "not a key").unwrap();
     let output = output(&["certificate", "1=node-a", "--folder", path]);
     assert_contains(&stderr(&output), "ca.key");
     assert_eq!(fs::read(folder.path().join("ca.key")).unwrap(), b"not a key");
@@ -286,9 +291,10 @@ fn a_corrupt_wal_is_reported_with_the_offset() {
         .find(|(path, _)| path.file_name().unwrap().to_string_lossy().starts_with("journal-"));
     let (path, mut bytes) = journal.unwrap();
 
-    // Corrupt the first of many frames. Later frames prove that it had been synced.
-    let middle = bytes.iter().rposition(|byte| *byte != 0xA5).unwrap() / 3;
-    bytes[middle] ^= 0x40;
+    // Flip a bit in an early frame. Later frames prove that it had been synced.
+    let padding = 0xA5;
+    let end_of_frames = bytes.iter().rposition(|byte| *byte != padding).unwrap();
+    bytes[end_of_frames / 3] ^= 0x40;
     fs::write(&path, &bytes).unwrap();
 
     let output = failed_start(&data, free_ports(1), &[]);
@@ -330,20 +336,23 @@ fn the_expiry_of_the_certificate_for_clients_is_in_the_log_and_the_metrics() {
             .unwrap();
     };
 
+    // These are Unix timestamps, in the years 2001 and 2255.
+    let past = 1_000_000_000;
+    let future = 9_000_000_000;
     let metric = |expiry: u64| format!("\nquorate_client_certificate_expiry_timestamp_seconds {expiry}\n");
     fs::write(&files.key, &key).unwrap();
-    issue(1_000_000_000);
+    issue(past);
 
     let metrics = (port + METRICS_PORT_OFFSET).to_string();
     let options = ["--metrics", &metrics, "--client-certificates", directory.path().to_str().unwrap()];
     let node = start_single(directory.path().join("n1"), port, &options);
-    assert_contains(&get(port + METRICS_PORT_OFFSET, "/metrics"), &metric(1_000_000_000));
+    assert_contains(&http_get(port + METRICS_PORT_OFFSET, "/metrics"), &metric(past));
 
     node.wait_for("certificate for clients, or an intermediate one, has expired");
 
-    issue(9_000_000_000);
+    issue(future);
     node.wait_for("certificate for clients has been renewed");
-    assert_contains(&get(port + METRICS_PORT_OFFSET, "/metrics"), &metric(9_000_000_000));
+    assert_contains(&http_get(port + METRICS_PORT_OFFSET, "/metrics"), &metric(future));
 }
 
 #[cfg(target_os = "linux")]

@@ -56,8 +56,9 @@ impl FaultyCluster {
     }
 }
 
+/// Asserts that exactly one line of the node's output contains these words, and returns that line.
 #[track_caller]
-fn only_line_with(node: &Process, words: &str) -> String {
+fn assert_logged_once(node: &Process, words: &str) -> String {
     let output = node.output();
     let lines: Vec<_> = output.lines().filter(|line| line.contains(words)).collect();
     assert_eq!(lines.len(), 1, "{output}");
@@ -78,7 +79,7 @@ fn a_hung_lookup_is_logged_and_does_not_delay_a_stop() {
     node.wait_for("the name lookup has not finished");
 
     node.stop();
-    only_line_with(&node, "resolving hung.invalid");
+    assert_logged_once(&node, "resolving hung.invalid");
 }
 
 #[test]
@@ -94,7 +95,7 @@ fn failing_lookups_are_logged_once_and_so_is_their_end() {
 
     cluster.heal("no-names");
     node.wait_for("connected to peer again");
-    let warning = only_line_with(node, "cannot connect to peer");
+    let warning = assert_logged_once(node, "cannot connect to peer");
     for part in ["node=1", "peer=n2", "node.invalid", "failed to lookup"] {
         assert_contains(&warning, part);
     }
@@ -153,14 +154,15 @@ fn a_peer_of_another_cluster_is_logged_once() {
     let mut cluster = FaultyCluster::new(3, "127.0.0.1");
     let other = cluster.start(2);
     other.wait_for("ready node=");
-    cluster.size = 2;
 
+    // Node 1 gets a list of only two members, which makes it a node of another cluster.
+    cluster.size = 2;
     let node = cluster.start(1);
 
     node.wait_for("belongs to another cluster");
-    // This takes as long as several notices of the peer.
+    // By the time of this warning, the peer has announced its cluster several times.
     node.wait_for("this node has no leader");
-    only_line_with(&node, "belongs to another cluster");
+    assert_logged_once(&node, "belongs to another cluster");
 }
 
 #[test]

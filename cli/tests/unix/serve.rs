@@ -12,10 +12,11 @@ use std::{
 use crate::{
     command::set,
     common::{Process, TIMEOUT, free_ports, quorate, serve_single},
-    serve::alone,
+    serve::arguments_without_majority,
 };
 
-/// A socket that takes no more bytes, as an output.
+/// Creates an output whose buffer is full, so that every write blocks. Returns its reading end too, which
+/// must stay open.
 fn full_output() -> (UnixStream, Stdio) {
     let (reader, writer) = UnixStream::pair().unwrap();
     writer.set_nonblocking(true).unwrap();
@@ -48,7 +49,7 @@ fn assert_serves_and_stops_with_full_outputs(mut command: Command, port: u16) {
     let (_unread_output, output) = full_output();
     let (_unread_errors, errors) = full_output();
 
-    // With no output to wait for, the closing of its input signals the exit without polling.
+    // The outputs are blocked, so the test detects the exit of the process by the closing of its input.
     let (mut exit, input) = UnixStream::pair().unwrap();
     let mut process = Process::spawn(command.stdin(OwnedFd::from(input)).stdout(output).stderr(errors));
     drop(command);
@@ -80,7 +81,7 @@ fn assert_notifies(systemd: &UnixDatagram, socket: &str) {
     let folder = tempfile::tempdir().unwrap();
     let port = free_ports(3);
     systemd.set_read_timeout(Some(TIMEOUT)).unwrap();
-    let mut command = quorate(&alone(&folder.path().join("n1"), port));
+    let mut command = quorate(&arguments_without_majority(&folder.path().join("n1"), port));
     command.env("NOTIFY_SOCKET", socket);
 
     let mut node = Process::start(command);

@@ -9,7 +9,7 @@ use crate::{
     common::{Client, Nodes, Process, free_ports, interruptible, stdout},
     exit_code::{INTERRUPTED, SUCCESS, UNKNOWN},
     generated_histories::generate,
-    serve::alone,
+    serve::arguments_without_majority,
 };
 
 #[test]
@@ -38,18 +38,19 @@ fn an_ignored_sighup_stays_ignored() {
     let port = free_ports(3);
     let mut command = harness::command("sh");
     command.args(["-c", "trap '' HUP; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_quorate")]);
-    command.args(alone(&folder.path().join("n1"), port));
+    command.args(arguments_without_majority(&folder.path().join("n1"), port));
 
     let mut node = Process::start(command);
     node.wait_for("ready node=1");
     node.signal("HUP");
     assert_eq!(Client::open(port).unwrap().call(&["PING"]).as_deref(), Some("PONG"));
 
-    // A second request to stop would end it with an error.
+    // If SIGHUP had counted as a request to stop, this second request would end the node with an error.
     node.signal("TERM");
     assert_eq!(node.wait().code(), Some(SUCCESS), "{}", node.output());
 }
 
+/// The process ids of the nodes, from the output of `quorate cluster`.
 fn pids(cluster: &Process) -> Vec<String> {
     let text = cluster.output();
     let pids = text.lines().filter(|line| line.starts_with("node "));
