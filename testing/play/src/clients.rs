@@ -19,7 +19,7 @@ pub(crate) const KEY: &str = "x";
 /// The requests of a register.
 pub(crate) const REQUESTS: &[&str] = &["write", "read"];
 
-/// The difference between the process numbers of consecutive clients of one node.
+/// The clients of node N have the process numbers N, N + 100, N + 200 and so on in the history.
 const PROCESS_STRIDE: u64 = 100;
 
 /// The search budget of a consistency check, in steps.
@@ -40,6 +40,12 @@ pub(crate) struct Clients {
     verdict: Option<ConsistencyVerdict>,
 }
 
+/// A read that no linearizable register could serve.
+struct Anomaly {
+    name: &'static str,
+    explanation: String,
+}
+
 /// A request that has had no response yet.
 struct PendingRequest {
     node: NodeId,
@@ -56,7 +62,7 @@ pub(crate) enum ClientRequest {
 }
 
 impl Clients {
-    /// Sends a client's request to the node.
+    /// Sends the request with this name, one of [`REQUESTS`], to the node, and adds it to the history.
     pub(crate) fn send<M: Durable>(
         &mut self,
         name: &str,
@@ -176,7 +182,7 @@ impl Clients {
         let history = self.history.clone().finish();
         let request = history.operations().iter().rfind(|operation| operation.process == process);
         match request.and_then(|request| find_anomaly(&history, request)) {
-            Some((name, _)) => {
+            Some(Anomaly { name, .. }) => {
                 context.add_caption(Importance::Failure, format_args!("{name}, not linearizable: {text}"));
             }
             None => context.add_caption(importance, text),
@@ -224,20 +230,24 @@ fn check_consistency(history: &ClientHistory) -> ConsistencyVerdict {
     let anomaly = history.get(violation.op).and_then(|read| find_anomaly(history, read));
     ConsistencyVerdict {
         model,
-        counterexample: anomaly.map(|(_, counterexample)| counterexample).unwrap_or_default(),
+        counterexample: anomaly.map(|anomaly| anomaly.explanation).unwrap_or_default(),
     }
 }
 
-/// Returns an anomaly's name and explanation if this is a read that no linearizable register could serve.
+/// Returns the anomaly if this operation is a read with conflicting values, or a stale read.
 fn find_anomaly(
     history: &ClientHistory,
     read: &Operation<Access<(), String>, RegisterRet<String>>,
-) -> Option<(&'static str, String)> {
+) -> Option<Anomaly> {
     let node = NodeId(read.process % PROCESS_STRIDE);
     let Some(RegisterRet::Value(value)) = read.ret() else { return None };
+
+    // Only the names of several values, as in "B and C", contain a space.
     if value.contains(' ') {
-        return Some(("Conflict", format!("{node} returned {value}, but a register has one value.")));
+        let explanation = format!("{node} returned {value}, but a register has one value.");
+        return Some(Anomaly { name: "Conflict", explanation });
     }
+
     let acknowledged_writes = history.operations().iter().filter_map(|operation| {
         let Access::Write((), written) = &operation.op else { return None };
         operation.ret().map(|_| (operation, written))
@@ -253,6 +263,8 @@ fn find_anomaly(
         .filter(|(write, _)| value.is_empty() || source_returned.is_some_and(|at| at < write.called()))
         .filter(|(write, _)| write.returned().is_some_and(|at| at < read.called()))
         .max_by_key(|(write, _)| write.returned())?;
+
     let value = if value.is_empty() { "nothing" } else { value };
-    Some(("Stale read", format!("{node} returned {value} after the write of {newer} was acknowledged.")))
+    let explanation = format!("{node} returned {value} after the write of {newer} was acknowledged.");
+    Some(Anomaly { name: "Stale read", explanation })
 }

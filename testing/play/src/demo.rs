@@ -29,7 +29,7 @@ pub(crate) trait Demo: Default + 'static {
     /// A node has started, for the first time or again.
     fn on_start(&mut self, _context: &mut Context<'_, Self::Machine>) {}
 
-    /// A client sends one of the [`REQUESTS`](Self::CALLS) to this node.
+    /// A client sends one of the [`REQUESTS`](Self::REQUESTS) to this node.
     fn on_request(&mut self, request: &str, context: &mut Context<'_, Self::Machine>);
 
     /// The node's machine has emitted an event.
@@ -66,7 +66,8 @@ pub(crate) trait Demo: Default + 'static {
         Vec::new()
     }
 
-    /// Resolves a peer for state machines that know their peers by address. See [`Lab::resolve`].
+    /// For state machines that know their peers by address: if the event announces an address, returns the id
+    /// that the machine uses for it, and the node that has the address. See [`Lab::resolve`].
     fn contact(_event: &<Self::Machine as Machine>::Event) -> Option<(NodeId, NodeId)> {
         None
     }
@@ -74,6 +75,7 @@ pub(crate) trait Demo: Default + 'static {
 
 /// The nodes, the network and the recording.
 pub(crate) struct World<M: Durable> {
+    /// The simulated nodes, with their network and disks.
     pub(crate) lab: Lab<M>,
     pub(crate) ids: Vec<NodeId>,
     /// The links that are cut, in each direction.
@@ -104,7 +106,8 @@ impl<M: Durable> Context<'_, M> {
     /// Calls a service on another node, with this round-trip time. Returns whether the service is reachable.
     pub(crate) fn call_service(&mut self, service: NodeId, label: Label, round_trip: Duration) -> bool {
         let is_cut = self.world.cut_links.contains(&(self.node, service));
-        let is_reachable = service == self.node || (self.world.is_up(service) && !is_cut);
+        let is_connected = self.world.is_up(service) && !is_cut;
+        let is_reachable = service == self.node || is_connected;
         let now = micros(self.now());
         let latency = duration_micros(round_trip) / 2;
 

@@ -14,7 +14,7 @@ pub(crate) enum Figure {
     Gossip,
     /// The hash ring. Positions are the upper 32 bits of hashes.
     Ring {
-        /// The virtual nodes in ring order, with their owners.
+        /// The position and the owner of each virtual node, in ring order.
         tokens: Vec<(u64, u64)>,
         /// The position and name of each key.
         keys: Vec<(u64, char)>,

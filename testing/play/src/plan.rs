@@ -17,7 +17,7 @@ pub(crate) struct Plan {
     text: String,
 }
 
-/// The protocols that the simulator knows, by the name that both use.
+/// The protocols that `quorate sim` supports too, under the same name.
 const MACHINES: &[&str] = &["raft"];
 /// A jump of the clock that exceeds any election timeout in the simulator.
 const CLOCK_JUMP: &str = "700ms";
@@ -42,6 +42,7 @@ pub(crate) fn export(name: &str, scene: &Scene, recording: &Recording) -> Option
 
 /// The election winners, each with the time at which it started to campaign.
 fn election_winners(recording: &Recording) -> Vec<(u64, NodeId)> {
+    // The roles of all nodes, in the order of time.
     let mut roles = Vec::new();
     for (id, timeline) in (1..).map(NodeId).zip(&recording.nodes) {
         roles.extend(timeline.views.iter().map(|(at, view)| (*at, id, view.role)));

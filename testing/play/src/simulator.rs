@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     sync::mpsc,
     time::Duration,
 };
@@ -16,6 +17,9 @@ use crate::{
 
 /// The latency of a disk sync.
 const SYNC_LATENCY: Duration = Duration::from_millis(5);
+
+/// The range from which the latency of each link is drawn.
+const LINK_LATENCIES: Range<Duration> = Duration::from_millis(16)..Duration::from_millis(24);
 
 /// A recording ends after this many messages.
 const MESSAGES_MAX: usize = 50_000;
@@ -94,7 +98,8 @@ impl<S: Demo> Simulator<S> {
             let arrives = duration_micros(latency(seed, from, to));
             let label = S::label(message);
             let recorded = InFlightMessage { from: from.0, to: to.0, sent: 0, arrives, is_lost, label };
-            sender.send(recorded).is_err() || is_lost
+            let is_recorded = sender.send(recorded).is_ok();
+            is_lost || !is_recorded
         });
     }
 
@@ -241,7 +246,8 @@ impl<S: Demo> Simulator<S> {
         let now = self.world.lab.now();
         let Some(disk) = self.world.lab.disk(id) else { return };
         let Some(config) = S::config(id, &self.world.ids) else { return };
-        let Ok(machine) = S::Machine::recover(config, disk.clone(), 0, now) else { return };
+        let unused_seed = 0;
+        let Ok(machine) = S::Machine::recover(config, disk.clone(), unused_seed, now) else { return };
         if let Some(timeline) = self.timelines.get_mut(&id) {
             timeline.record(now, self.demo.view(id, &machine).with_role("down"), None);
         }
@@ -263,7 +269,8 @@ impl<S: Demo> Simulator<S> {
 
 /// The latency of a link. It is constant, so messages are never reordered.
 fn latency(seed: u64, from: NodeId, to: NodeId) -> Duration {
-    Rng::new(seed).fork(from.0).fork(to.0).span(Duration::from_millis(16)..Duration::from_millis(24))
+    let mut link_rng = Rng::new(seed).fork(from.0).fork(to.0);
+    link_rng.span(LINK_LATENCIES)
 }
 
 /// All links between two groups, in both directions.

@@ -31,7 +31,9 @@ fn number(value: &Value) -> u64 {
     value.as_u64().expect("a whole number")
 }
 
-/// The recording of one protocol, as the page receives it.
+/// The recording of one protocol, as the page receives it. `src/recording.rs` explains its keys: `news` are
+/// the events, `mail` the messages, `looks` the views of a node, and `rulings` the consistency verdicts.
+/// Views and verdicts are pairs of a time and a value.
 #[derive(Debug)]
 struct Recording(Value);
 
@@ -64,6 +66,8 @@ impl Recording {
         self.nodes().map(|node| text(&self.view(node, at)["role"])).collect()
     }
 
+    /// Whether a node stores this value. The durability is `memory`, `disk`, or `final` for a committed
+    /// value.
     fn has_value(&self, node: usize, at: u64, value: &str, durability: &str) -> bool {
         list(&self.view(node, at)["cells"]).any(|cell| cell["text"] == value && cell["safety"] == durability)
     }
@@ -89,6 +93,7 @@ impl Recording {
         labels
     }
 
+    /// The strongest consistency model that holds at the end.
     fn verdict(&self) -> &str {
         text(&list(&self.0["rulings"]).next_back().expect("a response")[1]["holds"])
     }
@@ -180,7 +185,8 @@ fn after_an_acknowledged_write_only_the_store_reads_a_stale_value() {
     assert_eq!(raft.verdict(), "linearizable");
 
     let stale = store.events("n4 returns A").next().expect("a stale read");
-    assert_eq!((number(&stale["at"]), text(&stale["kind"])), (read, "bad"));
+    assert_eq!(number(&stale["at"]), read);
+    assert_eq!(text(&stale["kind"]), "bad");
     assert!(store.verdict().starts_with("not linearizable"));
     assert!(store.has_value(4, END, "B", "disk"));
 }
@@ -219,6 +225,7 @@ fn two_phase_commit_blocks_and_a_saga_exposes_half_a_transfer() {
 #[test]
 fn three_phase_commit_violates_atomicity_in_a_partition() {
     let [sites] = play("three-phase");
+    // Times are in microseconds.
     let before = sites.time_of("n2 commits") - 20_000;
     assert_eq!([2, 3].map(|node| text(&sites.view(node, before)["caption"])), ["pre-committed", "voted yes"]);
     assert_eq!(sites.roles(END), ["down", "committed", "aborted"]);
@@ -227,13 +234,20 @@ fn three_phase_commit_violates_atomicity_in_a_partition() {
 #[test]
 fn gossip_reaches_all_nodes_and_suspects_before_it_declares_dead() {
     let [gossip] = play("gossip");
+    // All nodes have the update within a second.
     assert_eq!(gossip.roles(gossip.time_of("publishes") + 999_000), ["updated"; 30]);
-    let count = |at, alive: u64| (1..=30).filter(|node| gossip.view(*node, at)["alive"] == alive).count();
+
     let suspected = gossip.time_of("suspects");
     assert!(gossip.time_of("n9 freezes") < suspected);
-    let suspecting = |at| (1..=30).filter(|node| gossip.view(*node, at)["suspects"] == true).count();
-    assert_eq!([suspected - 1, gossip.time_of("declares n9 dead") - 1].map(suspecting), [0, 29]);
-    assert_eq!((count(suspected, 30), count(gossip.time_of("now consider n9 dead"), 29)), (30, 29));
+
+    let nodes_suspecting = |at| (1..=30).filter(|node| gossip.view(*node, at)["suspects"] == true).count();
+    assert_eq!(nodes_suspecting(suspected - 1), 0);
+    assert_eq!(nodes_suspecting(gossip.time_of("declares n9 dead") - 1), 29);
+
+    let nodes_seeing =
+        |alive: u64, at| (1..=30).filter(|node| gossip.view(*node, at)["alive"] == alive).count();
+    assert_eq!(nodes_seeing(30, suspected), 30);
+    assert_eq!(nodes_seeing(29, gossip.time_of("now consider n9 dead")), 29);
 }
 
 #[test]
@@ -242,10 +256,13 @@ fn only_the_keys_of_the_crashed_cache_move() {
     let ring = &caches.0["figure"];
     let tokens: Vec<_> = list(&ring["tokens"]).map(|token| (number(&token[0]), number(&token[1]))).collect();
     let keys: Vec<_> = list(&ring["keys"]).map(|key| (number(&key[0]), text(&key[1]))).collect();
+    // The owner of a position at a time, according to n2.
     let owner = |position, at| {
         let is_member = |node: u64| list(&caches.view(2, at)["members"]).any(|member| member == node);
         let live = || tokens.iter().filter(|(_, node)| is_member(*node));
-        live().find(|(token, _)| *token >= position).or_else(|| live().next()).expect("a token").1
+        let next_clockwise = live().find(|(token, _)| *token >= position).or_else(|| live().next());
+        let (_, node) = next_clockwise.expect("a token");
+        *node
     };
 
     let removed = caches.time_of("removes it from the ring");
@@ -253,15 +270,19 @@ fn only_the_keys_of_the_crashed_cache_move() {
         let [before, during, after] = [0, removed, END].map(|at| owner(*position, at));
         assert!(
             caches.time_of(&format!("n{before} owns {key}")) < caches.time_of("n3 crashes"),
-            "drawn as it is"
+            "the figure shows the real owner of {key}"
         );
-        assert_eq!((before != during, after), (before == 3, before), "{key}");
+        assert_eq!(before != during, before == 3, "{key} moves exactly if n3 owns it");
+        assert_eq!(after, before, "{key} moves back");
     }
 
     let moved = keys.iter().filter(|(position, _)| owner(*position, 0) == 3);
     let new_owners: BTreeSet<_> = moved.map(|(position, _)| owner(*position, removed)).collect();
     assert!(new_owners.len() > 1, "virtual nodes spread the keys");
-    assert!(tokens.windows(2).all(|pair| pair[1].0 - pair[0].0 > (1 << 32) / 72), "no dot hides another");
+
+    let five_degrees = (1 << 32) / 72;
+    let positions: Vec<_> = tokens.iter().map(|(position, _)| *position).collect();
+    assert!(positions.windows(2).all(|pair| pair[1] - pair[0] > five_degrees), "no dot hides another");
 }
 
 #[test]
@@ -296,7 +317,10 @@ fn a_pause_passes_a_low_threshold_and_a_crash_passes_all() {
     let since = detector.time_of("n2 freezes");
     let peak =
         |peer_index| curve(peer_index).filter(|(at, _)| *at > since).map(|(_, phi)| phi).fold(0.0, f64::max);
-    assert!((3.0..8.0).contains(&peak(0)));
-    assert!(peak(1) >= 8.0, "{} and {}", peak(0), peak(1));
-    assert!(curve(0).next_back().is_some_and(|(_, phi)| phi < 1.0));
+
+    let paused = 0; // the curve of n2
+    let crashed = 1; // the curve of n3
+    assert!((3.0..8.0).contains(&peak(paused)));
+    assert!(peak(crashed) >= 8.0, "{} and {}", peak(paused), peak(crashed));
+    assert!(curve(paused).next_back().is_some_and(|(_, phi)| phi < 1.0));
 }

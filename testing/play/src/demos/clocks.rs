@@ -15,7 +15,7 @@ use crate::{
     recording::{Cell, Durability, Importance, Label, MessageKind, NodeView, micros},
 };
 
-/// A duration that exceeds the time that a message takes to arrive and be stored.
+/// A message that was sent longer ago than this has arrived and has been stored.
 const RECENT_MICROS: u64 = 100_000;
 
 #[derive(Default)]
@@ -37,7 +37,8 @@ impl Demo for ClocksDemo {
     const REQUESTS: &'static [&'static str] = &["post"];
 
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
-        Some(Config::new(id, 1, nodes.to_vec()))
+        let incarnation = 1;
+        Some(Config::new(id, incarnation, nodes.to_vec()))
     }
 
     fn on_request(&mut self, _: &str, context: &mut Context<'_, Broadcast>) {
@@ -107,6 +108,7 @@ impl Demo for ClocksDemo {
             recent.filter(|message| message.to == id.0 && !message.is_lost && message.arrives <= now);
         let posts: Vec<_> =
             arrived.flat_map(|message| message.label.values.split(' ')).map(str::to_owned).collect();
+
         for post in &posts {
             if self.has_held(id, post) {
                 continue;

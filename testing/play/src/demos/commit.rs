@@ -10,8 +10,10 @@ use crate::{
     recording::{Cell, Durability, Importance, Label, MessageKind, NodeView},
 };
 
+const ANNAS_BANK: NodeId = NodeId(2);
+const BENS_BANK: NodeId = NodeId(3);
 /// The change of each bank's balance.
-pub(super) const PAYMENT: [(NodeId, i64); 2] = [(NodeId(2), -30), (NodeId(3), 30)];
+pub(super) const PAYMENT: [(NodeId, i64); 2] = [(ANNAS_BANK, -30), (BENS_BANK, 30)];
 const INITIAL_BALANCE: i64 = 100;
 /// The banks are n2 and n3, so a smaller cluster lacks one of them.
 pub(super) const NODES_MIN: usize = 3;
@@ -19,6 +21,7 @@ pub(super) const NODES_MIN: usize = 3;
 /// The banks' own durable state.
 #[derive(Default)]
 pub(crate) struct TwoPhaseDemo {
+    /// For each bank, the sum of its committed amounts.
     balance_changes: BTreeMap<NodeId, i64>,
     /// The amounts of prepared transactions.
     prepared: BTreeMap<(NodeId, Txn), i64>,
@@ -122,9 +125,9 @@ impl Demo for TwoPhaseDemo {
 /// The owner and balance of the node's account.
 pub(super) fn account(id: NodeId, change: Option<&i64>) -> Option<String> {
     let balance = INITIAL_BALANCE + change.copied().unwrap_or(0);
-    match id.0 {
-        2 => Some(format!("Anna has {balance}")),
-        3 => Some(format!("Ben has {balance}")),
+    match id {
+        ANNAS_BANK => Some(format!("Anna has {balance}")),
+        BENS_BANK => Some(format!("Ben has {balance}")),
         _ => None,
     }
 }

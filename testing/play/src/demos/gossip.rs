@@ -16,6 +16,9 @@ use crate::{
     recording::{Importance, Label, MessageKind, NodeView},
 };
 
+/// Each node joins the group through this many of the first nodes.
+const SEED_NODES: usize = 2;
+
 #[derive(Default)]
 pub(crate) struct GossipDemo {
     /// The number of updates so far, which is the value of the latest one.
@@ -88,7 +91,7 @@ impl Demo for GossipDemo {
     }
 
     fn on_start(&mut self, context: &mut Context<'_, Gossip>) {
-        let seeds = context.world.ids.iter().take(2).map(|id| id.0.to_string().into()).collect();
+        let seeds = context.world.ids.iter().take(SEED_NODES).map(|id| id.0.to_string().into()).collect();
         context.submit(Command::Join(seeds));
     }
 
@@ -127,7 +130,11 @@ impl Demo for GossipDemo {
         let id = context.node;
         if context.machine().is_none_or(|gossip| gossip.summary().suspects == 0) {
             self.suspecting.remove(&id);
-        } else if self.suspecting.insert(id) && self.suspecting.len() == 1 {
+            return;
+        }
+
+        let is_new = self.suspecting.insert(id);
+        if is_new && self.suspecting.len() == 1 {
             let text = format!("{id} suspects a peer that answers neither direct nor indirect probes.");
             context.add_caption(Importance::Major, text);
         }
@@ -143,6 +150,7 @@ impl Demo for GossipDemo {
 
     fn view(&self, _: NodeId, gossip: &Gossip) -> NodeView {
         let role = if self.has_update(gossip) { "updated" } else { "peer" };
+        // The members do not include the node itself.
         let alive = 1 + gossip.members().count();
         let suspects = gossip.summary().suspects > 0;
         NodeView { alive: Some(alive), suspects, ..NodeView::new(role, format!("sees {alive} alive"), []) }

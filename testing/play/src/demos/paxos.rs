@@ -114,13 +114,10 @@ impl Demo for PaxosDemo {
             Body::Accept { entries, .. } if entries.is_empty() => {
                 (MessageKind::Background, "Heartbeat.".to_owned())
             }
-            Body::Accept { entries, .. } | Body::Fetched { entries, .. } | Body::Forward { entries, .. } => {
-                let text = match body {
-                    Body::Fetched { .. } => "The missing entries.",
-                    Body::Forward { .. } => "A write, forwarded to the leader.",
-                    _ => "Accept these entries (phase 2).",
-                };
-                return Label::data(&entries.iter().filter_map(value).collect::<Vec<_>>(), text);
+            Body::Accept { entries, .. } => return entries_label(entries, "Accept these entries (phase 2)."),
+            Body::Fetched { entries, .. } => return entries_label(entries, "The missing entries."),
+            Body::Forward { entries, .. } => {
+                return entries_label(entries, "A write, forwarded to the leader.");
             }
             Body::Accepted { upto } => (MessageKind::Accept, format!("Accepted up to entry {upto}.")),
             Body::Fetch { .. } => (MessageKind::Request, "Request for missing entries.".to_owned()),
@@ -161,6 +158,12 @@ impl Demo for PaxosDemo {
         }
         captions
     }
+}
+
+/// The label of a message that carries these entries.
+fn entries_label(entries: &[Entry], text: &str) -> Label {
+    let values: Vec<_> = entries.iter().filter_map(value).collect();
+    Label::data(&values, text)
 }
 
 /// The latest chosen value, as far as this node knows.

@@ -21,10 +21,16 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 const THRESHOLDS: [f64; 3] = [1.0, 3.0, 8.0];
 /// The node whose φ is plotted.
 const OBSERVER: NodeId = NodeId(1);
+/// The most peers that are plotted.
 const CURVES_MAX: usize = 4;
 const SAMPLE_EVERY: Duration = Duration::from_millis(4);
 /// The top of the plot.
 const PHI_MAX: f64 = 10.0;
+/// The number of intervals from which a detector learns.
+const WINDOW_INTERVALS: u16 = 100;
+/// Longer intervals are not learned.
+const LONGEST_INTERVAL: Duration = Duration::from_secs(10);
+const MIN_DEVIATION: Duration = Duration::from_millis(15);
 
 #[derive(Default)]
 pub(crate) struct PhiDemo {
@@ -41,6 +47,7 @@ impl PhiDemo {
         while *at < until {
             for peer in monitor.peers().map(|status| status.peer).take(CURVES_MAX) {
                 let phi = monitor.phi(peer, *at).unwrap_or_default().min(PHI_MAX);
+                // Two decimals are enough for the plot.
                 let rounded = (phi * 100.0).round() / 100.0;
                 self.curves.entry(peer.0).or_default().push((micros(*at), rounded));
             }
@@ -57,8 +64,8 @@ impl Demo for PhiDemo {
     const REQUESTS: &'static [&'static str] = &[];
 
     fn config(id: NodeId, _: &[NodeId]) -> Option<Config<Normal>> {
-        let window = Window::new(100, Duration::from_secs(10)).ok()?;
-        let model = Normal::new(window, Duration::from_millis(15), HEARTBEAT_INTERVAL).ok()?;
+        let window = Window::new(WINDOW_INTERVALS, LONGEST_INTERVAL).ok()?;
+        let model = Normal::new(window, MIN_DEVIATION, HEARTBEAT_INTERVAL).ok()?;
         let levels = THRESHOLDS.map(Threshold::new).into_iter().collect::<Result<Vec<_>, _>>().ok()?;
         Some(Config { beat: Some(HEARTBEAT_INTERVAL), stall: None, ..Config::new(id, model, levels) })
     }

@@ -20,7 +20,7 @@ const PRE_VOTE_REJECTED: &str = "Pre-vote rejected.";
 pub(crate) struct RaftDemo {
     clients: Clients,
     /// The number of recorded messages that `after_step` has seen.
-    observed: usize,
+    seen_messages: usize,
 }
 
 impl Demo for RaftDemo {
@@ -85,10 +85,11 @@ impl Demo for RaftDemo {
     fn after_step(&mut self, context: &mut Context<'_, Raft>) {
         let id = context.node;
         let world = &*context.world;
+        // A log is more up to date if the term and then the index of its last entry are greater.
         let last_entry = |id| world.lab.node(id)?.entries().last().map(|(index, entry)| (entry.term, index));
 
         let mut outdated_candidates = Vec::new();
-        for message in world.recording.messages.iter().skip(self.observed) {
+        for message in world.recording.messages.iter().skip(self.seen_messages) {
             let candidate = NodeId(message.to);
             if message.label.text == PRE_VOTE_REJECTED
                 && world.is_up(candidate)
@@ -98,7 +99,7 @@ impl Demo for RaftDemo {
             }
         }
 
-        self.observed = world.recording.messages.len();
+        self.seen_messages = world.recording.messages.len();
 
         for candidate in outdated_candidates {
             let text = format!("{id} rejects the pre-vote of {candidate}, whose log is behind.");

@@ -50,10 +50,16 @@ pub(crate) struct Cache {
     others: Vec<NodeId>,
     ring: Ring,
     cached: BTreeSet<char>,
-    /// The forwarded requests, each with the owner of its key and its deadline.
-    forwarded: BTreeMap<char, (NodeId, Time)>,
+    /// The requests that wait for a response, by key.
+    forwarded: BTreeMap<char, ForwardedRequest>,
     /// Whether the node has sent `Hello` to the others since it started.
     has_announced: bool,
+}
+
+#[derive(Clone, Copy, Hash)]
+struct ForwardedRequest {
+    owner: NodeId,
+    deadline: Time,
 }
 
 #[derive(Clone, Copy)]
@@ -97,7 +103,7 @@ impl Cache {
             let is_hit = !self.cached.insert(key);
             out.emit(Event::Served { key, owner, is_hit });
         } else {
-            self.forwarded.insert(key, (owner, now + REQUEST_TIMEOUT));
+            self.forwarded.insert(key, ForwardedRequest { owner, deadline: now + REQUEST_TIMEOUT });
             out.send(owner, Message::Get(key));
         }
     }
@@ -130,8 +136,8 @@ impl Cache {
 
     /// Removes the owner of one overdue request from the ring, and retries the request.
     fn retry_expired(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let expired = self.forwarded.iter().find(|(_, (_, deadline))| *deadline <= now);
-        let Some((&key, &(owner, _))) = expired else { return };
+        let expired = self.forwarded.iter().find(|(_, request)| request.deadline <= now);
+        let Some((&key, &ForwardedRequest { owner, .. })) = expired else { return };
         self.forwarded.remove(&key);
 
         if let Some(moved) = self.change_ring(|ring| ring.remove_node(&owner.to_string()).is_ok()) {
@@ -143,6 +149,7 @@ impl Cache {
 
 impl Machine for Cache {
     type Message = Message;
+    /// The key that a client asks for.
     type Command = char;
     type Record = ();
     type Event = Event;
@@ -159,7 +166,7 @@ impl Machine for Cache {
 
     fn deadline(&self) -> Option<Time> {
         if self.has_announced {
-            self.forwarded.values().map(|(_, deadline)| *deadline).min()
+            self.forwarded.values().map(|request| request.deadline).min()
         } else {
             Some(Time::ZERO)
         }
@@ -172,6 +179,7 @@ impl Machine for Cache {
 
 /// A cache has nothing on disk.
 impl Durable for Cache {
+    /// The id of this node, and those of all nodes.
     type Config = (NodeId, Vec<NodeId>);
     type Image = ();
     type Error = Infallible;

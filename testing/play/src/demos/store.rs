@@ -113,6 +113,7 @@ impl Demo for StoreDemo {
         }
 
         let joined = join_names(&new);
+        // Several values of one key are siblings.
         let (importance, text) = match (old.len(), new.len()) {
             (0 | 1, 2..) => (
                 Importance::Major,
