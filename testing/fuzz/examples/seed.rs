@@ -1,6 +1,9 @@
 //! Writes initial inputs into `corpus/`: the output of correct nodes, clients and generators.
+//!
+//! Each function encodes inputs for one target. The target's function in `src/` defines that format,
+//! including the numbers that select a model or a type.
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{collections::BTreeMap, fs, ops::Range, path::Path, time::Duration};
 
 use bytes::Bytes;
 use quorate_consistency::{
@@ -35,29 +38,28 @@ use serde::Serialize;
 fn main() -> std::io::Result<()> {
     save("wire_frame", frames())?;
     save("wire_journal", journals())?;
-    let (machine, records) = (0..24).map(cluster).unzip();
-    save("raft_machine", machine)?;
-    save("raft_records", records)?;
 
-    let (requests, batches) = commands();
-    save("kv_requests", requests)?;
-    save("kv_batches", batches)?;
-    let (bytes, with_model) = histories().into_iter().unzip();
-    save("history_bytes", bytes)?;
-    save("history_judged", with_model)?;
+    let runs: Vec<RaftRun> = (0..24).map(run_raft_cluster).collect();
+    save("raft_machine", runs.iter().map(|run| encoded(run.config_choice, &run.turns)))?;
+    save("raft_records", runs.iter().map(|run| encoded(run.config_choice, &run.records)))?;
+
+    save("kv_requests", requests())?;
+    save("kv_batches", batches())?;
+
+    let histories = histories();
+    save("history_bytes", histories.iter().map(|history| history.text.clone().into_bytes()))?;
+    save("history_judged", histories.iter().map(|history| prefixed(history.model, history.text.as_bytes())))?;
 
     save("vclock_decode", clocks())?;
     save("vclock_shiviz", logs())?;
     save("hashring_stored", tables())?;
-    save("hashring_ranges", (0..20).map(changes).collect())?;
-    save("phi_detector", (0..18).map(heartbeats).collect())?;
-    save(
-        "sim_plan",
-        (0..40).map(|seed| generate::mix(seed, &Bounds::default()).to_string().into_bytes()).collect(),
-    )
+    save("hashring_ranges", (0..20).map(changes))?;
+    save("phi_detector", (0..2 * PHI_MODELS).map(heartbeats))?;
+    save("sim_plan", (0..40).map(|seed| generate::mix(seed, &Bounds::default()).to_string().into_bytes()))
 }
 
-fn save(target: &str, inputs: Vec<Vec<u8>>) -> std::io::Result<()> {
+fn save(target: &str, inputs: impl IntoIterator<Item = Vec<u8>>) -> std::io::Result<()> {
+    let inputs: Vec<_> = inputs.into_iter().collect();
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
     fs::create_dir_all(&folder)?;
     for (nth, input) in inputs.iter().enumerate() {
@@ -67,57 +69,48 @@ fn save(target: &str, inputs: Vec<Vec<u8>>) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Usual settings, and a peer whose heartbeats arrive, are lost or arrive twice.
+// The first byte of an input for `phi_detector` selects the model.
+const TIMEOUT: u8 = 0;
+const NORMAL: u8 = 1;
+const DECAY: u8 = 2;
+const EXPONENTIAL: u8 = 3;
+const CHEN: u8 = 4;
+const TAIL: u8 = 5;
+const AKKA: u8 = 6;
+const CASSANDRA: u8 = 7;
+const CHITCHAT: u8 = 8;
+const PHI_MODELS: u8 = 9;
+
+/// A millisecond in nanoseconds, the unit of times in such an input.
+const MS: u64 = 1_000_000;
+
+/// A model with usual settings, and a peer whose heartbeats arrive, are lost or arrive twice.
 fn heartbeats(seed: u8) -> Vec<u8> {
-    fn number(script: &mut Vec<u8>, number: u64) {
-        let bits = u64::BITS - number.leading_zeros();
-        script.push(u8::try_from(bits).expect("64 at most"));
-        script.extend(&number.to_le_bytes()[..bits.div_ceil(8) as usize]);
-    }
-
-    let kind = seed % 9;
+    let mut script = phi_model(seed);
     let mut rng = Rng::new(seed.into());
-    let mut script = vec![kind];
-    match kind {
-        1 | 3 | 4 | 5 => script.push(seed),
-        6.. => script.push(64),
-        _ => {}
-    }
-
-    let ms = 1_000_000;
-    let settings: &[u64] = match kind {
-        0 => &[300 * ms],
-        1 | 2 => &[20, 10_000 * ms, 10 * ms, 100 * ms, 200 * ms],
-        3 => &[20, 10_000 * ms, 100 * ms, 5],
-        4 if seed % 2 == 1 => &[20, 100 * ms, 10 * ms, 2_000 * ms],
-        4 => &[20, 100 * ms, 10 * ms],
-        5 => &[20, 10_000 * ms, ms, 100 * ms],
-        6 => &[20, 100 * ms, 3_000 * ms, 100 * ms],
-        7 => &[20, 2_000 * ms, 2_000 * ms],
-        _ => &[20, 10_000 * ms, 5_000 * ms, 5],
-    };
-
-    for &setting in settings {
-        number(&mut script, setting);
-    }
-
     for _ in 0..60 {
         let step = rng.below(8);
         script.push(u8::try_from(step).expect("the step is below 8"));
         match step {
-            0 | 1 => number(&mut script, 95 * ms + rng.below(10 * ms)),
+            // A heartbeat arrives after about 100 ms.
+            0 | 1 => push_number(&mut script, 95 * MS + rng.below(10 * MS)),
+            // The same, with a sequence number that is greater by 0, 1 or 2.
             2 | 3 => {
-                number(&mut script, 95 * ms + rng.below(10 * ms));
-                number(&mut script, rng.below(3));
+                push_number(&mut script, 95 * MS + rng.below(10 * MS));
+                push_number(&mut script, rng.below(3));
             }
+            // A heartbeat arrives with a random generation and sequence number.
             4 => {
-                number(&mut script, rng.below(4));
-                number(&mut script, rng.below(4));
+                push_number(&mut script, rng.below(4));
+                push_number(&mut script, rng.below(4));
             }
-            5 => number(&mut script, rng.below(10_000 * ms)),
+            // The clock jumps to this time.
+            5 => push_number(&mut script, rng.below(10_000 * MS)),
+            // The silence so far is excused.
             6 => {}
+            // The detector is queried, with a length of silence and a threshold.
             _ => {
-                number(&mut script, rng.below(1_000 * ms));
+                push_number(&mut script, rng.below(1_000 * MS));
                 script.push(u8::try_from(rng.below(200)).expect("the number is below 200"));
             }
         }
@@ -126,7 +119,52 @@ fn heartbeats(seed: u8) -> Vec<u8> {
     script
 }
 
-/// Encodes the values one after the other. The target reads the byte before them first.
+/// Encodes a model and its settings, in the order in which `Script::model` of `src/phi.rs` reads them.
+fn phi_model(seed: u8) -> Vec<u8> {
+    /// The threshold 8, in eighths.
+    const THRESHOLD: u8 = 64;
+    const SAMPLES: u64 = 20;
+
+    let model = seed % PHI_MODELS;
+    let flags = seed;
+    let mut script = vec![model];
+    match model {
+        NORMAL | EXPONENTIAL | CHEN | TAIL => script.push(flags),
+        AKKA | CASSANDRA | CHITCHAT => script.push(THRESHOLD),
+        _ => {}
+    }
+
+    let has_shift = flags & 1 != 0;
+    let settings: &[u64] = match model {
+        TIMEOUT => &[300 * MS],
+        NORMAL | DECAY => &[SAMPLES, 10_000 * MS, 10 * MS, 100 * MS, 200 * MS],
+        EXPONENTIAL => &[SAMPLES, 10_000 * MS, 100 * MS, 5],
+        CHEN if has_shift => &[SAMPLES, 100 * MS, 10 * MS, 2_000 * MS],
+        CHEN => &[SAMPLES, 100 * MS, 10 * MS],
+        TAIL => &[SAMPLES, 10_000 * MS, MS, 100 * MS],
+        AKKA => &[SAMPLES, 100 * MS, 3_000 * MS, 100 * MS],
+        CASSANDRA => &[SAMPLES, 2_000 * MS, 2_000 * MS],
+        _chitchat => &[SAMPLES, 10_000 * MS, 5_000 * MS, 5],
+    };
+    for &setting in settings {
+        push_number(&mut script, setting);
+    }
+    script
+}
+
+/// Appends the number of significant bits, and then the bytes that hold them, the lowest first.
+fn push_number(script: &mut Vec<u8>, number: u64) {
+    let bits = u64::BITS - number.leading_zeros();
+    script.push(u8::try_from(bits).expect("64 at most"));
+    script.extend(&number.to_le_bytes()[..bits.div_ceil(8) as usize]);
+}
+
+/// Puts a byte in front of the others. Most targets use the first byte to select a variant of their test.
+fn prefixed(first: u8, bytes: &[u8]) -> Vec<u8> {
+    [&[first], bytes].concat()
+}
+
+/// Encodes the values one after the other with postcard, after the byte `first`.
 fn encoded<T: Serialize>(first: u8, values: &[T]) -> Vec<u8> {
     let mut bytes = vec![first];
     for value in values {
@@ -135,19 +173,31 @@ fn encoded<T: Serialize>(first: u8, values: &[T]) -> Vec<u8> {
     bytes
 }
 
-/// Generated histories in every format that can hold them, and the same with the number of their model in
-/// front.
-fn histories() -> Vec<(Vec<u8>, Vec<u8>)> {
+struct HistoryText {
+    /// The number by which `history_judged` selects the model.
+    model: u8,
+    text: String,
+}
+
+/// Generated histories in every format that can hold them.
+fn histories() -> Vec<HistoryText> {
+    /// The numbers of the models in `ObjectKind::ALL`.
+    const OBJECT_MODELS: [u8; 13] = [0, 1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13];
+    const LIST_APPEND: u8 = 15;
+    const RW_REGISTER: u8 = 16;
+
     let shape = Shape { processes: 3, operations: 6, pending_percent: 10, failed_percent: 5 };
     let mut recordings = Vec::new();
-    for (model, kind) in [0, 1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13].into_iter().zip(ObjectKind::ALL) {
+    for (model, kind) in OBJECT_MODELS.into_iter().zip(ObjectKind::ALL) {
         let workload = Objects { kind, keys: 1 + usize::from(model % 3), values: 3 };
         recordings.push((model, objects(workload, &mut HistoryRng(model.into()), shape)));
     }
 
-    for (model, kind) in
-        [(15, TransactionKind::ListAppend), (16, TransactionKind::RwRegister), (16, TransactionKind::Mini)]
-    {
+    for (model, kind) in [
+        (LIST_APPEND, TransactionKind::ListAppend),
+        (RW_REGISTER, TransactionKind::RwRegister),
+        (RW_REGISTER, TransactionKind::Mini),
+    ] {
         let workload = Transactions { kind, isolation: Isolation::ReadCommitted, keys: 2, length: 3 };
         let shape = Shape { pending_percent: 0, ..shape };
         let mut recording = transactions(workload, &mut HistoryRng(model.into()), shape);
@@ -160,7 +210,7 @@ fn histories() -> Vec<(Vec<u8>, Vec<u8>)> {
     for (model, recording) in recordings {
         for format in Format::ALL {
             if let Ok(text) = recording.write(format) {
-                inputs.push((text.clone().into_bytes(), [&[model], text.as_bytes()].concat()));
+                inputs.push(HistoryText { model, text });
             }
         }
     }
@@ -168,9 +218,9 @@ fn histories() -> Vec<(Vec<u8>, Vec<u8>)> {
     inputs
 }
 
-/// A value of each kind, after the number of its kind.
+/// An encoded value of each type, after the number by which `vclock_decode` selects the type.
 fn clocks() -> Vec<Vec<u8>> {
-    let with_kind = |kind: u8, bytes: Vec<u8>| [vec![kind], bytes].concat();
+    let with_kind = |kind: u8, bytes: Vec<u8>| prefixed(kind, &bytes);
     let dots = [(1, 1), (1, 2), (1, 5), (1, 200), (7, 3), (7, 64), (7, 65)];
     let context: CausalContext<u16> =
         dots.into_iter().filter_map(|(actor, counter)| Dot::new(actor, counter)).collect();
@@ -238,24 +288,39 @@ fn logs() -> Vec<Vec<u8>> {
     texts.into_iter().map(String::into_bytes).collect()
 }
 
+/// Streams of frames. After an even first byte comes the stream itself, and after an odd one its pieces. That
+/// byte also sets the size of the chunks in which the stream is read.
 fn frames() -> Vec<Vec<u8>> {
-    let bodies = || [&b""[..], b"vote", &[7; 64], &[0; 65], b"x"].map(<[u8]>::to_vec);
-    let pieces: Vec<_> = bodies().into_iter().map(Piece::Framed).collect();
-    let header = Piece::Header { version: 1, length: 3, body_sum: 0 };
-    let newer = Piece::Header { version: 2, length: 3, body_sum: 0 };
-    let raw = [&[0][..], &stream(&pieces)].concat();
+    // The fourth body exceeds the target's limit of 64 bytes.
+    let bodies: [&[u8]; 5] = [b"", b"vote", &[7; 64], &[0; 65], b"x"];
+    let first_frames =
+        |count| bodies.iter().take(count).map(|body| Piece::Framed(body.to_vec())).collect::<Vec<_>>();
 
-    let broken: Vec<_> =
-        bodies().into_iter().take(2).map(Piece::Framed).chain([Piece::Raw(vec![1; 20])]).collect();
-    let good: Vec<_> = bodies().into_iter().take(3).map(Piece::Framed).collect();
-    let raw_good = [&[8][..], &stream(&good)].concat();
+    let all = first_frames(bodies.len());
+    let valid = first_frames(3);
+    let mut with_garbage = first_frames(2);
+    with_garbage.push(Piece::Raw(vec![1; 20]));
 
-    let [one, two, three] =
-        [(1, pieces), (5, broken), (9, good)].map(|(first, pieces)| encoded(first, &pieces));
-    vec![raw, raw_good, one, two, three, encoded(1, &[header]), encoded(3, &[newer])]
+    let header_alone = Piece::Header { version: 1, length: 3, body_sum: 0 };
+    let newer_version = Piece::Header { version: 2, length: 3, body_sum: 0 };
+
+    vec![
+        prefixed(0, &stream(&all)),
+        prefixed(8, &stream(&valid)),
+        encoded(1, &all),
+        encoded(5, &with_garbage),
+        encoded(9, &valid),
+        encoded(1, &[header_alone]),
+        encoded(3, &[newer_version]),
+    ]
 }
 
+/// Write-ahead logs: an intact one, and one for each kind of corruption.
 fn journals() -> Vec<Vec<u8>> {
+    // The first byte says whether the file itself follows, or a script that writes it.
+    const FILE: u8 = 0;
+    const SCRIPT: u8 = 1;
+
     let corruptions: [fn() -> Vec<Act>; 7] = [
         Vec::new,
         || vec![Act::Cut(120)],
@@ -266,6 +331,7 @@ fn journals() -> Vec<Vec<u8>> {
         || vec![Act::Raw(b"rest of an older file".to_vec())],
     ];
 
+    // `floor` is the last sequence number that the reader knows to be synced.
     let script = |floor, corruption: fn() -> Vec<Act>| {
         let append = |body: &[u8]| Act::Append(body.to_vec());
         let mut acts = vec![append(b"one"), append(b""), Act::Sync, append(&[3; 40]), append(b"four")];
@@ -273,40 +339,62 @@ fn journals() -> Vec<Vec<u8>> {
         Script { salt: 0x5a17, first: 1, floor, acts }
     };
 
-    let scripts = corruptions.iter().map(|corruption| encoded(1, &[script(None, *corruption)]));
-    let floors = corruptions.iter().map(|corruption| encoded(1, &[script(Some(3), *corruption)]));
-    let files = corruptions.iter().map(|corruption| [vec![0], written(&script(None, *corruption))].concat());
-    scripts.chain(floors).chain(files).collect()
+    let scripts = corruptions.iter().map(|corruption| encoded(SCRIPT, &[script(None, *corruption)]));
+    let with_floor = corruptions.iter().map(|corruption| encoded(SCRIPT, &[script(Some(3), *corruption)]));
+    let files = corruptions.iter().map(|corruption| prefixed(FILE, &written(&script(None, *corruption))));
+    scripts.chain(with_floor).chain(files).collect()
 }
 
-/// Runs a cluster with a slow network. Returns the inputs of its first node, and the records that this node
-/// wrote.
-fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
-    let choice = [2, 1, 6, 9, 13, 0][usize::try_from(seed % 6).unwrap_or(0)]
-        | u8::try_from(seed * 16 % 256).unwrap_or(0);
+/// What the first node of a Raft cluster did.
+struct RaftRun {
+    /// The byte from which [`raft::config`] derives the configuration.
+    config_choice: u8,
+    /// The node's inputs.
+    turns: Vec<Turn>,
+    /// The records that it wrote, or those of a checkpoint.
+    records: Vec<Record>,
+}
+
+/// Runs a cluster with a slow network that loses messages.
+fn run_raft_cluster(seed: u64) -> RaftRun {
+    const TURNS: usize = 160;
+    const CRASH_TURN: usize = 120;
+    /// The delay of a message or a disk write.
+    const DELAYS: Range<Duration> = Duration::from_micros(100)..Duration::from_millis(4);
+    const LOSE_ONE_IN: u64 = 12;
+    const SUBMIT_EVERY: u64 = 9;
+
+    // The low four bits select the size of the cluster and of batches, and the high four the other limits.
+    let low_bits = [2, 1, 6, 9, 13, 0][usize::try_from(seed % 6).unwrap_or(0)];
+    let high_bits = u8::try_from(seed % 16).unwrap_or(0) << 4;
+    let choice = low_bits | high_bits;
+
     let mut nodes = BTreeMap::new();
     let ids = raft::config(choice, raft::ID).voters.ids().to_vec();
     let start = Time::from_nanos(1 << 50);
     for id in ids.iter().copied() {
-        let raft = Raft::recover(raft::config(choice, id), Image::default(), 7 + (id.0 + seed) % 7, start);
+        let node_seed = 7 + (id.0 + seed) % 7;
+        let raft = Raft::recover(raft::config(choice, id), Image::default(), node_seed, start);
         nodes.insert(id, (raft.expect("a new node"), OutboxOf::<Raft>::new()));
     }
 
     let mut rng = Rng::new(seed);
+    // The future inputs and their nodes, sorted by time and then by `order`, which counts steps and effects.
     let mut scheduled: BTreeMap<(Time, u64), (NodeId, InputOf<Raft>)> = BTreeMap::new();
     let mut turns: Vec<Turn> = Vec::new();
     let mut records: Vec<Record> = Vec::new();
     let mut now = start;
     let mut previous_turn_at = start;
     let mut order = 0_u64;
-    while turns.len() < 160 {
+    while turns.len() < TURNS {
         let due = nodes.iter().filter_map(|(id, (raft, _))| Some((raft.deadline()?, *id))).min();
         let (due, next_to_wake) = due.expect("a node of Raft always waits for something");
         let next = scheduled.first_key_value().map(|((at, _), _)| *at);
         let (id, input) = match next.filter(|at| *at <= due) {
             Some(at) => {
                 now = now.max(at);
-                scheduled.pop_first().expect("an input is scheduled").1
+                let (_, node_and_input) = scheduled.pop_first().expect("an input is scheduled");
+                node_and_input
             }
             None => {
                 now = now.max(due);
@@ -321,7 +409,7 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
         }
 
         order += 1;
-        if order % 9 == 0 {
+        if order % SUBMIT_EVERY == 0 {
             let id = ids[usize::try_from(rng.below(ids.len() as u64)).unwrap_or(0)];
             let payload = |length| Bytes::from(vec![b'p'; length]);
             let command = match rng.below(4) {
@@ -329,20 +417,19 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
                 1 => Command::ProposeAll(vec![payload(5), payload(9)]),
                 _ => Command::Propose(payload(20)),
             };
-            scheduled.insert((now, order << 8), (id, Input::Submit { tag: Tag(order), command }));
+            scheduled.insert((now, order), (id, Input::Submit { tag: Tag(order), command }));
         }
 
         let (raft, out) = nodes.get_mut(&id).expect("the node is a member");
         raft.step(now, input, out);
         for effect in out.drain() {
             order += 1;
-            let later =
-                now + rng.span(core::time::Duration::from_micros(100)..core::time::Duration::from_millis(4));
+            let later = now + rng.span(DELAYS);
 
             match effect {
                 Effect::Send { to, message } => {
-                    if rng.below(12) != 0 {
-                        scheduled.insert((later, order << 8), (to, Input::Receive { from: id, message }));
+                    if rng.below(LOSE_ONE_IN) != 0 {
+                        scheduled.insert((later, order), (to, Input::Receive { from: id, message }));
                     }
                 }
                 Effect::Persist { ticket, record } => {
@@ -350,13 +437,14 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
                         records.push(record);
                     }
                     if let Some(ticket) = ticket {
-                        scheduled.insert((later, order << 8), (id, Input::Persisted(ticket)));
+                        scheduled.insert((later, order), (id, Input::Persisted(ticket)));
                     }
                 }
+                // Take a snapshot after about every third commit.
                 Effect::Emit(Event::Committed { first, entries }) if first.0 % 3 == 0 => {
                     let upto = Index(first.0 + entries.len() as u64 - 1);
                     let command = Command::Compact { upto, parts: vec![Bytes::from_static(b"state"); 2] };
-                    scheduled.insert((later, order << 8), (id, Input::Submit { tag: Tag(order), command }));
+                    scheduled.insert((later, order), (id, Input::Submit { tag: Tag(order), command }));
                 }
                 Effect::Emit(_) => {}
             }
@@ -364,7 +452,7 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
     }
 
     if seed % 3 == 0 {
-        turns.insert(120, Turn { after_us: 5, happening: Happening::Crash(1) });
+        turns.insert(CRASH_TURN, Turn { after_us: 5, happening: Happening::Crash(1) });
     }
 
     if seed % 2 == 0 {
@@ -372,9 +460,10 @@ fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
         records.clear();
         raft.checkpoint(&mut |record| records.push(record));
     }
-    (encoded(choice, &turns), encoded(choice, &records))
+    RaftRun { config_choice: choice, turns, records }
 }
 
+/// Converts an input of a node to the form that the target reads.
 fn happening(input: &InputOf<Raft>) -> Happening {
     match input.clone() {
         Input::Receive { from, message } => {
@@ -391,65 +480,76 @@ fn happening(input: &InputOf<Raft>) -> Happening {
     }
 }
 
-/// Commands in both notations of the protocol, and the writing ones also as batches.
-fn commands() -> (Vec<Vec<u8>>, Vec<Vec<u8>>) {
-    let lines = [
-        "SET k v EX 100",
-        "GET k",
-        "SET k 5 KEEPTTL XX GET",
-        "INCRBY k -3",
-        "DECR n",
-        "APPEND k tail",
-        "MSET a 1 b 2 a 3",
-        "MSETNX c 1 d 2",
-        "DEL a b",
-        "EXPIRE k 10 NX",
-        "PEXPIREAT k 99999999999999 GT",
-        "PERSIST k",
-        "TTL k",
-        "GETDEL b",
-        "SETNX k 1",
-        "GETSET k 2",
-        "STRLEN k",
-        "EXISTS k n a",
-        "TYPE k",
-        "KEYS *[a-z^]?\\*",
-        "SCAN 0 MATCH k* COUNT 2 TYPE string",
-        "DBSIZE",
-        "FLUSHALL",
-        "HELLO 3 AUTH u p SETNAME me",
-        "CLIENT SETNAME me",
-        "COMMAND DOCS get",
-        "CONFIG GET *",
-        "INFO server",
-        "PING",
-        "ECHO \"a\\x41\\n\" ",
-        "SELECT 0",
-        "TIME",
-        "NOPE 'it\\'s'",
-        "MGET a b",
-        "PSETEX k 5 v",
-        "PTTL k",
-        "QUIT",
-    ];
+const COMMANDS: &[&str] = &[
+    "SET k v EX 100",
+    "GET k",
+    "SET k 5 KEEPTTL XX GET",
+    "INCRBY k -3",
+    "DECR n",
+    "APPEND k tail",
+    "MSET a 1 b 2 a 3",
+    "MSETNX c 1 d 2",
+    "DEL a b",
+    "EXPIRE k 10 NX",
+    "PEXPIREAT k 99999999999999 GT",
+    "PERSIST k",
+    "TTL k",
+    "GETDEL b",
+    "SETNX k 1",
+    "GETSET k 2",
+    "STRLEN k",
+    "EXISTS k n a",
+    "TYPE k",
+    "KEYS *[a-z^]?\\*",
+    "SCAN 0 MATCH k* COUNT 2 TYPE string",
+    "DBSIZE",
+    "FLUSHALL",
+    "HELLO 3 AUTH u p SETNAME me",
+    "CLIENT SETNAME me",
+    "COMMAND DOCS get",
+    "CONFIG GET *",
+    "INFO server",
+    "PING",
+    "ECHO \"a\\x41\\n\" ",
+    "SELECT 0",
+    "TIME",
+    "NOPE 'it\\'s'",
+    "MGET a b",
+    "PSETEX k 5 v",
+    "PTTL k",
+    "QUIT",
+];
 
-    let bulk = |line: &str| {
+/// Each command as an inline command and as a RESP array, and then all commands in one stream of each form.
+fn requests() -> Vec<Vec<u8>> {
+    /// The first byte sets the size of the chunks in which the stream is read.
+    const CHUNK_CHOICE: u8 = 5;
+
+    let as_array = |line: &str| {
         let words: Vec<_> = line.split(' ').collect();
         let bodies: String = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())).collect();
         format!("*{}\r\n{bodies}", words.len())
     };
 
-    let input = |stream: String| [&[5][..], stream.as_bytes()].concat();
-    let single = lines.iter().flat_map(|line| [input(format!("{line}\r\n")), input(bulk(line))]);
-    let all = [input(lines.join("\n")), input(lines.iter().map(|line| bulk(line)).collect())];
-    let requests = single.chain(all).collect();
-
-    let batches: Vec<Batch> =
-        lines.iter().enumerate().filter_map(|(nth, line)| batch(nth as u64, line)).collect();
-    let one_each = batches.iter().map(|batch| encoded(3, std::slice::from_ref(batch)));
-    (requests, one_each.chain([encoded(9, &batches)]).collect())
+    let mut streams = Vec::new();
+    for line in COMMANDS {
+        streams.push(format!("{line}\r\n"));
+        streams.push(as_array(line));
+    }
+    streams.push(COMMANDS.join("\n"));
+    streams.push(COMMANDS.iter().map(|line| as_array(line)).collect());
+    streams.iter().map(|stream| prefixed(CHUNK_CHOICE, stream.as_bytes())).collect()
 }
 
+/// Each write as a batch, and then all batches together. The first byte sets the size of snapshot chunks.
+fn batches() -> Vec<Vec<u8>> {
+    let batches: Vec<Batch> =
+        COMMANDS.iter().enumerate().filter_map(|(nth, line)| batch(nth as u64, line)).collect();
+    let one_each = batches.iter().map(|batch| encoded(3, std::slice::from_ref(batch)));
+    one_each.chain([encoded(9, &batches)]).collect()
+}
+
+/// The batch of one command, or `None` if the command is not a write.
 fn batch(nth: u64, line: &str) -> Option<Batch> {
     let words: Vec<_> = line.split(' ').map(|word| Bytes::copy_from_slice(word.as_bytes())).collect();
     let Ok(Request::Write(operation)) = command::parse(&words) else { return None };
@@ -462,13 +562,26 @@ fn batch(nth: u64, line: &str) -> Option<Batch> {
     })
 }
 
+// The first byte of an input for `hashring_stored` selects the type.
+const SLOTS: u8 = 0;
+const SLOTS_AS_JSON: u8 = 1;
+const SLOT_PLAN: u8 = 2;
+const RING_PLAN: u8 = 3;
+const PROGRESS: u8 = 5;
+const PLAN_WITH_PROGRESS: u8 = 6;
+const RANGE_MAP: u8 = 7;
+const HOT_KEYS: u8 = 8;
+const RING: u8 = 9;
+const NODES: u8 = 10;
+const LOAD_LIMITS_AS_JSON: u8 = 11;
+
 fn stored(kind: u8, value: &impl Serialize) -> Vec<u8> {
     let mut bytes = vec![kind];
     bytes.extend(postcard::to_allocvec(value).expect("values can be stored"));
     bytes
 }
 
-/// Tables before and after a node joins, with the plan between them.
+/// Tables before and after a membership change, the plans between them, and the other stored types.
 fn tables() -> Vec<Vec<u8>> {
     let node = |name: &str, zone: &str| Node::new(name).within([zone]);
     let mut inputs = vec![];
@@ -490,12 +603,12 @@ fn tables() -> Vec<Vec<u8>> {
         }
 
         let text = serde_json::to_vec(&new).expect("tables can be written");
-        inputs.push([vec![1], text].concat());
+        inputs.push(prefixed(SLOTS_AS_JSON, &text));
         inputs.extend([
-            stored(0, &old),
-            stored(2, &plan),
-            stored(5, &progress),
-            stored(6, &(&plan, &progress)),
+            stored(SLOTS, &old),
+            stored(SLOT_PLAN, &plan),
+            stored(PROGRESS, &progress),
+            stored(PLAN_WITH_PROGRESS, &(&plan, &progress)),
         ]);
 
         let mut ring = Ring::new(Hashing::default(), core::num::NonZeroU32::MIN);
@@ -506,7 +619,7 @@ fn tables() -> Vec<Vec<u8>> {
         let before = ring.clone();
         ring.add(node("d", "s")).expect("the names differ");
         let plan = Plan::between(&before, &ring, copies as usize).expect("they hash alike");
-        inputs.extend([stored(9, &ring), stored(10, ring.nodes()), stored(3, &plan)]);
+        inputs.extend([stored(RING, &ring), stored(NODES, ring.nodes()), stored(RING_PLAN, &plan)]);
     }
 
     let mut map: RangeMap<u16, Vec<String>> = RangeMap::new(vec!["a".into()]);
@@ -521,7 +634,7 @@ fn tables() -> Vec<Vec<u8>> {
     }
 
     let limits = br#"{"split_rate":100,"merge_rate":50,"window":{"secs":1,"nanos":0}}"#;
-    inputs.extend([stored(7, &map), stored(8, &keys), [&[11][..], limits].concat()]);
+    inputs.extend([stored(RANGE_MAP, &map), stored(HOT_KEYS, &keys), prefixed(LOAD_LIMITS_AS_JSON, limits)]);
     inputs
 }
 
