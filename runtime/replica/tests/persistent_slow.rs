@@ -263,17 +263,22 @@ struct Synced {
     at: Time,
 }
 
+/// A cluster that has elected a leader, and whose links have no limit.
+fn cluster_with_default_sizes(settings: fn(Persistent<Ledger>) -> Persistent<Ledger>) -> Cluster {
+    let defaults = |id| Config::new(quorate_raft::Config::new(id, config(id).raft.voters));
+    let mut cluster = Cluster::with(1, defaults, settings);
+    cluster.time_per_byte.set(Duration::ZERO);
+    cluster.run(3 * SECOND, 0);
+    cluster
+}
+
 /// The leader of a cluster with the default sizes gets a write of 100 kB in each tick. Returns its syncs.
 fn syncs_under_load(
     settings: fn(Persistent<Ledger>) -> Persistent<Ledger>,
     costs: Costs,
     ticks: usize,
 ) -> Vec<Synced> {
-    let defaults = |id| Config::new(quorate_raft::Config::new(id, config(id).raft.voters));
-    let mut cluster = Cluster::with(1, defaults, settings);
-    cluster.time_per_byte.set(Duration::ZERO);
-    cluster.run(3 * SECOND, 0);
-
+    let mut cluster = cluster_with_default_sizes(settings);
     let leader = cluster.leader().unwrap();
     cluster.ledger(leader).set_costs(costs);
 
@@ -295,14 +300,40 @@ fn syncs_under_load(
 #[test]
 pub(crate) fn a_database_syncs_early_after_large_writes() {
     let syncs = syncs_under_load(|ledger| ledger, NO_COSTS, 75);
-    assert_eq!(syncs.len(), 3, "{syncs:?}");
-    assert!(syncs.iter().all(|sync| (21..25).contains(&sync.writes)), "{syncs:?}");
+    assert_eq!(syncs.len(), 4, "{syncs:?}");
+    assert!(syncs.iter().all(|sync| (14..=18).contains(&sync.writes)), "{syncs:?}");
+}
+
+#[test]
+pub(crate) fn all_nodes_sync_early_at_the_same_entries() {
+    let mut cluster = cluster_with_default_sizes(|ledger| ledger);
+    let leader = cluster.leader().unwrap();
+    let follower = ALL.into_iter().find(|id| *id != leader).unwrap();
+
+    // The follower misses a timed sync, so its last sync is half a period before that of the others.
+    cluster.kill(follower);
+    for _ in 0..8 {
+        cluster.write(leader, 100_000);
+    }
+    cluster.run(2 * SECOND, 0);
+    cluster.start(follower).unwrap();
+
+    for _ in 0..70 {
+        cluster.write(leader, 100_000);
+        cluster.tick();
+    }
+
+    let on_leader = cluster.ledger(leader).synced();
+    let on_follower = cluster.ledger(follower).synced();
+    assert!(on_leader > 50, "the leader has synced only {on_leader} writes");
+    assert!(on_leader.abs_diff(on_follower) <= 2, "they have synced {on_leader} and {on_follower} writes");
 }
 
 #[test]
 pub(crate) fn a_longer_sync_interval_allows_more_unsynced_writes() {
     let syncs = syncs_under_load(|ledger| ledger.with_sync_interval(2 * SECOND), NO_COSTS, 75);
-    assert!(matches!(syncs[..], [Synced { writes: 42..46, .. }]), "{syncs:?}");
+    assert_eq!(syncs.len(), 2, "{syncs:?}");
+    assert!(syncs.iter().all(|sync| (30..=34).contains(&sync.writes)), "{syncs:?}");
 }
 
 #[test]
