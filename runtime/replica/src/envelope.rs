@@ -45,7 +45,8 @@ impl Origin {
     pub(crate) fn encode_envelope(&self, number: u64, command: &impl Serialize) -> postcard::Result<Bytes> {
         let mut entry = SpillBuffer::default();
         entry.put(&self.bytes);
-        entry.encode(&(number, command))?;
+        entry.put_varint(number);
+        entry.encode(command)?;
 
         let bytes = match entry.on_stack() {
             Some(bytes) => Box::from(bytes),

@@ -48,6 +48,26 @@ impl SpillBuffer {
         }
     }
 
+    /// Appends a number in postcard's encoding, without the call of `memcpy` that postcard needs for it.
+    #[inline]
+    pub(crate) fn put_varint(&mut self, mut number: u64) {
+        while number >= 0x80 {
+            self.put_byte(number.to_le_bytes()[0] | 0x80);
+            number >>= 7;
+        }
+        self.put_byte(number.to_le_bytes()[0]);
+    }
+
+    #[inline]
+    fn put_byte(&mut self, byte: u8) {
+        if self.stack_len < STACK_BYTES {
+            self.stack[self.stack_len] = byte;
+            self.stack_len += 1;
+        } else {
+            self.spill(&[byte]);
+        }
+    }
+
     #[cold]
     fn spill(&mut self, bytes: &[u8]) {
         self.heap.reserve(self.stack_len + bytes.len());
@@ -83,12 +103,7 @@ impl Flavor for &mut SpillBuffer {
 
     #[inline]
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        if self.stack_len < STACK_BYTES {
-            self.stack[self.stack_len] = byte;
-            self.stack_len += 1;
-        } else {
-            self.spill(&[byte]);
-        }
+        self.put_byte(byte);
         Ok(())
     }
 

@@ -84,10 +84,15 @@ impl Writes {
         // The guess is right unless a read or a compaction has taken a number since the first slot.
         let (first, _) = self.slots.front()?;
         let guess = usize::try_from(number.0.checked_sub(first.0)?).unwrap_or(usize::MAX);
-        let place = match self.slots.get(guess) {
-            Some((found, _)) if *found == number => guess,
-            _ => self.slots.binary_search_by_key(&number, |(number, _)| *number).ok()?,
-        };
-        self.slots.get_mut(place).map(|(_, write)| write)
+        if self.slots.get(guess).is_some_and(|(found, _)| *found == number) {
+            return Some(&mut self.slots[guess].1);
+        }
+        self.search(number)
+    }
+
+    #[inline(never)]
+    fn search(&mut self, number: Tag) -> Option<&mut Option<Write>> {
+        let place = self.slots.binary_search_by_key(&number, |(number, _)| *number).ok()?;
+        Some(&mut self.slots[place].1)
     }
 }
