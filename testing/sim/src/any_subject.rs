@@ -13,7 +13,7 @@ pub(crate) trait AnySubject: Sync {
     /// Runs the plan and records the latest `moments`.
     fn run(&self, plan: &Plan, moments: usize) -> Report;
 
-    /// Runs the plan up to that instant, and counts what each node has done by then.
+    /// Runs the plan until just before `at`, and counts what each node has done by then.
     fn activity_before(&self, plan: &Plan, at: Time) -> Vec<Activity>;
 }
 

@@ -5,9 +5,9 @@ use alloc::collections::BTreeMap;
 
 use quorate_machine::NodeId;
 
-use crate::recording::{Done, Fed, Happening, Moment};
+use crate::recording::{Done, Fed, Happening, Moment, NO_MESSAGE};
 
-/// The causes of each moment, as indexes.
+/// The causes of each moment (recorded event), as indexes into the recording.
 pub(crate) struct Causality {
     /// The previous moment on the same node.
     before: Vec<Option<usize>>,
@@ -71,10 +71,8 @@ impl Causality {
 /// The numbers of the messages that were sent. Messages that never left have none.
 fn sent_messages(done: &[Done]) -> impl Iterator<Item = u64> {
     done.iter().filter_map(|done| match done {
-        Done::Sent { letter: message_number, .. } => {
-            Some(*message_number).filter(|message_number| *message_number > 0)
-        }
-        Done::Persisted { .. } | Done::Told { .. } => None,
+        Done::Sent { letter: message_number, .. } if *message_number != NO_MESSAGE => Some(*message_number),
+        Done::Sent { .. } | Done::Persisted { .. } | Done::Told { .. } => None,
     })
 }
 

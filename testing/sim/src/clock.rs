@@ -11,22 +11,26 @@ pub(crate) struct LocalClock {
     rate: u64,
 }
 
+/// A rate is a fixed-point number with this many fractional bits.
+const FRACTION_BITS: u32 = 32;
 /// The rate of a clock without drift.
-const UNIT_RATE: u64 = 1 << 32;
+const UNIT_RATE: u64 = 1 << FRACTION_BITS;
+/// A clock runs at more than half the speed of the world's clock.
+pub(crate) const DRIFT_PPM_MAX: u32 = 499_999;
 
 impl LocalClock {
     pub(crate) fn new(plan: &ClockPlan, mut rng: Rng) -> Self {
         let offset = nanos(rng.span(Duration::ZERO..plan.offset));
-        let drift_max = u64::from(plan.drift_ppm.min(499_999));
-        let ppm = 1_000_000 - drift_max + rng.below(2 * drift_max + 1);
-        Self { offset, rate: saturate_u64(u128::from(UNIT_RATE) * u128::from(ppm) / 1_000_000) }
+        let drift_max = u64::from(plan.drift_ppm.min(DRIFT_PPM_MAX));
+        let rate_ppm = 1_000_000 - drift_max + rng.below(2 * drift_max + 1);
+        Self { offset, rate: saturate_u64(u128::from(UNIT_RATE) * u128::from(rate_ppm) / 1_000_000) }
     }
 
     /// What this clock shows when the world's clock shows `world`.
     pub(crate) fn local(&self, world: Time) -> Time {
         let elapsed = match self.rate {
             UNIT_RATE => world.as_nanos(),
-            rate => saturate_u64((u128::from(world.as_nanos()) * u128::from(rate)) >> 32),
+            rate => saturate_u64((u128::from(world.as_nanos()) * u128::from(rate)) >> FRACTION_BITS),
         };
         Time::from_nanos(clamp_to_u64(i128::from(elapsed) + self.offset))
     }
@@ -36,7 +40,9 @@ impl LocalClock {
         let elapsed = clamp_to_u64(i128::from(local.as_nanos()) - self.offset);
         match self.rate {
             UNIT_RATE => Time::from_nanos(elapsed),
-            rate => Time::from_nanos(saturate_u64((u128::from(elapsed) << 32).div_ceil(u128::from(rate)))),
+            rate => Time::from_nanos(saturate_u64(
+                (u128::from(elapsed) << FRACTION_BITS).div_ceil(u128::from(rate)),
+            )),
         }
     }
 
@@ -45,7 +51,7 @@ impl LocalClock {
     }
 }
 
-/// Cannot overflow: a `Duration` has far fewer than 127 bits of nanoseconds.
+/// The conversion cannot overflow, because a `Duration` has far fewer than 127 bits of nanoseconds.
 fn nanos(span: Duration) -> i128 {
     i128::try_from(span.as_nanos()).unwrap_or(i128::MAX)
 }

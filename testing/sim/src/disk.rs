@@ -7,31 +7,36 @@ use crate::{
     wal_bytes::{WalBytes, WalState},
 };
 
-/// One node's stable storage at the level of records: an image, the unsynced end of the journal, and at most
-/// one sync and one checkpoint in progress.
+/// One node's stable storage at the level of records: an image (the durable state), the unsynced end of the
+/// write-ahead log, and at most one sync and one checkpoint in progress.
 pub(crate) struct Disk<M: Durable> {
-    /// All durable records, folded.
+    /// The result of applying (*folding*) all durable records in order.
     image: M::Image,
     unsynced: VecDeque<Entry<M::Record>>,
     /// How many of the unsynced records the current sync covers.
     syncing: Option<usize>,
     checkpoint: Option<Checkpoint<M>>,
     records_since_checkpoint: u32,
-    /// The latest durable ticket, and the latest one that was acknowledged to the state machine.
+    /// The latest durable ticket.
     durable: Ticket,
+    /// The latest ticket that was acknowledged to the state machine.
     acknowledged: Ticket,
     /// The bytes of the records since the last checkpoint. Only kept if the plan damages bytes.
     wal_bytes: Option<WalBytes>,
 }
 
+/// An unsynced record.
 struct Entry<R> {
+    /// `None` if the state machine does not wait for this record.
     ticket: Option<Ticket>,
     record: R,
 }
 
 /// A checkpoint that is being written.
 struct Checkpoint<M: Durable> {
+    /// The image that its records fold to.
     folded: M::Image,
+    /// The latest ticket that it makes durable.
     upto: Ticket,
     /// How many of the unsynced records it includes.
     covers: usize,
@@ -41,10 +46,11 @@ struct Checkpoint<M: Durable> {
 
 /// The effects of a crash on a disk.
 pub(crate) struct Losses {
+    /// How many records were lost.
     pub(crate) records: u64,
     /// Whether some records were durable but not yet acknowledged.
     pub(crate) has_unacknowledged: bool,
-    /// The state of the bytes.
+    /// The state in which the crash left the write-ahead log.
     pub(crate) wal_state: WalState,
 }
 
@@ -93,7 +99,8 @@ where
         self.records_since_checkpoint += 1;
     }
 
-    /// Starts a sync of all unsynced records, if a ticket waits for one and no sync is in progress.
+    /// Starts a sync of all unsynced records, if a ticket waits for one and no sync is in progress. Returns
+    /// whether it did.
     pub(crate) fn start_sync(&mut self) -> bool {
         let is_needed = self.syncing.is_none() && self.unsynced.iter().any(|entry| entry.ticket.is_some());
         if is_needed {
@@ -168,6 +175,7 @@ where
         Ok((upto > Ticket::NONE).then_some(upto))
     }
 
+    /// Loses the unsynced records that `loss` selects, and makes the others durable.
     pub(crate) fn crash(&mut self, loss: Loss, rng: &mut Rng) -> Result<Losses, M::Error> {
         let (kept, wal_state) = self.survivors(loss, rng);
         let mut lost_records = 0;
@@ -189,7 +197,7 @@ where
         Ok(losses)
     }
 
-    /// Which of the unsynced records survive the crash.
+    /// Returns for each unsynced record whether it survives the crash, and the state of the write-ahead log.
     fn survivors(&mut self, loss: Loss, rng: &mut Rng) -> (Vec<bool>, WalState) {
         let unsynced = self.unsynced.len();
         let prefix = |kept: usize| (0..unsynced).map(|nth| nth < kept).collect::<Vec<_>>();
@@ -282,11 +290,11 @@ mod tests {
                 let completed = match rng.below(8) {
                     0..3 => {
                         issued.push(seed * 100 + issued.len() as u64);
-                        let lazy = rng.below(3) == 0;
-                        if !lazy {
+                        let has_ticket = rng.below(3) != 0;
+                        if has_ticket {
                             tickets.push(issued.len());
                         }
-                        let ticket = (!lazy).then_some(Ticket(tickets.len() as u64));
+                        let ticket = has_ticket.then_some(Ticket(tickets.len() as u64));
                         let record = issued[issued.len() - 1];
                         disk.append(ticket, record, Some(&record.to_le_bytes()));
                         None
@@ -360,8 +368,8 @@ mod tests {
     #[test]
     fn corruption_is_detected_or_truncates_and_never_invents_records() {
         let mut corrupt = 0;
-        let mut short = 0;
-        let mut whole = 0;
+        let mut truncated = 0;
+        let mut harmless = 0;
         for seed in 0..2_000 {
             let mut rng = Rng::new(seed);
             let mut disk = Disk::<List>::new(Some(WalBytes::new(seed)));
@@ -383,16 +391,19 @@ mod tests {
             let Ok(losses) = disk.crash(Loss::All, &mut rng);
             match losses.wal_state {
                 WalState::Corrupt => corrupt += 1,
-                WalState::Truncated => short += 1,
-                WalState::Intact { .. } => whole += u64::from(corrupted),
+                WalState::Truncated => truncated += 1,
+                WalState::Intact { .. } => harmless += u64::from(corrupted),
                 WalState::Fabricated => panic!("seed {seed}"),
             }
 
             assert_eq!(disk.image(), &synced, "the fold of what was synced is what there was");
         }
 
-        println!("noticed {corrupt}, short {short}, harmless {whole}");
-        assert!(corrupt > 500 && short > 100, "noticed {corrupt}, short {short}, harmless {whole}");
+        println!("noticed {corrupt}, short {truncated}, harmless {harmless}");
+        assert!(
+            corrupt > 500 && truncated > 100,
+            "noticed {corrupt}, short {truncated}, harmless {harmless}"
+        );
     }
 
     #[test]

@@ -6,6 +6,7 @@ use quorate_machine::{NodeId, Rng, Time};
 
 use crate::{
     fault::{Fault, Loss, NodeSet, Who},
+    network::LinkSet,
     node::node_index,
     plan::PlannedCommand,
     recording::Happening,
@@ -25,6 +26,8 @@ pub struct Endurance {
     duration: Duration,
     interval: Duration,
     stall_max: Duration,
+    /// How many nodes to break, and the set to choose them from. `None` means the largest minority of all
+    /// nodes.
     broken: Option<(usize, NodeSet)>,
 }
 
@@ -121,6 +124,7 @@ impl<S: Subject> World<'_, S> {
         let clients: Vec<_> = self.core.iter().collect();
         let mut crash_loops: Vec<_> =
             self.with_fault(LastingFault::CrashLoop).map(|node| (node, begin)).collect();
+        // The latest result of `Subject::under_load`. It is final once it is `Ok`.
         let mut goal = Err("the phase is too short to check anything".to_owned());
         self.succeeded_at = begin;
 
@@ -145,7 +149,8 @@ impl<S: Subject> World<'_, S> {
                 return Err(self.stuck("progress under lasting faults", &why));
             }
 
-            if goal.is_err() && end.since(self.now) <= endurance.duration / 4 {
+            let is_last_quarter = end.since(self.now) <= endurance.duration / 4;
+            if goal.is_err() && is_last_quarter {
                 goal = self.subject.under_load(&self.view());
             }
         }
@@ -160,8 +165,8 @@ impl<S: Subject> World<'_, S> {
 
     /// Chooses the nodes to break.
     fn minority(&self, endurance: Endurance, rng: &mut Rng) -> Vec<NodeId> {
-        let all = (self.nodes.len().saturating_sub(1) / 2, NodeSet::first(self.plan.nodes));
-        let (count, among) = endurance.broken.unwrap_or(all);
+        let largest_minority = self.nodes.len().saturating_sub(1) / 2;
+        let (count, among) = endurance.broken.unwrap_or((largest_minority, NodeSet::first(self.plan.nodes)));
         let mut candidates: Vec<_> = among.iter().filter(|node| self.core.contains(*node)).collect();
         let destroyed = self.nodes.iter().filter(|node| node.destroyed).count();
         let count = count.saturating_sub(destroyed).min(candidates.len());
@@ -184,6 +189,7 @@ impl<S: Subject> World<'_, S> {
         let alone = NodeSet::EMPTY.with(node);
         let all = NodeSet::first(self.plan.nodes);
         match fault {
+            // `continue_crash_loop` injects the crashes.
             LastingFault::CrashLoop => Ok(()),
             LastingFault::Down => {
                 self.inject_into_node(index, Fault::Crash { who, down: span, loss: Loss::Suffix })
@@ -199,12 +205,13 @@ impl<S: Subject> World<'_, S> {
             }
             LastingFault::SendOnly | LastingFault::ReceiveOnly => {
                 let (from, to) = if fault == LastingFault::SendOnly { (all, alone) } else { (alone, all) };
-                self.network.cut(from, to, false);
+                self.network.cut(LinkSet { from, to, both: false });
                 Ok(())
             }
         }
     }
 
+    /// Crashes the node if `crash_at` has come, and sets `crash_at` to the time of the next crash.
     fn continue_crash_loop(
         &mut self,
         node: NodeId,

@@ -1,9 +1,8 @@
-// Its examples need `quorate-subjects`, which this package cannot have: `examples/pages.rs` in the repository
-// tests them.
+// The examples in `exploring.md` need `quorate-subjects`, on which this package cannot depend. So they are
+// not doc tests here: `examples/pages.rs` in the repository tests them.
 #![cfg_attr(not(doctest), doc = include_str!("../docs/exploring.md"))]
 
 mod action;
-
 mod report;
 mod scope;
 mod search;

@@ -26,7 +26,7 @@ use quorate_machine::{Chance, NodeId, Rng, Time};
 
 pub use self::adaptive::{Aim, aimed};
 use self::draw::{
-    ALL_CLASSES, add_disk_losses, base, clog, log_uniform, random_fault, random_fraction, random_instant,
+    ALL_FAULT_KINDS, add_disk_losses, base, clog, log_uniform, random_fault, random_fraction, random_instant,
     random_node, random_triggered_fault, round_to_micros, swarm_rates,
 };
 use crate::{
@@ -43,7 +43,7 @@ pub struct Bounds {
     pub commands_max: u64,
     /// The length of the safety phase, in which faults happen.
     pub safety: Duration,
-    /// The longest time that the healed core may take to recover.
+    /// The longest time that the core (the nodes that are healed after the safety phase) may take to recover.
     pub liveness: Duration,
     /// The longest time for which a node is down, paused or partitioned.
     pub outage_max: Duration,
@@ -125,7 +125,7 @@ pub fn uniform(seed: u64, bounds: &Bounds) -> Plan {
     plan.disk.repeat = Chance::ppm(50_000);
     for _ in 0..rng.below(bounds.faults_max / 2 + 1) {
         let trigger = random_instant(&mut rng, bounds);
-        plan.faults.push((trigger, random_fault(&mut rng, bounds, plan.nodes, ALL_CLASSES)));
+        plan.faults.push((trigger, random_fault(&mut rng, bounds, plan.nodes, ALL_FAULT_KINDS)));
     }
 
     add_disk_losses(&mut plan, bounds, &mut rng);
@@ -139,10 +139,11 @@ pub fn swarm(seed: u64, bounds: &Bounds) -> Plan {
     let mut plan = base(seed, bounds, &mut rng);
     swarm_rates(&mut plan, bounds, &mut rng);
 
-    let classes = rng.draw();
+    // Each bit enables one kind of fault.
+    let enabled_kinds = rng.draw();
     for _ in 0..rng.below(bounds.faults_max + 1) {
         let trigger = random_instant(&mut rng, bounds);
-        plan.faults.push((trigger, random_fault(&mut rng, bounds, plan.nodes, classes)));
+        plan.faults.push((trigger, random_fault(&mut rng, bounds, plan.nodes, enabled_kinds)));
     }
 
     add_disk_losses(&mut plan, bounds, &mut rng);
@@ -173,6 +174,9 @@ pub fn targeted(seed: u64, bounds: &Bounds) -> Plan {
 pub fn swizzle(seed: u64, bounds: &Bounds) -> Plan {
     let mut rng = Rng::new(seed).fork(SWIZZLE);
     let mut plan = base(seed, bounds, &mut rng);
+
+    // The clogs come in waves of this duration. They begin in the first half of a wave, and end in the
+    // second.
     let wave = bounds.outage_max.min(bounds.safety / 2);
     let mut at = Duration::ZERO;
 

@@ -42,6 +42,7 @@ impl<Op> History<Op> {
         Self { entries: Vec::new(), unkept: false }
     }
 
+    /// A history that discards all entries.
     pub(crate) const fn unkept() -> Self {
         Self { entries: Vec::new(), unkept: true }
     }

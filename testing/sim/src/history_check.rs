@@ -72,6 +72,8 @@ impl<Op> History<Op> {
         self.assemble::<M>(|entry| entry.process.0)
     }
 
+    /// Converts the history like [`judged`](Self::judged). `process` chooses the process number of each
+    /// entry.
     fn assemble<M: Nondeterministic>(
         &self,
         mut process: impl FnMut(&Entry<Op>) -> u64,
@@ -192,14 +194,16 @@ impl<M: Nondeterministic<Op: Debug, Ret: Debug, State: Debug, Key: Debug>> Linea
         exhaustive.shortcuts = false;
         exhaustive.reductions = exhaustive.reductions.without(Reduction::UnseenPending);
 
-        let searched = self.search(history, exhaustive);
-        let found = match &searched {
-            Verdict::Violation(searched) => searched,
+        // If that search runs out of steps, explain the counterexample of the first one.
+        let verdict = self.search(history, exhaustive);
+        let found = match &verdict {
+            Verdict::Violation(counterexample) => counterexample,
             Verdict::Ok(_) | Verdict::Unknown(_) => found,
         };
 
         match Explanation::new(&self.spec, history, found, &Debugged, Self::EXPLAINED_MAX) {
             Some(explanation) => {
+                // The first line of the text is the headline.
                 let text = explanation.to_string();
                 let details = text.split_once('\n').map_or("", |(_, details)| details);
                 Objection::violated(explanation.headline()).explained(details)

@@ -9,6 +9,7 @@ use crate::{
     disk::Losses,
     fault::{Fault, Loss, NodeSet, Who},
     invariant::StepKind,
+    network::LinkSet,
     node::node_index,
     recording::{Fed, Happening},
     report::{Counters, Verdict},
@@ -25,13 +26,13 @@ impl<S: Subject> World<'_, S> {
         let node = &mut self.nodes[index];
         let config = self.subject.config(node.id, self.plan, &node.app);
         let local = node.clock.local(self.now);
-        let instance = (node.id, node.incarnation);
-        self.recorder.step(self.now, self.events, instance, || Fed::Started);
-        self.in_machine = true;
+        self.recorder.step(self.now, self.events, node.id, node.incarnation, || Fed::Started);
 
+        self.in_machine = true;
         let built = self.subject.build_machine(self.plan, config, node.disk.image().clone(), seed, local);
         let recovered = contract::recovers(node.id, built).and_then(|machine| {
-            contract::recovery_equals_the_fold(node.id, node.machine.insert(machine), node.disk.image())
+            let machine = node.machine.insert(machine);
+            contract::recovery_equals_the_fold(node.id, machine, node.disk.image())
         });
         self.in_machine = false;
         recovered.map_err(|breach| self.breached(breach))?;
@@ -43,12 +44,14 @@ impl<S: Subject> World<'_, S> {
         self.settle(index, local, StepKind::Started)
     }
 
-    /// Injects the faults that the latest step of a node has triggered.
+    /// Injects the faults that the latest step of a node has triggered. `cut_short` says whether some
+    /// effects of that step were dropped, because one of these faults is a crash.
     pub(crate) fn inject_triggered(&mut self, index: usize, cut_short: bool) -> Result<(), Verdict> {
         self.counters.crashes_mid_step += u64::from(cut_short);
-        while let Some((fault, by)) = self.triggers.next() {
+        while let Some(fired) = self.triggers.pop_fired() {
             self.counters.triggered += 1;
-            self.inject(self.plan.faults[fault].1, Some(by))?;
+            let (_, fault) = self.plan.faults[fired.fault];
+            self.inject(fault, Some(fired.node))?;
         }
         debug_assert!(!cut_short || self.nodes[index].machine.is_none(), "effects were dropped for a crash");
         Ok(())
@@ -56,7 +59,7 @@ impl<S: Subject> World<'_, S> {
 
     /// Carries out the fault. `triggered_by` is the node that triggered it.
     pub(crate) fn inject(&mut self, fault: Fault, triggered_by: Option<usize>) -> Result<(), Verdict> {
-        // Faults are injected only in the safety phase.
+        // Faults are injected only in the safety phase, in which no nodes have been healed yet.
         if !self.core.is_empty() {
             return Ok(());
         }
@@ -78,10 +81,10 @@ impl<S: Subject> World<'_, S> {
 
     fn inject_into_links(&mut self, fault: Fault) {
         match fault {
-            Fault::Cut { from, to, both, span } => self.cut(from, to, both, span),
+            Fault::Cut { from, to, both, span } => self.cut(LinkSet { from, to, both }, span),
             Fault::Clog { from, to, both, span } => {
                 self.counters.clogs += 1;
-                self.network.clog(from, to, both, self.now + span);
+                self.network.clog(LinkSet { from, to, both }, self.now + span);
             }
             Fault::Crash { .. }
             | Fault::Pause { .. }
@@ -108,7 +111,7 @@ impl<S: Subject> World<'_, S> {
             Fault::Isolate { span, .. } => {
                 let alone = NodeSet::EMPTY.with(node.id);
                 let others = NodeSet::first(self.plan.nodes).without(node.id);
-                self.cut(alone, others, true, span);
+                self.cut(LinkSet { from: alone, to: others, both: true }, span);
             }
             Fault::Jump { by, back, .. } => {
                 if back {
@@ -127,13 +130,14 @@ impl<S: Subject> World<'_, S> {
             }
             Fault::Full { span, .. } => node.full_until = node.full_until.max(now + span),
             Fault::Rot { .. } => {
-                let is_hit = node.disk.wal_bytes().is_some_and(|wal_bytes| wal_bytes.rot(&mut node.rng));
-                self.counters.rots += u64::from(is_hit);
+                let is_corrupted =
+                    node.disk.wal_bytes().is_some_and(|wal_bytes| wal_bytes.rot(&mut node.rng));
+                self.counters.rots += u64::from(is_corrupted);
             }
             Fault::Misdirect { .. } => {
-                let is_hit =
+                let is_corrupted =
                     node.disk.wal_bytes().is_some_and(|wal_bytes| wal_bytes.misdirect(&mut node.rng));
-                self.counters.misdirections += u64::from(is_hit);
+                self.counters.misdirections += u64::from(is_corrupted);
             }
             Fault::Cut { .. } | Fault::Clog { .. } => {}
         }
@@ -141,10 +145,10 @@ impl<S: Subject> World<'_, S> {
         Ok(())
     }
 
-    fn cut(&mut self, from: NodeSet, to: NodeSet, both: bool, span: Duration) {
+    fn cut(&mut self, links: LinkSet, span: Duration) {
         self.counters.cuts += 1;
-        self.network.cut(from, to, both);
-        self.queue.push(self.now + span, ScheduledEvent::HealPartition { from, to, both });
+        self.network.cut(links);
+        self.queue.push(self.now + span, ScheduledEvent::HealPartition(links));
     }
 
     fn crash(&mut self, index: usize, down: Duration, loss: Loss) -> Result<(), Verdict> {
@@ -245,7 +249,7 @@ impl<S: Subject> World<'_, S> {
         Ok(losses)
     }
 
-    /// Heals the core. All other nodes stay as they are.
+    /// Ends the faults of these nodes, which become the *core*. All other nodes stay as they are.
     pub(crate) fn heal(&mut self, core: NodeSet) -> Result<(), Verdict> {
         self.core = core;
         self.triggers.disarm();

@@ -26,8 +26,8 @@ pub trait Invariant<S: Subject> {
         Ok(())
     }
 
-    /// The liveness check: whether the healed core has recovered. This is called repeatedly, and only the
-    /// last result counts.
+    /// The liveness check: whether the healed nodes (the [core](Subject::core)) have recovered. This is
+    /// called repeatedly, and only the last result counts.
     ///
     /// # Errors
     /// Returns what is missing. The verdict is then [`Stuck`](crate::Verdict::Stuck).
@@ -73,6 +73,7 @@ impl<S: Subject, F: FnMut(&View<'_, S>, &Step<'_, S>) -> Result<(), String>> Inv
 pub struct Objection {
     why: String,
     explanation: Option<String>,
+    /// Whether the check has found a violation, instead of being undecided.
     is_known: bool,
 }
 
@@ -210,6 +211,7 @@ impl StepKind {
         }
     }
 
+    /// The input as a number for the fingerprint. The three lowest bits are its kind.
     pub(crate) const fn word(self) -> u64 {
         match self {
             Self::Started => 0,

@@ -16,6 +16,7 @@ use crate::{
 const REPEAT_DELAY_MAX: Duration = Duration::from_millis(100);
 
 impl<S: Subject> World<'_, S> {
+    /// Completes the node's sync, and starts the next one if more records wait.
     pub(crate) fn on_synced(&mut self, index: usize) -> Result<(), Verdict> {
         self.counters.syncs += 1;
         let node = &mut self.nodes[index];
@@ -34,6 +35,7 @@ impl<S: Subject> World<'_, S> {
         Ok(())
     }
 
+    /// Schedules the acknowledgement of a durable ticket, and sometimes a duplicate of it.
     fn acknowledge(&mut self, index: usize, ticket: Option<Ticket>) {
         let Some(ticket) = ticket else { return };
         let node = &mut self.nodes[index];
@@ -46,6 +48,8 @@ impl<S: Subject> World<'_, S> {
         }
     }
 
+    /// Starts to write a checkpoint if one is due, after checking that it equals the records that it
+    /// replaces.
     pub(crate) fn take_checkpoint(&mut self, index: usize) -> Result<(), Verdict> {
         let node = &mut self.nodes[index];
         if !node.disk.wants_checkpoint(self.plan.disk.checkpoint_every) {
@@ -54,27 +58,27 @@ impl<S: Subject> World<'_, S> {
 
         let Some(machine) = &node.machine else { return Ok(()) };
         self.counters.checkpoints += 1;
-        self.in_machine = true;
 
+        self.in_machine = true;
         let checkpoint = fold_of_checkpoint(machine);
         self.in_machine = false;
 
-        let (folded, all) = match (checkpoint, node.disk.fold_of_all()) {
-            (Ok(folded), Ok(all)) => (folded, all),
+        let (from_checkpoint, from_records) = match (checkpoint, node.disk.fold_of_all()) {
+            (Ok(from_checkpoint), Ok(from_records)) => (from_checkpoint, from_records),
             (Err(error), _) | (_, Err(error)) => return Err(self.fold_failure(index, &error)),
         };
-        if !self.subject.are_equivalent(&folded, &all) {
+        if !self.subject.are_equivalent(&from_checkpoint, &from_records) {
             return Err(self.breached(contract::checkpoint_differs(self.nodes[index].id)));
         }
 
-        let writing = self.bandwidth.disk.time_for(|| {
+        let write_time = self.bandwidth.disk.time_for(|| {
             let mut bytes = 0;
             machine.checkpoint(&mut |record| bytes += self.subject.record_bytes(&record));
             bytes
         });
 
-        node.disk.start_checkpoint(folded, node.out.issued());
-        let done = self.now.max(node.hung_until) + writing + node.draw(&self.plan.disk.checkpoint);
+        node.disk.start_checkpoint(from_checkpoint, node.out.issued());
+        let done = self.now.max(node.hung_until) + write_time + node.draw(&self.plan.disk.checkpoint);
         self.queue.push(done, ScheduledEvent::Checkpointed { node: index, incarnation: node.incarnation });
         Ok(())
     }
@@ -93,7 +97,7 @@ impl<S: Subject> World<'_, S> {
     }
 }
 
-/// Folds the records of a machine's checkpoint.
+/// Applies (*folds*) the records of a machine's checkpoint to an empty image.
 pub(crate) fn fold_of_checkpoint<M: Durable>(machine: &M) -> Result<M::Image, M::Error> {
     let mut image = M::Image::default();
     let mut result = Ok(());

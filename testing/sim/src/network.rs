@@ -14,10 +14,23 @@ use crate::{
 pub(crate) struct Network<M> {
     /// The settings of most links, followed by those of the exceptions.
     plans: Vec<NetworkPlan>,
+    /// The number of nodes.
     nodes: usize,
+    /// The link between two node indexes is at `from * nodes + to`.
     links: Vec<Link>,
+    /// Old messages, of which one may be delivered again at any time.
     replay_pool: Vec<Envelope<M>>,
+    /// The number of the latest message. Messages are numbered from 1.
     last_number: u64,
+}
+
+/// The links that a fault affects: those from one set of nodes to another.
+#[derive(Clone, Copy)]
+pub(crate) struct LinkSet {
+    pub(crate) from: NodeSet,
+    pub(crate) to: NodeSet,
+    /// Whether the links in the opposite direction are included.
+    pub(crate) both: bool,
 }
 
 struct Link {
@@ -28,14 +41,16 @@ struct Link {
     in_flight: u32,
     /// Whether the link is in a burst of loss.
     in_burst: bool,
-    /// How many cuts apply at the moment.
+    /// How many partitions cut the link at the moment.
     cuts: u32,
+    /// How many messages were sent on the link.
     sent: u64,
+    /// Messages are held back until this time.
     clogged_until: Time,
     /// When the messages so far are transmitted.
     busy_until: Time,
     /// When the latest message arrives, for links that keep the order.
-    latest: Time,
+    latest_arrival: Time,
     /// Whether the link was healed for the liveness phase, so that it only has latency.
     is_healed: bool,
 }
@@ -55,6 +70,8 @@ pub(crate) struct Envelope<M> {
 const REPLAY_POOL_MAX: usize = 64;
 /// One of this many messages is kept for replays.
 const REPLAY_STRIDE: u64 = 8;
+/// How many random bits decide whether a chance hits.
+const CHANCE_BITS: u32 = 20;
 
 impl<M: Clone> Network<M> {
     pub(crate) fn new(plan: &Plan, nodes: usize, rng: &Rng) -> Self {
@@ -67,7 +84,7 @@ impl<M: Clone> Network<M> {
             sent: 0,
             clogged_until: Time::ZERO,
             busy_until: Time::ZERO,
-            latest: Time::ZERO,
+            latest_arrival: Time::ZERO,
             is_healed: false,
         };
 
@@ -122,7 +139,7 @@ impl<M: Clone> Network<M> {
             return (self.last_number, Fate::Sent);
         }
 
-        // One draw decides about loss, spike and duplication, with twenty bits for each.
+        // One draw decides about loss, spike and duplication, with separate bits for each.
         let random_bits = rng.draw();
         if hits(plan.loss, random_bits) || link.loses_in_burst(plan.burst, &mut rng) {
             counters.lost += 1;
@@ -136,12 +153,12 @@ impl<M: Clone> Network<M> {
 
         let mut fate = Fate::Sent;
         let mut arrival = link.admit(arrival, plan.fifo);
-        if hits(plan.spike, random_bits >> 20) {
+        if hits(plan.spike, random_bits >> CHANCE_BITS) {
             counters.spiked += 1;
             arrival += rng.span(Duration::ZERO..plan.spike_span);
         }
 
-        if hits(plan.duplication, random_bits >> 40) {
+        if hits(plan.duplication, random_bits >> (2 * CHANCE_BITS)) {
             counters.duplicated += 1;
             fate = Fate::Duplicated;
             link.in_flight += 1;
@@ -206,33 +223,27 @@ impl<M: Clone> Network<M> {
         self.links[from * self.nodes + to].cuts == 0
     }
 
-    /// Partitions the links from one set of nodes to another, and with `both` also the opposite ones.
-    pub(crate) fn cut(&mut self, from: NodeSet, to: NodeSet, both: bool) {
-        self.update_links(from, to, both, |link| link.cuts += 1);
+    /// Partitions these links.
+    pub(crate) fn cut(&mut self, links: LinkSet) {
+        self.update_links(links, |link| link.cuts += 1);
     }
 
     /// Reverts one earlier [`cut`](Self::cut). A link stays cut while other partitions cover it.
-    pub(crate) fn undo_cut(&mut self, from: NodeSet, to: NodeSet, both: bool) {
-        self.update_links(from, to, both, |link| link.cuts = link.cuts.saturating_sub(1));
+    pub(crate) fn undo_cut(&mut self, links: LinkSet) {
+        self.update_links(links, |link| link.cuts = link.cuts.saturating_sub(1));
     }
 
-    fn update_links(&mut self, from: NodeSet, to: NodeSet, both: bool, update: impl Fn(&mut Link)) {
-        for a in node_indexes(from, self.nodes) {
-            for b in node_indexes(to, self.nodes).filter(|b| *b != a) {
-                update(&mut self.links[a * self.nodes + b]);
-                if both {
-                    update(&mut self.links[b * self.nodes + a]);
-                }
-            }
-        }
+    /// Holds back the messages on these links until this time.
+    pub(crate) fn clog(&mut self, links: LinkSet, until: Time) {
+        self.update_links(links, |link| link.clog(until));
     }
 
-    pub(crate) fn clog(&mut self, from: NodeSet, to: NodeSet, both: bool, until: Time) {
-        for a in node_indexes(from, self.nodes) {
-            for b in node_indexes(to, self.nodes) {
-                self.links[a * self.nodes + b].clog(until);
-                if both {
-                    self.links[b * self.nodes + a].clog(until);
+    fn update_links(&mut self, links: LinkSet, update: impl Fn(&mut Link)) {
+        for from in node_indexes(links.from, self.nodes) {
+            for to in node_indexes(links.to, self.nodes).filter(|to| *to != from) {
+                update(&mut self.links[from * self.nodes + to]);
+                if links.both {
+                    update(&mut self.links[to * self.nodes + from]);
                 }
             }
         }
@@ -258,7 +269,9 @@ impl Link {
             return false;
         }
         let switch_chance = if self.in_burst { burst.end } else { burst.begin };
-        self.in_burst ^= rng.chance(switch_chance);
+        if rng.chance(switch_chance) {
+            self.in_burst = !self.in_burst;
+        }
         self.in_burst && rng.chance(burst.loss)
     }
 
@@ -266,8 +279,8 @@ impl Link {
     fn admit(&mut self, arrival: Time, fifo: bool) -> Time {
         let mut arrival = arrival.max(self.clogged_until);
         if fifo {
-            arrival = arrival.max(self.latest);
-            self.latest = arrival;
+            arrival = arrival.max(self.latest_arrival);
+            self.latest_arrival = arrival;
         }
         arrival
     }
@@ -277,16 +290,18 @@ impl Link {
     }
 }
 
-/// A duration in the range, chosen by `draw`.
+/// A duration in the range. `draw` is its position, as a fraction of 2⁶⁴.
 fn pick_duration(range: &Range<Duration>, draw: u64) -> Duration {
     let width = range.end.saturating_sub(range.start).as_nanos();
     let offset = (u128::from(draw) * width) >> 64;
     range.start + Duration::from_nanos(u64::try_from(offset).unwrap_or(u64::MAX))
 }
 
-/// Whether twenty random bits are within the chance.
+/// Whether the chance hits, as decided by the lowest [`CHANCE_BITS`] of `bits`.
 fn hits(chance: Chance, bits: u64) -> bool {
-    ((bits & 0xf_ffff) * 1_000_000) >> 20 < u64::from(chance.as_ppm())
+    let fraction = bits % (1 << CHANCE_BITS);
+    let ppm = (fraction * 1_000_000) >> CHANCE_BITS;
+    ppm < u64::from(chance.as_ppm())
 }
 
 fn to_index(number: u64) -> usize {
@@ -295,7 +310,7 @@ fn to_index(number: u64) -> usize {
 
 /// The indexes of the members among `nodes` nodes.
 fn node_indexes(set: NodeSet, nodes: usize) -> impl Iterator<Item = usize> {
-    (1..=nodes as u64).zip(0..).filter(move |(id, _)| set.contains(NodeId(*id))).map(|(_, index)| index)
+    (0..nodes).filter(move |index| set.contains(NodeId(*index as u64 + 1)))
 }
 
 #[cfg(test)]
@@ -394,12 +409,14 @@ mod tests {
     fn overlapping_cuts_heal_one_by_one() {
         let mut network = Network::<u64>::new(&plan_with(&PLAN()), 3, &Rng::new(5));
         let set = |id| NodeSet::EMPTY.with(NodeId(id));
-        network.cut(set(1), set(2), false);
-        network.cut(set(1).with(NodeId(3)), set(2), true);
+        let one_way = LinkSet { from: set(1), to: set(2), both: false };
+        let two_way = LinkSet { from: set(1).with(NodeId(3)), to: set(2), both: true };
+        network.cut(one_way);
+        network.cut(two_way);
         assert!(!network.is_open(0, 1) && !network.is_open(1, 0) && !network.is_open(2, 1));
-        network.undo_cut(set(1).with(NodeId(3)), set(2), true);
+        network.undo_cut(two_way);
         assert!(!network.is_open(0, 1) && network.is_open(1, 0) && network.is_open(2, 1));
-        network.undo_cut(set(1), set(2), false);
+        network.undo_cut(one_way);
         assert!(network.is_open(0, 1));
     }
 }

@@ -17,23 +17,25 @@ pub struct Node<S: Subject> {
     /// `None` while the node is down.
     pub(crate) machine: Option<S::Machine>,
     pub(crate) app: S::App,
+    /// Identifies the instance of the process. Events that were scheduled for an earlier one are ignored.
     pub(crate) incarnation: u64,
     pub(crate) disk: Disk<S::Machine>,
     pub(crate) clock: LocalClock,
     /// Each instance of the machine has its own outbox.
     pub(crate) out: OutboxOf<S::Machine>,
-    /// When the latest valid wake comes.
+    /// The time of the scheduled wake, if there is one.
     pub(crate) next_wake: Option<Time>,
     /// Counts the scheduled wakes. A wake with an older number is ignored.
     pub(crate) wake_generation: u64,
     pub(crate) paused_until: Time,
-    /// Until when the disk is full, until when it is slow, and by how much.
+    /// Until when the disk is full.
     pub(crate) full_until: Time,
+    /// Until when each sync takes longer by `slow_by`.
     pub(crate) slow_until: Time,
     pub(crate) slow_by: Duration,
-    /// No sync that begins before this ends before it.
+    /// Until when the disk hangs. A sync that begins earlier waits for this time.
     pub(crate) hung_until: Time,
-    /// How long the disk takes for the bytes that no sync covers yet.
+    /// The time that the disk needs to write the bytes that no sync covers yet. It is added to the next sync.
     pub(crate) unwritten: Duration,
     pub(crate) lasting_fault: Option<LastingFault>,
     /// Whether the disk is lost. The node then stays down.
@@ -145,7 +147,7 @@ impl<S: Subject> fmt::Debug for Node<S> {
     }
 }
 
-/// The index of the node. For an unknown node it is beyond all others.
+/// The index of the node: 0 for n1, and so on. For the invalid id 0 it is `usize::MAX`.
 pub(crate) fn node_index(node: NodeId) -> usize {
     usize::try_from(node.0).ok().and_then(|id| id.checked_sub(1)).unwrap_or(usize::MAX)
 }

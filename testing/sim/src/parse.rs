@@ -4,6 +4,7 @@ use quorate_machine::{Chance, NodeId, Time};
 use thiserror::Error;
 
 use crate::{
+    clock::DRIFT_PPM_MAX,
     fault::{Fault, Loss, NodeSet, Trigger, Who},
     plan::{Burst, Expect, LinkPlan, NetworkPlan, Plan, PlannedCommand, VERSION},
 };
@@ -73,17 +74,16 @@ impl FromStr for Plan {
         let (for_links, others): (Vec<_>, Vec<_>) =
             lines.partition(|(_, line)| line.split_whitespace().next() == Some("link"));
 
-        // `link` lines inherit the settings of all links, so parse these first.
+        // `link` lines inherit the settings of all links, so they are parsed last.
         for (index, line) in others.into_iter().chain(for_links) {
             let mut words = Words::new(index, line, &mut mentioned_nodes);
             read_line(&mut plan, &mut words)?;
             words.end()?;
         }
 
-        match mentioned_nodes.into_iter().find(|(_, _, node)| node.0 > u64::from(plan.nodes)) {
-            Some((line, column, node)) => {
-                let reason = PlanErrorReason::NoSuchNode { node, nodes: plan.nodes };
-                Err(PlanError { line, column, reason })
+        match mentioned_nodes.into_iter().find(|(_, node)| node.0 > u64::from(plan.nodes)) {
+            Some((position, node)) => {
+                Err(position.error(PlanErrorReason::NoSuchNode { node, nodes: plan.nodes }))
             }
             None => Ok(plan),
         }
@@ -300,17 +300,19 @@ impl Position {
     }
 }
 
-/// The words of one line. A colon is a word of its own. `mentioned_nodes` collects the nodes that occur, with their
-/// positions.
+/// A cursor over the words of one line. A colon is a word of its own.
 struct Words<'a> {
+    /// The number of the line, counted from 1.
     line: usize,
     text: &'a str,
+    /// The part of `text` that has not been read yet.
     rest: &'a str,
-    mentioned_nodes: &'a mut Vec<(usize, usize, NodeId)>,
+    /// Collects the nodes that occur. They are checked at the end, when the number of nodes is known.
+    mentioned_nodes: &'a mut Vec<(Position, NodeId)>,
 }
 
 impl<'a> Words<'a> {
-    fn new(index: usize, text: &'a str, mentioned_nodes: &'a mut Vec<(usize, usize, NodeId)>) -> Self {
+    fn new(index: usize, text: &'a str, mentioned_nodes: &'a mut Vec<(Position, NodeId)>) -> Self {
         Self { line: index + 1, text, rest: text.trim_start(), mentioned_nodes }
     }
 
@@ -332,6 +334,7 @@ impl<'a> Words<'a> {
         word
     }
 
+    /// Parses the next word with `read`. If that fails, the error says that `expected` was expected.
     fn read<T>(
         &mut self,
         expected: &'static str,
@@ -374,7 +377,7 @@ impl<'a> Words<'a> {
     }
 
     fn drift(&mut self) -> Result<u32, PlanError> {
-        self.read("a drift up to 499999ppm", |word| ppm(word, 499_999))
+        self.read("a drift up to 499999ppm", |word| ppm(word, DRIFT_PPM_MAX))
     }
 
     fn span(&mut self) -> Result<Duration, PlanError> {
@@ -405,6 +408,7 @@ impl<'a> Words<'a> {
         })
     }
 
+    /// Reads an arrow, and returns whether it points in both directions.
     fn arrow(&mut self) -> Result<bool, PlanError> {
         self.read("`->` or `<->`", |word| match word {
             "<->" => Some(true),
@@ -426,9 +430,9 @@ impl<'a> Words<'a> {
     }
 
     fn node(&mut self) -> Result<NodeId, PlanError> {
-        let Position { line, column } = self.position();
+        let position = self.position();
         let node = self.read("a node such as n1", node)?;
-        self.mentioned_nodes.push((line, column, node));
+        self.mentioned_nodes.push((position, node));
         Ok(node)
     }
 
@@ -441,9 +445,9 @@ impl<'a> Words<'a> {
     }
 
     fn set(&mut self) -> Result<NodeSet, PlanError> {
-        let Position { line, column } = self.position();
+        let position = self.position();
         let set: NodeSet = self.read("nodes such as n1,n2", |word| word.split(',').map(node).collect())?;
-        self.mentioned_nodes.extend(set.iter().map(|node| (line, column, node)));
+        self.mentioned_nodes.extend(set.iter().map(|node| (position, node)));
         Ok(set)
     }
 }
@@ -459,7 +463,7 @@ fn ppm(word: &str, max: u32) -> Option<u32> {
 fn span(word: &str) -> Option<Duration> {
     let digits = word.find(|c: char| !c.is_ascii_digit())?;
     let (count, unit) = word.split_at_checked(digits)?;
-    let size = match unit {
+    let unit_nanos = match unit {
         "ns" => 1,
         "us" => 1_000,
         "ms" => 1_000_000,
@@ -467,5 +471,5 @@ fn span(word: &str) -> Option<Duration> {
         _ => return None,
     };
 
-    count.parse::<u64>().ok()?.checked_mul(size).map(Duration::from_nanos)
+    count.parse::<u64>().ok()?.checked_mul(unit_nanos).map(Duration::from_nanos)
 }

@@ -43,7 +43,8 @@ pub struct Plan {
     pub batching: Range<Duration>,
     /// The length of the safety phase, in which faults happen.
     pub safety: Duration,
-    /// The length of the liveness phase, in which the healed core must make progress. Zero skips it.
+    /// The length of the liveness phase, in which the healed nodes (the *core*) must make progress. Zero
+    /// skips it.
     pub liveness: Duration,
     /// The faults, and when they happen.
     pub faults: Vec<(Trigger, Fault)>,
@@ -213,16 +214,20 @@ impl fmt::Display for Plan {
         writeln!(f, "nodes {}", self.nodes)?;
 
         let settings = self.settings().into_iter().zip(Self::default().settings());
-        settings
-            .filter(|(setting, default)| setting != default)
-            .try_for_each(|(setting, _)| writeln!(f, "{setting}"))?;
+        for (setting, default) in settings {
+            if setting != default {
+                writeln!(f, "{setting}")?;
+            }
+        }
 
         for LinkPlan { from, to, network } in &self.links {
             write!(f, "link {from} -> {to}:")?;
             let settings = network.settings().into_iter().zip(self.network.settings());
-            settings
-                .filter(|(setting, usual)| setting != usual)
-                .try_for_each(|(setting, _)| write!(f, " {setting}"))?;
+            for (setting, usual) in settings {
+                if setting != usual {
+                    write!(f, " {setting}")?;
+                }
+            }
             writeln!(f)?;
         }
 
@@ -340,6 +345,7 @@ impl fmt::Display for Loss {
     }
 }
 
+/// Prints a probability in parts per million.
 struct Ppm(Chance);
 
 impl fmt::Display for Ppm {
@@ -362,6 +368,7 @@ impl fmt::Display for Span {
     }
 }
 
+/// Prints a range of durations.
 struct Spans<'a>(&'a Range<Duration>);
 
 impl fmt::Display for Spans<'_> {

@@ -9,18 +9,22 @@ use quorate_machine::Time;
 pub(crate) struct Queue<T> {
     heap: BinaryHeap<Reverse<Key>>,
     slots: Vec<Option<T>>,
+    /// The indexes of the empty slots.
     free: Vec<usize>,
+    /// How many events were pushed so far.
     pushed: u64,
 }
 
 struct Key {
     at: Time,
+    /// How many events were pushed before this one.
     order: u64,
     slot: usize,
 }
 
 impl Key {
-    /// Combines time and order into one number, so that the heap compares without branches, which would be unpredictable.
+    /// Combines time and order into one number, so that the heap compares without branches, which would be
+    /// unpredictable.
     fn rank(&self) -> u128 {
         u128::from(self.at.as_nanos()) << 64 | u128::from(self.order)
     }

@@ -5,6 +5,10 @@ use core::fmt::{self, Debug};
 
 use quorate_machine::{Effect, Input, NodeId, Tag, Ticket, Time};
 
+/// Stands for the number of a message where there is none: the input is no message, or the message never
+/// left.
+pub(crate) const NO_MESSAGE: u64 = 0;
+
 /// The trace of a run: its latest events, in order. [`Display`](fmt::Display) prints it as text.
 #[doc(alias = "trace")]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -292,6 +296,7 @@ impl fmt::Display for Done {
 pub(crate) struct Recorder {
     moments: VecDeque<Moment>,
     max: usize,
+    /// How many earlier moments were dropped.
     forgotten: u64,
 }
 
@@ -325,7 +330,8 @@ impl Recorder {
         &mut self,
         at: Time,
         seq: u64,
-        (node, incarnation): (NodeId, u64),
+        node: NodeId,
+        incarnation: u64,
         fed: impl FnOnce() -> Fed,
     ) {
         self.add(at, || {
@@ -360,11 +366,11 @@ impl Recorder {
     }
 }
 
-/// Converts an input.
-pub(crate) fn fed<M: Debug, C: Debug>(input: &Input<M, C>, letter: u64) -> Fed {
+/// Converts an input to its recorded form.
+pub(crate) fn fed<M: Debug, C: Debug>(input: &Input<M, C>, message_number: u64) -> Fed {
     match input {
         Input::Receive { from, message } => {
-            Fed::Received { from: *from, letter, text: format!("{message:?}") }
+            Fed::Received { from: *from, letter: message_number, text: format!("{message:?}") }
         }
         Input::Submit { tag, command } => Fed::Submitted { tag: *tag, text: format!("{command:?}") },
         Input::Persisted(ticket) => Fed::Persisted(*ticket),
@@ -375,7 +381,7 @@ pub(crate) fn fed<M: Debug, C: Debug>(input: &Input<M, C>, letter: u64) -> Fed {
 fn record_effect<M: Debug, R: Debug, E: Debug>(effect: &Effect<M, R, E>) -> Done {
     match effect {
         Effect::Send { to, message } => {
-            Done::Sent { to: *to, letter: 0, fate: Fate::Prevented, text: format!("{message:?}") }
+            Done::Sent { to: *to, letter: NO_MESSAGE, fate: Fate::Prevented, text: format!("{message:?}") }
         }
         Effect::Persist { ticket, record } => {
             Done::Persisted { ticket: *ticket, text: format!("{record:?}") }

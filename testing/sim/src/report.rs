@@ -76,7 +76,7 @@ impl fmt::Display for Marks {
 /// How a run ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// All invariants held, and the core recovered.
+    /// All invariants held, and the healed nodes recovered.
     Passed,
     /// A safety failure: an invariant was violated.
     Violated {

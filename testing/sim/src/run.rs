@@ -29,14 +29,14 @@ pub struct Run<'a, S: Subject> {
     subject: &'a S,
     plan: &'a Plan,
     moments: usize,
-    history: bool,
+    keeps_history: bool,
     observer: Option<&'a mut dyn Observer<S>>,
 }
 
 impl<'a, S: Subject> Run<'a, S> {
     /// Prepares a run that records only the client history.
     pub const fn new(subject: &'a S, plan: &'a Plan) -> Self {
-        Self { subject, plan, moments: 0, history: true, observer: None }
+        Self { subject, plan, moments: 0, keeps_history: true, observer: None }
     }
 
     /// Records the latest `moments` events.
@@ -50,7 +50,7 @@ impl<'a, S: Subject> Run<'a, S> {
     /// bytes per planned command. Invariants that check the history then see an empty one.
     #[must_use]
     pub const fn without_history(mut self) -> Self {
-        self.history = false;
+        self.keeps_history = false;
         self
     }
 
@@ -63,9 +63,9 @@ impl<'a, S: Subject> Run<'a, S> {
 
     /// Runs the simulation and returns the report.
     pub fn go(self) -> Report {
-        let Self { subject, plan, moments, history, observer } = self;
+        let Self { subject, plan, moments, keeps_history, observer } = self;
         let mut world = World::new(subject, plan, Recorder::new(moments), observer);
-        if !history {
+        if !keeps_history {
             world.history = History::unkept();
         }
 
@@ -98,17 +98,19 @@ fn run_phases<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
     world.run_until(Time::ZERO + world.plan.safety)?;
     let quiesced = if world.plan.liveness.is_zero() { Ok(()) } else { await_quiescence(world) };
 
-    // A safety violation found at the end takes precedence over a liveness failure.
-    match quiesced {
-        Ok(()) | Err(Verdict::Stuck { .. } | Verdict::Unrecoverable { .. }) => match world.check_at_end() {
-            Err(Verdict::Undecided { .. }) if quiesced.is_err() => quiesced,
-            end_check => end_check.and(quiesced),
-        },
-        Err(violated) => Err(violated),
+    if matches!(quiesced, Err(Verdict::Violated { .. } | Verdict::Undecided { .. })) {
+        return quiesced;
+    }
+
+    // A violation found at the end takes precedence over a liveness failure, but an undecided check does not.
+    match world.check_at_end() {
+        Ok(()) => quiesced,
+        Err(Verdict::Undecided { .. }) if quiesced.is_err() => quiesced,
+        Err(verdict) => Err(verdict),
     }
 }
 
-/// How often the simulator asks whether the core has recovered.
+/// How often the simulator asks whether the core (the healed nodes) has recovered.
 pub(crate) const LIVENESS_CHECKS: u32 = 16;
 
 /// Runs the liveness phase: heals the core, and waits until it has recovered.
@@ -124,15 +126,17 @@ fn await_quiescence<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict>
         world.endure(endurance)?;
     }
 
-    let healed = world.now;
+    let healed_at = world.now;
     let core = world.subject.core(world.plan, world.healthy(), &mut world.rng.fork(streams::CORE));
-    world.recorder.add(healed, || Happening::Phase { text: format!("liveness: the core {core} is healed") });
+    world
+        .recorder
+        .add(healed_at, || Happening::Phase { text: format!("liveness: the core {core} is healed") });
     world.heal(core)?;
 
     let last_command = world.plan.commands.iter().map(|command| command.at).max().unwrap_or(Time::ZERO);
     let mut quiesced = Ok(());
     for check in 1..=LIVENESS_CHECKS {
-        let until = healed + world.plan.liveness / LIVENESS_CHECKS * check;
+        let until = healed_at + world.plan.liveness / LIVENESS_CHECKS * check;
         world.run_until(until)?;
         quiesced = world.check_quiescent();
         if quiesced.is_ok() && last_command <= until {
@@ -147,6 +151,7 @@ fn report<S: Subject>(mut world: World<'_, S>, verdict: Verdict) -> Report {
     for node in &world.nodes {
         let mut hasher = SipHasher13::new();
         if let Some(machine) = &node.machine {
+            // If a machine has panicked, its state may be inconsistent, so no digests are taken.
             if !world.in_machine {
                 machine.digest(&mut hasher);
             }

@@ -17,6 +17,11 @@ use crate::{
     subject::Subject,
 };
 
+/// With how many other seeds a passing candidate is retried, in each pass that removes parts of the plan.
+const RESEEDS_WHILE_REMOVING: [u64; 3] = [0, 8, 64];
+/// The same number for the pass that simplifies what is left.
+const RESEEDS_WHILE_SIMPLIFYING: u64 = 2;
+
 /// Shrinks a failing plan while it still fails in the same way, in at most `runs` runs.
 ///
 /// It first removes large parts: the time after the violation; then faults, link overrides and commands, by
@@ -44,14 +49,14 @@ fn minimize(subject: &dyn AnySubject, plan: &Plan, verdict: &Verdict, runs: u64)
         return Shrunk { plan: plan.clone(), runs: 0, before, after: before };
     };
 
-    // Other seeds help most and cost most, so reserve some runs for simplifying the rest.
+    // Retries with other seeds could use up all runs, so a quarter is reserved for the second stage.
     search.reserve(runs / 4);
-    for reseeds in [0, 8, 64] {
+    for reseeds in RESEEDS_WHILE_REMOVING {
         search.until_stable(reseeds, Search::remove_unneeded_parts);
     }
 
     search.reserve(0);
-    search.until_stable(2, |search| {
+    search.until_stable(RESEEDS_WHILE_SIMPLIFYING, |search| {
         search.prefer_triggers();
         search.simplify_numbers();
         search.remove_unneeded_parts();
@@ -93,17 +98,16 @@ pub struct Size {
 impl Size {
     /// The size of the plan.
     pub fn of(plan: &Plan) -> Self {
-        let changes_nothing = |simplify: &&fn(&mut Plan)| {
+        let changes_plan = |simplify: &&fn(&mut Plan)| {
             let mut simplified = plan.clone();
             simplify(&mut simplified);
-            simplified == *plan
+            simplified != *plan
         };
         Self {
             faults: plan.faults.len(),
             commands: plan.commands.len(),
             nodes: plan.nodes,
-            rates: SIMPLIFICATIONS.len() - SIMPLIFICATIONS.iter().filter(changes_nothing).count()
-                + plan.links.len(),
+            rates: SIMPLIFICATIONS.iter().filter(changes_plan).count() + plan.links.len(),
             virtual_time: plan.safety.saturating_add(plan.liveness),
         }
     }

@@ -8,7 +8,7 @@ use crate::{
     contract,
     invariant::{Step, StepKind},
     node::node_index,
-    recording::{self, Fate},
+    recording::{self, Fate, NO_MESSAGE},
     report::Verdict,
     subject::{Answers, App as _, CommandOf, EventOf, OpOf, Subject, Wanted},
     world::{ScheduledEvent, World},
@@ -18,12 +18,14 @@ use crate::{
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum CutShort {
     No,
+    /// One of the effects triggered a crash of the plan.
     ByPlan,
+    /// A record could not be written.
     ByFullDisk,
 }
 
 impl<S: Subject> World<'_, S> {
-    /// Feeds an input to a node. `number` is the number of the message, if the input is one.
+    /// Feeds an input to a node. `number` is the number of the message, or [`NO_MESSAGE`] for other inputs.
     pub(crate) fn feed(
         &mut self,
         index: usize,
@@ -34,8 +36,8 @@ impl<S: Subject> World<'_, S> {
         let Some(machine) = &mut node.machine else { return Ok(()) };
         let kind = StepKind::of(&input);
         let local = node.clock.local(self.now);
-        let instance = (node.id, node.incarnation);
-        self.recorder.step(self.now, self.events, instance, || recording::fed(&input, number));
+        self.recorder
+            .step(self.now, self.events, node.id, node.incarnation, || recording::fed(&input, number));
         self.events += 1;
         for invariant in &mut self.invariants {
             invariant.before(node.id, &input);
@@ -47,7 +49,8 @@ impl<S: Subject> World<'_, S> {
         self.settle(index, local, kind)
     }
 
-    /// Carries out the consequences of a step.
+    /// Carries out the consequences of a step: events, invariants, messages and records, the next wake, and
+    /// the faults that these trigger. `local` is the time on the node's clock.
     pub(crate) fn settle(&mut self, index: usize, local: Time, kind: StepKind) -> Result<(), Verdict> {
         let effects = self.nodes[index].out.len() as u64;
         self.fingerprint.step(self.now, index, kind, effects);
@@ -68,7 +71,7 @@ impl<S: Subject> World<'_, S> {
         if cut_short == CutShort::ByFullDisk {
             self.run_out_of_disk(index)?;
         }
-        if self.triggers.any() {
+        if self.triggers.has_fired() {
             self.inject_triggered(index, cut_short == CutShort::ByPlan)?;
         }
 
@@ -118,6 +121,7 @@ impl<S: Subject> World<'_, S> {
     }
 
     fn check_step(&mut self, index: usize, local: Time, kind: StepKind) -> Result<(), Verdict> {
+        // The view borrows all of `self`, so the invariants are moved out while they run.
         let mut invariants = mem::take(&mut self.invariants);
         let node = &self.nodes[index];
         let step = Step { node: node.id, local, kind, effects: node.out.effects() };
@@ -169,7 +173,7 @@ impl<S: Subject> World<'_, S> {
                         network.send(sent, (index, to), message, counters, deliver)
                     } else {
                         counters.stray += 1;
-                        (0, Fate::Stray)
+                        (NO_MESSAGE, Fate::Stray)
                     };
 
                     if recorder.is_on() {
@@ -205,6 +209,7 @@ impl<S: Subject> World<'_, S> {
         CutShort::No
     }
 
+    /// Calls the node's application. The commands and timers that it requests are collected in `wanted`.
     pub(crate) fn with_app(
         &mut self,
         index: usize,

@@ -167,8 +167,8 @@ pub trait Subject: Sync + Sized {
     fn core(&self, plan: &Plan, healthy: NodeSet, rng: &mut Rng) -> NodeSet {
         let mut core = healthy;
         let majority = usize::from(plan.nodes) / 2 + 1;
-        let spared = rng.below(u64::try_from(core.len().saturating_sub(majority)).unwrap_or(0) + 1);
-        for _ in 0..spared {
+        let left_broken = rng.below(u64::try_from(core.len().saturating_sub(majority)).unwrap_or(0) + 1);
+        for _ in 0..left_broken {
             let pick = usize::try_from(rng.below(core.len() as u64)).unwrap_or(0);
             core = core.iter().nth(pick).map_or(core, |node| core.without(node));
         }
@@ -246,14 +246,18 @@ impl<M: Machine> App<M> for () {
 #[derive(Debug)]
 pub struct Answers<'a, C, Op> {
     pub(crate) node: NodeId,
+    /// The global virtual time, which the history uses.
     pub(crate) world_now: Time,
+    /// The time on the node's clock.
     pub(crate) now: Time,
     pub(crate) next_tag: &'a mut u64,
     pub(crate) rng: &'a mut Rng,
+    /// The requested commands and timers, each with its delay.
     pub(crate) wanted: &'a mut Vec<(Duration, Wanted<C>)>,
     pub(crate) history: &'a mut History<Op>,
 }
 
+/// A request of an application: to submit a command, or to call [`App::on_timer`] with this note.
 #[derive(Clone, Debug)]
 pub(crate) enum Wanted<C> {
     Submit { tag: Tag, command: C },

@@ -9,6 +9,7 @@ pub(crate) struct TimedEvents {
     indexes: Vec<u32>,
 }
 
+/// An index into the plan's faults or into its commands.
 #[derive(Clone, Copy)]
 pub(crate) enum Planned {
     Fault(usize),
@@ -35,7 +36,8 @@ impl TimedEvents {
 
 fn planned(plan: &Plan, index: u32) -> Planned {
     let index = index as usize;
-    index.checked_sub(plan.faults.len()).map_or(Planned::Fault(index), Planned::Command)
+    let faults = plan.faults.len();
+    if index < faults { Planned::Fault(index) } else { Planned::Command(index - faults) }
 }
 
 /// The time of a fault or command, or `None` for a fault that an event triggers.

@@ -26,12 +26,18 @@ struct IdleTraffic {
     heartbeat: Duration,
     messages: u32,
     /// The recent messages between healed nodes, oldest first.
-    sent: VecDeque<(Time, NodeId, NodeId)>,
+    sent: VecDeque<SentMessage>,
+}
+
+struct SentMessage {
+    at: Time,
+    from: NodeId,
+    to: NodeId,
 }
 
 impl IdleTraffic {
     fn drop_expired(&mut self, now: Time, window: Duration) {
-        while self.sent.front().is_some_and(|(at, ..)| now.since(*at) > window) {
+        while self.sent.front().is_some_and(|message| now.since(message.at) > window) {
             self.sent.pop_front();
         }
     }
@@ -42,16 +48,18 @@ impl IdleTraffic {
         let heartbeats = on_fastest_clock / self.heartbeat.as_nanos().max(1) + 2;
         let max = heartbeats.saturating_mul(self.messages.into());
         let mut links = BTreeMap::new();
-        for (_, from, to) in &self.sent {
+        for SentMessage { from, to, .. } in &self.sent {
             *links.entry((*from, *to)).or_insert(0_u128) += 1;
         }
 
-        match links.into_iter().max_by_key(|(_, count)| *count).filter(|(_, count)| *count > max) {
-            Some(((from, to), count)) => {
-                Err(format!("{from} sent {to} {count} messages in {window:?}, but heartbeats explain {max}"))
-            }
-            None => Ok(()),
+        let busiest = links.into_iter().max_by_key(|(_, count)| *count);
+        let Some(((from, to), count)) = busiest else { return Ok(()) };
+        if count > max {
+            return Err(format!(
+                "{from} sent {to} {count} messages in {window:?}, but heartbeats explain {max}"
+            ));
         }
+        Ok(())
     }
 }
 
@@ -69,7 +77,7 @@ impl<S: Subject> Invariant<S> for IdleTraffic {
         for effect in step.effects {
             match effect {
                 Effect::Send { to, .. } if view.core().contains(*to) => {
-                    self.sent.push_back((view.now(), step.node, *to));
+                    self.sent.push_back(SentMessage { at: view.now(), from: step.node, to: *to });
                 }
                 Effect::Send { .. } | Effect::Persist { .. } | Effect::Emit(_) => {}
             }

@@ -21,7 +21,7 @@ pub(crate) struct WalBytes {
     frames: Vec<Range<usize>>,
     /// How many frames are synced.
     synced: usize,
-    /// Corrupted bytes with their positions.
+    /// The position and the new value of each corrupted byte. Later entries override earlier ones.
     corruption: Vec<(usize, u8)>,
 }
 
@@ -81,10 +81,11 @@ impl WalBytes {
     /// Keeps only the unsynced frames whose flag is `true`.
     pub(crate) fn keep(&mut self, unsynced: &[bool]) {
         let synced = self.synced;
-        self.rewrite(|nth| nth.checked_sub(synced).is_none_or(|nth| unsynced.get(nth) == Some(&true)));
+        self.rewrite(|nth| nth < synced || unsynced.get(nth - synced) == Some(&true));
         self.sync(self.frames.len());
     }
 
+    /// Starts a new file with the frames whose index `keep` accepts. None of them is synced.
     fn rewrite(&mut self, keep: impl Fn(usize) -> bool) {
         let mut new = Self::new(self.header.salt().wrapping_add(1));
         for (nth, frame) in self.frames.iter().enumerate() {
@@ -95,7 +96,7 @@ impl WalBytes {
         *self = new;
     }
 
-    /// Flips one to three bits of synced frames. Returns false if there are none.
+    /// Flips one to three bits in the synced part of the file. Returns false if no frame is synced.
     pub(crate) fn rot(&mut self, rng: &mut Rng) -> bool {
         let end = self.synced_end();
         for _ in 0..=rng.below(3) {
@@ -113,6 +114,7 @@ impl WalBytes {
         }
 
         let overwritten = below(rng, self.synced);
+        // Any frame except the overwritten one.
         let other = (overwritten + 1 + below(rng, self.frames.len() - 1)) % self.frames.len();
         let from = self.frames[other].clone();
         let to = self.frames[overwritten].start;
@@ -149,7 +151,7 @@ impl WalBytes {
             Loss::All => file.truncate(synced),
             Loss::Suffix => {
                 let kept = self.synced + below(rng, self.frames.len() - self.synced + 1);
-                file.truncate(kept.checked_sub(1).map_or(HEADER, |last| self.frames[last].end));
+                file.truncate(self.end_of_frames(kept));
             }
             Loss::Torn => file.truncate(synced + below(rng, end - synced + 1)),
             Loss::Pages => {
@@ -176,37 +178,40 @@ impl WalBytes {
     /// Reads the bytes with the real format, and compares the result with what was written.
     fn read_back(&mut self, file: Vec<u8>) -> WalState {
         let is_intact = self.corruption.is_empty();
-        let (frames, end) = match Scan::open(Bytes::from(file), None) {
-            Ok(Some(mut scan)) => {
-                (scan.by_ref().collect::<Vec<_>>(), scan.end().ok().zip(Some(*scan.header())))
-            }
-            Ok(None) => (Vec::new(), None),
-            Err(_) => return if is_intact { WalState::Fabricated } else { WalState::Corrupt },
+        // The format may report a failure only if a fault has corrupted the file.
+        let failure = |state: WalState| if is_intact { WalState::Fabricated } else { state };
+
+        let Ok(Some(mut scan)) = Scan::open(Bytes::from(file), None) else {
+            return failure(WalState::Corrupt);
         };
+        let frames: Vec<_> = scan.by_ref().collect();
 
         let written = |nth: usize| {
             let frame = self.frames.get(nth)?;
             self.file.get(frame.start + FRAME_HEADER..frame.end)
         };
-        let is_fabricated =
-            frames.iter().enumerate().any(|(nth, frame)| written(nth) != Some(&frame.body[..]));
-
-        match (end, frames.len().checked_sub(self.synced)) {
-            _ if is_fabricated => WalState::Fabricated,
-            (Some((end, header)), Some(unsynced)) => {
-                self.writer = Writer::resume(&header, &end, u32::MAX);
-                WalState::Intact { unsynced }
-            }
-            _ if is_intact => WalState::Fabricated,
-            (Some(_), None) => WalState::Truncated,
-            (None, _) => WalState::Corrupt,
+        if frames.iter().enumerate().any(|(nth, frame)| written(nth) != Some(&frame.body[..])) {
+            return WalState::Fabricated;
         }
+
+        let Ok(end) = scan.end() else { return failure(WalState::Corrupt) };
+        let Some(unsynced) = frames.len().checked_sub(self.synced) else {
+            return failure(WalState::Truncated);
+        };
+        self.writer = Writer::resume(scan.header(), &end, u32::MAX);
+        WalState::Intact { unsynced }
     }
 
     fn synced_end(&self) -> usize {
-        self.synced.checked_sub(1).map_or(HEADER, |last| self.frames[last].end)
+        self.end_of_frames(self.synced)
     }
 
+    /// The position in the file after the first `count` frames.
+    fn end_of_frames(&self, count: usize) -> usize {
+        count.checked_sub(1).map_or(HEADER, |last| self.frames[last].end)
+    }
+
+    /// The byte at this position, including earlier corruption.
     fn byte(&self, at: usize) -> u8 {
         let corrupted =
             self.corruption.iter().rev().find(|(position, _)| *position == at).map(|(_, byte)| *byte);

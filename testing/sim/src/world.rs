@@ -12,11 +12,11 @@ use crate::{
     fingerprint::Fingerprint,
     history::History,
     invariant::{Invariant, Observer, View},
-    network::{Envelope, Network},
+    network::{Envelope, LinkSet, Network},
     node::{Node, node_index},
     plan::{Plan, PlannedCommand},
     queue::Queue,
-    recording::{Fate, Happening, Recorder},
+    recording::{Fate, Happening, NO_MESSAGE, Recorder},
     report::{Counters, Marks, Verdict},
     subject::{App, CommandOf, MessageOf, OpOf, Subject, Wanted},
     timed_events::{Planned, TimedEvents},
@@ -45,6 +45,7 @@ pub(crate) struct World<'a, S: Subject> {
     /// When a command last succeeded in the core.
     pub(crate) succeeded_at: Time,
     pub(crate) bandwidth: Bandwidth,
+    /// How many inputs the state machines have processed.
     pub(crate) events: u64,
     pub(crate) counters: Counters,
     pub(crate) fingerprint: Fingerprint,
@@ -57,25 +58,60 @@ pub(crate) struct World<'a, S: Subject> {
     pub(crate) observer: Option<&'a mut dyn Observer<S>>,
     /// Whether a machine is being called. A panic is then a violation by the machine.
     pub(crate) in_machine: bool,
+    /// The tag of the next command, whether a client or an application submits it.
     pub(crate) next_tag: u64,
-    /// The requests of an application during the current step.
+    /// The commands and timers that an application has requested in the current step, each with its delay.
     pub(crate) wanted: Vec<(Duration, Wanted<CommandOf<S>>)>,
 }
 
-/// A future event. If it concerns one instance of a process, it has that instance's number, and later
-/// instances ignore it.
+/// A future event. `node` is the index of a node. An event with an `incarnation` concerns that instance of
+/// the process, and later instances ignore it.
 pub(crate) enum ScheduledEvent<M: Machine> {
     Deliver(Envelope<M::Message>),
-    Wake { node: usize, wake_generation: u64 },
-    Persisted { node: usize, incarnation: u64, ticket: Ticket },
-    Submit { node: usize, incarnation: u64, tag: Tag, command: M::Command },
-    Timer { node: usize, incarnation: u64, note: u64 },
-    Client { command: PlannedCommand },
-    Synced { node: usize, incarnation: u64 },
-    Checkpointed { node: usize, incarnation: u64 },
-    Restart { node: usize, incarnation: u64 },
-    Fault { fault: usize },
-    HealPartition { from: NodeSet, to: NodeSet, both: bool },
+    Wake {
+        node: usize,
+        wake_generation: u64,
+    },
+    /// The disk acknowledges a ticket to the state machine.
+    Persisted {
+        node: usize,
+        incarnation: u64,
+        ticket: Ticket,
+    },
+    /// The application submits a command.
+    Submit {
+        node: usize,
+        incarnation: u64,
+        tag: Tag,
+        command: M::Command,
+    },
+    /// A timer of the application fires.
+    Timer {
+        node: usize,
+        incarnation: u64,
+        note: u64,
+    },
+    /// A client submits a command of the plan.
+    Client {
+        command: PlannedCommand,
+    },
+    Synced {
+        node: usize,
+        incarnation: u64,
+    },
+    Checkpointed {
+        node: usize,
+        incarnation: u64,
+    },
+    Restart {
+        node: usize,
+        incarnation: u64,
+    },
+    /// The plan's fault with this index begins.
+    Fault {
+        fault: usize,
+    },
+    HealPartition(LinkSet),
 }
 
 /// Names for the independent streams of random numbers, all derived from the plan's seed.
@@ -168,7 +204,8 @@ impl<'a, S: Subject> World<'a, S> {
         self.handle(event)
     }
 
-    /// At equal times, events of the plan come first.
+    /// Takes the next event, unless it is after `end`. At equal times, events of the plan come before queued
+    /// ones.
     fn next_until(&mut self, end: Time) -> Option<(Time, ScheduledEvent<S::Machine>)> {
         let queued = self.queue.next_at();
         match self.timed_events.next_at(self.plan) {
@@ -181,7 +218,8 @@ impl<'a, S: Subject> World<'a, S> {
                 };
                 Some((at, event))
             }
-            Some(_) | None => queued.filter(|at| *at <= end).and_then(|_| self.queue.pop()),
+            _ if queued.is_some_and(|queued| queued <= end) => self.queue.pop(),
+            _ => None,
         }
     }
 
@@ -198,7 +236,7 @@ impl<'a, S: Subject> World<'a, S> {
             | ScheduledEvent::Checkpointed { .. }
             | ScheduledEvent::Restart { .. }
             | ScheduledEvent::Fault { .. }
-            | ScheduledEvent::HealPartition { .. } => return None,
+            | ScheduledEvent::HealPartition(_) => return None,
         };
         self.nodes.get(node).map(|node| node.paused_until).filter(|until| *until > self.now)
     }
@@ -209,13 +247,13 @@ impl<'a, S: Subject> World<'a, S> {
             ScheduledEvent::Wake { node, wake_generation } => self.on_wake(node, wake_generation),
             ScheduledEvent::Persisted { node, incarnation, ticket } if self.is_running(node, incarnation) => {
                 self.nodes[node].disk.acknowledge(ticket);
-                self.feed(node, Input::Persisted(ticket), 0)
+                self.feed(node, Input::Persisted(ticket), NO_MESSAGE)
             }
             ScheduledEvent::Submit { node, incarnation, tag, command }
                 if self.is_running(node, incarnation) =>
             {
                 self.nodes[node].open.insert(tag);
-                self.feed(node, Input::Submit { tag, command }, 0)
+                self.feed(node, Input::Submit { tag, command }, NO_MESSAGE)
             }
             ScheduledEvent::Timer { node, incarnation, note } if self.is_running(node, incarnation) => {
                 self.with_app(node, |app, answers| app.on_timer(note, answers));
@@ -233,12 +271,14 @@ impl<'a, S: Subject> World<'a, S> {
                 self.start(node)
             }
             ScheduledEvent::Fault { fault } => self.inject(self.plan.faults[fault].1, None),
-            ScheduledEvent::HealPartition { from, to, both } => {
+            ScheduledEvent::HealPartition(links) => {
+                // After the safety phase, the links that were not healed stay cut.
                 if self.core.is_empty() {
-                    self.network.undo_cut(from, to, both);
+                    self.network.undo_cut(links);
                 }
                 Ok(())
             }
+            // These events concern an earlier instance of the process.
             ScheduledEvent::Persisted { .. }
             | ScheduledEvent::Submit { .. }
             | ScheduledEvent::Timer { .. }
@@ -304,7 +344,7 @@ impl<'a, S: Subject> World<'a, S> {
             return Ok(());
         }
 
-        self.feed(index, Input::Wake, 0)?;
+        self.feed(index, Input::Wake, NO_MESSAGE)?;
         let node = &self.nodes[index];
         let Some(machine) = &node.machine else { return Ok(()) };
         contract::deadline_moves(node.id, machine, local).map_err(|breach| self.breached(breach))
@@ -325,7 +365,7 @@ impl<'a, S: Subject> World<'a, S> {
         self.counters.commands += 1;
         self.with_app(node, |app, answers| app.on_client(k, tag, &command, answers));
         self.nodes[node].open.insert(tag);
-        self.feed(node, Input::Submit { tag, command }, 0)
+        self.feed(node, Input::Submit { tag, command }, NO_MESSAGE)
     }
 
     /// The nodes that still have their disks.

@@ -8,7 +8,7 @@ use quorate_sim::{
 };
 use quorate_subjects::toy::Toy;
 
-/// The steps of a run's safety phase.
+/// The time, the node and the input of each step in a run's safety phase.
 #[derive(Debug, Default, PartialEq)]
 struct Steps(Vec<(Time, u64, StepKind)>);
 
@@ -28,14 +28,15 @@ fn the_text_of_an_aimed_plan_repeats_the_run_in_which_it_was_aimed() {
     for seed in 0..20 {
         let base = generate::swarm(seed, &Bounds::default());
         let mut seen = Steps::default();
-        let mut left = 8;
+        let mut disturbances_left = 8;
         let plan = aimed(&toy, base.clone(), |view, step, aim| {
             seen.after(view, step);
-            if matches!(step.kind, StepKind::Persisted(_)) && left > 0 {
-                left -= 1;
+            if matches!(step.kind, StepKind::Persisted(_)) && disturbances_left > 0 {
+                disturbances_left -= 1;
                 aim.command(Duration::ZERO, step.node, |_| true);
                 aim.disturb(Duration::ZERO, step.node, Duration::from_millis(100));
                 aim.command(Duration::from_millis(50), step.node, |_| true);
+                // No command is wanted here, so this adds none.
                 aim.command(Duration::ZERO, step.node, |_| false);
             }
         });

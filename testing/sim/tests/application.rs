@@ -14,6 +14,7 @@ use quorate_sim::{
 #[derive(Clone)]
 struct Sum {
     sum: u64,
+    /// The ticket, the tag and the resulting sum of each addition that is not durable yet.
     unsynced: Vec<(Ticket, Tag, u64)>,
 }
 
@@ -90,7 +91,9 @@ impl Durable for Sum {
 /// Stores the latest sum on its own disk, which takes some time.
 #[derive(Clone, Default, Hash)]
 struct SumStore {
+    /// The latest sum that the machine has reported.
     seen: u64,
+    /// The sum on the application's disk.
     kept: u64,
     starts: u64,
     lies: bool,
@@ -206,7 +209,8 @@ fn applications_answer_crash_and_recover_with_their_machines() {
     let tally =
         check(&SumSubject { lies: false }, 0..depth::scaled(2_000), |seed| generate::mix(seed, &bounds));
     let tally = tally.unwrap_or_else(|failure| panic!("{failure}"));
-    assert!(!depth::is_full() || tally.counters.restarts > 1_000 && tally.counters.told > 10_000, "{tally}");
+    let is_thorough = tally.counters.restarts > 1_000 && tally.counters.told > 10_000;
+    assert!(!depth::is_full() || is_thorough, "{tally}");
 }
 
 #[test]

@@ -11,6 +11,7 @@ use quorate_subjects::{
 
 #[derive(Clone, Copy, Default)]
 struct RegisterUnderLoad {
+    /// One of these nodes gets a lasting fault.
     broken: NodeSet,
     bandwidth: Bandwidth,
     /// The version that the writer must have on disk by the end.
@@ -76,6 +77,7 @@ impl Subject for RegisterUnderLoad {
     }
 }
 
+/// The invariant on which the run gets stuck, or `None` if it passes.
 fn stuck_invariant(subject: RegisterUnderLoad, seed: u64) -> Option<&'static str> {
     match run(&subject, &Plan { seed, ..Plan::default() }).verdict {
         Verdict::Passed => None,
@@ -112,7 +114,7 @@ fn a_protocol_that_needs_the_broken_node_is_stuck() {
 fn links_and_disks_limit_the_throughput() {
     let unlimited = RegisterUnderLoad { version_min: 100, ..RegisterUnderLoad::default() };
     assert_eq!(stuck_invariant(unlimited, 0), None);
-    // Ten messages or records per second.
+    // Each message and record takes a mebibyte, so these rates allow ten per second.
     for bandwidth in [Bandwidth::default().link(10 << 20), Bandwidth::default().disk(10 << 20)] {
         assert!(stuck_invariant(RegisterUnderLoad { bandwidth, ..unlimited }, 0).is_some(), "{bandwidth:?}");
     }

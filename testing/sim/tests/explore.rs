@@ -30,9 +30,8 @@ const COMPLETE_SEARCHES: [(&str, Size); 6] = [
 
 #[test]
 fn the_register_keeps_its_invariants_in_every_interleaving() {
-    for (text, size) in
-        COMPLETE_SEARCHES.into_iter().take(if depth::is_full() { COMPLETE_SEARCHES.len() } else { 2 })
-    {
+    let searches = if depth::is_full() { &COMPLETE_SEARCHES[..] } else { &COMPLETE_SEARCHES[..2] };
+    for &(text, size) in searches {
         let report = explored(None, text).proven().unwrap_or_else(|report| panic!("{report}"));
         println!("{report}");
         assert_eq!((report.states, report.transitions, report.depth, report.node_states), size, "{text}");
@@ -47,7 +46,11 @@ fn the_states_of_a_single_node_match_a_manual_count() {
     let report = explored(None, "nodes 1, commands 1, wakes 0, crashes 1");
     assert_eq!((report.states, report.transitions, report.closed), (3 + 8, 10, true), "{report}");
     let Coverage { crashes_losing_nothing, crashes_losing_records, .. } = report.coverage;
-    assert_eq!((crashes_losing_nothing, crashes_losing_records), (3, 1), "each prefix of what is unsynced");
+    assert_eq!(
+        (crashes_losing_nothing, crashes_losing_records),
+        (3, 1),
+        "a crash is tried for each prefix of the unsynced records"
+    );
 }
 
 /// The scope that shows each bug, the broken invariant, the number of actions, and the number of states
@@ -81,11 +84,11 @@ fn every_bug_that_a_trace_can_show_is_found() {
         assert_eq!(actual, (invariant, actions, states), "{bug:?}: {report}");
         assert!(
             !report.closed && report.depth == actions - 1,
-            "{bug:?}: shorter plays were all seen: {report}"
+            "{bug:?}: all shorter traces were searched: {report}"
         );
 
         let correct = explored(None, text);
-        assert!(correct.closed, "what is shown is the bug: {correct}");
+        assert!(correct.closed, "the same scope must pass without the bug: {correct}");
     }
 }
 
@@ -128,7 +131,10 @@ fn a_message_that_is_dropped_or_copied_reaches_no_other_state_of_a_node() {
     let plain = explored(None, base);
     let dropping = explored(None, &format!("{base}, drops 2"));
     assert!(dropping.coverage.dropped > 0 && dropping.states > plain.states, "{dropping}");
-    assert_eq!(dropping.node_states, plain.node_states, "one that never arrives is as good as lost");
+    assert_eq!(
+        dropping.node_states, plain.node_states,
+        "a message that stays in flight is equivalent to a lost one"
+    );
     assert!(explored(None, &format!("{base}, duplicates 1")).coverage.duplicated > 0);
 }
 
@@ -139,7 +145,7 @@ fn a_bug_that_needs_a_slow_sync_is_found_only_with_delays() {
     let without_delays = explored(bug, &format!("{base}, delays 0"));
     assert!(
         without_delays.closed && without_delays.coverage.delayed == 0,
-        "where disks are quick nobody speaks too soon: {without_delays}"
+        "without delays, every record is durable before the next step: {without_delays}"
     );
 
     let slow = explored(bug, &format!("{base}, delays 1"));

@@ -69,17 +69,22 @@ fn causal_pasts(recording: &Recording) -> Vec<BTreeSet<usize>> {
         };
 
         let sender = step.and_then(|step| match &step.fed {
-            Fed::Received { letter, .. } => senders.get(letter).copied(),
+            Fed::Received { letter: number, .. } => senders.get(number).copied(),
             _ => None,
         });
         let at = causal_pasts.len();
         let causes = [latest.insert(node, at), sender];
-        let precedes =
-            causes.into_iter().flatten().flat_map(|cause| causal_pasts[cause].iter().copied().chain([cause]));
-        causal_pasts.push(precedes.collect());
+        let mut past = BTreeSet::new();
+        for cause in causes.into_iter().flatten() {
+            past.insert(cause);
+            past.extend(&causal_pasts[cause]);
+        }
+        causal_pasts.push(past);
+
+        // A message that never left has the number 0.
         for done in step.into_iter().flat_map(|step| &step.done) {
-            if let Done::Sent { letter: letter @ 1.., .. } = done {
-                senders.insert(*letter, at);
+            if let Done::Sent { letter: number @ 1.., .. } = done {
+                senders.insert(*number, at);
             }
         }
     }
@@ -91,7 +96,8 @@ fn causal_pasts(recording: &Recording) -> Vec<BTreeSet<usize>> {
 fn shiviz_clocks_match_the_happens_before_relation() {
     let mut pairs = 0;
     let mut related = 0;
-    for (seed, moments) in (0..40).map(|seed| (seed, if seed % 2 == 0 { 120 } else { 400 })) {
+    for seed in 0..40 {
+        let moments = if seed % 2 == 0 { 120 } else { 400 };
         let recording =
             run_recorded(&Toy::default(), &generate::mix(seed, &Bounds::default()), moments).recording;
         let events = read_shiviz(&recording.shiviz());
@@ -111,6 +117,7 @@ fn shiviz_clocks_match_the_happens_before_relation() {
     }
 
     println!("{related} of {pairs} pairs of events are related");
+    // At most half of all ordered pairs can be related. Both related and concurrent events must be common.
     assert!(related > pairs / 20 && related < pairs * 49 / 100);
 }
 
@@ -120,12 +127,12 @@ fn moment(millis: u64, node: u64, fed: Fed, done: Vec<Done>) -> Moment {
     Moment { at: Time::from_nanos(millis * 1_000_000), happening: Happening::Stepped(step) }
 }
 
-fn sent(to: u64, letter: u64, text: &str) -> Done {
-    Done::Sent { to: NodeId(to), letter, fate: quorate_sim::Fate::Sent, text: text.to_owned() }
+fn sent(to: u64, number: u64, text: &str) -> Done {
+    Done::Sent { to: NodeId(to), letter: number, fate: quorate_sim::Fate::Sent, text: text.to_owned() }
 }
 
-fn received(from: u64, letter: u64, text: &str) -> Fed {
-    Fed::Received { from: NodeId(from), letter, text: text.to_owned() }
+fn received(from: u64, number: u64, text: &str) -> Fed {
+    Fed::Received { from: NodeId(from), letter: number, text: text.to_owned() }
 }
 
 #[test]
@@ -179,6 +186,7 @@ impl Exported for Op {
     }
 }
 
+/// A history from the process, the kind, the function and the value of each entry. Entries are 50 ns apart.
 fn history(entries: &[(u64, Kind, &str, Value)]) -> History<Op> {
     let mut history = History::new();
     for ((tag, kind, f, value), at) in entries.iter().zip((100..).step_by(50)) {
@@ -286,7 +294,7 @@ enum Edn {
     Map(Vec<(Edn, Edn)>),
 }
 
-/// Parses the parts of EDN that histories use.
+/// Parses the parts of EDN that histories use. It holds the text that is still unread.
 struct EdnParser<'a>(&'a str);
 
 impl EdnParser<'_> {
@@ -415,7 +423,7 @@ fn number(value: Option<Value>) -> u64 {
     }
 }
 
-/// Parses a history and checks Jepsen's rules. Returns the contents of each line without the process.
+/// Parses a history and checks Jepsen's rules. Returns the type, the function and the value of each line.
 fn read_jepsen(text: &str) -> Vec<(String, String, Option<Value>)> {
     let mut busy = BTreeSet::new();
     let mut crashed = BTreeSet::new();

@@ -113,7 +113,7 @@ fn reaching_the_step_limit_is_undecided() {
         assert!(!given_up.is_violation());
         assert_eq!(given_up.why(), format!("Steps: no verdict on 9 operations within {steps} steps"));
     }
-    assert_eq!(store.judge(&concurrent_appends()), Ok(()), "enough is enough");
+    assert_eq!(store.judge(&concurrent_appends()), Ok(()), "the default limit is enough");
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn a_malformed_history_is_not_checked() {
         (twice, "process 1 invokes an operation while its operation #0 is open"),
         (ended, "process 1 has no open operation"),
     ] {
-        let refused = register().judge(&history).expect_err("it is none");
+        let refused = register().judge(&history).expect_err("the history is malformed");
         assert_eq!((refused.is_violation(), refused.why()), (false, why));
     }
 }
@@ -168,13 +168,19 @@ impl Judged<CasRegister<u64>> for CounterOp {
 #[test]
 fn a_custom_operation_can_be_checked_against_two_specifications() {
     let mut history = History::new();
-    for (client, (value, is_read)) in (0..).zip([(1, false), (3, false), (3, true)]) {
-        record(&mut history, client, Kind::Invoke, CounterOp { value, is_read });
-        record(&mut history, client, Kind::Ok, CounterOp { value, is_read });
+    let ops = [
+        CounterOp { value: 1, is_read: false },
+        CounterOp { value: 3, is_read: false },
+        CounterOp { value: 3, is_read: true },
+    ];
+    for (client, op) in (0..).zip(ops) {
+        record(&mut history, client, Kind::Invoke, op.clone());
+        record(&mut history, client, Kind::Ok, op);
     }
+
     assert_eq!(register().judge(&history), Ok(()));
     let counter = Linearizable::new(CasRegister { initial: 0 });
-    assert!(counter.judge(&history).is_err(), "2 was left out");
+    assert!(counter.judge(&history).is_err(), "the counter skips the value 2");
 }
 
 /// Each process of the application becomes one process of the converted history, with its operations in
@@ -183,11 +189,13 @@ fn a_custom_operation_can_be_checked_against_two_specifications() {
 fn conversion_preserves_processes_and_outcomes() {
     let mut rng = Rng::new(3);
     let mut history = History::new();
+    // For each of nine clients, the value of its open write.
     let mut open = [None; 9];
     let mut returned = 0;
     let mut failed = 0;
     let mut unknown = 0;
     let mut invoked = Vec::new();
+    // A client does nothing more after an unknown outcome.
     let mut retired = [false; 9];
 
     for value in 0..2_000 {

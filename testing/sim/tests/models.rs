@@ -31,6 +31,7 @@ enum Model {
     Converges,
 }
 
+use Clients::{Roaming, Sticky};
 use Model::{
     Causal, CausalConvergent, CausalMemory, Converges, Linearizable, MonotonicReads, MonotonicWrites, Pram,
     ReadYourWrites, Sequential, WritesFollowReads,
@@ -50,6 +51,7 @@ const ALL: [Model; 11] = [
     Converges,
 ];
 
+/// The step limit of each search.
 const STEPS: u64 = 3_000_000;
 
 /// The models that this history satisfies.
@@ -68,7 +70,11 @@ fn satisfied_models(history: &History<Op>) -> BTreeMap<Model, bool> {
     let is_causal = causal(CausalModel::CausalMemory) && causal(CausalModel::CausalConvergent);
     let search =
         || Sequencer::new(&spec, &judged, Options::default()).expect("sessions do one thing at a time");
-    let sequential = linearizable || is_causal && search().run(STEPS).is_sequential().expect("it is decided");
+    let needs_search = is_causal && !linearizable;
+    let sequential =
+        if needs_search { search().run(STEPS).is_sequential().expect("it is decided") } else { linearizable };
+
+    let final_history = writes_and_final_reads(history).judged::<Registers<u64, u64>>().expect("a history");
 
     BTreeMap::from([
         (Linearizable, linearizable),
@@ -81,13 +87,7 @@ fn satisfied_models(history: &History<Op>) -> BTreeMap<Model, bool> {
         (MonotonicReads, keeps(Guarantee::MonotonicReads)),
         (MonotonicWrites, keeps(Guarantee::MonotonicWrites)),
         (WritesFollowReads, keeps(Guarantee::WritesFollowReads)),
-        (
-            Converges,
-            check_convergence(
-                &writes_and_final_reads(history).judged::<Registers<u64, u64>>().expect("a history"),
-            )
-            .is_ok(),
-        ),
+        (Converges, check_convergence(&final_history).is_ok()),
     ])
 }
 
@@ -107,19 +107,26 @@ fn writes_and_final_reads(history: &History<Op>) -> History<Op> {
 struct Row {
     name: &'static str,
     scheme: Scheme,
-    roams: bool,
+    clients: Clients,
     trouble: Trouble,
     keeps: &'static [Model],
+}
+
+/// Whether each client session stays on one node, or moves from node to node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Clients {
+    Sticky,
+    Roaming,
 }
 
 const fn row(
     name: &'static str,
     scheme: Scheme,
-    roams: bool,
+    clients: Clients,
     trouble: Trouble,
     keeps: &'static [Model],
 ) -> Row {
-    Row { name, scheme, roams, trouble, keeps }
+    Row { name, scheme, clients, trouble, keeps }
 }
 
 /// All models except linearizability.
@@ -136,8 +143,8 @@ const NOT_LINEARIZABLE: &[Model] = &[
     Converges,
 ];
 
-/// Without the order of each process's writes as others see them: two concurrent writes are put in one order
-/// afterwards.
+/// Causal convergence and what follows from it. Replicas order two concurrent writes afterwards, so a client
+/// may see them in both orders. That violates causal memory and PRAM.
 const CAUSALLY_CONVERGENT: &[Model] = &[
     CausalConvergent,
     Causal,
@@ -149,32 +156,32 @@ const CAUSALLY_CONVERGENT: &[Model] = &[
 ];
 
 const ROWS: &[Row] = &[
-    row("majorities", MAJORITIES, false, Trouble::Skew, &ALL),
-    row("majorities, sessions roam", MAJORITIES, true, Trouble::Skew, &ALL),
-    row("one node of three", SLOPPY, false, Trouble::None, CAUSALLY_CONVERGENT),
-    row("one node of three, sessions roam", SLOPPY, true, Trouble::None, &[Converges]),
+    row("majorities", MAJORITIES, Sticky, Trouble::Skew, &ALL),
+    row("majorities, sessions roam", MAJORITIES, Roaming, Trouble::Skew, &ALL),
+    row("one node of three", SLOPPY, Sticky, Trouble::None, CAUSALLY_CONVERGENT),
+    row("one node of three, sessions roam", SLOPPY, Roaming, Trouble::None, &[Converges]),
     row(
         "last writer wins",
         LAST_WRITER_WINS,
-        false,
+        Sticky,
         Trouble::Skew,
         &[ReadYourWrites, MonotonicReads, MonotonicWrites, Converges],
     ),
-    row("reads at the primary", PRIMARY_READS, false, Trouble::None, &ALL),
-    row("reads at the primary, sessions roam", PRIMARY_READS, true, Trouble::None, &ALL),
-    row("reads at followers", FOLLOWER_READS, false, Trouble::None, NOT_LINEARIZABLE),
+    row("reads at the primary", PRIMARY_READS, Sticky, Trouble::None, &ALL),
+    row("reads at the primary, sessions roam", PRIMARY_READS, Roaming, Trouble::None, &ALL),
+    row("reads at followers", FOLLOWER_READS, Sticky, Trouble::None, NOT_LINEARIZABLE),
     row(
         "reads at followers, sessions roam",
         FOLLOWER_READS,
-        true,
+        Roaming,
         Trouble::None,
         &[MonotonicWrites, WritesFollowReads, Converges],
     ),
-    row("synchronous failover", SYNCHRONOUS, false, Trouble::Crash, &ALL),
-    row("asynchronous failover", ASYNCHRONOUS, false, Trouble::Crash, &[Converges]),
-    row("leases", LEASES, false, Trouble::Cut, &ALL),
-    row("leases, a clock jumps", LEASES, false, Trouble::CutAndJump, NOT_LINEARIZABLE),
-    row("majorities instead of leases, a clock jumps", SYNCHRONOUS, false, Trouble::CutAndJump, &ALL),
+    row("synchronous failover", SYNCHRONOUS, Sticky, Trouble::Crash, &ALL),
+    row("asynchronous failover", ASYNCHRONOUS, Sticky, Trouble::Crash, &[Converges]),
+    row("leases", LEASES, Sticky, Trouble::Cut, &ALL),
+    row("leases, a clock jumps", LEASES, Sticky, Trouble::CutAndJump, NOT_LINEARIZABLE),
+    row("majorities instead of leases, a clock jumps", SYNCHRONOUS, Sticky, Trouble::CutAndJump, &ALL),
 ];
 
 const SEEDS: u64 = 200;
@@ -182,11 +189,11 @@ const SEEDS: u64 = 200;
 #[test]
 fn each_scheme_violates_exactly_the_expected_models() {
     let mut wrong = Vec::new();
-    for Row { name, scheme, roams, trouble, keeps } in ROWS {
+    for Row { name, scheme, clients, trouble, keeps } in ROWS {
         let mut broken: BTreeMap<Model, u64> = BTreeMap::new();
         let mut answered = 0;
         for seed in 0..depth::scaled(SEEDS) {
-            let replicas = Replicas { scheme: *scheme, roams: *roams, steps: None };
+            let replicas = Replicas { scheme: *scheme, roams: *clients == Roaming, steps: None };
             let history = history(&replicas, &plan(seed, *trouble));
             answered += history.entries().iter().filter(|entry| entry.kind == Kind::Ok).count();
             for (model, holds) in satisfied_models(&history) {
@@ -196,10 +203,11 @@ fn each_scheme_violates_exactly_the_expected_models() {
 
         println!("{name}: {} answers per run; broken in {broken:?}", answered as u64 / SEEDS);
         for model in ALL {
-            let keeps = keeps.contains(&model);
-            let is_kept = broken[&model] == 0;
-            // A sample need not break every model that can be broken.
-            if keeps != is_kept && (keeps || depth::is_full()) {
+            let is_violated = broken[&model] > 0;
+            // The quick tier's sample need not violate every model that can be violated.
+            let is_wrong =
+                if keeps.contains(&model) { is_violated } else { !is_violated && depth::is_full() };
+            if is_wrong {
                 wrong.push(format!("{name}: {model:?} broken in {} runs", broken[&model]));
             }
         }

@@ -42,6 +42,7 @@ fn steps(report: &Report) -> impl Iterator<Item = &Stepped> {
 /// How many arrows a complete recording must have: one for each copy that ended, one for each message that
 /// was never sent, and one for each in flight.
 fn arrows_of(report: &Report) -> usize {
+    // For each message number (`letter`), how many copies have arrived or were lost.
     let mut ends: BTreeMap<u64, usize> = BTreeMap::new();
     for moment in &report.recording.moments {
         match &moment.happening {
@@ -91,11 +92,13 @@ fn every_message_has_its_arrow() {
     }
 
     println!("{drawn} arrows: {kinds:?}");
-    assert!(!depth::is_full() || drawn > 1_000 && kinds.len() >= 8, "the runs were too quiet");
+    let is_varied = drawn > 1_000 && kinds.len() >= 8;
+    assert!(!depth::is_full() || is_varied, "the runs have too few kinds of messages");
 }
 
 #[test]
 fn every_record_is_shaded_until_it_is_durable_or_lost() {
+    // How many records have ended in each way, such as `durable`.
     let mut ends: BTreeMap<String, u64> = BTreeMap::new();
     for seed in 0..depth::scaled(200) {
         // A run that ends with a violation leaves records unsynced.
@@ -110,6 +113,7 @@ fn every_record_is_shaded_until_it_is_durable_or_lost() {
 
         let mut shaded = 0;
         for gap in svg.lines().filter(|line| line.starts_with("<g class=\"gap") && line.contains("<title>")) {
+            // A title reads like `a record: durable` or `3 records: lost in the crash`.
             let (_, title) = gap.split_once("<title>").expect("a title");
             let (records, end) = title.split_once(": ").expect("what became of how many");
             let records = records.split(' ').next().and_then(|count| count.parse().ok()).unwrap_or(1);
@@ -123,7 +127,8 @@ fn every_record_is_shaded_until_it_is_durable_or_lost() {
     }
 
     println!("{ends:?}");
-    assert!(!depth::is_full() || ends.len() == 4 && ends.values().all(|records| *records > 5), "{ends:?}");
+    let is_varied = ends.len() == 4 && ends.values().all(|records| *records > 5);
+    assert!(!depth::is_full() || is_varied, "{ends:?}");
 }
 
 #[test]
@@ -183,7 +188,7 @@ fn hostile_text_stays_text() {
 
     assert!(!html.contains('\u{0}'));
     let texts = data(&html)["texts"].as_array().expect("texts").clone();
-    assert!(texts.iter().any(|text| text.as_str() == Some(HOSTILE)), "and it is all there");
+    assert!(texts.iter().any(|text| text.as_str() == Some(HOSTILE)), "the script's data has the whole text");
     assert_well_formed(&report.svg(usize::MAX));
 }
 
@@ -207,7 +212,7 @@ fn labels_do_not_overlap() {
 
         for class in ["words", "time"] {
             let ys = numbers(&svg, class, "y");
-            // The titles are in a separate part.
+            // The first label is a column title, which is drawn in a separate part.
             let close = ys[1..].windows(2).find(|pair| pair[1] - pair[0] < 14);
             assert_eq!(close, None, "seed {seed}, {class}");
             labels += ys.len();

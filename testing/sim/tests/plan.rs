@@ -36,7 +36,8 @@ fn a_plan_round_trips_through_its_text() {
         "capacity 1",
         "burst 1",
     ];
-    let mut kinds = [0; 18];
+    // How often each of these texts occurs, to check that the generators produce all of them.
+    let mut kinds = names.map(|_| 0);
 
     for seed in 0..depth::scaled(500) {
         for generator in GENERATORS {
@@ -60,12 +61,16 @@ fn generated_plans_keep_their_bounds() {
         for generator in GENERATORS {
             let plan = generator(seed, &bounds);
             assert!(bounds.nodes.contains(&plan.nodes));
-            assert!(plan.commands.len() <= 5 && plan.faults.len() <= 2 * 3 + 2 && plan.clocks.drift_ppm <= 7);
+            assert!(plan.commands.len() as u64 <= bounds.commands_max);
+            // The limit applies to timed and to triggered faults. A corrupted disk adds itself and a crash.
+            assert!(plan.faults.len() as u64 <= 2 * bounds.faults_max + 2);
+            assert!(plan.clocks.drift_ppm <= bounds.drift_ppm_max);
             assert!(plan.network.latency.end <= bounds.latency_max && plan.disk.sync.end <= bounds.sync_max);
         }
     }
 }
 
+/// The line, the column and the reason of the error in this text.
 fn error(text: &str) -> (usize, usize, String) {
     let PlanError { line, column, reason } = text.parse::<Plan>().expect_err("this is not a plan");
     (line, column, reason.to_string())
@@ -81,6 +86,7 @@ fn an_invalid_plan_is_rejected_with_its_line_and_column() {
         (1, 14, "this plan has version 3; this simulator reads versions up to 2".to_owned())
     );
 
+    // The line under test is line 4.
     let plan = |line: &str| error(&format!("# a comment\nquorate plan 1\n\n{line}\n"));
     assert_eq!(plan("sed 7"), (4, 1, expected("a plan keyword", "`sed`")));
     assert_eq!(plan("  seed x"), (4, 8, expected("a seed", "`x`")));

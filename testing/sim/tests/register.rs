@@ -40,6 +40,17 @@ fn trace(report: &Report) -> Vec<String> {
     report.recording.play(usize::MAX)
 }
 
+/// The time of a line of a trace, in whole milliseconds.
+fn millis_of(line: &str) -> u64 {
+    let (millis, _) = line.trim_start().split_once('.').expect("a line begins with a time");
+    millis.parse().expect("a time is a number")
+}
+
+/// The time of the first line of the trace that contains `text`, in whole milliseconds.
+fn millis_of_first(report: &Report, text: &str) -> u64 {
+    millis_of(trace(report).iter().find(|line| line.contains(text)).expect(text))
+}
+
 fn plan(text: &str) -> Plan {
     format!("quorate plan 2\n{text}").parse().expect("this is a plan")
 }
@@ -70,13 +81,15 @@ fn a_crash_that_loses_nothing_keeps_unacknowledged_records() {
 fn a_cut_works_one_way_and_ends() {
     let cut = "liveness 0s\nsafety 2s\nfault at 0ns: cut n1 -> n2,n3 for 1s\ncommand 1ms n1 0\n";
     let report = run_recorded(&Toy::default(), &plan(cut), 1_000);
-    let written =
-        trace(&report).into_iter().find(|line| line.contains("emit Written")).expect("written in the end");
-    let millis: u64 = written.trim_start().split('.').next().and_then(|ms| ms.parse().ok()).expect("a time");
-    assert!((1_000..1_100).contains(&millis), "{written}");
+    let written_at = millis_of_first(&report, "emit Written");
+    assert!((1_000..1_100).contains(&written_at), "{written_at} ms");
+
     let other =
         run(&Toy::default(), &plan("liveness 0s\nfault at 0ns: cut n2,n3 -> n1 for 1s\ncommand 1ms n1 0\n"));
-    assert!(other.counters.cut > 0 && other.counters.persisted == 3, "stored everywhere, and never heard of");
+    assert!(
+        other.counters.cut > 0 && other.counters.persisted == 3,
+        "all nodes store the write, but their responses are lost"
+    );
 }
 
 #[test]
@@ -84,15 +97,8 @@ fn a_paused_node_receives_its_backlog_when_the_pause_ends() {
     let paused =
         "safety 3s\nfault at 0ns: pause n2 for 1s\nfault at 0ns: pause n3 for 2s\ncommand 1ms n1 0\n";
     let report = run_recorded(&Toy::default(), &plan(paused), 1_000);
-    let first = |node: &str| {
-        let line = trace(&report)
-            .into_iter()
-            .find(|line| line.contains(&format!("{node} <- n1")))
-            .expect("a message");
-        line.trim_start().split('.').next().map(str::to_owned)
-    };
-
-    assert_eq!((first("n2").as_deref(), first("n3").as_deref()), (Some("1000"), Some("2000")));
+    assert_eq!(millis_of_first(&report, "n2 <- n1"), 1_000);
+    assert_eq!(millis_of_first(&report, "n3 <- n1"), 2_000);
 }
 
 #[test]
@@ -102,8 +108,7 @@ fn a_clog_delivers_late_and_a_jump_wakes_early() {
         &plan("nodes 2\nliveness 0s\nsafety 2s\nfault at 0ns: clog n1 -> n2 for 1s\ncommand 1ms n1 0\n"),
         1_000,
     );
-    let first = trace(&report).into_iter().find(|line| line.contains("n2 <- n1")).expect("a message");
-    assert!(first.trim_start().starts_with("1000."), "{first}");
+    assert_eq!(millis_of_first(&report, "n2 <- n1"), 1_000);
 
     let wakes = |text: &str| {
         let report = run_recorded(&Toy::default(), &plan(text), 1_000);
@@ -124,7 +129,8 @@ fn a_crash_after_a_message_prevents_the_others_of_the_same_step() {
     );
 }
 
-/// The core that the run healed, and how many lines of its trace contain the text.
+/// Runs the plan. Returns the line of its trace that names the core (the nodes that are healed for the
+/// liveness phase), and how many lines contain `text`.
 fn healed(plan: &Plan, text: &str) -> (String, usize) {
     let report = run_recorded(&Toy::default(), plan, 10_000);
     assert_eq!(report.verdict, Verdict::Passed);
@@ -137,16 +143,19 @@ fn outside_the_core_everything_stays_broken() {
     // Both faults would end on their own at 1.5 s, before the command.
     let crash = plan("safety 1s\nfault at 500ms: crash n2 down 1s lose all\ncommand 2s n1 0\n");
     let cut = plan("safety 1s\nfault at 500ms: cut n2 <-> n1,n3 for 1s\ncommand 2s n1 0\n");
-    let mut inside = 0;
+    let mut runs_with_n2_in_core = 0;
     for seed in 0..30 {
         let (core, starts) = healed(&Plan { seed, ..crash.clone() }, "n2 starts");
-
         assert_eq!(starts, 1 + usize::from(core.contains("n2")), "{core}");
+
         let (core, reached) = healed(&Plan { seed, ..cut.clone() }, "n2 <- n1");
         assert_eq!(reached > 0, core.contains("n1") && core.contains("n2"), "{core}");
-        inside += starts - 1;
+        runs_with_n2_in_core += starts - 1;
     }
-    assert!((4..27).contains(&inside), "n2 is in the core in {inside} of 30 runs");
+    assert!(
+        (4..27).contains(&runs_with_n2_in_core),
+        "n2 is in the core in {runs_with_n2_in_core} of 30 runs"
+    );
 }
 
 #[test]
@@ -214,15 +223,14 @@ fn a_full_disk_ends_the_process_until_there_is_space() {
     assert_eq!(report.verdict, Verdict::Passed);
     assert_eq!((report.counters.filled, report.counters.restarts), (1, 1));
     let starts: Vec<_> = trace(&report).into_iter().filter(|line| line.contains("n2 starts")).collect();
-    assert!(starts.len() == 2 && starts[1].trim_start().starts_with("1000."), "{starts:?}");
+    assert!(starts.len() == 2 && millis_of(&starts[1]) == 1_000, "{starts:?}");
 }
 
 #[test]
 fn a_slow_disk_delays_the_sync() {
     let synced = |text: &str| {
         let report = run_recorded(&Toy::default(), &plan(text), 1_000);
-        let line = trace(&report).into_iter().find(|line| line.contains("n1 synced")).expect("a sync");
-        line.trim_start().split('.').next().and_then(|ms| ms.parse::<u64>().ok()).expect("a time")
+        millis_of_first(&report, "n1 synced")
     };
     assert!((2..5).contains(&synced("command 1ms n1 0\n")));
     assert!((402..405).contains(&synced("fault at 0ns: slow n1 by 400ms for 10ms\ncommand 1ms n1 0\n")));
@@ -263,9 +271,9 @@ fn corruption_of_synced_records_keeps_the_node_down() {
         assert!(reports.iter().all(|report| report.verdict == Verdict::Passed), "{damage}");
         let noticed: u64 = reports.iter().map(|report| report.counters.damage_noticed).sum();
         let missed: u64 = reports.iter().map(|report| report.counters.damage_missed).sum();
-        let back: u64 = reports.iter().map(|report| report.counters.restarts).sum();
-        println!("{damage}: {noticed} noticed, {missed} missed, {back} without effect");
-        assert!(noticed > 10 && noticed + missed + back == 60);
+        let restarted: u64 = reports.iter().map(|report| report.counters.restarts).sum();
+        println!("{damage}: {noticed} noticed, {missed} missed, {restarted} without effect");
+        assert!(noticed > 10 && noticed + missed + restarted == 60);
     }
 }
 

@@ -17,7 +17,7 @@ use quorate_subjects::toy::{
     mute::Mute,
 };
 
-/// The invariant that must catch each bug in simulated runs, and the largest number of seeds of the mix.
+/// The invariant that must catch each bug in simulated runs, and within how many plans it must do so.
 const BY_INVARIANT: [(Bug, &str, u64); 16] = [
     (Bug::SendsBeforeDurable, "written is kept", 2_000),
     (Bug::SpeaksBeforeDurable, "written is kept", 200),
@@ -194,7 +194,8 @@ fn hunts_find_the_same_on_any_number_of_threads_and_go_on_where_the_last_ended()
     }
 }
 
-/// Everything except the times.
+/// The results of a generator without the times: the seeds of each hunt, what caught the bug and how often,
+/// and the number of misses.
 type Finding = (Vec<u64>, Vec<(Catch, usize)>, usize);
 
 fn findings(hunted: &Hunted) -> Vec<Finding> {
@@ -204,7 +205,7 @@ fn findings(hunted: &Hunted) -> Vec<Finding> {
 }
 
 /// How many failing plans of each bug are shrunk.
-const SHRUNK: usize = 5;
+const PLANS_PER_BUG: usize = 5;
 
 #[test]
 fn a_shrunk_plan_violates_the_same_invariant() {
@@ -213,7 +214,7 @@ fn a_shrunk_plan_violates_the_same_invariant() {
     for (bug, ..) in BY_INVARIANT.into_iter().filter(|(bug, ..)| ![Bug::Impure, Bug::Crawls].contains(bug)) {
         let shrunk: Vec<_> = failing(bug)
             .map(|plan| shrunk(bug, &plan))
-            .take(if depth::is_full() { SHRUNK } else { 1 })
+            .take(if depth::is_full() { PLANS_PER_BUG } else { 1 })
             .collect();
         println!("| `{bug:?}` | {} |", sizes(&shrunk));
         all.extend(shrunk);
@@ -222,6 +223,7 @@ fn a_shrunk_plan_violates_the_same_invariant() {
     println!("| all | {} |", sizes(&all));
 }
 
+/// The cells of a table row: the mean sizes before and after shrinking, and the mean number of runs.
 fn sizes(shrunk: &[Shrunk]) -> String {
     let column = |size: fn(&Size) -> usize| {
         let before = mean(shrunk.iter().map(|shrunk| size(&shrunk.before)));
@@ -242,6 +244,7 @@ fn sizes(shrunk: &[Shrunk]) -> String {
 /// The mean with one decimal.
 fn mean(all: impl ExactSizeIterator<Item = usize>) -> String {
     let count = all.len();
+    // Twentieths are halved and rounded up, which rounds to the nearest tenth.
     let tenths = (all.sum::<usize>() * 20 / count).div_ceil(2);
     format!("{}.{}", tenths / 10, tenths % 10)
 }
@@ -252,6 +255,7 @@ fn failing(bug: Bug) -> impl Iterator<Item = Plan> {
     plans.filter(move |plan| plan.faults.len() >= 8 && !run(&toy(bug), plan).verdict.is_passed())
 }
 
+/// Shrinks the plan, and asserts that the result fails in the same way.
 fn shrunk(bug: Bug, plan: &Plan) -> Shrunk {
     let verdict = run(&toy(bug), plan).verdict;
     let shrunk = shrink(&toy(bug), plan, &verdict, 2_000);

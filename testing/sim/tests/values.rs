@@ -25,7 +25,7 @@ enum SetBug {
     OrderIsStrict,
     /// Only the sizes of sets are compared.
     OrderBySize,
-    /// A set with one more element does not count as larger.
+    /// A set with two or more further elements does not count as larger.
     OrderIsLocal,
     /// Concurrent sets are compared as numbers.
     ComparesNumbers,
@@ -39,9 +39,13 @@ enum SetBug {
     JoinIsAll,
     /// A set with all of the first elements does not grow.
     GrowsToALimit,
+    /// Each intersection adds an element.
     MeetMarks,
+    /// An intersection returns the left set.
     MeetIsLeft,
+    /// An intersection returns the elements that only one of the sets has.
     MeetCancels,
+    /// An intersection of concurrent sets is empty.
     MeetIsNothing,
     /// The encoding omits the second byte.
     EncodesShort,
@@ -84,26 +88,32 @@ impl Sets {
     }
 
     fn is_concurrent(a: &Set, b: &Set) -> bool {
-        a.bits | b.bits != a.bits && a.bits | b.bits != b.bits
+        let union = a.bits | b.bits;
+        union != a.bits && union != b.bits
     }
 }
 
+/// Generated sets have only the elements below this one.
+const ELEMENTS: u64 = 9;
+/// The element that `JoinMarks` and `MeetMarks` add.
 const MARK: u16 = 1 << 15;
 
 impl Values for Sets {
     type Value = Set;
 
     fn value(&self, g: &mut Gen) -> Set {
-        self.set(u16::arbitrary(g) & u16::arbitrary(g) & 0x01ff)
+        // Each element is present with a chance of a quarter.
+        let bits = u16::arbitrary(g) & u16::arbitrary(g);
+        self.set(bits % (1 << ELEMENTS))
     }
 
     fn near(&self, g: &mut Gen, set: &Set) -> Set {
-        let one = 1 << below(g, 9);
+        let one = 1 << below(g, ELEMENTS);
         match below(g, 5) {
             0 => set.clone(),
             1 => self.set(set.bits | one),
             2 => self.set(set.bits & !one),
-            3 => self.set(set.bits | one | 1 << below(g, 9)),
+            3 => self.set(set.bits | one | (1 << below(g, ELEMENTS))),
             _ => self.value(g),
         }
     }
@@ -135,7 +145,7 @@ impl Growing for Sets {
     fn grown(&self, _: &mut Gen, set: &Set) -> Set {
         let limit = if self.bug == Some(SetBug::GrowsToALimit) { 4 } else { 16 };
         let next = set.bits.trailing_ones().min(limit - 1);
-        self.set(set.bits | 1 << next)
+        self.set(set.bits | (1 << next))
     }
 }
 
@@ -154,9 +164,9 @@ impl Lattice for Sets {
 impl Meet for Sets {
     fn meet(&self, a: &Set, b: &Set) -> Set {
         self.set(match self.bug {
-            Some(SetBug::MeetMarks) => a.bits & b.bits | MARK,
+            Some(SetBug::MeetMarks) => (a.bits & b.bits) | MARK,
             Some(SetBug::MeetIsLeft) => a.bits,
-            Some(SetBug::MeetCancels) if a.bits != b.bits => a.bits & !b.bits | b.bits & !a.bits,
+            Some(SetBug::MeetCancels) if a.bits != b.bits => a.bits ^ b.bits,
             Some(SetBug::MeetIsNothing) if Self::is_concurrent(a, b) => 0,
             _ => a.bits & b.bits,
         })
@@ -346,8 +356,8 @@ impl Changing for Rings {
 
 quorate_sim::value_laws!(@scaled rings, Rings { is_modulo: false }; stable);
 
-/// The suspicion of a peer with this many heartbeats, by the time since the last. Optionally with a seeded
-/// bug.
+/// Failure detectors, correct or with a seeded bug. A value is the interval between heartbeats, and its
+/// suspicion is a function of the time since the last one.
 #[derive(Clone, Copy, Debug)]
 enum Detectors {
     Correct,

@@ -24,11 +24,12 @@ pub(super) enum Action {
     Answer { node: u8, nth: u16 },
     /// A node crashes and restarts with the first `kept` of its unsynced records.
     Crash { node: u8, kept: u16 },
-    /// A node delays its wake, or its disk delays a sync.
+    /// A node delays a sync if `disk` is set, and otherwise its wake.
     Delay { node: u8, disk: bool },
 }
 
-/// Cannot saturate in practice: a state would have to hold 65,535 different messages in flight.
+/// The conversion cannot saturate in practice: a state would have to hold 65,535 different messages in
+/// flight.
 fn to_u16(index: usize) -> u16 {
     u16::try_from(index).unwrap_or(u16::MAX)
 }
@@ -37,11 +38,11 @@ impl<S: Explored> State<S> {
     /// Lists everything that can happen next. The order depends only on the state.
     pub(super) fn actions(&self, list: &mut Vec<Action>) {
         list.clear();
+
+        // If delays are limited, immediate work comes before everything else, unless a delay is spent on it.
         if let Some(delays) = self.budgets.delays {
             let mut nodes = (0_u8..).zip(&self.nodes);
-            if let Some((index, node)) =
-                nodes.find(|(_, node)| node.immediate_work() != ImmediateWork::default())
-            {
+            if let Some((index, node)) = nodes.find(|(_, node)| node.has_immediate_work()) {
                 self.push_immediate_actions(index, node, delays, list);
                 return;
             }
@@ -106,11 +107,10 @@ fn push_internal_actions<S: Explored>(index: u8, node: &Rc<Node<S>>, list: &mut 
         list.push(Action::Wake { node: index, immediately: true });
     }
 
-    let mut later = node.unsynced.iter().skip(1).map(|(ticket, _)| *ticket);
     for (nth, (ticket, _)) in node.unsynced.iter().enumerate() {
-        // An acknowledgement covers all records with its ticket.
-        let next = later.next().flatten();
-        if ticket.is_some() && next != *ticket {
+        // An acknowledgement covers all records with its ticket, so a sync can end only at the last of them.
+        let next_ticket = node.unsynced.get(nth + 1).and_then(|(next_ticket, _)| *next_ticket);
+        if ticket.is_some() && next_ticket != *ticket {
             list.push(Action::Persisted { node: index, records: to_u16(nth + 1) });
         }
     }

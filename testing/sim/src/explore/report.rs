@@ -145,6 +145,7 @@ coverage! {
 }
 
 impl Coverage {
+    /// Counts an action. For a crash, `unsynced` is the number of unsynced records that the node had.
     pub(super) const fn count(&mut self, action: Action, unsynced: usize) {
         let count = match action {
             Action::Deliver { .. } => &mut self.delivered,

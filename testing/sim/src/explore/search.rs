@@ -12,6 +12,7 @@ use super::{
 /// How a state was first reached. Once its successors are known, the search keeps only this and its hash.
 #[derive(Clone, Copy)]
 struct Origin {
+    /// The number of the state before it. States are numbered in the order of their discovery.
     parent: u32,
     action: Action,
 }
@@ -37,6 +38,7 @@ pub fn explore<S: Explored>(subject: &S, scope: &Scope) -> Exploration {
     let mut origins = Vec::new();
     let outcome = match explorer.begin() {
         Ok(state) => search(&mut explorer, state, &mut origins, &mut report),
+        // The initial state violates an invariant, so the trace has no actions.
         Err(_) => Outcome::Violation(Vec::new()),
     };
     report.closed = matches!(outcome, Outcome::Complete);
@@ -51,7 +53,7 @@ pub fn explore<S: Explored>(subject: &S, scope: &Scope) -> Exploration {
 enum Outcome {
     Complete,
     LimitReached,
-    /// These actions lead to the breach.
+    /// These actions lead to a violation.
     Violation(Vec<Action>),
 }
 
@@ -75,13 +77,17 @@ fn search<S: Explored>(
             state.actions(&mut actions);
             for action in actions.drain(..) {
                 report.transitions += 1;
-                report.coverage.count(action, unsynced(&state, action));
+                report.coverage.count(action, unsynced_at_crash(&state, action));
 
                 let Ok(delta) = explorer.transition(&mut state, action) else {
                     return Outcome::Violation(path(origins, parent, action));
                 };
 
-                if delta.changes_nothing(&state, action) || !visited.insert(delta.hash) {
+                if delta.changes_nothing(&state, action) {
+                    continue;
+                }
+                let is_new = visited.insert(delta.hash);
+                if !is_new {
                     continue;
                 }
                 if visited.len() > states_max {
@@ -105,8 +111,8 @@ fn search<S: Explored>(
     Outcome::Complete
 }
 
-/// How many unsynced records the node has that this action crashes, or 0 for any other action.
-fn unsynced<S: Explored>(state: &State<S>, action: Action) -> usize {
+/// If the action crashes a node, the number of that node's unsynced records. Otherwise 0.
+fn unsynced_at_crash<S: Explored>(state: &State<S>, action: Action) -> usize {
     let Action::Crash { node, .. } = action else { return 0 };
     state.nodes[usize::from(node)].unsynced.len()
 }

@@ -35,6 +35,7 @@ impl<S: Explored> Explorer<'_, S> {
             Input::Wake => format!("{} wake at {:?}", node.id, node.now),
         });
 
+        // The node's own outbox numbers the tickets, and the effects are collected in a reused buffer.
         self.effects.clear();
         let Node { machine, out, now, .. } = Rc::make_mut(&mut node);
         let effects = &mut self.effects;
@@ -79,7 +80,7 @@ impl<S: Explored> Explorer<'_, S> {
         let index = node_index(node.id);
         let id = node.id;
         let local = node.now;
-        let nodes = state.nodes.len();
+        let node_count = state.nodes.len();
 
         // The check must see the node after its step, so it is put into the state for that time.
         let before = mem::replace(&mut state.nodes[index], node);
@@ -92,11 +93,11 @@ impl<S: Explored> Explorer<'_, S> {
         let changed = Rc::make_mut(&mut node);
         for effect in self.effects.drain(..) {
             match effect {
-                Effect::Send { to, message } if node_index(to) < nodes => {
+                Effect::Send { to, message } if node_index(to) < node_count => {
                     let endpoint = |id| u8::try_from(node_index(id)).unwrap_or(u8::MAX);
                     let envelope = Envelope::new(endpoint(id), endpoint(to), message);
                     delta.hash_sum = delta.hash_sum.wrapping_add(envelope.key);
-                    delta.put.push(envelope);
+                    delta.sent.push(envelope);
                 }
                 Effect::Persist { ticket, record } => changed.unsynced.push_back((ticket, record)),
                 Effect::Send { .. } | Effect::Emit(_) => {}
@@ -106,7 +107,8 @@ impl<S: Explored> Explorer<'_, S> {
         self.store_node(state, node, delta)
     }
 
-    /// Puts the node back into the state after its turn.
+    /// Adds the node's new state to `delta`. The checkpoint is checked only once for each distinct node
+    /// state.
     pub(super) fn store_node(
         &mut self,
         state: &State<S>,
@@ -124,6 +126,7 @@ impl<S: Explored> Explorer<'_, S> {
         Ok(())
     }
 
+    /// Calls the node's application, and queues the commands and timers that it requests.
     pub(super) fn with_app(
         &mut self,
         node: &mut Node<S>,

@@ -43,29 +43,42 @@ impl Explored for Toy {
     }
 }
 
-/// Every combination of node states that is reached, with its ghost, and the number of states visited.
-fn reached(scope: &str, prunes: bool) -> (BTreeSet<(Vec<u128>, u8)>, usize) {
+/// Whether the search skips the deliveries that change nothing.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pruning {
+    On,
+    Off,
+}
+
+struct Reached {
+    /// Every combination of node states (as hashes) and ghost state.
+    combinations: BTreeSet<(Vec<u128>, u8)>,
+    /// The number of states, which also differ in their messages and budgets.
+    states: usize,
+}
+
+fn search(scope: &str, pruning: Pruning) -> Reached {
     let scope = scope.parse().unwrap_or_else(|error| panic!("{scope}: {error}"));
     let mut explorer = Explorer::new(&Toy, &scope);
     let first = explorer.begin().unwrap_or_else(|breach| panic!("{breach}"));
     let mut visited = VisitedSet::new();
     let mut combinations = BTreeSet::new();
     let mut actions = Vec::new();
-    let mut open = vec![first];
+    let mut to_visit = vec![first];
 
-    while let Some(mut state) = open.pop() {
+    while let Some(mut state) = to_visit.pop() {
         combinations.insert((state.nodes.iter().map(|node| node.hash).collect(), state.ghost));
         state.actions(&mut actions);
         for action in actions.drain(..) {
             let delta = explorer.transition(&mut state, action).unwrap_or_else(|breach| panic!("{breach}"));
-            let is_pruned = prunes && delta.changes_nothing(&state, action);
+            let is_pruned = pruning == Pruning::On && delta.changes_nothing(&state, action);
             if !is_pruned && visited.insert(delta.hash) {
-                open.push(delta.apply(&state));
+                to_visit.push(delta.apply(&state));
             }
         }
     }
 
-    (combinations, visited.len())
+    Reached { combinations, states: visited.len() }
 }
 
 #[test]
@@ -75,14 +88,14 @@ fn pruning_loses_no_combination_of_node_states() {
     let scopes = if crate::depth::is_full() { &full[..] } else { &quick };
 
     for scope in scopes {
-        let (all, states) = reached(&format!("{scope}, duplicates 1, drops 2"), false);
-        let (after_pruning, pruned_states) = reached(&format!("{scope}, duplicates 1"), true);
-        assert!(pruned_states < states, "something is left out: {pruned_states} of {states}");
+        let all = search(&format!("{scope}, duplicates 1, drops 2"), Pruning::Off);
+        let pruned = search(&format!("{scope}, duplicates 1"), Pruning::On);
+        assert!(pruned.states < all.states, "pruning leaves {} of {} states", pruned.states, all.states);
         assert!(
-            all == after_pruning,
-            "{} of {} states of all nodes together",
-            after_pruning.len(),
-            all.len()
+            all.combinations == pruned.combinations,
+            "pruning leaves {} of {} combinations",
+            pruned.combinations.len(),
+            all.combinations.len()
         );
     }
 }

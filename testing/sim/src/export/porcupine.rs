@@ -29,6 +29,7 @@ struct Operation<'a> {
     output: Option<Payload<'a>>,
     #[serde(rename = "Return")]
     returned: i64,
+    /// Present if the outcome is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     note: Option<&'static str>,
 }
@@ -38,15 +39,18 @@ struct Operation<'a> {
 #[serde(rename_all = "PascalCase")]
 struct Event<'a> {
     client_id: u64,
-    /// Whether this is a return (`porcupine.EventKind`).
-    kind: bool,
+    /// `porcupine.EventKind`, which is false for a call.
+    #[serde(rename = "Kind")]
+    is_return: bool,
     value: Option<Payload<'a>>,
+    /// The index of the operation.
     id: usize,
 }
 
 /// The input or output of an operation.
 #[derive(Clone, Serialize)]
 struct Payload<'a> {
+    /// The name of the function, such as `read`.
     f: &'a str,
     value: Value,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -76,6 +80,7 @@ impl<Op: Exported> History<Op> {
 
         // Failed operations occupy their process, too. This keeps the numbers equal to those of `jepsen`.
         let numbers: Vec<u64> = self.entries().iter().map(|entry| processes.number(entry)).collect();
+        // For each process, the index of its operation that has not returned yet.
         let mut open: BTreeMap<Tag, usize> = BTreeMap::new();
         let failed = failed(self.entries());
 
@@ -95,16 +100,18 @@ impl<Op: Exported> History<Op> {
 
         for id in open.into_values() {
             let client_id = file.operations[id].client_id;
-            file.events.push(Event { client_id, kind: true, value: None, id });
+            file.events.push(Event { client_id, is_return: true, value: None, id });
         }
         serde_json::to_string(&file).unwrap_or_else(|error| format!("{{\"error\":\"{error}\"}}"))
     }
 }
 
 impl<'a> File<'a> {
+    /// Adds an operation, whose outcome is unknown until it has [`returned`](Self::returned). Returns its
+    /// index.
     fn call(&mut self, client_id: u64, input: Payload<'a>, at: Time) -> usize {
         let id = self.operations.len();
-        self.events.push(Event { client_id, kind: false, value: Some(input.clone()), id });
+        self.events.push(Event { client_id, is_return: false, value: Some(input.clone()), id });
 
         let note = Some("nobody knows whether it happened");
         self.operations.push(Operation {
@@ -122,7 +129,7 @@ impl<'a> File<'a> {
     fn returned(&mut self, id: usize, output: Payload<'a>, at: Time) {
         let operation = &mut self.operations[id];
         let client_id = operation.client_id;
-        self.events.push(Event { client_id, kind: true, value: Some(output.clone()), id });
+        self.events.push(Event { client_id, is_return: true, value: Some(output.clone()), id });
         operation.output = Some(output);
         operation.returned = nanos(at);
         operation.note = None;

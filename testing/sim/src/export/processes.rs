@@ -14,11 +14,12 @@ pub(crate) struct Processes {
     long_lived: BTreeSet<Tag>,
     /// The numbers that may be reused.
     free: BTreeSet<u64>,
+    /// The lowest number that was never used.
     next: u64,
 }
 
 impl Processes {
-    /// The numbers for a whole history, one per entry.
+    /// Prepares to number this history. Then call [`number`](Self::number) for each of its entries, in order.
     pub(crate) fn of<Op>(history: &History<Op>) -> Self {
         let mut seen = BTreeSet::new();
         let mut long_lived = BTreeSet::new();
@@ -43,6 +44,7 @@ impl Processes {
                 self.numbers.remove(&tag);
                 self.free.insert(process);
             }
+            // After an unknown outcome, the number is never used again.
             Kind::Info if !self.long_lived.contains(&tag) => {
                 self.numbers.remove(&tag);
             }
@@ -54,10 +56,10 @@ impl Processes {
 
     fn assign(&mut self, tag: Tag) -> u64 {
         let free = if self.long_lived.contains(&tag) { None } else { self.free.pop_first() };
-        let process = free.unwrap_or_else(|| {
+        let process = free.unwrap_or(self.next);
+        if free.is_none() {
             self.next += 1;
-            self.next - 1
-        });
+        }
         self.numbers.insert(tag, process);
         process
     }

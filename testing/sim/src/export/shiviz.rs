@@ -3,12 +3,12 @@ use core::fmt::Write as _;
 
 use quorate_machine::NodeId;
 
-use crate::recording::{Done, Fed, Happening, Recording, Stepped};
+use crate::recording::{Done, Fed, Happening, NO_MESSAGE, Recording, Stepped};
 
 /// ShiViz reads the first two lines of a file as the expression for events and the delimiter of executions.
 const HEADER: &str = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n\n";
 
-/// For each node, how many of its events led to an event.
+/// A vector clock: for each node, how many of its events happened before this one, or are this one.
 type Clock = BTreeMap<NodeId, u64>;
 
 impl Recording {
@@ -50,15 +50,16 @@ impl Recording {
 
 /// Merges the sender's clock into the node's, and stores the clock for the receivers of its messages.
 fn propagate_clock(clock: &mut Clock, step: &Stepped, messages: &mut BTreeMap<u64, Clock>) {
-    if let Fed::Received { letter, .. } = &step.fed {
-        for (node, events) in messages.get(letter).into_iter().flatten() {
+    if let Fed::Received { letter: message_number, .. } = &step.fed {
+        for (node, events) in messages.get(message_number).into_iter().flatten() {
             let known = clock.entry(*node).or_default();
             *known = (*known).max(*events);
         }
     }
     for done in &step.done {
-        if let Done::Sent { letter: letter @ 1.., .. } = done {
-            messages.insert(*letter, clock.clone());
+        let Done::Sent { letter: message_number, .. } = done else { continue };
+        if *message_number != NO_MESSAGE {
+            messages.insert(*message_number, clock.clone());
         }
     }
 }

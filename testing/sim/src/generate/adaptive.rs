@@ -54,16 +54,27 @@ pub struct Aim<'a, S> {
     plan: &'a Plan,
     now: Time,
     rng: Rng,
+    /// The lowest command number that is still unused.
     next_command: u64,
-    /// In the order in which a run executes them: at equal times, faults come before commands.
-    pending: BTreeMap<(Time, bool, u64), Action>,
+    /// The additions that the simulation has not reached yet.
+    pending: BTreeMap<ExecutionOrder, Action>,
+    /// How many actions were added so far.
     count: u64,
+}
+
+/// Sorts actions in the order in which a run executes them.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ExecutionOrder {
+    at: Time,
+    /// At equal times, faults come before commands.
+    is_command: bool,
+    sequence: u64,
 }
 
 #[derive(Clone, Copy)]
 enum Action {
     Fault(Fault),
-    Command(NodeId, u64),
+    Command { node: NodeId, k: u64 },
 }
 
 impl<S: Subject> Aim<'_, S> {
@@ -85,15 +96,24 @@ impl<S: Subject> Aim<'_, S> {
         let who = Who::Node(node);
         let all = NodeSet::first(self.plan.nodes);
         let rng = &mut self.rng;
+
+        // One side of the partition is the node, in half of all cases with about a third of the others.
         let includes_others = rng.below(2) == 0;
-        let side: NodeSet =
-            all.iter().filter(|id| *id == node || (includes_others && rng.below(3) == 0)).collect();
+        let mut side = NodeSet::EMPTY;
+        for id in all.iter() {
+            let joins_node = id != node && includes_others && rng.below(3) == 0;
+            if id == node || joins_node {
+                side = side.with(id);
+            }
+        }
         let rest: NodeSet = all.iter().filter(|id| !side.contains(*id)).collect();
         let (from, to) = if rng.below(3) == 0 { (side, rest) } else { (rest, side) };
         let both = rng.below(2) == 0;
         let loss = if rng.below(2) == 0 { Loss::All } else { Loss::Suffix };
 
-        let fault = match rng.below(if rest.is_empty() { 4 } else { 8 }) {
+        // The choices from 4 on are partitions, which need two sides.
+        let choices = if rest.is_empty() { 4 } else { 8 };
+        let fault = match rng.below(choices) {
             0 => Fault::Crash { who, down: span, loss },
             1 => Fault::Crash { who, down: super::draw::round_to_micros(span / 100), loss },
             2 => Fault::Pause { who, span },
@@ -111,7 +131,7 @@ impl<S: Subject> Aim<'_, S> {
         let mut candidates = self.next_command..self.next_command.saturating_add(CANDIDATES_MAX);
         if let Some(k) = candidates.find(|k| wanted(&world::command(self.subject, self.plan.seed, *k))) {
             self.next_command = k + 1;
-            self.add(delay, Action::Command(node, k));
+            self.add(delay, Action::Command { node, k });
         }
     }
 
@@ -120,7 +140,8 @@ impl<S: Subject> Aim<'_, S> {
         let at = Time::from_nanos(micros.saturating_mul(1_000));
         self.count += 1;
         if at < Time::ZERO + self.plan.safety {
-            self.pending.insert((at, matches!(action, Action::Command(..)), self.count), action);
+            let is_command = matches!(action, Action::Command { .. });
+            self.pending.insert(ExecutionOrder { at, is_command, sequence: self.count }, action);
         }
     }
 }
@@ -133,9 +154,11 @@ impl<S> fmt::Debug for Aim<'_, S> {
 
 type Choose<'a, S> = dyn FnMut(&View<'_, S>, &Step<'_, S>, &mut Aim<'_, S>) + 'a;
 
+/// The observer that calls the caller's `choose` after each step.
 struct Chooser<'a, 'b, S: Subject> {
     aim: &'b RefCell<Aim<'a, S>>,
     choose: &'b mut Choose<'b, S>,
+    /// Whether `choose` is running. A panic is then the caller's, and is passed on.
     is_choosing: bool,
 }
 
@@ -189,20 +212,21 @@ fn run_with_additions<S: Subject>(
 ) -> Result<(), Verdict> {
     world.begin()?;
     while world.events < EVENTS_MAX {
-        let next = aim.borrow().pending.first_key_value().map(|((at, ..), _)| *at);
+        // Run until just before the next addition, or else to the end of the safety phase.
+        let next = aim.borrow().pending.first_key_value().map(|(order, _)| order.at);
         let end = next.map_or(Time::ZERO + world.plan.safety, |at| Time::from_nanos(at.as_nanos() - 1));
         if world.advance(end)? {
             continue;
         }
 
-        let Some(((at, ..), action)) = aim.borrow_mut().pending.pop_first() else { break };
+        let Some((ExecutionOrder { at, .. }, action)) = aim.borrow_mut().pending.pop_first() else { break };
         world.now = at;
         match action {
             Action::Fault(fault) => {
                 added.faults.push((Trigger::At(at), fault));
                 world.inject(fault, None)?;
             }
-            Action::Command(node, k) => {
+            Action::Command { node, k } => {
                 let command = PlannedCommand { at, node, k };
                 added.commands.push(command);
                 world.dispatch(ScheduledEvent::Client { command })?;

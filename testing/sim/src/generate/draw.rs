@@ -32,8 +32,8 @@ pub(super) fn base(seed: u64, bounds: &Bounds, rng: &mut Rng) -> Plan {
 }
 
 fn random_checkpoints(rng: &mut Rng, bounds: &Bounds) -> DiskPlan {
-    let checkpoint_every =
-        bounds.checkpoint_every_min.saturating_mul(u32::try_from(log_uniform(rng, 0..7)).unwrap_or(1));
+    let factor = saturate_u32(log_uniform(rng, 0..7));
+    let checkpoint_every = bounds.checkpoint_every_min.saturating_mul(factor);
     DiskPlan {
         checkpoint_every,
         checkpoint: Duration::ZERO..random_fraction(rng, bounds.sync_max * 4),
@@ -71,6 +71,7 @@ pub(super) fn swarm_rates(plan: &mut Plan, bounds: &Bounds, rng: &mut Rng) {
     };
 
     plan.network = swarm_network(bounds, latency, rng);
+    // In a quarter of the plans, up to three links have settings of their own.
     if rng.below(4) == 0 {
         for _ in 0..=rng.below(3) {
             let from = random_node(rng, plan.nodes);
@@ -81,11 +82,9 @@ pub(super) fn swarm_rates(plan: &mut Plan, bounds: &Bounds, rng: &mut Rng) {
     }
 
     plan.disk.sync = round_to_micros(sync / 8)..sync;
-    plan.disk.tell = Duration::ZERO..if rng.below(2) == 0 {
-        Duration::ZERO
-    } else {
-        random_fraction(rng, bounds.sync_max)
-    };
+    let acknowledgement_delay =
+        if rng.below(2) == 0 { Duration::ZERO } else { random_fraction(rng, bounds.sync_max) };
+    plan.disk.tell = Duration::ZERO..acknowledgement_delay;
 
     plan.disk.repeat = random_rate(rng);
     plan.clocks = clocks;
@@ -97,6 +96,7 @@ pub(super) fn swarm_rates(plan: &mut Plan, bounds: &Bounds, rng: &mut Rng) {
 fn swarm_network(bounds: &Bounds, latency: Duration, rng: &mut Rng) -> NetworkPlan {
     let burst = Burst {
         begin: random_rate(rng),
+        // The chance is between 0.4 % and 52 %, so a burst loses 2 to 250 messages on average.
         end: Chance::ppm(saturate_u32(log_uniform(rng, 12..19))),
         loss: Chance::ALWAYS,
     };
@@ -116,19 +116,22 @@ fn swarm_network(bounds: &Bounds, latency: Duration, rng: &mut Rng) -> NetworkPl
 }
 
 /// A bit mask that enables every kind of fault in [`random_fault`].
-pub(super) const ALL_CLASSES: u64 = u64::MAX;
+pub(super) const ALL_FAULT_KINDS: u64 = u64::MAX;
 
-/// A fault of one of the kinds whose bit is set, or a crash if there is none.
-pub(super) fn random_fault(rng: &mut Rng, bounds: &Bounds, nodes: u8, classes: u64) -> Fault {
-    let class = rng.below(9);
+/// Draws a fault of a random kind. If that kind's bit is not set in `enabled_kinds`, the fault is a crash.
+pub(super) fn random_fault(rng: &mut Rng, bounds: &Bounds, nodes: u8, enabled_kinds: u64) -> Fault {
+    const KINDS: u64 = 9;
+    const CRASH: u64 = 0;
+
+    let kind = rng.below(KINDS);
     let node = random_node(rng, nodes);
     let other = random_node(rng, nodes);
     let span = random_fraction(rng, bounds.outage_max);
     let who = Who::Node(node);
 
-    let is_enabled = classes >> class & 1 == 1;
-    let class = if is_enabled { class } else { 0 };
-    match class {
+    let is_enabled = enabled_kinds & (1 << kind) != 0;
+    let kind = if is_enabled { kind } else { CRASH };
+    match kind {
         1 => Fault::Pause { who, span },
         2 => random_partition(rng, nodes, who, span),
         3 => Fault::Isolate { who, span },
@@ -225,11 +228,11 @@ fn random_rate(rng: &mut Rng) -> Chance {
 
 /// Draws a log-uniform fraction of `all`, from a thousandth to all of it.
 pub(super) fn random_fraction(rng: &mut Rng, all: Duration) -> Duration {
-    let parts = saturate_u32(1 + log_uniform(rng, 0..10)).min(1_000);
-    round_to_micros(all * parts / 1_000).max(Duration::from_micros(1)).min(all)
+    let thousandths = saturate_u32(1 + log_uniform(rng, 0..10)).min(1_000);
+    round_to_micros(all * thousandths / 1_000).max(Duration::from_micros(1)).min(all)
 }
 
-/// A number of a random magnitude, at least `2^start` and below `2^end`.
+/// A number of a random magnitude, at least `2^bits.start` and below `2^bits.end`.
 pub(super) fn log_uniform(rng: &mut Rng, bits: Range<u64>) -> u64 {
     let low = 1 << (bits.start + rng.below(bits.end - bits.start));
     low + rng.below(low)

@@ -5,16 +5,19 @@ use core::fmt::Debug;
 use quorate_wire::{Codec, Postcard};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
+/// The bounds that a round trip needs.
 pub trait Value: Serialize + DeserializeOwned + Clone + PartialEq + Debug {}
 impl<T: Serialize + DeserializeOwned + Clone + PartialEq + Debug> Value for T {}
 
+/// An internally tagged enum.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type")]
 enum Internal<T> {
     Write { value: T },
 }
 
-/// The content sorts before the tag, so it is buffered when it is read from a `serde_json::Value`.
+/// An adjacently tagged enum. Its content sorts before its tag, so serde buffers the content when it reads a
+/// `serde_json::Value`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type", content = "content")]
 pub enum Adjacent<T> {
@@ -37,6 +40,7 @@ pub fn through_both<T: Value>(value: &T) {
     through_json(value);
 }
 
+/// Asserts that the value survives a round trip through JSON, both as text and as a tree.
 #[track_caller]
 pub fn through_json<T: Value>(value: &T) {
     let text = serde_json::to_string(value).unwrap();
@@ -45,7 +49,10 @@ pub fn through_json<T: Value>(value: &T) {
     assert_eq!(&serde_json::from_value::<T>(tree).unwrap(), value, "{text}");
 }
 
-/// `Adjacent` buffers like `Internal` and is slow to compile, so only a few types are tested with it.
+/// Asserts that the value survives round trips on its own, in an internally tagged enum and in an untagged
+/// one.
+///
+/// `Adjacent` is left out, because it buffers like `Internal` and is slow to compile.
 #[track_caller]
 pub fn round_trips<T: Value>(value: T) {
     through_both(&value);

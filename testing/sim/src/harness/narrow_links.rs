@@ -14,8 +14,11 @@ const TICKS_PER_SECOND: usize = 200;
 /// An ordered link in each direction between any two nodes.
 #[derive(Debug)]
 pub struct NarrowLinks<T> {
+    /// The links that were used so far, by sender and receiver.
     links: BTreeMap<(NodeId, NodeId), Link<T>>,
+    /// The initial rate of each link.
     bytes_per_second: usize,
+    /// The size of a message in bytes.
     size_of: fn(&T) -> usize,
 }
 
@@ -39,6 +42,7 @@ impl<T> NarrowLinks<T> {
 
     /// Runs the lab on these links. It replaces the lab's rule for losses.
     pub fn run<M: Durable<Message = T>>(&mut self, lab: &mut Lab<M>, duration: Duration) {
+        // The lab drops every message, and the links take them from its list of lost ones.
         lab.lose(|_, _, _| true);
         let end = lab.now() + duration;
         while lab.now() < end {

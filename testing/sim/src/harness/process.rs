@@ -11,7 +11,7 @@ use std::{
 
 use super::{TIMEOUT, eventually};
 
-// The positions of the two outputs in `Process::streams`.
+// The positions of the two outputs in `Outputs::streams`.
 const STDOUT: usize = 0;
 const STDERR: usize = 1;
 
@@ -19,8 +19,16 @@ const STDERR: usize = 1;
 #[derive(Debug)]
 pub struct Process {
     child: Child,
-    /// Standard output and standard error, and a notification that one of them has changed.
-    streams: Arc<(Mutex<[Stream; 2]>, Condvar)>,
+    outputs: Arc<Outputs>,
+}
+
+/// The outputs of a process, which are shared with the threads that read its pipes.
+#[derive(Debug, Default)]
+struct Outputs {
+    /// Standard output and standard error.
+    streams: Mutex<[Stream; 2]>,
+    /// Notified whenever one of the streams changes.
+    changed: Condvar,
 }
 
 #[derive(Debug, Default)]
@@ -35,7 +43,7 @@ impl Process {
     /// Starts a process, and collects those of its outputs that are pipes.
     pub fn spawn(command: &mut Command) -> Self {
         let child = command.spawn().unwrap_or_else(|error| panic!("cannot start {command:?}: {error}"));
-        let mut process = Self { child, streams: Arc::default() };
+        let mut process = Self { child, outputs: Arc::default() };
         if let Some(pipe) = process.child.stdout.take() {
             process.collect(STDOUT, pipe);
         }
@@ -58,18 +66,21 @@ impl Process {
     /// Starts an interactive server, and returns it with its first line. Retries only if its address is in
     /// use: while a server is down, another program may use its port for a moment.
     pub fn server(command: &mut Command) -> (Self, String) {
-        let started = (0..20).find_map(|_| {
+        const ATTEMPTS: usize = 20;
+
+        for _ in 0..ATTEMPTS {
             let mut process = Self::interactive(command.stderr(Stdio::piped()));
-            let Some(first) = process.lines().next() else {
-                let status = process.wait();
-                let output = process.output();
-                let is_in_use = output.contains("AddrInUse") || output.contains("Address already in use");
-                assert!(is_in_use, "{command:?} does not start: {status}");
-                return None;
-            };
-            Some((process, first))
-        });
-        started.unwrap_or_else(|| panic!("the address of {command:?} stays in use"))
+            let first_line = process.lines().next();
+            if let Some(first_line) = first_line {
+                return (process, first_line);
+            }
+
+            let status = process.wait();
+            let output = process.output();
+            let is_in_use = output.contains("AddrInUse") || output.contains("Address already in use");
+            assert!(is_in_use, "{command:?} does not start: {status}");
+        }
+        panic!("the address of {command:?} stays in use")
     }
 
     pub fn id(&self) -> u32 {
@@ -192,9 +203,9 @@ impl Process {
     /// Reads a pipe in a thread, so that the process never blocks on it.
     fn collect(&self, index: usize, mut pipe: impl Read + Send + 'static) {
         self.lock()[index].is_open = true;
-        let shared = Arc::clone(&self.streams);
+        let shared = Arc::clone(&self.outputs);
         thread::spawn(move || {
-            let (streams, changed) = &*shared;
+            let Outputs { streams, changed } = &*shared;
             let mut buffer = [0; 8192];
             let mut length = 1;
             while length > 0 {
@@ -208,16 +219,17 @@ impl Process {
     }
 
     fn lock(&self) -> MutexGuard<'_, [Stream; 2]> {
-        self.streams.0.lock().unwrap()
+        self.outputs.streams.lock().unwrap()
     }
 
-    /// Returns `None` after the timeout.
+    /// Waits until `is_done` holds, and returns the locked streams. Returns `None` after the timeout.
     fn wait_for_streams(
         &self,
         timeout: Duration,
         mut is_done: impl FnMut(&[Stream; 2]) -> bool,
     ) -> Option<MutexGuard<'_, [Stream; 2]>> {
-        let waited = self.streams.1.wait_timeout_while(self.lock(), timeout, |streams| !is_done(streams));
+        let waited =
+            self.outputs.changed.wait_timeout_while(self.lock(), timeout, |streams| !is_done(streams));
         let (streams, result) = waited.unwrap();
         (!result.timed_out()).then_some(streams)
     }
@@ -228,8 +240,12 @@ impl Drop for Process {
         // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
+        if !thread::panicking() {
+            return;
+        }
+
         #[allow(clippy::print_stderr, reason = "it explains why a test has failed")]
-        if let (true, Ok(streams)) = (thread::panicking(), self.streams.0.lock()) {
+        if let Ok(streams) = self.outputs.streams.lock() {
             eprint!("{}", String::from_utf8_lossy(&streams[STDERR].bytes));
         }
     }

@@ -44,13 +44,22 @@ macro_rules! __run_tests {
 /// Removes the tests that no filter matches, and returns the other arguments. `libtest-mimic` accepts only one
 /// filter.
 pub fn filter(words: impl Iterator<Item = String>, tests: &mut Vec<Test>) -> Vec<String> {
-    const WITH_VALUE: [&str; 6] = ["--skip", "--test-threads", "--format", "--color", "--logfile", "-Z"];
-    let mut is_value = true; // the first is the program
-    let (options, filters): (Vec<_>, Vec<_>) = words.partition(|word| {
-        let is_option = is_value || word.starts_with('-');
-        is_value = WITH_VALUE.contains(&word.as_str());
-        is_option
-    });
+    const OPTIONS_WITH_VALUE: [&str; 6] =
+        ["--skip", "--test-threads", "--format", "--color", "--logfile", "-Z"];
+
+    let mut options = Vec::new();
+    let mut filters = Vec::new();
+    // The first word is the program's name, which is kept like the value of an option.
+    let mut expects_value = true;
+    for word in words {
+        let is_option = expects_value || word.starts_with('-');
+        expects_value = OPTIONS_WITH_VALUE.contains(&word.as_str());
+        if is_option {
+            options.push(word);
+        } else {
+            filters.push(word);
+        }
+    }
 
     let is_exact = options.iter().any(|option| option == "--exact");
     let matches = |name: &str, filter: &str| if is_exact { name == filter } else { name.contains(filter) };
@@ -60,6 +69,7 @@ pub fn filter(words: impl Iterator<Item = String>, tests: &mut Vec<Test>) -> Vec
 
 #[test]
 fn a_test_runs_if_any_filter_matches() {
+    // Returns the remaining arguments and the selected tests, separated by `|`.
     let run = |line: &str| {
         let mut tests = Vec::from(["ab", "b", "c"].map(|name| test(name, || ())));
         let options = filter(line.split(' ').map(String::from), &mut tests);

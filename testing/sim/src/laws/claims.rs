@@ -1,3 +1,6 @@
+//! Properties that need more from the subject than its inputs. Most are optional: a subject *claims* one by
+//! implementing a method of [`Scripted`].
+
 use core::fmt::Debug;
 
 use quickcheck::{Arbitrary as _, Gen};
@@ -39,7 +42,7 @@ pub fn refuses_bad_configs<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Find
 pub fn accepted_configs_are_total<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let mut finding = Finding::NotClaimed;
     for _ in 0..CONFIGS {
-        if some_config_is_total(subject, g)? {
+        if test_random_config(subject, g)? {
             finding = Finding::Kept;
         }
     }
@@ -49,9 +52,9 @@ pub fn accepted_configs_are_total<S: Scripted>(subject: &S, g: &mut Gen) -> Resu
 /// How many random configurations are tried per seed.
 const CONFIGS: usize = 3;
 
-/// Returns whether the random configuration is accepted. It is drawn again for each start, because
-/// configurations cannot be cloned.
-fn some_config_is_total<S: Scripted>(subject: &S, g: &mut Gen) -> Result<bool, String> {
+/// Tests one random configuration, and returns whether the state machine accepted it. The same configuration
+/// is drawn again for each start, because configurations cannot be cloned.
+fn test_random_config<S: Scripted>(subject: &S, g: &mut Gen) -> Result<bool, String> {
     let Harness { plan, id, now, seed, .. } = Harness::fresh(subject, g)?;
     let size = g.size();
     let config_seed = u64::arbitrary(g);
@@ -67,15 +70,15 @@ fn some_config_is_total<S: Scripted>(subject: &S, g: &mut Gen) -> Result<bool, S
     for _ in 0..2 {
         let Some(config) = config() else { return Ok(false) };
         let mut harness = Harness::configured(subject, plan.clone(), id, config, image, seed, now)?;
-        harness.run_script(g, Inputs::Plausible, |harness, _, _| wakes_once(harness))?;
+        harness.run_script(g, Inputs::Plausible, |harness, _, _| check_wake_moves_deadline(harness))?;
         harness.run_script(g, Inputs::Arbitrary, |_, _, _| Ok(()))?;
         image = checkpoint_image(&harness.machine)?;
     }
     Ok(true)
 }
 
-/// After a wake, the deadline must be later than now. At the end of time there is no later instant.
-fn wakes_once<S: Scripted>(harness: &mut Harness<'_, S>) -> Result<(), String> {
+/// After a wake, the deadline must be later than now. `Time::MAX` is exempt, because nothing is later.
+fn check_wake_moves_deadline<S: Scripted>(harness: &mut Harness<'_, S>) -> Result<(), String> {
     let now = harness.now;
     let is_due = |harness: &Harness<'_, S>| harness.machine.deadline().is_some_and(|due| due <= now);
     if now == Time::MAX || !is_due(harness) {
@@ -110,13 +113,13 @@ pub fn duplicates_are_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> Result<
         let input = || Input::Receive { from, message: message.clone() };
         harness.feed(harness.now, input())?;
 
-        let (before, _) = harness.state();
+        let before = harness.state().digest;
         let effects = harness.feed(harness.now, input())?;
         if let Some(effect) = effects.iter().find(|effect| !matches!(effect, Effect::Send { .. })) {
             return Err(format!("a second {message:?} causes {effect:?}"));
         }
 
-        if harness.state().0 == before {
+        if harness.state().digest == before {
             Ok(())
         } else {
             Err(format!("a second {message:?} changes its state"))

@@ -22,7 +22,9 @@ use crate::runner;
 #[must_use = "nothing is compared until it is checked"]
 pub struct Golden {
     file: PathBuf,
+    /// The name of each sample, and its bytes in hexadecimal.
     samples: Vec<(String, String)>,
+    /// Whether `LAWS_BLESS` must not rewrite the file.
     sealed: bool,
 }
 
@@ -34,10 +36,10 @@ impl Golden {
 
     /// Adds a sample: a name without a colon, and the value's current encoding.
     pub fn sample(mut self, name: impl Into<String>, bytes: impl AsRef<[u8]>) -> Self {
-        let hex = bytes.as_ref().iter().fold(String::new(), |mut hex, byte| {
+        let mut hex = String::new();
+        for byte in bytes.as_ref() {
             let _ = write!(hex, "{byte:02x}");
-            hex
-        });
+        }
         self.samples.push((name.into(), hex));
         self
     }
@@ -65,14 +67,13 @@ impl Golden {
             return Ok(());
         }
 
-        let removed =
-            lines(&stored).filter(|line| !lines(&text).any(|now| now == *line)).map(|line| ('-', line));
-        let added =
-            lines(&text).filter(|line| !lines(&stored).any(|was| was == *line)).map(|line| ('+', line));
-        let mut difference = removed.chain(added).fold(String::new(), |mut all, (sign, line)| {
-            let _ = write!(all, "\n{sign} {line}");
-            all
-        });
+        let mut difference = String::new();
+        for removed in lines_only_in(&stored, &text) {
+            let _ = write!(difference, "\n- {removed}");
+        }
+        for added in lines_only_in(&text, &stored) {
+            let _ = write!(difference, "\n+ {added}");
+        }
         if difference.is_empty() {
             difference.push_str("\n  the same lines in another order, or one of them twice");
         }
@@ -85,10 +86,11 @@ impl Golden {
 
     fn text(&self) -> String {
         let head = "# Encodings that other versions read. They never change; new ones may be added.\n";
-        self.samples.iter().fold(head.to_owned(), |mut text, (name, hex)| {
+        let mut text = head.to_owned();
+        for (name, hex) in &self.samples {
             let _ = writeln!(text, "{name}: {hex}");
-            text
-        })
+        }
+        text
     }
 }
 
@@ -96,7 +98,12 @@ fn is_valid_name(name: &str) -> bool {
     !name.is_empty() && name.trim() == name && !name.starts_with('#') && !name.contains([':', '\n'])
 }
 
-/// The lines with contents.
+/// The lines of `text` that `other` lacks.
+fn lines_only_in<'a>(text: &'a str, other: &str) -> impl Iterator<Item = &'a str> {
+    lines(text).filter(move |line| !lines(other).any(|other_line| other_line == *line))
+}
+
+/// The lines that are neither blank nor comments.
 fn lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
 }

@@ -6,7 +6,7 @@ use quorate_machine::{Effect, Input, InputOf, Machine as _, Time};
 
 use crate::laws::{
     Finding, Scripted, below,
-    harness::{Harness, Inputs, checkpoint_image, config},
+    harness::{Harness, Inputs, VisibleState, checkpoint_image, config, digest},
 };
 
 /// No input from peers, clocks or drivers causes a panic.
@@ -85,8 +85,11 @@ fn find_growing_input<S: Scripted>(harness: &Harness<'_, S>, g: &mut Gen) -> Opt
     })
 }
 
+/// How many scripts `bounded_state` runs.
 const ROUNDS: usize = 5;
+/// How many messages it tries after each script, to find one that makes the state grow.
 const CANDIDATES: usize = 16;
+/// How often it then repeats that message.
 const REPEATS: usize = 1_000;
 
 /// Each command gets at most one response, and there is no response without a command.
@@ -120,24 +123,22 @@ pub fn early_wake_is_a_no_op<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Fi
     let mut harness = Harness::after_restarts(subject, g)?;
     harness.run_script(g, Inputs::Plausible, |harness, g, _| {
         let before = harness.state();
-        let early = match before.1 {
+        let early = match before.deadline {
             Some(due) if due <= harness.now => return Ok(()),
             Some(due) => between(g, harness.now, due),
             None => harness.now + Duration::from_secs(below(g, 1_000)),
         };
 
         // Use a clone, so that the script can continue.
-        let mut machine = harness.machine.clone();
+        let mut clone = harness.machine.clone();
         let mut out = harness.out.clone();
-        core::mem::swap(&mut harness.machine, &mut machine);
-        harness.machine.step(early, Input::Wake, &mut out);
+        clone.step(early, Input::Wake, &mut out);
 
-        let after = harness.state();
-        harness.machine = machine;
+        let after = VisibleState { digest: digest(&clone), deadline: clone.deadline() };
         if !out.is_empty() {
             return Err(format!(
                 "woken at {early:?}, before {:?}, it produces {:?}",
-                before.1,
+                before.deadline,
                 out.effects()
             ));
         }
@@ -147,7 +148,7 @@ pub fn early_wake_is_a_no_op<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Fi
         } else {
             Err(format!(
                 "woken at {early:?}, before {:?}, its state changes; next deadline {:?}",
-                before.1, after.1
+                before.deadline, after.deadline
             ))
         }
     })?;
@@ -156,9 +157,11 @@ pub fn early_wake_is_a_no_op<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Fi
 
 /// An instant that is at least `start` and before `end`.
 fn between(g: &mut Gen, start: Time, end: Time) -> Time {
+    const STEPS: u64 = 1 << 16;
+
     let width = u64::try_from(end.since(start).as_nanos()).unwrap_or(u64::MAX);
-    let part = (u128::from(width) * u128::from(below(g, 1 << 16))) >> 16;
-    start + Duration::from_nanos(u64::try_from(part).unwrap_or(0))
+    let offset = u128::from(width) * u128::from(below(g, STEPS)) / u128::from(STEPS);
+    start + Duration::from_nanos(u64::try_from(offset).unwrap_or(0))
 }
 
 /// After a wake, the machine has no deadline or a later one.
@@ -169,8 +172,9 @@ pub fn due_wake_progresses<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Find
     let mut harness = Harness::after_restarts(subject, g)?;
     harness.run_script(g, Inputs::Plausible, |harness, g, _| {
         let Some(due) = harness.machine.deadline() else { return Ok(()) };
-        let now =
-            due.max(harness.now) + Duration::from_nanos(if below(g, 2) == 0 { 0 } else { below(g, 1 << 30) });
+        // Half of the wakes are late, by up to a second.
+        let late_nanos = if below(g, 2) == 0 { 0 } else { below(g, 1 << 30) };
+        let now = due.max(harness.now) + Duration::from_nanos(late_nanos);
         harness.feed(now, Input::Wake)?;
 
         match harness.machine.deadline() {

@@ -20,6 +20,7 @@ pub struct Renaming {
 }
 
 impl Renaming {
+    /// Shuffles the ids of `nodes` nodes and one more (Fisher-Yates).
     fn random(g: &mut Gen, nodes: u8) -> Self {
         let mut names: Vec<_> = (1..=u64::from(nodes) + 1).map(NodeId).collect();
         for left in (1..names.len()).rev() {
@@ -29,7 +30,7 @@ impl Renaming {
         Self { names }
     }
 
-    /// Gives `id` its own name back.
+    /// Changes the permutation so that it maps `id` to itself.
     fn keep(&mut self, id: NodeId) {
         let other = self.of(id);
         for name in &mut self.names {
@@ -178,12 +179,12 @@ pub fn commutes_with_renaming<S: Scripted>(subject: &S, g: &mut Gen) -> Result<F
         Ok(())
     })?;
 
-    for ((step, (now, input)), first) in script.into_iter().enumerate().zip(expected_steps) {
+    for ((step, (now, input)), expected) in script.into_iter().enumerate().zip(expected_steps) {
         let effects = second.feed(now, names.input(input, &by))?;
-        let second = (described(effects), second.machine.deadline());
-        if first != second {
+        let actual = (described(effects), second.machine.deadline());
+        if expected != actual {
             return Err(format!(
-                "at input {step}, with ids renamed to {:?}, one produces {first:?} and the other {second:?}",
+                "at input {step}, with ids renamed to {:?}, one produces {expected:?} and the other {actual:?}",
                 by.names
             ));
         }
@@ -198,6 +199,7 @@ pub fn commutes_with_renaming<S: Scripted>(subject: &S, g: &mut Gen) -> Result<F
     }
 }
 
+/// Starts the same machine again, with the ids in its configuration and its image renamed.
 fn renamed<'a, S: Scripted>(
     harness: &Harness<'a, S>,
     names: &Names<S>,

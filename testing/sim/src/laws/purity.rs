@@ -6,7 +6,7 @@ use quorate_machine::{Machine as _, Time};
 use crate::{
     laws::{
         Finding, Scripted,
-        harness::{Harness, Inputs, digest},
+        harness::{Harness, Inputs, VisibleState, digest},
     },
     subject::EffectOf,
 };
@@ -20,7 +20,7 @@ struct Observation {
 }
 
 fn observe<S: Scripted>(harness: &Harness<'_, S>, effects: &[EffectOf<S>]) -> Observation {
-    let (digest, deadline) = harness.state();
+    let VisibleState { digest, deadline } = harness.state();
     Observation { effects: described(effects), digest, deadline }
 }
 
@@ -99,6 +99,7 @@ pub fn forks_identically<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Findin
 /// Returns the first difference.
 pub fn shifts_with_time<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let mut first = Harness::after_restarts(subject, g)?;
+    // The shift is up to about an hour.
     let shift = Duration::from_nanos(u64::from(u32::arbitrary(g)) << 10);
     let mut second = first.duplicate(first.now + shift)?;
     let shifted = |deadline: Option<Time>| deadline.map(|due| due + shift);

@@ -22,7 +22,8 @@ pub fn decides_without_its_seed<S: Scripted>(subject: &S, g: &mut Gen) -> Result
     for step in 0..g.size() {
         let (now, input) = first.next_input(g, Inputs::Plausible);
         let now = if matches!(input, Input::Wake) { later_deadline(&first, &second, now) } else { now };
-        if !step_both(step, &mut first, &mut second, now, &input)? {
+        let are_alike = step_both(step, &mut first, &mut second, now, &input)?;
+        if !are_alike {
             first = first.restarted(first.latest_image.clone(), first.now)?;
             second = first.reseeded(u64::arbitrary(g))?;
         }
@@ -31,13 +32,15 @@ pub fn decides_without_its_seed<S: Scripted>(subject: &S, g: &mut Gen) -> Result
     Ok(Finding::Kept)
 }
 
-/// A time when both have something to do. A driver may always be late.
+/// The first time, from `now` on, at which both deadlines have passed. A driver may always wake a machine
+/// late.
 fn later_deadline<S: Scripted>(first: &Harness<'_, S>, second: &Harness<'_, S>, now: Time) -> Time {
     let due = |harness: &Harness<'_, S>| harness.machine.deadline().unwrap_or(now);
     now.max(due(first)).max(due(second))
 }
 
-/// Returns whether they are still in the same state, according to digest and deadline.
+/// Feeds the input to both machines, and returns whether their effects and digests are equal. A difference is
+/// an error unless the input is a wake.
 fn step_both<S: Scripted>(
     step: usize,
     first: &mut Harness<'_, S>,
@@ -45,17 +48,17 @@ fn step_both<S: Scripted>(
     now: Time,
     input: &InputOf<S::Machine>,
 ) -> Result<bool, String> {
-    let one = format!("{:?}", first.feed(now, input.clone())?);
-    let other = format!("{:?}", second.feed(now, input.clone())?);
-    let alike = one == other && digest(&first.machine) == digest(&second.machine);
+    let first_effects = format!("{:?}", first.feed(now, input.clone())?);
+    let second_effects = format!("{:?}", second.feed(now, input.clone())?);
+    let alike = first_effects == second_effects && digest(&first.machine) == digest(&second.machine);
     if alike || matches!(input, Input::Wake) {
         return Ok(alike);
     }
 
     Err(format!(
-        "at input {step}, with seeds {} and {}, {input:?} is answered by {one} and {other}{}",
+        "at input {step}, with seeds {} and {}, {input:?} is answered by {first_effects} and {second_effects}{}",
         first.seed,
         second.seed,
-        if one == other { ", and leaves different states" } else { "" }
+        if first_effects == second_effects { ", and leaves different states" } else { "" }
     ))
 }

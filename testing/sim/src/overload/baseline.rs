@@ -18,6 +18,8 @@ const DRAIN_TIME: Duration = Duration::from_secs(6);
 const TOLERANCE: f64 = 1.1;
 /// How many large writes per second fill a link.
 const LINK_CAPACITY: f64 = 250.0;
+const SMALL_PAYLOAD_BYTES: f64 = 1e3;
+const LARGE_PAYLOAD_BYTES: f64 = 50e3;
 const COLUMNS: [&str; 3] = ["failed commands", "99th percentile, ms", "bytes per useful byte"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +36,8 @@ enum Condition {
     LossAfterStall,
 }
 
-/// Each with its name and its number of seeds. Where chance matters, more seeds keep the figures steady.
+/// Each condition with its name in the table and its number of seeds. Where chance matters, more seeds keep
+/// the figures steady.
 const CONDITIONS: [(Condition, &str, u64); 6] = [
     (Condition::Lan, "LAN", 3),
     (Condition::WanWithJitter, "WAN with jitter", 12),
@@ -64,11 +67,12 @@ struct Row {
 #[track_caller]
 #[expect(clippy::print_stdout, reason = "this is the output of a test")]
 pub fn assert_baseline<W: Workload>(path: &str) {
-    let records = env::var_os("OVERLOAD_RECORD").is_some();
-    let rows: Vec<Row> = rows::<W>().take(if depth::is_full() || records { usize::MAX } else { 1 }).collect();
+    let is_recording = env::var_os("OVERLOAD_RECORD").is_some();
+    let rows_max = if depth::is_full() || is_recording { usize::MAX } else { 1 };
+    let rows: Vec<Row> = rows::<W>().take(rows_max).collect();
     let table = render(&rows);
     println!("{path}:\n{table}");
-    if records {
+    if is_recording {
         fs::write(path, table).expect("the table can be written");
     }
 
@@ -109,9 +113,10 @@ fn measure<W: Workload>(condition: Condition, load: Load, seeds: u64) -> [f64; C
 }
 
 fn scenario<W: Workload>(condition: Condition, load: Load, seed: u64) -> Scenario {
-    let large = W::PAYLOAD_MAX.min(50e3);
-    let payload = if load == Load::Light { large.min(1e3) } else { large };
-    let mbit = large * LINK_CAPACITY * 8.0 / 1e6;
+    let large_bytes = W::PAYLOAD_MAX.min(LARGE_PAYLOAD_BYTES);
+    let payload = if load == Load::Light { large_bytes.min(SMALL_PAYLOAD_BYTES) } else { large_bytes };
+    let bits_per_second = large_bytes * LINK_CAPACITY * 8.0;
+    let mbit = bits_per_second / 1e6;
     let clients = W::CLIENTS[seed as usize % W::CLIENTS.len()];
     let lan = Scenario { seed, clients, ..Scenario::lan(mbit, payload as usize) };
 
@@ -134,7 +139,7 @@ fn run<W: Workload>(condition: Condition, load: Load, seed: u64) -> Cluster<W> {
         Condition::Loss(percent) => cluster.loss = Chance::ppm(percent * 10_000),
         Condition::SlowNode => slow_down_one_node(&mut cluster, scenario),
         Condition::LossAfterStall => {
-            stall_and_rest(&mut cluster, seed);
+            stall_and_idle(&mut cluster, seed);
             cluster.loses_next_payload = true;
             // So few writes follow that the percentile shows the loss. At light load, there is only one.
             duration = if load == Load::Light { Duration::ZERO } else { SECOND / 4 };
@@ -148,7 +153,7 @@ fn run<W: Workload>(condition: Condition, load: Load, seed: u64) -> Cluster<W> {
     cluster
 }
 
-/// The slow node precedes the first leader. `Clients::OnFollower` are on the node after the leader.
+/// Slows down the node before the leader in [`IDS`], because `Clients::OnFollower` uses the node after it.
 fn slow_down_one_node<W: Workload>(cluster: &mut Cluster<W>, scenario: Scenario) {
     let slow = IDS[(cluster.leader() + IDS.len() - 1) % IDS.len()];
     cluster.clients.retain(|id| *id != slow);
@@ -156,8 +161,9 @@ fn slow_down_one_node<W: Workload>(cluster: &mut Cluster<W>, scenario: Scenario)
     cluster.reconfigure(slow, Scenario { mbit: scenario.mbit / 10.0, round_trip: 200 * MILLI, ..scenario });
 }
 
-/// With an odd seed, the stall outlasts the timeouts of elections and commands.
-fn stall_and_rest<W: Workload>(cluster: &mut Cluster<W>, seed: u64) {
+/// Stalls a client's node during a write, and then idles for a minute. With an odd seed, the stall outlasts
+/// the timeouts of elections and commands.
+fn stall_and_idle<W: Workload>(cluster: &mut Cluster<W>, seed: u64) {
     let stall = if seed % 2 == 0 { 240 * MILLI } else { 4 * SECOND };
     cluster.stall(cluster.clients[0], stall);
     cluster.submit();

@@ -15,6 +15,12 @@ use super::{
 const FRAME_BYTES: usize = 16;
 const WRITES_PER_READ: usize = 4;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Access {
+    Read,
+    Write,
+}
+
 /// A client's read or write.
 #[derive(Clone, Copy, Debug)]
 pub struct Call {
@@ -56,6 +62,7 @@ pub struct Cluster<W: Workload> {
     network: Network<MessageOf<W>>,
     rng: Rng,
     payload: Bytes,
+    /// How many writes were submitted.
     writes: usize,
     /// The position of each outstanding call in `calls`.
     outstanding: BTreeMap<Tag, usize>,
@@ -120,7 +127,7 @@ impl<W: Workload> Cluster<W> {
         self.network.reconfigure(id, scenario);
     }
 
-    /// The same for one direction of one link.
+    /// Like [`reconfigure`](Self::reconfigure), for one direction of one link.
     pub fn reconfigure_link(&mut self, from: NodeId, to: NodeId, scenario: Scenario) {
         self.network.link(from, to).scenario = scenario;
     }
@@ -139,26 +146,27 @@ impl<W: Workload> Cluster<W> {
 
         let id = self.clients[nth % self.clients.len()];
         if self.lab.node(id).is_none() {
-            self.record(None, true);
+            self.record(None, Access::Write);
             return;
         }
 
         let write = self.workload.write(&mut self.lab, id, nth, self.payload.clone());
-        self.record(write, true);
+        self.record(write, Access::Write);
 
         if nth % WRITES_PER_READ == 0 {
             let read = self.workload.read(&mut self.lab, id, nth);
             if read.is_some() {
-                self.record(read, false);
+                self.record(read, Access::Read);
             }
         }
     }
 
-    fn record(&mut self, tag: Option<Tag>, is_write: bool) {
+    /// Adds a call. A call without a tag could not be submitted, and counts as failed.
+    fn record(&mut self, tag: Option<Tag>, access: Access) {
         if let Some(tag) = tag {
             self.outstanding.insert(tag, self.calls.len());
         }
-        self.calls.push(Call { at: self.lab.now(), is_write, succeeded_at: None });
+        self.calls.push(Call { at: self.lab.now(), is_write: access == Access::Write, succeeded_at: None });
     }
 
     /// Open loop: writes arrive at random, whatever has become of earlier ones.
@@ -178,7 +186,8 @@ impl<W: Workload> Cluster<W> {
     /// Closed loop: each caller waits for its outcome.
     pub fn call(&mut self, callers: usize, duration: Duration) {
         let end = self.lab.now() + duration;
-        // At most four times what a link carries, so that rejections do not spin.
+        // Submit at most four times as much as a link carries, so that rejected callers do not retry in a
+        // busy loop.
         let pause = self.scenario.time_for(self.scenario.payload) / 4;
 
         while self.lab.now() < end {
@@ -205,12 +214,13 @@ impl<W: Workload> Cluster<W> {
         recent.count() as f64 / period.as_secs_f64()
     }
 
-    /// Bytes sent per byte of successful writes and other node. At best 1, or 1.5 with forwarding.
+    /// The bytes sent, divided by those needed to copy each successful write to every other node. At best
+    /// this is 1, or 1.5 if a follower forwards the writes to the leader.
     pub fn cost(&self) -> f64 {
         self.bytes_sent as f64 / self.useful_bytes() as f64
     }
 
-    /// The payloads of the successful writes, or of one, for each other node.
+    /// The bytes needed to copy each successful write to every other node. At least one write is counted.
     pub(super) fn useful_bytes(&self) -> usize {
         self.successes().count().max(1) * self.scenario.payload * (IDS.len() - 1)
     }

@@ -1,4 +1,8 @@
 //! One direction between two nodes, on any [`Transport`].
+//!
+//! [`Transport::Streams`] is processor sharing, computed with a virtual time as in fair queueing. With n open
+//! streams, the virtual time advances at 1/n of the real rate. A stream is complete when the virtual time has
+//! advanced by as much as the stream would take alone.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -6,7 +10,7 @@ use quorate_machine::{Chance, NodeId, Rng, Time};
 
 use super::{Scenario, Transport};
 
-/// The send queue of `quorate-host`. A message that does not fit is lost.
+/// The size of the send queue in `quorate-host`. A message that does not fit is lost.
 const QUEUE_BYTES: usize = 32 << 20;
 /// The share of messages that arrive twice on [`Transport::Lossy`].
 const DUPLICATES: Chance = Chance::ppm(10_000);
@@ -24,17 +28,20 @@ pub(super) struct Link<M> {
     /// The rate and the delays of this link.
     pub(super) scenario: Scenario,
     rng: Rng,
-    /// When the queue is empty. With streams, the time up to which `served` is counted.
+    /// When the send queue becomes empty. With streams, it is the real time that `virtual_time` corresponds
+    /// to.
     free_at: Time,
-    /// For how long a stream that is always open would have had the link to itself.
-    served: Duration,
-    /// The open streams, by the value of `served` at which each is complete.
+    /// The transmission time that a stream would have received if it had always been open.
+    virtual_time: Duration,
+    /// The open streams, by the virtual time at which each is complete, and by sequence number.
     streams: BTreeMap<(Duration, u64), Packet<M>>,
-    /// What has left the sender, by the time of its arrival.
+    /// The packets that have left the sender, by their time of arrival and sequence number.
     arrivals: BTreeMap<(Time, u64), Packet<M>>,
     /// Keeps the order of packets with equal times.
     sequence: u64,
+    /// The bytes that were sent and have not arrived yet.
     queued_bytes: usize,
+    /// The next time at which a packet arrives or a stream is complete.
     deadline: Time,
 }
 
@@ -46,7 +53,7 @@ impl<M: Clone> Link<M> {
             scenario,
             rng: Rng::new(scenario.seed).fork(2).fork(from.0).fork(to.0),
             free_at: Time::ZERO,
-            served: Duration::ZERO,
+            virtual_time: Duration::ZERO,
             streams: BTreeMap::new(),
             arrivals: BTreeMap::new(),
             sequence: 0,
@@ -68,13 +75,13 @@ impl<M: Clone> Link<M> {
         self.serve(now);
 
         let packet = Packet { bytes, message };
-        let takes = self.scenario.time_for(bytes);
+        let transmission_time = self.scenario.time_for(bytes);
         self.queued_bytes += bytes;
         if self.scenario.transport == Transport::Streams {
             self.sequence += 1;
-            self.streams.insert((self.served + takes, self.sequence), packet);
+            self.streams.insert((self.virtual_time + transmission_time, self.sequence), packet);
         } else {
-            self.free_at += takes;
+            self.free_at += transmission_time;
             self.depart(packet);
         }
 
@@ -109,9 +116,10 @@ impl<M: Clone> Link<M> {
         self.arrivals.first_key_value().map_or(Time::MAX, |((at, _), _)| *at)
     }
 
+    /// The real time at which the next stream is complete, if no other one opens.
     fn next_completion(&self) -> Time {
         let Some(((end, _), _)) = self.streams.first_key_value() else { return Time::MAX };
-        self.free_at + end.saturating_sub(self.served) * self.streams.len() as u32
+        self.free_at + end.saturating_sub(self.virtual_time) * self.streams.len() as u32
     }
 
     /// Shares the time until `now` equally among the open streams.
@@ -119,29 +127,29 @@ impl<M: Clone> Link<M> {
         while self.next_completion() <= now {
             self.free_at = self.next_completion();
             let Some(((end, _), packet)) = self.streams.pop_first() else { break };
-            self.served = end;
+            self.virtual_time = end;
             self.depart(packet);
         }
 
         if !self.streams.is_empty() {
-            self.served += now.since(self.free_at) / self.streams.len() as u32;
+            self.virtual_time += now.since(self.free_at) / self.streams.len() as u32;
         }
         self.free_at = self.free_at.max(now);
     }
 
-    /// The packet's last byte leaves at `free_at`.
+    /// Sends off a packet whose last byte leaves at `free_at`. A lossy link may lose or duplicate it.
     fn depart(&mut self, mut packet: Packet<M>) {
         if self.scenario.transport == Transport::Lossy {
             if self.rng.chance(self.scenario.loss) {
                 packet.message = None;
             } else if self.rng.chance(DUPLICATES) {
-                self.travel(Packet { bytes: 0, message: packet.message.clone() });
+                self.schedule_arrival(Packet { bytes: 0, message: packet.message.clone() });
             }
         }
-        self.travel(packet);
+        self.schedule_arrival(packet);
     }
 
-    fn travel(&mut self, packet: Packet<M>) {
+    fn schedule_arrival(&mut self, packet: Packet<M>) {
         let jitter = match self.scenario.transport {
             Transport::Ordered | Transport::Streams => Duration::ZERO,
             Transport::Jitter | Transport::Lossy => self.rng.span(Duration::ZERO..self.scenario.jitter),

@@ -9,6 +9,12 @@ use super::{Call, Cluster, IDS, Scenario, Transport, Trigger, Workload};
 const SECOND: Duration = Duration::from_secs(1);
 /// For how many seconds the load goes on after the trigger.
 const RECOVERY_SECONDS_MAX: usize = 25;
+/// How many numbers of callers are tried to measure the capacity. Each is twice the one before.
+const CAPACITY_ROUNDS: usize = 6;
+/// This many consecutive seeds cover all pairs of clients and trigger.
+const SEEDS_PER_CYCLE: usize = 12;
+/// A second is bad if more than this percentage of its calls fail or are slow.
+const SLOW_PERCENT_MAX: usize = 5;
 
 /// What a protocol must achieve. See [`Outcome`] for the meaning of each figure.
 #[derive(Clone, Copy, Debug)]
@@ -81,11 +87,12 @@ pub fn run<W: Workload>(scenario: Scenario) -> Outcome {
 /// The best rate of writes that some number of waiting callers reaches, up to the rate of one link.
 fn capacity<W: Workload>(scenario: Scenario) -> f64 {
     let mut cluster = Cluster::<W>::start(scenario);
+    // Start with a quarter of the callers that would keep a link busy.
     let in_flight = scenario.link_capacity() * (scenario.round_trip + scenario.sync).as_secs_f64();
     let mut callers = (in_flight / 4.0).ceil() as usize;
 
     let mut best = 1.0_f64;
-    for _ in 0..6 {
+    for _ in 0..CAPACITY_ROUNDS {
         cluster.call(callers.min(W::CALLERS_MAX), SECOND / 2 + W::LATENCY_MAX);
         best = best.max(cluster.goodput(W::LATENCY_MAX));
         if best > 0.95 * scenario.link_capacity() {
@@ -97,9 +104,10 @@ fn capacity<W: Workload>(scenario: Scenario) -> f64 {
     best.min(scenario.link_capacity())
 }
 
-/// Returns the goodput, if the trigger is an overload.
+/// Applies the scenario's trigger. If that is an overload, returns the goodput as a share of the capacity.
 fn disturb<W: Workload>(cluster: &mut Cluster<W>, scenario: Scenario, capacity: f64) -> Option<f64> {
-    let victim = scenario.seed as usize / 12;
+    // Each cycle of seeds disturbs another node.
+    let victim = scenario.seed as usize / SEEDS_PER_CYCLE;
     match scenario.trigger {
         Trigger::Burst => cluster.offer(capacity * 100.0, SECOND / 100),
         Trigger::Stall => {
@@ -124,18 +132,21 @@ fn disturb<W: Workload>(cluster: &mut Cluster<W>, scenario: Scenario, capacity: 
 
 /// One second after the trigger.
 struct Second {
+    /// The positions of its calls in [`Cluster::calls`].
     calls: Range<usize>,
+    /// Whether some node ended the second behind where the most advanced node began it.
     has_lagging_node: bool,
 }
 
+/// Offers `load` writes per second, and returns [`Outcome::recovery`].
 fn recovery<W: Workload>(cluster: &mut Cluster<W>, load: f64) -> usize {
     let mut seconds = Vec::new();
     for _ in 0..RECOVERY_SECONDS_MAX {
         let first = cluster.calls.len();
-        let ahead = cluster.progress().max();
+        let best_progress = cluster.progress().max();
         cluster.offer(load, SECOND);
 
-        let has_lagging_node = cluster.progress().min() < ahead;
+        let has_lagging_node = cluster.progress().min() < best_progress;
         seconds.push(Second { calls: first..cluster.calls.len(), has_lagging_node });
     }
     cluster.offer(load, W::LATENCY_MAX);
@@ -148,11 +159,12 @@ fn recovery<W: Workload>(cluster: &mut Cluster<W>, load: f64) -> usize {
 
 fn are_slow(calls: &[Call], latency_max: Duration) -> bool {
     let slow = calls.iter().filter(|call| call.latency().is_none_or(|latency| latency > latency_max));
-    20 * slow.count() > calls.len()
+    100 * slow.count() > SLOW_PERCENT_MAX * calls.len()
 }
 
-/// The counterweight to the property, which a protocol could satisfy by never retransmitting: the mean
-/// latency of 400 small writes per seed while 5 % of all messages are lost. A failure counts as 6 s.
+/// The mean latency of 400 small writes per seed while 5 % of all messages are lost. A failure counts as 6 s.
+///
+/// A protocol could satisfy the overload property by never retransmitting. This figure would reveal that.
 pub fn mean_latency_with_loss<W: Workload>(seeds: Range<u64>, per_second: f64) -> Duration {
     const DRAIN_TIME: Duration = Duration::from_secs(6);
 

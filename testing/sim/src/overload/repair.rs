@@ -9,7 +9,7 @@ use super::{Call, Clients, Cluster, IDS, Scenario, Transport, Workload};
 const MILLI: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Writes of 100 kB on the leader, of which a link carries 125 per second.
+/// A cluster whose clients write 100 kB at a time on the leader. A link carries 125 such writes per second.
 fn cluster<W: Workload>(transport: Transport) -> Cluster<W> {
     let lan = Scenario::lan(100.0, 100_000);
     Cluster::start(Scenario { transport, jitter: 5 * MILLI, clients: Clients::OnLeader, ..lan })
@@ -53,8 +53,9 @@ pub fn latency_with_one_loss<W: Workload>() -> Duration {
     cluster.calls[0].latency().unwrap_or(Duration::MAX)
 }
 
-/// How long a small write on a follower takes if it is lost once, a minute after the follower's previous write
-/// was delayed and one after that never arrived.
+/// How long a small write on a follower takes if it is lost once. A minute earlier, one write of that
+/// follower was delayed, and the next one never arrived. Neither may still inflate the retransmission
+/// timeout.
 pub fn latency_with_one_loss_after_trouble<W: Workload>() -> Duration {
     let mut cluster = Cluster::<W>::start(Scenario::lan(100.0, 1_000));
     let follower = cluster.clients[0];
@@ -62,6 +63,7 @@ pub fn latency_with_one_loss_after_trouble<W: Workload>() -> Duration {
     cluster.submit();
     cluster.run(SECOND);
 
+    // Every transmission of this write is lost.
     cluster.submit();
     let end = cluster.lab.now() + 4 * SECOND;
     while cluster.lab.now() < end {
@@ -70,6 +72,7 @@ pub fn latency_with_one_loss_after_trouble<W: Workload>() -> Duration {
     }
     cluster.run(60 * SECOND);
 
+    // `loses_next_payload` is still set, so the first transmission of this write is lost.
     cluster.forget_calls();
     cluster.submit();
     cluster.run(3 * SECOND);
@@ -102,6 +105,8 @@ pub fn catch_up_after_outage<W: Workload>(duration: Duration) -> Duration {
     let mut cluster = Cluster::<W>::start(scenario);
     let late = IDS[(cluster.leader() + 1) % IDS.len()];
     cluster.lab.crash(late);
+
+    // 160 writes of 50 kB are 8 MB.
     cluster.offer(160.0 / duration.as_secs_f64(), duration);
 
     cluster.start_node(late);

@@ -6,10 +6,10 @@ use quorate_machine::{Chance, Rng};
 
 use super::Workload;
 
-/// Bounds the cost of a run: payloads are so large that this many per second fill a link.
-const WRITES_MAX: f64 = 500.0;
-/// One payload takes at most a heartbeat interval on the link.
-const WRITES_MIN: f64 = 20.0;
+/// Payloads are so large that a link carries at most this many per second. This bounds the cost of a run.
+const WRITES_PER_SECOND_MAX: f64 = 500.0;
+/// A link carries at least this many payloads per second, so that one takes at most a heartbeat interval.
+const WRITES_PER_SECOND_MIN: f64 = 20.0;
 const BYTES_PER_MBIT: f64 = 125e3;
 
 /// Where the clients are.
@@ -82,21 +82,23 @@ impl Scenario {
             [Trigger::Burst, Trigger::Stall, Trigger::Outage, Trigger::Overload(5)];
 
         let mut rng = Rng::new(seed);
-        let mut between = |low: f64, high: f64| low * (high / low).powf(rng.below(1_001) as f64 / 1e3);
-        let mbit = between(10.0, W::MBIT_MAX);
+        let mut log_uniform = |low: f64, high: f64| low * (high / low).powf(rng.below(1_001) as f64 / 1e3);
+        let mbit = log_uniform(10.0, W::MBIT_MAX);
+        // The size of a payload of which the link carries this many per second.
         let payload_at = |writes: f64| (mbit * BYTES_PER_MBIT / writes).min(W::PAYLOAD_MAX);
 
         Self {
             seed,
             mbit,
-            round_trip: Duration::from_secs_f64(between(0.001, 0.1)),
-            sync: Duration::from_secs_f64(between(0.000_1, 0.02)),
-            payload: between(payload_at(WRITES_MAX), payload_at(WRITES_MIN)) as usize,
+            round_trip: Duration::from_secs_f64(log_uniform(0.001, 0.1)),
+            sync: Duration::from_secs_f64(log_uniform(0.000_1, 0.02)),
+            payload: log_uniform(payload_at(WRITES_PER_SECOND_MAX), payload_at(WRITES_PER_SECOND_MIN))
+                as usize,
             clients: W::CLIENTS[seed as usize % W::CLIENTS.len()],
             trigger: TRIGGERS[seed as usize % TRIGGERS.len()],
             transport: Transport::Ordered,
-            jitter: Duration::from_secs_f64(between(0.000_05, 0.005)),
-            loss: Chance::ppm(between(10_000.0, 20_000.0) as u32),
+            jitter: Duration::from_secs_f64(log_uniform(0.000_05, 0.005)),
+            loss: Chance::ppm(log_uniform(10_000.0, 20_000.0) as u32),
         }
     }
 

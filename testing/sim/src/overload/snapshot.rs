@@ -34,6 +34,9 @@ pub fn assert_snapshot_arrives<W: Snapshots + 'static>(
 ) {
     for scenario in scenarios {
         let mut cluster = after_compaction::<W>(scenario);
+
+        // The cluster needs the lab to drop every message, so that it can put them on its own links. This
+        // rule does that too, and also counts the bytes of snapshots.
         let sent = Rc::new(Cell::new(0));
         let counter = Rc::clone(&sent);
         cluster.lab.lose(move |_, _, message| {
@@ -75,12 +78,12 @@ pub fn after_compaction<W: Snapshots>(scenario: Scenario) -> Cluster<W> {
     cluster
 }
 
-/// Returns after how many seconds no node lags by more than one.
+/// Offers `load` writes per second, and returns after how many seconds no node lags by more than one second.
 fn catch_up<W: Workload>(cluster: &mut Cluster<W>, load: f64) -> Option<usize> {
     for second in 1..=SECONDS_MAX {
-        let ahead = cluster.progress().max();
+        let best_progress = cluster.progress().max();
         cluster.offer(load, SECOND);
-        if cluster.progress().min() >= ahead {
+        if cluster.progress().min() >= best_progress {
             return Some(second);
         }
     }

@@ -12,7 +12,8 @@ use crate::{
 /// One copy of a message.
 pub(crate) struct Arrow<'a> {
     pub(crate) kind: Kind,
-    pub(crate) letter: u64,
+    /// The message's number in the run. Copies have the same number.
+    pub(crate) number: u64,
     pub(crate) text: &'a str,
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
@@ -26,10 +27,28 @@ pub(crate) struct Arrow<'a> {
     pub(crate) first_part: Option<Line>,
 }
 
-pub(crate) type Line = [(f64, f64); 2];
+/// The x and y of a point, in pixels.
+type Point = (f64, f64);
+/// The start and the end of a line.
+pub(crate) type Line = [Point; 2];
 
 /// Arrows longer than this are drawn without their middle, which would hide other events.
 const LONG_ARROW_PIXELS: f64 = 600.0;
+/// The two visible parts of a long arrow are this many pixels high, and this share of a lane wide.
+const PART_HEIGHT: f64 = 20.0;
+const PART_LANES: f64 = 0.4;
+/// If the sending step is not shown, the arrow is this many pixels high, and covers this share of the way.
+const UNSENT_HEIGHT: f64 = 14.0;
+const UNSENT_SHARE: f64 = 0.4;
+/// The arrow of a message that is lost on its way covers this share of the way.
+const LOST_SHARE: f64 = 0.8;
+/// The height of a stub in pixels. Its width, as a share of a lane, grows with each lane to the receiver.
+const STUB_HEIGHT: f64 = 12.0;
+const STUB_LANES_MIN: f64 = 0.42;
+const STUB_LANES_STEP: f64 = 0.12;
+const STUB_LANES_MAX: f64 = 0.8;
+/// The space between the head of an arrow and the centre of a step's mark, in pixels.
+const HEAD_CLEARANCE: f64 = 6.0;
 
 /// The kind of an arrow, which decides its style.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,25 +137,25 @@ pub(crate) fn arrows<'a>(layout: &Layout<'a>) -> Vec<Arrow<'a>> {
     for (index, moment) in layout.moments.iter().enumerate() {
         match &moment.happening {
             Happening::Stepped(step) => {
-                if let Fed::Received { from, letter, text } = &step.fed {
-                    let sent = messages.get_mut(letter);
-                    arrows.push(arrived(layout, index, (*from, step.node), *letter, text, sent));
+                if let Fed::Received { from, letter: number, text } = &step.fed {
+                    let sent = messages.get_mut(number);
+                    arrows.push(arrived(layout, index, (*from, step.node), *number, text, sent));
                 }
                 for done in &step.done {
-                    let Done::Sent { to, letter, fate, text } = done else { continue };
+                    let Done::Sent { to, letter: number, fate, text } = done else { continue };
                     let sent = Sent { at: index, from: step.node, to: *to, fate: *fate, text, ended: 0 };
                     match kind_if_dropped_on_send(*fate) {
-                        Some(kind) => arrows.push(stub(layout, *letter, &sent, kind)),
+                        Some(kind) => arrows.push(stub(layout, *number, &sent, kind)),
                         None => {
-                            messages.insert(*letter, sent);
+                            messages.insert(*number, sent);
                         }
                     }
                 }
             }
-            Happening::Undelivered { letter, to, fate } => {
-                let Some(sent) = messages.get_mut(letter) else { continue };
+            Happening::Undelivered { letter: number, to, fate } => {
+                let Some(sent) = messages.get_mut(number) else { continue };
                 sent.ended += 1;
-                arrows.push(between(layout, *letter, sent, (index, *to), kind_if_undelivered(*fate)));
+                arrows.push(between(layout, *number, sent, (index, *to), kind_if_undelivered(*fate)));
             }
             Happening::Synced { .. }
             | Happening::Checkpointed { .. }
@@ -147,7 +166,7 @@ pub(crate) fn arrows<'a>(layout: &Layout<'a>) -> Vec<Arrow<'a>> {
     }
 
     let in_flight = messages.iter().filter(|(_, sent)| sent.ended == 0);
-    arrows.extend(in_flight.map(|(letter, sent)| stub(layout, *letter, sent, Kind::InFlight)));
+    arrows.extend(in_flight.map(|(number, sent)| stub(layout, *number, sent, Kind::InFlight)));
     arrows
 }
 
@@ -178,20 +197,21 @@ fn arrived<'a>(
     layout: &Layout<'a>,
     index: usize,
     (from, to): (NodeId, NodeId),
-    letter: u64,
+    number: u64,
     text: &'a str,
     sent: Option<&mut Sent<'a>>,
 ) -> Arrow<'a> {
     let Some(sent) = sent else {
         let x = f64::from(layout.lane(to));
         let y = f64::from(layout.rows[index].y);
-        let first_part = (x + (f64::from(layout.lane(from)) - x) * 0.4, (y - 14.0).max(0.0));
-        let line = [first_part, stop_short(first_part, (x, y))];
+        let sender_x = f64::from(layout.lane(from));
+        let start = (x + (sender_x - x) * UNSENT_SHARE, (y - UNSENT_HEIGHT).max(0.0));
+        let line = [start, stop_short(start, (x, y))];
         let kind = Kind::Arrived;
 
         return Arrow {
             kind,
-            letter,
+            number,
             text,
             from,
             to,
@@ -208,56 +228,59 @@ fn arrived<'a>(
         (_, 1) => Kind::Arrived,
         (_, _) => Kind::Replayed,
     };
-    between(layout, letter, sent, (index, to), kind)
+    between(layout, number, sent, (index, to), kind)
 }
 
 /// An arrow from the step that sent the message to where it ended.
 fn between<'a>(
     layout: &Layout<'_>,
-    letter: u64,
+    number: u64,
     sent: &Sent<'a>,
     (index, to): (usize, NodeId),
     kind: Kind,
 ) -> Arrow<'a> {
-    let start = position(layout, sent.from, sent.at);
-    let end = position(layout, to, index);
-    let is_long = end.1 - start.1 > LONG_ARROW_PIXELS;
-    let aside = f64::from(layout.lane_width()) * if end.0 > start.0 { 0.4 } else { -0.4 };
-    let tail = if is_long { (end.0 - aside, end.1 - 20.0) } else { start };
+    let start @ (start_x, start_y) = position(layout, sent.from, sent.at);
+    let end @ (end_x, end_y) = position(layout, to, index);
+    let is_long = end_y - start_y > LONG_ARROW_PIXELS;
+    let part_lanes = if end_x > start_x { PART_LANES } else { -PART_LANES };
+    let part_width = f64::from(layout.lane_width()) * part_lanes;
+    let tail = if is_long { (end_x - part_width, end_y - PART_HEIGHT) } else { start };
+    let head = if kind.reaches_lane() { stop_short(tail, end) } else { interpolate(tail, end, LOST_SHARE) };
 
     // Only the first copy shows the beginning, since all copies share it.
-    let first_part =
-        (is_long && kind != Kind::Replayed).then_some([start, (start.0 + aside, start.1 + 20.0)]);
-    let end = if kind.reaches_lane() { stop_short(tail, end) } else { interpolate(tail, end, 0.8) };
+    let shows_first_part = is_long && kind != Kind::Replayed;
+    let first_part = shows_first_part.then_some([start, (start_x + part_width, start_y + PART_HEIGHT)]);
     let Sent { from, text, .. } = *sent;
 
     Arrow {
         kind,
-        letter,
+        number,
         text,
         from,
         to,
         sent: Some(sent.at),
         ended: Some(index),
-        line: [tail, end],
+        line: [tail, head],
         first_part,
     }
 }
 
 /// A short arrow from the step that sent the message towards the receiver. It is longer for distant
 /// receivers, but ends before the next lane.
-fn stub<'a>(layout: &Layout<'_>, letter: u64, sent: &Sent<'a>, kind: Kind) -> Arrow<'a> {
+fn stub<'a>(layout: &Layout<'_>, number: u64, sent: &Sent<'a>, kind: Kind) -> Arrow<'a> {
     let (x, y) = position(layout, sent.from, sent.at);
     let is_member = (1..=u64::from(layout.nodes)).contains(&sent.to.0);
     let distance = if is_member { layout.lane(sent.to) - layout.lane(sent.from) } else { 0 };
     let lanes = distance / layout.lane_width();
-    let reach = (0.42 + 0.12 * f64::from(lanes.abs() - 1)).clamp(0.42, 0.8) * f64::from(layout.lane_width());
-    let end = (if lanes < 0 { x - reach } else { x + reach }, y + 12.0);
+    let width_in_lanes = STUB_LANES_MIN + STUB_LANES_STEP * f64::from(lanes.abs() - 1);
+    let width = width_in_lanes.clamp(STUB_LANES_MIN, STUB_LANES_MAX) * f64::from(layout.lane_width());
+    let end_x = if lanes < 0 { x - width } else { x + width };
+    let end = (end_x, y + STUB_HEIGHT);
     let Sent { at: index, from, to, text, .. } = *sent;
 
     Arrow {
         kind,
-        letter,
+        number,
         text,
         from,
         to,
@@ -268,19 +291,19 @@ fn stub<'a>(layout: &Layout<'_>, letter: u64, sent: &Sent<'a>, kind: Kind) -> Ar
     }
 }
 
-fn position(layout: &Layout<'_>, node: NodeId, index: usize) -> (f64, f64) {
+fn position(layout: &Layout<'_>, node: NodeId, index: usize) -> Point {
     (f64::from(layout.lane(node)), f64::from(layout.rows[index].y))
 }
 
 /// Stops the arrow a little early, so that the step's mark does not cover its head.
-fn stop_short((x, y): (f64, f64), (to_x, to_y): (f64, f64)) -> (f64, f64) {
+fn stop_short((x, y): Point, (to_x, to_y): Point) -> Point {
     let dx = to_x - x;
     let dy = to_y - y;
     let length = (dx * dx + dy * dy).sqrt().max(1.0);
-    interpolate((x, y), (to_x, to_y), (length - 6.0).max(0.0) / length)
+    interpolate((x, y), (to_x, to_y), (length - HEAD_CLEARANCE).max(0.0) / length)
 }
 
 /// The point after this part of the way.
-fn interpolate((x, y): (f64, f64), (to_x, to_y): (f64, f64), part: f64) -> (f64, f64) {
+fn interpolate((x, y): Point, (to_x, to_y): Point, part: f64) -> Point {
     (x + (to_x - x) * part, y + (to_y - y) * part)
 }

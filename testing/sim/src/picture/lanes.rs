@@ -17,7 +17,13 @@ pub(crate) struct Role<'a> {
     pub(crate) name: &'a str,
 }
 
-/// A part of a lane.
+/// How many columns of sync delays fit beside a lane.
+const SYNC_SLOTS: i32 = 3;
+/// The space between two fault bars in the same column, and the least height of a bar, in pixels.
+const BAR_SPACING: i32 = 3;
+const BAR_HEIGHT_MIN: i32 = 6;
+
+/// A part of a lane in which the node's state does not change. `top` and `bottom` are in pixels.
 pub(crate) struct Segment {
     pub(crate) node: NodeId,
     pub(crate) top: i32,
@@ -28,7 +34,7 @@ pub(crate) struct Segment {
 /// The state of a node during a segment.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum State {
-    /// Up, with this role if the subject names roles.
+    /// The node is up. If the subject names roles, this is the number of its role.
     Up(Option<usize>),
     Down,
     /// The picture does not show what the node was before.
@@ -95,7 +101,7 @@ pub(crate) fn roles(moments: &[Moment]) -> Vec<Role<'_>> {
     roles
 }
 
-/// The segments of each node, from top to bottom.
+/// The segments of each node, from top to bottom. `earlier` has the moments before those that are shown.
 pub(crate) fn segments(
     earlier: &[Moment],
     moments: &[Moment],
@@ -103,6 +109,7 @@ pub(crate) fn segments(
     bottom: i32,
     roles: &[Role<'_>],
 ) -> Vec<Segment> {
+    // For each node, the top and the state of its last segment.
     let mut current: BTreeMap<NodeId, (i32, State)> = BTreeMap::new();
     for (node, state) in earlier.iter().filter_map(|moment| state_after(moment, roles)) {
         current.insert(node, (0, state));
@@ -158,6 +165,7 @@ struct Unsynced {
 pub(crate) fn sync_delays(moments: &[Moment], rows: &[Row], bottom: i32) -> Vec<SyncDelay> {
     let mut unsynced: BTreeMap<NodeId, Vec<Unsynced>> = BTreeMap::new();
     let mut sync_delays: Vec<SyncDelay> = Vec::new();
+    // Ends the wait of these records at `bottom`. The records of one step share a delay.
     let mut close = |node: NodeId, records: Vec<Unsynced>, bottom: i32, end: End| {
         for Unsynced { moment, .. } in records {
             let top = rows[moment].y;
@@ -182,7 +190,7 @@ pub(crate) fn sync_delays(moments: &[Moment], rows: &[Row], bottom: i32) -> Vec<
             }
             Happening::Synced { node, upto } | Happening::Checkpointed { node, upto } => {
                 let open = unsynced.entry(*node).or_default();
-                close(*node, durable(open, *upto), y, End::Durable);
+                close(*node, take_durable(open, *upto), y, End::Durable);
             }
             Happening::Crashed { node, lost, .. } => {
                 let open = unsynced.remove(node).unwrap_or_default();
@@ -204,7 +212,7 @@ pub(crate) fn sync_delays(moments: &[Moment], rows: &[Row], bottom: i32) -> Vec<
     sync_delays.sort_by_key(|delay| (delay.node, delay.top, delay.bottom));
     assign_slots(
         &mut sync_delays,
-        3,
+        SYNC_SLOTS,
         |delay| (delay.node, delay.top, delay.bottom),
         |delay, slot| delay.slot = slot,
     );
@@ -213,10 +221,10 @@ pub(crate) fn sync_delays(moments: &[Moment], rows: &[Row], bottom: i32) -> Vec<
 
 /// Takes out the records that a sync up to this ticket made durable. A record without a ticket counts with
 /// the next ticket.
-fn durable(open: &mut Vec<Unsynced>, upto: Option<Ticket>) -> Vec<Unsynced> {
+fn take_durable(open: &mut Vec<Unsynced>, upto: Option<Ticket>) -> Vec<Unsynced> {
     let covered = |record: &Unsynced| record.ticket.is_some_and(|ticket| Some(ticket) <= upto);
-    let upto = open.iter().rposition(covered).map_or(0, |index| index + 1);
-    open.drain(..upto).collect()
+    let count = open.iter().rposition(covered).map_or(0, |index| index + 1);
+    open.drain(..count).collect()
 }
 
 /// The faults, each with its duration. The liveness phase ends them all.
@@ -234,12 +242,13 @@ pub(crate) fn bars<'a>(moments: &'a [Moment], rows: &[Row], bottom: i32) -> Vec<
         .enumerate()
         .filter_map(|(index, (moment, row))| {
             let Happening::Fault { text, until } = &moment.happening else { return None };
-            // Leave a space before the next bar in the same column.
-            let end = (until.map_or(row.y, row_at_time).min(healed) - 3).max(row.y + 6);
-            Some(FaultBar { text, moment: index, top: row.y, bottom: end, slot: 0 })
+            let end = until.map_or(row.y, row_at_time).min(healed);
+            let bottom = (end - BAR_SPACING).max(row.y + BAR_HEIGHT_MIN);
+            Some(FaultBar { text, moment: index, top: row.y, bottom, slot: 0 })
         })
         .collect();
 
+    // All faults share the same columns, so they all get the same owner.
     assign_slots(
         &mut bars,
         RIBBON_SLOTS,
@@ -249,13 +258,15 @@ pub(crate) fn bars<'a>(moments: &'a [Moment], rows: &[Row], bottom: i32) -> Vec<
     bars
 }
 
-/// Puts overlapping items side by side, as far as there is space. The items must be sorted by owner and top.
+/// Puts overlapping items side by side, as far as there is space. `extent` returns an item's owner, top and
+/// bottom, and `set` receives its column. The items must be sorted by owner and top.
 fn assign_slots<T>(
     items: &mut [T],
     slots: i32,
     extent: impl Fn(&T) -> (NodeId, i32, i32),
     set: impl Fn(&mut T, i32),
 ) {
+    // For each column, the owner and the bottom of its last item.
     let mut taken: Vec<(NodeId, i32)> = Vec::new();
     for item in items {
         let (owner, top, bottom) = extent(item);

@@ -1,4 +1,4 @@
-//! The layout: one row per moment, one lane per node.
+//! The layout: one row per moment (recorded event), one lane per node.
 
 use quorate_machine::{NodeId, Time};
 
@@ -14,15 +14,30 @@ use crate::{
     report::{Report, Verdict},
 };
 
-/// The columns, in pixels from the left: instants, faults, lanes, text.
+// From left to right, a picture has the time axis, a ribbon of fault bars, the lanes and the text. All
+// positions and sizes are in pixels.
+
+/// The right edge of the time axis.
 pub(crate) const AXIS: i32 = 80;
+/// The left edge of the ribbon.
 pub(crate) const RIBBON: i32 = 88;
+/// How many fault bars fit side by side.
 pub(crate) const RIBBON_SLOTS: i32 = 4;
+/// The distance from one fault bar to the next.
 pub(crate) const RIBBON_STEP: i32 = 7;
+/// The left edge of the first lane.
 const LANES: i32 = 128;
-/// The number of characters in a line of text, and the largest width of a character in tenths of a pixel.
+/// The space between the last lane and the text.
+const TEXT_MARGIN: i32 = 12;
+const RIGHT_MARGIN: i32 = 8;
+const BOTTOM_MARGIN: i32 = 20;
+/// The number of characters in a line of text.
 pub(crate) const TEXT_COLUMNS: usize = 72;
+/// The largest width of a character, in tenths of a pixel.
 const CHAR_TENTHS: i32 = 67;
+pub(crate) const VERDICT_LINE_HEIGHT: i32 = 16;
+/// Nodes with ids beyond the largest valid one share this lane.
+const LANE_MAX: u64 = 65;
 const VERDICT_LINES_MAX: usize = 6;
 
 /// The layout of a picture.
@@ -66,12 +81,13 @@ impl<'a> Layout<'a> {
             text::wrap(&report.verdict.to_string(), TEXT_COLUMNS, VERDICT_LINES_MAX)
         };
 
-        let text_left = LANES + i32::from(recording.nodes) * lane_width(recording.nodes) + 12;
+        let text_width = i32::try_from(TEXT_COLUMNS).unwrap_or(0) * CHAR_TENTHS / 10;
+        let verdict_height = VERDICT_LINE_HEIGHT * i32::try_from(verdict.len()).unwrap_or(0);
         let mut layout = Self {
             moments,
             nodes: recording.nodes,
-            width: text_left + i32::try_from(TEXT_COLUMNS).unwrap_or(0) * CHAR_TENTHS / 10 + 8,
-            height: bottom + 16 * i32::try_from(verdict.len()).unwrap_or(0) + 20,
+            width: text_left(recording.nodes) + text_width + RIGHT_MARGIN,
+            height: bottom + verdict_height + BOTTOM_MARGIN,
             arrows: Vec::new(),
             segments: lanes::segments(earlier, moments, &rows, bottom, &roles),
             sync_delays: lanes::sync_delays(moments, &rows, bottom),
@@ -92,7 +108,8 @@ impl<'a> Layout<'a> {
     /// The centre of a node's lane.
     pub(crate) fn lane(&self, node: NodeId) -> i32 {
         let width = lane_width(self.nodes);
-        LANES + width * (i32::try_from(node.0.min(65)).unwrap_or(0) - 1) + width / 2
+        let index = i32::try_from(node.0.min(LANE_MAX)).unwrap_or(0) - 1;
+        LANES + width * index + width / 2
     }
 
     pub(crate) const fn lane_width(&self) -> i32 {
@@ -101,7 +118,7 @@ impl<'a> Layout<'a> {
 
     /// Where the text begins.
     pub(crate) fn text_left(&self) -> i32 {
-        LANES + i32::from(self.nodes) * lane_width(self.nodes) + 12
+        text_left(self.nodes)
     }
 
     /// Whether to fade this moment because it did not lead to the violation.
@@ -114,6 +131,11 @@ impl<'a> Layout<'a> {
     }
 }
 
+fn text_left(nodes: u8) -> i32 {
+    LANES + i32::from(nodes) * lane_width(nodes) + TEXT_MARGIN
+}
+
+/// Lanes get narrower as the cluster grows.
 const fn lane_width(nodes: u8) -> i32 {
     match nodes {
         0..=3 => 96,
@@ -141,8 +163,6 @@ fn violation_at(report: &Report, moments: &[Moment]) -> Option<usize> {
     let Verdict::Violated { .. } = report.verdict else { return None };
     let end = Time::ZERO + report.virtual_time;
     let on_a_node = |moment: &Moment| moment.happening.node().is_some();
-    moments
-        .iter()
-        .rposition(on_a_node)
-        .filter(|index| moments.get(*index).is_some_and(|moment| moment.at == end))
+    let last = moments.iter().rposition(on_a_node)?;
+    (moments[last].at == end).then_some(last)
 }

@@ -12,7 +12,7 @@ use crate::{
         text,
     },
     plan::Plan,
-    recording::{Done, Fed, Happening, Stepped},
+    recording::{Done, Fed, Happening, NO_MESSAGE, Stepped},
     report::Report,
 };
 
@@ -73,6 +73,7 @@ fn json(data: &Data<'_>) -> String {
 struct Data<'a> {
     moments: Vec<MomentData>,
     arrows: Vec<ArrowData>,
+    /// The distinct states of machines, each as a list of lines.
     states: Vec<Vec<usize>>,
     texts: Vec<&'a str>,
     /// The moment at which an invariant was violated.
@@ -94,14 +95,16 @@ struct MomentData {
     /// The input.
     #[serde(skip_serializing_if = "Option::is_none")]
     fed: Option<usize>,
-    /// The effects: a label, the text, and the arrow that shows it.
+    /// The effects, each as a label and a text.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     done: Vec<(String, usize)>,
+    /// The machine's state after the step, as an index into `states`.
     #[serde(skip_serializing_if = "Option::is_none")]
     state: Option<usize>,
-    /// The previous moment on the same node, and the moment that sent the received message.
+    /// The previous moment on the same node.
     #[serde(skip_serializing_if = "Option::is_none")]
     before: Option<usize>,
+    /// The moment that sent the received message.
     #[serde(skip_serializing_if = "Option::is_none")]
     sent: Option<usize>,
 }
@@ -110,10 +113,15 @@ struct MomentData {
 struct ArrowData {
     from: u64,
     to: u64,
-    letter: u64,
+    /// The message's number in the run.
+    #[serde(rename = "letter")]
+    number: u64,
+    /// What happened to the message.
     fate: &'static str,
     text: usize,
+    /// The moment that sent the message, if it is shown.
     sent: Option<usize>,
+    /// The moment at which it arrived or was lost, if there is one.
     ended: Option<usize>,
 }
 
@@ -125,6 +133,7 @@ struct Texts<'a> {
 }
 
 impl<'a> Texts<'a> {
+    /// Returns the index of the text, and adds the text if it is new.
     fn number(&mut self, text: &'a str) -> usize {
         let text = text.char_indices().nth(TEXT_CHARS_MAX).map_or(text, |(end, _)| &text[..end]);
         let Self { numbers, texts } = self;
@@ -152,10 +161,11 @@ fn data<'a>(layout: &Layout<'a>) -> Data<'a> {
 
         if let Happening::Stepped(step) = &moment.happening {
             describe_step(step, &mut texts, &mut data);
-            data.state = Some(*states.entry(&step.portrait.state).or_insert_with(|| {
+            let state = states.entry(&step.portrait.state).or_insert_with(|| {
                 state_lines.push(step.portrait.state.lines().map(|line| texts.number(line)).collect());
                 state_lines.len() - 1
-            }));
+            });
+            data.state = Some(*state);
         } else {
             moment.happening.to_string().trim().clone_into(&mut data.title);
         }
@@ -166,7 +176,7 @@ fn data<'a>(layout: &Layout<'a>) -> Data<'a> {
     let arrows = layout.arrows.iter().map(|arrow| ArrowData {
         from: arrow.from.0,
         to: arrow.to.0,
-        letter: arrow.letter,
+        number: arrow.number,
         fate: arrow.kind.description(),
         text: texts.number(arrow.text),
         sent: arrow.sent,
@@ -181,7 +191,7 @@ fn describe_step<'a>(step: &'a Stepped, texts: &mut Texts<'a>, data: &mut Moment
     let node = step.node;
     data.title = match &step.fed {
         Fed::Started => format!("{node} starts, incarnation {}", step.incarnation),
-        Fed::Received { from, letter, .. } => format!("{node} received message {letter} from {from}"),
+        Fed::Received { from, letter: number, .. } => format!("{node} received message {number} from {from}"),
         Fed::Submitted { tag, .. } => format!("{node} received command {}", tag.0),
         Fed::Persisted(ticket) => format!("{node} learned that ticket {} is durable", ticket.0),
         Fed::Woken => format!("{node} was woken"),
@@ -194,10 +204,10 @@ fn describe_step<'a>(step: &'a Stepped, texts: &mut Texts<'a>, data: &mut Moment
     };
 
     let done = step.done.iter().map(|done| match done {
-        Done::Sent { to, letter, fate, text } => {
+        Done::Sent { to, letter: number, fate, text } => {
             let fate = fate.word().map(|word| format!(" ({word})")).unwrap_or_default();
-            let letter = if *letter > 0 { format!(", message {letter}") } else { String::new() };
-            (format!("send {to}{letter}{fate}"), texts.number(text))
+            let message = if *number == NO_MESSAGE { String::new() } else { format!(", message {number}") };
+            (format!("send {to}{message}{fate}"), texts.number(text))
         }
         Done::Persisted { ticket: Some(ticket), text } => {
             (format!("persist, ticket {}", ticket.0), texts.number(text))

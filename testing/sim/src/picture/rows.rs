@@ -18,7 +18,7 @@ pub(crate) struct Row {
     pub(crate) height: i32,
     /// The time; `None` if the row above shows the same.
     pub(crate) time: Option<String>,
-    /// The duration of the quiet period before it, if that is long, and the position of this label.
+    /// If a long idle period precedes the row: the y of its label, and its duration as text.
     pub(crate) idle_label: Option<(i32, String)>,
     /// The text in parts, each with its CSS class.
     pub(crate) words: Vec<(&'static str, String)>,
@@ -26,10 +26,20 @@ pub(crate) struct Row {
     pub(crate) new_role: Option<String>,
 }
 
+/// The space above the first row. Like all sizes here, it is in pixels.
 const TOP: i32 = 8;
+/// Rows that are less than this many nanoseconds apart have no gap.
+const GAP_NANOS_MIN: u64 = 100_000;
+/// A gap grows by this much whenever its duration doubles.
+const GAP_PER_DOUBLING: u32 = 3;
 /// The smallest gap that has a label with its duration.
 const IDLE_GAP_MIN: i32 = 21;
 const IDLE_GAP_MAX: i32 = 48;
+
+const ROLE_CHARS_MAX: usize = 14;
+/// Separates the input of a step from its effects.
+const SEPARATOR: &str = " → ";
+const SEPARATOR_CHARS: usize = 3;
 
 /// All rows, and the bottom of the last one.
 pub(crate) fn rows(moments: &[Moment], causes: &Causality) -> (Vec<Row>, i32) {
@@ -38,16 +48,16 @@ pub(crate) fn rows(moments: &[Moment], causes: &Causality) -> (Vec<Row>, i32) {
     let mut before = moments.first().map(|moment| moment.at).unwrap_or_default();
     for (index, moment) in moments.iter().enumerate() {
         let elapsed = moment.at.since(before);
-        let pixels = gap_pixels(u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX));
+        let gap = gap_pixels(u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX));
         let height = height(&moment.happening);
-        let y = bottom + pixels + height / 2;
+        let y = bottom + gap + height / 2;
         let time = text::millis(moment.at);
         let is_new = index == 0 || time != text::millis(before);
-        let idle_label = (pixels >= IDLE_GAP_MIN).then(|| (bottom + pixels / 2, text::span(elapsed)));
+        let idle_label = (gap >= IDLE_GAP_MIN).then(|| (bottom + gap / 2, text::span(elapsed)));
         let new_role = new_role(moments, causes, index);
         let words = words(&moment.happening, new_role.as_deref());
         rows.push(Row { y, height, time: is_new.then_some(time), idle_label, words, new_role });
-        bottom = bottom + pixels + height;
+        bottom = bottom + gap + height;
         before = moment.at;
     }
 
@@ -56,8 +66,8 @@ pub(crate) fn rows(moments: &[Moment], causes: &Causality) -> (Vec<Row>, i32) {
 
 /// The gap grows with the logarithm of the time.
 fn gap_pixels(nanos: u64) -> i32 {
-    let doublings = (nanos / 100_000).checked_ilog2().map_or(0, |log| log + 1);
-    i32::try_from(3 * doublings).unwrap_or(IDLE_GAP_MAX).min(IDLE_GAP_MAX)
+    let doublings = (nanos / GAP_NANOS_MIN).checked_ilog2().map_or(0, |log| log + 1);
+    i32::try_from(GAP_PER_DOUBLING * doublings).unwrap_or(IDLE_GAP_MAX).min(IDLE_GAP_MAX)
 }
 
 const fn height(happening: &Happening) -> i32 {
@@ -95,9 +105,9 @@ pub(crate) const fn role_at(moment: &Moment) -> Option<&String> {
 fn words(happening: &Happening, role: Option<&str>) -> Vec<(&'static str, String)> {
     match happening {
         Happening::Stepped(step) => step_words(step, role),
-        Happening::Undelivered { letter, to, fate } => {
+        Happening::Undelivered { letter: number, to, fate } => {
             let word = fate.word().unwrap_or("gone");
-            vec![("dim", format!("message {letter} to {to}: {word}"))]
+            vec![("dim", format!("message {number} to {to}: {word}"))]
         }
         Happening::Synced { node, upto } => {
             let upto = upto.map(|ticket| format!(" up to {}", ticket.0)).unwrap_or_default();
@@ -117,7 +127,7 @@ fn words(happening: &Happening, role: Option<&str>) -> Vec<(&'static str, String
 fn step_words(step: &Stepped, role: Option<&str>) -> Vec<(&'static str, String)> {
     let Stepped { node, incarnation, fed, done, .. } = step;
     let name = node.to_string();
-    let (verb, subject) = match fed {
+    let (verb, input) = match fed {
         Fed::Started if *incarnation == 0 => (" starts".to_owned(), String::new()),
         Fed::Started => (" restarts".to_owned(), String::new()),
         Fed::Received { from, text, .. } => (format!(" ← {from} "), compact(text)),
@@ -126,20 +136,20 @@ fn step_words(step: &Stepped, role: Option<&str>) -> Vec<(&'static str, String)>
         Fed::Woken => (" wakes".to_owned(), String::new()),
     };
 
-    let role = role.map(|role| format!(" as {}", shorten(role, 14))).unwrap_or_default();
-    let available =
-        TEXT_COLUMNS.saturating_sub([&name, &verb, &role].map(|part| part.chars().count()).iter().sum());
-    let effects = text::effects(done);
+    let role = role.map(|role| format!(" as {}", shorten(role, ROLE_CHARS_MAX))).unwrap_or_default();
+    let used: usize = [&name, &verb, &role].map(|part| part.chars().count()).iter().sum();
+    let available = TEXT_COLUMNS.saturating_sub(used);
 
-    // Names of effects are short, and matter more than the end of the message.
-    let effects =
-        shorten(&effects, available.saturating_sub(subject.chars().count() + 3).max(available * 3 / 5))
-            .into_owned();
-    let arrow = if effects.is_empty() { 0 } else { 3 + effects.chars().count() };
-    let subject = shorten(&subject, available.saturating_sub(arrow)).into_owned();
-    let mut words = vec![("who", name), ("", verb), ("what", subject), ("role", role)];
+    // The effects get the space that the input leaves, but at least three fifths. Their names are short, and
+    // matter more than the end of the message.
+    let beside_input = available.saturating_sub(input.chars().count() + SEPARATOR_CHARS);
+    let effects = shorten(&text::effects(done), beside_input.max(available * 3 / 5)).into_owned();
+    let effects_chars = if effects.is_empty() { 0 } else { SEPARATOR_CHARS + effects.chars().count() };
+    let input = shorten(&input, available.saturating_sub(effects_chars)).into_owned();
+
+    let mut words = vec![("who", name), ("", verb), ("what", input), ("role", role)];
     if !effects.is_empty() {
-        words.extend([("dim", " → ".to_owned()), ("", effects)]);
+        words.extend([("dim", SEPARATOR.to_owned()), ("", effects)]);
     }
 
     words.retain(|(_, text)| !text.is_empty());

@@ -1,4 +1,7 @@
 //! Draws a layout as SVG, from back to front.
+//!
+//! All numbers are pixels. The classes are those of `picture.css`, where `out` fades an element. The
+//! attributes `data-m` and `data-a` give the page's script the index of a moment and of an arrow.
 
 use core::fmt;
 
@@ -9,13 +12,15 @@ use crate::{
     picture::{
         arrows::{Arrow, Kind},
         lanes::{End, State},
-        layout::{AXIS, Layout, RIBBON, RIBBON_STEP},
+        layout::{AXIS, Layout, RIBBON, RIBBON_STEP, VERDICT_LINE_HEIGHT},
     },
     recording::{Fed, Happening},
 };
 
 const STYLE: &str = include_str!("picture.css");
 const HEAD_HEIGHT: i32 = 28;
+const ARROWHEAD_LENGTH: f64 = 6.5;
+const ARROWHEAD_HALF_WIDTH: f64 = 3.2;
 
 /// The titles of the columns.
 pub(crate) struct Head<'a>(pub(crate) &'a Layout<'a>);
@@ -143,6 +148,7 @@ fn draw_sync_delays(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Res
         let y = delay.top;
         let height = (delay.bottom - delay.top).max(2);
         let faded = if layout.is_faded(delay.moment) { " out" } else { "" };
+        // The bar ends with a stroke if the records were kept, and with a cross if they were lost.
         let (class, cap) = match delay.end {
             End::Durable | End::Survived => ("kept", format!("M{} {}h7", x - 1, delay.bottom)),
             End::Lost | End::SomeLost => ("gone", format!("M{} {}l5 5m0 -5l-5 5", x, delay.bottom - 2)),
@@ -169,9 +175,8 @@ fn draw_arrow(
 ) -> fmt::Result {
     let Arrow { kind, sent, ended, line: [(x1, y1), (x2, y2)], first_part, .. } = arrow;
     // A message that was sent but not received led to nothing.
-    let led_to_violation =
-        |index: &Option<usize>| index.and_then(|index| layout.past.get(index)) == Some(&true);
-    let faded = !layout.past.is_empty() && !led_to_violation(ended);
+    let led_to_violation = ended.is_some_and(|index| layout.past.get(index) == Some(&true));
+    let faded = !layout.past.is_empty() && !led_to_violation;
     let class = if faded { " out" } else { "" };
     let kind_class = kind.class();
     write!(
@@ -185,7 +190,10 @@ fn draw_arrow(
 
     write!(f, "\"/><path class=\"end\" d=\"")?;
     draw_end(arrow, f)?;
-    if sent.is_none_or(|sent| f64::from(layout.rows[sent].y) < *y1) {
+
+    // A short stroke marks a line that does not begin at the step that sent the message.
+    let begins_after_sender = sent.is_none_or(|sent| f64::from(layout.rows[sent].y) < *y1);
+    if begins_after_sender {
         write!(f, "M{x1:.1} {y1:.1}m-3 0h6")?;
     }
     writeln!(f, "\"/></g>")
@@ -199,13 +207,16 @@ fn draw_end(arrow: &Arrow<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     // The unit vector in the direction of the arrow.
     let ux = (x2 - x1) / length;
     let uy = (y2 - y1) / length;
+
+    // Draws an arrowhead whose tip is `back` pixels before the end of the line.
     let mut head = |back: f64| {
         let tip_x = x2 - ux * back;
         let tip_y = y2 - uy * back;
-        let base_x = tip_x - ux * 6.5;
-        let base_y = tip_y - uy * 6.5;
-        let nx = -uy * 3.2;
-        let ny = ux * 3.2;
+        let base_x = tip_x - ux * ARROWHEAD_LENGTH;
+        let base_y = tip_y - uy * ARROWHEAD_LENGTH;
+        // The normal vector leads from the middle of the base to a corner.
+        let nx = -uy * ARROWHEAD_HALF_WIDTH;
+        let ny = ux * ARROWHEAD_HALF_WIDTH;
         let [ax, ay] = [base_x + nx, base_y + ny];
         let [bx, by] = [base_x - nx, base_y - ny];
         write!(f, "M{ax:.1} {ay:.1}L{tip_x:.1} {tip_y:.1}L{bx:.1} {by:.1}")
@@ -227,15 +238,15 @@ fn draw_mark(layout: &Layout<'_>, index: usize, f: &mut fmt::Formatter<'_>) -> f
     let happening = &layout.moments[index].happening;
     let faded = if layout.is_faded(index) { " out" } else { "" };
     let y = row.y;
-    let base = row.y + 4;
+    let baseline = row.y + 4;
     if let Some((middle, span)) = &row.idle_label {
-        let base = middle + 3;
-        write!(f, "<text class=\"silence\" x=\"{AXIS}\" y=\"{base}\">⋮ {span}</text>")?;
+        let baseline = middle + 3;
+        write!(f, "<text class=\"silence\" x=\"{AXIS}\" y=\"{baseline}\">⋮ {span}</text>")?;
     }
 
     write!(f, "<g class=\"say{faded}\" data-m=\"{index}\">")?;
     if let Some(time) = &row.time {
-        write!(f, "<text class=\"time\" x=\"{AXIS}\" y=\"{base}\">{time}</text>")?;
+        write!(f, "<text class=\"time\" x=\"{AXIS}\" y=\"{baseline}\">{time}</text>")?;
     }
 
     if matches!(happening, Happening::Phase { .. }) {
@@ -248,7 +259,7 @@ fn draw_mark(layout: &Layout<'_>, index: usize, f: &mut fmt::Formatter<'_>) -> f
         draw_node_mark(layout.lane(node), y, happening, row.new_role.as_deref(), f)?;
     }
 
-    write!(f, "<text class=\"words\" x=\"{}\" y=\"{base}\">", layout.text_left())?;
+    write!(f, "<text class=\"words\" x=\"{}\" y=\"{baseline}\">", layout.text_left())?;
     for (class, text) in &row.words {
         match *class {
             "" => write!(f, "{}", Escaped(text))?,
@@ -298,8 +309,9 @@ fn draw_node_mark(
 }
 
 fn draw_verdict(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    let top = layout.height - 16 * i32::try_from(layout.verdict.len()).unwrap_or(0) - 6;
-    for (line, y) in layout.verdict.iter().zip((top..).step_by(16)) {
+    let top = layout.height - VERDICT_LINE_HEIGHT * i32::try_from(layout.verdict.len()).unwrap_or(0) - 6;
+    for (line, index) in layout.verdict.iter().zip(0..) {
+        let y = top + index * VERDICT_LINE_HEIGHT;
         writeln!(
             f,
             "<text class=\"words verdict\" x=\"{}\" y=\"{y}\">{}</text>",
@@ -312,15 +324,15 @@ fn draw_verdict(layout: &Layout<'_>, f: &mut fmt::Formatter<'_>) -> fmt::Result 
 }
 
 impl Legend<'_> {
-    const ITEM: i32 = 152;
-    const LINE: i32 = 22;
+    const ITEM_WIDTH: i32 = 152;
+    const LINE_HEIGHT: i32 = 22;
 
     pub(crate) fn height(&self) -> i32 {
-        self.lines() * Self::LINE + 16
+        self.lines() * Self::LINE_HEIGHT + 16
     }
 
     fn per_line(&self) -> i32 {
-        (self.width / Self::ITEM).max(1)
+        (self.width / Self::ITEM_WIDTH).max(1)
     }
 
     fn lines(&self) -> i32 {
@@ -377,7 +389,7 @@ impl Legend<'_> {
             let ends = if kind.reaches_lane() { 11.0 } else { 6.0 };
             let sample = Arrow {
                 kind,
-                letter: 0,
+                number: 0,
                 text: "",
                 from: node,
                 to: node,
@@ -413,8 +425,8 @@ impl fmt::Display for Sample<'_> {
 impl fmt::Display for Legend<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for ((mark, meaning), index) in self.items().iter().zip(0..) {
-            let x = 24 + index % self.per_line() * Self::ITEM;
-            let y = 14 + index / self.per_line() * Self::LINE;
+            let x = 24 + index % self.per_line() * Self::ITEM_WIDTH;
+            let y = 14 + index / self.per_line() * Self::LINE_HEIGHT;
             writeln!(
                 f,
                 "<g transform=\"translate({x} {y})\">{mark}<text class=\"legend\" x=\"20\" y=\"4\">{}</text></g>",

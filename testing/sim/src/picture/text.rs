@@ -17,16 +17,21 @@ pub(crate) fn compact(debug: &str) -> String {
 
 /// The name at the beginning of [`Debug`] output. For a wrapper, it is the name of the first value inside.
 pub(crate) fn name(debug: &str) -> &str {
-    let wrapper = WRAPPERS.iter().find_map(|wrapper| debug.strip_prefix(wrapper));
-    let fields = wrapper.into_iter().flat_map(|fields| fields.split(": ").skip(1));
-    let mut values = fields.filter(|value| value.starts_with(|char: char| char.is_uppercase()));
-    let debug = values.next().unwrap_or(debug);
+    let debug = first_named_value(debug).unwrap_or(debug);
     let end = debug.find(|char: char| !(char.is_alphanumeric() || char == '_')).unwrap_or(debug.len());
     if end == 0 { debug } else { &debug[..end] }
 }
 
+/// If the text is that of a wrapper, its rest from the first field whose value is capitalized.
+fn first_named_value(debug: &str) -> Option<&str> {
+    let fields = WRAPPERS.iter().find_map(|wrapper| debug.strip_prefix(wrapper))?;
+    let mut values = fields.split(": ").skip(1);
+    values.find(|value| value.starts_with(char::is_uppercase))
+}
+
 /// The effects of a step, by their names: `persist 5 Entries, send n1 n3 Append`.
 pub(crate) fn effects(done: &[Done]) -> String {
+    // Each effect is a verb and a name. Consecutive messages with the same name share one verb.
     let mut effects: Vec<(String, String)> = Vec::new();
     for done in done {
         match done {
@@ -67,6 +72,7 @@ pub(crate) fn span(span: Duration) -> String {
 /// Wraps the text into lines of at most `chars` characters, between words if possible. Cuts everything after
 /// the last line.
 pub(crate) fn wrap(text: &str, chars: usize, lines_max: usize) -> Vec<String> {
+    // A word that is longer than a line is split.
     let words = text.split_whitespace().flat_map(|word| {
         let word: Vec<char> = word.chars().collect();
         word.chunks(chars.max(1)).map(|chunk| chunk.iter().collect()).collect::<Vec<String>>()

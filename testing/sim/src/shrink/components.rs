@@ -43,7 +43,8 @@ pub(super) enum Quantity<'a> {
     Nth(&'a mut u64),
 }
 
-/// All durations, instants and counts of the plan. A stuck plan keeps its time to recover.
+/// All durations, instants and counts of the plan. If the run is stuck, the liveness phase is left out,
+/// because a shorter one would make any run stuck.
 pub(super) fn quantities(plan: &mut Plan, is_stuck: bool) -> Vec<Quantity<'_>> {
     let Plan {
         seed: _,
@@ -133,6 +134,7 @@ pub(super) const SIMPLIFICATIONS: &[fn(&mut Plan)] = &[
     |plan| plan.batching = Duration::ZERO..Duration::ZERO,
 ];
 
+/// Removes the jitter from a range of delays.
 fn constant(delay: &Range<Duration>) -> Range<Duration> {
     let delay = delay.start.max(DELAY_MIN);
     delay..delay
@@ -154,8 +156,8 @@ pub(super) fn named_nodes(mut fault: Fault) -> NodeSet {
     named_nodes
 }
 
-/// The plan without the node. Later nodes move up by one number, and everything that concerned only this node
-/// is removed.
+/// The plan without the node. The ids of later nodes decrease by one, and everything that concerned only this
+/// node is removed.
 pub(super) fn without_node(plan: &Plan, removed: NodeId) -> Plan {
     let mut smaller = plan.clone();
     smaller.nodes = plan.nodes.saturating_sub(1);
@@ -168,6 +170,7 @@ pub(super) fn without_node(plan: &Plan, removed: NodeId) -> Plan {
     smaller
 }
 
+/// Renumbers the trigger's node. Returns false if that is the removed node.
 fn renumber_trigger(trigger: &mut Trigger, removed: NodeId) -> bool {
     match trigger {
         Trigger::AfterPersist { node, .. }
@@ -177,6 +180,7 @@ fn renumber_trigger(trigger: &mut Trigger, removed: NodeId) -> bool {
     }
 }
 
+/// Renumbers the nodes of a part. Returns false if it named only the removed node.
 fn renumber_part(part: Part<'_>, removed: NodeId) -> bool {
     match part {
         Part::Who(Who::Node(node)) => renumber(node, removed),

@@ -13,7 +13,7 @@ use crate::{
 };
 
 impl Search<'_> {
-    /// Reduces and rounds all numbers of the plan.
+    /// Replaces each number of the plan by the first simpler value with which the plan still fails.
     pub(super) fn simplify_numbers(&mut self) {
         let is_stuck = self.is_stuck();
         let count = quantities(&mut self.best, is_stuck).len();
@@ -21,6 +21,8 @@ impl Search<'_> {
             let Some(simpler) = quantities(&mut self.best, is_stuck).get(index).map(Quantity::simpler) else {
                 return;
             };
+
+            // The quantities borrow from a plan, so each candidate finds its own by the same index.
             for value in simpler {
                 let mut candidate = self.best.clone();
                 if let Some(quantity) = quantities(&mut candidate, is_stuck).into_iter().nth(index) {
@@ -77,8 +79,8 @@ fn nanos(span: &Duration) -> u64 {
 
 /// Replaces all digits after the first few by zeros.
 fn rounded(value: u64, digits: u32) -> u64 {
-    let all = value.checked_ilog10().unwrap_or(0) + 1;
-    let unit = 10_u64.saturating_pow(all.saturating_sub(digits));
+    let total_digits = value.checked_ilog10().unwrap_or(0) + 1;
+    let unit = 10_u64.saturating_pow(total_digits.saturating_sub(digits));
     value / unit * unit
 }
 

@@ -16,18 +16,24 @@ use crate::{
 /// The smallest plan so far, and the remaining budget for shrinking it.
 pub(super) struct Search<'a> {
     pub(super) subject: &'a dyn AnySubject,
+    /// The failure that every candidate must reproduce.
     verdict: &'a Verdict,
     pub(super) best: Plan,
     /// The duration of the best plan's run.
-    reached: Duration,
+    best_duration: Duration,
     /// How much time a stuck plan must leave for recovery.
     recovery_time: Duration,
+    /// The largest number of runs.
     budget: u64,
+    /// The number of runs so far.
     runs: u64,
+    /// The number of inputs that those runs have processed.
     events: u64,
+    /// The part of the budget that is reserved for later passes.
     reserved: u64,
     /// With how many other seeds a candidate that passes is retried.
     pub(super) reseeds: u64,
+    /// Whether the current pass has found a smaller plan.
     progressed: bool,
 }
 
@@ -36,7 +42,7 @@ pub(super) struct Search<'a> {
 const EVENTS_PER_RUN: u64 = 10_000;
 
 impl<'a> Search<'a> {
-    /// Returns `None` if the plan does not fail with this verdict, or must not run.
+    /// Returns `None` if the plan does not fail with this verdict, or if the budget is zero.
     pub(super) fn begin(
         subject: &'a dyn AnySubject,
         plan: &Plan,
@@ -47,7 +53,7 @@ impl<'a> Search<'a> {
             subject,
             verdict,
             best: plan.clone(),
-            reached: Duration::ZERO,
+            best_duration: Duration::ZERO,
             recovery_time: recovery_time(plan),
             budget: runs,
             runs: 0,
@@ -96,14 +102,16 @@ impl<'a> Search<'a> {
         if *candidate == self.best || !self.is_admissible(candidate) {
             return false;
         }
-        let others = (0..=self.reseeds).filter(|seed| *seed != candidate.seed);
-        let mut seeds =
-            [candidate.seed].into_iter().chain(others.take(usize::try_from(self.reseeds).unwrap_or(0)));
+
+        let retries = usize::try_from(self.reseeds).unwrap_or(0);
+        let other_seeds = (0..=self.reseeds).filter(|seed| *seed != candidate.seed).take(retries);
+        let mut seeds = [candidate.seed].into_iter().chain(other_seeds);
         let kept = seeds.any(|seed| self.try_plan(Plan { seed, ..candidate.clone() }));
         self.progressed |= kept;
         kept
     }
 
+    /// Runs the plan. If it fails in the same way, it becomes the best plan, and this returns true.
     fn try_plan(&mut self, plan: Plan) -> bool {
         if self.is_budget_spent() {
             return false;
@@ -120,14 +128,17 @@ impl<'a> Search<'a> {
             && report.verdict.invariant() == self.verdict.invariant();
         if same {
             self.best = plan;
-            self.reached = report.virtual_time;
+            self.best_duration = report.virtual_time;
         }
 
         same
     }
 
     fn is_admissible(&self, candidate: &Plan) -> bool {
-        has_valid_ranges(candidate) && (!self.is_stuck() || recovery_time(candidate) >= self.recovery_time)
+        if self.is_stuck() && recovery_time(candidate) < self.recovery_time {
+            return false;
+        }
+        has_valid_ranges(candidate)
     }
 
     pub(super) fn remove_unneeded_parts(&mut self) {
@@ -144,8 +155,9 @@ impl<'a> Search<'a> {
         if self.is_stuck() {
             return;
         }
-        let reached = round_up(self.reached);
-        let safety = if self.best.liveness.is_zero() { reached.min(self.best.safety) } else { reached };
+        let best_duration = round_up_to_millis(self.best_duration);
+        let safety =
+            if self.best.liveness.is_zero() { best_duration.min(self.best.safety) } else { best_duration };
         self.keep(&Plan { safety, liveness: Duration::ZERO, ..self.best.clone() });
     }
 
@@ -161,8 +173,10 @@ impl<'a> Search<'a> {
 
     /// A stuck plan keeps its nodes, because a smaller cluster may be stuck for being too small.
     fn drop_nodes(&mut self) {
-        let nodes = if self.is_stuck() { 0 } else { self.best.nodes };
-        for node in (1..=u64::from(nodes)).rev().map(NodeId) {
+        if self.is_stuck() {
+            return;
+        }
+        for node in (1..=u64::from(self.best.nodes)).rev().map(NodeId) {
             if self.best.nodes > 1 {
                 self.keep(&without_node(&self.best, node));
             }
@@ -193,6 +207,6 @@ fn recovery_time(plan: &Plan) -> Duration {
     plan.safety.saturating_add(plan.liveness).saturating_sub(last.max(plan.safety))
 }
 
-fn round_up(span: Duration) -> Duration {
+fn round_up_to_millis(span: Duration) -> Duration {
     Duration::from_millis(u64::try_from(span.as_micros().div_ceil(1_000)).unwrap_or(u64::MAX))
 }

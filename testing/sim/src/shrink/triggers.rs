@@ -10,20 +10,18 @@ use crate::{
 };
 
 impl Search<'_> {
-    /// Triggers each fault by the last thing that one of its nodes did before, or by the next one.
+    /// Tries to trigger each timed fault by a record, event or message of one of its nodes instead: the last
+    /// one before the fault, or the first one after it.
     pub(super) fn prefer_triggers(&mut self) {
-        for fault in 0..self.best.faults.len() {
-            let Some((Trigger::At(at), fault_kind)) = self.best.faults.get(fault).copied() else { continue };
+        for index in 0..self.best.faults.len() {
+            let Some((Trigger::At(at), fault)) = self.best.faults.get(index).copied() else { continue };
             let activity = self.subject.activity_before(&self.best, at);
-            let candidates = named_nodes(fault_kind)
-                .iter()
-                .filter_map(|node| Some((node, *activity.get(node_index(node))?)));
+            let candidates =
+                named_nodes(fault).iter().filter_map(|node| Some((node, *activity.get(node_index(node))?)));
 
             for trigger in candidates.flat_map(|(node, activity)| activity.adjacent_triggers(node)) {
                 let mut candidate = self.best.clone();
-                if let Some(planned) = candidate.faults.get_mut(fault) {
-                    planned.0 = trigger;
-                }
+                candidate.faults[index] = (trigger, fault);
                 if self.keep(&candidate) {
                     break;
                 }

@@ -80,6 +80,7 @@ pub fn changes_only_what_is_involved<V: Changing>(values: &V, g: &mut Gen) -> Re
     })
 }
 
+/// How many queries are compared for each change.
 const QUESTIONS: usize = 8;
 
 /// Monotonicity: a larger argument never gives a smaller result.
@@ -92,7 +93,8 @@ pub fn answers_never_fall<V: Rising>(values: &V, g: &mut Gen) -> Result<Finding,
         let one = values.argument(g, &value);
         let other = values.argument(g, &value);
         let (low, high) = if one <= other { (one, other) } else { (other, one) };
-        if low > high || low.partial_cmp(&high).is_none() {
+        let are_ordered = low <= high;
+        if !are_ordered {
             return Ok(false);
         }
 

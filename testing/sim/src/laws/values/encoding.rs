@@ -28,8 +28,8 @@ pub trait Coded: Values<Value: Hash> {
 pub fn encodings_return<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let value = values.value(g);
-        let back = values.decode(&values.encode(&value));
-        ensure(back.as_ref() == Some(&value), || format!("{value:?} round-trips to {back:?}"))?;
+        let decoded = values.decode(&values.encode(&value));
+        ensure(decoded.as_ref() == Some(&value), || format!("{value:?} round-trips to {decoded:?}"))?;
         Ok(true)
     })
 }
@@ -41,9 +41,9 @@ pub fn encodings_return<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, St
 /// Returns the values for which this fails.
 pub fn equal_values_encode_alike<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
-        let (value, again) = equal_pair(values, g)?;
+        let (value, remade_value) = equal_pair(values, g)?;
         let other = values.near(g, &value);
-        for other in [again, other] {
+        for other in [remade_value, other] {
             let equal = value == other;
             let alike = values.encode(&value) == values.encode(&other);
             ensure(equal == alike, || {
@@ -61,9 +61,9 @@ pub fn equal_values_encode_alike<V: Coded>(values: &V, g: &mut Gen) -> Result<Fi
 /// Returns the values for which this fails.
 pub fn equal_values_hash_alike<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
-        let (value, again) = equal_pair(values, g)?;
+        let (value, remade_value) = equal_pair(values, g)?;
         let other = values.near(g, &value);
-        for other in [again, other].into_iter().filter(|other| *other == value) {
+        for other in [remade_value, other].into_iter().filter(|other| *other == value) {
             ensure(hash(&value) == hash(&other), || {
                 format!("{value:?} and {other:?} are equal and hash to different values")
             })?;
@@ -80,9 +80,9 @@ pub fn decoding_is_total<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, S
     cases(g, |g| {
         let bytes = corrupted(values, g);
         let Some(value) = values.decode(&bytes) else { return Ok(true) };
-        let back = values.decode(&values.encode(&value));
-        ensure(back.as_ref() == Some(&value), || {
-            format!("{bytes:02x?} decode to {value:?}, which round-trips to {back:?}")
+        let decoded = values.decode(&values.encode(&value));
+        ensure(decoded.as_ref() == Some(&value), || {
+            format!("{bytes:02x?} decode to {value:?}, which round-trips to {decoded:?}")
         })?;
         Ok(true)
     })
@@ -103,12 +103,16 @@ pub fn decoding_is_strict<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, 
     })
 }
 
+/// A value, and an equal one that was constructed differently.
 fn equal_pair<V: Coded>(values: &V, g: &mut Gen) -> Result<(V::Value, V::Value), String> {
     let value = values.value(g);
-    let again = values.remade(g, &value);
-    ensure(again == value, || format!("{value:?}, constructed differently, is {again:?}"))?;
-    Ok((value, again))
+    let remade_value = values.remade(g, &value);
+    ensure(remade_value == value, || format!("{value:?}, constructed differently, is {remade_value:?}"))?;
+    Ok((value, remade_value))
 }
+
+/// Bytes at the boundaries of lengths, signs and variable-length integers.
+const BOUNDARY_BYTES: [u8; 4] = [0, 1, 0x80, 0xff];
 
 /// An encoding with a byte changed, inserted, removed or repeated, or truncated or extended; or random bytes.
 fn corrupted<V: Coded>(values: &V, g: &mut Gen) -> Vec<u8> {
@@ -116,16 +120,20 @@ fn corrupted<V: Coded>(values: &V, g: &mut Gen) -> Vec<u8> {
     let mut bytes = values.encode(&value);
     for _ in 0..=below(g, 2) {
         let at = usize::try_from(below(g, bytes.len() as u64)).unwrap_or(0);
-        let some = u8::arbitrary(g);
+        let random_byte = u8::arbitrary(g);
         match below(g, 8) {
             0 => bytes.truncate(at),
-            1 => bytes.insert(at, some),
-            2 => bytes.push(if below(g, 2) == 0 { 0 } else { some }),
-            3 if at < bytes.len() => drop(bytes.remove(at)),
+            1 => bytes.insert(at, random_byte),
+            2 => bytes.push(if below(g, 2) == 0 { 0 } else { random_byte }),
+            3 if at < bytes.len() => {
+                bytes.remove(at);
+            }
             4 => bytes.extend_from_within(at..),
             5 => bytes = (0..below(g, 24)).map(|_| u8::arbitrary(g)).collect(),
-            6 if at < bytes.len() => bytes[at] = [0, 1, 0x80, 0xff][usize::from(some % 4)],
-            _ if at < bytes.len() => bytes[at] ^= 1 << (some % 8),
+            6 if at < bytes.len() => {
+                bytes[at] = BOUNDARY_BYTES[usize::from(random_byte) % BOUNDARY_BYTES.len()];
+            }
+            _ if at < bytes.len() => bytes[at] ^= 1 << (random_byte % 8),
             _ => {}
         }
     }

@@ -192,8 +192,10 @@ fn associative<V: Lattice>(
     })
 }
 
-/// Checks that a value is a bound on both sides and that no other one is closer. It compares with the values
-/// themselves and with related ones.
+/// Checks that the result of `operation` bounds both operands, and that no other bound is tighter. The
+/// candidates for that are the operands themselves and related values.
+///
+/// `within(x, bound)` is `x ≤ bound` for a join, and `x ≥ bound` for a meet.
 fn bound<V: Lattice>(
     values: &V,
     g: &mut Gen,
@@ -209,11 +211,11 @@ fn bound<V: Lattice>(
             format!("the {name} of {a:?} and {b:?}, {found:?}, is not a bound of both")
         })?;
 
-        let by_a = values.near(g, &a);
-        let by_b = values.near(g, &b);
-        let by_found = values.near(g, &found);
-        let further = values.near(g, &by_a);
-        let others = [a.clone(), b.clone(), by_a, by_b, by_found, further, values.value(g)];
+        let near_a = values.near(g, &a);
+        let near_b = values.near(g, &b);
+        let near_found = values.near(g, &found);
+        let further = values.near(g, &near_a);
+        let others = [a.clone(), b.clone(), near_a, near_b, near_found, further, values.value(g)];
         let mut premise_met = false;
 
         for other in others.iter().filter(|other| within(values, &a, other) && within(values, &b, other)) {

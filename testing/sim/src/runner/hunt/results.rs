@@ -7,7 +7,7 @@ use core::{fmt, time::Duration};
 pub enum Catch {
     /// An invariant was violated.
     Violated(&'static str),
-    /// The healed core did not recover, according to this invariant.
+    /// The healed nodes did not recover, according to this invariant.
     Stuck(&'static str),
     /// The plan destroyed more disks than the subject claims to tolerate. Generators should not make such
     /// plans, so this never counts as a catch.
@@ -69,6 +69,7 @@ impl Bag {
         Self { generator: generator.to_owned(), caught, seeds, took, missed: 0 }
     }
 
+    /// Records a successful hunt: what caught the bug, after how many seeds, and after how much time.
     pub(super) fn note(&mut self, by: Catch, seeds: Option<u64>, took: Duration) {
         *self.caught.entry(by).or_default() += 1;
         self.seeds.extend(seeds);
@@ -93,11 +94,6 @@ impl Bag {
     /// The median time.
     pub fn median_took(&self) -> Option<Duration> {
         median(&self.took)
-    }
-
-    /// Orders by fewer failed hunts first, then by fewer seeds.
-    pub(super) fn order(&self) -> (bool, usize, Option<u64>) {
-        (self.times() == 0, self.missed, self.median_seeds())
     }
 }
 

@@ -18,6 +18,7 @@ pub struct Row {
     pub bug: String,
     /// One result per generator, or a single one for a property test or a scenario test.
     pub bags: Vec<Bag>,
+    /// The invariants that may catch the bug. If this is empty, any may.
     demanded: Vec<&'static str>,
 }
 
@@ -40,8 +41,9 @@ impl Row {
         self.bags.iter().find(|bag| bag.generator == generator)
     }
 
+    /// Among the generators that caught the bug, the one with the fewest misses, and then the fewest seeds.
     fn fastest(&self) -> Option<&Bag> {
-        self.bags.iter().filter(|bag| bag.times() > 0).min_by_key(|bag| bag.order())
+        self.bags.iter().filter(|bag| bag.times() > 0).min_by_key(|bag| (bag.missed, bag.median_seeds()))
     }
 
     fn unexpected_catches(&self) -> Vec<Catch> {
@@ -80,14 +82,19 @@ impl Hunted {
         Self { rows, generators }
     }
 
+    /// Returns an error if a bug survived, or was caught by something unexpected.
     pub(super) fn judged(self) -> Result<Self, Box<Escaped>> {
-        let survived = self.rows.iter().filter(|row| row.fastest().is_none());
-        let survived: Vec<_> = survived.map(|row| row.bug.clone()).collect();
-        let otherwise = self
-            .rows
-            .iter()
-            .flat_map(|row| row.unexpected_catches().into_iter().map(|by| (row.bug.clone(), by)));
-        let otherwise: Vec<_> = otherwise.collect();
+        let mut survived = Vec::new();
+        let mut otherwise = Vec::new();
+        for row in &self.rows {
+            if row.fastest().is_none() {
+                survived.push(row.bug.clone());
+            }
+            for catch in row.unexpected_catches() {
+                otherwise.push((row.bug.clone(), catch));
+            }
+        }
+
         if survived.is_empty() && otherwise.is_empty() {
             Ok(self)
         } else {
@@ -110,26 +117,38 @@ impl Hunted {
     /// For each bug that was hunted in plans, and each generator: the median number of seeds, the median
     /// milliseconds and, if some hunts failed, the number of hunts.
     pub fn matrix(&self) -> String {
-        let rows: Vec<_> =
-            self.rows.iter().filter(|row| row.bags.iter().any(|bag| !bag.generator.is_empty())).collect();
-        let head = [vec!["seeds in ms (caught/hunts)".to_owned()], self.generators.clone()].concat();
-        let cells = rows.iter().map(|row| {
-            let cells =
-                self.generators.iter().map(|generator| row.bag(generator).map(cell).unwrap_or_default());
-            core::iter::once(row.bug.clone()).chain(cells).collect()
-        });
+        let mut header = vec!["seeds in ms (caught/hunts)".to_owned()];
+        header.extend(self.generators.iter().cloned());
 
-        let lines: Vec<Vec<String>> = core::iter::once(head).chain(cells).collect();
-        let widths: Vec<usize> = (0..=self.generators.len())
-            .map(|column| {
-                lines.iter().filter_map(|line| line.get(column)).map(String::len).max().unwrap_or(0)
-            })
-            .collect();
-        lines.iter().fold(String::new(), |matrix, line| {
-            let cells = line.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
-            matrix + cells.collect::<Vec<_>>().join("  ").trim_end() + "\n"
-        })
+        let mut lines = vec![header];
+        for row in &self.rows {
+            let is_hunted_in_plans = row.bags.iter().any(|bag| !bag.generator.is_empty());
+            if !is_hunted_in_plans {
+                continue;
+            }
+
+            let mut line = vec![row.bug.clone()];
+            line.extend(
+                self.generators.iter().map(|generator| row.bag(generator).map(cell).unwrap_or_default()),
+            );
+            lines.push(line);
+        }
+
+        align_columns(&lines)
     }
+}
+
+/// Prints lines of cells, and pads each cell to the width of its column.
+fn align_columns(lines: &[Vec<String>]) -> String {
+    let width_of = |column: usize| lines.iter().map(|line| line[column].len()).max().unwrap_or(0);
+    let mut text = String::new();
+    for line in lines {
+        let cells =
+            line.iter().enumerate().map(|(column, cell)| format!("{cell:<width$}", width = width_of(column)));
+        text.push_str(cells.collect::<Vec<_>>().join("  ").trim_end());
+        text.push('\n');
+    }
+    text
 }
 
 fn cell(bag: &Bag) -> String {
@@ -143,7 +162,11 @@ fn millis(took: Duration) -> String {
     if millis < 0.01 {
         return "<0.01".to_owned();
     }
-    let decimals = if millis < 1.0 { 2 } else { usize::from(millis < 10.0) };
+    let decimals = match millis {
+        ..1.0 => 2,
+        ..10.0 => 1,
+        _ => 0,
+    };
     format!("{millis:.decimals$}")
 }
 
