@@ -67,14 +67,26 @@ use quorate_sim::{
     Bandwidth, Bounds, Endurance, Invariant, Marks, NodeSet, Plan, Step, Subject, View, generate,
 };
 
+use crate::streams;
+
 pub use self::server::{Request, Server};
 
 /// How many simulated bytes one real byte of content stands for.
 const SCALE: usize = 1_024;
-/// The default of 256 MiB.
+/// The limit on a log. Scaled, it is the default of 256 MiB.
 pub const LOG_BYTES_MAX: usize = 256 << 10;
 /// The size of a snapshot's chunks, and of the largest proposal.
 pub const CHUNK_BYTES: usize = 1_024;
+/// The limit on a batch, which is one chunk and its overhead.
+const BATCH_BYTES_MAX: usize = CHUNK_BYTES + 300;
+/// The limit on what is in flight to one follower.
+const INFLIGHT_BYTES_MAX: usize = 8 * CHUNK_BYTES;
+/// The simulated size of a message or record without content.
+const OVERHEAD_BYTES: usize = 100;
+/// The sizes of the state that a plan can draw. Scaled, they are 64 MiB, 1 GiB and 2 GiB.
+const STATE_BYTES: [usize; 3] = [64 << 10, 1 << 20, 2 << 20];
+const LINK_BYTES_PER_SECOND: u64 = 100 << 20;
+const DISK_BYTES_PER_SECOND: u64 = 1 << 30;
 /// Nodes n1 to n3 are the initial members. This one joins during the endurance phase.
 pub const JOINING: NodeId = NodeId(4);
 
@@ -132,16 +144,18 @@ pub struct Progress {
     pub has_joined: bool,
 }
 
-/// What an event of the log says.
+/// An event of either log, reduced to what this cluster needs.
 #[derive(Clone, Debug)]
 pub enum Meaning {
     /// The index of the first entry, and each entry's proposal if it has one.
     Committed(u64, Vec<Option<Bytes>>),
     /// The first chunk of the snapshot.
     Restore(Bytes),
+    /// The proposal with this tag has succeeded.
     Proposed(Tag),
     /// Any other outcome of a command.
     Ended(Tag),
+    /// The node has become the leader.
     Leads,
     Other,
 }
@@ -152,6 +166,7 @@ pub struct Settings {
     pub id: NodeId,
     /// The initial members, or the contacts of the joining node.
     pub voters: Vec<NodeId>,
+    /// The size of the application's state, and so of a snapshot.
     pub state_bytes: usize,
     pub log_keep_entries: u64,
     pub has_checkpoints: bool,
@@ -161,8 +176,8 @@ pub struct Settings {
 
 impl Settings {
     fn of(id: NodeId, plan: &Plan) -> Self {
-        let mut rng = Rng::new(plan.seed).fork(0x7365_7474);
-        let state_bytes = [64 << 10, 1 << 20, 2 << 20][usize::try_from(rng.below(3)).unwrap_or(0)];
+        let mut rng = Rng::new(plan.seed).fork(streams::ENDURANCE_SETTINGS);
+        let state_bytes = STATE_BYTES[usize::try_from(rng.below(3)).unwrap_or(0)];
         let log_keep_entries = 4 * rng.below(2);
         let contact = NodeId(1 + rng.below(3));
         let options = rng.draw();
@@ -229,9 +244,7 @@ impl<L: Log + 'static> Subject for Cluster<L> {
 
     fn tag_of(&self, event: &L::Event) -> Option<Tag> {
         match L::meaning(event) {
-            Meaning::Proposed(tag) | Meaning::Ended(tag) => {
-                Some(tag).filter(|tag| *tag != server::INTERNAL_TAG)
-            }
+            Meaning::Proposed(tag) | Meaning::Ended(tag) if tag != server::INTERNAL_TAG => Some(tag),
             _ => None,
         }
     }
@@ -249,15 +262,15 @@ impl<L: Log + 'static> Subject for Cluster<L> {
     }
 
     fn bandwidth(&self, _: &Plan) -> Bandwidth {
-        Bandwidth::default().link(100 << 20).disk(1 << 30)
+        Bandwidth::default().link(LINK_BYTES_PER_SECOND).disk(DISK_BYTES_PER_SECOND)
     }
 
     fn message_bytes(&self, message: &L::Message) -> usize {
-        100 + SCALE * L::message_content(message)
+        OVERHEAD_BYTES + SCALE * L::message_content(message)
     }
 
     fn record_bytes(&self, record: &L::Record) -> usize {
-        100 + SCALE * L::record_content(record)
+        OVERHEAD_BYTES + SCALE * L::record_content(record)
     }
 
     fn endurance(&self, _: &Plan) -> Option<Endurance> {
@@ -291,6 +304,7 @@ impl<L: Log + 'static> Subject for Cluster<L> {
     }
 }
 
+/// Checks that every healthy node treats [`JOINING`] as a voter, and lacks at most `lag_max` entries.
 fn caught_up<L: Log + 'static>(view: &View<'_, Cluster<L>>, lag_max: u64) -> Result<(), String> {
     let core = || view.core().iter().filter_map(|id| Some((id, view.node(id)?.machine()?)));
     let latest = core().map(|(_, server)| server.applied).max().unwrap_or(0);

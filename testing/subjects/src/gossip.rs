@@ -16,8 +16,8 @@ use litemap::LiteMap;
 use quorate_gossip::{Command, Config, Event};
 use quorate_machine::{Chance, NodeId, Rng, Tag, Time};
 use quorate_sim::{
-    Answers, App, Bounds, Fault, Invariant, Marks, NetworkPlan, NodeSet, Plan, Portrait, Step, Subject,
-    Trigger, View, generate,
+    Answers, App, Bounds, Fault, Invariant, Marks, NodeSet, Plan, Portrait, Step, Subject, Trigger, View,
+    generate,
 };
 
 pub use self::driver::Driven;
@@ -26,9 +26,20 @@ use self::{
     keys::Keys,
     steady::{Detected, Steady, Traffic},
 };
+use crate::streams;
 
 const PROBE_TIMEOUT: Duration = Duration::from_millis(40);
 const GOSSIP_EVERY: Duration = Duration::from_millis(20);
+/// The smaller of the two limits on messages that a plan can draw.
+const SMALL_MESSAGE_BYTES_MAX: usize = 1_100;
+const LARGE_MESSAGE_BYTES_MAX: usize = 1_200;
+/// How many jobs each write of a client starts. A *job* publishes a key, and soon deletes it again.
+const JOBS_PER_WRITE: u64 = 6;
+
+// The topics of `shared_choice`.
+const MESSAGE_SIZE_TOPIC: u64 = 0;
+const JOBS_TOPIC: u64 = 1;
+const TUNING_TOPIC: u64 = 2;
 
 /// Members that discover each other, publish values, broadcast messages and leave.
 #[derive(Clone, Copy, Debug, Default)]
@@ -121,22 +132,26 @@ fn seed_nodes(plan: &Plan) -> impl Iterator<Item = NodeId> {
 
 /// A choice among `count` that is the same for all nodes of a plan, and independent for each `topic`.
 fn shared_choice(plan: &Plan, topic: u64, count: u64) -> u64 {
-    Rng::new(plan.seed).fork(0x6f70_7473).fork(topic).below(count)
+    Rng::new(plan.seed).fork(streams::SHARED_OPTIONS).fork(topic).below(count)
 }
 
 fn message_bytes_max(plan: &Plan) -> usize {
-    if shared_choice(plan, 0, 2) == 0 { 1_100 } else { 1_200 }
+    if shared_choice(plan, MESSAGE_SIZE_TOPIC, 2) == 0 {
+        SMALL_MESSAGE_BYTES_MAX
+    } else {
+        LARGE_MESSAGE_BYTES_MAX
+    }
 }
 
 /// Whether the members publish short-lived keys, and most of them let tombstones expire.
 fn has_jobs(plan: &Plan) -> bool {
-    shared_choice(plan, 1, 3) == 0
+    shared_choice(plan, JOBS_TOPIC, 3) == 0
 }
 
 /// Draws the options. They differ between the nodes, as during a rolling restart with new settings.
 fn with_random_options(mut config: Config, id: NodeId, plan: &Plan) -> Config {
-    let mut rng = Rng::new(plan.seed).fork(0x7475_6e65).fork(id.0);
-    if shared_choice(plan, 2, 2) == 0 {
+    let mut rng = Rng::new(plan.seed).fork(streams::NODE_OPTIONS).fork(id.0);
+    if shared_choice(plan, TUNING_TOPIC, 2) == 0 {
         config = options::with(config, "fanout", 1 + rng.below(7));
         config = options::with(config, "indirect_probes", rng.below(6));
         config = options::with(config, "suspicion_multiplier", 1 + rng.below(6));
@@ -193,7 +208,7 @@ impl App<Driven> for Member {
         if let Command::Tell(message) = command {
             self.broadcasts.insert(tag, message.clone());
         } else if self.has_jobs && matches!(command, Command::Set { .. }) {
-            for nth in 0..6 {
+            for nth in 0..JOBS_PER_WRITE {
                 let key = keys::job(k, nth);
                 let start = Duration::from_millis(120 * nth);
                 let end = start + Duration::from_millis(40 + 100 * (k % 3));
@@ -213,7 +228,10 @@ impl App<Driven> for Member {
 /// Fault schedules with every kind of fault. Some have many short faults, some partition the cluster for a
 /// long time, and some have steady writes.
 pub fn plan(seed: u64) -> Plan {
-    let mut plan = Steady::of(seed).map_or_else(|| any_plan(seed), |steady| steady.plan(seed));
+    let mut plan = match Steady::of(seed) {
+        Some(steady) => steady.plan(seed),
+        None => random_plan(seed),
+    };
     if loses_most(&plan) {
         plan.liveness = Duration::ZERO;
     }
@@ -222,12 +240,13 @@ pub fn plan(seed: u64) -> Plan {
 
 /// Whether bursts lose more messages than they deliver. On such a network, a group need not agree.
 fn loses_most(plan: &Plan) -> bool {
+    // A link is in a burst for `begin / end` of the time that it is outside one.
     let burst = plan.network.burst;
     u64::from(burst.begin.as_ppm()) * u64::from(burst.loss.as_ppm())
         > u64::from(burst.end.as_ppm()) * 1_000_000
 }
 
-fn any_plan(seed: u64) -> Plan {
+fn random_plan(seed: u64) -> Plan {
     let bounds = Bounds { nodes: 1..=8, latency_max: Duration::from_millis(10), ..Bounds::default() };
     match seed % 4 {
         0 | 1 => generate::mix(seed, &bounds),
@@ -241,14 +260,13 @@ fn any_plan(seed: u64) -> Plan {
 /// Splits the group into halves that consider each other down. In some plans they also forget each other.
 fn split(seed: u64, bounds: &Bounds) -> Plan {
     let mut plan = generate::calm(seed, &Bounds { safety: Duration::from_secs(8), ..bounds.clone() });
-    let mut rng = Rng::new(seed).fork(0x7370_6c69);
+    let mut rng = Rng::new(seed).fork(streams::SPLIT_PLAN);
     let all = NodeSet::first(plan.nodes);
     let from: NodeSet = all.iter().filter(|node| node.0 % 2 == 0).collect();
     let to = from.iter().fold(all, NodeSet::without);
     let span = rng.span(Duration::from_secs(3)..Duration::from_secs(7));
-    plan.faults
-        .push((Trigger::At(Time::ZERO + Duration::from_secs(1)), Fault::Cut { from, to, both: true, span }));
-    plan.network =
-        NetworkPlan { loss: Chance::ppm(u32::try_from(rng.below(100_000)).unwrap_or(0)), ..plan.network };
+    let at = Trigger::At(Time::ZERO + Duration::from_secs(1));
+    plan.faults.push((at, Fault::Cut { from, to, both: true, span }));
+    plan.network.loss = Chance::ppm(u32::try_from(rng.below(100_000)).unwrap_or(0));
     plan
 }

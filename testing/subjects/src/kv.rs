@@ -29,9 +29,10 @@ pub struct Kv;
 /// Every write appends its number to this key. A number that occurs twice was applied twice.
 const AUDIT_KEY: &[u8] = b"trail";
 const KEYS: u64 = 3;
+/// The only coverage mark.
 const IN_BATCHES: &str = "a snapshot was written to disk in several lots";
 /// The key that clients read from a dump.
-const DUMPED: u64 = 0;
+const DUMPED_KEY: u64 = 0;
 
 /// The operations on a key, with their results.
 type Op = Call<KvOp<u64>, KvRet>;
@@ -62,14 +63,15 @@ impl Subject for Kv {
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
         let key = rng.below(KEYS);
         let value = format!("{k},");
+        // The wall-clock time of the commands advances by 5 ms each.
         let at_ms = 1_000_000 + k * 5;
         let operation = match rng.below(10) {
             0 => return Command::Read { at_ms, queries: vec![Query::Dump] },
-            1..4 => return Command::Read { at_ms, queries: vec![Query::Get { key: name(key) }] },
+            1..4 => return Command::Read { at_ms, queries: vec![Query::Get { key: key_name(key) }] },
             4..7 => set(key, value, Condition::Always),
-            7 => Operation::Append { key: name(key), tail: value.into() },
+            7 => Operation::Append { key: key_name(key), tail: value.into() },
             8 => set(key, value, Condition::Absent),
-            _ => Operation::Del { keys: vec![name(key)] },
+            _ => Operation::Del { keys: vec![key_name(key)] },
         };
 
         let expiring = (rng.below(3) == 0).then(set_expiring_key);
@@ -118,13 +120,13 @@ impl Subject for Kv {
     }
 }
 
-fn name(key: u64) -> Bytes {
+fn key_name(key: u64) -> Bytes {
     key.to_string().into()
 }
 
 fn set(key: u64, value: String, condition: Condition) -> Operation {
     let answer = if condition == Condition::Absent { SetAnswer::Flag } else { SetAnswer::Status };
-    Operation::Set(Set { key: name(key), value: value.into(), condition, expiry: Expiry::Never, answer })
+    Operation::Set(Set { key: key_name(key), value: value.into(), condition, expiry: Expiry::Never, answer })
 }
 
 /// A key that expires soon, so that leaders send ticks.
@@ -143,8 +145,8 @@ fn text(value: &[u8]) -> String {
     String::from_utf8(value.to_vec()).unwrap()
 }
 
-fn number(name: &[u8]) -> u64 {
-    text(name).parse().unwrap()
+fn number(digits: &[u8]) -> u64 {
+    text(digits).parse().unwrap()
 }
 
 /// Records what the clients of one node did and saw.
@@ -158,7 +160,7 @@ fn operation_of(command: &Command) -> Option<KvOp<u64>> {
     Some(match command {
         Command::Read { queries, .. } => match &queries[0] {
             Query::Get { key } => KvOp::Get(number(key)),
-            Query::Dump => KvOp::Get(DUMPED),
+            Query::Dump => KvOp::Get(DUMPED_KEY),
             other => panic!("{other:?} is not asked here"),
         },
         Command::Write { operations, .. } => match operations.last() {
@@ -185,7 +187,7 @@ fn result_of(op: &KvOp<u64>, replies: &[Reply]) -> KvRet {
                 other => panic!("{other:?} is no part of a dump"),
             });
             let store = Store::restore(&parts.collect::<Vec<_>>()).unwrap();
-            result_of(op, &[store.answer(&Query::Get { key: name(*key) }, 0)])
+            result_of(op, &[store.answer(&Query::Get { key: key_name(*key) }, 0)])
         }
         (KvOp::Cas { .. }, Some(Reply::Integer(swapped))) => KvRet::Swapped(*swapped == 1),
         (KvOp::Put(..), Some(Reply::Simple(_)))
@@ -240,9 +242,9 @@ impl Invariant<Kv> for OncePerCommand {
         let audit = Query::Get { key: AUDIT_KEY.into() };
         let Reply::Bulk(audit) = core.store().answer(&audit, 0) else { return Ok(()) };
         let mut seen = BTreeSet::new();
-        let mut marks = audit.split(|byte| *byte == b';').filter(|mark| !mark.is_empty());
-        match marks.find(|mark| !seen.insert(*mark)) {
-            Some(mark) => Err(format!("{} has command {} twice", step.node, number(mark))),
+        let mut commands = audit.split(|byte| *byte == b';').filter(|command| !command.is_empty());
+        match commands.find(|command| !seen.insert(*command)) {
+            Some(command) => Err(format!("{} has command {} twice", step.node, number(command))),
             None => Ok(()),
         }
     }

@@ -6,13 +6,16 @@ use core::time::Duration;
 use quorate_machine::{Chance, NodeId, Rng, Time};
 use quorate_sim::{Bounds, Fault, Loss, NodeSet, Plan, Trigger, Who, generate};
 
+use crate::streams;
+
 pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(300);
 pub const HEARTBEAT: Duration = Duration::from_millis(50);
 pub const DISK_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Chooses one of several limits by the plan's seed, so that the tests reach the small ones.
+/// Returns a function that chooses one of several limits by the plan's seed, so that the tests reach the
+/// small ones. List the smallest first.
 pub fn limits(plan: &Plan) -> impl FnMut(&[usize]) -> usize {
-    let mut rng = Rng::new(plan.seed).fork(0x636f_6e66);
+    let mut rng = Rng::new(plan.seed).fork(streams::LIMITS);
     let is_tight = has_tight_limits(plan);
     move |choices| {
         let nth = if is_tight && rng.below(3) > 0 { 0 } else { rng.below(choices.len() as u64) };
@@ -20,12 +23,12 @@ pub fn limits(plan: &Plan) -> impl FnMut(&[usize]) -> usize {
     }
 }
 
-/// The upper half of the seeds of plans with tight limits.
+/// A plan has tight limits if the upper 32 bits of its seed have this arbitrary value.
 const TIGHT: u64 = 0x7469_6768;
 
 /// A seed for which [`has_tight_limits`] holds.
 pub const fn with_tight_limits(seed: u64) -> u64 {
-    TIGHT << 32 | seed & 0xffff_ffff
+    (TIGHT << 32) | (seed & 0xffff_ffff)
 }
 
 /// Whether most [`limits`] are the first choice, and the application takes a snapshot after almost every
@@ -34,11 +37,15 @@ pub const fn has_tight_limits(plan: &Plan) -> bool {
     plan.seed >> 32 == TIGHT
 }
 
+/// The limit on the log if a plan [has a short one](has_short_log).
+pub(crate) const SHORT_LOG_BYTES: usize = 700;
+
 /// Whether the log can hold only a few entries, so that the application must compact it often.
 pub fn has_short_log(plan: &Plan) -> bool {
-    Rng::new(plan.seed).fork(0x7368_6f72).below(4) == 0
+    Rng::new(plan.seed).fork(streams::SHORT_LOG).below(4) == 0
 }
 
+/// The simulator's default bounds, for one to five nodes.
 pub fn bounds() -> Bounds {
     Bounds { nodes: 1..=5, ..Bounds::default() }
 }
@@ -60,7 +67,7 @@ pub fn churn() -> Bounds {
 /// commands to all nodes. Deposed leaders accumulate unreplicated entries, and then meet new leaders. Clock
 /// drift is too large for any timing assumption to hold.
 pub fn tides(seed: u64) -> Plan {
-    let mut rng = Rng::new(seed).fork(0x7469_6465);
+    let mut rng = Rng::new(seed).fork(streams::TIDES_PLAN);
     let mut plan = generate::uniform(seed, &Bounds { faults_max: 6, commands_max: 300, ..churn() });
     plan.clocks.drift_ppm = u32::try_from(rng.below(500_000)).unwrap_or(0);
 
@@ -84,7 +91,7 @@ pub fn tides(seed: u64) -> Plan {
 /// A leader with a slow clock does not step down, and returns with a long divergent log. Old messages are
 /// replayed.
 pub fn siege(seed: u64) -> Plan {
-    let mut rng = Rng::new(seed).fork(0x7369_6567);
+    let mut rng = Rng::new(seed).fork(streams::SIEGE_PLAN);
     let mut plan = generate::calm(seed, &Bounds { commands_max: 400, nodes: 3..=4, ..churn() });
     plan.clocks.drift_ppm = u32::try_from(rng.below(450_000)).unwrap_or(0);
     if rng.below(2) == 0 {
@@ -100,7 +107,7 @@ pub fn siege(seed: u64) -> Plan {
     }
 
     let period = Duration::from_millis(300 + rng.below(700));
-    let pause = period * u32::try_from(rng.below(2)).unwrap_or(0);
+    let pause = if rng.below(2) == 0 { Duration::ZERO } else { period };
     let mut at = period;
     while at < plan.safety {
         let who = Who::Node(NodeId(1 + rng.below(u64::from(plan.nodes))));
@@ -114,7 +121,7 @@ pub fn siege(seed: u64) -> Plan {
 /// Partitions some nodes, and makes the clocks of the others jump, so that they elect a leader immediately.
 /// The old leader and its followers do not notice for another election timeout.
 pub fn leaps(seed: u64) -> Plan {
-    let mut rng = Rng::new(seed).fork(0x6c65_6170);
+    let mut rng = Rng::new(seed).fork(streams::LEAPS_PLAN);
     let mut plan = generate::calm(seed, &Bounds { commands_max: 400, nodes: 3..=5, ..churn() });
     let period = Duration::from_millis(400 + rng.below(800));
     let mut at = period;
@@ -141,7 +148,7 @@ pub fn leaps(seed: u64) -> Plan {
 /// Slow disks: syncs may take longer than an election, while leaders change. A node is then still writing one
 /// leader's entries when the next leader sends others. The cluster is not required to make progress.
 pub fn mire(seed: u64) -> Plan {
-    let mut rng = Rng::new(seed).fork(0x6d69_7265);
+    let mut rng = Rng::new(seed).fork(streams::MIRE_PLAN);
     let mut plan = if rng.below(2) == 0 { tides(seed) } else { leaps(seed) };
     let slowest = Duration::from_millis(50 + rng.below(700));
     plan.disk.sync = Duration::from_millis(1)..slowest;
@@ -153,7 +160,7 @@ pub fn mire(seed: u64) -> Plan {
 /// Processes that crash and restart quickly and often, while messages from and to their earlier instances are
 /// still in flight.
 pub fn mayflies(seed: u64) -> Plan {
-    let mut rng = Rng::new(seed).fork(0x6d61_7966);
+    let mut rng = Rng::new(seed).fork(streams::MAYFLIES_PLAN);
     let mut plan = generate::calm(seed, &Bounds { commands_max: 300, ..churn() });
     plan.network.replay = Chance::ppm(100_000);
     plan.network.replay_span = rng.span(Duration::from_millis(5)..Duration::from_millis(300));

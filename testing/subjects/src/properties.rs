@@ -13,6 +13,7 @@ use serde::{Serialize, de::DeserializeOwned};
 /// tiny, or the largest possible number.
 pub(crate) struct SettingsGenerator<'a> {
     g: &'a mut Gen,
+    /// Whether the settings are those of a replicated log.
     is_log: bool,
 }
 
@@ -27,7 +28,8 @@ impl<'a> SettingsGenerator<'a> {
     }
 
     pub(crate) fn number(&mut self, sensible: u64) -> u64 {
-        match below(self.g, if self.is_log { 40 } else { 16 }) {
+        let choices = if self.is_log { 40 } else { 16 };
+        match below(self.g, choices) {
             0 => 0,
             1 => 1,
             2 => u64::MAX,

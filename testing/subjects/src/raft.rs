@@ -75,6 +75,7 @@ mod api {
         LogId { term: entry.term, index }
     }
 
+    /// Whether the entry is a membership. This cluster has none.
     pub(super) const fn names_voters(_: &Entry) -> bool {
         false
     }
@@ -91,8 +92,8 @@ pub struct Cluster;
 /// The limit on the chunks of a snapshot, on all nodes.
 const CHUNKS_MAX: u32 = 20;
 
-/// A heartbeat or its response, and a query about the membership entries that a node supports, or its
-/// response.
+/// In each interval, an idle node sends a peer a heartbeat, and a query about the membership entries that the
+/// peer supports. The peer sends the two responses.
 const MESSAGES_PER_HEARTBEAT: u32 = 2;
 
 fn uncommitted_bytes(raft: &Raft) -> usize {
@@ -121,13 +122,13 @@ impl Protocol for Cluster {
             inflight_bytes_max: pick(&[1, 300, 100_000]),
             log_bytes_max: {
                 let usual = pick(&[4_000, 1_000_000]);
-                if plans::has_short_log(plan) { 700 } else { usual }
+                if plans::has_short_log(plan) { plans::SHORT_LOG_BYTES } else { usual }
             },
             outstanding_max: pick(&[4, 1_000]),
             snapshot_part_bytes_max: 24,
             // Enough memory for any state, but not for as many chunks as some nodes split it into.
             snapshot_parts_max: CHUNKS_MAX,
-            log_keep_entries: [0, 1, 5][pick(&[0, 1, 2])],
+            log_keep_entries: pick(&[0, 1, 5]) as u64,
             applied,
             ..Config::new(id, voters(plan))
         }
@@ -155,15 +156,18 @@ impl Protocol for Cluster {
     }
 }
 
-/// The checkpoint may have a later snapshot than the records, instead of the entries up to there.
+/// Whether a node recovers equally well from these two images. The checkpoint may have a later snapshot than
+/// the records, instead of the entries up to there.
 #[cfg(feature = "raft")]
 pub(crate) fn are_equivalent(checkpoint: &api::Image, records: &api::Image) -> bool {
-    let covered = checkpoint.base.index.distance_from(records.base.index);
-    let rest = records.entries.iter().skip(usize::try_from(covered).unwrap_or(usize::MAX));
-    let upto = |image: &api::Image| image.snapshot.as_ref().map(|snapshot| snapshot.last.index);
-    (checkpoint.incarnation, checkpoint.term, checkpoint.vote)
-        == (records.incarnation, records.term, records.vote)
-        && checkpoint.last() == records.last()
-        && checkpoint.entries.iter().eq(rest)
-        && upto(checkpoint) >= upto(records)
+    let has_same_vote = checkpoint.incarnation == records.incarnation
+        && checkpoint.term == records.term
+        && checkpoint.vote == records.vote;
+
+    let compacted = checkpoint.base.index.distance_from(records.base.index);
+    let remaining = records.entries.iter().skip(usize::try_from(compacted).unwrap_or(usize::MAX));
+    let has_same_log = checkpoint.last() == records.last() && checkpoint.entries.iter().eq(remaining);
+
+    let snapshot_end = |image: &api::Image| image.snapshot.as_ref().map(|snapshot| snapshot.last.index);
+    has_same_vote && has_same_log && snapshot_end(checkpoint) >= snapshot_end(records)
 }

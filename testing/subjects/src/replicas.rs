@@ -18,6 +18,8 @@ use quorate_sim::{
     export::{Exported, Value},
 };
 
+use crate::streams;
+
 /// An operation on a register, with the version that was written or read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Op {
@@ -73,6 +75,7 @@ pub struct Replicas {
     pub steps: Option<u64>,
 }
 
+/// The number of sessions that move from node to node.
 pub const SESSIONS: u64 = 4;
 pub const KEYS: u64 = 2;
 /// Commands from this number on are reads, one key after the other.
@@ -118,9 +121,13 @@ impl Subject for Replicas {
 #[derive(Debug, Default)]
 pub struct Sessions {
     roams: bool,
+    /// The numbers of this node's sessions begin after this one.
     first: u64,
+    /// How many sessions have begun on this node.
     begun: u64,
+    /// The sessions that wait for no answer.
     idle: BTreeSet<u64>,
+    /// The session and the operation of each command without an answer.
     open: BTreeMap<Tag, (u64, Access<u64, u64>)>,
 }
 
@@ -136,11 +143,11 @@ impl App<Replica> for Sessions {
     ) {
         let session = if self.roams {
             k % SESSIONS
+        } else if let Some(session) = self.idle.pop_first() {
+            session
         } else {
-            self.idle.pop_first().unwrap_or_else(|| {
-                self.begun += 1;
-                self.first + self.begun
-            })
+            self.begun += 1;
+            self.first + self.begun
         };
 
         self.open.insert(tag, (session, access.clone()));
@@ -185,10 +192,16 @@ pub fn history(replicas: &Replicas, plan: &Plan) -> History<Op> {
 /// The history as session operations on versions. A read covers all versions of its key up to the one that it
 /// found, since these come earlier in the replicas' order.
 pub fn sessions(history: &History<Op>) -> Vec<SessionOp<u64, Version>> {
+    // The version of each value, which is written only once, and all versions of each key.
     let mut versions: BTreeMap<u64, Version> = BTreeMap::new();
     let mut installed: BTreeMap<u64, BTreeSet<Version>> = BTreeMap::new();
     for entry in history.entries() {
-        let Some(version) = entry.op.version.filter(|version| version.0 > 0) else { continue };
+        let Some(version @ (number, _)) = entry.op.version else { continue };
+        let is_initial = number == 0;
+        if is_initial {
+            continue;
+        }
+
         let value = match (&entry.op.call.op, &entry.op.call.ret) {
             (Access::Write(_, value), _) | (Access::Read(_), Some(RegisterRet::Value(value))) => *value,
             (Access::Read(_), _) => continue,
@@ -216,29 +229,27 @@ pub fn sessions(history: &History<Op>) -> Vec<SessionOp<u64, Version>> {
     ops.collect()
 }
 
-const fn scheme(via: Via, stamp: Stamp, write: usize, read: usize, reads: Reads) -> Scheme {
-    Scheme { via, stamp, write, read, reads }
-}
-
 /// Majority quorums (ABD): any node reads the latest version from a majority, writes a higher one to a
 /// majority, and writes back what it reads.
-pub const MAJORITIES: Scheme = scheme(Via::Any, Stamp::Above, 2, 2, Reads::WrittenBack);
+pub const MAJORITIES: Scheme =
+    Scheme { via: Via::Any, stamp: Stamp::Above, write: 2, read: 2, reads: Reads::WrittenBack };
 /// One node suffices for reads, and one for writes: R + W ≤ N.
-pub const SLOPPY: Scheme = scheme(Via::Any, Stamp::Above, 1, 1, Reads::Found);
+pub const SLOPPY: Scheme =
+    Scheme { via: Via::Any, stamp: Stamp::Above, write: 1, read: 1, reads: Reads::Found };
 /// Like [`SLOPPY`], but the last writer wins, by its own clock.
-pub const LAST_WRITER_WINS: Scheme = scheme(Via::Any, Stamp::Clock, 1, 1, Reads::Found);
+pub const LAST_WRITER_WINS: Scheme = Scheme { stamp: Stamp::Clock, ..SLOPPY };
 /// The first node orders writes and answers reads.
-pub const PRIMARY_READS: Scheme = scheme(Via::Primary, Stamp::Above, 1, 1, Reads::Found);
+pub const PRIMARY_READS: Scheme = Scheme { via: Via::Primary, ..SLOPPY };
 /// The first node orders writes. Every node answers reads with its local value.
-pub const FOLLOWER_READS: Scheme = scheme(Via::Primary, Stamp::Above, 1, 1, Reads::Local);
+pub const FOLLOWER_READS: Scheme = Scheme { reads: Reads::Local, ..PRIMARY_READS };
 /// Failover with asynchronous replication: the leader acknowledges writes that only it has stored.
-pub const ASYNCHRONOUS: Scheme = scheme(Via::Holder, Stamp::Above, 1, 1, Reads::Found);
+pub const ASYNCHRONOUS: Scheme = Scheme { via: Via::Holder, ..SLOPPY };
 /// Failover with synchronous replication: the leader acknowledges writes that a majority has stored, and
 /// reads from a majority.
-pub const SYNCHRONOUS: Scheme = scheme(Via::Holder, Stamp::Above, 2, 2, Reads::WrittenBack);
+pub const SYNCHRONOUS: Scheme = Scheme { via: Via::Holder, ..MAJORITIES };
 /// Lease reads: the leader acknowledges writes that a majority has stored, and serves reads locally while it
 /// has a lease.
-pub const LEASES: Scheme = scheme(Via::Holder, Stamp::Above, 2, 2, Reads::Leased);
+pub const LEASES: Scheme = Scheme { reads: Reads::Leased, ..SYNCHRONOUS };
 
 /// The faults of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -254,6 +265,11 @@ pub enum Trouble {
     CutAndJump,
 }
 
+/// The commands begin at this time, and are spread evenly over this period, with this much jitter.
+const FIRST_COMMAND_MILLIS: u64 = 300;
+const COMMANDS_MILLIS: u64 = 1_920;
+const JITTER_MILLIS: u64 = 30;
+
 /// All sessions send commands for two seconds. Then everything heals, and every node reads every key.
 pub fn plan(seed: u64, trouble: Trouble) -> Plan {
     let faults = match trouble {
@@ -267,7 +283,7 @@ pub fn plan(seed: u64, trouble: Trouble) -> Plan {
     let text =
         format!("quorate plan 2\nseed {seed}\nnodes 3\nlatency 1ms..30ms\nsafety 5s\nliveness 0ns\n{faults}");
     let mut plan: Plan = text.parse().expect("a plan");
-    let mut rng = Rng::new(seed).fork(0x7365_7373);
+    let mut rng = Rng::new(seed).fork(streams::SESSIONS_PLAN);
     let at = |millis: u64| Time::ZERO + Duration::from_millis(millis);
 
     // A session sends its next command after the answer to its last one, even if it moves. If many sessions
@@ -275,10 +291,12 @@ pub fn plan(seed: u64, trouble: Trouble) -> Plan {
     let commands = if matches!(trouble, Trouble::Cut | Trouble::CutAndJump) { 24 } else { 48 };
     for k in 0..commands {
         let node = NodeId(1 + rng.below(3));
-        plan.commands.push(PlannedCommand { at: at(300 + k * 1_920 / commands + rng.below(30)), node, k });
+        let millis = FIRST_COMMAND_MILLIS + k * COMMANDS_MILLIS / commands + rng.below(JITTER_MILLIS);
+        plan.commands.push(PlannedCommand { at: at(millis), node, k });
     }
 
-    for (nth, node) in (0..KEYS * 3).map(|nth| (nth, NodeId(1 + nth / KEYS))) {
+    for nth in 0..KEYS * 3 {
+        let node = NodeId(1 + nth / KEYS);
         plan.commands.push(PlannedCommand {
             at: Time::ZERO + QUIET + Duration::from_millis(nth * 100),
             node,

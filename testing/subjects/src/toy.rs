@@ -123,6 +123,7 @@ impl Invariant<Toy> for WrittenIsKept {
 /// No disk returns to an earlier version.
 #[derive(Default)]
 pub struct VersionsRise {
+    /// The version on each node's disk after its previous step.
     seen: Vec<Version>,
 }
 
@@ -171,6 +172,8 @@ impl Scripted for Toy {
 
     fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {
         let (Encoded::Record(version) | Encoded::Image(version)) = what else { return None };
+
+        // The encoding is that of the version's number. The seeded bug keeps only its lowest byte.
         let bytes = version.number.to_le_bytes();
         let kept = if self.bug == Some(Bug::EncodesShort) { &bytes[..1] } else { &bytes[..] };
         let mut decoded = [0; 8];
@@ -181,10 +184,10 @@ impl Scripted for Toy {
     }
 
     fn golden(&self) -> Option<Golden> {
-        let widened = self.bug == Some(Bug::EncodesAnew);
+        let is_changed = self.bug == Some(Bug::EncodesAnew);
         let encode = |Version { number, value }: Version| {
             let number = number.to_le_bytes();
-            if widened {
+            if is_changed {
                 [&number[..], &value.to_be_bytes()].concat()
             } else {
                 [number, value.to_le_bytes()].concat()

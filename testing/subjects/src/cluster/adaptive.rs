@@ -11,23 +11,34 @@ use quorate_sim::{
 
 use super::{
     Cluster, Protocol,
-    api::{Command, Index, Role, term},
+    api::{Command, Index, Role, Term, term},
 };
-use crate::plans::{ELECTION_TIMEOUT, HEARTBEAT, churn, has_short_log};
+use crate::{
+    plans::{ELECTION_TIMEOUT, HEARTBEAT, churn, has_short_log},
+    streams,
+};
 
 /// Where a node is in a membership change or a leadership transfer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Stage {
-    /// The entry with its latest membership.
+    /// The index of the entry with the node's latest membership.
     pub(crate) membership: Index,
-    /// Whether that is committed, and no change is in progress.
+    /// Whether that entry is committed, and no change is in progress.
     pub(crate) is_settled: bool,
     /// Whether both the old and the new voters matter now. This is the most likely target.
     pub(crate) is_joint: bool,
     pub(crate) is_transferring: bool,
 }
 
-/// More writes than the shortest log holds.
+/// Faults are aimed at a node whenever this changes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct NodeState {
+    is_leader: bool,
+    term: Term,
+    stage: Stage,
+}
+
+/// The largest burst has more writes than the shortest log holds.
 const BURST_MAX: u64 = 48;
 
 impl Cluster {
@@ -47,28 +58,30 @@ impl Cluster {
 
 /// Adds faults and commands whenever a node reaches a new term, role or [`Stage`]. Each plan draws how often.
 fn aimed(cluster: Cluster, plan: Plan) -> Plan {
-    let mut rng = Rng::new(plan.seed).fork(0x6169_6d73);
+    let mut rng = Rng::new(plan.seed).fork(streams::AIMED_PLAN);
+    // The larger this is, the fewer nodes are disturbed.
     let rarity = 2 + rng.below(4);
-    let mut bursts = rng.below(4);
+    let mut bursts_left = rng.below(4);
     let nodes = NodeSet::first(plan.nodes);
     let mut last_states: LiteMap<_, _> = LiteMap::new();
 
     generate::aimed(&cluster, plan, |view, step, aim| {
-        let Some((node, log)) = view.node(step.node).and_then(|node| Some((node, node.machine()?))) else {
-            return;
-        };
+        let Some(node) = view.node(step.node) else { return };
+        let Some(log) = node.machine() else { return };
 
         let status = log.status();
         let stage = cluster.stage(log);
         let is_leader = status.role == Role::Leader;
-        let before = last_states.insert(step.node, (is_leader, term(&status), stage));
-        if before == Some((is_leader, term(&status), stage)) || step.kind == StepKind::Started {
+        let current = NodeState { is_leader, term: term(&status), stage };
+        let before = last_states.insert(step.node, current);
+        if before == Some(current) || step.kind == StepKind::Started {
             return;
         }
 
-        let was_leader = before.is_some_and(|(was_leader, ..)| was_leader);
+        let was_leader = before.is_some_and(|before| before.is_leader);
         let is_elected = is_leader && !was_leader;
-        if is_leader && cluster.changes_members() && (is_elected || stage.is_settled) {
+        let is_ready_for_change = is_elected || stage.is_settled;
+        if is_leader && cluster.changes_members() && is_ready_for_change {
             request_change(aim, step.node);
         }
 
@@ -91,12 +104,14 @@ fn aimed(cluster: Cluster, plan: Plan) -> Plan {
             }
         }
 
+        let is_occasion_for_burst = is_elected || is_disturbed;
         if is_elected && node.incarnation() > 0 && has_short_log(view.plan()) {
             // The log is full before the entries from before the restart are committed.
             submit_writes(aim, Duration::ZERO, step.node, BURST_MAX);
-        } else if is_leader && bursts > 0 && (is_elected || is_disturbed) && aim.rng().below(2) == 0 {
-            bursts -= 1;
+        } else if is_leader && bursts_left > 0 && is_occasion_for_burst && aim.rng().below(2) == 0 {
+            bursts_left -= 1;
             let node = if aim.rng().below(4) == 0 { random_node(aim, nodes) } else { step.node };
+            // The burst has the largest size, half of that, or a quarter.
             let count = BURST_MAX >> aim.rng().below(3);
             submit_writes(aim, delay, node, count);
             if !is_disturbed && has_short_log(view.plan()) {

@@ -42,21 +42,23 @@ impl Cluster {
                     request_change(aim, step.node);
                 }
                 let delay = random_delay(aim, HEARTBEAT);
+                // Half of the new leaders get up to five writes.
                 let count = aim.rng().below(2) * aim.rng().below(6);
                 submit_writes(aim, delay, step.node, count);
             } else if status.role == Role::Leader && view.now() >= next_partition {
                 let span = partition(aim, step.node, nodes, round_trip);
                 // If the next partition comes before the node has caught up, it campaigns with an old log.
                 let is_soon = aim.rng().below(3) == 0;
-                next_partition = view.now()
-                    + span
-                    + random_delay(aim, if is_soon { round_trip } else { 2 * ELECTION_TIMEOUT });
+                let pause_max = if is_soon { round_trip } else { 2 * ELECTION_TIMEOUT };
+                next_partition = view.now() + span + random_delay(aim, pause_max);
             } else if matches!(status.role, Role::PreCandidate | Role::Candidate) {
                 delay_request(aim, step);
             }
 
             let is_restored = events(step).any(|event| matches!(event, Event::Restore { .. }));
             if is_restored && step.kind != StepKind::Started {
+                // With replays the node restarts up to three times, and otherwise once in a quarter of the
+                // cases.
                 let times = if replays { aim.rng().below(4) } else { aim.rng().below(4) / 3 };
                 restart(aim, step.node, status.leader, times);
             }
@@ -67,8 +69,10 @@ impl Cluster {
 /// Cuts off a node, usually the leader, while its proposals are being replicated. Returns for how long.
 fn partition(aim: &mut Aim<'_, Cluster>, leader: NodeId, nodes: NodeSet, round_trip: Duration) -> Duration {
     let node = if aim.rng().below(4) == 0 { random_node(aim, nodes) } else { leader };
-    let from =
-        NodeSet::EMPTY.with(node).with(if aim.rng().below(3) == 0 { random_node(aim, nodes) } else { node });
+    let mut from = NodeSet::EMPTY.with(node);
+    if aim.rng().below(3) == 0 {
+        from = from.with(random_node(aim, nodes));
+    }
     let span = 2 * ELECTION_TIMEOUT + random_delay(aim, ELECTION_TIMEOUT);
 
     for slow in from.iter() {

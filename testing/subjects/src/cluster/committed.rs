@@ -28,7 +28,7 @@ pub(crate) trait CommitRule {
         entry: &Entry,
     ) -> Result<Term, String>;
 
-    /// The last index that the voters of this leader decide.
+    /// The last index that the voters of this leader decide. Later entries belong to another set of voters.
     fn decides_upto(&self, _: &Status) -> Index {
         Index(u64::MAX)
     }
@@ -41,9 +41,15 @@ pub(crate) fn invariant(rule: impl CommitRule + 'static) -> Box<dyn Invariant<Cl
 /// All nodes deliver the same entries, and each is in the log of every leader of a later term.
 struct Committed<R> {
     rule: R,
-    /// The delivered entries, each with a term that is not below the one that committed it.
-    known: BTreeMap<Index, (Entry, Term)>,
+    known: BTreeMap<Index, Delivered>,
     compacted: CompactedPrefix,
+}
+
+/// An entry that some node has delivered.
+struct Delivered {
+    entry: Entry,
+    /// The entry was committed in this term or an earlier one.
+    committed_by: Term,
 }
 
 impl<R: CommitRule> Committed<R> {
@@ -55,20 +61,20 @@ impl<R: CommitRule> Committed<R> {
         entry: &Entry,
     ) -> Result<(), String> {
         match self.known.get(&index) {
-            Some((known, _)) if known != entry => {
+            Some(Delivered { entry: known, .. }) if known != entry => {
                 return Err(format!("{index:?} is {known:?}, and {entry:?} at {node}"));
             }
             Some(_) => {}
             None => {
-                let term = self.rule.first_delivery(view, node, index, entry)?;
-                self.known.insert(index, (entry.clone(), term));
+                let committed_by = self.rule.first_delivery(view, node, index, entry)?;
+                self.known.insert(index, Delivered { entry: entry.clone(), committed_by });
             }
         }
         Ok(())
     }
 
-    /// A leader has all entries that were committed in earlier terms. One that was elected after a later term
-    /// began need not have more.
+    /// A leader has all entries that were committed in earlier terms. It may lack those of later terms,
+    /// which can begin before its own election is over.
     fn check_leader(&self, view: &View<'_, Cluster>, node: NodeId) -> Result<(), String> {
         let Some(log) = view.node(node).and_then(Node::machine) else { return Ok(()) };
         let status = log.status();
@@ -77,10 +83,11 @@ impl<R: CommitRule> Committed<R> {
         let earlier = self
             .known
             .range(status.first.min(end)..=end)
-            .filter(|(_, (_, committed_in))| *committed_in < term);
+            .filter(|(_, delivered)| delivered.committed_by < term);
         let mut entries = log.entries().peekable();
 
-        for (index, (entry, _)) in earlier {
+        for (index, Delivered { entry, .. }) in earlier {
+            // Skip the leader's entries before this index.
             while entries.next_if(|(held_index, _)| held_index < index).is_some() {}
             if entries.peek() != Some(&(*index, entry)) {
                 return Err(format!("{node} leads term {term} without {index:?} {entry:?}"));

@@ -35,9 +35,13 @@ impl Invariant<Cluster> for ChangesEnd {
         let is_healthy = |id: NodeId| {
             view.core().contains(id) && !cluster.may_lag(view, id) && !cluster.is_rejoining(view, id)
         };
-        let core = view.core().iter().filter_map(|id| Some((id, view.node(id)?.machine()?)));
 
-        for (id, leader) in core.filter(|(_, log)| log.role() == Role::Leader) {
+        for id in view.core().iter() {
+            let Some(leader) = view.node(id).and_then(Node::machine) else { continue };
+            if leader.role() != Role::Leader {
+                continue;
+            }
+
             let Some((voters, joining)) = cluster.unfinished_change(leader) else { continue };
             let can_commit = super::api::has_quorum(leader, view, is_healthy);
             if can_commit && voters.has_quorum(is_healthy) && joining.into_iter().all(is_healthy) {
@@ -81,6 +85,7 @@ impl Invariant<Cluster> for LeadersAnswerPromptly {
         }
 
         let Some(log) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
+        // The proposals that this step has delivered, and whose success it has not reported yet.
         let mut due = Vec::new();
         for event in events(step) {
             match event {
@@ -131,6 +136,7 @@ impl Invariant<Cluster> for UncommittedLogIsBounded {
             Input::Persisted(_) | Input::Wake => false,
         };
         if !may_propose {
+            // Without a previous index, `after` does not check this step.
             self.last.remove(&node);
         }
     }
@@ -143,15 +149,15 @@ impl Invariant<Cluster> for UncommittedLogIsBounded {
         };
 
         let last = log.status().last.index;
-        if self.last.insert(step.node, last).is_none_or(|before| before >= last) {
+        let has_appended = self.last.insert(step.node, last).is_some_and(|before| before < last);
+        if !has_appended {
             return Ok(());
         }
 
-        match self.cluster.uncommitted_bytes(log, view.plan()).filter(|(bytes, max)| bytes > max) {
-            Some((bytes, max)) => {
-                Err(format!("{} holds {bytes} uncommitted bytes, more than {max}", step.node))
-            }
-            None => Ok(()),
+        let Some((bytes, max)) = self.cluster.uncommitted_bytes(log, view.plan()) else { return Ok(()) };
+        if bytes > max {
+            return Err(format!("{} holds {bytes} uncommitted bytes, more than {max}", step.node));
         }
+        Ok(())
     }
 }

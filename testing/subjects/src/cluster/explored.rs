@@ -18,8 +18,9 @@ use super::super::{
 #[allow(unreachable_pub, reason = "Paxos uses it as its public `Ghost`")]
 pub struct Seen {
     delivered: LiteMap<Index, Entry>,
-    /// The last acknowledged index, and its value when each open command was submitted.
+    /// The last index that was acknowledged to a client.
     acknowledged: Index,
+    /// For each open command, the value of `acknowledged` at its submission. A read must see at least that.
     floors: LiteMap<Tag, Index>,
 }
 
@@ -44,6 +45,7 @@ pub(super) fn check(
     Ok(())
 }
 
+/// Whether `holds` returns true for the disks of a majority of the nodes.
 pub(super) fn quorum_of_disks(view: &View<'_, Cluster>, holds: impl Fn(&Image) -> bool) -> bool {
     view.nodes().filter(|node| holds(node.image())).count() > view.nodes().len() / 2
 }

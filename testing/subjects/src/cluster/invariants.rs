@@ -21,9 +21,14 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
 
 /// Whether a disk has an entry, or a snapshot that covers it.
 pub(crate) fn holds(image: &Image, index: Index, entry: &Entry) -> bool {
-    let nth = index.0.checked_sub(image.base.index.0 + 1).and_then(|nth| usize::try_from(nth).ok());
     let covered = image.snapshot.as_ref().is_some_and(|snapshot| snapshot.last.index >= index);
-    covered || nth.is_some_and(|nth| image.entries.get(nth) == Some(entry))
+    covered || entry_on_disk(image, index) == Some(entry)
+}
+
+/// The entry that a disk has at this index, unless it is compacted or beyond the end of the log.
+pub(crate) fn entry_on_disk(image: &Image, index: Index) -> Option<&Entry> {
+    let nth = index.0.checked_sub(image.base.index.0)?.checked_sub(1)?;
+    image.entries.get(usize::try_from(nth).ok()?)
 }
 
 /// If two logs have an entry with the same index from the same leader, they are equal up to that entry (Raft
@@ -52,7 +57,8 @@ impl Invariant<Cluster> for LogMatching {
                 let id = id_of(first.plus(nth as u64), entry);
                 if let Some(before) = before {
                     let known = self.known.entry(id).or_insert_with(|| (before, entry.payload.clone()));
-                    if known.0 != before || known.1 != entry.payload {
+                    let (known_before, known_payload) = &*known;
+                    if *known_before != before || *known_payload != entry.payload {
                         return Err(format!(
                             "{id:?} is {known:?}, and at {} {entry:?} after {before:?}",
                             step.node
@@ -75,8 +81,14 @@ impl Invariant<Cluster> for LogMatching {
 #[derive(Default)]
 struct Monotonicity(LiteMap<NodeId, Progress>);
 
-/// The incarnation, term, commit index and delivered index of a node.
-type Progress = (u64, Term, Index, Index);
+/// The state of a node after its latest step.
+#[derive(Clone, Copy, Debug)]
+struct Progress {
+    incarnation: u64,
+    term: Term,
+    committed: Index,
+    delivered: Index,
+}
 
 impl Invariant<Cluster> for Monotonicity {
     fn name(&self) -> &'static str {
@@ -86,24 +98,27 @@ impl Invariant<Cluster> for Monotonicity {
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         let Some(node) = view.node(step.node) else { return Ok(()) };
         let Some(status) = node.machine().map(Log::status) else { return Ok(()) };
-        let incarnation = node.incarnation();
-        let term = term(&status);
-        let current = (incarnation, term, status.committed, status.delivered);
-        let Some(before) = self.0.insert(step.node, current) else { return Ok(()) };
+        let now = Progress {
+            incarnation: node.incarnation(),
+            term: term(&status),
+            committed: status.committed,
+            delivered: status.delivered,
+        };
+        let Some(before) = self.0.insert(step.node, now) else { return Ok(()) };
 
-        let (old_incarnation, old_term, old_committed, old_delivered) = before;
         let has_decreased =
-            term < old_term || status.committed < old_committed || status.delivered < old_delivered;
-        if incarnation != old_incarnation || !has_decreased {
-            return Ok(());
+            now.term < before.term || now.committed < before.committed || now.delivered < before.delivered;
+        if has_decreased && now.incarnation == before.incarnation {
+            return Err(format!("{} is at {now:?} after {before:?}", step.node));
         }
-        Err(format!("{} is at {:?} after {before:?}", step.node, (term, status.committed, status.delivered)))
+        Ok(())
     }
 }
 
 /// A read sees everything that was acknowledged before it was submitted.
 #[derive(Default)]
 struct ReadsAreCurrent {
+    /// The last index that was acknowledged to a client.
     acknowledged: Index,
     /// For each unanswered command, the index that a read must see.
     floor: LiteMap<Tag, Index>,

@@ -20,10 +20,19 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
 /// from a snapshot.
 #[derive(Default)]
 struct ReplicasAgree {
-    known: LiteMap<Index, (u64, u64)>,
-    /// The last compared state of each node. Most steps apply nothing.
-    compared: LiteMap<NodeId, (Index, u64, u64)>,
+    /// The first state that any application had at each index.
+    known: LiteMap<Index, AppState>,
+    /// The last compared state of each node. Most steps apply nothing, and need no new comparison.
+    compared: LiteMap<NodeId, AppState>,
     compacted: CompactedPrefix,
+}
+
+/// The fields of a [`Service`](super::Service) that depend only on the log.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct AppState {
+    applied: Index,
+    chain: u64,
+    value: u64,
 }
 
 impl Invariant<Cluster> for ReplicasAgree {
@@ -37,13 +46,13 @@ impl Invariant<Cluster> for ReplicasAgree {
         }
 
         let Some(app) = view.node(step.node).map(Node::app) else { return Ok(()) };
-        let state = (app.applied, app.chain, app.value);
+        let state = AppState { applied: app.applied, chain: app.chain, value: app.value };
         if self.compared.insert(step.node, state) == Some(state) {
             return Ok(());
         }
 
-        let known = *self.known.entry(app.applied).or_insert((app.chain, app.value));
-        if known == (app.chain, app.value) {
+        let known = *self.known.entry(app.applied).or_insert(state);
+        if known == state {
             return Ok(());
         }
         Err(format!("after {:?} {} is in another state than others", app.applied, step.node))
@@ -54,9 +63,11 @@ impl Invariant<Cluster> for ReplicasAgree {
 /// command is there twice.
 #[derive(Default)]
 struct OutcomesMatchTheLog {
+    /// The id of each delivered entry, and the value that it writes, if any.
     log: LiteMap<Index, (LogId, Option<u64>)>,
-    /// The last index that was acknowledged to a client, and the values up to there.
-    reported: Index,
+    /// The last index that any node has delivered.
+    delivered: Index,
+    /// The values that the entries up to there write.
     applied_values: BitSet,
     compacted: CompactedPrefix,
 }
@@ -65,11 +76,11 @@ impl OutcomesMatchTheLog {
     fn deliver(&mut self, index: Index, entry: &Entry) -> Result<(), String> {
         let value = value_of(entry);
         self.log.insert(index, (id_of(index, entry), value));
-        if index <= self.reported {
+        if index <= self.delivered {
             return Ok(());
         }
 
-        self.reported = index;
+        self.delivered = index;
         let Some(value) = value else { return Ok(()) };
         if !self.applied_values.insert(value) {
             return Err(format!("{value} was applied twice, the second time at {index:?}"));
@@ -92,11 +103,12 @@ impl Invariant<Cluster> for OutcomesMatchTheLog {
                     }
                 }
                 Event::Proposed { tag, at } if at.index >= self.compacted.upto => {
+                    // The outcome names the index of the command's last write.
                     let mut calls = view.history().entries().iter().rev();
                     let last = calls.find(|call| command_of(call.process) == *tag).map(|call| &call.op.op);
                     let Some(RegisterOp::Write(value)) = last else { continue };
                     let entry_at = self.log.get(&at.index).filter(|(id, _)| id == at);
-                    if entry_at.and_then(|(_, value)| *value) != Some(*value) {
+                    if entry_at != Some(&(*at, Some(*value))) {
                         return Err(format!("{value} is said to be at {at:?}, where {entry_at:?} is"));
                     }
                 }
@@ -121,7 +133,7 @@ impl Invariant<Cluster> for OutcomesMatchTheLog {
     }
 }
 
-/// A set of neighbouring numbers, with one bit for each.
+/// A set of numbers that lie close together. It stores a word of 64 bits under the key `number / 64`.
 #[derive(Default)]
 struct BitSet(LiteMap<u64, u64>);
 
@@ -135,7 +147,7 @@ impl BitSet {
     }
 
     fn contains(&self, value: u64) -> bool {
-        self.0.get(&(value / 64)).is_some_and(|bits| bits >> (value % 64) & 1 == 1)
+        self.0.get(&(value / 64)).is_some_and(|bits| bits & (1 << (value % 64)) != 0)
     }
 }
 

@@ -1,4 +1,5 @@
-//! Inputs and claims for the property tests, whatever the protocol.
+//! Inputs for the property tests, and the optional properties that both protocols have. The parent module
+//! supplies the constants and functions that differ between them.
 
 use core::time::Duration;
 
@@ -17,9 +18,14 @@ use super::{
         draw::{self, Scene},
         samples,
     },
-    BAD_SETTINGS, Body, GOLDEN, LOG_FACTOR, MIXES_ID_INTO_SEED, names, promises,
+    BAD_SETTINGS, Body, GOLDEN, LOG_FACTOR, MIXES_ID_INTO_SEED, names, needs_sync,
 };
 use crate::properties::{encode, round_trip, variants_of};
+
+// Generous estimates of what a node's state takes besides payloads.
+const FIXED_BYTES: usize = 1_000;
+const CHUNK_OVERHEAD_BYTES: usize = 16;
+const COMMAND_OVERHEAD_BYTES: usize = 64;
 
 impl Scripted for Cluster {
     fn message(&self, g: &mut Gen, near: &Log) -> Message {
@@ -69,12 +75,13 @@ impl Scripted for Cluster {
         true
     }
 
-    /// The log; two snapshots and a third that is being received; and commands that wait or are forwarded.
+    /// A node holds its log, two snapshots and a third that it is receiving, and the commands that wait or
+    /// are forwarded.
     fn state_bytes_max(&self, config: &Config) -> Option<usize> {
         let parts = usize::try_from(config.snapshot_parts_max).ok()?;
-        let snapshots = 3 * parts * (config.snapshot_part_bytes_max + 16);
-        let commands = config.outstanding_max * (config.proposal_bytes_max + 64);
-        Some(1_000 + LOG_FACTOR * config.log_bytes_max + snapshots + commands)
+        let snapshots = 3 * parts * (config.snapshot_part_bytes_max + CHUNK_OVERHEAD_BYTES);
+        let commands = config.outstanding_max * (config.proposal_bytes_max + COMMAND_OVERHEAD_BYTES);
+        Some(FIXED_BYTES + LOG_FACTOR * config.log_bytes_max + snapshots + commands)
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<Config> {
@@ -101,7 +108,7 @@ impl Scripted for Cluster {
     fn depends_on_disk(&self, effect: &EffectOf<Log>) -> Option<bool> {
         use quorate_machine::Effect::{Emit, Persist, Send};
         match effect {
-            Send { message, .. } => Some(promises(message)),
+            Send { message, .. } => Some(needs_sync(message)),
             Emit(
                 Event::Committed { .. }
                 | Event::Proposed { .. }

@@ -11,6 +11,7 @@ use super::{
     Cluster, Protocol,
     api::{Command, Entry, Event, Index, Log, Refusal, names_voters, number, term_of},
 };
+use crate::observe::extend_hash;
 
 /// The operations on the register, with their results. No value is written twice, and the initial value 0 is
 /// never written.
@@ -52,13 +53,11 @@ impl Request {
 
     /// The operations of a command, with their clients.
     fn ops(&self, tag: Tag) -> impl Iterator<Item = (Tag, RegisterOp<u64>)> {
-        let (values, is_read) = match self {
-            Self::Read => (&[][..], true),
-            Self::Write(values) => (values.as_slice(), false),
+        let ops = match self {
+            Self::Read => vec![RegisterOp::Read],
+            Self::Write(values) => values.iter().copied().map(RegisterOp::Write).collect(),
         };
-        let writes = values.iter().map(|value| RegisterOp::Write(*value));
-        let reads = is_read.then_some(RegisterOp::Read);
-        (0..).zip(reads.into_iter().chain(writes)).map(move |(part, op)| (client(tag, part), op))
+        (0..).zip(ops).map(move |(part, op)| (client(tag, part), op))
     }
 }
 
@@ -69,10 +68,15 @@ pub struct Service {
     pub applied: Index,
     /// A hash over all applied entries in order.
     pub chain: u64,
+    /// The commands without an outcome.
     pending: LiteMap<Tag, Request>,
+    /// The number of entries between two snapshots.
     snapshot_every: u64,
+    /// The size of the chunks into which it splits a snapshot.
     chunk_bytes: usize,
+    /// The last index in the latest snapshot.
     snapshot_at: Index,
+    /// Whether the register survives a crash. Otherwise it is rebuilt from the log.
     has_disk: bool,
     /// Whether the node's own disk says who votes.
     pub(super) knows_voters: bool,
@@ -85,14 +89,16 @@ pub struct Service {
 /// The payload of one write of command number `k`. Each is a different, positive number.
 pub(super) fn write(k: u64, part: u64) -> Bytes {
     let mut bytes = BytesMut::new();
-    bytes.put_u64(1 + k * 8 + part);
+    bytes.put_u64(1 + k * CLIENTS_PER_COMMAND + part);
     bytes.freeze()
 }
 
+/// The value that an entry writes, if it is a proposal.
 pub(super) fn value_of(entry: &Entry) -> Option<u64> {
     entry.payload.data().map(|payload| value(payload))
 }
 
+/// Decodes the payload of a [`write()`].
 pub(super) fn value(mut payload: &[u8]) -> u64 {
     payload.get_u64()
 }
@@ -123,6 +129,7 @@ impl Service {
         *self = Self { reactions: self.reactions, disks_lost: self.disks_lost + 1, ..empty };
     }
 
+    /// Sometimes submits a command in the same instant as the event, as a fast caller would.
     fn react(&mut self, event: &Event, answers: &mut Answers<'_, Command, Op>) {
         if self.reactions == 0 {
             return;
@@ -159,9 +166,9 @@ impl Service {
         self.knows_voters |= names_voters(entry);
 
         let written = value_of(entry).unwrap_or(0);
-        self.chain = (self.chain ^ written ^ (number(term_of(entry)) << 40))
-            .wrapping_mul(0x9e37_79b9_7f4a_7c15)
-            .rotate_left(23);
+        // The term goes into the high bits, which no written value reaches.
+        let term_bits = number(term_of(entry)) << 40;
+        self.chain = extend_hash(self.chain, written ^ term_bits);
         if written != 0 {
             self.value = written;
         }

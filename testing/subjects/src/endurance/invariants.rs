@@ -7,10 +7,14 @@ use quorate_sim::{Invariant, Marks, Node, Step, View, invariant};
 use super::{Cluster, LOG_BYTES_MAX, Log};
 
 const RETAINED: &str = "the log is kept behind a transfer";
+/// A log counts as kept for a transfer if it begins more than this many entries before its snapshot.
+const RETAINED_ENTRIES_MIN: u64 = 100;
+/// The other marks are the names of the simulator's lasting faults.
 pub(super) const MARKS: &[&str] =
     &[RETAINED, "down", "crash loop", "hung process", "slow disk", "hung disk", "send only", "receive only"];
 
 pub(super) fn all<L: Log + 'static>() -> Vec<Box<dyn Invariant<Cluster<L>>>> {
+    // The first hash that any node had after each entry.
     let mut chains = BTreeMap::new();
     let same_states = invariant("same states", move |view: &View<'_, Cluster<L>>, step| {
         let Some(server) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
@@ -20,7 +24,8 @@ pub(super) fn all<L: Log + 'static>() -> Vec<Box<dyn Invariant<Cluster<L>>>> {
         Err(format!("after entry {} {} is in another state than others", server.applied, step.node))
     });
 
-    // A follower holds up to twice the limit. The snapshot's size and the limit may be kept for a transfer.
+    // A follower holds up to twice the log's limit. For a snapshot transfer, a node may also keep as much as
+    // the size of the snapshot plus the limit.
     let bounded_log = invariant("memory is bounded", |view: &View<'_, Cluster<L>>, step| {
         let Some(server) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
         let bytes = server.log.progress().log_bytes;
@@ -43,7 +48,7 @@ pub(super) fn mark<L: Log + 'static>(
     }
 
     let progress = view.node(step.node).and_then(Node::machine).map(|server| server.log.progress());
-    if progress.is_some_and(|progress| progress.first + 100 < progress.snapshot) {
+    if progress.is_some_and(|progress| progress.first + RETAINED_ENTRIES_MIN < progress.snapshot) {
         marks.hit(RETAINED);
     }
 }

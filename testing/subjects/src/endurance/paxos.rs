@@ -7,7 +7,8 @@ use quorate_quorum::Voters;
 use quorate_sim::{Invariant, NodeSet, Step, View};
 
 use super::{
-    CHUNK_BYTES, Cluster, JOINING, LOG_BYTES_MAX, Log, Meaning, Progress, Request, Server, Settings,
+    BATCH_BYTES_MAX, CHUNK_BYTES, Cluster, INFLIGHT_BYTES_MAX, JOINING, LOG_BYTES_MAX, Log, Meaning,
+    Progress, Request, Server, Settings,
 };
 use crate::paxos::log::{spec::Refinement, voters_in};
 
@@ -22,8 +23,8 @@ impl Log for Paxos {
             log_keep_entries: settings.log_keep_entries,
             proposal_bytes_max: CHUNK_BYTES,
             snapshot_part_bytes_max: CHUNK_BYTES,
-            batch_bytes_max: CHUNK_BYTES + 300,
-            inflight_bytes_max: 8 << 10,
+            batch_bytes_max: BATCH_BYTES_MAX,
+            inflight_bytes_max: INFLIGHT_BYTES_MAX,
             ..Config::new(settings.id, voters)
         };
 
@@ -58,7 +59,7 @@ impl Log for Paxos {
 /// A membership change enters the log only after a quorum of the new voters has completed a write since it
 /// was requested. A complete log alone does not show that a disk still works.
 struct NewVotersCanWrite {
-    /// The nodes that have done so. `None` before the first request.
+    /// The nodes that have completed a write since the first request. `None` before the first request.
     synced: Option<NodeSet>,
 }
 

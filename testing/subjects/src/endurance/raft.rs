@@ -4,7 +4,10 @@ use quorate_quorum::Voters;
 use quorate_raft::{Command, Config, Event, Image, Index, Message, Raft, Record, RecoverError, Role};
 use quorate_sim::{Invariant, Plan};
 
-use super::{CHUNK_BYTES, Cluster, JOINING, LOG_BYTES_MAX, Log, Meaning, Progress, Settings};
+use super::{
+    BATCH_BYTES_MAX, CHUNK_BYTES, Cluster, INFLIGHT_BYTES_MAX, JOINING, LOG_BYTES_MAX, Log, Meaning,
+    Progress, Settings,
+};
 use crate::raft_spec::{self, Report};
 
 const fn uses_leases(settings: &Settings) -> bool {
@@ -21,8 +24,8 @@ impl Log for Raft {
             log_keep_entries: settings.log_keep_entries,
             proposal_bytes_max: CHUNK_BYTES,
             snapshot_part_bytes_max: CHUNK_BYTES,
-            batch_bytes_max: CHUNK_BYTES + 300,
-            inflight_bytes_max: 8 << 10,
+            batch_bytes_max: BATCH_BYTES_MAX,
+            inflight_bytes_max: INFLIGHT_BYTES_MAX,
             inflight_messages_max: 16,
             ..Config::new(settings.id, voters)
         };
@@ -32,7 +35,8 @@ impl Log for Raft {
             raft.use_leases(now);
         }
 
-        // Otherwise a member that is broken from the beginning rightly blocks the first change.
+        // Declare that all members support membership changes. Otherwise the leader would wait for each to
+        // say so, and a member that is broken from the beginning would block the first change.
         raft.all_follow_changes();
         Ok(raft)
     }

@@ -6,11 +6,12 @@ use bytes::{Buf, Bytes};
 use quorate_machine::{Durable, Effect, Input, InputOf, Machine, OutboxOf, Tag, Time};
 
 use super::{CHUNK_BYTES, Log, Meaning, Settings};
+use crate::observe::extend_hash;
 
 /// The tag of the commands that a server submits by itself.
 pub(super) const INTERNAL_TAG: Tag = Tag(u64::MAX);
 
-/// All chunks of all snapshots but the first share this memory.
+/// Only the first chunk of a snapshot has content. All other chunks share this memory.
 static FILLER: [u8; CHUNK_BYTES] = [0; CHUNK_BYTES];
 
 #[derive(Clone, Debug)]
@@ -53,8 +54,7 @@ impl<L: Log> Server<L> {
                 assert_eq!(first, self.applied + 1, "entries are delivered one after the other");
                 self.applied += writes.len() as u64;
                 for mut write in writes.into_iter().flatten() {
-                    self.chain =
-                        (self.chain ^ write.get_u64()).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(23);
+                    self.chain = extend_hash(self.chain, write.get_u64());
                 }
             }
             Meaning::Restore(mut state) => {
@@ -108,7 +108,7 @@ impl<L: Log> Machine for Server<L> {
         self.log.deadline()
     }
 
-    /// Without the log, whose snapshot takes long to hash.
+    /// The digest leaves out the log, whose snapshot takes long to hash.
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.applied, self.chain).hash(&mut hasher);
     }

@@ -29,7 +29,9 @@ pub struct Measured {
 
 /// How long to watch the group while nothing happens.
 const IDLE_TIME: Duration = Duration::from_secs(60);
-/// Fail if something takes longer.
+/// The process of node 1, which publishes a value and then crashes.
+const WATCHED: usize = 0;
+/// A measurement is cut off after this time.
 const LIMIT: Duration = Duration::from_secs(300);
 
 /// Measures a cluster of at least three nodes.
@@ -47,14 +49,14 @@ pub fn measure(nodes: u32, loss: u32, seed: u64) -> Measured {
         |process| crowd.machine(process).map_or(0, |gossip: &Gossip| gossip.summary().counters.objections);
     let suspected = (0..nodes as usize).map(refutations).sum::<u64>() as f64;
     let bytes = crowd.around.bytes as f64;
-    let per_node = f64::from(nodes) * IDLE_TIME.as_secs_f64();
+    let node_seconds = f64::from(nodes) * IDLE_TIME.as_secs_f64();
 
     let others = nodes as usize - 1;
     let start = crowd.now();
-    crowd.submit(0, Tag(0), Command::Set { key: "key".into(), value: Some("value".into()) });
-
+    crowd.submit(WATCHED, Tag(0), Command::Set { key: "key".into(), value: Some("value".into()) });
     let news = run_until(&mut crowd, start, |monitor| monitor.updated.len() == others);
-    crowd.stop(0);
+
+    crowd.stop(WATCHED);
 
     let start = crowd.now();
     let first = run_until(&mut crowd, start, |monitor| !monitor.gone.is_empty());
@@ -67,9 +69,9 @@ pub fn measure(nodes: u32, loss: u32, seed: u64) -> Measured {
         news,
         first,
         all,
-        suspected: suspected * 3_600.0 / per_node,
+        suspected: suspected * 3_600.0 / node_seconds,
         false_downs,
-        bytes: bytes / per_node,
+        bytes: bytes / node_seconds,
     }
 }
 
@@ -77,13 +79,14 @@ pub fn measure(nodes: u32, loss: u32, seed: u64) -> Measured {
 fn group(nodes: u32, seed: u64) -> Vec<Gossip> {
     let members = (1..=u64::from(nodes)).map(|id| {
         let config = Config::new(NodeId(id), "10.0.0.1:7000");
-        Gossip::recover(config, (), seed << 32 | id, Time::ZERO).expect("a good configuration")
+        Gossip::recover(config, (), (seed << 32) | id, Time::ZERO).expect("a good configuration")
     });
     let mut members: Vec<_> = members.collect();
     let claims: Vec<_> = members.iter().map(claim).collect();
 
     for (nth, member) in members.iter_mut().enumerate() {
-        let sender = claims[usize::from(nth == 0)].clone();
+        // Each member receives the claims of all, in a message from any other member.
+        let sender = if nth == 0 { claims[1].clone() } else { claims[0].clone() };
         let message =
             Message { sum: 0, body: Body::Compared { more: false }, claims: claims.clone(), sender };
         let input = Input::Receive { from: message.sender.node, message };
@@ -93,6 +96,7 @@ fn group(nodes: u32, seed: u64) -> Vec<Gossip> {
     members
 }
 
+/// The member's claim that it is up.
 fn claim(member: &Gossip) -> Claim {
     let summary = member.summary();
     let node = summary.id;
@@ -101,6 +105,7 @@ fn claim(member: &Gossip) -> Claim {
     Claim { node, version, status, by: NodeId(0), keys: 0, address: "10.0.0.1:7000".into() }
 }
 
+/// Runs until `is_done` holds, and returns the time since `start`.
 fn run_until(
     crowd: &mut Crowd<Gossip, Monitor>,
     start: Time,

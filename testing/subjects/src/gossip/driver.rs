@@ -10,6 +10,7 @@ use quorate_machine::{Durable, Effect, InputOf, Machine, NodeId, Outbox, OutboxO
 #[derive(Clone, Debug)]
 pub struct Driven {
     gossip: Gossip,
+    /// The simulated node at this member's own address.
     own: NodeId,
     /// The latest result of [`Event::route`] for each id.
     routes: LiteMap<NodeId, Bytes>,
@@ -17,7 +18,8 @@ pub struct Driven {
     addresses: LiteMap<NodeId, Bytes>,
 }
 
-fn number(address: &Bytes) -> NodeId {
+/// The simulated node that listens at this address.
+fn node_at(address: &Bytes) -> NodeId {
     let number = std::str::from_utf8(address).ok().and_then(|text| text.parse().ok());
     NodeId(number.expect("an address is a number"))
 }
@@ -36,6 +38,7 @@ impl Machine for Driven {
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         let Self { gossip, own, routes, addresses } = self;
+        // The latest `Event::Contact` of this step. It gives the address of a node that need not be a member.
         let mut contact: Option<(NodeId, Bytes)> = None;
         out.embed(
             &mut Outbox::new(),
@@ -45,8 +48,8 @@ impl Machine for Driven {
                     let contact = contact.as_ref().filter(|(id, _)| *id == to).map(|(_, address)| address);
                     let valid = [contact, addresses.get(&to)];
                     let route = routes.get(&to).filter(|route| valid.contains(&Some(route)));
-                    let node =
-                        number(route.unwrap_or_else(|| panic!("the route to {to} is not in {valid:?}")));
+                    let Some(route) = route else { panic!("the route to {to} is not in {valid:?}") };
+                    let node = node_at(route);
                     // An earlier node may have had this node's address.
                     if node != *own {
                         out.send(node, message);
@@ -103,7 +106,7 @@ impl Durable for Driven {
         let gossip = builder.start(seed, now)?;
         let routes = LiteMap::new();
         let addresses = LiteMap::new();
-        Ok(Self { gossip, own: number(&address), routes, addresses })
+        Ok(Self { gossip, own: node_at(&address), routes, addresses })
     }
 
     fn checkpoint(&self, each: &mut dyn FnMut(())) {

@@ -7,29 +7,34 @@ use quorate_gossip::{Body, Event, Gossip, Refusal, Why};
 use quorate_machine::{Effect, NodeId, Tag};
 use quorate_sim::{Invariant, Marks, NetworkPlan, Plan, Step, StepKind, View};
 
-use super::{Driven, Group, address, forgets_soon, message_bytes_max, seed_nodes};
+use super::{Driven, Group, SMALL_MESSAGE_BYTES_MAX, address, forgets_soon, message_bytes_max, seed_nodes};
 use crate::observe::events;
 
 /// What one process has learned about the others.
 #[derive(Clone, Debug, Default)]
 struct Knowledge {
     up: BTreeSet<NodeId>,
+    /// The sender and the content of each broadcast that it has received.
     broadcasts: BTreeSet<(NodeId, Bytes)>,
 }
 
-/// The events about a node have a sensible order.
+/// A member is reported as up before its keys and broadcasts, up and gone alternate, and no broadcast arrives
+/// twice.
 #[derive(Debug, Default)]
 pub(super) struct Events(LiteMap<NodeId, Knowledge>);
 
 impl Events {
     /// Applies an event, and returns whether it is consistent with the earlier ones.
     fn check(knowledge: &mut Knowledge, event: &Event, forgets_soon: bool) -> bool {
-        if let (Event::Gone { id, .. }, true) = (event, forgets_soon) {
-            knowledge.broadcasts.retain(|(from, _)| from != id);
-        }
         match event {
             Event::Up(member) => knowledge.up.insert(member.id),
-            Event::Gone { id, .. } => knowledge.up.remove(id),
+            Event::Gone { id, .. } => {
+                // After a node has forgotten a member, it may receive that member's broadcasts again.
+                if forgets_soon {
+                    knowledge.broadcasts.retain(|(from, _)| from != id);
+                }
+                knowledge.up.remove(id)
+            }
             Event::Set { node, .. } => knowledge.up.contains(node),
             // Every message in the plan is different.
             Event::Told { from, message } => {
@@ -51,10 +56,12 @@ impl Invariant<Group> for Events {
             self.0.remove(&step.node);
         }
         let knowledge = self.0.entry(step.node).or_default();
-        let mut events = events(step);
-        events
-            .find(|event| !Self::check(knowledge, event, forgets_soon))
-            .map_or(Ok(()), |event| Err(format!("{} hears {event:?}, but knows {knowledge:?}", step.node)))
+        for event in events(step) {
+            if !Self::check(knowledge, event, forgets_soon) {
+                return Err(format!("{} hears {event:?}, but knows {knowledge:?}", step.node));
+            }
+        }
+        Ok(())
     }
 }
 
@@ -62,8 +69,9 @@ impl Invariant<Group> for Events {
 /// declared gone.
 #[derive(Debug, Default)]
 pub(super) struct Broadcasts {
+    /// The nodes that have received each broadcast.
     received: LiteMap<Bytes, BTreeSet<NodeId>>,
-    /// The recipients of each command.
+    /// The nodes that each command must reach if it is a broadcast, by its node and tag.
     due: LiteMap<(NodeId, Tag), BTreeSet<NodeId>>,
 }
 
@@ -133,8 +141,8 @@ impl Invariant<Group> for MessageSize {
     fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
         for effect in step.effects {
             let Effect::Send { message, .. } = effect else { continue };
-            // The bound is quicker to compute. All limits are at least this.
-            if message.bytes_bound() > 1_100 {
+            // The bound is quicker to compute than the encoding, and most messages are far below any limit.
+            if message.bytes_bound() > SMALL_MESSAGE_BYTES_MAX {
                 let bytes = postcard::to_allocvec(message).map_err(|error| error.to_string())?.len();
                 if bytes > message_bytes_max(view.plan()) {
                     return Err(format!("{} sends {bytes} bytes: {message:?}", step.node));
@@ -166,13 +174,14 @@ impl Invariant<Group> for NoFalsePositives {
     }
 }
 
+/// Whether the plan has no faults, a reliable network and punctual timers.
 pub(super) fn is_calm(plan: &Plan) -> bool {
     let healthy = NetworkPlan { latency: plan.network.latency.clone(), ..NetworkPlan::default() };
     plan.faults.is_empty() && plan.network == healthy && plan.clocks.lateness < Duration::from_millis(5)
 }
 
-/// After recovery, all members of the core know exactly the running members of the core, and what they
-/// publish.
+/// After recovery, all members of the core (the healed nodes) know exactly the running members of the core,
+/// and what they publish.
 #[derive(Debug)]
 pub(super) struct Agreement;
 
@@ -192,6 +201,7 @@ impl Invariant<Group> for Agreement {
                 return Err(format!("{id} takes {} for up", stale.id));
             }
             for (other, peer) in core().filter(|(other, _)| *other != id) {
+                // A `life` identifies one process of a member, so this finds only the current one.
                 let life = peer.summary().version.life;
                 let known = gossip.members().find(|member| member.id == *other && member.life == life);
                 if known.is_none() && !can_join {
@@ -254,6 +264,8 @@ pub(super) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut M
     for effect in step.effects {
         let Effect::Send { message, .. } = effect else { continue };
         let Body::Keys { node, after, entries, .. } = &message.body else { continue };
+        // An ordinary page has only entries after the requested version. Anything else is a
+        // resynchronization.
         match entries.first() {
             Some(first) if first.at <= *after && *node == step.node => marks.hit(EXPIRED),
             Some(first) if first.at == *after => marks.hit(RESYNC),

@@ -11,7 +11,8 @@ use quorate_sim::{Invariant, Step, StepKind, View};
 use super::{Group, forgets_soon};
 use crate::observe::events;
 
-/// The key of a job, which is set once and deleted once. A few of their tombstones fill a node's state.
+/// The key of a job, which is set once and deleted once. It is long, so that a few tombstones fill a node's
+/// state.
 pub(super) fn job(k: u64, nth: u64) -> Bytes {
     format!("job {k:0150}.{nth}").into()
 }
@@ -19,6 +20,7 @@ pub(super) fn job(k: u64, nth: u64) -> Bytes {
 /// What the events of one process have said about the keys of another one.
 #[derive(Debug, Default)]
 struct Mirror {
+    /// The publisher's process to which the keys belong.
     life: u32,
     values: LiteMap<Bytes, Bytes>,
     /// The jobs that it has seen end.
@@ -27,7 +29,10 @@ struct Mirror {
 
 /// Events match [`Gossip::published`], and a member that has seen a deletion never sees the key again.
 #[derive(Debug, Default)]
-pub(super) struct Keys(LiteMap<(NodeId, NodeId), Mirror>);
+pub(super) struct Keys {
+    /// One mirror for each observer and publisher.
+    mirrors: LiteMap<(NodeId, NodeId), Mirror>,
+}
 
 fn gossip<'a>(view: &View<'a, Group>, id: NodeId) -> Option<&'a Gossip> {
     Some(view.node(id)?.machine()?.gossip())
@@ -48,7 +53,7 @@ impl Keys {
             return Ok(None);
         };
 
-        let mirror = self.0.entry((observer, *id)).or_default();
+        let mirror = self.mirrors.entry((observer, *id)).or_default();
         match event {
             Event::Up(member) if member.life != mirror.life => {
                 *mirror = Mirror { life: member.life, ..Mirror::default() };
@@ -88,7 +93,7 @@ impl Invariant<Group> for Keys {
 
     fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
         if step.kind == StepKind::Started {
-            self.0.retain(|(observer, _), _| *observer != step.node);
+            self.mirrors.retain(|(observer, _), _| *observer != step.node);
         }
 
         let mut changed = BTreeSet::new();
@@ -97,9 +102,12 @@ impl Invariant<Group> for Keys {
         }
 
         let Some(observer) = gossip(view, step.node) else { return Ok(()) };
-        let differs = |id: &NodeId| !observer.published(*id).eq(self.0[&(step.node, *id)].values.iter());
-        changed.into_iter().find(differs).map_or(Ok(()), |id| {
-            Err(format!("the events of {} do not match the keys that it has of {id}", step.node))
-        })
+        for id in changed {
+            let mirror = &self.mirrors[&(step.node, id)];
+            if !observer.published(id).eq(mirror.values.iter()) {
+                return Err(format!("the events of {} do not match the keys that it has of {id}", step.node));
+            }
+        }
+        Ok(())
     }
 }

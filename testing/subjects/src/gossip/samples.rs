@@ -79,14 +79,19 @@ impl Scripted for Group {
         let options =
             [("fanout", 3), ("indirect_probes", 3), ("suspicion_multiplier", 4), ("tombstone_ttl_ms", 50)];
         let mut values = Vec::from(options.map(|(option, sensible)| (option, settings.number(sensible))));
-        values.truncate(3 + usize::from(bool::arbitrary(g)));
+        let expires_tombstones = bool::arbitrary(g);
+        if !expires_tombstones {
+            values.pop();
+        }
         Some(values.into_iter().fold(config, |config, (option, value)| options::with(config, option, value)))
     }
 
-    /// The member table with its suspicions and keys, the contacts, and the broadcasts in progress.
+    /// A generous estimate for the member table with its suspicions and keys, the contacts, and the
+    /// broadcasts in progress.
     fn state_bytes_max(&self, config: &Config) -> Option<usize> {
         let member = 600 + 3 * config.state_bytes_max;
-        Some(20_000 + config.members_max * member + 4_200 * (config.message_bytes_max + 300))
+        let broadcasts = 4_200 * (config.message_bytes_max + 300);
+        Some(20_000 + config.members_max * member + broadcasts)
     }
 
     fn golden(&self) -> Option<Golden> {
@@ -115,10 +120,13 @@ impl Scripted for Group {
         ];
         let claims: Vec<_> =
             [Status::Suspect, Status::Down, Status::Left].map(|status| claim(NodeId(3), status)).into();
-        Some(bodies.into_iter().fold(Golden::in_file("tests/golden/messages.hex"), |golden, (kind, body)| {
+
+        let mut golden = Golden::in_file("tests/golden/messages.hex");
+        for (kind, body) in bodies {
             let message = Message { sender: claim(node, Status::Up), sum: 77, body, claims: claims.clone() };
-            golden.sample(kind, encode(&message))
-        }))
+            golden = golden.sample(kind, encode(&message));
+        }
+        Some(golden)
     }
 
     fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {
@@ -136,19 +144,22 @@ impl Scripted for Group {
     }
 }
 
-/// In simulations, addresses are numbers.
+/// The life (process id) that messages give to a member that the node does not know.
+const UNKNOWN_LIFE: u32 = 7;
+
+/// In simulations, addresses are numbers. Some are padded to be long, or too long.
 fn random_address(g: &mut Gen) -> Bytes {
     let number = below(g, 12);
     let width = [1, 1, 200, 300][g.choose(&[0, 1, 2, 3]).copied().unwrap_or(0)];
     format!("{number:0width$}").into()
 }
 
-/// The laws set the sender's id, so any claim may be about the sender.
+/// A claim about the status of any node. The property tests choose the sender, so it may be about the sender.
 fn random_claim(g: &mut Gen, gossip: &Gossip) -> Claim {
     let node = if below(g, 8) == 0 { NodeId(u64::arbitrary(g)) } else { some_node(g, 5) };
     let known = gossip.members().find(|member| member.id == node).map(|member| member.life);
     let own = gossip.summary().version;
-    let life = if node == gossip.summary().id { own.life } else { known.unwrap_or(7) };
+    let life = if node == gossip.summary().id { own.life } else { known.unwrap_or(UNKNOWN_LIFE) };
     let life = if below(g, 8) == 0 { u32::arbitrary(g) } else { life };
     let version = Version { number: near(g, own.number), life };
     let status = [Status::Up, Status::Up, Status::Suspect, Status::Down, Status::Left];
@@ -156,6 +167,7 @@ fn random_claim(g: &mut Gen, gossip: &Gossip) -> Claim {
     Claim { node, version, status, by: some_node(g, 5), keys: below(g, 4), address: random_address(g) }
 }
 
+/// A checksum of a member table, which equals the node's own in half of all cases.
 fn random_sum(g: &mut Gen, gossip: &Gossip) -> u64 {
     if below(g, 2) == 0 { gossip.summary().sum } else { u64::arbitrary(g) }
 }
@@ -163,7 +175,7 @@ fn random_sum(g: &mut Gen, gossip: &Gossip) -> u64 {
 fn random_body(g: &mut Gen, gossip: &Gossip) -> Body {
     let number = below(g, 20);
     let node = some_node(g, 5);
-    let life = gossip.members().find(|member| member.id == node).map_or(7, |member| member.life);
+    let life = gossip.members().find(|member| member.id == node).map_or(UNKNOWN_LIFE, |member| member.life);
     let errand = Errand { origin: node, life, number, first: u64::arbitrary(g), last: u64::arbitrary(g) };
 
     match below(g, 14) {
@@ -171,7 +183,10 @@ fn random_body(g: &mut Gen, gossip: &Gossip) -> Body {
         2 | 3 => Body::Pong(number),
         4 => Body::Relay { number, target: node },
         5 => Body::Silent(number),
-        6 => Body::Compare((0..[0, 64, 64][usize::try_from(below(g, 3)).unwrap_or(0)]).collect()),
+        6 => {
+            let sums = if below(g, 3) == 0 { 0 } else { 64 };
+            Body::Compare((0..sums).collect())
+        }
         7 => Body::Compared { more: bool::arbitrary(g) },
         8 => Body::Want { node, after: number },
         9 | 10 => {

@@ -69,6 +69,7 @@ mod api {
         true
     }
 
+    /// A distinct number for each ballot, for hashing. No simulated node has an id of 64 or more.
     pub(super) const fn number(ballot: Term) -> u64 {
         ballot.round * 64 + ballot.node.0
     }
@@ -85,9 +86,11 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// The initial voters: all nodes, or the first one or three if the voters change.
     fn first_voters(self, plan: &Plan) -> Voters {
         let all = u64::from(plan.nodes);
-        let voters = if self.changes_voters { all.min(if plan.seed % 4 == 0 { 1 } else { 3 }) } else { all };
+        let before_changes = if plan.seed % 4 == 0 { 1 } else { 3 };
+        let voters = if self.changes_voters { all.min(before_changes) } else { all };
         Voters::majority((1..=voters).map(NodeId)).expect("distinct ids")
     }
 }
@@ -111,7 +114,11 @@ impl Protocol for Cluster {
             inflight_bytes_max: pick(&[1, 300, 100_000]),
             log_bytes_max: {
                 let usual = pick(&[4_000, 1_000_000]);
-                if plans::has_short_log(plan) && !self.changes_voters { 700 } else { usual }
+                if plans::has_short_log(plan) && !self.changes_voters {
+                    plans::SHORT_LOG_BYTES
+                } else {
+                    usual
+                }
             },
             outstanding_max: pick(if self.changes_voters { &[1, 4, 1_000, 1_000] } else { &[4, 1_000] }),
             snapshot_part_bytes_max: 24,
@@ -131,7 +138,7 @@ impl Protocol for Cluster {
         }
     }
 
-    /// A node that joins asks the voters that it is given.
+    /// A joining node does not ignore its list of voters, because these are its contacts.
     fn voters_of<'a>(&self, config: &'a mut Config) -> Option<&'a mut Voters> {
         (!config.joins).then_some(&mut config.voters)
     }
@@ -165,7 +172,7 @@ impl Protocol for Cluster {
         (self.changes_voters && rng.below(16) == 0).then(|| change_voters(rng))
     }
 
-    /// A new epoch is followed by another change, or by a read that the old voters must not confirm.
+    /// A membership change is followed by another change, or by a read that the old voters must not confirm.
     fn react(event: &Event, _: NodeId, rng: &mut Rng) -> Option<Command> {
         let reacts = matches!(event, Event::Voters { .. }) && rng.below(3) == 0;
         reacts.then(|| if rng.below(2) == 0 { change_voters(rng) } else { Command::Read })
@@ -218,10 +225,18 @@ pub(crate) fn voters_in(entry: &Entry) -> Option<&Voters> {
     if let Payload::Voters(voters) = &entry.payload { Some(voters) } else { None }
 }
 
-/// One to five of the first five nodes.
+/// A command that changes the voters to a random set.
 #[expect(deprecated, reason = "the released command must keep working")]
 fn change_voters(rng: &mut Rng) -> Command {
-    let mask = 1 + rng.below(31);
-    let ids = (0..5).filter(|nth| mask >> nth & 1 == 1).map(|nth| NodeId(nth + 1));
-    Command::ChangeVoters(Voters::majority(ids).expect("distinct ids"))
+    Command::ChangeVoters(voter_set(rng.below(VOTER_SETS)))
+}
+
+/// The number of non-empty sets of the first five nodes.
+const VOTER_SETS: u64 = 31;
+
+/// The `nth` of the [`VOTER_SETS`], counted from 0.
+fn voter_set(nth: u64) -> Voters {
+    let mask = nth + 1;
+    let ids = (0..5).filter(|bit| mask & (1 << bit) != 0).map(|bit| NodeId(bit + 1));
+    Voters::majority(ids).expect("distinct ids")
 }

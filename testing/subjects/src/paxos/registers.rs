@@ -28,6 +28,7 @@ use crate::{
     observe::events,
     plans,
     properties::{SettingsGenerator, encode, round_trip, variants_of},
+    streams,
 };
 
 /// Nodes that store registers, each with clients.
@@ -42,7 +43,7 @@ impl Subject for Cluster {
 
     fn config(&self, id: NodeId, plan: &Plan, _: &Clients) -> Config {
         // The plan's seed selects small limits, so that the tests reach them.
-        let mut rng = Rng::new(plan.seed).fork(0x636f_6e66);
+        let mut rng = Rng::new(plan.seed).fork(streams::LIMITS);
         let mut pick = |choices: [usize; 3]| choices[usize::try_from(rng.below(3)).unwrap_or(0)];
         Config {
             resend_after: Duration::from_millis(150),
@@ -86,9 +87,14 @@ impl Subject for Cluster {
     fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
         let node = view.node(step.node).and_then(|node| node.machine());
         if let Some(counters) = node.map(|node| node.status().counters) {
-            let counts =
-                [counters.defeats, counters.agreed_reads, counters.repeats, counters.late, counters.busy];
-            for (name, count) in MARKS.iter().zip(counts) {
+            let counts = [
+                (DEFEATED, counters.defeats),
+                (AGREED_READ, counters.agreed_reads),
+                (REPEATED, counters.repeats),
+                (LATE, counters.late),
+                (BUSY, counters.busy),
+            ];
+            for (name, count) in counts {
                 if count > 0 {
                     marks.hit(name);
                 }
@@ -141,19 +147,13 @@ const STALE: &str = "a swap found another version";
 const NO_QUORUM: &str = "a command reached no quorum";
 const FULL: &str = "there was no room for another register";
 const DELETED: &str = "a value was deleted, or found deleted";
-/// The first ones are counters from a node's status.
-const MARKS: &[&str] = &[
-    "a ballot was defeated by a higher one",
-    "a quorum agreed on what a read asked for",
-    "a request was repeated",
-    "an answer came too late",
-    "a request met a node with too many unsynced records",
-    UNKNOWN,
-    STALE,
-    NO_QUORUM,
-    FULL,
-    DELETED,
-];
+const DEFEATED: &str = "a ballot was defeated by a higher one";
+const AGREED_READ: &str = "a quorum agreed on what a read asked for";
+const REPEATED: &str = "a request was repeated";
+const LATE: &str = "an answer came too late";
+const BUSY: &str = "a request met a node with too many unsynced records";
+const MARKS: &[&str] =
+    &[DEFEATED, AGREED_READ, REPEATED, LATE, BUSY, UNKNOWN, STALE, NO_QUORUM, FULL, DELETED];
 
 /// The simulator's random fault schedules, half of them with many short faults.
 pub fn plan(seed: u64) -> Plan {
@@ -188,8 +188,12 @@ impl Spec for Versioned {
     }
 
     fn step(&self, state: &Held, op: &Command, ret: Option<&Ret>) -> Option<Held> {
+        // The new state, if this is a swap that expects the current version.
+        let (current_version, _) = state;
         let swapped = match op {
-            Command::Swap { version, value, .. } if *version == state.0 => Some((version + 1, value.clone())),
+            Command::Swap { version, value, .. } if version == current_version => {
+                Some((version + 1, value.clone()))
+            }
             Command::Swap { .. } | Command::Read { .. } => None,
         };
         let is_read = matches!(op, Command::Read { .. });
@@ -240,7 +244,11 @@ impl App<Registers> for Clients {
         match event {
             Event::Value { version, value, .. } => {
                 answers.ok(tag, Call::answered(op.clone(), Ret::Value((*version, value.clone()))));
-                if let (Command::Read { key }, 0) = (op, answers.rng().below(2)) {
+
+                // After half of the reads, the client replaces the version that it has read.
+                let swaps = answers.rng().below(2) == 0;
+                let Command::Read { key } = op else { return };
+                if swaps {
                     let value = Some(bytes(answers.rng().draw()));
                     let swap = Command::Swap { key, version: *version, value };
                     let tag = answers.submit(swap.clone());
@@ -268,8 +276,15 @@ impl App<Registers> for Clients {
 /// versions follow.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Votes {
-    /// The value of each ballot, and the nodes that have voted for it on disk.
-    ballots: BTreeMap<(Bytes, Ballot), (Cell, BTreeSet<NodeId>)>,
+    /// The proposal of each ballot, by register and ballot.
+    ballots: BTreeMap<(Bytes, Ballot), Proposal>,
+}
+
+#[derive(Clone, Debug, Hash)]
+struct Proposal {
+    cell: Cell,
+    /// The nodes that have voted for it on disk. With a quorum of them, it is chosen.
+    voters: BTreeSet<NodeId>,
 }
 
 impl Votes {
@@ -282,11 +297,13 @@ impl Votes {
     ) -> Result<(), String> {
         for (key, acceptor) in &image.registers {
             let Some(Vote { ballot, value }) = &acceptor.vote else { continue };
-            let (_, voters) = self.ballot(key, *ballot, value)?;
-            if voters.insert(node) && voters.len() == quorum {
-                let later = self.ballots.range((key.clone(), *ballot)..).filter(|((of, _), _)| of == key);
-                for ((_, later_ballot), (later_cell, _)) in later {
-                    check_succession(value, later_ballot, later_cell)?;
+            let voters = &mut self.proposal(key, *ballot, value)?.voters;
+            let is_newly_chosen = voters.insert(node) && voters.len() == quorum;
+            if is_newly_chosen {
+                let later =
+                    self.ballots.range((key.clone(), *ballot)..).filter(|((register, _), _)| register == key);
+                for ((_, later_ballot), proposal) in later {
+                    check_succession(value, later_ballot, &proposal.cell)?;
                 }
             }
         }
@@ -294,11 +311,11 @@ impl Votes {
         for effect in effects {
             match effect {
                 Effect::Persist { record: Record::Vote { key, vote: Vote { ballot, value } }, .. } => {
-                    self.ballot(key, *ballot, value)?;
+                    self.proposal(key, *ballot, value)?;
                     let earlier = self.ballots.range((key.clone(), Ballot::ZERO)..(key.clone(), *ballot));
-                    let chosen = earlier.filter(|(_, (_, voters))| voters.len() >= quorum);
-                    for (_, (chosen_cell, _)) in chosen {
-                        check_succession(chosen_cell, ballot, value)?;
+                    let chosen = earlier.filter(|(_, proposal)| proposal.voters.len() >= quorum);
+                    for (_, proposal) in chosen {
+                        check_succession(&proposal.cell, ballot, value)?;
                     }
                 }
                 Effect::Send { message, .. } => check_durable(node, image, message)?,
@@ -309,18 +326,14 @@ impl Votes {
         Ok(())
     }
 
-    fn ballot(
-        &mut self,
-        key: &Bytes,
-        ballot: Ballot,
-        cell: &Cell,
-    ) -> Result<&mut (Cell, BTreeSet<NodeId>), String> {
-        let known =
-            self.ballots.entry((key.clone(), ballot)).or_insert_with(|| (cell.clone(), BTreeSet::new()));
-        if known.0 == *cell {
+    /// Returns the proposal of this ballot, and adds it if it is new. Fails if the ballot has another value.
+    fn proposal(&mut self, key: &Bytes, ballot: Ballot, cell: &Cell) -> Result<&mut Proposal, String> {
+        let new_proposal = || Proposal { cell: cell.clone(), voters: BTreeSet::new() };
+        let known = self.ballots.entry((key.clone(), ballot)).or_insert_with(new_proposal);
+        if known.cell == *cell {
             return Ok(known);
         }
-        Err(format!("{ballot} proposes both {:?} and {cell:?} for {key:?}", known.0))
+        Err(format!("{ballot} proposes both {:?} and {cell:?} for {key:?}", known.cell))
     }
 }
 
@@ -362,8 +375,9 @@ impl Invariant<Cluster> for Votes {
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Seen {
     votes: Votes,
-    /// The latest version that any client knows, and its value when each open command was submitted.
+    /// The latest version that any client knows.
     reported: u64,
+    /// For each open command, the value of `reported` at its submission. Its answer must not be older.
     floors: LiteMap<Tag, u64>,
 }
 
@@ -459,7 +473,8 @@ impl Scripted for Cluster {
     fn state_bytes_max(&self, config: &Config) -> Option<usize> {
         let cell = 100 + config.key_bytes_max + config.value_bytes_max;
         let records = config.unsynced_max + 2 * config.outstanding_max + 1;
-        // The laws use few keys.
+        // The property tests use about 20 keys. Each register has a cell, and an answer for each of five
+        // nodes.
         Some(1_000 + cell * (config.registers_max.min(20) * 6 + 4 * config.outstanding_max + records))
     }
 
@@ -487,15 +502,16 @@ impl Scripted for Cluster {
             ("promise", Record::Promise { key: key.clone(), ballot }),
             ("vote", Record::Vote { key: key.clone(), vote }),
         ];
-        let golden = Golden::in_file("tests/golden/registers.hex");
-        let golden = requests.into_iter().chain(answers).fold(golden, |golden, (kind, body)| {
-            golden.sample(format!("message {kind}"), encode(&Message { voters: 4, key: key.clone(), body }))
-        });
-        Some(
-            records.into_iter().fold(golden, |golden, (kind, record)| {
-                golden.sample(format!("record {kind}"), encode(&record))
-            }),
-        )
+
+        let mut golden = Golden::in_file("tests/golden/registers.hex");
+        for (kind, body) in requests.into_iter().chain(answers) {
+            let message = Message { voters: 4, key: key.clone(), body };
+            golden = golden.sample(format!("message {kind}"), encode(&message));
+        }
+        for (kind, record) in records {
+            golden = golden.sample(format!("record {kind}"), encode(&record));
+        }
+        Some(golden)
     }
 
     fn is_idempotent(&self, _: &Message) -> Option<bool> {

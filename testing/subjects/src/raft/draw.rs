@@ -75,22 +75,22 @@ fn payload(g: &mut Gen) -> Payload {
     if below(g, 4) == 0 { Payload::Noop } else { Payload::Data(bytes(g, 40)) }
 }
 
-/// An incarnation and a sequence number in it. The highest incarnation has a special meaning.
+/// An incarnation and a sequence number in it. The highest incarnation marks a notice, a protocol extension.
 fn request_id(g: &mut Gen) -> (u64, u64) {
     let incarnation = if below(g, 8) == 0 { u64::MAX } else { near(g, 1) };
     (incarnation, near(g, 2))
 }
 
-/// A message of any kind. Purely random messages rarely elect a leader, and soon depose it. So a vote usually
-/// answers the latest request, and a leader usually receives messages of its own term.
+/// A message of any kind. Purely random messages rarely elect a leader, and soon depose it. So a third of the
+/// messages to a candidate grant its latest request, and a leader usually receives messages of its own term.
 pub fn message(g: &mut Gen, scene: Scene) -> Message {
-    let wanted = below(g, 3) == 0;
+    let grants_request = below(g, 3) == 0;
     match scene.role {
-        Some(Role::PreCandidate) if wanted => {
+        Some(Role::PreCandidate) if grants_request => {
             let campaign = Term(scene.term.saturating_add(1));
             Message { term: Term(scene.term), body: Body::PreVoted { campaign, granted: true } }
         }
-        Some(Role::Candidate) if wanted => {
+        Some(Role::Candidate) if grants_request => {
             Message { term: Term(scene.term), body: Body::Voted { granted: true } }
         }
         Some(Role::Leader) if below(g, 16) > 0 => Message { term: Term(scene.term), body: body(g, scene) },

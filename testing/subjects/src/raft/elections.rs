@@ -17,7 +17,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
 /// (Raft §5.4.1). The same holds for a PreVote (thesis §9.6).
 #[derive(Default)]
 struct VotesNeedCurrentLogs(
-    /// The last log entry that each candidate has named in its requests of each term.
+    /// The last log entry that each candidate has named in its requests, by kind, candidate and term.
     LiteMap<(RequestKind, NodeId, Term), LogId>,
 );
 
@@ -34,6 +34,7 @@ impl Invariant<Cluster> for VotesNeedCurrentLogs {
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         for effect in step.effects {
+            // Note the requests, and continue below only with the votes that this node grants.
             let (kind, candidate, term) = match effect {
                 Effect::Send { message, to } => match message.body {
                     Body::PreVote { last } => {
@@ -44,7 +45,7 @@ impl Invariant<Cluster> for VotesNeedCurrentLogs {
                         self.record_request(RequestKind::Vote, step.node, message.term, last);
                         continue;
                     }
-                    // Otherwise it is a leadership transfer.
+                    // A `PreVoted` that responds to no message is the old encoding of a leadership transfer.
                     Body::PreVoted { granted: true, .. } if matches!(step.kind, StepKind::Receive(_)) => {
                         (RequestKind::PreVote, *to, message.term)
                     }
@@ -83,7 +84,10 @@ impl VotesNeedCurrentLogs {
 /// Every term was started by a candidate whose PreVote a quorum had granted (thesis §9.6). Nothing else
 /// increases the term.
 #[derive(Default)]
-struct TermsHaveCandidates(BTreeSet<Term>);
+struct TermsHaveCandidates(
+    /// The terms in which some node was a candidate.
+    BTreeSet<Term>,
+);
 
 impl Invariant<Cluster> for TermsHaveCandidates {
     fn name(&self) -> &'static str {

@@ -5,7 +5,7 @@ mod common;
 
 use litemap::LiteMap;
 use quorate_machine::{Effect, NodeId};
-use quorate_raft::{Body, Event, Image, Message, Role, Term};
+use quorate_raft::{Body, Event, Message, Role, Term};
 use quorate_sim::{
     Step,
     explore::{Breach, Explored, View},
@@ -13,11 +13,13 @@ use quorate_sim::{
 
 use self::common::quorum_of_disks;
 use super::Cluster;
+use crate::raft_spec::has_vote;
 
 /// The leaders, votes, deliveries and acknowledgements so far.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Seen {
     leaders: LiteMap<Term, NodeId>,
+    /// The candidate that a node has voted for, by voter and term.
     votes: LiteMap<(NodeId, Term), NodeId>,
     common: common::Seen,
 }
@@ -53,8 +55,7 @@ fn one_leader_per_term(
     seen: &mut Seen,
 ) -> Result<(), Breach> {
     let broken = |why| Err(Breach::new("one leader per term", why));
-    let voted = |image: &Image| image.term > term || (image.term == term && image.vote == Some(node));
-    if !quorum_of_disks(view, voted) {
+    if !quorum_of_disks(view, |image| has_vote(image, term, node)) {
         return broken(format!("{node} leads term {term} without a quorum of votes"));
     }
     let first = *seen.leaders.entry(term).or_insert(node);

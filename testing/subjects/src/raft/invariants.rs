@@ -10,9 +10,10 @@ use super::{
     api::has_quorum,
     cluster::{
         committed::{self, CommitRule},
-        events, holds,
+        entry_on_disk, events, holds,
     },
 };
+use crate::raft_spec::has_vote;
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![
@@ -24,8 +25,8 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     ]
 }
 
-/// Whether the disks of a quorum of this leader's voters qualify. A lost disk may have, so only the specification
-/// checks what such a node has sent.
+/// Whether `holds` returns true for the disks of a quorum of this leader's voters. A node that has lost a
+/// disk always counts, because the lost disk may have qualified. Only the specification checks such nodes.
 fn quorum_of_disks(view: &View<'_, Cluster>, leader: NodeId, holds: impl Fn(&Image) -> bool) -> bool {
     let qualifies = |id| view.node(id).is_some_and(|node| holds(node.image()) || node.app().disks_lost > 0);
     view.node(leader).and_then(Node::machine).is_some_and(|leader| has_quorum(leader, view, qualifies))
@@ -44,10 +45,7 @@ impl Invariant<Cluster> for OneLeaderPerTerm {
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         for event in events(step) {
             if let Event::Role { role: Role::Leader, term, .. } = event {
-                let voted = |image: &Image| {
-                    image.term > *term || (image.term == *term && image.vote == Some(step.node))
-                };
-                if !quorum_of_disks(view, step.node, voted) {
+                if !quorum_of_disks(view, step.node, |image| has_vote(image, *term, step.node)) {
                     return Err(format!("{} leads term {term} without a quorum of votes", step.node));
                 }
 
@@ -64,7 +62,10 @@ impl Invariant<Cluster> for OneLeaderPerTerm {
 /// A node votes for at most one candidate per term, including after restarts, and only after the vote is on
 /// disk (Raft §5.2). With a new disk, it may vote again.
 #[derive(Default)]
-struct OneVotePerTerm(LiteMap<(NodeId, u32, Term), NodeId>);
+struct OneVotePerTerm(
+    /// The candidate that a node has voted for, by voter, number of its lost disks, and term.
+    LiteMap<(NodeId, u32, Term), NodeId>,
+);
 
 impl Invariant<Cluster> for OneVotePerTerm {
     fn name(&self) -> &'static str {
@@ -80,16 +81,13 @@ impl Invariant<Cluster> for OneVotePerTerm {
                 _ => continue,
             };
 
-            let disk = view.node(step.node).map_or(0, |node| node.app().disks_lost);
-            let first = *self.0.entry((step.node, disk, *term)).or_insert(candidate);
+            let disks_lost = view.node(step.node).map_or(0, |node| node.app().disks_lost);
+            let first = *self.0.entry((step.node, disks_lost, *term)).or_insert(candidate);
             if first != candidate {
                 return Err(format!("{} votes for {first} and {candidate} in term {term}", step.node));
             }
 
-            let on_disk = view.node(step.node).is_some_and(|node| {
-                node.image().term > *term
-                    || (node.image().term == *term && node.image().vote == Some(candidate))
-            });
+            let on_disk = view.node(step.node).is_some_and(|node| has_vote(node.image(), *term, candidate));
 
             if !on_disk {
                 return Err(format!(
@@ -119,11 +117,12 @@ impl Invariant<Cluster> for AcknowledgedIsDurable {
             };
 
             let in_memory = node.machine().and_then(|raft| raft.term_at(*matched));
-            let on_disk = term_on_disk(node.image(), *matched);
+            let on_disk = entry_on_disk(node.image(), *matched).map(|entry| entry.term);
 
             // Entries that are compacted, in memory or on disk, are committed.
             let covered = *matched <= node.image().base.index;
-            let is_same_entry = on_disk.is_some() && (in_memory.is_none() || on_disk == in_memory);
+            let agrees_with_memory = in_memory.is_none() || on_disk == in_memory;
+            let is_same_entry = on_disk.is_some() && agrees_with_memory;
             if !covered && !is_same_entry {
                 return Err(format!(
                     "{} acknowledges {matched:?} of {in_memory:?}; on disk there is {on_disk:?}",
@@ -136,12 +135,6 @@ impl Invariant<Cluster> for AcknowledgedIsDurable {
     }
 }
 
-/// The term of an entry in the image.
-fn term_on_disk(image: &Image, index: Index) -> Option<Term> {
-    let nth = index.0.checked_sub(image.base.index.0)?.checked_sub(1)?;
-    image.entries.get(usize::try_from(nth).ok()?).map(|entry| entry.term)
-}
-
 /// Each delivered entry was committed by a leader, when a quorum had it on disk.
 #[derive(Default)]
 struct LeadersCommit {
@@ -152,9 +145,12 @@ struct LeadersCommit {
 impl CommitRule for LeadersCommit {
     /// Only the leader that commits an entry knows which voters decide, and they may change soon after.
     fn after_step(&mut self, view: &View<'_, Cluster>, node: NodeId) -> Result<(), String> {
-        let leader = view.node(node).and_then(Node::machine).filter(|raft| raft.role() == Role::Leader);
-        let Some((raft, status)) = leader.map(|raft| (raft, raft.status())) else { return Ok(()) };
-        let index = status.committed;
+        let Some(raft) = view.node(node).and_then(Node::machine) else { return Ok(()) };
+        if raft.role() != Role::Leader {
+            return Ok(());
+        }
+
+        let index = raft.status().committed;
         if index <= self.highest {
             return Ok(());
         }
@@ -184,7 +180,10 @@ impl CommitRule for LeadersCommit {
 /// A leader counts replicas only to commit entries of its own term (Raft §5.4.2). This checks the rule
 /// itself, because figure 8 needs too many coincidences to wait until an entry is really lost.
 #[derive(Default)]
-struct CommitsOwnTerm(LiteMap<NodeId, (Term, Index)>);
+struct CommitsOwnTerm(
+    /// The term and the commit index of each leader after its previous step.
+    LiteMap<NodeId, (Term, Index)>,
+);
 
 impl Invariant<Cluster> for CommitsOwnTerm {
     fn name(&self) -> &'static str {

@@ -4,7 +4,7 @@ use quorate_machine::Effect;
 use quorate_raft::{Body, Event, Message, Record, Refusal, Role, Status};
 use quorate_sim::{EffectOf, Marks, Step, StepKind, View};
 
-use super::Cluster;
+use super::{Cluster, cluster::entry_on_disk};
 use crate::observe::marks;
 
 marks! {
@@ -45,7 +45,8 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
         if let Some((last, _)) = &node.image().partial {
             marks.hit(PARTIAL_SNAPSHOT);
             if node.machine().and_then(|raft| raft.term_at(last.index)) == Some(last.term) {
-                marks.hit(CRASHED_RECORDING); // no leader sends a snapshot of entries that are held
+                // No leader sends a snapshot of entries that the node has, so this is the node's own.
+                marks.hit(CRASHED_RECORDING);
             }
         }
     }
@@ -64,9 +65,7 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
 
     let replaces = |record: &Record| match record {
         Record::Append { first, entries, .. } => {
-            let image = node.image();
-            let nth = first.0.checked_sub(image.base.index.0 + 1).and_then(|nth| usize::try_from(nth).ok());
-            let kept = nth.and_then(|nth| image.entries.get(nth));
+            let kept = entry_on_disk(node.image(), *first);
             kept.is_some_and(|kept| entries.iter().next().is_some_and(|new| new.term != kept.term))
         }
         _ => false,
@@ -84,26 +83,29 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
     }
 }
 
-/// What made a node complete its own snapshot, or begin again with the first part.
+/// The mark for a step that interrupts a node while it writes its own snapshot in chunks. The node then
+/// begins again with the first chunk, or completes that snapshot and begins another.
 fn interruption(step: &Step<'_, Cluster>) -> Option<&'static str> {
     let mut records = step.effects.iter().filter_map(|effect| match effect {
         Effect::Persist { record, .. } => Some(record),
         Effect::Send { .. } | Effect::Emit(_) => None,
     });
-    let is_first = |record: &Record| matches!(record, Record::Part { part: 0, .. });
+    let is_first_chunk = |record: &Record| matches!(record, Record::Part { part: 0, .. });
 
     match step.kind {
-        StepKind::Persisted(_) => records.any(is_first).then_some(RECORDED_AGAIN),
+        StepKind::Persisted(_) => records.any(is_first_chunk).then_some(RECORDED_AGAIN),
         StepKind::Submit(_) | StepKind::Receive(_) => {
+            // This skips the records up to the one that completes a snapshot.
             records.find(|record| matches!(record, Record::Snapshot { .. }))?;
             let name =
                 if matches!(step.kind, StepKind::Submit(_)) { SECOND_SNAPSHOT } else { LEADERS_SNAPSHOT };
-            records.any(is_first).then_some(name)
+            records.any(is_first_chunk).then_some(name)
         }
         StepKind::Started | StepKind::Wake => None,
     }
 }
 
+/// The mark that this effect hits, if any. `status` is that of the node after the step.
 fn effect_mark(
     effect: &EffectOf<Cluster>,
     status: &Status,

@@ -25,6 +25,7 @@ pub(super) use self::rejoin::image_after_loss;
 use self::{
     api::{Event, Image},
     cluster::{Protocol, adaptive::Stage},
+    machine::{NODES, voter_bit},
 };
 pub use self::{
     cluster::Service,
@@ -50,6 +51,7 @@ mod api {
         machine::{Command, Config, Member as Log},
     };
 
+    /// Whether the entry is a membership, which is neither a no-op nor a proposal.
     pub(super) fn names_voters(entry: &Entry) -> bool {
         !entry.payload.is_empty() && entry.payload.data().is_none()
     }
@@ -74,6 +76,8 @@ mod api {
 /// The initial members are the first three nodes. In some plans, one of them runs a version without
 /// membership changes.
 const INITIAL_MEMBERS: u64 = 3;
+/// The number of sets of nodes, each written as a bit mask.
+const NODE_SETS: u64 = 1 << NODES;
 
 /// Raft with one register service per node. Clients also add, remove and replace members, and make leaders
 /// step down.
@@ -91,11 +95,12 @@ pub fn plan(seed: u64) -> Plan {
 /// Plans that all use leases, and are hard on them.
 pub fn lease_plan(seed: u64) -> Plan {
     let mut rng = Rng::new(seed);
-    let mut plan = plan(
-        core::iter::repeat_with(|| rng.draw())
-            .find(|candidate_seed| leases::are_selected_by(*candidate_seed))
-            .unwrap_or(seed),
-    );
+    let mut lease_seed = rng.draw();
+    while !leases::are_selected_by(lease_seed) {
+        lease_seed = rng.draw();
+    }
+
+    let mut plan = plan(lease_seed);
     leases::add_stress(&mut plan);
     plan
 }
@@ -147,7 +152,7 @@ impl Protocol for Cluster {
         (!config.is_old).then_some(&mut config.raft.voters)
     }
 
-    /// During a change, an old version is not sent the entries about it.
+    /// A node with an old version does not count for a quorum, because it is not sent membership entries.
     fn deciding_voters(&self, view: &View<'_, Self>) -> Option<Voters> {
         let core = view.core();
         let up = || informed(view);
@@ -186,8 +191,9 @@ impl Protocol for Cluster {
     fn random_membership_change(&self, rng: &mut Rng) -> Option<Command> {
         match rng.below(64) {
             0..6 => {
-                let learners = if rng.below(2) == 0 { 0 } else { rng.below(32) };
-                Some(Command::Change { target: 1 + rng.below(31) + (learners << 5) })
+                let learners = if rng.below(2) == 0 { 0 } else { rng.below(NODE_SETS) };
+                let voters = 1 + rng.below(NODE_SETS - 1);
+                Some(Command::Change { target: voters | (learners << NODES) })
             }
             6 => Some(Command::HandOver),
             _ => None,
@@ -199,7 +205,7 @@ impl Protocol for Cluster {
     fn react(event: &Event, node: NodeId, rng: &mut Rng) -> Option<Command> {
         let Event::Committed { entries, .. } = event else { return None };
         let reacts = entries.iter().any(api::names_voters) && rng.below(3) == 0;
-        reacts.then(|| Command::Change { target: rng.below(32) | 1 << (node.0 - 1) })
+        reacts.then(|| Command::Change { target: rng.below(NODE_SETS) | voter_bit(node) })
     }
 
     fn adapt_plan(&self, plan: &mut Plan) {
@@ -218,7 +224,10 @@ impl Protocol for Cluster {
     }
 
     fn unfinished_change(&self, leader: &Member) -> Option<(Voters, Vec<NodeId>)> {
-        let members = Some(leader.members()).filter(|members| members.are_changing())?;
+        let members = leader.members();
+        if !members.are_changing() {
+            return None;
+        }
         Some((Voters::majority(members.target()).expect("distinct ids"), members.joining().collect()))
     }
 

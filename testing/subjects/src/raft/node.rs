@@ -31,16 +31,19 @@ fn address(id: NodeId) -> Bytes {
     id.to_string().into()
 }
 
-/// Keeps all proposals. It takes snapshots only when it is asked to, and ignores every third request.
+/// The application, whose state is the concatenation of all proposals. It takes snapshots only when it is
+/// asked to, and ignores every third request.
 #[derive(Debug, Default)]
 pub struct Recorder {
     state: Vec<u8>,
     applied: Index,
+    /// How often it was asked for a snapshot.
     requests: u64,
     /// Whether the latest delivery was a snapshot, whose membership may be older than its last entry.
     is_restored: bool,
     membership: Option<Members>,
     is_removed: bool,
+    /// The clients' commands that have no outcome yet.
     submitted: LiteMap<Tag, Command>,
 }
 
@@ -173,8 +176,8 @@ impl Subject for Cluster {
                 for event in events(step) {
                     let Event::Membership(members) = event else { continue };
                     let has_addresses = members.addresses().iter().all(|(id, at)| *at == address(*id));
-                    if !has_addresses || memberships.entry(members.at()).or_insert(members.clone()) != members
-                    {
+                    let first = memberships.entry(members.at()).or_insert_with(|| members.clone());
+                    if !has_addresses || first != members {
                         return Err(format!("{} reports {members:?}", step.node));
                     }
                 }
@@ -183,11 +186,10 @@ impl Subject for Cluster {
             Box::new(RemovalsAreReported::default()),
             invariant("a leader has the address of every follower", |view: &View<'_, Self>, step| {
                 let Some(node) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
-                let has_none = |id: &NodeId| node.address(*id).is_none();
-                node.progress()
-                    .map(|peer| peer.id)
-                    .find(has_none)
-                    .map_or(Ok(()), |id| Err(format!("{id} has none")))
+                match node.progress().find(|peer| node.address(peer.id).is_none()) {
+                    Some(peer) => Err(format!("{} has none", peer.id)),
+                    None => Ok(()),
+                }
             }),
         ]
     }
@@ -204,20 +206,19 @@ impl Subject for Cluster {
 
     fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
         let is_message = matches!(step.kind, StepKind::Receive(_));
+        let Some(node) = view.node(step.node) else { return };
+        // The application ignores the second request for a snapshot, so the third one repeats it.
+        let is_repeated_request = node.app().requests == 3;
+        let is_in_own_membership =
+            || node.machine().is_some_and(|raft| raft.members().addresses().contains_key(&step.node));
+
         for event in events(step) {
             match event {
                 Event::Done { .. } if is_message => marks.hit("a transfer succeeds"),
-                Event::SnapshotNeeded { .. }
-                    if view.node(step.node).is_some_and(|node| node.app().requests == 3) =>
-                {
+                Event::SnapshotNeeded { .. } if is_repeated_request => {
                     marks.hit("a request is repeated");
                 }
-                Event::Removed
-                    if view
-                        .node(step.node)
-                        .and_then(|node| node.machine())
-                        .is_some_and(|raft| raft.members().addresses().contains_key(&step.node)) =>
-                {
+                Event::Removed if is_in_own_membership() => {
                     marks.hit("a node is removed without receiving the entry");
                 }
                 Event::Restore { snapshot } if snapshot.parts().len() > 1 => {
@@ -279,7 +280,7 @@ impl Scripted for Cluster {
 
     fn depends_on_disk(&self, effect: &EffectOf<RaftNode>) -> Option<bool> {
         match effect {
-            Effect::Send { message, .. } => Some(script::promises(message)),
+            Effect::Send { message, .. } => Some(script::needs_sync(message)),
             Effect::Emit(Event::Committed { .. } | Event::Proposed { .. } | Event::Membership(_)) => {
                 Some(true)
             }
@@ -291,8 +292,9 @@ impl Scripted for Cluster {
 /// A member that has known of its removal for an election timeout, without a leader, has reported it.
 #[derive(Default)]
 struct RemovalsAreReported {
-    /// The latest time on each node's clock, and since when it has known.
+    /// The latest time on each node's clock.
     clocks: LiteMap<NodeId, Time>,
+    /// Since when each node has known of its removal, without a leader.
     known_since: LiteMap<NodeId, Time>,
 }
 

@@ -1,5 +1,7 @@
 //! Which leaders may answer a read, and when.
 
+use core::time::Duration;
+
 use litemap::LiteMap;
 use quorate_machine::{Effect, NodeId, Tag, Time};
 use quorate_quorum::Voters;
@@ -17,6 +19,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
 /// leader has rarely acknowledged a write by then, so that the clients rarely see the difference.
 #[derive(Default)]
 struct DeposedLeadersServeNoReads {
+    /// The latest term that has had a leader.
     latest: Term,
     /// The latest term when each unanswered command was submitted.
     pending: LiteMap<Tag, Term>,
@@ -55,14 +58,26 @@ impl Invariant<Cluster> for DeposedLeadersServeNoReads {
 /// because an early answer is wrong only after many coincidences.
 #[derive(Default)]
 struct ReadsAreConfirmed {
-    /// The rounds that each leader has announced, and when.
-    opened: LiteMap<(NodeId, Term), Vec<(u64, Time)>>,
-    /// The latest round that each other node has answered.
+    /// The recent rounds that a leader has announced, oldest first, by leader and term.
+    opened: LiteMap<(NodeId, Term), Vec<Round>>,
+    /// The latest round that a follower has answered, by leader, term and follower.
     answered: LiteMap<(NodeId, Term, NodeId), u64>,
-    /// The latest round that a quorum of each leader's voters has answered, while they were its voters.
-    confirmed: LiteMap<(NodeId, Term), Option<u64>>,
-    /// The latest round that is too old for each read of a leader.
-    pending: LiteMap<Tag, (Term, Option<u64>)>,
+    /// The latest round that a quorum has answered while they were the voters, by leader and term.
+    confirmed: LiteMap<(NodeId, Term), u64>,
+    /// The commands that were submitted to a leader, and have no outcome yet.
+    pending: LiteMap<Tag, PendingRead>,
+}
+
+struct Round {
+    number: u64,
+    /// The time on the leader's clock.
+    began: Time,
+}
+
+struct PendingRead {
+    term: Term,
+    /// The latest round that is too old to confirm the read, if there is one.
+    too_old: Option<u64>,
 }
 
 impl Invariant<Cluster> for ReadsAreConfirmed {
@@ -75,11 +90,11 @@ impl Invariant<Cluster> for ReadsAreConfirmed {
         let raft = view.node(leader).and_then(Node::machine).filter(|raft| raft.role() == Role::Leader);
         let term = raft.map(|raft| raft.status().term);
         if let (StepKind::Submit(tag), Some(term)) = (step.kind, term) {
-            let has_leases = uses_leases(view.plan());
-            let mut opened = self.opened.get(&(leader, term)).into_iter().flatten().rev();
+            let lease = if uses_leases(view.plan()) { ELECTION_TIMEOUT / 4 * 3 } else { Duration::ZERO };
+            let mut opened = self.opened.get(&(leader, term)).into_iter().flatten();
             let too_old =
-                opened.find(|(_, at)| !has_leases || step.local.since(*at) >= ELECTION_TIMEOUT / 4 * 3);
-            self.pending.insert(tag, (term, too_old.map(|(round, _)| *round)));
+                opened.rfind(|round| step.local.since(round.began) >= lease).map(|round| round.number);
+            self.pending.insert(tag, PendingRead { term, too_old });
         }
 
         self.record_rounds(step);
@@ -97,14 +112,15 @@ impl Invariant<Cluster> for ReadsAreConfirmed {
             }
 
             let Event::Readable { tag, .. } = event else { continue };
-            let Some((read_term, before)) =
-                self.pending.remove(tag).filter(|(read_term, _)| Some(*read_term) == term)
-            else {
+            let Some(PendingRead { term: read_term, too_old }) = self.pending.remove(tag) else { continue };
+            if term != Some(read_term) {
                 continue;
-            };
+            }
 
-            if self.confirmed.get(&(leader, read_term)).copied().flatten() <= before {
-                return Err(format!("{leader} answers {tag:?} with nothing newer than round {before:?}"));
+            // `None` is less than any round, so a read always needs some confirmed round.
+            let confirmed = self.confirmed.get(&(leader, read_term)).copied();
+            if confirmed <= too_old {
+                return Err(format!("{leader} answers {tag:?} with nothing newer than round {too_old:?}"));
             }
         }
 
@@ -116,9 +132,9 @@ impl ReadsAreConfirmed {
     fn confirm(&mut self, leader: NodeId, term: Term, voters: &Voters) {
         // The only voter confirms a round that it has not announced.
         let latest = self.opened.get(&(leader, term)).and_then(|opened| opened.last());
-        let own = Some(latest.map_or(0, |(round, _)| round + 1));
+        let own = Some(latest.map_or(0, |round| round.number + 1));
         let answered = |id| if id == leader { own } else { self.answered.get(&(leader, term, id)).copied() };
-        let round = voters.committed(answered);
+        let Some(round) = voters.committed(answered) else { return };
         let confirmed = self.confirmed.entry((leader, term)).or_default();
         *confirmed = round.max(*confirmed);
     }
@@ -129,10 +145,12 @@ impl ReadsAreConfirmed {
             match message.body {
                 Body::Append { round, .. } | Body::Snapshot { round, .. } => {
                     let opened = self.opened.entry((step.node, message.term)).or_default();
-                    if opened.last().is_none_or(|(latest, _)| *latest < round) {
-                        let old = opened.partition_point(|(_, at)| step.local.since(*at) >= ELECTION_TIMEOUT);
+                    if opened.last().is_none_or(|latest| latest.number < round) {
+                        // Of the rounds that are older than any lease, only the latest still matters.
+                        let old =
+                            opened.partition_point(|round| step.local.since(round.began) >= ELECTION_TIMEOUT);
                         opened.drain(..old.saturating_sub(1));
-                        opened.push((round, step.local));
+                        opened.push(Round { number: round, began: step.local });
                     }
                 }
                 Body::Appended { round, .. }

@@ -40,9 +40,9 @@ fn names() -> Option<Names<Cluster>> {
     })
 }
 
-/// The parts of a message that must be on disk before a new node sends them: votes, terms on which others
-/// rely, entries, and the number of its restart.
-pub(super) fn promises(message: &Message) -> bool {
+/// Whether a new node may send this message only after a sync, because it carries a vote, a term on which
+/// others rely, entries or the number of the node's incarnation.
+pub(super) fn needs_sync(message: &Message) -> bool {
     match message.body {
         Body::Vote { .. }
         | Body::Voted { granted: true }

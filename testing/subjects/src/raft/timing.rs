@@ -34,9 +34,10 @@ fn votes<'a>(step: &'a Step<'_, Cluster>) -> impl Iterator<Item = NodeId> + 'a {
 #[derive(Default)]
 struct LeaderStickiness {
     clocks: Clocks,
+    /// When each node last responded to a leader.
     contact_at: LiteMap<NodeId, Time>,
-    /// The leader that each node followed after its last step.
-    leader: LiteMap<NodeId, Option<NodeId>>,
+    /// The leader that each node followed after its last step, if that was another node.
+    leader: LiteMap<NodeId, NodeId>,
 }
 
 impl Invariant<Cluster> for LeaderStickiness {
@@ -63,8 +64,11 @@ impl Invariant<Cluster> for LeaderStickiness {
 
         let follows =
             view.node(step.node).and_then(|node| node.machine()).and_then(|raft| raft.status().leader);
-        let followed = self.leader.insert(step.node, follows).flatten().filter(|leader| *leader != step.node);
-        let abandons_leader = followed.is_some() && votes(step).any(|candidate| Some(candidate) != followed);
+        let followed = match follows {
+            Some(leader) if leader != step.node => self.leader.insert(step.node, leader),
+            Some(_) | None => self.leader.remove(&step.node),
+        };
+        let abandons_leader = followed.is_some_and(|leader| votes(step).any(|candidate| candidate != leader));
         if !campaigns(step) && !abandons_leader {
             return Ok(());
         }

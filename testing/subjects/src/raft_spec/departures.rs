@@ -5,6 +5,9 @@ use quorate_raft::{Body, Index, Message};
 
 use super::{Checked, NOTICE, Node, Output, Spec, Step, rule};
 
+/// The sequence number of the notice that tells a node of its removal.
+const REMOVED: u64 = 2;
+
 impl Spec {
     pub(super) fn departure_output(&self, node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
         if let Some((removed, at)) = output.removal_notice() {
@@ -17,10 +20,13 @@ impl Spec {
         }
 
         let Output::Send(_, Message { term, body }) = output else { return Ok(()) };
-        if matches!(
+
+        // With both of these notices, a leader says that it has stepped down.
+        let releases_follower = matches!(
             body,
             Body::Forwarded { incarnation: NOTICE, .. } | Body::Commit { committed: Index::ZERO }
-        ) {
+        );
+        if releases_follower {
             let has_led = self.logs.terms.get(term).is_some_and(|branch| branch.leader == step.status.id);
             let still_leads = node.is_leader && node.term == *term;
             rule("only a leader that has stepped down releases its followers", has_led && !still_leads)?;
@@ -58,11 +64,11 @@ impl Step<'_> {
 }
 
 impl Output<'_> {
-    /// The receiver, and the index of the membership without it.
+    /// If this output tells a node of its removal: that node, and the index of the membership without it.
     pub(super) const fn removal_notice(&self) -> Option<(NodeId, Index)> {
         let Self::Send(to, message) = self else { return None };
         match message.body {
-            Body::AnsweredRead { incarnation: NOTICE, sequence: 2, index } => Some((*to, index)),
+            Body::AnsweredRead { incarnation: NOTICE, sequence: REMOVED, index } => Some((*to, index)),
             _ => None,
         }
     }

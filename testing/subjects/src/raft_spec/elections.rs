@@ -37,7 +37,8 @@ impl Spec {
         match *output {
             Output::Persist(Record::Vote { term, vote: Some(candidate) }) if *candidate != step.status.id => {
                 let is_up_to_date = step.received.is_some_and(|(from, request)| {
-                    (from, request.term) == (*candidate, *term)
+                    from == *candidate
+                        && request.term == *term
                         && matches!(request.body, Body::Vote { last } if last >= node.log)
                 });
                 rule("a vote goes to a candidate whose log is at least as up to date", is_up_to_date)
@@ -61,6 +62,7 @@ impl Spec {
 }
 
 /// Whether a node with this disk can vote for no other candidate in this term.
-fn has_vote(disk: &Image, term: Term, candidate: NodeId) -> bool {
-    disk.term > term || (disk.term, disk.vote) == (term, Some(candidate))
+pub(crate) fn has_vote(disk: &Image, term: Term, candidate: NodeId) -> bool {
+    let has_voted = disk.term == term && disk.vote == Some(candidate);
+    has_voted || disk.term > term
 }

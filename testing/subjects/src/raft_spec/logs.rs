@@ -15,8 +15,9 @@ pub(super) struct Logs {
 /// What the leader of one term has done.
 pub(super) struct Branch {
     pub(super) leader: NodeId,
-    /// Its log when it was elected, and now.
+    /// Its log when it was elected. The branch forks from the tree there.
     pub(super) base: LogId,
+    /// The index of its last entry.
     last: Index,
     /// The last entry that it has committed.
     pub(super) committed: LogId,
@@ -42,6 +43,7 @@ impl Logs {
         branch.memberships.extend(members.cloned());
     }
 
+    /// Drops the payloads up to this index.
     pub(super) fn forget(&mut self, upto: Index) {
         for branch in self.terms.values_mut() {
             let kept = usize::try_from(branch.last.distance_from(upto)).unwrap_or(usize::MAX);
@@ -59,6 +61,7 @@ impl Logs {
 
     /// The entry of a log at `index`.
     pub(super) fn entry(&self, mut log: LogId, index: Index) -> Option<LogId> {
+        // Walk towards the root, until a branch has `index` among its leader's own entries.
         while Index::ZERO < index && index <= log.index {
             let branch = self.terms.get(&log.term).filter(|branch| log.index <= branch.last)?;
             if branch.base.index < index {
@@ -83,6 +86,7 @@ impl Logs {
 
     /// The index up to which two logs are equal.
     pub(super) fn common(&self, mut a: LogId, mut b: LogId) -> Index {
+        // Move the log with the later term back to its fork, until both are on the same branch.
         while a.term != b.term {
             let later = if a.term > b.term { &mut a } else { &mut b };
             *later = self.terms.get(&later.term).map_or(LogId::ZERO, |branch| branch.base);

@@ -25,13 +25,16 @@ impl Spec {
 
         let before = self.voters(log);
         let after = new.voters();
-        let is_allowed = match (before.is_joint(), after.is_joint()) {
-            (false, true) => {
-                after.outgoing().eq(before.incoming())
-                    && old.is_some_and(|old| after.incoming().eq(old.target()))
-            }
-            (true, false) => after.incoming().eq(before.incoming()),
-            _ => after == before,
+        let enters_joint = !before.is_joint() && after.is_joint();
+        let leaves_joint = before.is_joint() && !after.is_joint();
+        let is_allowed = if enters_joint {
+            // The new voters must be those that the previous membership has announced as its target.
+            let is_announced = old.is_some_and(|old| after.incoming().eq(old.target()));
+            is_announced && after.outgoing().eq(before.incoming())
+        } else if leaves_joint {
+            after.incoming().eq(before.incoming())
+        } else {
+            after == before
         };
 
         rule("voters change only through joint consensus", is_allowed)
@@ -40,22 +43,23 @@ impl Spec {
     pub(super) fn check_membership(&self, node: &mut Node, step: &Step<'_>) -> Checked {
         let own_id = step.status.id;
         let members = step.raft.members();
-        rule("a node uses the last membership in its log", self.is_last_of(node.log, members, own_id))?;
+        rule("a node uses the last membership in its log", self.is_membership_of(node.log, members, own_id))?;
 
-        let Some(snapshot) =
-            step.disk.snapshot.as_ref().filter(|snapshot| snapshot.last != node.snapshot_on_disk)
-        else {
+        let Some(snapshot) = &step.disk.snapshot else { return Ok(()) };
+        let is_checked = snapshot.last == node.snapshot_on_disk;
+        if is_checked {
             return Ok(());
-        };
+        }
 
         node.snapshot_on_disk = snapshot.last;
         let is_right = self
             .members_in(snapshot, own_id)
-            .is_some_and(|stored| self.is_last_of(snapshot.last, &stored, own_id));
+            .is_some_and(|stored| self.is_membership_of(snapshot.last, &stored, own_id));
         rule("a snapshot has the membership as of its last entry", is_right)
     }
 
-    fn is_last_of(&self, log: LogId, members: &Members, node: NodeId) -> bool {
+    /// Whether `members` is the membership that `node` must use with this log.
+    fn is_membership_of(&self, log: LogId, members: &Members, node: NodeId) -> bool {
         match self.logs.members(log) {
             Some(last) => members == last,
             // A joining node knows only its contacts.

@@ -19,6 +19,7 @@ pub(super) struct Reads {
     /// The latest step as of which this node knows that it, or a leader that has responded to it, was
     /// confirmed.
     confirmed: u64,
+    /// When each command without an outcome was submitted.
     submitted: BTreeMap<Tag, Moment>,
     /// When each request for a read index was first sent, by incarnation and sequence number.
     requested: BTreeMap<(u64, u64), Moment>,
@@ -35,11 +36,21 @@ struct Moment {
 pub(super) struct Rounds {
     /// The latest round that this node has sent as the leader, or received as a follower.
     latest: u64,
-    /// A leader's unconfirmed rounds, with the step and the time at which each began.
-    open: VecDeque<(u64, u64, Time)>,
+    /// A leader's unconfirmed rounds, oldest first.
+    open: VecDeque<OpenRound>,
+    /// The latest round that each follower has echoed.
     echoed: BTreeMap<NodeId, u64>,
     /// When the latest confirmed round began.
     lease_begun: Option<Time>,
+}
+
+#[derive(Clone, Copy)]
+struct OpenRound {
+    number: u64,
+    /// The step that began it.
+    step: u64,
+    /// The time of that step on the leader's clock.
+    at: Time,
 }
 
 impl Reads {
@@ -88,6 +99,7 @@ impl Spec {
         }
     }
 
+    /// Advances the step as of which a leader is confirmed, by the echoed rounds and by its lease.
     pub(super) fn confirm_leadership(&self, node: &mut Node, step: &Step<'_>) {
         if !node.is_leader {
             return;
@@ -97,9 +109,12 @@ impl Spec {
         let Rounds { open, echoed, lease_begun, .. } = &mut node.in_term.rounds;
         let is_echoed =
             |round| voters.has_quorum(|id| id == step.status.id || echoed.get(&id) >= Some(&round));
-        while let Some((_, begun, at)) = open.front().copied().filter(|(round, ..)| is_echoed(*round)) {
-            node.reads.confirmed = node.reads.confirmed.max(begun);
-            *lease_begun = Some(at);
+        while let Some(&round) = open.front() {
+            if !is_echoed(round.number) {
+                break;
+            }
+            node.reads.confirmed = node.reads.confirmed.max(round.step);
+            *lease_begun = Some(round.at);
             open.pop_front();
         }
 
@@ -108,9 +123,10 @@ impl Spec {
             *lease_begun = Some(step.local);
         }
 
-        // The rest of the election timeout allows for clock drift.
+        // A lease lasts three quarters of the election timeout. The rest allows for clock drift.
         let lease = self.leases.zip(*lease_begun);
-        if is_only_voter || lease.is_some_and(|(timeout, at)| step.local.since(at) < timeout / 4 * 3) {
+        let has_lease = lease.is_some_and(|(timeout, at)| step.local.since(at) < timeout / 4 * 3);
+        if is_only_voter || has_lease {
             node.reads.confirmed = self.steps;
         }
     }
@@ -136,7 +152,7 @@ impl Spec {
         match message.body {
             Body::Append { round, .. } | Body::Snapshot { round, .. } if round > rounds.latest => {
                 rounds.latest = round;
-                rounds.open.push_back((round, self.steps, step.local));
+                rounds.open.push_back(OpenRound { number: round, step: self.steps, at: step.local });
             }
             Body::Appended { round, .. } | Body::Rejected { round, .. } | Body::Received { round, .. } => {
                 rule("a follower echoes a round that it has received in this term", round <= rounds.latest)?;

@@ -1,4 +1,7 @@
 //! Nodes that return under their old id after they have lost their disk.
+//!
+//! Such a node asks the leader to commit a *barrier*, an entry that follows everything that the node may have
+//! acknowledged before. It has rejoined once that entry is on its new disk.
 
 use quorate_machine::NodeId;
 use quorate_raft::{Body, Index, LogId, Message, Record};
@@ -8,6 +11,12 @@ use super::{Checked, Node, Output, Spec, Step, rule};
 
 /// Requests for a barrier and their responses are encoded as responses to the read with this number.
 const BARRIER: u64 = u64::MAX;
+
+/// Whether this incarnation is the nonce of a node that requests a barrier. A nonce's two highest bits are
+/// `01`.
+const fn is_nonce(incarnation: u64) -> bool {
+    incarnation >> 62 == 0b01
+}
 
 /// The loss of a disk, from which a node has not recovered yet.
 #[derive(Clone, Copy)]
@@ -28,13 +37,13 @@ impl Spec {
         step: &Step<'_>,
     ) -> Result<Option<DiskLoss>, &'static str> {
         let incarnation = step.disk.incarnation;
-        let is_requesting = incarnation >> 62 == 0b01;
-        if !is_requesting {
+        if !is_nonce(incarnation) {
             let barrier = before.and_then(|loss| loss.barrier).unwrap_or_default();
             rule("a barrier's term is on disk before the barrier", step.disk.term >= barrier.term)?;
             return Ok(before);
         }
 
+        // The node has restarted before its admission was durable, so it needs a barrier again.
         if let Some(loss) = before.filter(|loss| loss.nonce == incarnation) {
             return Ok(Some(DiskLoss { barrier: None, ..loss }));
         }
@@ -65,9 +74,9 @@ impl Spec {
     /// A rejoin ends when the node knows that the barrier is on its disk.
     pub(super) fn check_rejoining(&self, node: &mut Node, step: &Step<'_>) -> Checked {
         let barrier = node.loss.and_then(|loss| loss.barrier);
-        if barrier.is_some_and(|barrier| {
-            self.logs.contains(node.log, barrier) && barrier.index <= step.status.durable
-        }) {
+        let is_durable =
+            |barrier: LogId| self.logs.contains(node.log, barrier) && barrier.index <= step.status.durable;
+        if barrier.is_some_and(is_durable) {
             node.loss = None;
         }
         rule("a node rejoins until its disk has the barrier", step.raft.is_rejoining() == node.loss.is_some())
@@ -83,7 +92,7 @@ impl Spec {
                 rule("a node that rejoins does not campaign", *candidate != step.status.id)?;
                 let last =
                     step.received.and_then(|(from, request)| last_of_candidate(from, request, *candidate));
-                let has_barrier = barrier.is_some_and(|barrier| last >= Some(barrier));
+                let has_barrier = last.zip(barrier).is_some_and(|(last, barrier)| last >= barrier);
                 rule("a node that rejoins votes only for logs with its barrier", has_barrier)
             }
             _ => Ok(()),
@@ -91,6 +100,7 @@ impl Spec {
     }
 }
 
+/// The candidate's last entry, if this message is its request for a vote.
 fn last_of_candidate(from: NodeId, request: &Message, candidate: NodeId) -> Option<LogId> {
     let Body::Vote { last } = request.body else { return None };
     (from == candidate).then_some(last)
@@ -100,6 +110,7 @@ const fn requests_barrier(message: &Message) -> bool {
     matches!(message.body, Body::AnsweredRead { sequence: BARRIER, index: Index::ZERO, .. })
 }
 
+/// The barrier that this message reports as committed, if it is such a response.
 fn committed_barrier(message: &Message) -> Option<LogId> {
     let Body::AnsweredRead { sequence: BARRIER, index, .. } = message.body else { return None };
     (index > Index::ZERO).then_some(LogId { term: message.term, index })

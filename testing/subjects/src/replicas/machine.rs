@@ -64,39 +64,27 @@ pub struct Cell {
 /// The registers of a node, by key.
 type Held = BTreeMap<u64, Cell>;
 
+/// A message between replicas. `op` is the number of an operation on the node that has sent the request, and
+/// `held` has all registers of the sender.
 #[derive(Clone, Debug)]
 pub enum Message {
-    Ask {
-        op: u64,
-    },
-    Answer {
-        op: u64,
-        held: Held,
-    },
-    /// Without an operation, it needs no answer.
-    Store {
-        op: Option<u64>,
-        held: Held,
-    },
-    Stored {
-        op: u64,
-    },
-    Forward {
-        op: u64,
-        access: Access<u64, u64>,
-    },
-    Done {
-        op: u64,
-        cell: Cell,
-        held: Held,
-    },
-    Follow {
-        pulse: u64,
-    },
-    Followed {
-        pulse: u64,
-        held: Held,
-    },
+    /// The coordinator asks for the receiver's registers.
+    Ask { op: u64 },
+    /// The response to `Ask`.
+    Answer { op: u64, held: Held },
+    /// The receiver must merge these registers. Without an operation this is anti-entropy, and needs no
+    /// response.
+    Store { op: Option<u64>, held: Held },
+    /// The response to `Store`.
+    Stored { op: u64 },
+    /// A client's operation, for the coordinator to execute.
+    Forward { op: u64, access: Access<u64, u64> },
+    /// The response to `Forward`.
+    Done { op: u64, cell: Cell, held: Held },
+    /// A heartbeat with its number. The sender leads, or offers to.
+    Follow { pulse: u64 },
+    /// The response to `Follow`.
+    Followed { pulse: u64, held: Held },
 }
 
 /// The answer to a read or a write: the value that was read or written.
@@ -116,6 +104,7 @@ pub struct Config {
 #[derive(Clone, Copy, Debug)]
 enum Client {
     Local(Tag),
+    /// The node that has forwarded the operation, and the operation's number there.
     Remote(NodeId, u64),
 }
 
@@ -123,8 +112,11 @@ enum Client {
 enum Phase {
     /// Waits until there is a node to follow.
     Waiting,
+    /// Waits for the coordinator's result.
     Forwarded,
+    /// Waits for a read quorum.
     Querying,
+    /// Waits for a write quorum.
     Storing,
     /// Waits for a lease.
     Lease,
@@ -156,7 +148,9 @@ pub struct Replica {
     config: Config,
     clock: Clock,
     held: Held,
+    /// The operations in progress, by their numbers.
     open: BTreeMap<u64, Operation>,
+    /// How many operations have begun on this node.
     ops: u64,
     /// The highest version number that this node has chosen.
     issued: u64,
@@ -299,7 +293,7 @@ impl Replica {
         }
     }
 
-    /// Enough nodes have answered the question.
+    /// Continues an operation whose query a read quorum has answered.
     fn on_read_quorum(&mut self, now: Time, op: u64, out: &mut OutboxOf<Self>) {
         let reads = self.config.scheme.reads;
         let Some(open) = self.open.get_mut(&op) else { return };
@@ -314,6 +308,8 @@ impl Replica {
         self.store(now, op, out);
     }
 
+    /// Gives a write its version, and sends the registers to a write quorum. A read writes them back
+    /// unchanged.
     fn store(&mut self, now: Time, op: u64, out: &mut OutboxOf<Self>) {
         let id = self.config.id;
         let scheme = self.config.scheme;
@@ -352,9 +348,10 @@ impl Replica {
     /// A lease guarantees that no other node has written. A write of this node that is still in progress may
     /// fail, so it does not count.
     fn read_by_lease(&mut self, now: Time, op: u64, out: &mut OutboxOf<Self>) {
-        let fresh = self.followed.values().filter(|at| **at + LEASE > now).count() + 1;
-        let writes = self.open.values().any(|open| open.phase == Phase::Storing);
-        if fresh < self.majority() || writes || self.coordinator() != Some(self.config.id) {
+        // The leader counts itself, and each follower that has answered within a lease.
+        let supporters = self.followed.values().filter(|at| **at + LEASE > now).count() + 1;
+        let is_writing = self.open.values().any(|open| open.phase == Phase::Storing);
+        if supporters < self.majority() || is_writing || self.coordinator() != Some(self.config.id) {
             return;
         }
 
@@ -443,7 +440,8 @@ impl Replica {
             }
         }
 
-        // Reads may now go to the node that is followed.
+        // Retry the waiting operations. Forwarded reads are sent again too, because the leader may have
+        // changed.
         let waiting = self.open.iter().filter(|(_, open)| match open.phase {
             Phase::Waiting | Phase::Lease => true,
             Phase::Forwarded => matches!(open.access, Access::Read(_)),
@@ -462,6 +460,7 @@ impl Replica {
         if self.coordinator() == Some(id) {
             let mut answered: Vec<Time> = self.followed.values().copied().collect();
             answered.sort_unstable();
+            // The leader is part of its own majority, so it needs one follower less.
             let quorum = answered.len().checked_sub(self.majority() - 1).and_then(|at| answered.get(at));
             self.last_contact = quorum.copied().unwrap_or_default().max(self.last_contact);
         }

@@ -19,6 +19,7 @@ use quorate_sim::{
 };
 
 use self::responses::Responses;
+use crate::streams;
 
 /// Nodes of a store, each with clients.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +36,7 @@ impl Subject for Cluster {
 
     fn config(&self, id: NodeId, plan: &Plan, _: &Clients) -> Config {
         // The plan's seed selects small limits, so that the tests reach them.
-        let mut rng = Rng::new(plan.seed).fork(0x636f_6e66);
+        let mut rng = Rng::new(plan.seed).fork(streams::LIMITS);
         let mut pick = |choices: [usize; 3]| choices[usize::try_from(rng.below(3)).unwrap_or(0)];
         Config {
             compare_every: Duration::from_millis(70),
@@ -52,7 +53,7 @@ impl Subject for Cluster {
 
     /// At the lowest rate, a message or record takes a few milliseconds.
     fn bandwidth(&self, plan: &Plan) -> Bandwidth {
-        let mut rng = Rng::new(plan.seed).fork(0x7261_7465);
+        let mut rng = Rng::new(plan.seed).fork(streams::BANDWIDTH);
         let mut rate = || [0, 30_000, 300_000][usize::try_from(rng.below(3)).unwrap_or(0)];
         Bandwidth::default().link(rate()).disk(rate())
     }
@@ -88,10 +89,10 @@ impl Subject for Cluster {
     }
 
     fn mark(&self, _: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
-        let is_later = matches!(step.kind, StepKind::Persisted(_));
+        let follows_sync = matches!(step.kind, StepKind::Persisted(_));
         for effect in step.effects {
             match effect {
-                Effect::Emit(Event::Refused { refusal: Refusal::Unread, .. }) if is_later => {
+                Effect::Emit(Event::Refused { refusal: Refusal::Unread, .. }) if follows_sync => {
                     marks.hit(LAGGED);
                 }
                 Effect::Emit(Event::Unknown { .. }) => marks.hit(UNKNOWN),
@@ -138,7 +139,8 @@ impl Subject for Cluster {
             let values = |node: &&Store| -> Vec<_> {
                 node.versions(&key).iter().filter(|version| version.value.is_some()).cloned().collect()
             };
-            if let Some(other) = nodes.iter().find(|node| nodes.first().map(values) != Some(values(node))) {
+            let of_first = nodes.first().map(values).unwrap_or_default();
+            if let Some(other) = nodes.iter().find(|node| values(node) != of_first) {
                 return Err(format!("the nodes differ in {key:?}: one has {:?}", other.versions(&key)));
             }
         }
@@ -237,7 +239,7 @@ impl Spec for Merged {
 pub struct Clients {
     copies: Copies,
     pending: BTreeMap<Tag, Op>,
-    /// Reads of clients that have just written this value to another key.
+    /// For the read of a client that has just written another key: that key and its value.
     wrote: BTreeMap<Tag, (Bytes, Bytes)>,
     /// The key, values and token of a read whose client deletes the key later, when the values may be stale.
     deferred: Option<(Bytes, BTreeSet<Bytes>, Seen)>,
@@ -253,6 +255,26 @@ impl Clients {
         answers.invoke(tag, Call::asked(op.clone()));
         self.pending.insert(tag, op);
     }
+
+    /// Submits a write, or a deletion, by a client that has read the values in `replaces` and got the token
+    /// `seen`.
+    fn replace(
+        &mut self,
+        key: Bytes,
+        value: Option<Bytes>,
+        replaces: BTreeSet<Bytes>,
+        seen: Seen,
+        answers: &mut Answers<'_, Command, Call<Op, Option<BTreeSet<Bytes>>>>,
+    ) {
+        let command = Command::Put { key: key.clone(), value: value.clone(), copies: self.copies, seen };
+        let tag = answers.submit(command);
+        self.invoke(tag, Op::Write { key, value, replaces }, answers);
+    }
+}
+
+/// A value that almost certainly differs from all others, including those of the plan's commands.
+fn fresh_value(rng: &mut Rng) -> Bytes {
+    value(1_000 + rng.below(u64::MAX >> 20))
 }
 
 impl App<Store> for Clients {
@@ -271,9 +293,7 @@ impl App<Store> for Clients {
         };
         self.invoke(tag, op, answers);
         if let Some((key, replaces, seen)) = self.deferred.take() {
-            let tag =
-                answers.submit(Command::Put { key: key.clone(), value: None, copies: self.copies, seen });
-            self.invoke(tag, Op::Write { key, value: None, replaces }, answers);
+            self.replace(key, None, replaces, seen, answers);
         }
     }
 
@@ -285,33 +305,23 @@ impl App<Store> for Clients {
                 answers.ok(tag, Call::answered(op, Some(values.iter().cloned().collect())));
                 // The client replaces what it has written, without another look at that key.
                 let Some((key, old)) = self.wrote.remove(&tag) else { return };
-                let new = value(1_000 + answers.rng().below(u64::MAX >> 20));
-                let value = Some(new);
-                let seen = seen.clone();
-                let copies = self.copies;
-                let command = Command::Put { key: key.clone(), value: value.clone(), copies, seen };
-                self.invoke(
-                    answers.submit(command),
-                    Op::Write { key, value, replaces: [old].into() },
-                    answers,
-                );
+                let new = fresh_value(answers.rng());
+                self.replace(key, Some(new), [old].into(), seen.clone(), answers);
             }
             Event::Got { values, seen, .. } => {
                 let values: BTreeSet<_> = values.iter().cloned().collect();
                 answers.ok(tag, Call::answered(op.clone(), Some(values.clone())));
 
-                // Some clients write what they have merged, or delete the key.
+                // Some clients replace what they have read, or delete it now or later.
                 let key = Merged.key(&op);
-                let choice = answers.rng().below(4);
-                if choice < 2 {
-                    let new = (choice == 0).then(|| value(1_000 + answers.rng().below(u64::MAX >> 20)));
-                    let value = new.clone();
-                    let seen = seen.clone();
-                    let copies = self.copies;
-                    let tag = answers.submit(Command::Put { key: key.clone(), value, copies, seen });
-                    self.invoke(tag, Op::Write { key, value: new, replaces: values }, answers);
-                } else if choice == 2 && !values.is_empty() {
-                    self.deferred = Some((key, values, seen.clone()));
+                match answers.rng().below(4) {
+                    0 => {
+                        let merged = fresh_value(answers.rng());
+                        self.replace(key, Some(merged), values, seen.clone(), answers);
+                    }
+                    1 => self.replace(key, None, values, seen.clone(), answers),
+                    2 if !values.is_empty() => self.deferred = Some((key, values, seen.clone())),
+                    _ => {}
                 }
             }
             Event::Unknown { .. } => answers.info(tag, Call::asked(op)),
@@ -344,8 +354,11 @@ impl App<Store> for Clients {
 /// key and origin.
 #[derive(Clone, Debug, Default)]
 struct NoResurrection {
+    /// The origin under which each node writes, if it has one. It changes when the node loses its disk.
     origins: BTreeMap<NodeId, Option<Origin>>,
+    /// The dots (write ids) of the versions that a node has, by node and key.
     held: BTreeMap<(NodeId, u64), BTreeSet<String>>,
+    /// The dots of the versions that it had earlier.
     dropped: BTreeMap<(NodeId, u64), BTreeSet<String>>,
 }
 
@@ -372,6 +385,7 @@ impl Invariant<Cluster> for NoResurrection {
 
             let versions = node.versions(&name(key));
             let tombstones = versions.iter().filter(|version| version.value.is_none());
+            // Versions are sorted by origin, so the origins rise strictly unless one has two tombstones.
             if !tombstones.is_sorted_by(|left, right| left.dot.actor < right.dot.actor) {
                 return Err(format!("{} collects tombstones: {versions:?}", step.node));
             }

@@ -89,6 +89,7 @@ pub struct Node {
     seed: u64,
     /// The messages that [`Bug::Hoards`] stores.
     hoard: Vec<u64>,
+    /// The state that clones share with [`Bug::Shares`].
     shared: std::sync::Arc<AtomicU64>,
 }
 
@@ -186,6 +187,7 @@ impl Node {
         self.members.iter().find(|member| **member != self.id).copied().unwrap_or(NodeId(99))
     }
 
+    /// Injects the bugs that act on a received message, before the register gets it.
     fn before_step(&mut self, bug: Bug, now: Time, input: &InputOf<Self>, out: &mut OutboxOf<Self>) {
         let Input::Receive { from, message } = input else { return };
         match (bug, message) {
@@ -204,6 +206,7 @@ impl Node {
         }
     }
 
+    /// Passes on an effect of the register, unless the bug drops, repeats or extends it.
     fn forward_effect(&self, bug: Bug, effect: EffectOf<Self>, out: &mut OutboxOf<Self>) {
         match (bug, effect) {
             (Bug::NeverResends, Effect::Send { message: Message::Store(_), .. }) if self.heard > 3 => {}
@@ -230,6 +233,7 @@ impl Node {
         }
     }
 
+    /// Injects the bugs that add effects or change the state after the register's step.
     fn after_step(&mut self, bug: Bug, now: Time, out: &mut OutboxOf<Self>) {
         let writes = out.effects().iter().any(|effect| matches!(effect, Effect::Persist { .. }));
         match bug {

@@ -12,9 +12,11 @@ pub struct Mute {
     pub shown: String,
 }
 
+/// The state machine, which ignores all inputs.
 #[derive(Clone, Debug)]
 pub struct Idle;
 
+/// A message whose `Debug` output is exactly this text.
 #[derive(Clone)]
 pub struct Said(String);
 

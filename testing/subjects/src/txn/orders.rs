@@ -10,13 +10,15 @@ use serde::{Serialize, de::DeserializeOwned};
 /// The input of an order is its price.
 type Order = Script<(), i8>;
 
-fn order<R, T>(name: &'static str) -> Order
+/// An order whose first step returns the price as a `Returned`, and whose second step takes it as a `Taken`.
+/// The second step returns whether it got the right price.
+fn order<Returned, Taken>(name: &'static str) -> Order
 where
-    R: From<i8> + Serialize + DeserializeOwned + Send + 'static,
-    T: Into<i64> + DeserializeOwned + Send + 'static,
+    Returned: From<i8> + Serialize + DeserializeOwned + Send + 'static,
+    Taken: Into<i64> + DeserializeOwned + Send + 'static,
 {
-    let price = |(), job: Job<i8>| async move { Ok(R::from(job.input)) };
-    let charge = |(), job: Job<i8, T>| async move { Ok(job.takes.into() == i64::from(job.input)) };
+    let price = |(), job: Job<i8>| async move { Ok(Returned::from(job.input)) };
+    let charge = |(), job: Job<i8, Taken>| async move { Ok(job.takes.into() == i64::from(job.input)) };
     let price = Act::undoable("price", price, |(), _| async { Ok(()) });
     let charge = Act::undoable("charge", charge, |(), _| async { Ok(()) });
     Script::new(name).stage([price]).stage([charge.takes("price")])
@@ -24,7 +26,8 @@ where
 
 const NAMES: [&str; 3] = ["wide", "byte", "sign"];
 
-/// The types agree in all prices, in the positive ones, or in none but zero.
+/// The script with this name. Its two types encode the same for all prices (`wide`), for the positive ones
+/// (`byte`), or only for zero (`sign`).
 fn script(name: &str) -> Order {
     match name {
         "wide" => order::<i32, i64>("wide"),
@@ -38,13 +41,14 @@ pub(super) fn plans() -> impl Iterator<Item = Plan> {
     NAMES.into_iter().map(|name| script(name).plan()).filter(|plan| plan.validate().is_ok())
 }
 
+/// The command that starts an order with a random script and price.
 pub(super) fn start(rng: &mut Rng) -> Command {
     let [name, price, ..] = rng.draw().to_le_bytes();
     let script = script(NAMES[usize::from(name) % NAMES.len()]);
     script.start(&i8::from_le_bytes([price])).expect("postcard can write a number")
 }
 
-/// Makes the call, if it belongs to an order.
+/// Runs the step and returns its report, if the step belongs to an order.
 pub(super) fn answer(run: &Run) -> Option<Command> {
     if !matches!(run.step, "price" | "charge") {
         return None;

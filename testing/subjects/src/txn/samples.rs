@@ -21,11 +21,14 @@ use quorate_txn::{
 use super::{three_phase::Sites, transfers::Transfers, trips::Trips, vms::Vms};
 use crate::properties::{SettingsGenerator, encode, round_trip, survives_encoding};
 
-/// One of the few transactions that the laws use.
+/// A node numbers the transactions of its first incarnation from here on.
+const FIRST_INCARNATION: u64 = 1 << 32;
+
+/// One of the few transactions that the property tests use.
 fn random_txn(g: &mut Gen, node: &Commit) -> Txn {
     let in_doubt = node.in_doubt().map(|(txn, _)| txn).next();
     let known = if in_doubt.is_some() && below(g, 3) == 0 { in_doubt } else { None };
-    let number = if below(g, 16) == 0 { u64::arbitrary(g) } else { (1 << 32) + 1 + below(g, 4) };
+    let number = if below(g, 16) == 0 { u64::arbitrary(g) } else { FIRST_INCARNATION + 1 + below(g, 4) };
     known.unwrap_or(Txn { node: some_node(g, 5), number })
 }
 
@@ -37,7 +40,7 @@ fn random_outcome(g: &mut Gen) -> Outcome {
     if bool::arbitrary(g) { Outcome::Commit } else { Outcome::Abort }
 }
 
-/// A share that the simulated accounts can decode.
+/// A participant's branch (`share`) that the simulated accounts can decode.
 fn random_share(g: &mut Gen) -> Bytes {
     Bytes::copy_from_slice(&i64::try_from(below(g, 100)).unwrap_or(0).to_be_bytes())
 }
@@ -55,7 +58,7 @@ impl Scripted for Transfers {
             6 => Body::Ask,
             _ => Body::Withdraw,
         };
-        commit::Message { oldest: (1 << 32) + below(g, 5), txn: random_txn(g, near), body }
+        commit::Message { oldest: FIRST_INCARNATION + below(g, 5), txn: random_txn(g, near), body }
     }
 
     fn plausible_command(&self, g: &mut Gen, near: &Commit) -> commit::Command {
@@ -92,13 +95,14 @@ impl Scripted for Transfers {
         Some(commit::Config { id, vote_timeout, resend_after, share_bytes_max, open_max })
     }
 
-    /// The open transactions on both sides, and the fence.
+    /// A generous estimate for the transactions that a node coordinates or takes part in, and for what it
+    /// remembers of ended ones.
     fn state_bytes_max(&self, config: &commit::Config) -> Option<usize> {
         Some(5_000 + config.open_max * 2_000)
     }
 
     fn golden(&self) -> Option<Golden> {
-        let txn = Txn { node: NodeId(300), number: (1 << 32) + 5 };
+        let txn = Txn { node: NodeId(300), number: FIRST_INCARNATION + 5 };
         let share = Bytes::from_static(b"share");
         let others = vec![NodeId(2), NodeId(3)];
         let bodies = [
@@ -118,15 +122,16 @@ impl Scripted for Transfers {
             ("finished", commit::Record::Finished { txn, outcome: Outcome::Commit }),
             ("forgotten", commit::Record::Forgotten { node: NodeId(2), below: 300 }),
         ];
-        let golden =
-            bodies.into_iter().fold(Golden::in_file("tests/golden/commit.hex"), |golden, (kind, body)| {
-                golden.sample(format!("message {kind}"), encode(&commit::Message { oldest: 3, txn, body }))
-            });
-        Some(
-            records.into_iter().fold(golden, |golden, (kind, record)| {
-                golden.sample(format!("record {kind}"), encode(&record))
-            }),
-        )
+
+        let mut golden = Golden::in_file("tests/golden/commit.hex");
+        for (kind, body) in bodies {
+            let message = commit::Message { oldest: 3, txn, body };
+            golden = golden.sample(format!("message {kind}"), encode(&message));
+        }
+        for (kind, record) in records {
+            golden = golden.sample(format!("record {kind}"), encode(&record));
+        }
+        Some(golden)
     }
 
     fn depends_on_disk(&self, effect: &EffectOf<Self>) -> Option<bool> {
@@ -141,7 +146,7 @@ impl Scripted for Transfers {
     }
 }
 
-/// One of the few calls that the laws use.
+/// One of the few calls that the property tests use.
 fn random_key(g: &mut Gen, open: usize) -> Key {
     let number = 1 + below(g, open as u64 + 2);
     let saga = Saga { node: if below(g, 16) == 0 { some_node(g, 5) } else { NodeId(1) }, number };

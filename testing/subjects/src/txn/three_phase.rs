@@ -106,6 +106,7 @@ impl Invariant<Sites> for SameOutcome {
 /// A node sends an outcome only once it is durable. Harm is rare otherwise: it takes several more crashes.
 #[derive(Debug, Default)]
 struct DurableFirst {
+    /// For each node, the ticket of the record with its outcome, while that is not durable.
     unsynced: BTreeMap<NodeId, Option<Ticket>>,
 }
 
@@ -188,11 +189,13 @@ pub fn crashes(seed: u64) -> Plan {
     let mut plan = Plan { seed, nodes, commands: vec![begin], ..Plan::default() };
     plan.safety = Duration::from_secs(4); // enough for several nodes to take over in turn
     if rng.below(8) == 0 {
-        let node = NodeId(2 + rng.below(u64::from(nodes) - 1)); // the first one is asked at once
+        // A node votes although it was not asked.
+        let node = NodeId(2 + rng.below(u64::from(nodes) - 1)); // not n1, which is asked to vote immediately
         plan.commands.push(PlannedCommand { at: Time::ZERO, node, k: 1 });
     }
 
     if rng.below(8) == 0 {
+        // All nodes lose power together, early in the transaction.
         let at = Trigger::At(Time::ZERO + rng.span(Duration::ZERO..Duration::from_millis(20)));
         let down = Duration::from_millis(500);
         let power_cut = |node| (at, Fault::Crash { who: Who::Node(node), down, loss: Loss::All });

@@ -18,7 +18,8 @@ use crate::observe::{events, image};
 
 /// The initial balance of each account.
 const INITIAL: i64 = 100;
-/// A share that changes something other than the balance.
+/// A *share* is a participant's branch of a transaction, here an amount to add to its balance. This special
+/// amount changes something other than the balance.
 const RENAME: i64 = i64::MAX;
 
 /// Nodes with one account each.
@@ -63,12 +64,12 @@ impl Subject for Transfers {
     fn command(&self, _: u64, rng: &mut Rng) -> Command {
         let mut shares: Vec<_> =
             (1..=3).map(NodeId).filter(|_| rng.below(4) > 0).map(|node| (node, 0)).collect();
-        if let [first, .., last] = &mut shares[..] {
+        if let [(_, debit), .., (_, credit)] = &mut shares[..] {
             let amount = i64::try_from(rng.below(80)).unwrap_or(0);
-            first.1 = -amount;
-            last.1 = amount;
-        } else if let [only] = &mut shares[..] {
-            only.1 = RENAME;
+            *debit = -amount;
+            *credit = amount;
+        } else if let [(_, amount)] = &mut shares[..] {
+            *amount = RENAME;
         }
 
         if rng.below(2) == 0 {
@@ -102,7 +103,10 @@ impl Subject for Transfers {
         }
 
         if let StepKind::Receive(from) = step.kind {
-            let is_abort_from_peer = |event: &Event| matches!(event, Event::Finish { txn, outcome: Outcome::Abort } if txn.node != from);
+            let is_abort_from_peer = |event: &Event| {
+                let Event::Finish { txn, outcome: Outcome::Abort } = event else { return false };
+                txn.node != from
+            };
             if events(step).any(is_abort_from_peer) {
                 marks.hit(COOPERATIVE_TERMINATION);
             }
@@ -121,7 +125,8 @@ impl Subject for Transfers {
                         marks.hit(OUTLIVED);
                     }
                 }
-                Effect::Persist { record: Record::Committed { participants, .. }, .. } if matches!(participants[..], [.., before, last] if before == last) =>
+                Effect::Persist { record: Record::Committed { participants, .. }, .. }
+                    if is_marked_uncooperative(participants) =>
                 {
                     marks.hit(NOT_COOPERATIVE);
                 }
@@ -217,8 +222,9 @@ fn no_needless_blocking(view: &View<'_, Transfers>, ends: [NodeId; 2]) -> Result
         let held = image(machine).held;
         for (txn, _) in machine.in_doubt() {
             let is_cut_off = ends.contains(&txn.node) && ends.contains(&node.id());
-            let asks = |others: &[NodeId]| others.iter().any(|other| *other != txn.node);
-            if !is_cut_off || held.get(&txn).is_some_and(|held| asks(&held.others)) {
+            let knows_peer =
+                held.get(&txn).is_some_and(|held| held.others.iter().any(|other| *other != txn.node));
+            if !is_cut_off || knows_peer {
                 return Err(format!("{} does not hear how {txn} has ended", node.id()));
             }
         }
@@ -226,6 +232,12 @@ fn no_needless_blocking(view: &View<'_, Transfers>, ends: [NodeId; 2]) -> Result
     Ok(())
 }
 
+/// A commit record repeats its last participant if the transaction runs without cooperative termination.
+fn is_marked_uncooperative(participants: &[NodeId]) -> bool {
+    matches!(participants, [.., before, last] if before == last)
+}
+
+/// Whether the node is still prepared for a transaction whose number its coordinator has declared ended.
 fn holds_what_is_forgotten(node: &Commit) -> bool {
     let image = image(node);
     let is_forgotten = |txn: &Txn| image.forgotten.get(&txn.node).is_some_and(|below| txn.number < *below);
@@ -247,7 +259,7 @@ pub struct Account {
     balance: i64,
     /// The prepared changes.
     held: BTreeMap<Txn, i64>,
-    /// In which transactions it had nothing to change since the latest start.
+    /// The transactions in which it has voted read-only since the latest start.
     read: BTreeSet<Txn>,
     /// The outcomes that were applied.
     applied: BTreeMap<Txn, Outcome>,
@@ -265,7 +277,7 @@ impl App<Commit> for Account {
             Event::Prepare { txn, share } => {
                 let amount = amount(share);
                 let is_rename = amount == RENAME;
-                let amount = if amount == RENAME { 0 } else { amount };
+                let amount = if is_rename { 0 } else { amount };
                 let reserved: i64 = self.held.values().filter(|amount| **amount < 0).sum();
 
                 // A participant that is asked again may vote differently.
@@ -273,7 +285,8 @@ impl App<Commit> for Account {
                 let vote = if self.balance + reserved + amount < 0 || refuses_anyway {
                     Vote::No
                 } else if amount == 0 && !is_rename && self.read.insert(*txn) {
-                    Vote::ReadOnly // when it is asked again, there is something to change
+                    // Only the first vote is read-only. If the node is asked again, it votes yes.
+                    Vote::ReadOnly
                 } else {
                     self.held.insert(*txn, amount);
                     Vote::Yes
@@ -284,7 +297,9 @@ impl App<Commit> for Account {
             }
             Event::Finish { txn, outcome } => {
                 if let Some(amount) = self.held.remove(txn) {
-                    self.balance += if *outcome == Outcome::Commit { amount } else { 0 };
+                    if *outcome == Outcome::Commit {
+                        self.balance += amount;
+                    }
                     self.applied.insert(*txn, *outcome);
                 }
                 let latency = random_latency(answers.rng());
@@ -392,6 +407,7 @@ fn one_broken_link(seed: u64, bounds: &Bounds) -> Plan {
     let mut plan = generate::calm(seed, bounds);
     let mut rng = Rng::new(seed);
     let from = 1 + rng.below(3);
+    // The other end is one of the two other nodes among the first three.
     let to = 1 + (from + rng.below(2)) % 3;
     let [from, to] = [from, to].map(|end| NodeSet::EMPTY.with(NodeId(end)));
     let at = Trigger::At(Time::ZERO + Duration::from_millis(rng.below(1_000)));

@@ -33,7 +33,7 @@ pub(super) fn plans() -> Vec<quorate_txn::saga::Plan> {
 
 /// Both plans have this many steps.
 const STEPS_PER_SAGA: usize = 5;
-/// Which steps use the result of which other steps.
+/// Pairs of a compensatable step and the step whose result it uses.
 const TAKES: &[(&str, &str)] = &[("bus", "guide"), ("tickets", "bus")];
 /// The stages that have several compensatable steps.
 const CONCURRENT: &[&[&str]] = &[&["flight", "hotel"], &["bus", "lunch", "museum"]];
@@ -87,11 +87,12 @@ impl Subject for Trips {
             marks.hit(RESUMED_AT_THE_END);
         }
 
-        // The end of a compensation is recorded in the step of its report.
-        let is_waiver = |effect: &_| {
+        // A real compensation is recorded when it is reported. One that is recorded after a sync instead
+        // belongs to a step that was never called.
+        let records_compensation = |effect: &_| {
             matches!(effect, Effect::Persist { record: Record::Step { end: End::Undone, .. }, .. })
         };
-        if matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(is_waiver) {
+        if matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(records_compensation) {
             marks.hit(NEVER_CALLED);
         }
 
@@ -158,6 +159,7 @@ enum State {
 /// The services that one node calls. They survive its crashes.
 #[derive(Clone, Debug, Default)]
 pub struct Services {
+    /// The name and the state of each call, by saga and step number.
     calls: BTreeMap<(Saga, u32), (&'static str, State)>,
     /// The sagas that follow a script, and whether each has charged a wrong price.
     orders: BTreeMap<Saga, bool>,
@@ -178,13 +180,13 @@ impl Services {
             return Report::Done(Bytes::new());
         }
 
-        let is_sure = matches!(run.step, "mail" | "points");
+        let is_after_pivot = matches!(run.step, "mail" | "points");
         match before {
             Some(State::Applied) => Report::Done(result),
             Some(State::Refused | State::Undone) => Report::Failed,
             None if rng.below(8) == 0 => Report::Unknown, // the call has not arrived
-            None if is_sure && rng.below(3) == 0 => Report::Failed,
-            None if !is_sure && rng.below(6) == 0 => {
+            None if is_after_pivot && rng.below(3) == 0 => Report::Failed,
+            None if !is_after_pivot && rng.below(6) == 0 => {
                 self.calls.insert(call_id, (run.step, State::Refused));
                 Report::Failed
             }
@@ -272,10 +274,11 @@ impl Invariant<Trips> for SameValues {
     }
 }
 
-/// Only steps that were called are compensated. After a restart that is unknown, but then another step of
-/// their stage was called.
+/// Only steps that were called are compensated. After a restart, a node cannot know which steps of a
+/// concurrent stage it has called. It may then compensate any of them, if at least one was called.
 #[derive(Debug, Default)]
 struct CompensatesCalls {
+    /// The saga and the step of each action that was called.
     called: BTreeSet<(Saga, &'static str)>,
     /// How many sagas each node had begun before its latest start.
     resumed: BTreeMap<NodeId, u64>,

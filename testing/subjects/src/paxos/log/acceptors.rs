@@ -8,7 +8,7 @@ use quorate_sim::{Invariant, Step, StepKind, View};
 use super::{
     Cluster, ELECTION_TIMEOUT,
     cluster::{
-        events,
+        entry_on_disk, events,
         timeouts::{Clocks, campaigns},
     },
     invariants::quorum_of_disks,
@@ -60,12 +60,14 @@ impl Invariant<Cluster> for AnswersAreOnDisk {
                 Body::Prepare => image.promised >= message.ballot,
                 Body::Accepted { upto } => {
                     let in_memory = node.machine().and_then(|log| log.ballot_at(*upto));
-                    let nth =
-                        upto.0.checked_sub(image.base.index.0 + 1).and_then(|nth| usize::try_from(nth).ok());
-                    let on_disk = nth.and_then(|nth| image.entries.get(nth)).map(|entry| entry.ballot);
-                    let covered = *upto <= image.base.index;
-                    image.promised >= message.ballot
-                        && (covered || (on_disk.is_some() && (in_memory.is_none() || on_disk == in_memory)))
+                    let on_disk = entry_on_disk(image, *upto).map(|entry| entry.ballot);
+
+                    // Entries that are compacted, in memory or on disk, are committed.
+                    let is_compacted = *upto <= image.base.index;
+                    let agrees_with_memory = in_memory.is_none() || on_disk == in_memory;
+                    let is_stored = on_disk.is_some() && agrees_with_memory;
+                    let has_entries = is_compacted || is_stored;
+                    image.promised >= message.ballot && has_entries
                 }
                 _ => true,
             };
@@ -102,18 +104,21 @@ impl Invariant<Cluster> for LeaderStickiness {
             .any(|effect| matches!(effect, Effect::Persist { record: Record::Promise(_), .. }));
         let contact_at = self.contact_at.get(&step.node).copied();
 
-        // A node that already leads a higher ballot has the promises of a quorum.
+        // The node may follow the leader of a higher ballot, because that already has the promises of a
+        // quorum.
         let follows = events(step).any(|event| matches!(event, Event::Role { leader: Some(_), .. }));
         if let Some((leader, at)) = contact_at {
-            let abandons_leader = campaigns(step) || (promises && !follows && from != Some(leader));
+            let promises_to_rival = promises && !follows && from != Some(leader);
+            let abandons_leader = campaigns(step) || promises_to_rival;
             let waited = now.since(at);
             if abandons_leader && waited < ELECTION_TIMEOUT {
                 return Err(format!("{} deserts {leader} {waited:?} after answering it", step.node));
             }
         }
 
-        let begins = step.kind == StepKind::Started;
-        if begins || promises || events(step).any(|event| matches!(event, Event::Voters { .. })) {
+        // A restart, a new promise and a membership change each release the node from its leader.
+        let has_new_voters = events(step).any(|event| matches!(event, Event::Voters { .. }));
+        if step.kind == StepKind::Started || promises || has_new_voters {
             self.contact_at.remove(&step.node);
         }
 

@@ -18,8 +18,9 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
 /// replaced the voters that were in force where it was submitted, and no later ones.
 #[derive(Default)]
 struct ChangesAreSafe {
+    /// The new voters of each committed membership change, by its index.
     changes: BTreeMap<Index, Voters>,
-    /// The epoch in which each command was submitted.
+    /// The epoch in which each command was submitted, which is the index of the latest change before it.
     submitted: LiteMap<Tag, Index>,
 }
 
@@ -54,6 +55,7 @@ impl Invariant<Cluster> for ChangesAreSafe {
 }
 
 impl ChangesAreSafe {
+    /// Checks the command that has succeeded at this index, if it is a membership change.
     fn check(&self, view: &View<'_, Cluster>, tag: Tag, at: Index) -> Result<(), String> {
         let Some(voters) = self.changes.get(&at) else { return Ok(()) };
         // An application with a disk of its own knows what is committed, too.

@@ -14,6 +14,7 @@ use quorate_sim::{
     laws::{below, near, some_node},
 };
 
+use super::{VOTER_SETS, voter_set};
 use crate::properties::{SettingsGenerator, bytes};
 
 /// The numbers in a machine's state. Random values are usually equal to one of them, or close to it.
@@ -72,25 +73,24 @@ fn payload(g: &mut Gen) -> Payload {
 }
 
 fn voters(g: &mut Gen) -> Voters {
-    let mask = 1 + below(g, 31);
-    let ids = (0..5).filter(|nth| mask >> nth & 1 == 1).map(|nth| NodeId(nth + 1));
-    Voters::majority(ids).expect("distinct ids")
+    voter_set(below(g, VOTER_SETS))
 }
 
+/// An incarnation and a sequence number in it.
 fn request_id(g: &mut Gen) -> (u64, u64) {
     (near(g, 1), near(g, 2))
 }
 
-/// A message of any kind. Purely random messages rarely elect a leader, so a promise usually answers the
-/// latest request.
+/// A message of any kind. Purely random messages rarely elect a leader, so a third of the messages have
+/// the node's own ballot, and grant a candidate's latest request.
 pub(super) fn message(g: &mut Gen, scene: Scene) -> Message {
-    let wanted = below(g, 3) == 0;
+    let is_favorable = below(g, 3) == 0;
     let body = match scene.role {
-        Role::PreCandidate if wanted => Body::Answered { free: true },
-        Role::Candidate if wanted => Body::Promised { vote: Vote::default(), last: Index::ZERO },
+        Role::PreCandidate if is_favorable => Body::Answered { free: true },
+        Role::Candidate if is_favorable => Body::Promised { vote: Vote::default(), last: Index::ZERO },
         _ => body(g, scene),
     };
-    let ballot = if wanted { scene.ballot } else { scene.ballot(g) };
+    let ballot = if is_favorable { scene.ballot } else { scene.ballot(g) };
     Message { epoch: scene.epoch(g), ballot, committed: scene.index(g), body }
 }
 

@@ -1,4 +1,5 @@
-//! Each step follows the specification, and what is committed stays, for the voters of its epoch.
+//! Each step follows the specification, and each committed entry is durable on a quorum of the voters of its
+//! *epoch*, the stretch of the log between two membership changes.
 
 use std::collections::BTreeMap;
 
@@ -34,9 +35,11 @@ fn no_overfilling(cluster: Cluster) -> Box<dyn Invariant<Cluster>> {
             matches!(effect, Effect::Persist { record: Record::Append { entries, .. }, .. }
                 if entries.iter().any(|entry| entry.payload.data().is_some()))
         });
-        let log = view.node(step.node).and_then(Node::machine);
-        let leader = log.filter(|log| appends && step.kind == StepKind::Wake && log.role() == Role::Leader);
-        let Some(log) = leader else { return Ok(()) };
+        let Some(log) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
+        if !appends || step.kind != StepKind::Wake || log.role() != Role::Leader {
+            return Ok(());
+        }
+
         let snapshot = log.status().snapshot.index;
         let config = cluster.configure(step.node, view.plan(), Index::ZERO);
         let proposals =
@@ -74,8 +77,8 @@ impl CommitRule for EpochsCommit {
         index: Index,
         entry: &Entry,
     ) -> Result<Ballot, String> {
-        let decides = self.voters.range(..index).next_back().map(|(_, voters)| voters.clone());
-        let voters = decides.unwrap_or_else(|| self.cluster.first_voters(view.plan()));
+        let latest_change = self.voters.range(..index).next_back().map(|(_, voters)| voters.clone());
+        let voters = latest_change.unwrap_or_else(|| self.cluster.first_voters(view.plan()));
         if let Payload::Voters(voters) = &entry.payload {
             self.voters.insert(index, (**voters).clone());
         }
@@ -85,6 +88,8 @@ impl CommitRule for EpochsCommit {
                 "{node} delivers {index:?} {entry:?}, which no quorum of {voters:?} has on disk"
             ));
         }
+
+        // No ballot above the highest promise on any disk can have committed the entry.
         Ok(view.nodes().iter().map(|node| node.image().promised).max().unwrap_or_default())
     }
 

@@ -8,15 +8,18 @@ use quorate_quorum::Voters;
 use quorate_sim::{Bounds, Fault, Invariant, Loss, NodeSet, Plan, Step, Trigger, View, Who, generate};
 
 use super::{Cluster, cluster::Protocol};
-use crate::plans;
+use crate::{plans, streams};
 
 /// The contact list of a joining node: all initial members, one of them, or one or two of any other nodes.
 pub(super) fn contacts(id: NodeId, initial: &Voters, plan: &Plan) -> Voters {
-    let mut rng = Rng::new(plan.seed).fork(0x636f_6e74).fork(id.0);
+    let mut rng = Rng::new(plan.seed).fork(streams::CONTACTS).fork(id.0);
+
+    // The contacts are `count` random nodes with ids up to `among`.
     let (among, count) = match rng.below(6) {
         0 => return initial.clone(),
         1..4 => (initial.len() as u64, 1),
-        kind => (u64::from(plan.nodes), kind - 3),
+        4 => (u64::from(plan.nodes), 1),
+        _ => (u64::from(plan.nodes), 2),
     };
     let chosen: NodeSet = (0..count).map(|_| NodeId(1 + rng.below(among))).collect();
     Voters::majority(chosen.without(id).iter()).unwrap_or_else(|_| initial.clone())
@@ -32,7 +35,7 @@ pub fn plan(seed: u64) -> Plan {
 /// An initial member is cut off from the others, so it catches up from nodes that have joined. It crashes
 /// after one of its first records, and is isolated for long enough to elect itself if it could.
 fn catch_up_from_joined(seed: u64) -> Plan {
-    let mut rng = Rng::new(seed).fork(0x6465_746f);
+    let mut rng = Rng::new(seed).fork(streams::CATCH_UP_FROM_JOINED_PLAN);
     let mut plan = generate::calm(seed, &Bounds { nodes: 5..=5, disks_lost_max: 0, ..plans::churn() });
     let node = NodeId(1 + rng.below(3));
     let from = NodeSet::EMPTY.with(node);
@@ -68,12 +71,15 @@ impl Invariant<Cluster> for ContactsAreNoVoters {
             };
 
             let initial = self.0.first_voters(view.plan());
-            let is_right = match (initial.contains(step.node), is_sent) {
-                (true, _) => *epoch.voters == initial,
-                (false, true) => epoch.voters.ids() == [step.node],
-                (false, false) => !epoch.voters.contains(step.node),
+            let is_right = if initial.contains(step.node) {
+                *epoch.voters == initial
+            } else if is_sent {
+                epoch.voters.ids() == [step.node]
+            } else {
+                !epoch.voters.contains(step.node)
             };
 
+            // Only a snapshot from before the first membership change names the initial voters.
             if epoch.since == Index::ZERO && !is_right {
                 return Err(format!("{} treats {:?} as the initial voters", step.node, epoch.voters));
             }

@@ -37,7 +37,7 @@ const LATE_FORWARD: &str = "a former leader rejected forwarded proposals";
 const FROM_JOINED: &str = "an initial member installed a joined node's snapshot from before the first change";
 const BETWEEN_JOINING: &str = "a joining node installed another one's snapshot from before the first change";
 
-/// Those of clusters whose voters change.
+/// The marks that clusters with membership changes must reach.
 pub(super) const OF_CHANGES: &[&str] =
     &[OUTDATED, REPORTED_BY_REMOVED, LATE_FORWARD, FROM_JOINED, BETWEEN_JOINING];
 
@@ -68,13 +68,15 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
 
     for effect in step.effects {
         if let Effect::Emit(Event::Proposed { at, .. }) = effect {
-            if at.index == status.epoch && !node.machine().is_some_and(|log| log.voters().contains(status.id))
-            {
+            let is_latest_change = at.index == status.epoch;
+            let is_voter = node.machine().is_some_and(|log| log.voters().contains(status.id));
+            if is_latest_change && !is_voter {
                 marks.hit(REPORTED_BY_REMOVED);
             }
         }
         match effect {
             Effect::Persist { record, .. } if replaces(record) => marks.hit(REPLACED),
+            // This is a snapshot of some entries, from before the first membership change.
             Effect::Persist { record: Record::Snapshot { last, epoch, .. }, .. }
                 if last.index > Index::ZERO && epoch.since == Index::ZERO =>
             {
@@ -92,6 +94,7 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
     }
 }
 
+/// The mark that this effect hits, if any. `status` is that of the node after the step.
 fn effect_mark(
     effect: &EffectOf<Cluster>,
     status: &Status,

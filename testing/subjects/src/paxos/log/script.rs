@@ -22,9 +22,9 @@ const fn names() -> Option<Names<Cluster>> {
     None
 }
 
-/// The parts of a message that must be on disk before a new node sends them: ballots, promises, entries, and
-/// the number of its restart.
-fn promises(message: &Message) -> bool {
+/// Whether a new node may send this message only after a sync, because it carries a ballot, a promise,
+/// entries or the number of the node's incarnation.
+fn needs_sync(message: &Message) -> bool {
     match message.body {
         Body::Prepare
         | Body::Promised { .. }

@@ -11,8 +11,9 @@
 //! | `learner` | commit indices, epochs, catching up, snapshots and delivery |
 //! | `reads` | quorum reads |
 //!
-//! A node's records are its state transitions, and its messages and events are claims about that state. Other
-//! invariants compare the payloads.
+//! An *epoch* is a stretch of the log with the same voters, identified by the index of the membership change
+//! that begins it. A node's records are its state transitions, and its messages and events are claims about
+//! that state. Other invariants compare the payloads.
 
 mod acceptor;
 mod history;
@@ -34,7 +35,7 @@ use quorate_sim::{Invariant, Plan, Step, StepKind, Subject, View};
 use self::{
     history::History,
     proposer::Campaign,
-    reads::{Answer, Reads},
+    reads::{Answer, QueryId, Reads},
     storage::Storage,
 };
 
@@ -89,6 +90,7 @@ struct Spec {
     campaigns: BTreeMap<Ballot, Campaign>,
     nodes: BTreeMap<NodeId, Node>,
     reads: Reads,
+    /// How many steps all nodes have taken.
     steps: u64,
 }
 
@@ -96,10 +98,12 @@ struct Spec {
 #[derive(Default)]
 struct Node {
     storage: Storage,
+    /// The epoch that it has entered last.
     epoch: Index,
     /// The commit index before this step.
     committed: Index,
     delivered: Index,
+    /// The ballot that it leads, if it is a leader.
     leads: Option<Ballot>,
 }
 
@@ -119,8 +123,13 @@ struct NodeStep<'a> {
 
 impl Spec {
     fn new(initial: Voters) -> Self {
-        let (campaigns, nodes) = Default::default();
-        Self { history: History::new(initial), campaigns, nodes, reads: Reads::default(), steps: 0 }
+        Self {
+            history: History::new(initial),
+            campaigns: BTreeMap::new(),
+            nodes: BTreeMap::new(),
+            reads: Reads::default(),
+            steps: 0,
+        }
     }
 
     /// Checks one step. `log` is the node after it, and `image` is its disk.
@@ -161,19 +170,25 @@ impl Spec {
 impl NodeStep<'_> {
     /// A response counts only in the epoch, and for the ballot or the query, that it belongs to.
     fn receive(&mut self, from: NodeId, message: &Message) {
+        if message.epoch != self.node.epoch {
+            return;
+        }
+
         let is_current = message.ballot == self.state().promised;
         match message.body {
-            _ if message.epoch != self.node.epoch => {}
             Body::Promised { vote, last } if is_current => self.receive_promise(from, vote, last),
             Body::Accepted { upto } if is_current => self.receive_vote(from, upto),
             Body::AnsweredRead { incarnation, sequence, upto } => {
-                self.receive_answer((incarnation, sequence), Answer { from, promised: message.ballot, upto });
+                self.receive_answer(
+                    QueryId { incarnation, sequence },
+                    Answer { from, promised: message.ballot, upto },
+                );
             }
             _ => {}
         }
     }
 
-    /// Applies any other input, and the change of the commit index, which is no effect.
+    /// Applies an input other than a message. Then checks the new commit index, whose change no effect shows.
     fn begin(&mut self, log: &Log, image: &Image) -> Checked {
         match self.input {
             StepKind::Started => self.recover(log, image)?,
@@ -182,12 +197,11 @@ impl NodeStep<'_> {
             StepKind::Receive(_) | StepKind::Wake => {}
         }
 
-        let promised = log.status().ballot;
+        // If a leader has promised another node's ballot in this step, its new commit index is that node's.
+        let is_own_ballot = log.status().ballot.node == self.id;
+        let has_committed = is_own_ballot && self.committed > self.node.committed;
         match self.node.leads {
-            // Otherwise the commit index is that of the next leader.
-            Some(ballot) if promised.node == self.id && self.committed > self.node.committed => {
-                self.commit(ballot)?;
-            }
+            Some(ballot) if has_committed => self.commit(ballot)?,
             Some(_) | None => {}
         }
 
@@ -206,7 +220,7 @@ impl NodeStep<'_> {
         }
     }
 
-    /// Returns up to where the record leaves the log as it was.
+    /// Applies a record. Returns the last index up to which it leaves the log unchanged.
     fn record(&mut self, record: &Record) -> Checked<Index> {
         match *record {
             Record::Incarnation(number) => self.begin_incarnation(number)?,
@@ -217,7 +231,7 @@ impl NodeStep<'_> {
             Record::Vote { vote, last } => return self.vote(vote, last),
             Record::Part { .. } => {}
             Record::Snapshot { last, ref epoch, base, keep, .. } => {
-                return self.snapshot((last, epoch), base, keep);
+                return self.snapshot(last, epoch, base, keep);
             }
         }
         Ok(Index::END)
@@ -238,7 +252,7 @@ impl NodeStep<'_> {
             Body::Fetched { prev, ref entries } => self.serve_entries(to, prev, entries),
             Body::Part { last, ref epoch, .. } => self.serve_snapshot(last, epoch),
             Body::Forward { incarnation, .. } => self.use_incarnation(incarnation),
-            Body::AskRead { incarnation, sequence } => self.query((incarnation, sequence)),
+            Body::AskRead { incarnation, sequence } => self.query(QueryId { incarnation, sequence }),
             Body::AnsweredRead { upto, .. } => self.answer(upto),
             Body::Ask | Body::Answered { .. } | Body::Fetch { .. } | Body::Forwarded { .. } | Body::Nudge => {
                 Ok(())
@@ -268,7 +282,7 @@ impl NodeStep<'_> {
         Ok(())
     }
 
-    /// The real node is in the abstract state.
+    /// Checks that, after all effects, the real node's state equals the abstract one.
     fn end(&mut self, log: &Log) -> Checked {
         let status = log.status();
         let state = self.state();

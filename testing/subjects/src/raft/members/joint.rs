@@ -16,9 +16,9 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
 /// that works (thesis §4.2.1).
 #[derive(Default)]
 struct NewVotersAreReady {
-    /// By term and follower.
+    /// The last index that a follower has acknowledged, by term and follower.
     acknowledged: LiteMap<(Term, NodeId), Index>,
-    /// The entry with each node's members after its last step.
+    /// The index of each node's latest membership entry, after its previous step.
     members_at: LiteMap<NodeId, Index>,
 }
 
@@ -40,6 +40,9 @@ impl Invariant<Cluster> for NewVotersAreReady {
         let Some(member) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
         let at = member.members().at();
         let voters = member.members().voters();
+
+        // If this step enters joint consensus, the previous membership entry is the one that began the
+        // change.
         let begun = self.members_at.insert(step.node, at).unwrap_or(at);
         if begun == at || !voters.is_joint() || member.role() != Role::Leader {
             return Ok(());

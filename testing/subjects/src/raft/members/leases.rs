@@ -8,17 +8,18 @@ use quorate_raft::{Body, Message, Record, Status};
 use quorate_sim::{Fault, Invariant, Node, Plan, Step, StepKind, Trigger, View, Who};
 
 use super::{Cluster, Member};
-use crate::plans::ELECTION_TIMEOUT;
+use crate::{plans::ELECTION_TIMEOUT, streams};
 
 /// The largest drift, in either direction, at which no clock runs a third faster than another.
 const DRIFT_PPM_MAX: u32 = 142_000;
 
-/// The outcome timeout of the clusters that use leases. [`Config`](super::Config) is released and cannot get
-/// a field for them.
+/// This outcome timeout tells a node to use leases. [`Config`](super::Config) is released, and cannot get a
+/// field for them.
 pub(super) const OUTCOME_TIMEOUT: Duration = Duration::from_millis(2_100);
 
+/// Whether the plan with this seed uses leases, if its clocks allow that.
 pub(super) fn are_selected_by(seed: u64) -> bool {
-    Rng::new(seed).fork(0x6c65_6173).below(2) == 0
+    Rng::new(seed).fork(streams::LEASES).below(2) == 0
 }
 
 /// Whether the nodes use leases: in half of the plans whose clocks allow it.
@@ -36,7 +37,7 @@ pub(super) fn allow(plan: &mut Plan) {
 /// Pauses the initial members in turn while old messages return, so that elections begin while a leader may
 /// hold its lease.
 pub(super) fn add_stress(plan: &mut Plan) {
-    let mut rng = Rng::new(plan.seed).fork(0x7374_7261);
+    let mut rng = Rng::new(plan.seed).fork(streams::LEASE_STRESS_PLAN);
     // A heartbeat that returns late enough arrives in the middle of the next election.
     let (ppm, timeouts) = if rng.below(4) == 0 { (400_000, 2) } else { (100_000, 5) };
     plan.network.replay = Chance::ppm(ppm);
@@ -64,8 +65,8 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
 struct PromisesAreKept {
     /// When each node last answered a leader.
     promised_at: LiteMap<NodeId, Time>,
-    /// The leader that each node followed after its last step.
-    followed: LiteMap<NodeId, Option<NodeId>>,
+    /// The leader that each node followed after its last step, if it had one.
+    followed: LiteMap<NodeId, NodeId>,
 }
 
 impl Invariant<Cluster> for PromisesAreKept {
@@ -75,7 +76,12 @@ impl Invariant<Cluster> for PromisesAreKept {
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         let follows = view.node(step.node).and_then(Node::machine).and_then(|member| member.status().leader);
-        let followed = self.followed.insert(step.node, follows).flatten();
+        let followed = match follows {
+            Some(leader) => self.followed.insert(step.node, leader),
+            None => self.followed.remove(&step.node),
+        };
+
+        // If a leader's own message makes the node stop following it, that leader has stepped down.
         if followed != follows && followed.is_some_and(|leader| step.kind == StepKind::Receive(leader)) {
             self.promised_at.remove(&step.node);
         }
@@ -89,15 +95,14 @@ impl Invariant<Cluster> for PromisesAreKept {
                         self.promised_at.insert(step.node, step.local);
                     }
                 }
-                // A leadership transfer, which also releases the node.
+                // A node votes for itself this early only in a leadership transfer, which also releases it.
                 Effect::Persist { record: Record::Vote { vote: Some(own), .. }, .. } if *own == step.node => {
                     self.promised_at.remove(own);
                 }
                 Effect::Persist { record: Record::Vote { vote: Some(candidate), .. }, .. } => {
-                    let waited = self.promised_at.get(&step.node).map(|at| step.local.since(*at));
-                    if let Some(waited) =
-                        waited.filter(|waited| *waited < ELECTION_TIMEOUT && are_used(view.plan()))
-                    {
+                    let Some(promised_at) = self.promised_at.get(&step.node) else { continue };
+                    let waited = step.local.since(*promised_at);
+                    if waited < ELECTION_TIMEOUT && are_used(view.plan()) {
                         return Err(format!(
                             "{} votes for {candidate} {waited:?} after confirming a leader",
                             step.node
@@ -108,6 +113,7 @@ impl Invariant<Cluster> for PromisesAreKept {
             }
         }
 
+        // A restart or a new term could make the node forget its promise, so test it after these.
         let is_bound =
             self.promised_at.get(&step.node).is_some_and(|at| step.local.since(*at) < ELECTION_TIMEOUT);
         let may_forget = step.kind == StepKind::Started || step.effects.iter().any(is_vote_record);

@@ -6,11 +6,31 @@ use core::{hash::Hasher, ops::Deref};
 use bytes::Bytes;
 use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
 use quorate_raft::{
-    Command as RaftCommand, Event, Image, Index, Members, Message, Raft, Record, RecoverError, Refusal,
-    Status, node::Builder,
+    Command as RaftCommand, Event, Image, Index, Message, Raft, Record, RecoverError, Refusal, Status,
+    node::Builder,
 };
 
 use super::node::Adapter;
+
+/// The nodes n1 to this one can be members.
+pub(super) const NODES: u64 = 5;
+
+/// The bit that makes this node a voter in a [`Command::Change`].
+pub(super) const fn voter_bit(id: NodeId) -> u64 {
+    1 << (id.0 - 1)
+}
+
+/// The bit that makes this node a learner in a [`Command::Change`].
+pub(super) const fn learner_bit(id: NodeId) -> u64 {
+    voter_bit(id) << NODES
+}
+
+/// The successor that the leadership transfer with this tag names. Half of all transfers leave that to the
+/// leader.
+pub(super) fn successor(tag: Tag) -> Option<NodeId> {
+    let number = tag.0 % (2 * NODES);
+    (1..=NODES).contains(&number).then_some(NodeId(number))
+}
 
 #[derive(Clone, Debug)]
 enum Core {
@@ -59,7 +79,9 @@ impl Member {
 
     /// Whether the leader sends this node no entries during a membership change.
     pub(super) fn rejects_changes(&self) -> bool {
-        self.is_old || (self.is_plain && self.members().at() == Index::ZERO)
+        // A plainly recovered node supports changes only once its log has a membership entry.
+        let awaits_first_membership = self.is_plain && self.members().at() == Index::ZERO;
+        self.is_old || awaits_first_membership
     }
 
     /// Whether the last command was a campaign that was accepted.
@@ -86,9 +108,9 @@ impl Member {
     }
 
     fn transfer_leadership(raft: &mut Raft, now: Time, tag: Tag, out: &mut OutboxOf<Self>) {
-        match tag.0 % 10 {
-            successor @ 1..=5 => raft.hand_over_to(now, NodeId(successor)),
-            _ => raft.hand_over(now),
+        match successor(tag) {
+            Some(successor) => raft.hand_over_to(now, successor),
+            None => raft.hand_over(now),
         }
 
         // Every command needs an outcome, and `Raft` reports none for a transfer.
@@ -96,17 +118,20 @@ impl Member {
     }
 
     fn change(raft: &mut Raft, now: Time, tag: Tag, target: u64, out: &mut OutboxOf<Self>) {
-        let has = |bit: u64| target >> bit & 1 == 1;
-        let (wanted, others): (Vec<_>, Vec<_>) = (1..=5).map(NodeId).partition(|id| has(id.0 - 1));
-        let members = raft.members().clone();
+        let (voters, others): (Vec<_>, Vec<_>) =
+            (1..=NODES).map(NodeId).partition(|id| target & voter_bit(*id) != 0);
 
-        // The last voter can go only after others have come.
-        let members = wanted.into_iter().try_fold(members, |members, id| members.add(id, "")).expect("few");
-        let leave = |members: Members, id: NodeId| {
-            if has(id.0 + 4) { members.add_learner(id, "") } else { members.remove(id) }
-        };
+        // The new voters are added first, because the last voter cannot be removed.
+        let mut members = raft.members().clone();
+        for id in voters {
+            members = members.add(id, "").expect("there are few members");
+        }
+        for id in others {
+            let is_learner = target & learner_bit(id) != 0;
+            let changed = if is_learner { members.add_learner(id, "") } else { members.remove(id) };
+            members = changed.expect("other voters remain");
+        }
 
-        let members = others.into_iter().try_fold(members, leave).expect("others remain");
         if let Err((command, refusal)) = raft.change(now, tag, members) {
             out.emit(Event::Refused { tag, command, refusal });
         }
@@ -169,14 +194,18 @@ impl Durable for Member {
     }
 
     fn recover(config: Config, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+        // `Config` has no field for leases, so a special timeout stands for them.
         let has_leases = config.raft.outcome_timeout == super::leases::OUTCOME_TIMEOUT;
-        // Generic drivers restart a node with `Durable::recover`, whatever made it first.
+
+        // Generic drivers restart a node with `Durable::recover`, whatever made it first. So do one in eight
+        // restarts.
         let is_restarted_plainly = image.incarnation > 0 && seed % 8 == 1 && config.raft.validate().is_ok();
         let is_plain = config.is_old || is_restarted_plainly;
 
         // In some incarnations the driver writes checkpoints, so that these snapshots exist only there.
         let expects_checkpoints = seed % 3 == 0;
-        if !is_plain && seed / 8 % 2 == 0 {
+        let is_raft_node = !is_plain && seed / 8 % 2 == 0;
+        if is_raft_node {
             let mut node = Builder::from(config.raft).lease_reads(has_leases).start(image, seed, now)?;
             if expects_checkpoints {
                 node.expect_checkpoints();

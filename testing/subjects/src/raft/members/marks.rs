@@ -39,7 +39,7 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
 
     for effect in step.effects {
         match effect {
-            // Otherwise it takes the message of another voter.
+            // Without a lease, a leader of several voters could answer only after a message, not in a wake.
             Effect::Send { message: Message { body: Body::AnsweredRead { .. }, .. }, .. }
                 if step.kind == StepKind::Wake
                     && member.members().voters().len() > 1
@@ -61,6 +61,7 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
                     marks.hit("a node with one contact votes");
                 }
             }
+            // A commit index of zero is the notice that the leader has stepped down.
             Effect::Send {
                 message: Message { body: Body::Commit { committed: Index::ZERO }, .. }, ..
             } => {

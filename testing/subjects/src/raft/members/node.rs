@@ -7,12 +7,17 @@ use quorate_raft::{
     node::{self, Change, RaftNode},
 };
 
-use super::{Command, Member};
+use super::{
+    Command, Member,
+    machine::{NODES, learner_bit, successor, voter_bit},
+};
 
 #[derive(Clone, Debug)]
 pub(super) struct Adapter {
     pub(super) node: RaftNode,
+    /// The node writes its effects here, from where they are translated.
     out: OutboxOf<RaftNode>,
+    /// Whether the latest input was a request to campaign, and the node accepted it.
     pub(super) has_campaigned: bool,
 }
 
@@ -54,25 +59,31 @@ impl Adapter {
             Command::Read => node::Command::Read,
             Command::Compact { upto, parts } => node::Command::Compact { upto, state: parts.concat().into() },
             Command::Change { target } => {
-                let has = |bit: u64| target >> bit & 1 == 1;
-                let change = |id: NodeId| match (has(id.0 - 1), has(id.0 + 4)) {
-                    (true, _) => Some(Change::AddVoter { id, address: "".into() }),
-                    (false, true) => Some(Change::AddLearner { id, address: "".into() }),
-                    (false, false) => {
-                        self.node.members().addresses().contains_key(&id).then_some(Change::Remove { id })
-                    }
-                };
-                node::Command::ChangeMembership((1..=5).map(NodeId).filter_map(change).collect())
+                let changes = (1..=NODES).filter_map(|id| self.change_of(NodeId(id), target));
+                node::Command::ChangeMembership(changes.collect())
             }
-            Command::HandOver if self.node.role() == Role::Leader => node::Command::TransferLeadership(
-                Some(NodeId(tag.0 % 10)).filter(|id| (1..=5).contains(&id.0)),
-            ),
+            Command::HandOver if self.node.role() == Role::Leader => {
+                node::Command::TransferLeadership(successor(tag))
+            }
             Command::HandOver => node::Command::Campaign,
         }
     }
+
+    /// What the `target` of a [`Command::Change`] means for one node.
+    fn change_of(&self, id: NodeId, target: u64) -> Option<Change> {
+        if target & voter_bit(id) != 0 {
+            return Some(Change::AddVoter { id, address: "".into() });
+        }
+        if target & learner_bit(id) != 0 {
+            return Some(Change::AddLearner { id, address: "".into() });
+        }
+        let is_member = self.node.members().addresses().contains_key(&id);
+        is_member.then_some(Change::Remove { id })
+    }
 }
 
-/// The invariants do not look at a returned command, or at the outcome of a leadership transfer.
+/// Converts an event of a `RaftNode` to one of a `Raft`. The invariants do not look at a returned command, or
+/// at the outcome of a leadership transfer, so placeholders stand for these.
 fn translate(event: node::Event) -> Option<Event> {
     let command = quorate_raft::Command::Read;
     Some(match event {

@@ -1,5 +1,8 @@
 //! Faults that are aimed at lost disks. A node is wiped just after it has voted or acknowledged, and the
 //! cluster is disturbed while the node requests its barrier and catches up.
+//!
+//! The *barrier* is an entry that the leader commits at the node's request. The node counts for a quorum
+//! again only once it has that entry.
 
 use core::time::Duration;
 
@@ -58,7 +61,8 @@ pub(in crate::raft) fn image_after_loss(stamp: u64) -> Image {
     image
 }
 
-/// Votes are rare, so they are chosen more often than appends and their acknowledgements.
+/// Whether to wipe the node after this step, so that it forgets what it has just sent. Votes are rare, so
+/// they are chosen more often than appends and their acknowledgements.
 fn is_worth_forgetting(step: &Step<'_, Cluster>, aim: &mut Aim<'_, Cluster>) -> bool {
     step.effects.iter().any(|effect| {
         let Effect::Send { message, .. } = effect else { return false };
@@ -70,7 +74,8 @@ fn is_worth_forgetting(step: &Step<'_, Cluster>, aim: &mut Aim<'_, Cluster>) -> 
     })
 }
 
-/// A loss that leaves no quorum stops the cluster permanently. That must be safe too, but it is rare here.
+/// A loss that leaves no quorum stops the cluster permanently. That must be safe too, so it is allowed in one
+/// of 64 cases.
 fn may_wipe(view: &View<'_, Cluster>, aim: &mut Aim<'_, Cluster>, victim: NodeId) -> bool {
     let is_intact = |id: NodeId| {
         let member = view.node(id).and_then(Node::machine);
@@ -79,7 +84,10 @@ fn may_wipe(view: &View<'_, Cluster>, aim: &mut Aim<'_, Cluster>, victim: NodeId
 
     let Some(member) = view.node(victim).and_then(Node::machine) else { return false };
     let keeps_quorum = member.members().voters().has_quorum(is_intact);
-    !member.is_old && (keeps_quorum || aim.rng().below(64) == 0)
+    if member.is_old {
+        return false;
+    }
+    keeps_quorum || aim.rng().below(64) == 0
 }
 
 fn wipe(view: &View<'_, Cluster>, aim: &mut Aim<'_, Cluster>, victim: NodeId) {

@@ -18,6 +18,7 @@ type Values = BTreeSet<Bytes>;
 pub(super) struct Responses {
     /// The keys of each node's writes of values that are not durable yet. They count as siblings.
     unsynced: BTreeMap<NodeId, Vec<(Option<Ticket>, Bytes)>>,
+    /// What each rejection has claimed about its key.
     rejections: BTreeMap<Tag, Condition>,
 }
 
@@ -26,7 +27,7 @@ pub(super) struct Responses {
 enum Condition {
     /// There are none, or the client has read one of them.
     Deletable,
-    /// The opposite.
+    /// There are some, and the client has read none of them.
     Unread,
     /// There are at least this many that the client has not read.
     Siblings(usize),
@@ -42,7 +43,7 @@ impl Invariant<Cluster> for Responses {
         if step.kind == StepKind::Started {
             unsynced.clear();
         } else if let StepKind::Persisted(upto) = step.kind {
-            unsynced.retain(|(ticket, _)| *ticket > Some(upto));
+            unsynced.retain(|(ticket, _)| ticket.is_some_and(|ticket| ticket > upto));
         }
 
         for effect in step.effects {
@@ -76,7 +77,8 @@ impl Invariant<Cluster> for Responses {
         let mut history = History::new();
         for Entry { process, kind, op: Call { op, ret }, at } in entries {
             history.push(*process, *kind, Call { op: (op.clone(), None), ret: ret.clone() }, *at);
-            // Another client checks the condition during the same interval.
+            // Another client checks the condition during the same interval. Its tag is the bitwise
+            // complement, which no real client has.
             let Some(condition) = conditions.get(process) else { continue };
             let checker = Tag(!process.0);
             let check = (op.clone(), Some(*condition));
@@ -105,9 +107,9 @@ impl Spec for Model {
         Merged.init(key)
     }
 
-    fn step(&self, values: &Values, op: &Self::Op, ret: Option<&Self::Ret>) -> Option<Values> {
-        let (Op::Write { replaces, .. }, Some(condition)) = op else {
-            return Merged.step(values, &op.0, ret);
+    fn step(&self, values: &Values, (op, condition): &Self::Op, ret: Option<&Self::Ret>) -> Option<Values> {
+        let (Op::Write { replaces, .. }, Some(condition)) = (op, condition) else {
+            return Merged.step(values, op, ret);
         };
 
         let is_deletable = values.is_empty() || !values.is_disjoint(replaces);

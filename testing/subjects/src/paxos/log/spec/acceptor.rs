@@ -53,11 +53,14 @@ impl NodeStep<'_> {
         Ok(())
     }
 
-    /// The log continues with `entries` from `first` on. Returns up to where it stays as it was.
+    /// The node writes `entries` from `first` on. Returns the last index up to which its log is unchanged.
     pub(super) fn append(&mut self, first: Index, entries: &Entries, committed: Index) -> Checked<Index> {
         let before = self.state().log;
         rule(first <= before.index.next(), "a log has no gaps")?;
         rule(first > self.node.committed, "committed entries are never replaced")?;
+
+        // A record without entries only updates the commit index. Otherwise a leader proposes, and others
+        // accept.
         match (ids(first, entries).last(), self.node.leads) {
             (None, _) => rule(first > before.index, "only conflicting entries are replaced")?,
             (Some(_), Some(ballot)) => self.propose(ballot, first, entries)?,
@@ -109,8 +112,8 @@ impl NodeStep<'_> {
         } else {
             let branch = self.leaders_branch().ok_or("a node votes only for a leader of its epoch")?;
             rule(last >= branch.adopted.index, "a vote covers all that the leader has adopted")?;
-            let is_leaders = self.history.extends(branch.log, log) || last <= self.committed;
-            rule(is_leaders, "a vote is for a prefix of the leader's log")?;
+            let is_leaders_log = self.history.extends(branch.log, log) || last <= self.committed;
+            rule(is_leaders_log, "a vote is for a prefix of the leader's log")?;
         }
 
         let state = &mut self.node.storage.state;
@@ -131,8 +134,8 @@ impl NodeStep<'_> {
         // What is chosen needs no vote. A leader that has other entries there cannot reach a quorum.
         if upto > self.committed {
             let branch = self.leaders_branch().ok_or("a node votes only for a leader of its epoch")?;
-            let is_leaders = self.history.prefix(branch.log, upto).is_some_and(|id| self.holds(id));
-            rule(is_leaders, "only the leader's entries are acknowledged")?;
+            let is_leaders_log = self.history.prefix(branch.log, upto).is_some_and(|id| self.holds(id));
+            rule(is_leaders_log, "only the leader's entries are acknowledged")?;
             let has_voted = disk.vote == Vote { epoch: self.node.epoch, ballot };
             rule(
                 upto < branch.adopted.index || has_voted,
@@ -143,7 +146,7 @@ impl NodeStep<'_> {
         Ok(())
     }
 
-    /// The branch of the promised ballot, if that has a leader in this node's epoch.
+    /// What the leader of the promised ballot has proposed, if it was elected in this node's epoch.
     fn leaders_branch(&self) -> Option<&Branch> {
         self.history.branches.get(&self.state().promised).filter(|branch| branch.epoch == self.node.epoch)
     }

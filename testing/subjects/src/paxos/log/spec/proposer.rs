@@ -15,10 +15,12 @@ use super::{
 
 /// Phase 1 of one ballot.
 pub(super) struct Campaign {
+    /// The candidate's epoch and incarnation when it began the ballot.
     pub(super) epoch: Index,
     incarnation: u64,
-    /// The promises that were sent, and those that have reached the candidate.
+    /// The promises that were sent, each with its sender.
     pub(super) sent: Vec<(NodeId, Report)>,
+    /// The promises that have reached the candidate.
     received: Vec<(NodeId, Report)>,
 }
 
@@ -55,7 +57,8 @@ impl NodeStep<'_> {
             return None;
         }
         let campaign = self.campaigns.get(&state.promised)?;
-        ((campaign.epoch, campaign.incarnation) == (self.node.epoch, state.incarnation)).then_some(campaign)
+        let is_current = campaign.epoch == self.node.epoch && campaign.incarnation == state.incarnation;
+        is_current.then_some(campaign)
     }
 
     /// Phase 1a.
@@ -64,12 +67,10 @@ impl NodeStep<'_> {
     }
 
     pub(super) fn receive_promise(&mut self, from: NodeId, vote: Vote, last: Index) {
-        if let Some(Campaign { sent, received, .. }) =
-            self.campaigns.get_mut(&self.node.storage.state.promised)
-        {
-            received
-                .extend(sent.iter().find(|(node, report)| *node == from && report.rank() == (vote, last)));
-        }
+        let Some(campaign) = self.campaigns.get_mut(&self.node.storage.state.promised) else { return };
+        let promise =
+            campaign.sent.iter().find(|(node, report)| *node == from && report.rank() == (vote, last));
+        campaign.received.extend(promise);
     }
 
     pub(super) fn receive_vote(&mut self, from: NodeId, upto: Index) {
@@ -88,6 +89,11 @@ impl NodeStep<'_> {
         })
     }
 
+    /// Whether a quorum has promised this node's ballot with reports that are no better than this one.
+    fn is_best_in_a_quorum(&self, best: Report) -> bool {
+        self.has_promises(|other| other.rank() <= best.rank())
+    }
+
     /// Whether the node is between phase 1 and its own vote.
     pub(super) fn is_adopting(&self) -> bool {
         self.state().vote.ballot != self.state().promised && self.has_promises(|_| true)
@@ -95,21 +101,22 @@ impl NodeStep<'_> {
 
     /// Whether this step's message is from a node with the best promise in a quorum.
     pub(super) fn is_from_best_vote(&self) -> bool {
-        let received = self.campaign().map_or(&[][..], |campaign| &campaign.received);
-        let mut senders = received.iter().filter(|(node, _)| self.input == StepKind::Receive(*node));
-        senders.any(|(_, best)| self.has_promises(|other| other.rank() <= best.rank()))
+        let Some(campaign) = self.campaign() else { return false };
+        let mut of_sender =
+            campaign.received.iter().filter(|(node, _)| self.input == StepKind::Receive(*node));
+        of_sender.any(|(_, report)| self.is_best_in_a_quorum(*report))
     }
 
-    /// Phase 2a, for all entries at once: the node votes for `found`, and leads.
-    pub(super) fn lead(&mut self, ballot: Ballot, found: LogId) -> Checked {
+    /// Phase 2a, for all entries at once: the node votes for the log that it has adopted, and leads.
+    pub(super) fn lead(&mut self, ballot: Ballot, adopted: LogId) -> Checked {
         let history = &*self.history;
         let epoch = self.node.epoch;
         rule(self.has_promises(|_| true), "a leader has the promises of a quorum of its epoch")?;
 
         // If a higher ballot has superseded the best log meanwhile, this ballot can choose nothing new.
         let is_adopted = |best: Report| {
-            (history.extends(found, best.log) || history.is_superseded(best.log))
-                && self.has_promises(|other| other.rank() <= best.rank())
+            let is_covered = history.extends(adopted, best.log) || history.is_superseded(best.log);
+            is_covered && self.is_best_in_a_quorum(best)
         };
 
         let adopts = self
@@ -120,11 +127,11 @@ impl NodeStep<'_> {
         let earlier = history.branches.range(..ballot).filter(|(_, branch)| branch.epoch == epoch);
         let chosen = earlier.map(|(_, branch)| branch.committed).max_by_key(|log| log.index);
         rule(
-            history.extends(found, chosen.unwrap_or_default()),
+            history.extends(adopted, chosen.unwrap_or_default()),
             "a leader has what lower ballots have chosen",
         )?;
 
-        let branch = Branch { epoch, adopted: found, log: found, ..Branch::default() };
+        let branch = Branch { epoch, adopted, log: adopted, ..Branch::default() };
         rule(self.history.branches.insert(ballot, branch).is_none(), "a ballot has one leader, once")?;
         self.node.leads = Some(ballot);
         Ok(())
@@ -151,7 +158,7 @@ impl NodeStep<'_> {
         Ok(())
     }
 
-    /// Phase 2a: the request.
+    /// Phase 2a: the request. `found` is where the leader says that its adopted log ends.
     pub(super) fn request_votes(&self, prev: LogId, entries: &Entries, found: Index) -> Checked {
         let ballot = self.state().promised;
         rule(self.node.leads == Some(ballot), "only the leader of a ballot requests votes")?;

@@ -13,14 +13,29 @@ use super::{Checked, NodeStep, rule};
 #[derive(Default)]
 pub(super) struct Reads(LiteMap<NodeId, Reader>);
 
+/// The reads of one node.
 #[derive(Default)]
 struct Reader {
-    /// For each command without an outcome, the step that submitted it and what was chosen then.
-    open: BTreeMap<Tag, (u64, Index)>,
-    /// By incarnation and sequence number.
-    queries: BTreeMap<(u64, u64), Query>,
+    /// The commands without an outcome.
+    open: BTreeMap<Tag, Submission>,
+    queries: BTreeMap<QueryId, Query>,
 }
 
+#[derive(Clone, Copy)]
+struct Submission {
+    /// The number of the step that submitted the command.
+    step: u64,
+    /// The end of the chosen log at that time.
+    chosen: Index,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct QueryId {
+    pub(super) incarnation: u64,
+    pub(super) sequence: u64,
+}
+
+/// A node's request to the voters for the index that a read must wait for.
 struct Query {
     /// The step that first sent it.
     began: u64,
@@ -30,7 +45,9 @@ struct Query {
 
 pub(super) struct Answer {
     pub(super) from: NodeId,
+    /// The ballot that the voter had promised.
     pub(super) promised: Ballot,
+    /// The voter's [vote horizon](NodeStep::vote_horizon).
     pub(super) upto: Index,
 }
 
@@ -44,7 +61,7 @@ impl NodeStep<'_> {
     }
 
     pub(super) fn submit(&mut self, tag: Tag) {
-        let submitted = (self.now, self.history.chosen.index);
+        let submitted = Submission { step: self.now, chosen: self.history.chosen.index };
         self.reader().open.insert(tag, submitted);
     }
 
@@ -53,23 +70,23 @@ impl NodeStep<'_> {
         let Reader { open, queries } = self.reader();
         open.remove(&tag);
         if !queries.is_empty() {
-            let oldest = open.values().map(|(step, _)| *step).min().unwrap_or(u64::MAX);
+            let oldest = open.values().map(|submission| submission.step).min().unwrap_or(u64::MAX);
             queries.retain(|_, query| query.began >= oldest);
         }
     }
 
-    /// Up to where this node may have helped to choose entries.
+    /// The last index at which this node may have helped to choose an entry.
     fn vote_horizon(&self) -> Index {
         self.durable().max(self.node.committed)
     }
 
     /// The node asks the voters, and gives the first answer itself.
-    pub(super) fn query(&mut self, number: (u64, u64)) -> Checked {
-        self.use_incarnation(number.0)?;
+    pub(super) fn query(&mut self, query_id: QueryId) -> Checked {
+        self.use_incarnation(query_id.incarnation)?;
         let own = Answer { from: self.id, promised: self.state().promised, upto: self.vote_horizon() };
         let began = self.now;
         let epoch = self.node.epoch;
-        self.reader().queries.entry(number).or_insert_with(|| Query { began, epoch, answers: vec![own] });
+        self.reader().queries.entry(query_id).or_insert_with(|| Query { began, epoch, answers: vec![own] });
         Ok(())
     }
 
@@ -78,14 +95,15 @@ impl NodeStep<'_> {
         rule(upto >= self.vote_horizon(), "an answer covers the durable log and the commit index")
     }
 
-    pub(super) fn receive_answer(&mut self, number: (u64, u64), answer: Answer) {
-        if let Some(query) = self.reader().queries.get_mut(&number) {
+    pub(super) fn receive_answer(&mut self, query_id: QueryId, answer: Answer) {
+        if let Some(query) = self.reader().queries.get_mut(&query_id) {
             query.answers.push(answer);
         }
     }
 
     pub(super) fn serve_read(&mut self, tag: Tag, index: Index) -> Checked {
-        let (submitted, chosen) = *self.reader().open.get(&tag).ok_or("a read is served once")?;
+        let Submission { step: submitted, chosen } =
+            *self.reader().open.get(&tag).ok_or("a read is served once")?;
         rule(self.is_voter(), "only voters serve reads")?;
 
         let queries = self.reads.0.get(&self.id).into_iter().flat_map(|reader| reader.queries.values());

@@ -27,11 +27,12 @@ pub(super) struct State {
 
 #[derive(Default)]
 pub(super) struct Storage {
-    /// After all records, and after the durable ones.
+    /// The state after all records.
     pub(super) state: State,
+    /// The state after the durable records.
     disk: State,
     pending: VecDeque<Pending>,
-    /// Up to where the log is the one that the node had at its latest promise.
+    /// The last index up to which the log is unchanged since the node's latest promise.
     pub(super) promised_log: Index,
     /// The commit index with which the node started. The application's own disk may contribute to it.
     pub(super) recovered: Index,
@@ -40,13 +41,14 @@ pub(super) struct Storage {
 /// A record that is not durable yet.
 struct Pending {
     ticket: Option<Ticket>,
+    /// The state after this record.
     after: State,
-    /// It leaves the log as it was up to here.
+    /// The last index up to which the record leaves the log unchanged.
     kept: Index,
 }
 
 impl Storage {
-    /// A record has led to the current state.
+    /// Notes the record that has led to the current state, and that leaves the log unchanged up to `kept`.
     pub(super) fn issue(&mut self, ticket: Option<Ticket>, kept: Index) {
         self.promised_log = self.promised_log.min(kept);
         self.pending.push_back(Pending { ticket, after: self.state, kept });
@@ -54,9 +56,9 @@ impl Storage {
 
     pub(super) fn acknowledge(&mut self, upto: Ticket) {
         let last = self.pending.iter().rposition(|record| record.ticket.is_some_and(|ticket| ticket <= upto));
-        if let Some(durable) = last.and_then(|last| self.pending.drain(..=last).next_back()) {
-            self.disk = durable.after;
-        }
+        let Some(last) = last else { return };
+        self.disk = self.pending[last].after;
+        self.pending.drain(..=last);
     }
 }
 
@@ -69,7 +71,7 @@ impl NodeStep<'_> {
         self.node.storage.disk
     }
 
-    /// Up to where the current log survives any crash.
+    /// The last index up to which the current log survives any crash.
     pub(super) fn durable(&self) -> Index {
         self.node.storage.pending.iter().map(|record| record.kept).fold(self.disk().log.index, Index::min)
     }
@@ -85,6 +87,7 @@ impl NodeStep<'_> {
         self.entry(id.index) == Some(id)
     }
 
+    /// The node starts from `image`, which must be the result of a prefix of its records.
     pub(super) fn recover(&mut self, log: &Log, image: &Image) -> Checked {
         let ballot = image.entries.back().map_or(image.base.ballot, |entry| entry.ballot);
         let state = State {
@@ -122,7 +125,8 @@ impl NodeStep<'_> {
         Ok(())
     }
 
-    /// Otherwise a response to this request could count for a request after the next restart.
+    /// Checks that the incarnation in a request is durable. Otherwise the node could reuse it after a
+    /// restart, and mistake an old response for a new one.
     pub(super) const fn use_incarnation(&self, number: u64) -> Checked {
         let is_durable = number == self.state().incarnation && number == self.disk().incarnation;
         rule(is_durable, "a request names the current incarnation, once that is durable")
