@@ -30,11 +30,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     let Verdict::Violation(found) = check(&spec, &history) else {
         return Err("this should not be linearizable".into());
     };
-    let explanation = Explanation::new(&spec, &history, &found, &Debugged, 12).ok_or("another history")?;
+    let operations_max = 12;
+    let explanation =
+        Explanation::new(&spec, &history, &found, &Debugged, operations_max).ok_or("another history")?;
     println!("{explanation}");
 
-    let small = Minimizer::default().minimize(&spec, &history, &found);
-    let kept: Vec<_> = small.kept.iter().map(ToString::to_string).collect();
+    let minimized = Minimizer::default().minimize(&spec, &history, &found);
+    let kept: Vec<_> = minimized.kept.iter().map(ToString::to_string).collect();
     println!("minimal violation: {}", kept.join(", "));
 
     #[cfg(feature = "pages")]

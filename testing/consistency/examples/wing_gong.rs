@@ -30,21 +30,21 @@ pub fn is_linearizable(history: &[Operation]) -> bool {
     // The linearized operations and the resulting value. Their order does not matter, so each such pair is
     // tried only once (Lowe).
     let mut seen = BTreeSet::new();
-    let mut open = vec![(vec![false; history.len()], 0)];
-    while let Some((done, value)) = open.pop() {
+    let mut stack = vec![(vec![false; history.len()], 0)];
+    while let Some((done, value)) = stack.pop() {
         if !seen.insert((done.clone(), value)) {
             continue;
         }
 
-        let remaining: Vec<usize> = (0..history.len()).filter(|&at| !done[at]).collect();
-        let Some(first_return) = remaining.iter().filter_map(|&at| history[at].returned).min() else {
+        let remaining: Vec<usize> = (0..history.len()).filter(|&index| !done[index]).collect();
+        let Some(first_return) = remaining.iter().filter_map(|&index| history[index].returned).min() else {
             // Operations that have not returned need not take effect.
             return true;
         };
 
-        for at in remaining {
+        for index in remaining {
             // The next operation must have been called before any remaining one returned (Wing and Gong).
-            let operation = history[at];
+            let operation = history[index];
             if operation.called >= first_return {
                 continue;
             }
@@ -55,8 +55,8 @@ pub fn is_linearizable(history: &[Operation]) -> bool {
             };
 
             let mut done = done.clone();
-            done[at] = true;
-            open.push((done, next));
+            done[index] = true;
+            stack.push((done, next));
         }
     }
     false

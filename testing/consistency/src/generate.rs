@@ -33,3 +33,7 @@ pub use self::{
 };
 #[cfg(feature = "formats")]
 pub use crate::format::ObjectKind;
+
+/// The line of a generated recording's first entry. In the native format, line 1 has the header.
+#[cfg(feature = "formats")]
+const FIRST_ENTRY_LINE: usize = 2;

@@ -50,7 +50,9 @@ pub struct Operation<O, R> {
     pub op: O,
     /// The outcome.
     pub outcome: Outcome<R>,
+    /// The index of its invocation among the events.
     pub(crate) called: u32,
+    /// The index of its return among the events, or [`NEVER`].
     pub(crate) returned: u32,
 }
 
@@ -140,6 +142,7 @@ impl<O, R> History<O, R> {
     /// If an interval ends before it starts, or there are more than [`OPERATIONS_MAX`](Self::OPERATIONS_MAX)
     /// operations.
     pub fn from_intervals(intervals: impl IntoIterator<Item = Interval<O, R>>) -> Result<Self, Malformed> {
+        // Each operation, after the times of its invocation and its return.
         let mut timed = Vec::new();
         for (nth, interval) in intervals.into_iter().enumerate() {
             if nth >= Self::OPERATIONS_MAX {
@@ -156,7 +159,8 @@ impl<O, R> History<O, R> {
         }
         timed.sort_by_key(|(called, ..)| *called);
 
-        // At equal times, invocations come first, so that intervals that touch are concurrent.
+        // An endpoint is `(time, is_return, id)`. At equal times, invocations come first,
+        // so that intervals that touch are concurrent.
         let mut endpoints = Vec::with_capacity(timed.len() * 2);
         for (id, (called, ended, _)) in (0..).zip(&timed) {
             endpoints.push((*called, false, id));
@@ -171,7 +175,7 @@ impl<O, R> History<O, R> {
         Ok(Self::assemble(timed.into_iter().map(|(.., operation)| operation).collect(), events))
     }
 
-    /// Sets the indexes of each operation's invocation and return.
+    /// Creates a history, and sets each operation's `called` and `returned` to the indexes of its events.
     pub(crate) fn assemble(mut operations: Vec<Operation<O, R>>, events: Vec<Event>) -> Self {
         for (index, event) in (0..).zip(&events) {
             match event {

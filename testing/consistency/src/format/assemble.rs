@@ -43,6 +43,7 @@ pub fn assemble<M: Recorded>(
     failed_cas: FailedCas,
 ) -> Result<Assembled<M::Op, M::Ret>, FormatError> {
     let mut builder = HistoryBuilder::new();
+    // The index of the open invocation of each process.
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     let mut places: Vec<(usize, Option<usize>)> = Vec::new();
     for (index, entry) in entries.iter().enumerate() {
@@ -73,6 +74,7 @@ pub fn assemble<M: Recorded>(
                 }
             }
             (Kind::Fail, _) => builder.fail(process),
+            // An `Ok` gets here only without an invocation, which the builder rejects.
             (Kind::Info | Kind::Invoke | Kind::Ok, _) => builder.info(process),
         };
 

@@ -6,8 +6,8 @@ use core::fmt::{self, Write as _};
 use super::{FormatError, Mistake, sessions::Sessions};
 use crate::txn::RegisterOp;
 
-/// Reads one line per operation, with `-` lines between transactions and `=` lines between sessions. All
-/// transactions committed.
+/// Reads one line per operation. A line of three or more `-` separates transactions, and one of `=` separates
+/// sessions. All transactions have committed.
 pub(super) fn read(text: &str) -> Result<Sessions, FormatError> {
     let mut sessions = Sessions::default();
     let mut session = 0;

@@ -1,9 +1,6 @@
 //! Jepsen's bank workload.
 
-use alloc::{
-    string::{String, ToString as _},
-    vec::Vec,
-};
+use alloc::{string::ToString as _, vec::Vec};
 
 use super::{
     Entry, FormatError, Mistake, Transactions, Value,
@@ -46,11 +43,11 @@ fn operation(entry: &Entry, places: Places) -> Result<BankOp<Value>, Mistake> {
     match (entry.f.as_str(), &entry.value) {
         ("read", Value::Nil) => Ok(BankOp::Read(Vec::new())),
         ("read", Value::Map(map)) => {
-            let balance = |(name, balance): &(Value, Value)| {
+            let parse_balance = |(name, balance): &(Value, Value)| {
                 let is_missing = *balance == Value::Nil;
                 Some((account(name), if is_missing { None } else { Some(to_units(balance, places)?) }))
             };
-            let balances: Option<Vec<_>> = map.iter().map(balance).collect();
+            let balances: Option<Vec<_>> = map.iter().map(parse_balance).collect();
             balances.map(BankOp::Read).ok_or_else(|| wrong_value("a map of accounts and balances"))
         }
         ("read", _) => Err(wrong_value("a map of accounts and balances")),
@@ -68,12 +65,11 @@ fn operation(entry: &Entry, places: Places) -> Result<BankOp<Value>, Mistake> {
     }
 }
 
+/// Normalizes the name of an account. A string becomes a number if it is that number's usual form.
 fn account(name: &Value) -> Value {
-    let number = if let Value::Text(text) = name { number(text) } else { None };
-    number.map_or_else(|| name.clone(), Value::Int)
-}
-
-/// Parses a text as a number, if it is the number's usual form.
-fn number(text: &String) -> Option<i64> {
-    text.parse::<i64>().ok().filter(|number| number.to_string() == *text)
+    let Value::Text(text) = name else { return name.clone() };
+    match text.parse::<i64>() {
+        Ok(number) if number.to_string() == *text => Value::Int(number),
+        Ok(_) | Err(_) => name.clone(),
+    }
 }

@@ -9,9 +9,8 @@ use super::{FormatError, Mistake, json, lines::Lines, sessions::Sessions};
 use crate::txn::RegisterOp;
 
 /// Reads a list of sessions, or an object with this list in `data`. Each session is a list of transactions
-/// `{"events": [{"Write": {"variable": K, "version": V}}, …], "committed":
-/// true}`. Events may have the short form `["r", K, V]`. A missing version is the initial value. So is the
-/// version 0, unless it is written.
+/// `{"events": [{"Write": {"variable": K, "version": V}}, …], "committed": true}`. Events may have the short
+/// form `["r", K, V]`. A missing version is the initial value. So is the version 0, unless it is written.
 pub(super) fn read(text: &str) -> Result<Sessions, FormatError> {
     let mut lines = Lines::new(text);
     let syntax_error = |line: usize| move |error: serde_json::Error| json::syntax(line, &error);

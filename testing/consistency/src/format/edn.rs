@@ -36,7 +36,7 @@ pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, Format
 
         let line = cursor.line;
         let (form, rest) = edn::read(cursor.rest).map_err(|error| FormatError {
-            // The EDN reader also counts other characters than line feeds as line ends.
+            // The EDN reader's own line number would also count other characters than line feeds.
             line: line + newlines(cursor.rest.as_bytes().get(..error.ptr.unwrap_or(0)).unwrap_or_default()),
             mistake: Mistake::Syntax(format!("invalid EDN: {:?}", error.code)),
         })?;
@@ -86,7 +86,9 @@ pub(super) fn value_before(text: &str, end: Option<char>) -> Result<(Value, &str
     let without_suffixes = numbers::without_suffixes(text);
     let (form, rest) = edn::read(&without_suffixes)
         .map_err(|error| Mistake::Syntax(format!("invalid EDN: {:?}", error.code)))?;
-    if rest.trim().is_empty() || end.is_some_and(|end| rest.trim_start_matches(' ').starts_with(end)) {
+
+    let is_followed_by_end = end.is_some_and(|end| rest.trim_start_matches(' ').starts_with(end));
+    if rest.trim().is_empty() || is_followed_by_end {
         Ok((convert(&form, 0)?, &text[text.len() - rest.trim_start().len()..]))
     } else {
         Err(Mistake::Syntax("unexpected trailing text".to_owned()))
@@ -114,10 +116,10 @@ impl<'a> Cursor<'a> {
     fn skip_blank(&mut self) {
         loop {
             let rest = self.rest.trim_start_matches(|c: char| c.is_whitespace() || c == ',');
-            let comment =
+            let comment_len =
                 if rest.starts_with(';') { rest.find(['\n', '\r']).unwrap_or(rest.len()) } else { 0 };
-            self.advance_to(&rest[comment..]);
-            if comment == 0 {
+            self.advance_to(&rest[comment_len..]);
+            if comment_len == 0 {
                 return;
             }
         }
@@ -132,6 +134,7 @@ impl<'a> Cursor<'a> {
     clippy::wildcard_enum_match_arm,
     reason = "no other form, present or future, has a use in a history"
 )]
+/// Converts a form that is nested in `depth` others.
 fn convert(form: &Edn<'_>, depth: usize) -> Result<Value, Mistake> {
     if depth > Value::DEPTH_MAX {
         return Err(Mistake::Deep);

@@ -64,7 +64,7 @@ impl Entry {
     }
 
     /// Makes an entry of these fields. Returns `None` for an entry that the reader skips. All other fields
-    /// are ignored, whatever their values are.
+    /// are ignored, whatever their values are. `field` looks up a field by its name.
     pub(super) fn from_fields(
         line: usize,
         reader: &mut Reader,
@@ -81,6 +81,7 @@ impl Entry {
         let kind = field("type")?.as_ref().and_then(Value::name).and_then(Kind::named);
         let process = match field("process")? {
             Some(Value::Int(process)) => u64::try_from(process).ok(),
+            // A string that contains a number is rejected, instead of being treated as the name of a client.
             Some(Value::Word(name) | Value::Text(name)) if name.parse::<f64>().is_err() => {
                 let Some(process) = reader.client(&name, kind) else { return Ok(None) };
                 Some(process)

@@ -13,16 +13,16 @@ const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Recording, FormatError> {
     let mut recording = Recording { header: Header::default(), entries: Vec::new() };
     // Messages and errors may have several lines. An operation without an error has only one.
-    let mut may_continue = false;
+    let mut allows_continuation_line = false;
     for (line, content) in (1..).zip(text.lines()).filter(|(_, content)| !content.trim().is_empty()) {
         let with_line = |mistake| FormatError { line, mistake };
         let columns = match parse_line(content).map_err(with_line)? {
             ParsedLine::Operation(columns) => columns,
-            ParsedLine::Other => {
-                may_continue = true;
+            ParsedLine::OtherMessage => {
+                allows_continuation_line = true;
                 continue;
             }
-            ParsedLine::Unknown if may_continue => continue,
+            ParsedLine::Unknown if allows_continuation_line => continue,
             ParsedLine::Unknown => {
                 return Err(with_line(Mistake::Part("to begin with `INFO jepsen.util -` or its process")));
             }
@@ -34,10 +34,10 @@ pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Recording, FormatE
         }
 
         let Some((mut entry, error)) = parse_entry(line, columns, reader).map_err(with_line)? else {
-            may_continue = true;
+            allows_continuation_line = true;
             continue;
         };
-        may_continue = !error.is_empty();
+        allows_continuation_line = !error.is_empty();
         if !error.is_empty() {
             reader.apply_error(&mut entry, error, recording.header.failed_cas);
         }
@@ -50,9 +50,9 @@ pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Recording, FormatE
 enum ParsedLine<'a> {
     /// The columns of an operation: process, type, operation, value and perhaps an error.
     Operation(&'a str),
-    /// The beginning of another message.
-    Other,
-    /// Not the beginning of a message.
+    /// The beginning of a log message that is not an operation.
+    OtherMessage,
+    /// Neither of these. It may continue the previous line.
     Unknown,
 }
 
@@ -76,13 +76,14 @@ fn parse_line(content: &str) -> Result<ParsedLine<'_>, Mistake> {
         }
     }
 
+    // A line that has a type and an operation anywhere else must not be skipped.
     let words = || content.split_whitespace();
     if words().zip(words().skip(1)).any(|(word, next)| kind(word).is_some() && next.starts_with(':')) {
         return Err(Mistake::Part(
             "its process in front of its type, logged by `INFO jepsen.util` or `INFO jepsen.print`",
         ));
     }
-    Ok(if is_logged(content) { ParsedLine::Other } else { ParsedLine::Unknown })
+    Ok(if is_logged(content) { ParsedLine::OtherMessage } else { ParsedLine::Unknown })
 }
 
 /// Whether a line begins like a log message, with a level or a date.
@@ -98,8 +99,12 @@ pub(super) fn is_logged(line: &str) -> bool {
 pub(super) fn is_row(line: &str) -> bool {
     let mut words = line.split_whitespace();
     let Some(process) = words.next().filter(|word| is_process(word)) else { return false };
-    words.next().and_then(kind).is_some()
-        && (!process.starts_with(':') || words.next().is_some_and(|f| f.starts_with(':')))
+    if words.next().and_then(kind).is_none() {
+        return false;
+    }
+
+    let is_named = process.starts_with(':');
+    !is_named || words.next().is_some_and(|f| f.starts_with(':'))
 }
 
 /// Whether a line looks like an operation with a wrong or truncated type. It must not be skipped as a part of
@@ -107,7 +112,9 @@ pub(super) fn is_row(line: &str) -> bool {
 fn is_malformed_row(line: &str) -> bool {
     let rest = line.trim_start_matches(|c: char| c.is_ascii_digit());
     let keywords = rest.split_whitespace().take_while(|word| word.starts_with(':') && !word.ends_with(','));
-    rest.len() < line.len() && (rest.starts_with("\t:") || keywords.count() >= 2)
+    let has_process_number = rest.len() < line.len();
+    let has_columns = rest.starts_with("\t:") || keywords.count() >= 2;
+    has_process_number && has_columns
 }
 
 /// Whether a word is a number or a keyword, either of which can name a process.

@@ -1,3 +1,5 @@
+//! The formats of recorded histories, and their detection.
+
 use super::etcd;
 
 /// A format of recorded histories.
@@ -31,29 +33,26 @@ impl Format {
 
     /// Guesses the format from the beginning of the text.
     pub fn guess(text: &str) -> Self {
-        let text = without_mark(text).trim_start();
-        let inner = text.strip_prefix('[').map_or(text, str::trim_start);
-        // The first name in an object.
-        let name = inner.strip_prefix('{').and_then(|rest| rest.trim_start().strip_prefix('"'));
-        let is_named = |names: &[&str]| {
-            let begins =
-                |name: &str, rest: &str| rest.strip_prefix(name).is_some_and(|end| end.starts_with('"'));
-            name.is_some_and(|rest| names.iter().any(|name| begins(name, rest)))
-        };
-        let begins = |beginnings: &[&str]| beginnings.iter().any(|beginning| text.starts_with(beginning));
+        let text = without_byte_order_mark(text).trim_start();
+        let first_element = text.strip_prefix('[').map_or(text, str::trim_start);
+        let first_field = first_json_field(first_element);
+        let is_object = text.starts_with('{');
+        let is_nested_array = text.starts_with('[') && first_element.starts_with('[');
+        let is_dbcop_object =
+            is_object && matches!(first_field, Some("params" | "info" | "start" | "end" | "data"));
+        let begins_with_any = |prefixes: &[&str]| prefixes.iter().any(|prefix| text.starts_with(prefix));
+
         if etcd::is_logged(text) || etcd::is_row(text) {
             Self::Etcd
-        } else if begins(&["r(", "w("]) {
+        } else if begins_with_any(&["r(", "w("]) {
             Self::Plume
-        } else if begins(&["r ", "w ", "---", "==="]) {
+        } else if begins_with_any(&["r ", "w ", "---", "==="]) {
             Self::Awdit
-        } else if text.starts_with('{') && (is_named(&["quorate"]) || is_native(text)) {
+        } else if is_object && is_native(text) {
             Self::Native
-        } else if text.starts_with('[') && inner.starts_with('[')
-            || text.starts_with('{') && is_named(&["params", "info", "start", "end", "data"])
-        {
+        } else if is_nested_array || is_dbcop_object {
             Self::Dbcop
-        } else if name.is_some() {
+        } else if after_first_quote(first_element).is_some() {
             Self::Json
         } else {
             Self::Edn
@@ -66,13 +65,28 @@ impl Format {
     }
 }
 
-/// Whether the first line describes a native history, with its names in any order.
+/// If the text begins like a JSON object, the text after the opening quote of its first field.
+fn after_first_quote(text: &str) -> Option<&str> {
+    text.strip_prefix('{')?.trim_start().strip_prefix('"')
+}
+
+/// If the text begins like a JSON object, the name of its first field.
+fn first_json_field(text: &str) -> Option<&str> {
+    let (name, _) = after_first_quote(text)?.split_once('"')?;
+    Some(name)
+}
+
+/// Whether a JSON object is a native header: it begins with `quorate`, or its line has all parts in any
+/// order.
 fn is_native(text: &str) -> bool {
-    let first = text.lines().next().unwrap_or_default();
-    ["\"quorate\"", "\"history\"", "\"version\""].iter().all(|part| first.contains(part))
+    if first_json_field(text) == Some("quorate") {
+        return true;
+    }
+    let first_line = text.lines().next().unwrap_or_default();
+    ["\"quorate\"", "\"history\"", "\"version\""].iter().all(|part| first_line.contains(part))
 }
 
 /// Removes the byte order mark that some editors write.
-pub(super) fn without_mark(text: &str) -> &str {
+pub(super) fn without_byte_order_mark(text: &str) -> &str {
     text.strip_prefix('\u{feff}').unwrap_or(text)
 }

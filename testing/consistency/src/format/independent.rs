@@ -9,12 +9,19 @@ use super::{Entry, Kind, Value};
 /// object have the value `nil` instead, so one read is enough to distinguish the two cases.
 pub fn is_independent(entries: &[Entry]) -> bool {
     let mut invocations = entries.iter().filter(|entry| entry.kind == Kind::Invoke).peekable();
-    invocations.peek().is_some()
-        && invocations.all(|entry| {
-            let inner = pair(&entry.value).map(|(_, value)| value);
-            let has_pair = inner.is_some_and(|value| entry.f != "cas" || pair(value).is_some());
-            has_pair && entry.f != "txn" && entry.key.is_none()
-        })
+    invocations.peek().is_some() && invocations.all(has_key_in_value)
+}
+
+fn has_key_in_value(invocation: &Entry) -> bool {
+    let Some((_, value)) = pair(&invocation.value) else { return false };
+    if invocation.key.is_some() {
+        return false;
+    }
+    match invocation.f.as_str() {
+        "txn" => false,
+        "cas" => pair(value).is_some(),
+        _ => true,
+    }
 }
 
 /// Splits each pair into the entry's key and value.

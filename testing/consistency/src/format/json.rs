@@ -9,7 +9,8 @@ use super::{Entry, FormatError, Mistake, Reader, Value, lines::Lines, numbers, p
 /// Reads a sequence of entries, a single array of them, or porcupine's events.
 pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, FormatError> {
     let mut entries = Vec::new();
-    let mut operations = Vec::new();
+    // These are converted together at the end, because they must be sorted by time.
+    let mut porcupine_operations = Vec::new();
     let mut rest = text.trim_start();
     let mut lines = Lines::new(text);
 
@@ -45,6 +46,8 @@ pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, Format
             None => return Err(syntax_error_at(&mut lines, rest, "an entry is missing")),
         };
 
+        // Jepsen's entries have a `process`. Porcupine's come in lists, or are single operations with a
+        // `Call`.
         let is_list = |name| json.get(name).is_some_and(Json::is_array);
         if json.get("process").is_some() {
             entries.extend(parse_entry(line, json, reader)?);
@@ -52,7 +55,8 @@ pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, Format
             let value = convert(json).map_err(|mistake| FormatError { line, mistake })?;
             entries.extend(porcupine::entries(line, &value)?);
         } else if json.get("Call").is_some() {
-            operations.push((line, convert(json).map_err(|mistake| FormatError { line, mistake })?));
+            porcupine_operations
+                .push((line, convert(json).map_err(|mistake| FormatError { line, mistake })?));
         } else {
             entries.extend(parse_entry(line, json, reader)?);
         }
@@ -63,8 +67,9 @@ pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, Format
         return Err(syntax_error_at(&mut lines, rest, "the array does not end where it should"));
     }
 
-    let operations: Vec<_> = operations.iter().map(|(line, operation)| (*line, operation)).collect();
-    entries.extend(porcupine::operations(&operations)?);
+    let porcupine_operations: Vec<_> =
+        porcupine_operations.iter().map(|(line, operation)| (*line, operation)).collect();
+    entries.extend(porcupine::operations(&porcupine_operations)?);
     Ok(entries)
 }
 

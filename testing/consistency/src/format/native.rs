@@ -1,5 +1,4 @@
-//! The format of this crate: one line of JSON for the history, and one for the beginning and the end of each
-//! operation.
+//! The format of this crate: one line of JSON for the header, and one for each invocation and completion.
 //!
 //! ```json
 //! {"quorate": "history", "version": 1, "model": "cas-register", "init": 0}
@@ -118,7 +117,8 @@ fn parse_value(json: Json) -> Result<Value, Mistake> {
                         pairs.into_iter().map(parse_pair).collect();
                     let mut pairs = pairs?;
                     pairs.sort_unstable();
-                    if pairs.windows(2).any(|pair| pair[0].0 == pair[1].0) {
+                    let has_duplicate_key = pairs.windows(2).any(|pair| pair[0].0 == pair[1].0);
+                    if has_duplicate_key {
                         return Err(Mistake::Unsupported("a map that has a key twice".to_owned()));
                     }
                     Value::Map(pairs)
@@ -140,7 +140,7 @@ fn parse_pair(json: Json) -> Result<(Value, Value), Mistake> {
     Ok((parse_value(key)?, parse_value(value)?))
 }
 
-pub(super) fn header(text: &mut String, header: &Header) -> fmt::Result {
+pub(super) fn write_header(text: &mut String, header: &Header) -> fmt::Result {
     write!(text, "{{\"quorate\": \"history\", \"version\": {VERSION}")?;
     if let Some(model) = &header.model {
         text.write_str(", \"model\": ")?;
@@ -148,7 +148,7 @@ pub(super) fn header(text: &mut String, header: &Header) -> fmt::Result {
     }
     if let Some(init) = &header.init {
         text.write_str(", \"init\": ")?;
-        value(text, init)?;
+        write_value(text, init)?;
     }
     if header.order == Order::Sessions {
         text.write_str(", \"order\": \"sessions\"")?;
@@ -159,34 +159,34 @@ pub(super) fn header(text: &mut String, header: &Header) -> fmt::Result {
     text.write_str("}\n")
 }
 
-pub(super) fn entry(text: &mut String, entry: &Entry) -> fmt::Result {
+pub(super) fn write_entry(text: &mut String, entry: &Entry) -> fmt::Result {
     write!(text, "{{\"p\": {}, \"t\": \"{}\", \"f\": ", entry.process, entry.kind.name())?;
     json_string(text, &entry.f)?;
     if let Some(key) = &entry.key {
         text.write_str(", \"k\": ")?;
-        value(text, key)?;
+        write_value(text, key)?;
     }
     if entry.value != Value::Nil {
         text.write_str(", \"v\": ")?;
-        value(text, &entry.value)?;
+        write_value(text, &entry.value)?;
     }
     text.write_str("}\n")
 }
 
-fn value(text: &mut String, item: &Value) -> fmt::Result {
+fn write_value(text: &mut String, item: &Value) -> fmt::Result {
     match item {
         Value::Nil => text.write_str("null"),
         Value::Bool(_) | Value::Int(_) => write!(text, "{item}"),
         Value::Text(string) => json_string(text, string),
-        Value::List(list) => sequence(text, ("[", ", ", "]"), list, value),
+        Value::List(list) => sequence(text, ("[", ", ", "]"), list, write_value),
         Value::Word(word) => {
             text.write_str("{\"word\": ")?;
             json_string(text, word)?;
             text.write_char('}')
         }
-        Value::Set(set) => sequence(text, ("{\"set\": [", ", ", "]}"), set, value),
+        Value::Set(set) => sequence(text, ("{\"set\": [", ", ", "]}"), set, write_value),
         Value::Map(map) => sequence(text, ("{\"map\": [", ", ", "]}"), map, |text, (key, item)| {
-            sequence(text, ("[", ", ", "]"), [key, item], value)
+            sequence(text, ("[", ", ", "]"), [key, item], write_value)
         }),
     }
 }

@@ -9,12 +9,13 @@ use super::{FormatError, Mistake, lines::Lines};
 /// also contain other data.
 const OPEN_MAX: usize = 1024;
 
-/// Something that waits for the end of a form.
+/// A construct that the EDN reader has begun, and that a later token ends.
 #[derive(PartialEq)]
 enum Open {
     Bracket,
+    /// A tag such as `#inst`, which ends with the next form.
     Tag,
-    /// `#_`
+    /// `#_`, which discards the next form.
     Discard,
 }
 
@@ -27,6 +28,7 @@ pub(super) fn check(text: &str) -> Result<(), FormatError> {
         let (next, opened) = match first {
             ';' => (skip_to(after, |c| matches!(c, '\n' | '\r')), None),
             '[' | '(' | '{' => (after, Some(Open::Bracket)),
+            // The brace of a set is counted in the next round.
             '#' if after.starts_with('{') => (after, None),
             '#' if after.starts_with('_') => (&after[1..], Some(Open::Discard)),
             '#' => (skip_token(after), Some(Open::Tag)),
@@ -42,10 +44,12 @@ pub(super) fn check(text: &str) -> Result<(), FormatError> {
     Ok(())
 }
 
-/// Skips a token that ends a form, and closes what has waited for that form.
+/// Skips a token that ends a form, and closes the constructs that end with it. `first` is its first
+/// character, and `after` is the text after that.
 fn end_form<'a>(first: char, after: &'a str, open: &mut Vec<Open>) -> &'a str {
     let rest = match first {
         ']' | ')' | '}' => {
+            // Pop everything up to and including the innermost bracket.
             while open.pop().is_some_and(|last| last != Open::Bracket) {}
             after
         }
@@ -58,6 +62,7 @@ fn end_form<'a>(first: char, after: &'a str, open: &mut Vec<Open>) -> &'a str {
             };
             skip_to(after, is_end).get(1..).unwrap_or_default()
         }
+        // A character literal may begin with any character, even with a delimiter.
         '\\' => skip_to(after.strip_prefix(|_| true).unwrap_or(after), is_delimiter),
         _ => skip_token(after),
     };
@@ -71,6 +76,7 @@ fn end_form<'a>(first: char, after: &'a str, open: &mut Vec<Open>) -> &'a str {
     rest
 }
 
+/// The text from the first character for which `is_end` holds.
 fn skip_to(text: &str, is_end: impl FnMut(char) -> bool) -> &str {
     &text[text.find(is_end).unwrap_or(text.len())..]
 }

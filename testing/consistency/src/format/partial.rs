@@ -1,10 +1,14 @@
 //! Histories that leave out processes or invocations, like many examples for Elle.
 
+use alloc::vec::Vec;
+
 use super::{Entry, FormatError, Header, Kind, Mistake, Order, Recording, entry::UNNAMED};
 
-/// Adds what is missing. Without processes, invocations and completions are those of a single process, and
-/// completions alone have one process each. Completions alone have no order in time.
-pub(super) fn completed(mut entries: alloc::vec::Vec<Entry>) -> Result<Recording, FormatError> {
+/// Adds missing processes and invocations.
+///
+/// If no entry has a process, they all belong to one process, or, without invocations, each to its own. If
+/// there are no invocations, each completion gets one, and the history has no real-time order.
+pub(super) fn fill_in(mut entries: Vec<Entry>) -> Result<Recording, FormatError> {
     let has_invocations = entries.iter().any(|entry| entry.kind == Kind::Invoke);
     let is_unnamed = |entry: &Entry| entry.process == UNNAMED;
     if let Some(first) = entries.iter().find(|entry| is_unnamed(entry)) {

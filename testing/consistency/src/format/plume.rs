@@ -6,8 +6,18 @@ use core::fmt::{self, Write as _};
 use super::{FormatError, Mistake, sessions::Sessions};
 use crate::txn::RegisterOp;
 
-/// Reads one line per operation. Transaction −1 did not commit. 0 is a key's initial value, unless it is
-/// written.
+/// The transaction number of operations that did not commit.
+const ABORTED: i64 = -1;
+
+/// The contents of a line.
+struct ParsedLine {
+    op: RegisterOp<u64, u64>,
+    session: u64,
+    /// The number of the transaction, or [`ABORTED`].
+    txn: i64,
+}
+
+/// Reads one line per operation. The value 0 is a key's initial value, unless it is written.
 pub(super) fn read(text: &str) -> Result<Sessions, FormatError> {
     let mut sessions = Sessions::default();
     for (line, content) in (1..).zip(text.lines()) {
@@ -15,19 +25,19 @@ pub(super) fn read(text: &str) -> Result<Sessions, FormatError> {
         if content.is_empty() {
             continue;
         }
-        let (operation, session, txn) =
-            parse_operation(content).map_err(|mistake| FormatError { line, mistake })?;
+
+        let ParsedLine { op, session, txn } =
+            parse_line(content).map_err(|mistake| FormatError { line, mistake })?;
         match u64::try_from(txn) {
-            Ok(txn) => sessions.add(line, session, txn, operation),
-            Err(_) => sessions.add_aborted(line, session, [operation]),
+            Ok(txn) => sessions.add(line, session, txn, op),
+            Err(_) => sessions.add_aborted(line, session, [op]),
         }
     }
     sessions.treat_zero_as_initial();
     Ok(sessions)
 }
 
-/// Returns the operation, its session and its transaction.
-fn parse_operation(content: &str) -> Result<(RegisterOp<u64, u64>, u64, i64), Mistake> {
+fn parse_line(content: &str) -> Result<ParsedLine, Mistake> {
     let parts = content.strip_suffix(')').and_then(|content| content.split_once('('));
     let malformed =
         || Mistake::Part("to be `w(KEY,VALUE,SESSION,TXN)` or `r(KEY,VALUE,SESSION,TXN)`, with numbers");
@@ -38,15 +48,15 @@ fn parse_operation(content: &str) -> Result<(RegisterOp<u64, u64>, u64, i64), Mi
     let key = number();
     let value = number();
     let session = number();
-    let txn = numbers.next().and_then(|number| number.parse::<i64>().ok()).filter(|txn| *txn >= -1);
+    let txn = numbers.next().and_then(|number| number.parse::<i64>().ok()).filter(|txn| *txn >= ABORTED);
     let (Some(key), Some(value), Some(session), Some(txn), None) = (key, value, session, txn, numbers.next())
     else {
         return Err(malformed());
     };
 
     match f {
-        "w" => Ok((RegisterOp::Write(key, value), session, txn)),
-        "r" => Ok((RegisterOp::Read(key, Some(value)), session, txn)),
+        "w" => Ok(ParsedLine { op: RegisterOp::Write(key, value), session, txn }),
+        "r" => Ok(ParsedLine { op: RegisterOp::Read(key, Some(value)), session, txn }),
         _ => Err(Mistake::UnknownOperation(f.to_owned())),
     }
 }
@@ -56,7 +66,7 @@ pub(super) fn write(sessions: &Sessions) -> Result<String, fmt::Error> {
     let mut next_id = 0_i64;
     for (session_id, session) in (0_u64..).zip(sessions.by_session()) {
         for txn in session {
-            let id = if txn.is_aborted { -1 } else { next_id };
+            let id = if txn.is_aborted { ABORTED } else { next_id };
             if !txn.is_aborted {
                 next_id += 1;
             }

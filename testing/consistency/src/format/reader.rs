@@ -20,14 +20,17 @@ use super::{
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Reader {
+    /// The caller's override of what a failed compare-and-set means.
     failed_cas: Option<FailedCas>,
+    /// The number of skipped entries of each named process.
     skipped: BTreeMap<String, usize>,
-    /// The clients that have a name, with their provisional numbers, which count up from `NAMED`.
+    /// The clients that have a name, with their provisional numbers, which count up from
+    /// `FIRST_NAMED_CLIENT`.
     clients: BTreeMap<String, u64>,
 }
 
 /// The first provisional number of a named client. It is above all process numbers in a file.
-const NAMED: u64 = 1 << 63;
+const FIRST_NAMED_CLIENT: u64 = 1 << 63;
 
 impl Reader {
     /// Overrides what a failed compare-and-set means. Default: the meaning in the format.
@@ -45,10 +48,10 @@ impl Reader {
         self.skipped.clear();
         self.clients.clear();
 
-        let text = guess::without_mark(text);
+        let text = guess::without_byte_order_mark(text);
         let mut recording = match format {
-            Format::Edn => partial::completed(edn::read(text, self)?)?,
-            Format::Json => partial::completed(json::read(text, self)?)?,
+            Format::Edn => partial::fill_in(edn::read(text, self)?)?,
+            Format::Json => partial::fill_in(json::read(text, self)?)?,
             Format::Etcd => etcd::read(text, self)?,
             Format::Native => native::read(text)?,
             Format::Awdit | Format::Plume | Format::Dbcop => {
@@ -82,13 +85,13 @@ impl Reader {
             *self.skipped.entry(name.to_owned()).or_default() += 1;
             return None;
         }
-        let process = NAMED + self.clients.len() as u64;
+        let process = FIRST_NAMED_CLIENT + self.clients.len() as u64;
         self.clients.insert(name.to_owned(), process);
         Some(process)
     }
 
-    /// Takes the error of an entry into account. Where a failed compare-and-set is a mismatch, one that has
-    /// an error was not executed, which [`Entry::is_error`] expresses.
+    /// Handles the `error` of an entry. If failures of compare-and-set count as mismatches, one that has an
+    /// error was not executed at all. Its value is then replaced, so that [`Entry::is_error`] holds.
     pub(super) fn apply_error(&self, entry: &mut Entry, error: &str, format_default: FailedCas) {
         let is_mismatch = self.failed_cas.unwrap_or(format_default) == FailedCas::Mismatch;
         // Maelstrom reports a mismatch as this error.
@@ -100,9 +103,9 @@ impl Reader {
 
 /// Gives the clients that have a name the numbers after those of all other clients.
 fn number_named_clients(entries: &mut [Entry]) {
-    let numbers = entries.iter().map(|entry| entry.process).filter(|process| *process < NAMED);
+    let numbers = entries.iter().map(|entry| entry.process).filter(|process| *process < FIRST_NAMED_CLIENT);
     let first = numbers.max().map_or(0, |last| last + 1);
-    for entry in entries.iter_mut().filter(|entry| entry.process >= NAMED) {
-        entry.process = entry.process - NAMED + first;
+    for entry in entries.iter_mut().filter(|entry| entry.process >= FIRST_NAMED_CLIENT) {
+        entry.process = entry.process - FIRST_NAMED_CLIENT + first;
     }
 }

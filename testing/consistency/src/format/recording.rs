@@ -79,8 +79,8 @@ impl Recording {
             Format::Native => {
                 let mut text = String::new();
                 // Writing to a `String` cannot fail.
-                let _ = native::header(&mut text, &self.header);
-                let _ = self.entries.iter().try_for_each(|entry| native::entry(&mut text, entry));
+                let _ = native::write_header(&mut text, &self.header);
+                let _ = self.entries.iter().try_for_each(|entry| native::write_entry(&mut text, entry));
                 text
             }
             Format::Awdit => awdit::write(&Sessions::from_entries(&self.entries)?).unwrap_or_default(),
@@ -109,13 +109,15 @@ impl Recording {
             (process, kind, f, value, key)
                 == (&other.process, &other.kind, &other.f, &other.value, &other.key)
         };
-        let mut pairs = (0..).zip(expected.iter());
-        let lost = pairs.find(|(index, entry)| reread.get(*index).is_none_or(|other| !is_same(entry, other)));
-        match lost {
-            Some((_, entry)) => Err(FormatError { line: entry.line, mistake: LOST }),
-            None if reread.len() > expected.len() => Err(FormatError { line: 1, mistake: LOST }),
-            None => Ok(()),
+        for (index, entry) in expected.iter().enumerate() {
+            if reread.get(index).is_none_or(|other| !is_same(entry, other)) {
+                return Err(FormatError { line: entry.line, mistake: UNWRITABLE_ENTRY });
+            }
         }
+        if reread.len() > expected.len() {
+            return Err(FormatError { line: 1, mistake: UNWRITABLE_ENTRY });
+        }
+        Ok(())
     }
 
     /// Builds transactions from the entries. Each value must be a list of `[f key value]`.
@@ -129,7 +131,7 @@ impl Recording {
     }
 }
 
-const LOST: Mistake = Mistake::Unwritable("this entry");
+const UNWRITABLE_ENTRY: Mistake = Mistake::Unwritable("this entry");
 
 /// Parses a text whose entries are in real-time order. Entries of the nemesis are skipped.
 ///

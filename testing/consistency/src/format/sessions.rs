@@ -22,7 +22,7 @@ pub(super) struct Txn {
 }
 
 impl Sessions {
-    /// Adds an operation to the transaction with this name in this session.
+    /// Adds an operation to the transaction with this number in this session.
     pub(super) fn add(&mut self, line: usize, session: u64, txn: u64, op: RegisterOp<u64, u64>) {
         let next = self.transactions.len();
         let index = *self.indexes.entry((session, txn)).or_insert(next);
@@ -50,11 +50,11 @@ impl Sessions {
     /// Treats 0 as the initial value of each key to which it is never written.
     pub(super) fn treat_zero_as_initial(&mut self) {
         let ops = self.transactions.iter().flat_map(|txn| &txn.ops);
-        let written: BTreeSet<u64> =
+        let keys_with_zero: BTreeSet<u64> =
             ops.filter_map(|op| if let RegisterOp::Write(key, 0) = op { Some(*key) } else { None }).collect();
         for op in self.transactions.iter_mut().flat_map(|txn| &mut txn.ops) {
             if let RegisterOp::Read(key, value @ Some(0)) = op {
-                if !written.contains(key) {
+                if !keys_with_zero.contains(key) {
                     *value = None;
                 }
             }
@@ -173,6 +173,8 @@ impl Sessions {
 
 const UNKNOWN_OUTCOME: Mistake = Mistake::Unwritable("a transaction whose outcome is unknown");
 
+/// Converts an operation to `[f key value]`. A read gets its value only if `has_results`. Returns `None` if a
+/// number is too large.
 fn op_to_value(op: &RegisterOp<u64, u64>, has_results: bool) -> Option<Value> {
     let int = |number: &u64| i64::try_from(*number).ok().map(Value::Int);
     let (f, key, value) = match op {
@@ -205,7 +207,7 @@ fn numeric_ops(entry: &Entry) -> Result<Vec<RegisterOp<u64, u64>>, Mistake> {
 }
 
 pub(super) fn read(text: &str, format: Format) -> Result<Sessions, FormatError> {
-    let text = guess::without_mark(text);
+    let text = guess::without_byte_order_mark(text);
     let sessions = match format {
         Format::Awdit => awdit::read(text)?,
         Format::Plume => plume::read(text)?,

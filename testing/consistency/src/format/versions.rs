@@ -15,6 +15,14 @@ pub struct Versions {
     pub lines: Vec<usize>,
 }
 
+/// The entries of one operation.
+struct Call<'a> {
+    invocation: &'a Entry,
+    /// Its `:ok` entry, if it has one.
+    completion: Option<&'a Entry>,
+    has_failed: bool,
+}
+
 /// Builds sessions from entries. A `write` returns the version that it installed, or is invoked with it. A
 /// `read` returns a list of all versions that its response covers. Both have a `:key`, or neither does if
 /// versions apply to the whole store. Reads without a response are skipped, as are writes that failed or
@@ -23,41 +31,38 @@ pub struct Versions {
 /// # Errors
 /// Returns the line of the first entry that has another operation, or that contradicts earlier entries.
 pub fn assemble_versions(entries: &[Entry]) -> Result<Versions, FormatError> {
+    // The index in `calls` of the open operation of each process.
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
-    // Each invocation with its return, if there is one. `None` if the operation failed.
-    let mut calls: Vec<Option<(&Entry, Option<&Entry>)>> = Vec::new();
+    let mut calls: Vec<Call<'_>> = Vec::new();
     for entry in entries {
-        let with_line = |mistake| FormatError { line: entry.line, mistake };
-        let process = entry.process;
+        let error = |mistake| Err(FormatError { line: entry.line, mistake });
+        if entry.kind == Kind::Invoke {
+            if !matches!(&*entry.f, "read" | "write") {
+                return error(Mistake::UnknownOperation(entry.f.clone()));
+            }
+            if open.insert(entry.process, calls.len()).is_some() {
+                return error(Mistake::Part("a process without an open operation"));
+            }
+            calls.push(Call { invocation: entry, completion: None, has_failed: false });
+            continue;
+        }
+
+        let Some(index) = open.remove(&entry.process) else {
+            return error(Mistake::Part("a process with an open operation"));
+        };
+        let call = &mut calls[index];
+        if call.invocation.f != entry.f {
+            return error(Mistake::OtherOperation);
+        }
         match entry.kind {
-            Kind::Invoke if !matches!(&*entry.f, "read" | "write") => {
-                return Err(with_line(Mistake::UnknownOperation(entry.f.clone())));
-            }
-            Kind::Invoke => {
-                if open.insert(process, calls.len()).is_some() {
-                    return Err(with_line(Mistake::Part("a process without an open operation")));
-                }
-                calls.push(Some((entry, None)));
-            }
-            Kind::Ok | Kind::Fail | Kind::Info => {
-                let invocation =
-                    open.remove(&process).ok_or(Mistake::Part("a process with an open operation"));
-                let invocation = invocation.map_err(with_line)?;
-                let call = &mut calls[invocation];
-                if call.is_some_and(|(invocation, _)| invocation.f != entry.f) {
-                    return Err(with_line(Mistake::OtherOperation));
-                }
-                match entry.kind {
-                    Kind::Ok => *call = call.map(|(invocation, _)| (invocation, Some(entry))),
-                    Kind::Fail => *call = None,
-                    Kind::Info | Kind::Invoke => {}
-                }
-            }
+            Kind::Ok => call.completion = Some(entry),
+            Kind::Fail => call.has_failed = true,
+            Kind::Info | Kind::Invoke => {}
         }
     }
 
     let mut versions = Versions { ops: Vec::new(), lines: Vec::new() };
-    for (invocation, completion) in calls.into_iter().flatten() {
+    for Call { invocation, completion, .. } in calls.into_iter().filter(|call| !call.has_failed) {
         let Some(action) = action(invocation, completion)? else { continue };
         let key = invocation.key.clone().unwrap_or_default();
         versions.ops.push(SessionOp { session: invocation.process, key, action });
@@ -66,6 +71,7 @@ pub fn assemble_versions(entries: &[Entry]) -> Result<Versions, FormatError> {
     Ok(versions)
 }
 
+/// The version that a write installed, or the versions that a read saw; `None` if they are unknown.
 fn action(
     invocation: &Entry,
     completion: Option<&Entry>,

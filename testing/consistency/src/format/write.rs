@@ -12,15 +12,15 @@ use super::{Entry, Format, Kind, Value, native};
 pub fn write(entries: &[Entry], format: Format) -> String {
     let mut text = String::new();
     if format == Format::Native {
-        let _ = native::header(&mut text, &super::Header::default());
+        let _ = native::write_header(&mut text, &super::Header::default());
     }
     for entry in entries {
         // Writing to a `String` cannot fail.
         let _ = match format {
-            Format::Edn => edn(&mut text, entry),
-            Format::Json => json(&mut text, entry),
-            Format::Etcd => etcd(&mut text, entry),
-            Format::Native => native::entry(&mut text, entry),
+            Format::Edn => write_edn_entry(&mut text, entry),
+            Format::Json => write_json_entry(&mut text, entry),
+            Format::Etcd => write_log_line(&mut text, entry),
+            Format::Native => native::write_entry(&mut text, entry),
             Format::Awdit | Format::Plume | Format::Dbcop => Ok(()),
         };
     }
@@ -39,7 +39,7 @@ impl Kind {
     }
 }
 
-fn edn(text: &mut String, entry: &Entry) -> fmt::Result {
+fn write_edn_entry(text: &mut String, entry: &Entry) -> fmt::Result {
     let Entry { process, kind, f, value, key, .. } = entry;
     write!(text, "{{:process {process}, :type :{}, :f ", kind.name())?;
     let is_word =
@@ -74,6 +74,7 @@ fn edn_value(text: &mut String, value: &Value) -> fmt::Result {
     }
 }
 
+/// Writes the values between `open` and `close`, with `separator` between them.
 pub(super) fn sequence<T>(
     text: &mut String,
     (open, separator, close): (&str, &str, &str),
@@ -104,7 +105,7 @@ fn edn_string(text: &mut String, string: &str) -> fmt::Result {
     text.write_char('"')
 }
 
-fn json(text: &mut String, entry: &Entry) -> fmt::Result {
+fn write_json_entry(text: &mut String, entry: &Entry) -> fmt::Result {
     let Entry { process, kind, f, value, key, .. } = entry;
     write!(text, "{{\"process\": {process}, \"type\": \"{}\", \"f\": ", kind.name())?;
     json_string(text, f)?;
@@ -148,7 +149,7 @@ pub(super) fn json_string(text: &mut String, string: &str) -> fmt::Result {
     text.write_char('"')
 }
 
-fn etcd(text: &mut String, entry: &Entry) -> fmt::Result {
+fn write_log_line(text: &mut String, entry: &Entry) -> fmt::Result {
     write!(text, "INFO  jepsen.util - {}\t:{}\t:{}\t", entry.process, entry.kind.name(), entry.f)?;
     edn_value(text, &entry.value)?;
     text.write_char('\n')

@@ -48,7 +48,9 @@ impl Isolation {
 /// An operation in a transaction.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum TxnOp {
+    /// Reads this key.
     Read(usize),
+    /// Writes this value to this key.
     Write(usize, i64),
 }
 
@@ -166,6 +168,7 @@ impl Database {
         let wins_conflicts = txn.snapshot.is_none() || txn.writes.keys().all(is_first_committer);
         let commits = wants_commit && !txn.is_doomed && wins_conflicts;
 
+        // Under read uncommitted, `execute` has already applied the writes.
         let are_writes_applied = self.isolation == Isolation::ReadUncommitted;
         for (key, writes) in txn.writes {
             self.is_locked[key] = false;

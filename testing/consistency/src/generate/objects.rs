@@ -8,7 +8,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Happening, Object, Rng, Shape, run, run::is_worth_reading};
+use super::{FIRST_ENTRY_LINE, Happening, Object, Rng, Shape, run, run::is_worth_reading};
 use crate::format::{Entry, Header, Kind, ObjectKind, Recording, Value};
 
 /// The objects of a random history.
@@ -23,7 +23,7 @@ pub struct Objects {
 }
 
 /// Whether each operation has a key, even if there is only one object.
-const fn has_keys(kind: ObjectKind) -> bool {
+const fn always_has_key(kind: ObjectKind) -> bool {
     matches!(kind, ObjectKind::Kv)
 }
 
@@ -47,7 +47,7 @@ pub fn objects(objects: Objects, rng: &mut Rng, shape: Shape) -> Recording {
             Happening::Lose(request) => (Kind::Info, request, None),
         };
 
-        let line = entries.len() + 2;
+        let line = FIRST_ENTRY_LINE + entries.len();
         let value = value.unwrap_or(request.value);
         entries.push(Entry { line, process, kind, f: request.f.to_owned(), value, key: request.key });
     });
@@ -77,6 +77,7 @@ struct Server {
 }
 
 impl Server {
+    /// A positive value for the `nth` operation. It is unique, unless the number of values is limited.
     fn random_value(&self, rng: &mut Rng, nth: usize) -> i64 {
         let value = if self.objects.values == 0 { nth } else { rng.below(self.objects.values) };
         i64::try_from(value).unwrap_or(i64::MAX).saturating_add(1)
@@ -110,6 +111,8 @@ impl Object for Server {
         let added = value.clone();
         let text = || Value::Text(format!("{added} "));
 
+        // The roll selects the operation. An arm covers the percentages from its bound up to the kind's
+        // previous arm.
         let (f, value) = match (kind, rng.below(100)) {
             (ObjectKind::MultiRegister, _) => ("txn", self.accesses(rng, nth)),
             (ObjectKind::Mutex, _) if self.lock_holders.remove(&process) => ("release", Value::Nil),
@@ -150,7 +153,8 @@ impl Object for Server {
             ) => ("read", Value::Nil),
         };
 
-        let has_key = has_keys(kind) || self.objects.keys > 1 && kind != ObjectKind::MultiRegister;
+        let has_several_objects = self.objects.keys > 1 && kind != ObjectKind::MultiRegister;
+        let has_key = always_has_key(kind) || has_several_objects;
         let key = self.random_key(rng);
         let key = if kind == ObjectKind::Kv { Value::Text(format!("{key}")) } else { Value::Int(key) };
         let key = has_key.then_some(key);
@@ -229,7 +233,8 @@ fn apply_to_registers(state: &mut Value, accesses: &Value) -> Value {
 /// Returns `None` if the operation has to wait.
 fn apply_to_mutex(state: &mut Value, request: &Request) -> Option<Response> {
     let is_held = *state == Value::Bool(true);
-    if is_held == (request.f == "acquire") {
+    let must_wait = if request.f == "acquire" { is_held } else { !is_held };
+    if must_wait {
         return None;
     }
     *state = Value::Bool(!is_held);
@@ -273,7 +278,8 @@ fn apply_to_kv(state: &mut Value, request: &Request) -> Value {
     request.value.clone()
 }
 
-/// A list of values. New ones are added at the end, and `choose_removed` selects the one that is removed.
+/// Executes a request on an object that is stored as a list. New values are added at the end.
+/// `choose_removed` gets the length, and returns the index that a dequeue or a pop removes.
 fn apply_to_sequence(
     state: &mut Value,
     request: &Request,

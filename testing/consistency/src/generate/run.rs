@@ -53,7 +53,8 @@ pub(super) fn is_worth_reading(count: usize, rng: &mut Rng) -> bool {
     count <= ALWAYS_READ_MAX || rng.below(count) < ALWAYS_READ_MAX
 }
 
-/// The process number with which a client continues after an operation of unknown outcome.
+/// The process number with which a client continues after an operation of unknown outcome. It is derived from
+/// the number of operations so far, and exceeds 1000, to differ from the numbers in use.
 pub(super) const fn replacement_process(client: usize, invoked: usize) -> u64 {
     (invoked as u64 + 10) * 100 + client as u64
 }
@@ -63,6 +64,7 @@ struct Running<O, R> {
     op: O,
     /// The result, once the operation has taken effect.
     ret: Option<R>,
+    /// Whether the operation is going to fail, without an effect.
     fails: bool,
 }
 
@@ -86,9 +88,12 @@ pub fn run<B: Object>(
     let mut open_count = 0;
     let mut stalled_turns = 0;
 
-    while shape.processes > 0 && (invoked < shape.operations || open_count > 0) && stalled_turns < STALLED_MAX
-    {
+    while invoked < shape.operations || open_count > 0 {
+        if shape.processes == 0 || stalled_turns >= STALLED_MAX {
+            break;
+        }
         stalled_turns += 1;
+
         let client = rng.below(shape.processes);
         let process = processes[client];
         match running[client].take() {
@@ -106,6 +111,7 @@ pub fn run<B: Object>(
                 report(process, Happening::Fail(call.op));
             }
             Some(call) if call.ret.is_none() && rng.chance(shape.pending_percent) => {
+                // Half of the operations with an unknown outcome take effect.
                 if rng.chance(50) {
                     object.answer(rng, &call.op);
                 }

@@ -57,6 +57,7 @@ impl<D: Domain> Object for Server<'_, D> {
         let mut rets: Vec<_> = self.domain.answer(state, op).into_iter().collect();
         rets.extend(self.domain.rets(op, 0));
 
+        // Take the first legal result, from a random position on.
         let start = rng.below(rets.len());
         let mut next = Vec::new();
         for ret in rets.iter().cycle().skip(start).take(rets.len()) {
@@ -76,7 +77,7 @@ pub fn right<D: Domain>(domain: &D, rng: &mut Rng, shape: Shape) -> HistoryOf<D>
     let mut builder = HistoryBuilder::new();
     let mut server = Server { domain, spec: domain.spec(), states: BTreeMap::new() };
     run(&mut server, rng, shape, |process, happening| {
-        // A process whose operation has an unknown outcome is never used again.
+        // The builder accepts these events, because `run` replaces a process after an unknown outcome.
         let _ = match happening {
             Happening::Call(op) => builder.invoke(process, op).is_ok(),
             Happening::Return(_, ret) => builder.ok(process, ret).is_ok(),
@@ -112,7 +113,7 @@ pub fn rebuild<O: Clone, R: Clone>(
         let (Event::Call(id) | Event::Return(id)) = *event;
         let Some(operation) = history.get(id) else { continue };
 
-        // Each operation has its own process.
+        // Each operation has its own process, so the builder accepts every event.
         let process = id.index() as u64;
         let _ = match event {
             Event::Call(_) => builder.invoke(process, operation.op.clone()).is_ok(),

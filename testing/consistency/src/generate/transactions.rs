@@ -3,7 +3,7 @@
 use alloc::{borrow::ToOwned as _, vec, vec::Vec};
 
 use super::{
-    Isolation, Rng, Shape,
+    FIRST_ENTRY_LINE, Isolation, Rng, Shape,
     database::{Database, OpenTxn, TxnOp},
     run::{is_worth_reading, replacement_process},
 };
@@ -41,6 +41,7 @@ struct Running {
     ops: Vec<TxnOp>,
     /// The executed operations, with their results.
     results: Vec<Value>,
+    /// Its state in the database, between its first and its last operation.
     open: Option<OpenTxn>,
     /// The completion that it gets, unless the database aborts it.
     planned_completion: Kind,
@@ -63,7 +64,7 @@ pub fn transactions(what: Transactions, rng: &mut Rng, shape: Shape) -> Recordin
     while shape.processes > 0 && (invoked < shape.operations || open_count > 0) {
         let client = rng.below(shape.processes);
         let mut record = |process, kind, value| {
-            let line = entries.len() + 2;
+            let line = FIRST_ENTRY_LINE + entries.len();
             entries.push(Entry {
                 line,
                 process,
@@ -83,8 +84,8 @@ pub fn transactions(what: Transactions, rng: &mut Rng, shape: Shape) -> Recordin
                     ops.iter().map(|op| recorded_op(what.kind, *op, None)).collect(),
                 );
                 let planned_completion = match rng.below(100) {
-                    chance if chance < shape.failed_percent => Kind::Fail,
-                    chance if chance < shape.failed_percent + shape.pending_percent => Kind::Info,
+                    roll if roll < shape.failed_percent => Kind::Fail,
+                    roll if roll < shape.failed_percent + shape.pending_percent => Kind::Info,
                     _ => Kind::Ok,
                 };
                 running[client] = Some(Running {
@@ -148,8 +149,12 @@ fn advance(database: &mut Database, txn: &mut Running, kind: TransactionKind, rn
         return;
     }
 
-    let wants_commit =
-        txn.planned_completion == Kind::Ok || txn.planned_completion == Kind::Info && rng.chance(50);
+    // Half of the transactions with an unknown outcome try to commit.
+    let wants_commit = match txn.planned_completion {
+        Kind::Ok => true,
+        Kind::Info => rng.chance(50),
+        Kind::Fail | Kind::Invoke => false,
+    };
     let has_committed = database.end(open, wants_commit);
     txn.completion = Some(if txn.planned_completion == Kind::Ok && !has_committed {
         Kind::Fail
@@ -175,22 +180,22 @@ fn random_ops(what: Transactions, database: &Database, last_value: &mut i64, rng
         if rng.chance(70) {
             ops.push(write(one));
         }
-        if ops.len() == 3 && rng.chance(30) {
+        let reads_both_and_writes_one = ops.len() == 3;
+        if reads_both_and_writes_one && rng.chance(30) {
             ops.push(write(other));
         }
         return ops;
     }
 
     let count = 1 + rng.below(what.length.max(1));
-    let choose_access = |rng: &mut Rng| {
+    let mut ops = Vec::with_capacity(count);
+    for _ in 0..count {
         let key = rng.below(keys);
-        let is_read = rng.chance(50);
-        let count = if what.kind == TransactionKind::ListAppend { database.count(key) } else { 0 };
-        (key, is_read && is_worth_reading(count, rng))
-    };
-
-    let keys: Vec<_> = (0..count).map(|_| choose_access(rng)).collect();
-    keys.into_iter().map(|(key, is_read)| if is_read { TxnOp::Read(key) } else { write(key) }).collect()
+        let list_len = if what.kind == TransactionKind::ListAppend { database.count(key) } else { 0 };
+        let is_read = rng.chance(50) && is_worth_reading(list_len, rng);
+        ops.push(if is_read { TxnOp::Read(key) } else { write(key) });
+    }
+    ops
 }
 
 /// Converts an operation to its recorded form. A read includes the values, if they are known.

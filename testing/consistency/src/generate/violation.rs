@@ -6,7 +6,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{ObjectKind, Rng};
+use super::{FIRST_ENTRY_LINE, ObjectKind, Rng};
 use crate::format::{Entry, Kind, Recording, Value};
 
 /// A value that is never written.
@@ -23,6 +23,7 @@ pub fn plant(recording: &mut Recording, kind: ObjectKind, rng: &mut Rng) -> Opti
         return acquire_twice(entries, rng);
     }
 
+    // The index of each entry that can be changed, with its wrong result.
     let candidates: Vec<(usize, Value)> = if matches!(kind, ObjectKind::Register | ObjectKind::CasRegister) {
         reads_after_writes(entries).into_iter().map(|index| (index, Value::Nil)).collect()
     } else {
@@ -67,6 +68,7 @@ fn impossible_result(entries: &[Entry], index: usize) -> Option<Value> {
 /// The returns of reads that were invoked after a write had returned.
 fn reads_after_writes(entries: &[Entry]) -> BTreeSet<usize> {
     let mut written_keys = BTreeSet::new();
+    // For each process, whether its latest read was invoked after a write of the key.
     let mut is_after_write = BTreeMap::new();
     let mut reads = BTreeSet::new();
     for (index, entry) in entries.iter().enumerate() {
@@ -116,10 +118,12 @@ fn acquire_twice(entries: &mut Vec<Entry>, rng: &mut Rng) -> Option<usize> {
             (Kind::Invoke, "acquire") => {
                 acquire_invocations.insert(entry.process, index);
             }
-            (Kind::Ok, "acquire")
-                if open_releases == 0 && acquire_invocations.get(&entry.process) >= Some(&last_release) =>
-            {
-                candidates.push(index);
+            (Kind::Ok, "acquire") => {
+                let invocation = acquire_invocations.get(&entry.process);
+                let follows_all_releases = invocation.is_some_and(|invocation| *invocation >= last_release);
+                if open_releases == 0 && follows_all_releases {
+                    candidates.push(index);
+                }
             }
             _ => {}
         }
@@ -132,8 +136,9 @@ fn acquire_twice(entries: &mut Vec<Entry>, rng: &mut Rng) -> Option<usize> {
         entries.insert(chosen + offset, Entry { process, kind, ..acquired.clone() });
     }
 
-    for (line, entry) in (2..).zip(entries.iter_mut()) {
+    for (line, entry) in (FIRST_ENTRY_LINE..).zip(entries.iter_mut()) {
         entry.line = line;
     }
-    entries.get(chosen + 2).map(|entry| entry.line)
+    let planted_completion = entries.get(chosen + 2);
+    planted_completion.map(|entry| entry.line)
 }

@@ -137,6 +137,8 @@ impl<O, R> HistoryBuilder<O, R> {
             Ok(id) => id,
             Err(why) => return Err(Refused { payload: op, why }),
         };
+
+        // `finish` sets `called` and `returned`.
         self.operations.push(Operation {
             process,
             op,
@@ -188,6 +190,7 @@ impl<O, R> HistoryBuilder<O, R> {
         let mut kept_events = Vec::with_capacity(events.len());
         for event in events {
             match event {
+                // A failed operation has no events. It only remembers the index of the next one.
                 Event::Call(id) if operations[id.index()].outcome_is_failed() => {
                     operations[id.index()].called = to_u32(kept_events.len());
                 }

@@ -142,6 +142,7 @@ impl Explanation {
     ) -> Option<Self> {
         let violation_time = history.get(found.op)?.returned()?;
         let mut left_out = LeftOut::default();
+        // The operations on the key that were invoked before the violation.
         let mut relevant = Vec::new();
         for (id, operation) in (0..).map(OpId).zip(history.operations()) {
             if matches!(operation.outcome, Outcome::Failed) {
@@ -183,6 +184,7 @@ impl Explanation {
         let mut kept: BTreeSet<usize> = candidates.map(|candidate| candidate.operation).collect();
         kept.insert(self.culprit);
 
+        // Of the other operations, keep the latest ones of the linearization.
         let number = |index: &usize| self.operations[*index].place.as_ref().map(|place| place.number);
         let mut others: Vec<_> = (0..self.operations.len()).filter(|index| !kept.contains(index)).collect();
         others.sort_by_key(|index| Reverse(number(index)));

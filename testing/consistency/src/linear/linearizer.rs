@@ -218,6 +218,7 @@ impl<S: Nondeterministic> KeyCheck<'_, S> {
             Check::Illegal(op) => {
                 Counterexample { key, op: *op, configurations: Vec::new(), order: Vec::new() }
             }
+            // These never report `Status::Exhausted`.
             Check::Linearized(_) | Check::Abandoned(_) => return Verdict::Unknown(Unknown::Memo),
         })
     }
@@ -244,6 +245,7 @@ impl<'a, S: Nondeterministic> Check<'a, S> {
         }
     }
 
+    /// Returns `None` if the specification has no shortcut for these calls.
     fn by_shortcut(spec: &S, key: &S::Key, calls: &Calls<'a, S>) -> Option<Self> {
         let without_ids: Vec<_> = calls.iter().map(|(_, call)| *call).collect();
         let id_of = |index: usize| calls.get(index).map(|(id, _)| *id);
@@ -255,6 +257,7 @@ impl<'a, S: Nondeterministic> Check<'a, S> {
         }
     }
 
+    /// Continues for at most this many steps. Also returns how many of them are left.
     fn run(&mut self, spec: &S, steps: u64) -> (Status, u64) {
         match self {
             Self::Narrow(search) => search.run(spec, steps),

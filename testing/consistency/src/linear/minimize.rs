@@ -140,11 +140,13 @@ impl<'a, S: Nondeterministic<Op: Clone, Ret: Clone>> Shrinker<'a, S> {
         }
     }
 
+    /// The indexes of the operations in this scope that have not been removed.
     fn kept(&self, scope: Scope) -> Vec<usize> {
         let is_selected = |index: &usize| {
             let operation = &self.history.operations[*index];
-            self.roles[*index] == Role::Kept
-                && (scope == Scope::All || self.spec.is_read_only(&operation.op, operation.ret()))
+            let is_in_scope =
+                || scope == Scope::All || self.spec.is_read_only(&operation.op, operation.ret());
+            self.roles[*index] == Role::Kept && is_in_scope()
         };
         (0..self.roles.len()).filter(is_selected).collect()
     }
@@ -162,7 +164,8 @@ impl<'a, S: Nondeterministic<Op: Clone, Ret: Clone>> Shrinker<'a, S> {
                 is_conclusive &= found.is_some();
             }
 
-            if size == 1 && (!has_removed || self.steps_left == 0) {
+            let is_stuck = !has_removed || self.steps_left == 0;
+            if size == 1 && is_stuck {
                 return is_conclusive && !has_removed;
             }
             size = size.div_ceil(2).min(self.kept(scope).len().max(1));
@@ -186,6 +189,7 @@ impl<'a, S: Nondeterministic<Op: Clone, Ret: Clone>> Shrinker<'a, S> {
         }
     }
 
+    /// Whether the kept operations still show the violation; `None` if the search ran out of steps.
     fn is_violation(&mut self) -> Option<bool> {
         match self.minimizer.keep {
             Keep::Violation => {
@@ -205,11 +209,11 @@ impl<'a, S: Nondeterministic<Op: Clone, Ret: Clone>> Shrinker<'a, S> {
                 // missing.
                 let violation_time = self.violation_time;
                 let original = self.history;
-                let is_early = |id: OpId| {
+                let returns_by_violation = |id: OpId| {
                     let op = original_ids.get(id.index()).and_then(|original_id| original.get(*original_id));
                     op.is_some_and(|op| op.returned <= violation_time)
                 };
-                self.search(&WithOptionalOps(self.spec), &history, is_early)
+                self.search(&WithOptionalOps(self.spec), &history, returns_by_violation)
             }
         }
     }
@@ -237,7 +241,7 @@ impl<'a, S: Nondeterministic<Op: Clone, Ret: Clone>> Shrinker<'a, S> {
         }
     }
 
-    /// The remaining history.
+    /// The history of the kept operations, and their original ids.
     fn remaining_history(&self) -> (History<S::Op, S::Ret>, Vec<OpId>) {
         self.assemble(|operation, role| (role == Role::Kept).then(|| operation.op.clone()))
     }

@@ -82,7 +82,8 @@ impl Recorded for Counter {
         match (entry.f.as_str(), &entry.value) {
             ("add", _) => Ok(CounterRet::Added),
             ("add-and-get", Value::List(_)) => {
-                need(entry, NUMBER, pair(entry)?.1.int()).map(CounterRet::Value)
+                let (_, sum) = pair(entry)?;
+                need(entry, NUMBER, sum.int()).map(CounterRet::Value)
             }
             _ => number(entry).map(CounterRet::Value),
         }

@@ -67,8 +67,8 @@ impl<K: Clone + Ord + Hash, V: Clone + Eq + Hash> Spec for MultiRegister<K, V> {
             }
         }
 
-        let is_complete = observed.is_none_or(|mut observed| observed.next().is_none());
-        is_complete.then_some(next)
+        let has_extra_results = observed.is_some_and(|mut results| results.next().is_some());
+        if has_extra_results { None } else { Some(next) }
     }
 
     fn key(&self, _: &Self::Op) {}
@@ -100,6 +100,7 @@ impl Recorded for MultiRegister<Value, Value> {
     }
 
     fn ret(&self, op: &Vec<Access<Value, Value>>, entry: &Entry) -> Result<Vec<Option<Value>>, Mistake> {
+        // Each access of the completion, with the value that it read.
         let parts: Vec<(Access<Value, Value>, Option<Value>)> = match (entry.f.as_str(), &entry.value) {
             ("txn", _) => list(entry)?.iter().map(|part| access(entry, part)).collect::<Result<_, _>>()?,
             ("read", Value::Map(map)) => {
@@ -125,7 +126,7 @@ impl Recorded for MultiRegister<Value, Value> {
     }
 }
 
-/// `[:r K V]` or `[:w K V]`, with the value that was read.
+/// Parses `[:r K V]` or `[:w K V]`. Also returns the value that was read, if there is one.
 #[cfg(feature = "formats")]
 fn access(entry: &Entry, part: &Value) -> Result<(Access<Value, Value>, Option<Value>), Mistake> {
     let needs = "a list of [:r KEY VALUE] and [:w KEY VALUE]";

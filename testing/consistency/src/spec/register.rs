@@ -147,6 +147,8 @@ impl<K, V> Access<K, V> {
     }
 }
 
+/// The step function of both specifications. Here and below, `written` is the value of a write, or `None` for
+/// a read.
 fn step<V: Clone + Eq>(state: &V, written: Option<&V>, ret: Option<&RegisterRet<V>>) -> Option<V> {
     match (written, ret) {
         (None, None) => Some(state.clone()),
@@ -234,7 +236,7 @@ impl Recorded for Registers<Value, Value> {
     }
 }
 
-/// A pair is a key with its value, unless the key is separate.
+/// The key and the value of an entry. Unless the entry has a separate key, a value that is a pair holds both.
 #[cfg(feature = "formats")]
 fn keyed(entry: &Entry) -> (Value, Value) {
     match (&entry.key, entry.value.list()) {

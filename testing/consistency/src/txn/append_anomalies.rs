@@ -35,6 +35,8 @@ struct Checker<'a, 'h, 'f, K, V> {
 }
 
 impl<'h, K: Clone + Hash + Eq, V: Clone + Hash + Eq> Checker<'_, 'h, '_, K, V> {
+    /// Reports a read. `value` is the wrong value in it, and `writer` the transaction that appended that
+    /// value.
     fn report(
         &mut self,
         anomaly: Anomaly,

@@ -52,6 +52,7 @@ pub enum Malformed {
 pub struct HistoryBuilder<O> {
     transactions: Vec<Transaction<O>>,
     processes: Processes,
+    /// The number of invocations and completions so far, which is the time of the next one.
     events: u32,
 }
 

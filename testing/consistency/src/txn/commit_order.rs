@@ -193,6 +193,7 @@ struct Write {
     is_final: bool,
 }
 
+/// The last write of a key by the transaction with this rank.
 struct Version {
     rank: u32,
     final_write: WriteId,
@@ -302,6 +303,7 @@ impl<'a, K: Hash + Eq, V: Hash + Eq> RankedWrites<'a, K, V> {
         reads: &[ExternalRead],
         mut snapshot_len: u32,
     ) -> Result<(), CommitFlaw> {
+        // The snapshot must contain each writer that is read.
         for read in reads {
             let Some(write) = read.write else { continue };
             let write = self.writes[write];
@@ -311,6 +313,7 @@ impl<'a, K: Hash + Eq, V: Hash + Eq> RankedWrites<'a, K, V> {
             snapshot_len = snapshot_len.max(write.rank + 1);
         }
 
+        // It must not contain the next version of any key that is read.
         for read in reads {
             let versions = &self.versions[read.key];
             let next_version = match read.write {

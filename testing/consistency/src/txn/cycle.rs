@@ -60,9 +60,12 @@ enum Class {
 struct CycleKind {
     anomaly: Anomaly,
     class: Class,
-    /// The cycle needs an edge of this kind, which is `PROCESS` or `REALTIME`. With 0, it may have neither.
+    /// The cycle needs an edge of this kind, which is `PROCESS`, `REALTIME` or [`NO_ORDER_EDGE`].
     order_edge: u8,
 }
+
+/// The cycle has neither process nor real-time edges.
+const NO_ORDER_EDGE: u8 = 0;
 
 /// Each class has a plain, a process and a real-time variant.
 const VARIANTS_PER_CLASS: usize = 3;
@@ -74,19 +77,19 @@ const KINDS: [CycleKind; 15] = {
         CycleKind { anomaly, class, order_edge }
     }
     [
-        kind(A::G0, Class::G0, 0),
+        kind(A::G0, Class::G0, NO_ORDER_EDGE),
         kind(A::G0Process, Class::G0, PROCESS),
         kind(A::G0Realtime, Class::G0, REALTIME),
-        kind(A::G1c, Class::G1c, 0),
+        kind(A::G1c, Class::G1c, NO_ORDER_EDGE),
         kind(A::G1cProcess, Class::G1c, PROCESS),
         kind(A::G1cRealtime, Class::G1c, REALTIME),
-        kind(A::GSingle, Class::Single, 0),
+        kind(A::GSingle, Class::Single, NO_ORDER_EDGE),
         kind(A::GSingleProcess, Class::Single, PROCESS),
         kind(A::GSingleRealtime, Class::Single, REALTIME),
-        kind(A::GNonadjacent, Class::Nonadjacent, 0),
+        kind(A::GNonadjacent, Class::Nonadjacent, NO_ORDER_EDGE),
         kind(A::GNonadjacentProcess, Class::Nonadjacent, PROCESS),
         kind(A::GNonadjacentRealtime, Class::Nonadjacent, REALTIME),
-        kind(A::G2Item, Class::Item, 0),
+        kind(A::G2Item, Class::Item, NO_ORDER_EDGE),
         kind(A::G2ItemProcess, Class::Item, PROCESS),
         kind(A::G2ItemRealtime, Class::Item, REALTIME),
     ]
@@ -138,7 +141,7 @@ impl Automaton for CycleKind {
         if kind == RW {
             state |= AFTER_RW;
         }
-        if self.order_edge == 0 {
+        if self.order_edge == NO_ORDER_EDGE {
             state |= HAS_ORDER_EDGE;
         }
         Some(state)
@@ -203,6 +206,7 @@ pub(super) fn find(dependencies: &DependencyGraph, options: Options) -> Cycles {
     // For each component, the kinds that were found there, with one bit per entry of `KINDS`.
     let mut found_kinds: Vec<u16> = vec![0; subgraph.graph.node_count()];
     for (index, kind) in KINDS.into_iter().enumerate() {
+        // A mask with the bits of this variant and of the earlier ones, within the three bits of a class.
         let variants_so_far = (2 << (index % VARIANTS_PER_CLASS)) - 1;
         let components = Components::new(&subgraph.graph, kind.allowed_edges());
         for nodes in components.cyclic() {

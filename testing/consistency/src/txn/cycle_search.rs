@@ -20,6 +20,12 @@ pub(super) trait Automaton {
 
 const STATE_COUNT: u32 = 8;
 
+/// After the first walk is found, the search for a shorter one may visit each edge of the component this
+/// often.
+const IMPROVEMENT_PASSES: u64 = 16;
+/// It may also visit this many more edges, so that a small component is searched thoroughly.
+const IMPROVEMENT_EDGES_MIN: u64 = 4_096;
+
 /// The automaton that accepts every walk.
 pub(super) struct AnyWalk;
 
@@ -101,9 +107,8 @@ impl<'a> CycleSearch<'a> {
         automaton: &impl Automaton,
         is_wanted: impl Fn(&[usize]) -> bool,
     ) -> Option<Walk> {
-        // After the first walk is found, spend a few more passes over the component to find a shorter one.
         let edge_count: usize = nodes.iter().map(|node| self.graph.edge_range(*node).len()).sum();
-        let mut improvement_budget = edge_count as u64 * 16 + 4_096;
+        let mut improvement_budget = edge_count as u64 * IMPROVEMENT_PASSES + IMPROVEMENT_EDGES_MIN;
 
         let mut sorted_nodes = nodes.to_vec();
         sorted_nodes.sort_unstable();
@@ -112,6 +117,7 @@ impl<'a> CycleSearch<'a> {
         for node in sorted_nodes {
             for first_edge in self.graph.edge_range(node) {
                 let length_max = best.as_ref().map_or(usize::MAX, |best| best.len() - 1);
+                // No closed walk has fewer than two edges.
                 if length_max < 2 || improvement_budget == 0 || self.edges_left == 0 {
                     return best;
                 }

@@ -55,10 +55,10 @@ impl<K: Display, V: Display> Display for Finding<K, V> {
                     (_, None, _) => f.write_str("and the result contradicts its earlier operations"),
                 }
             }
-            Evidence::Reads { key, one, other } => write!(
+            Evidence::Reads { key, one: (one_txn, one_op), other: (other_txn, other_op) } => write!(
                 f,
-                ": operation {} of {} and operation {} of {} read {key} in incompatible orders",
-                one.1, one.0, other.1, other.0
+                ": operation {one_op} of {one_txn} and operation {other_op} of {other_txn} read {key} in \
+                 incompatible orders"
             ),
             Evidence::Appends { txn, key, one, other } => {
                 write!(

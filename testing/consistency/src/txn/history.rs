@@ -125,7 +125,9 @@ pub struct Transaction<O> {
     pub ops: Vec<O>,
     /// The outcome.
     pub status: Status,
+    /// The index of its invocation among all events.
     pub(super) invoked: u32,
+    /// The index of its completion, or [`NEVER`].
     pub(super) ended: u32,
 }
 
@@ -146,6 +148,7 @@ impl<O> Transaction<O> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History<O> {
     pub(super) transactions: Vec<Transaction<O>>,
+    /// The number of invocations and completions.
     pub(super) events: u32,
     pub(super) has_real_time: bool,
 }

@@ -41,6 +41,7 @@ impl Isolation {
         match (self, other) {
             (Self::StrictSerializable, _) | (_, Self::Prefix) => true,
             (Self::Serializable, Self::StrongSnapshotIsolation) => false,
+            // Otherwise the variants are declared in the order of their strength.
             (one, other) => one as u8 >= other as u8,
         }
     }

@@ -54,7 +54,8 @@ pub enum Model {
     StrictSerializable,
 }
 
-/// The names, with the strongest of the weaker models. These come first in the table.
+/// Each model with its name and the models that it directly implies, in the order of the variants. An implied
+/// model always has an earlier row.
 const TABLE: [(Model, &str, &[Model]); 21] = {
     use Model as M;
     [
@@ -119,10 +120,11 @@ const WEAKER: [Models; TABLE.len()] = {
     let mut weaker = [Models::NONE; TABLE.len()];
     let mut row = 0;
     while row < TABLE.len() {
-        let mut set = Models::NONE.with(TABLE[row].0);
+        let (model, _, implied) = TABLE[row];
+        let mut set = Models::NONE.with(model);
         let mut column = 0;
-        while column < TABLE[row].2.len() {
-            set = set.union(weaker[TABLE[row].2[column] as usize]);
+        while column < implied.len() {
+            set = set.union(weaker[implied[column] as usize]);
             column += 1;
         }
         weaker[row] = set;
@@ -139,7 +141,8 @@ impl Model {
 
     /// The usual name, such as `snapshot-isolation`.
     pub const fn name(self) -> &'static str {
-        TABLE[self as usize].1
+        let (_, name, _) = TABLE[self as usize];
+        name
     }
 
     /// The model with this name.

@@ -109,6 +109,7 @@ fn draw_finding<K: Display + PartialEq, V: Display, O: Display + OnKey<K>>(
 fn involved<K, V>(evidence: &Evidence<K, V>) -> Vec<(TxnId, Vec<&K>)> {
     match evidence {
         Evidence::Cycle(steps) => {
+            // Each transaction shows the keys of the step that enters it and of the step that leaves it.
             let previous = steps.iter().cycle().skip(steps.len().saturating_sub(1));
             let with_previous = steps.iter().zip(previous);
             with_previous
@@ -120,8 +121,9 @@ fn involved<K, V>(evidence: &Evidence<K, V>) -> Vec<(TxnId, Vec<&K>)> {
         Evidence::Read { reader, key, writer, .. } => {
             writer.iter().chain([reader]).map(|txn| (*txn, vec![key])).collect()
         }
-        Evidence::Reads { key, one, other } => vec![(one.0, vec![key]), (other.0, vec![key])],
-        Evidence::Updates { key, one, other } => vec![(*one, vec![key]), (*other, vec![key])],
+        Evidence::Reads { key, one: (one, _), other: (other, _) } | Evidence::Updates { key, one, other } => {
+            vec![(*one, vec![key]), (*other, vec![key])]
+        }
         Evidence::Appends { txn, key, .. } => vec![(*txn, vec![key])],
         Evidence::Versions { .. } => Vec::new(),
     }

@@ -80,25 +80,31 @@ enum Source {
 
 /// The latest write of each key, during a pass over all transactions.
 #[derive(Default)]
-struct LatestWrites(Vec<Option<(TxnId, WriteId)>>);
+struct LatestWrites {
+    /// The writer and the write, by the index of the key. This grows as keys are written.
+    by_key: Vec<Option<(TxnId, WriteId)>>,
+}
 
 impl LatestWrites {
     /// The latest write of a key, if this transaction made it.
     fn get(&self, key: KeyId, txn: TxnId) -> Option<WriteId> {
-        let (writer, write) = (*self.0.get(key.index())?)?;
-        (writer == txn).then_some(write)
+        match self.by_key.get(key.index()) {
+            Some(&Some((writer, write))) if writer == txn => Some(write),
+            _ => None,
+        }
     }
 
     fn set(&mut self, key: KeyId, txn: TxnId, write: WriteId) {
-        if self.0.len() <= key.index() {
-            self.0.resize(key.index() + 1, None);
+        if self.by_key.len() <= key.index() {
+            self.by_key.resize(key.index() + 1, None);
         }
-        self.0[key.index()] = Some((txn, write));
+        self.by_key[key.index()] = Some((txn, write));
     }
 }
 
 impl ResolvedHistory {
-    /// Resolves the reads of a history. Also returns the key of each [`KeyId`].
+    /// Resolves the reads of a history, whose [outline](History::outline) is given too. Also returns the key
+    /// of each [`KeyId`].
     pub(super) fn new<'a, K: Hash + Eq, V: Hash + Eq>(
         history: &'a History<RegisterOp<K, V>>,
         outline: &History<()>,
@@ -169,6 +175,7 @@ impl ResolvedHistory {
         &self.reads.items[id.index()]
     }
 
+    /// Reports a read if it is wrong, and otherwise stores it if it is external.
     fn add_read(&mut self, history: &History<()>, all_writes: &Writes, read: &UncheckedRead) {
         if let Some(violation) = check_read_consistency(history, all_writes, read) {
             self.violations.push(violation);

@@ -86,7 +86,9 @@ pub(super) struct Registers<'a, K, V> {
 #[derive(Clone, Copy, Default)]
 struct KeyUse {
     txn: Option<TxnId>,
+    /// The index of its latest operation on the key.
     last_op: Option<u32>,
+    /// The version that it creates, once it has written the key.
     version: Option<VersionId>,
     external_read: Option<ReadId>,
 }

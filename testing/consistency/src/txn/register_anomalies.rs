@@ -33,6 +33,7 @@ struct Checker<'a, 'h, 'f, K, V> {
 }
 
 impl<K: Clone + Eq, V: Clone + Eq> Checker<'_, '_, '_, K, V> {
+    /// Reports a read. `value` is the wrong value, and `writer` the transaction that wrote it.
     fn report(
         &mut self,
         anomaly: Anomaly,

@@ -88,6 +88,7 @@ fn known_edges<K, V, O>(
         }
     };
 
+    // A version follows the initial one, and the one that its writer has read.
     for (id, version) in registers.versions.enumerate() {
         if !registers.is_committed[version.txn] {
             continue;
@@ -227,7 +228,8 @@ impl TransitiveReduction {
         while let Some(descendant) = stack.pop() {
             for ancestor in predecessors(&self.reversed, descendant) {
                 let is_visited = self.ancestor_of[ancestor] == Some(version);
-                if budget == 0 || is_visited || (is_written(&ancestor) && self.depths[ancestor] < depth_min) {
+                let is_too_shallow = || is_written(&ancestor) && self.depths[ancestor] < depth_min;
+                if budget == 0 || is_visited || is_too_shallow() {
                     continue;
                 }
 

@@ -268,12 +268,12 @@ impl WeakViolation<KeyId> {
                 WeakViolation::InitialOverwritten { reader, op, key: key_of(key), writer }
             }
             Self::Cycle(steps) => {
-                let why = |why| match why {
+                let convert_why = |why| match why {
                     Why::Session => Why::Session,
                     Why::Read(key) => Why::Read(key_of(key)),
                     Why::Overwritten { key, reader } => Why::Overwritten { key: key_of(key), reader },
                 };
-                let step = |WeakStep { from, to, why: reason }| WeakStep { from, to, why: why(reason) };
+                let step = |WeakStep { from, to, why }| WeakStep { from, to, why: convert_why(why) };
                 WeakViolation::Cycle(steps.into_iter().map(step).collect())
             }
         }

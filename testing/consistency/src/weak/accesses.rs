@@ -118,6 +118,7 @@ impl RegisterHistory {
                         Kind::ReadInitial
                     }
                     (Access::Read(_), Some(RegisterRet::Value(value))) => {
+                        // This changes below if the value has a write.
                         unmatched_reads.push((node, value));
                         Kind::ReadThinAir
                     }

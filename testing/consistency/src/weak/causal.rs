@@ -106,11 +106,8 @@ impl RegisterHistory {
                 let key = op.key as usize;
                 for (writes, visible_count) in self.writers[key].iter().zip(&mut visible_counts[key]) {
                     let visible_len = clocks.get(read, writes.process);
-                    while writes
-                        .ops
-                        .get(*visible_count)
-                        .is_some_and(|write| self.ops[*write].position < visible_len)
-                    {
+                    let is_visible = |write: &Node| self.ops[*write].position < visible_len;
+                    while writes.ops.get(*visible_count).is_some_and(is_visible) {
                         *visible_count += 1;
                     }
                     let Some(&latest) = writes.ops[..*visible_count].last() else { continue };

@@ -64,8 +64,10 @@ pub fn check_convergence<K: Ord, V: Eq>(
             .or_insert_with(|| KeySummary { quiescent_since: Some(0), last_reads: BTreeMap::new() });
         match (&operation.op, &operation.outcome) {
             (Access::Write(..), Outcome::Returned(_) | Outcome::Unknown) => {
-                summary.quiescent_since =
-                    summary.quiescent_since.and_then(|since| Some(since.max(operation.returned()?)));
+                summary.quiescent_since = match (summary.quiescent_since, operation.returned()) {
+                    (Some(since), Some(returned)) => Some(since.max(returned)),
+                    (None, _) | (_, None) => None,
+                };
             }
             (Access::Read(_), Outcome::Returned(RegisterRet::Value(value))) => {
                 summary.last_reads.insert(operation.process, Read { id, invoked: operation.called(), value });

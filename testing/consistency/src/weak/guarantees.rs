@@ -64,6 +64,7 @@ impl Guarantees {
 
     /// All sets of guarantees, the smaller ones first.
     pub fn choices() -> impl Iterator<Item = Self> {
-        (0..=4).flat_map(|size| (0..16).filter(move |set: &u8| set.count_ones() == size).map(Self))
+        let sets_of_size = |size| (0..=Self::ALL.0).filter(move |bits| bits.count_ones() == size).map(Self);
+        (0..=Self::ALL.0.count_ones()).flat_map(sets_of_size)
     }
 }

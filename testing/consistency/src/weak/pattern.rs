@@ -71,12 +71,14 @@ pub enum BadPattern {
     },
 }
 
+/// Prints a cycle as `#1 < #2 < #1`.
 struct Chain<'a>(&'a [OpId]);
 
 impl core::fmt::Display for Chain<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        for id in self.0.iter().chain(self.0.first()).enumerate().map(|(nth, id)| (nth > 0, id)) {
-            write!(f, "{}{}", if id.0 { " < " } else { "" }, id.1)?;
+        for (index, id) in self.0.iter().chain(self.0.first()).enumerate() {
+            let separator = if index == 0 { "" } else { " < " };
+            write!(f, "{separator}{id}")?;
         }
         Ok(())
     }

@@ -71,6 +71,7 @@ pub struct Sequencer<'a, S: Nondeterministic> {
     unordered_count: usize,
     order: Vec<OpId>,
     frames: Vec<Frame<S::State>>,
+    /// The memo of the linearizability search. Its position and its slots are unused here.
     memo: Memo<Configuration<S::State>, 1>,
     stuck: Stuck,
     steps: u64,
@@ -269,6 +270,7 @@ impl<'a, S: Nondeterministic> Sequencer<'a, S> {
             }
         }
 
+        // The earliest invocation comes last, and is therefore tried first.
         next_ops.sort_unstable_by(|one, other| other.cmp(one));
         let candidates = next_ops.into_iter().map(|(_, process)| process).collect();
         self.frames.push(Frame { undo, candidates, process: 0, next_states: Vec::new() });

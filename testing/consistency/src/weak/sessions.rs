@@ -28,6 +28,7 @@ enum Chain {
     Observed,
 }
 
+/// An operation's own node, and one in each [`Chain`].
 const NODES_PER_OP: usize = 4;
 
 impl RegisterHistory {
@@ -70,6 +71,7 @@ impl RegisterHistory {
         Guarantees::choices().find_map(|choice| Some((choice, self.check_sessions(choice).err()?)))
     }
 
+    /// The node of an operation in a chain. The nodes of each chain follow those of the previous one.
     fn auxiliary(&self, chain: Chain, op: Node) -> Node {
         Node(chain as u32 * to_u32(self.ops.len()) + op.0)
     }
@@ -139,7 +141,9 @@ impl RegisterHistory {
         }
     }
 
-    /// Closes a view that contains these reads.
+    /// Closes a view that contains these reads: for each read, every other write of its key that precedes it
+    /// must also precede the write that it returned. Adds such edges until there is a contradiction or none
+    /// is new.
     fn close_session_view(
         &self,
         session: &Process,

@@ -178,6 +178,7 @@ fn clusters<'a, K: Ord, V: Ord>(
 
     for values in keys.values_mut() {
         if let Some(initial) = values.get_mut(&spec.initial) {
+            // The initial value is written before the first event.
             initial.begin = Some(0);
             initial.end = 1;
         }
@@ -191,9 +192,8 @@ fn staleness_of_key<V>(values: BTreeMap<&V, Cluster>, steps: &mut u64) -> Stalen
         let begin = cluster.begin.unwrap_or(Instant::MAX);
         cluster.first_read.is_some_and(|(end, _)| end < begin)
     };
-    if let Some((_, read)) =
-        clusters.iter().filter(is_read_before_write).filter_map(|cluster| cluster.first_read).min()
-    {
+    let early_reads = clusters.iter().filter(is_read_before_write).filter_map(|cluster| cluster.first_read);
+    if let Some((_, read)) = early_reads.min() {
         return Staleness::Unbounded { read };
     }
 
@@ -230,7 +230,7 @@ fn smallest_delta(clusters: &[Cluster]) -> u64 {
 /// Whether the clusters are linearizable if reads begin earlier by this many events. This checks their zones,
 /// as in [`zones`](crate::linear::shortcut::zones).
 fn is_atomic(clusters: &[Cluster], delta: u64) -> bool {
-    // A read that moves begins just before an event.
+    // An odd shift moves the beginning of a read to just before the last event that it passes.
     let shift = if delta == 0 { 0 } else { delta * 2 + 1 };
     let zone_of = |cluster: &Cluster| {
         let read_begins = cluster.read_begins.iter().map(|begin| begin.saturating_sub(shift));
@@ -257,6 +257,8 @@ fn is_atomic(clusters: &[Cluster], delta: u64) -> bool {
     true
 }
 
+/// The time between the first return and the last invocation of a cluster. It is forward if the return is
+/// first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Zone {
     start: Instant,

@@ -1,3 +1,5 @@
+//! The counter of [`Object`](super::Object), which may start as `nil`.
+
 use crate::{
     format::{Entry, Mistake, Recorded, Value},
     spec::{Counter, CounterOp, CounterRet, Spec},
@@ -10,7 +12,7 @@ pub(super) struct StoredCounter {
     pub(super) initial: Option<i64>,
 }
 
-/// Has all rules that do not depend on whether the counter exists.
+/// An ordinary counter. It implements all rules that do not depend on whether the counter exists.
 const PLAIN: Counter = Counter { initial: 0 };
 
 impl Spec for StoredCounter {
@@ -26,7 +28,8 @@ impl Spec for StoredCounter {
     }
 
     fn step(&self, state: &Option<i64>, op: &CounterOp, ret: Option<&Self::Ret>) -> Option<Option<i64>> {
-        if ret == Some(&None) && state.is_some() {
+        let has_read_nil = ret == Some(&None);
+        if has_read_nil && state.is_some() {
             return None;
         }
 

@@ -9,15 +9,18 @@ use super::{Explanation, Shown};
 
 /// The smallest number of columns between two marks.
 const GAP: usize = 3;
+/// The number of free columns after a state in the strip.
+const STATE_PADDING: usize = 2;
 
 pub(crate) struct Layout<'a> {
     pub(crate) explanation: &'a Explanation,
     /// The processes, from top to bottom.
     pub(crate) lanes: Vec<u64>,
+    /// The bar of each operation of the explanation.
     pub(crate) bars: Vec<Bar>,
     /// Where the ordered operations take effect, in their order: the operation and the column.
     pub(crate) points: Vec<(usize, usize)>,
-    /// The states of the object, each with its first column.
+    /// The top row, which shows the states of the object, each with its first column.
     pub(crate) strip: Vec<(usize, String)>,
     pub(crate) width: usize,
 }
@@ -31,7 +34,8 @@ pub(crate) struct Bar {
     pub(crate) label: String,
 }
 
-/// Something that needs a column. At the same time, the variants come in this order.
+/// A point of an operation that needs a column. Marks with equal times are sorted in the order of the
+/// variants.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Mark {
     Call,
@@ -41,6 +45,7 @@ enum Mark {
 }
 
 impl<'a> Layout<'a> {
+    /// Labels are shortened to `label_max` characters, and states to `state_max`.
     pub(crate) fn new(explanation: &'a Explanation, label_max: usize, state_max: usize) -> Self {
         let operations = &explanation.operations;
         let mut lanes: Vec<u64> = operations.iter().map(|operation| operation.process).collect();
@@ -91,7 +96,7 @@ impl<'a> Layout<'a> {
                     let Some(place) = &operations[index].place else { continue };
                     if self.strip.is_empty() {
                         let before = shorten(&place.before, state_max);
-                        strip_free_from = before.chars().count() + 2;
+                        strip_free_from = before.chars().count() + STATE_PADDING;
                         self.strip.push((0, before));
                     }
 
@@ -99,7 +104,7 @@ impl<'a> Layout<'a> {
                     if previous_number.is_some_and(|previous| previous + 1 != place.number) {
                         // Some operations before this one are not shown, and have changed the state.
                         let before = shorten(&format!("… {}", place.before), state_max);
-                        let width = before.chars().count() + 2;
+                        let width = before.chars().count() + STATE_PADDING;
                         self.strip.push((x, before));
                         x += width;
                     }
@@ -107,7 +112,7 @@ impl<'a> Layout<'a> {
                     self.points.push((index, x));
                     if place.before != place.after {
                         let after = shorten(&place.after, state_max);
-                        strip_free_from = x + after.chars().count() + 2;
+                        strip_free_from = x + after.chars().count() + STATE_PADDING;
                         self.strip.push((x, after));
                     }
                     previous_number = Some(place.number);

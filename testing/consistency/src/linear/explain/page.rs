@@ -25,6 +25,13 @@ const STRIP_HEIGHT: usize = 46;
 const LANE_HEIGHT: usize = 54;
 const LABEL_HEIGHT: usize = 24;
 const BAR_HEIGHT: usize = 18;
+const MARGIN: usize = 12;
+/// The distance from the top of a bar to the baseline of its process's name.
+const NAME_BASELINE: usize = 13;
+/// The middle of the boxes in the strip of states.
+const STRIP_MIDDLE: usize = 18;
+/// Half the width of the cross that marks the violation.
+const CROSS_RADIUS: usize = 4;
 
 impl Explanation {
     /// Draws the violation as a timeline, in a self-contained HTML page that opens offline.
@@ -69,22 +76,22 @@ const fn lane_top(lane: usize) -> usize {
 }
 
 fn height(layout: &Layout<'_>) -> usize {
-    lane_top(layout.lanes.len()) + 12
+    lane_top(layout.lanes.len()) + MARGIN
 }
 
 fn process_names_svg(layout: &Layout<'_>) -> String {
     let longest = layout.lanes.iter().map(|process| format!("process {process}").len()).max().unwrap_or(0);
-    let width = longest * COLUMN_WIDTH + 24;
+    let width = longest * COLUMN_WIDTH + 2 * MARGIN;
     let mut svg = Markup(String::new());
     svg.put(format_args!("<svg id=\"names\" width=\"{width}\" height=\"{}\">", height(layout)));
 
-    let right = width - 12;
+    let right = width - MARGIN;
     if !layout.strip.is_empty() {
         svg.put(format_args!("<text class=\"dim\" x=\"{right}\" y=\"21\">holds</text>"));
     }
     for (lane, process) in layout.lanes.iter().enumerate() {
         let class = if layout.culprit().lane == lane { "culprit" } else { "process" };
-        let y = lane_top(lane) + LABEL_HEIGHT + 13;
+        let y = lane_top(lane) + LABEL_HEIGHT + NAME_BASELINE;
         svg.put(format_args!("<text class=\"{class}\" x=\"{right}\" y=\"{y}\">process {process}</text>"));
     }
     svg.put(format_args!("</svg>"));
@@ -97,6 +104,7 @@ fn timeline_svg(layout: &Layout<'_>) -> String {
     let mut svg = Markup(String::new());
     svg.put(format_args!("<svg id=\"body\" width=\"{width}\" height=\"{height}\">"));
 
+    // A band highlights the time during which the failing operation was open.
     let culprit = layout.culprit();
     let from = column_x(culprit.from);
     let to = column_x(culprit.to.unwrap_or(layout.width));
@@ -110,6 +118,7 @@ fn timeline_svg(layout: &Layout<'_>) -> String {
         svg.put(format_args!("<line class=\"lane\" x1=\"0\" y1=\"{y}\" x2=\"{width}\" y2=\"{y}\"/>"));
     }
 
+    // A line drops from the strip of states to each linearization point, and to the violation.
     draw_states(layout, &mut svg);
     for (index, column) in &layout.points {
         let x = column_x(*column);
@@ -122,6 +131,8 @@ fn timeline_svg(layout: &Layout<'_>) -> String {
     for (index, bar) in layout.bars.iter().enumerate() {
         draw_operation(layout, index, bar, &mut svg);
     }
+
+    // Each linearization point is a circle with its number.
     for (index, column) in &layout.points {
         let Some(place) = &layout.explanation.operations[*index].place else { continue };
         let x = column_x(*column);
@@ -153,16 +164,16 @@ fn draw_states(layout: &Layout<'_>, svg: &mut Markup) {
         ));
     }
     if !layout.strip.is_empty() {
-        draw_cross(column_x(end), 18, svg);
+        draw_cross(column_x(end), STRIP_MIDDLE, svg);
     }
 }
 
 /// Draws the cross that marks the violation.
 fn draw_cross(x: usize, y: usize, svg: &mut Markup) {
-    let left = x.saturating_sub(4);
-    let right = x + 4;
-    let up = y - 4;
-    let down = y + 4;
+    let left = x.saturating_sub(CROSS_RADIUS);
+    let right = x + CROSS_RADIUS;
+    let up = y - CROSS_RADIUS;
+    let down = y + CROSS_RADIUS;
     svg.put(format_args!(
         "<g class=\"end\"><circle cx=\"{x}\" cy=\"{y}\" r=\"10\"/>\
          <path d=\"M{left} {up}L{right} {down}M{right} {up}L{left} {down}\"/></g>"
@@ -205,6 +216,7 @@ fn draw_operation(layout: &Layout<'_>, index: usize, bar: &Bar, svg: &mut Markup
         escaped(&bar.label)
     ));
 
+    // An operation that is still open ends with an arrowhead.
     if bar.to.is_none() {
         let up = middle - 7;
         let down = middle + 7;
@@ -278,21 +290,20 @@ fn write_legend(explanation: &Explanation, html: &mut Markup) {
             .any(|(index, shown)| index != explanation.culprit && wanted(shown))
     };
 
-    let entries = [
-        (true, "culprit", "", "the operation that cannot be linearized"),
-        (true, "band", "", "while it was open"),
-        (
-            has(&|shown| shown.place.is_some()),
-            "point",
-            "1",
-            "its position in a linearization of the earlier operations",
-        ),
-        (has(&|shown| shown.place.is_some()), "state", "", "the object's state at that point"),
-        (has(&|shown| shown.place.is_none()), "waiting", "", "open, and not linearized yet"),
-        (has(&|shown| shown.returned.is_none()), "endless", "", "pending: its outcome is unknown"),
-    ];
-    for (_, class, text, description) in entries.into_iter().filter(|(is_used, ..)| *is_used) {
+    let mut entry = |class: &str, text: &str, description: &str| {
         html.put(format_args!("<span class=\"swatch {class}\">{text}</span><span>{description}</span>"));
+    };
+    entry("culprit", "", "the operation that cannot be linearized");
+    entry("band", "", "while it was open");
+    if has(&|shown| shown.place.is_some()) {
+        entry("point", "1", "its position in a linearization of the earlier operations");
+        entry("state", "", "the object's state at that point");
+    }
+    if has(&|shown| shown.place.is_none()) {
+        entry("waiting", "", "open, and not linearized yet");
+    }
+    if has(&|shown| shown.returned.is_none()) {
+        entry("endless", "", "pending: its outcome is unknown");
     }
     html.put(format_args!("</div><p></p><p>Time runs to the right, not to scale. Click an operation, or <kbd>←</kbd> <kbd>→</kbd>; <kbd>v</kbd> the red one; <kbd>Esc</kbd> back here.</p>"));
 }

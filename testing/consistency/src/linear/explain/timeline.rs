@@ -28,6 +28,7 @@ impl Timeline<'_> {
     }
 }
 
+/// The width of the column with the names of the processes, including two spaces after them.
 fn name_width(layout: &Layout<'_>) -> usize {
     layout.lanes.iter().map(|process| format!("process {process}").len()).max().unwrap_or(0) + 2
 }
@@ -52,12 +53,9 @@ impl fmt::Display for Timeline<'_> {
             let mut bars = Line::blank(layout.width);
             for (index, bar) in layout.bars.iter().enumerate().filter(|(_, bar)| bar.lane == lane) {
                 labels.put(bar.from, &bar.label);
-                bars.draw_bar(
-                    bar,
-                    layout.width,
-                    index == self.0.culprit,
-                    self.0.operations[index].returned.is_none(),
-                );
+                let is_culprit = index == self.0.culprit;
+                let is_pending = self.0.operations[index].returned.is_none();
+                bars.draw_bar(bar, layout.width, is_culprit, is_pending);
             }
             for (index, x) in &layout.points {
                 let Some(place) = &self.0.operations[*index].place else { continue };

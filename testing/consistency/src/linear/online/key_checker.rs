@@ -88,6 +88,7 @@ struct Replay<'a, S: Nondeterministic> {
 }
 
 impl<S: Nondeterministic> KeyChecker<S> {
+    /// Starts with an object that is in one of these states.
     pub(crate) fn new(states: Vec<S::State>) -> Self {
         let configuration = |state| Configuration { linearized: Vec::new(), state };
         Self {
@@ -178,7 +179,8 @@ impl<S: Nondeterministic> KeyChecker<S> {
 }
 
 impl<S: Nondeterministic> Replay<'_, S> {
-    /// Processes the events that follow a checkpoint, and updates the later checkpoints.
+    /// Processes the events that follow a checkpoint, and updates the later checkpoints. Returns the new
+    /// frontier, or the verdict if the events are not known to be linearizable.
     fn run<'e>(
         &self,
         start: Checkpoint<S::State>,
@@ -226,6 +228,7 @@ impl<S: Nondeterministic> Replay<'_, S> {
         configurations: Vec<Configuration<S::State>>,
         open: &[OpId],
     ) -> Result<Vec<Configuration<S::State>>, Standing> {
+        // This is also the queue of the breadth-first search.
         let mut visited = ConfigurationSet::default();
         for configuration in configurations {
             visited.insert(configuration);

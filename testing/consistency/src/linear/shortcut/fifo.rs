@@ -19,8 +19,10 @@ use super::container::{Contents, Interval, OPEN};
 /// A value, or a take that found nothing.
 #[derive(Clone, Copy, Debug)]
 struct Item {
+    /// The call that puts the value.
     put: Option<usize>,
     put_interval: Interval,
+    /// The call that takes it.
     take: Option<usize>,
     take_interval: Interval,
 }
@@ -34,7 +36,8 @@ pub(crate) fn linearize(contents: &Contents) -> Option<Vec<usize>> {
     let queue_order = sort_topologically(&items)?;
 
     // Each call takes effect as early as its interval and the earlier items allow. At the same instant, the
-    // calls have the order of their items, and a put precedes its take.
+    // calls have the order of their items, and a put precedes its take. So a point is
+    // `(instant, rank, is_take, call)`.
     let mut points = Vec::with_capacity(items.len() * 2);
     let mut put_instant = 0;
     let mut take_instant = 0;
@@ -91,6 +94,7 @@ fn sort_topologically(items: &[Item]) -> Option<Vec<usize>> {
         IntervalOrder::new(items.iter().map(|item| item.take_interval).collect()),
     ];
     // An item is ready when it is minimal in both orders.
+    // `minimal_in` counts these orders for each item.
     let mut minimal_in = vec![0_u8; items.len()];
     let mut ready = Vec::new();
 

@@ -48,7 +48,8 @@ impl MaxTree {
             from /= 2;
             to /= 2;
         }
-        (best.0 > 0).then_some(best)
+        let (score, _) = best;
+        (score > 0).then_some(best)
     }
 }
 
@@ -62,7 +63,7 @@ pub(super) struct CoverageTree {
 #[derive(Clone, Copy, Debug, Default)]
 struct Node {
     /// How many spans are stored at this node. They cover its whole range.
-    whole: i32,
+    span_count: i32,
     /// The smallest and the largest count that the spans stored below this node give a position.
     min_below: i32,
     max_below: i32,
@@ -80,12 +81,12 @@ impl CoverageTree {
         let mut right = self.leaf_count + range.end;
         while left < right {
             if left % 2 == 1 {
-                self.nodes[left].whole += count;
+                self.nodes[left].span_count += count;
                 left += 1;
             }
             if right % 2 == 1 {
                 right -= 1;
-                self.nodes[right].whole += count;
+                self.nodes[right].span_count += count;
             }
             left /= 2;
             right /= 2;
@@ -101,8 +102,10 @@ impl CoverageTree {
             node /= 2;
             let left = self.nodes[node * 2];
             let right = self.nodes[node * 2 + 1];
-            self.nodes[node].min_below = (left.whole + left.min_below).min(right.whole + right.min_below);
-            self.nodes[node].max_below = (left.whole + left.max_below).max(right.whole + right.max_below);
+            self.nodes[node].min_below =
+                (left.span_count + left.min_below).min(right.span_count + right.min_below);
+            self.nodes[node].max_below =
+                (left.span_count + left.max_below).max(right.span_count + right.max_below);
         }
     }
 
@@ -126,7 +129,7 @@ impl CoverageTree {
         while !self.has_match(node, above, is_covered) {
             while node % 2 == 1 {
                 node /= 2;
-                above -= self.nodes[node].whole;
+                above -= self.nodes[node].span_count;
                 if node <= 1 {
                     return None;
                 }
@@ -135,7 +138,7 @@ impl CoverageTree {
         }
 
         while node < self.leaf_count {
-            above += self.nodes[node].whole;
+            above += self.nodes[node].span_count;
             node *= 2;
             if !self.has_match(node, above, is_covered) {
                 node += 1;
@@ -149,7 +152,7 @@ impl CoverageTree {
         let mut count = 0;
         while node > 1 {
             node /= 2;
-            count += self.nodes[node].whole;
+            count += self.nodes[node].span_count;
         }
         count
     }
@@ -157,7 +160,7 @@ impl CoverageTree {
     /// Whether a position below this node is covered, or is not. `above` is its
     /// [`count_above`](Self::count_above).
     fn has_match(&self, node: usize, above: i32, is_covered: bool) -> bool {
-        let Node { whole, min_below, max_below } = self.nodes[node];
-        if is_covered { above + whole + max_below > 0 } else { above + whole + min_below == 0 }
+        let Node { span_count, min_below, max_below } = self.nodes[node];
+        if is_covered { above + span_count + max_below > 0 } else { above + span_count + min_below == 0 }
     }
 }

@@ -104,8 +104,8 @@ struct Timeline {
     segments_of: Vec<Range<usize>>,
     /// How many remaining elements are present in each segment.
     coverage: CoverageTree,
-    /// The elements whose push is not yet known to start before their run. The earliest push has the highest
-    /// score.
+    /// The elements whose push is not yet known to start before their [run](Self::for_each_run). The earliest
+    /// push has the highest score.
     push_candidates: MaxTree,
     /// The other remaining elements. The score is the end of the pop.
     pop_candidates: MaxTree,
@@ -163,7 +163,8 @@ impl Timeline {
         tasks.into_iter().rev().map(|(_, task)| task).collect()
     }
 
-    /// Visits the maximal runs of segments in which some remaining element is present.
+    /// Visits each *run*, which is a maximal range of segments in each of which a remaining element is
+    /// present.
     fn for_each_run(&self, mut segments: Range<usize>, mut visit: impl FnMut(Range<usize>)) {
         while let Some(start) =
             self.coverage.next_covered(segments.start).filter(|start| *start < segments.end)

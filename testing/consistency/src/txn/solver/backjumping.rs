@@ -40,6 +40,7 @@ pub(super) enum Progress {
 #[derive(Clone, Copy, Debug)]
 struct Decision {
     pair: Pair,
+    /// The value of [`Backjumping::cursor`].
     cursor: usize,
     checkpoint: Checkpoint,
 }

@@ -151,7 +151,8 @@ impl EndedSessions {
         self.0.iter().flatten().copied()
     }
 
-    /// Inserts a session before the first entry that is empty or older, and drops the last entry.
+    /// Inserts a session before the first entry that is empty or older, and drops the last entry. An empty
+    /// entry compares as less than any session.
     fn insert(&mut self, session: EndedSession) {
         let new = Some(session);
         if self.0.contains(&new) {

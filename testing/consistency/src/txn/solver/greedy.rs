@@ -131,6 +131,7 @@ impl<'a> Scheduler<'a> {
         for &key in polygraph.writes.of(txn) {
             let state = &self.keys[key];
             if is_commit {
+                // The transaction does not wait for its own read.
                 let is_reader =
                     is_start && polygraph.read_of(txn, key).is_some_and(|read| read.version == state.version);
                 let has_other_readers = state.remaining_readers > u32::from(is_reader);

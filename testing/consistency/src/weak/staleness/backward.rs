@@ -43,6 +43,7 @@ pub(super) struct BackwardSearch {
     /// One more than the largest number of writes that were placed between a read and its write.
     largest_k: usize,
 
+    /// The undo log.
     trail: Vec<Change>,
     frames: Vec<Frame>,
 }
@@ -158,6 +159,7 @@ impl BackwardSearch {
     /// Returns whether there is a k-atomic order, or `None` if the steps did not suffice.
     fn run(&mut self, steps: &mut u64) -> Option<bool> {
         while let Some(last_to_begin) = self.unplaced_writes.last() {
+            // No write is required, so the search never backtracks beyond this point.
             if self.counts.required_and_unplaced == 0 {
                 self.frames.clear();
                 self.trail.clear();
@@ -184,6 +186,7 @@ impl BackwardSearch {
         let last_begin = self.writes[last_to_begin].begin;
         let can_be_last = |write: WriteId| self.writes[write].end > last_begin;
 
+        // If the oldest required write has reached its deadline, it is the only choice.
         while let Some(&oldest) = self.required.get(self.counts.required_and_placed) {
             if self.writes[oldest].is_placed {
                 self.counts.required_and_placed += 1;
