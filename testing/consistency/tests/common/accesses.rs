@@ -1,4 +1,7 @@
-//! Histories of registers, and the weaker models by their definitions.
+//! Histories of registers, and brute-force oracles for the models that are weaker than linearizability.
+//!
+//! A program is the list of the operations of one process. The causal models are those of Bouajjani et al.
+//! (POPL 2017): causal consistency (CC), causal convergence (CCv) and causal memory (CM).
 
 use quorate_consistency::{
     CausalModel, Guarantee, Guarantees, History, HistoryBuilder,
@@ -11,6 +14,7 @@ pub type Accesses = History<Access<char, u8>, RegisterRet<u8>>;
 
 pub const SPEC: Registers<char, u8> = Registers::new(0);
 pub const NEVER_WRITTEN: u8 = 99;
+const KEYS: [char; 3] = ['x', 'y', 'z'];
 
 /// A write of a value, or a read that returns it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,8 +78,7 @@ fn ret(step: Step) -> RegisterRet<u8> {
 }
 
 /// Visits every history of processes with these numbers of operations, on two keys. Each write has its own
-/// value.
-/// Each read returns the initial value, one that is written to its key, or one that is never written.
+/// value. Each read returns the initial value, one that is written to its key, or one that is never written.
 pub fn for_every_history(sizes: &[usize], mut visit: impl FnMut(&[Vec<Step>])) {
     let count: usize = sizes.iter().sum();
     for kinds in 0..4_usize.pow(count as u32) {
@@ -83,7 +86,7 @@ pub fn for_every_history(sizes: &[usize], mut visit: impl FnMut(&[Vec<Step>])) {
         let mut steps = Vec::new();
         for index in 0..count {
             let digit = kinds / 4_usize.pow(index as u32) % 4;
-            steps.push(Step { is_write: digit < 2, key: ['x', 'y'][digit % 2], value: index as u8 + 1 });
+            steps.push(Step { is_write: digit < 2, key: KEYS[digit % 2], value: index as u8 + 1 });
         }
 
         let possible_values = |step: &Step| -> Vec<u8> {
@@ -121,7 +124,7 @@ pub fn random_programs(rng: &mut Rng, processes: usize, operations: usize, keys:
     let mut steps = Vec::new();
     let mut process_of = Vec::new();
     for index in 0..operations {
-        let key = ['x', 'y', 'z'][rng.below(keys)];
+        let key = KEYS[rng.below(keys)];
         process_of.push(rng.below(processes));
         steps.push(Step { is_write: rng.chance(45), key, value: index as u8 + 1 });
     }
@@ -140,7 +143,7 @@ pub fn random_programs(rng: &mut Rng, processes: usize, operations: usize, keys:
 
 /// A write that is replicated to the other processes.
 #[derive(Clone)]
-struct Sent {
+struct SentWrite {
     key: char,
     value: u8,
     /// How many writes of each process its writer had applied.
@@ -163,27 +166,33 @@ pub fn simulate_replicas(
     processes: usize,
     operations: usize,
 ) -> Vec<Vec<Step>> {
-    let mut sent: Vec<Vec<Sent>> = vec![Vec::new(); processes];
+    let mut sent: Vec<Vec<SentWrite>> = vec![Vec::new(); processes];
+    // For each process, how many writes of each process it has applied.
     let mut seen = vec![vec![0; processes]; processes];
+    // For each process, the writes that it has applied, in their order.
     let mut arrived: Vec<Vec<Dot>> = vec![Vec::new(); processes];
     let mut steps = vec![Vec::new(); processes];
+
     for number in 0..operations {
         let process = rng.below(processes);
+
+        // The process first receives a few writes.
         for _ in 0..rng.below(4) {
             let from = rng.below(processes);
-            let Some(Sent { clock: past, .. }) = sent[from].get(seen[process][from]) else { continue };
+            let Some(SentWrite { clock: past, .. }) = sent[from].get(seen[process][from]) else { continue };
             let is_ready = past.iter().zip(&seen[process]).all(|(past, seen)| past <= seen);
-            if from != process && (model == CausalModel::Pram || is_ready) {
+            let is_deliverable = model == CausalModel::Pram || is_ready;
+            if from != process && is_deliverable {
                 arrived[process].push(Dot { process: from, sequence: seen[process][from] });
                 seen[process][from] += 1;
             }
         }
 
-        let key = *rng.pick(&['x', 'y', 'z']);
+        let key = *rng.pick(&KEYS);
         if rng.chance(40) {
             let value = number as u8 + 1;
             arrived[process].push(Dot { process, sequence: sent[process].len() });
-            sent[process].push(Sent { key, value, clock: seen[process].clone() });
+            sent[process].push(SentWrite { key, value, clock: seen[process].clone() });
             seen[process][process] += 1;
             steps[process].push(Step { is_write: true, key, value });
             continue;
@@ -205,210 +214,247 @@ pub fn simulate_replicas(
     steps
 }
 
+/// A set of operations, with one bit for the index of each.
+pub type OpSet = u16;
+
+/// A strict partial order, as the set of the predecessors of each operation.
+pub type Predecessors = [OpSet];
+
+const fn singleton(index: usize) -> OpSet {
+    1 << index
+}
+
+const fn contains(set: OpSet, index: usize) -> bool {
+    set & singleton(index) != 0
+}
+
+const fn is_subset(set: OpSet, superset: OpSet) -> bool {
+    set & !superset == 0
+}
+
 /// Checks session guarantees by a definition that tries every order of all writes: one order for each read of
 /// a session, or with monotonic reads one for all of them.
 pub fn session_oracle(oracle: &Oracle, guarantees: Guarantees) -> bool {
     let steps = &oracle.steps;
     let process_of = &oracle.process_of;
-    let write = |index: usize| steps[index].is_write;
+    let is_write = |index: usize| steps[index].is_write;
+    let reads_of =
+        |process: usize| oracle.set_where(|index| !is_write(index) && process_of[index] == process);
     let source = |read: usize| (0..oracle.len()).find(|index| steps[*index].is_source_of(steps[read]));
-    let must_precede = |one: usize, other: usize, process: usize| {
-        let is_own = process_of[one] == process_of[other] && one < other;
-        let has = |guarantee| guarantees.has(guarantee);
-        match (write(one), write(other)) {
+
+    // Whether `first` must come before `second` in an order that explains reads of `process`.
+    let must_precede = |first: usize, second: usize, process: usize| {
+        let is_program_order = process_of[first] == process_of[second] && first < second;
+        let is_ordered_by = |guarantee| is_program_order && guarantees.has(guarantee);
+        match (is_write(first), is_write(second)) {
             (true, true) => {
-                let follows = (0..other).any(|read| {
-                    process_of[read] == process_of[other] && !write(read) && source(read) == Some(one)
-                });
-                is_own && has(Guarantee::MonotonicWrites) || follows && has(Guarantee::WritesFollowReads)
+                let writer_reads = reads_of(process_of[second]);
+                let was_read =
+                    (0..second).any(|read| contains(writer_reads, read) && source(read) == Some(first));
+                let follows_read = was_read && guarantees.has(Guarantee::WritesFollowReads);
+                is_ordered_by(Guarantee::MonotonicWrites) || follows_read
             }
-            (true, false) => is_own && has(Guarantee::ReadYourWrites) || source(other) == Some(one),
-            (false, true) => is_own && process_of[one] == process,
-            (false, false) => is_own && has(Guarantee::MonotonicReads),
+            (true, false) => is_ordered_by(Guarantee::ReadYourWrites) || source(second) == Some(first),
+            (false, true) => is_program_order && process_of[first] == process,
+            (false, false) => is_ordered_by(Guarantee::MonotonicReads),
         }
     };
 
-    let holds = |process: usize, reads: u16| {
-        let members = reads | oracle.set_where(write);
-        let before: Vec<_> = (0..oracle.len())
-            .map(|index| oracle.set_where(|one| one != index && must_precede(one, index, process)))
-            .collect();
-        oracle.has_order(members, &before, reads)
-    };
-    (0..oracle.len()).filter(|index| !write(*index)).all(|read| {
+    (0..oracle.len()).filter(|index| !is_write(*index)).all(|read| {
         let process = process_of[read];
-        let all = oracle.set_where(|index| !write(index) && process_of[index] == process);
-        holds(process, if guarantees.has(Guarantee::MonotonicReads) { all } else { 1 << read })
+        let reads =
+            if guarantees.has(Guarantee::MonotonicReads) { reads_of(process) } else { singleton(read) };
+        let order: Vec<_> = (0..oracle.len())
+            .map(|second| oracle.set_where(|first| first != second && must_precede(first, second, process)))
+            .collect();
+        oracle.has_legal_order(reads | oracle.set_where(is_write), &order, reads)
     })
 }
 
-/// Decides what a model allows by definitions that try all orders of a few operations. A set of operations is
-/// a bit set.
+/// Decides what a model allows by definitions that try all orders of a few operations.
 pub struct Oracle {
-    pub steps: Vec<Step>,
-    pub process_of: Vec<usize>,
+    /// The operations of all processes, one program after the other.
+    steps: Vec<Step>,
+    process_of: Vec<usize>,
 }
 
 impl Oracle {
-    pub fn new(processes: &[Vec<Step>]) -> Self {
+    pub fn new(programs: &[Vec<Step>]) -> Self {
         let process_of =
-            processes.iter().enumerate().flat_map(|(index, steps)| steps.iter().map(move |_| index));
-        Self { steps: processes.iter().flatten().copied().collect(), process_of: process_of.collect() }
+            programs.iter().enumerate().flat_map(|(process, steps)| steps.iter().map(move |_| process));
+        Self { steps: programs.iter().flatten().copied().collect(), process_of: process_of.collect() }
     }
 
-    pub fn len(&self) -> usize {
-        self.steps.len()
+    pub fn is_sequential(&self) -> bool {
+        self.has_legal_order(self.all(), &self.program_order(), self.all())
     }
 
-    /// For each operation, the earlier ones of its process.
-    pub fn program_order(&self) -> Vec<u16> {
-        let before = |index: usize| {
-            (0..index)
-                .filter(|other| self.process_of[*other] == self.process_of[index])
-                .fold(0, |set, index| set | 1 << index)
-        };
-        (0..self.len()).map(before).collect()
+    /// Whether the model holds with one of these causal orders. Only those that contain the program order
+    /// count.
+    pub fn holds_with_any_order(&self, model: CausalModel, orders: &[Vec<OpSet>]) -> bool {
+        let program_order = self.program_order();
+        orders.iter().any(|order| {
+            let contains_program_order =
+                (0..self.len()).all(|index| is_subset(program_order[index], order[index]));
+            contains_program_order && self.holds_with_order(model, order)
+        })
     }
 
-    /// Whether these operations have an order that agrees with `before`, and in which each of the reads in
-    /// `seen` is legal.
-    pub fn has_order(&self, members: u16, before: &[u16], seen: u16) -> bool {
-        self.extend_order(members, before, seen, [0; 3])
-    }
-
-    fn extend_order(&self, remaining: u16, before: &[u16], seen: u16, state: [u8; 3]) -> bool {
-        if remaining == 0 {
-            return true;
+    /// Whether the model holds with the smallest causal order. If any order satisfies the model, this one
+    /// does.
+    pub fn holds_with_least_order(&self, model: CausalModel) -> bool {
+        if model == CausalModel::Pram {
+            self.is_pram()
+        } else {
+            self.least_causal_order().is_some_and(|past| self.holds_with_order(model, &past))
         }
-        (0..self.len()).filter(|index| remaining >> index & 1 == 1 && before[*index] & remaining == 0).any(
-            |index| {
-                let Step { is_write, key, value } = self.steps[index];
-                let key_index = key as usize - 'x' as usize;
-                let mut next = state;
-                if is_write {
-                    next[key_index] = value;
-                } else if seen >> index & 1 == 1 && state[key_index] != value {
-                    return false;
-                }
-                self.extend_order(remaining & !(1 << index), before, seen, next)
-            },
-        )
     }
 
-    pub fn all(&self) -> u16 {
-        (1 << self.len()) - 1
+    /// Checks the condition of Bouajjani et al. (§3) for one causal order.
+    fn holds_with_order(&self, model: CausalModel, past: &Predecessors) -> bool {
+        // Whether each operation and its causal past can be ordered so that the `checked` reads are legal.
+        let is_each_explained = |checked: &dyn Fn(usize) -> OpSet, order: &Predecessors| {
+            (0..self.len())
+                .all(|index| self.has_legal_order(past[index] | singleton(index), order, checked(index)))
+        };
+
+        match model {
+            CausalModel::Pram => self.is_pram(),
+            CausalModel::Causal => is_each_explained(&singleton, past),
+            CausalModel::CausalMemory => {
+                let program_order = self.program_order();
+                is_each_explained(&|index| program_order[index] | singleton(index), past)
+            }
+            CausalModel::CausalConvergent => {
+                self.any_total_order(past, &|order| is_each_explained(&singleton, order))
+            }
+        }
     }
 
-    pub fn set_where(&self, predicate: impl Fn(usize) -> bool) -> u16 {
-        (0..self.len()).filter(|index| predicate(*index)).fold(0, |set, index| set | 1 << index)
-    }
-
-    pub fn sequential(&self) -> bool {
-        self.has_order(self.all(), &self.program_order(), self.all())
-    }
-
-    /// Whether each process has an order of all writes and its own reads.
-    pub fn pram(&self) -> bool {
+    /// Whether each process has a legal order of all writes and its own reads.
+    fn is_pram(&self) -> bool {
         let order = self.program_order();
         self.process_of.iter().all(|process| {
             let view =
                 self.set_where(|index| self.steps[index].is_write || self.process_of[index] == *process);
-            self.has_order(view, &order, view)
+            self.has_legal_order(view, &order, view)
         })
     }
 
-    /// The smallest causal order; `None` if it has a cycle.
-    pub fn least_causal_order(&self) -> Option<Vec<u16>> {
+    fn program_order(&self) -> Vec<OpSet> {
+        let predecessors = |index: usize| {
+            self.set_where(|other| other < index && self.process_of[other] == self.process_of[index])
+        };
+        (0..self.len()).map(predecessors).collect()
+    }
+
+    /// The transitive closure of the program order and the reads-from relation; `None` if it has a cycle.
+    fn least_causal_order(&self) -> Option<Vec<OpSet>> {
         let mut past = self.program_order();
         for (index, step) in self.steps.iter().enumerate().filter(|(_, step)| !step.is_write) {
             past[index] |= self.set_where(|write| self.steps[write].is_source_of(*step));
         }
-        for _ in 0..self.len() {
-            let before = past.clone();
-            for set in &mut past {
-                *set |= (0..self.len())
-                    .filter(|index| *set >> index & 1 == 1)
-                    .fold(0, |all, index| all | before[index]);
-            }
-        }
-        (0..self.len()).all(|index| past[index] >> index & 1 == 0).then_some(past)
-    }
 
-    /// Like [`Self::causal`], with only the smallest causal order. If any order satisfies the model, this one
-    /// does.
-    pub fn holds_with_least_order(&self, model: CausalModel) -> bool {
-        if model == CausalModel::Pram {
-            self.pram()
-        } else {
-            self.least_causal_order().is_some_and(|past| self.causal_by(model, &past))
-        }
-    }
-
-    /// Bouajjani et al., POPL 2017, §3: checks the condition for one given strict partial order.
-    fn causal_by(&self, model: CausalModel, past: &[u16]) -> bool {
-        let program = self.program_order();
-        let each = |seen: &dyn Fn(usize) -> u16, order: &[u16]| {
-            (0..self.len()).all(|index| self.has_order(past[index] | 1 << index, order, seen(index)))
-        };
-        match model {
-            CausalModel::Pram => self.pram(),
-            CausalModel::Causal => each(&|index| 1 << index, past),
-            CausalModel::CausalMemory => each(&|index| program[index] | 1 << index, past),
-            CausalModel::CausalConvergent => {
-                self.total_orders(past, &mut |order| each(&|index| 1 << index, order))
-            }
-        }
-    }
-
-    /// Whether some total order that agrees with `past` satisfies the condition.
-    fn total_orders(&self, past: &[u16], holds: &mut dyn FnMut(&[u16]) -> bool) -> bool {
-        let mut work = vec![(0_u16, vec![0_u16; self.len()])];
-        while let Some((done, order)) = work.pop() {
-            if done == self.all() {
-                if holds(&order) {
-                    return true;
+        // This is Warshall's algorithm.
+        for middle in 0..self.len() {
+            for index in 0..self.len() {
+                if contains(past[index], middle) {
+                    past[index] |= past[middle];
                 }
-                continue;
             }
-            for index in (0..self.len()).filter(|index| done >> index & 1 == 0 && past[*index] & !done == 0) {
-                let mut order = order.clone();
-                order[index] = done;
-                work.push((done | 1 << index, order));
+        }
+
+        let has_cycle = (0..self.len()).any(|index| contains(past[index], index));
+        if has_cycle { None } else { Some(past) }
+    }
+
+    /// Whether `members` have a total order that extends `order`, and in which each read in `checked` returns
+    /// the last written value.
+    fn has_legal_order(&self, members: OpSet, order: &Predecessors, checked: OpSet) -> bool {
+        self.has_legal_order_from([0; KEYS.len()], members, order, checked)
+    }
+
+    /// Like [`Self::has_legal_order`], for registers that hold `values`.
+    fn has_legal_order_from(
+        &self,
+        values: [u8; KEYS.len()],
+        remaining: OpSet,
+        order: &Predecessors,
+        checked: OpSet,
+    ) -> bool {
+        if remaining == 0 {
+            return true;
+        }
+
+        let may_be_next = |index: &usize| contains(remaining, *index) && order[*index] & remaining == 0;
+        (0..self.len()).filter(may_be_next).any(|index| {
+            let Step { is_write, key, value } = self.steps[index];
+            let key_index = key as usize - KEYS[0] as usize;
+            let mut next_values = values;
+            if is_write {
+                next_values[key_index] = value;
+            } else if contains(checked, index) && values[key_index] != value {
+                return false;
+            }
+            self.has_legal_order_from(next_values, remaining & !singleton(index), order, checked)
+        })
+    }
+
+    /// Whether some total order that extends `past` satisfies the condition.
+    fn any_total_order(&self, past: &Predecessors, condition: &dyn Fn(&Predecessors) -> bool) -> bool {
+        let mut stack = vec![(0, vec![0; self.len()])];
+        while let Some((placed, order)) = stack.pop() {
+            if placed == self.all() && condition(&order) {
+                return true;
+            }
+            for index in 0..self.len() {
+                if !contains(placed, index) && is_subset(past[index], placed) {
+                    let mut order = order.clone();
+                    order[index] = placed;
+                    stack.push((placed | singleton(index), order));
+                }
             }
         }
         false
     }
 
-    pub fn causal(&self, model: CausalModel, orders: &[Vec<u16>]) -> bool {
-        let program = self.program_order();
-        let extends = |order: &&Vec<u16>| program.iter().zip(*order).all(|(own, order)| own & !order == 0);
-        orders.iter().filter(extends).any(|order| self.causal_by(model, order))
+    fn len(&self) -> usize {
+        self.steps.len()
+    }
+
+    fn all(&self) -> OpSet {
+        (1 << self.len()) - 1
+    }
+
+    fn set_where(&self, predicate: impl Fn(usize) -> bool) -> OpSet {
+        (0..self.len()).filter(|index| predicate(*index)).fold(0, |set, index| set | singleton(index))
     }
 }
 
-/// All strict partial orders of this many operations: for each operation, the earlier ones.
-pub fn partial_orders(count: usize) -> Vec<Vec<u16>> {
+/// All strict partial orders of this many operations, each as [`Predecessors`].
+pub fn partial_orders(count: usize) -> Vec<Vec<OpSet>> {
     let pairs: Vec<(usize, usize)> = (0..count)
-        .flat_map(|one| (0..count).map(move |other| (one, other)))
-        .filter(|(a, b)| a != b)
+        .flat_map(|first| (0..count).map(move |second| (first, second)))
+        .filter(|(first, second)| first != second)
         .collect();
-    let mut found = Vec::new();
-    for set in 0..1_u32 << pairs.len() {
-        let mut before = vec![0_u16; count];
-        for (number, (one, other)) in pairs.iter().enumerate() {
-            if set >> number & 1 == 1 {
-                before[*other] |= 1 << one;
+
+    // Each relation is a subset of the pairs, with one bit for each.
+    let mut orders = Vec::new();
+    for relation in 0..1_u32 << pairs.len() {
+        let mut predecessors = vec![0; count];
+        for (bit, (first, second)) in pairs.iter().enumerate() {
+            if relation >> bit & 1 == 1 {
+                predecessors[*second] |= singleton(*first);
             }
         }
 
-        let is_order = (0..count).all(|index| {
-            (0..count)
-                .filter(|other| before[index] >> other & 1 == 1)
-                .all(|other| before[other] >> index & 1 == 0 && before[other] & !before[index] == 0)
+        // No operation precedes itself, so a transitive relation has no cycle.
+        let is_transitive = pairs.iter().all(|(first, second)| {
+            !contains(predecessors[*second], *first) || is_subset(predecessors[*first], predecessors[*second])
         });
-        if is_order {
-            found.push(before);
+        if is_transitive {
+            orders.push(predecessors);
         }
     }
-    found
+    orders
 }

@@ -6,22 +6,26 @@ use quorate_consistency::{Event, Nondeterministic, spec::*};
 
 use super::{Domain, HistoryOf, Rng};
 
-/// Writes of a few values, or of different ones.
+/// A single register.
 #[derive(Clone, Copy, Debug)]
 pub struct Registers {
+    /// Whether each write has a value of its own. Otherwise there are only three values.
     pub unique: bool,
 }
+
 #[derive(Clone, Copy, Debug)]
 pub struct CasRegisters;
 #[derive(Clone, Copy, Debug)]
 pub struct MultiRegisters;
 #[derive(Clone, Copy, Debug)]
 pub struct Mutexes;
-/// Random sets, or ones that only grow, with different values.
+
 #[derive(Clone, Copy, Debug)]
 pub struct Sets {
+    /// Whether values are only added, and each only once.
     pub growing: bool,
 }
+
 #[derive(Clone, Copy, Debug)]
 pub struct Counters;
 #[derive(Clone, Copy, Debug)]
@@ -67,7 +71,7 @@ macro_rules! for_every_domain {
 #[allow(unused_imports, reason = "each test file uses its own part")]
 pub(crate) use for_every_domain;
 
-fn small(rng: &mut Rng, bound: u8) -> u8 {
+fn random_below(rng: &mut Rng, bound: u8) -> u8 {
     u8::try_from(rng.below(bound.into())).unwrap()
 }
 
@@ -77,7 +81,7 @@ impl Domain for Registers {
         Register { initial: 0 }
     }
     fn op(&self, rng: &mut Rng, nth: usize) -> RegisterOp<u8> {
-        let value = if self.unique { u8::try_from(1 + nth % 255).unwrap() } else { small(rng, 3) };
+        let value = if self.unique { u8::try_from(1 + nth % 255).unwrap() } else { random_below(rng, 3) };
         if rng.chance(50) { RegisterOp::Read } else { RegisterOp::Write(value) }
     }
 
@@ -101,8 +105,8 @@ impl Domain for CasRegisters {
     fn op(&self, rng: &mut Rng, _: usize) -> CasOp<u8> {
         match rng.below(3) {
             0 => CasOp::Read,
-            1 => CasOp::Write(small(rng, 3)),
-            _ => CasOp::Cas { from: small(rng, 3), to: small(rng, 3) },
+            1 => CasOp::Write(random_below(rng, 3)),
+            _ => CasOp::Cas { from: random_below(rng, 3), to: random_below(rng, 3) },
         }
     }
 
@@ -125,8 +129,8 @@ impl Domain for KeyedRegisters {
         quorate_consistency::spec::Registers::new(0)
     }
     fn op(&self, rng: &mut Rng, _: usize) -> Access<u8, u8> {
-        let key = small(rng, 2);
-        if rng.chance(50) { Access::Read(key) } else { Access::Write(key, small(rng, 3)) }
+        let key = random_below(rng, 2);
+        if rng.chance(50) { Access::Read(key) } else { Access::Write(key, random_below(rng, 3)) }
     }
 
     fn rets(&self, op: &Access<u8, u8>, _: usize) -> Vec<RegisterRet<u8>> {
@@ -145,21 +149,23 @@ impl Domain for MultiRegisters {
     fn op(&self, rng: &mut Rng, _: usize) -> Vec<Access<u8, u8>> {
         (0..=rng.below(2))
             .map(|_| {
-                let key = small(rng, 2);
-                if rng.chance(50) { Access::Read(key) } else { Access::Write(key, small(rng, 2)) }
+                let key = random_below(rng, 2);
+                if rng.chance(50) { Access::Read(key) } else { Access::Write(key, random_below(rng, 2)) }
             })
             .collect()
     }
 
     fn rets(&self, op: &Vec<Access<u8, u8>>, _: usize) -> Vec<Vec<Option<u8>>> {
-        let mut rets = vec![vec![]];
+        // Every combination of results, with one result for each read.
+        let mut rets: Vec<Vec<Option<u8>>> = vec![vec![]];
         for _ in op.iter().filter(|access| matches!(access, Access::Read(_))) {
-            rets = rets
-                .into_iter()
-                .flat_map(|ret: Vec<Option<u8>>| {
-                    [None, Some(0), Some(1)].map(|value| ret.iter().copied().chain([value]).collect())
-                })
-                .collect();
+            let mut longer = Vec::new();
+            for ret in &rets {
+                for value in [None, Some(0), Some(1)] {
+                    longer.push([&ret[..], &[value]].concat());
+                }
+            }
+            rets = longer;
         }
         rets
     }
@@ -184,7 +190,7 @@ impl Domain for Sets {
         Set::new()
     }
     fn op(&self, rng: &mut Rng, nth: usize) -> SetOp<u8> {
-        let value = small(rng, 2);
+        let value = random_below(rng, 2);
         if self.growing {
             return if rng.chance(60) { SetOp::Add(u8::try_from(nth % 256).unwrap()) } else { SetOp::Read };
         }
@@ -250,7 +256,7 @@ impl Domain for Queues {
         FifoQueue::new()
     }
     fn op(&self, rng: &mut Rng, _: usize) -> QueueOp<u8> {
-        if rng.chance(50) { QueueOp::Enqueue(small(rng, 3)) } else { QueueOp::Dequeue }
+        if rng.chance(50) { QueueOp::Enqueue(random_below(rng, 3)) } else { QueueOp::Dequeue }
     }
     fn rets(&self, op: &QueueOp<u8>, _: usize) -> Vec<QueueRet<u8>> {
         match op {
@@ -279,7 +285,7 @@ impl Domain for Stacks {
         Stack::new()
     }
     fn op(&self, rng: &mut Rng, _: usize) -> StackOp<u8> {
-        if rng.chance(50) { StackOp::Push(small(rng, 3)) } else { StackOp::Pop }
+        if rng.chance(50) { StackOp::Push(random_below(rng, 3)) } else { StackOp::Pop }
     }
     fn rets(&self, op: &StackOp<u8>, _: usize) -> Vec<StackRet<u8>> {
         match op {
@@ -295,7 +301,7 @@ impl Domain for Kvs {
         Kv::new(None)
     }
     fn op(&self, rng: &mut Rng, _: usize) -> KvOp<u8> {
-        let key = small(rng, 2);
+        let key = random_below(rng, 2);
         let value = rng.pick(&["a", "b"]).to_string();
         match rng.below(9) {
             0..3 => KvOp::Get(key),
@@ -328,7 +334,7 @@ impl Domain for Lists {
         List::new()
     }
     fn op(&self, rng: &mut Rng, nth: usize) -> ListOp<u8, u8> {
-        let key = small(rng, 2);
+        let key = random_below(rng, 2);
         if rng.chance(50) { ListOp::Read(key) } else { ListOp::Append(key, u8::try_from(nth % 3).unwrap()) }
     }
 
@@ -352,7 +358,7 @@ impl Domain for Bags {
         Bag::new()
     }
     fn op(&self, rng: &mut Rng, _: usize) -> BagOp<u8> {
-        let value = small(rng, 2);
+        let value = random_below(rng, 2);
         match rng.below(3) {
             0 => BagOp::Add(value),
             1 => BagOp::Remove(value),
@@ -379,9 +385,9 @@ impl Domain for Logs {
         Log::new()
     }
     fn op(&self, rng: &mut Rng, _: usize) -> LogOp<u8, u8> {
-        let key = small(rng, 2);
+        let key = random_below(rng, 2);
         match rng.below(3) {
-            0 => LogOp::Append(key, small(rng, 2)),
+            0 => LogOp::Append(key, random_below(rng, 2)),
             1 => LogOp::Read(key, rng.below(3) as u64),
             _ => LogOp::Len(key),
         }
@@ -399,7 +405,7 @@ impl Domain for Logs {
     }
 }
 
-/// A hidden coin that is tossed. It is the only object here with random states.
+/// A hidden coin with three sides. It is the only nondeterministic object here: a toss may lead to any side.
 #[derive(Clone, Copy, Debug)]
 pub struct Coins;
 
@@ -414,7 +420,7 @@ pub enum CoinOp {
 
 impl Nondeterministic for Coin {
     type Op = CoinOp;
-    /// The visible side.
+    /// The side that a look sees. A toss returns `None`.
     type Ret = Option<u8>;
     type State = u8;
     type Key = ();
@@ -459,24 +465,30 @@ impl Domain for Coins {
     }
 }
 
-/// The number of an event's operation, and the event's `:type`, `:f` and `:value` as Jepsen writes them.
-pub fn jepsen_fields(
-    history: &HistoryOf<CasRegisters>,
-    event: Event,
-) -> (usize, &'static str, &'static str, String) {
+/// An event as Jepsen writes it. Each operation has a process of its own.
+pub struct JepsenFields {
+    pub process: usize,
+    /// The field `:type`.
+    pub kind: &'static str,
+    /// The name of the operation.
+    pub f: &'static str,
+    pub value: String,
+}
+
+pub fn jepsen_fields(history: &HistoryOf<CasRegisters>, event: Event) -> JepsenFields {
     let (Event::Call(id) | Event::Return(id)) = event;
     let operation = history.get(id).unwrap();
-    let (f, asked) = match &operation.op {
+    let (f, argument) = match &operation.op {
         CasOp::Read => ("read", "nil".to_owned()),
         CasOp::Write(value) => ("write", value.to_string()),
         CasOp::Cas { from, to } => ("cas", format!("[{from} {to}]")),
     };
 
     let (kind, value) = match (event, operation.ret()) {
-        (Event::Call(_), _) => ("invoke", asked),
+        (Event::Call(_), _) => ("invoke", argument),
         (Event::Return(_), Some(CasRet::Value(value))) => ("ok", value.to_string()),
-        (Event::Return(_), Some(CasRet::Swapped(false))) => ("fail", asked),
-        (Event::Return(_), _) => ("ok", asked),
+        (Event::Return(_), Some(CasRet::Swapped(false))) => ("fail", argument),
+        (Event::Return(_), _) => ("ok", argument),
     };
-    (id.index(), kind, f, value)
+    JepsenFields { process: id.index(), kind, f, value }
 }

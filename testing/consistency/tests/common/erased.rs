@@ -31,6 +31,7 @@ pub struct ErasedState(Rc<dyn AnyState>);
 #[derive(Clone)]
 pub struct ErasedKey(Rc<dyn AnyKey>);
 
+/// This trait and the next two are dyn-compatible forms of what values, states and keys must support.
 trait AnyValue: fmt::Debug {
     fn as_any(&self) -> &dyn Any;
 }
@@ -71,7 +72,7 @@ impl<T: fmt::Debug + Ord + Hash + 'static> AnyKey for T {
     }
 }
 
-/// Panics if the value belongs to another domain, which is a bug in the test.
+/// Downcasts a value. Panics if it belongs to another domain, which is a bug in the test.
 fn typed<T: 'static>(any: &dyn Any) -> &T {
     any.downcast_ref().unwrap()
 }
@@ -226,7 +227,7 @@ impl<S> Erasable for S where
 
 impl ErasedSpec {
     pub fn new(spec: impl Erasable) -> Self {
-        Self(Rc::new(Typed { spec, next: Cell::default() }))
+        Self(Rc::new(TypedSpec { spec, next: Cell::default() }))
     }
 }
 
@@ -274,13 +275,14 @@ trait AnySpec {
     fn decide(&self, key: &ErasedKey, calls: &[Call<'_, ErasedValue, ErasedValue>]) -> Option<Decision>;
 }
 
-struct Typed<S: Nondeterministic> {
+/// Wraps a specification. It downcasts the arguments of each call, and erases the types of the results.
+struct TypedSpec<S: Nondeterministic> {
     spec: S,
     /// A buffer for the states after a step.
     next: Cell<Vec<S::State>>,
 }
 
-impl<S: Erasable> AnySpec for Typed<S> {
+impl<S: Erasable> AnySpec for TypedSpec<S> {
     fn init(&self, key: &ErasedKey) -> ErasedState {
         ErasedState(Rc::new(self.spec.init(typed((*key.0).as_any()))))
     }

@@ -22,29 +22,43 @@ pub fn random_intervals(rng: &mut Rng, shortest: u64) -> Vec<RegisterInterval> {
             } else {
                 (RegisterOp::Write(value), RegisterRet::Written)
             };
-            let returned = (!rng.chance(15)).then_some((ended, ret));
+            let is_pending = rng.chance(15);
+            let returned = if is_pending { None } else { Some((ended, ret)) };
             Interval { process, op, called, returned }
         })
         .collect()
 }
 
-/// Tries every order in which no operation comes after one that was called only after its return.
-pub fn interval_oracle(intervals: &[RegisterInterval], done: u8, state: u8) -> bool {
-    let is_open = |index: usize| done >> index & 1 == 0;
-    if intervals.iter().enumerate().all(|(index, one)| !is_open(index) || one.returned.is_none()) {
+/// Whether the intervals are linearizable. Tries every order in which no operation comes after one that was
+/// called only after its return.
+pub fn interval_oracle(intervals: &[RegisterInterval]) -> bool {
+    let all: Vec<_> = intervals.iter().collect();
+    has_legal_order(&all, 0)
+}
+
+/// Whether the remaining operations can be linearized on a register that holds `value`.
+fn has_legal_order(remaining: &[&RegisterInterval], value: u8) -> bool {
+    let return_times = remaining.iter().filter_map(|interval| interval.returned.as_ref());
+    let Some(first_return) = return_times.map(|(time, _)| *time).min() else {
+        // Operations that never return need not take effect.
         return true;
-    }
-    intervals.iter().enumerate().any(|(index, one)| {
-        let is_late = intervals.iter().enumerate().any(|(other, before)| {
-            is_open(other) && before.returned.as_ref().is_some_and(|(ended, _)| *ended < one.called)
-        });
-        let next = match (&one.op, &one.returned) {
-            (RegisterOp::Read, Some((_, RegisterRet::Value(seen)))) if *seen != state => None,
-            (RegisterOp::Read, _) => Some(state),
-            (RegisterOp::Write(value), _) => Some(*value),
+    };
+
+    for (index, interval) in remaining.iter().enumerate() {
+        if interval.called > first_return {
+            continue;
+        }
+        let next_value = match (&interval.op, &interval.returned) {
+            (RegisterOp::Read, Some((_, RegisterRet::Value(seen)))) if *seen != value => continue,
+            (RegisterOp::Read, _) => value,
+            (RegisterOp::Write(written), _) => *written,
         };
-        is_open(index)
-            && !is_late
-            && next.is_some_and(|state| interval_oracle(intervals, done | 1 << index, state))
-    })
+
+        let mut rest = remaining.to_vec();
+        rest.remove(index);
+        if has_legal_order(&rest, next_value) {
+            return true;
+        }
+    }
+    false
 }

@@ -9,50 +9,66 @@ use super::Rng;
 
 pub type StaleHistory = History<Access<u8, u8>, RegisterRet<u8>>;
 
-/// An operation with its value, and the times of its invocation and its return.
+const INITIAL_VALUE: u8 = 0;
+const NEVER_WRITTEN: u8 = 99;
+/// The return time of a write that never returns.
+const NEVER: usize = usize::MAX;
+
+/// A write or a read with its value. Its times are even and positive, so that an invocation can be moved
+/// between any two events.
 #[derive(Clone, Copy, Debug)]
 pub struct TimedOp {
-    pub is_write: bool,
-    pub value: u8,
-    pub from: usize,
-    pub to: usize,
+    is_write: bool,
+    value: u8,
+    invoked: usize,
+    returned: usize,
+}
+
+/// The operation that a client has invoked.
+#[derive(Clone, Copy)]
+enum OpenOp {
+    Write,
+    Read { key: u8 },
 }
 
 /// A few operations on `keys` registers with the initial value 0. Reads usually return a value from a few
 /// writes before.
 pub fn random_stale_history(rng: &mut Rng, operations: usize, keys: usize) -> StaleHistory {
-    let mut builder = HistoryBuilder::new();
-    let mut running: Vec<Option<(u8, Option<u8>)>> = vec![None; 1 + rng.below(4)];
-    let mut processes: Vec<u64> = (0..).take(running.len()).collect();
+    let clients = 1 + rng.below(4);
+    let mut open_ops: Vec<Option<OpenOp>> = vec![None; clients];
+    let mut processes: Vec<u64> = (0..).take(clients).collect();
+    let mut written = vec![vec![INITIAL_VALUE]; keys];
     let mut invoked = 0;
-    let mut written = vec![vec![0]; keys];
-    while invoked < operations || running.iter().any(Option::is_some) {
-        let client = rng.below(running.len());
-        match running[client].take() {
+
+    let mut builder = HistoryBuilder::new();
+    while invoked < operations || open_ops.iter().any(Option::is_some) {
+        let client = rng.below(clients);
+        match open_ops[client].take() {
             None if invoked < operations => {
                 let key = rng.below(keys) as u8;
                 invoked += 1;
                 if rng.chance(50) {
                     builder.invoke(processes[client], Access::Write(key, invoked as u8)).unwrap();
                     written[usize::from(key)].push(invoked as u8);
-                    running[client] = Some((key, None));
+                    open_ops[client] = Some(OpenOp::Write);
                 } else {
                     builder.invoke(processes[client], Access::Read(key)).unwrap();
-                    running[client] = Some((key, Some(0)));
+                    open_ops[client] = Some(OpenOp::Read { key });
                 }
             }
             None => {}
-            Some((_, None)) if rng.chance(8) => {
+            Some(OpenOp::Write) if rng.chance(8) => {
+                // The outcome stays unknown, so the client continues as a new process.
                 builder.info(processes[client]).unwrap();
-                processes[client] = 100 + invoked as u64 * 8 + client as u64;
+                processes[client] += clients as u64;
             }
-            Some((_, None)) => {
+            Some(OpenOp::Write) => {
                 builder.ok(processes[client], RegisterRet::Written).unwrap();
             }
-            Some((key, Some(_))) => {
+            Some(OpenOp::Read { key }) => {
                 let written = &written[usize::from(key)];
                 let lag = rng.below(4).min(rng.below(written.len()));
-                let value = if rng.chance(1) { 99 } else { written[written.len() - 1 - lag] };
+                let value = if rng.chance(1) { NEVER_WRITTEN } else { written[written.len() - 1 - lag] };
                 builder.ok(processes[client], RegisterRet::Value(value)).unwrap();
             }
         }
@@ -60,66 +76,77 @@ pub fn random_stale_history(rng: &mut Rng, operations: usize, keys: usize) -> St
     builder.finish()
 }
 
-/// The relevant operations on one key.
+/// The writes of one key, and its reads that have returned.
 pub fn timed_ops(history: &StaleHistory, key: u8) -> Vec<TimedOp> {
-    let timed_op = |operation: &quorate_consistency::Operation<Access<u8, u8>, RegisterRet<u8>>| {
-        let from = operation.called() * 2 + 2;
-        let to = operation.returned().map_or(usize::MAX, |time| time * 2 + 2);
+    let time_of = |event_index: usize| (event_index + 1) * 2;
+
+    let mut ops = Vec::new();
+    for operation in history.operations() {
+        let invoked = time_of(operation.called());
+        let returned = operation.returned().map_or(NEVER, time_of);
         match (&operation.op, operation.ret()) {
             (Access::Write(op_key, value), _) if *op_key == key => {
-                Some(TimedOp { is_write: true, value: *value, from, to })
+                ops.push(TimedOp { is_write: true, value: *value, invoked, returned });
             }
             (Access::Read(op_key), Some(RegisterRet::Value(value))) if *op_key == key => {
-                Some(TimedOp { is_write: false, value: *value, from, to })
+                ops.push(TimedOp { is_write: false, value: *value, invoked, returned });
             }
-            _ => None,
+            _ => {}
         }
-    };
-    history.operations().iter().filter_map(timed_op).collect()
+    }
+    ops
 }
 
-/// The smallest k, found by trying every order; `None` if there is none. `written` has the values so far.
-pub fn smallest_k(timed_ops: &[TimedOp], done: u16, written: &mut Vec<u8>) -> Option<usize> {
-    let is_open = |index: usize| done >> index & 1 == 0;
-    let is_required = |timed_op: &TimedOp| !timed_op.is_write || timed_op.to != usize::MAX;
-    if (0..timed_ops.len()).all(|index| !is_open(index) || !is_required(&timed_ops[index])) {
+/// The smallest k for which the operations are k-atomic: in some order that respects real time, each read
+/// returns one of the last k written values. Tries every order, and returns `None` if there is no such k.
+pub fn smallest_k(ops: &[TimedOp]) -> Option<usize> {
+    smallest_k_after(&mut vec![INITIAL_VALUE], ops)
+}
+
+/// Like [`smallest_k`], for the operations that remain after the values in `written` were written.
+fn smallest_k_after(written: &mut Vec<u8>, remaining: &[TimedOp]) -> Option<usize> {
+    let first_return = remaining.iter().map(|op| op.returned).min().unwrap_or(NEVER);
+    if first_return == NEVER {
         return Some(1);
     }
+
     let mut best: Option<usize> = None;
-    for (index, timed_op) in timed_ops.iter().enumerate() {
-        let is_late =
-            timed_ops.iter().enumerate().any(|(other, before)| is_open(other) && before.to < timed_op.from);
-        if !is_open(index) || is_late {
+    for (index, op) in remaining.iter().enumerate() {
+        if op.invoked > first_return {
             continue;
         }
-        let found = if timed_op.is_write {
-            written.push(timed_op.value);
-            let rest = smallest_k(timed_ops, done | 1 << index, written);
+        let mut rest = remaining.to_vec();
+        rest.remove(index);
+
+        let k = if op.is_write {
+            written.push(op.value);
+            let k_of_rest = smallest_k_after(written, &rest);
             written.pop();
-            rest
+            k_of_rest
         } else {
-            let distance = written.iter().rev().position(|value| *value == timed_op.value).map(|lag| lag + 1);
-            distance.and_then(|k| Some(k.max(smallest_k(timed_ops, done | 1 << index, written)?)))
+            let Some(lag) = written.iter().rev().position(|value| *value == op.value) else { continue };
+            smallest_k_after(written, &rest).map(|k_of_rest| k_of_rest.max(lag + 1))
         };
-        best = best.into_iter().chain(found).min();
-        if best == Some(1) {
-            break;
+
+        let Some(k) = k else { continue };
+        if k == 1 {
+            return Some(1);
         }
+        best = Some(best.map_or(k, |best| best.min(k)));
     }
     best
 }
 
 /// The smallest number of events by which reads must begin earlier for the history to be linearizable.
-pub fn smallest_delta(timed_ops: &[TimedOp]) -> Option<usize> {
-    (0..64).find(|events| {
-        let earlier = if *events == 0 { 0 } else { events * 2 + 1 };
-        let moved: Vec<_> = timed_ops
-            .iter()
-            .map(|timed_op| TimedOp {
-                from: if timed_op.is_write { timed_op.from } else { timed_op.from.saturating_sub(earlier) },
-                ..*timed_op
-            })
-            .collect();
-        smallest_k(&moved, 0, &mut vec![0]) == Some(1)
+pub fn smallest_delta(ops: &[TimedOp]) -> Option<usize> {
+    const EVENTS_MAX: usize = 64;
+    (0..EVENTS_MAX).find(|events| {
+        // An odd shift moves an invocation to just before the last event that it passes.
+        let shift = if *events == 0 { 0 } else { events * 2 + 1 };
+        let mut moved = ops.to_vec();
+        for read in moved.iter_mut().filter(|op| !op.is_write) {
+            read.invoked = read.invoked.saturating_sub(shift);
+        }
+        smallest_k(&moved) == Some(1)
     })
 }

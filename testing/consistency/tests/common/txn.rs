@@ -1,6 +1,6 @@
 //! Small histories of transactions, correct and wrong ones, and oracles that try every order.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_consistency::txn::{
     Dependency, Evidence, History, HistoryBuilder, Level, ListOp, Model, Options, RegisterOp, Report, Status,
@@ -12,7 +12,8 @@ use super::Rng;
 pub type Lists = History<ListOp<u8, u32>>;
 pub type Registers = History<RegisterOp<u8, u32>>;
 
-/// The committed transactions with every subset of those that have an unknown outcome.
+/// All sets of transactions that may have committed: the committed ones with every subset of those that have
+/// an unknown outcome. A transaction is given by its index in the history.
 pub fn commit_sets<O>(history: &History<O>) -> Vec<Vec<usize>> {
     let with_status = |status: Status| {
         let txns = history.transactions().iter().enumerate();
@@ -22,22 +23,30 @@ pub fn commit_sets<O>(history: &History<O>) -> Vec<Vec<usize>> {
     let committed = with_status(Status::Committed);
     let unknown = with_status(Status::Unknown);
     let subset = |bits: usize| {
-        let some =
-            unknown.iter().enumerate().filter(|(nth, _)| bits >> nth & 1 == 1).map(|(_, index)| *index);
-        committed.iter().copied().chain(some).collect()
+        let mut commit_set = committed.clone();
+        for (bit, txn) in unknown.iter().enumerate() {
+            if bits >> bit & 1 == 1 {
+                commit_set.push(*txn);
+            }
+        }
+        commit_set
     };
     (0..1 << unknown.len()).map(subset).collect()
 }
 
-/// Calls `each` with every order of these items, until it returns true. Returns whether it has.
-pub fn permutations(items: &mut [usize], from: usize, each: &mut dyn FnMut(&[usize]) -> bool) -> bool {
-    if from == items.len() {
-        return each(items);
+/// Whether the predicate holds for any order of the items. Those before `fixed_count` keep their places.
+pub fn any_permutation(
+    items: &mut [usize],
+    fixed_count: usize,
+    predicate: &mut dyn FnMut(&[usize]) -> bool,
+) -> bool {
+    if fixed_count == items.len() {
+        return predicate(items);
     }
-    for index in from..items.len() {
-        items.swap(from, index);
-        let found = permutations(items, from + 1, each);
-        items.swap(from, index);
+    for index in fixed_count..items.len() {
+        items.swap(fixed_count, index);
+        let found = any_permutation(items, fixed_count + 1, predicate);
+        items.swap(fixed_count, index);
         if found {
             return true;
         }
@@ -45,98 +54,114 @@ pub fn permutations(items: &mut [usize], from: usize, each: &mut dyn FnMut(&[usi
     false
 }
 
-/// The writers of each transaction's reads from others: the index of the read, the key, and the writer
-/// (`None` for the initial value). `Err` if a read is wrong in any order.
-type ReadsFrom = BTreeMap<usize, Vec<(usize, u8, Option<usize>)>>;
-
-fn reads_from(history: &Registers, commit_set: &[usize]) -> Result<ReadsFrom, ()> {
-    let last_write = |txn: &Transaction<RegisterOp<u8, u32>>, until: usize, key: u8| {
-        txn.ops[..until].iter().rev().find_map(|op| match op {
-            RegisterOp::Write(op_key, value) if *op_key == key => Some(*value),
-            _ => None,
-        })
-    };
-
-    let mut reads_from = BTreeMap::new();
-    for index in commit_set {
-        let txn = &history.transactions()[*index];
-        let mut reads = Vec::new();
-        for (op_index, op) in txn.ops.iter().enumerate() {
-            let RegisterOp::Read(key, value) = op else { continue };
-            if txn.status != Status::Committed {
-                continue;
-            }
-            match (last_write(txn, op_index, *key), value) {
-                (Some(own), Some(value)) if own == *value => {}
-                (Some(_), _) => return Err(()),
-                (None, None) => reads.push((op_index, *key, None)),
-                (None, Some(value)) => {
-                    let writer = commit_set.iter().copied().find(|other| {
-                        let txn = &history.transactions()[*other];
-                        other != index && last_write(txn, txn.ops.len(), *key) == Some(*value)
-                    });
-                    reads.push((op_index, *key, Some(writer.ok_or(())?)));
-                }
-            }
-        }
-        reads_from.insert(*index, reads);
-    }
-    Ok(reads_from)
+/// A read of a key that its own transaction has not written before.
+struct ExternalRead {
+    key: u8,
+    /// The transaction that wrote the value; `None` for the initial value.
+    writer: Option<usize>,
 }
 
-/// Whether this commit order explains the history at a level, directly by the axioms.
-pub fn satisfies_axioms(history: &Registers, level: Level, order: &[usize]) -> bool {
-    let Ok(reads_from) = reads_from(history, order) else { return false };
-    let rank: BTreeMap<usize, usize> = order.iter().enumerate().map(|(rank, index)| (*index, rank)).collect();
+/// The external reads of each transaction, in their order; `None` if a read is wrong in any commit order.
+fn external_reads(history: &Registers, commit_set: &[usize]) -> Option<BTreeMap<usize, Vec<ExternalRead>>> {
     let txns = history.transactions();
-    let follows = |one: usize, other: usize| {
-        let in_session = txns[one].process == txns[other].process && one < other;
-        in_session || reads_from[&other].iter().any(|(.., from)| *from == Some(one))
-    };
-
-    let mut precedes: BTreeMap<(usize, usize), bool> = BTreeMap::new();
-    for one in order {
-        for other in order {
-            precedes.insert((*one, *other), one != other && follows(*one, *other));
+    let mut reads_by_txn = BTreeMap::new();
+    for &reader in commit_set {
+        let reads: &mut Vec<_> = reads_by_txn.entry(reader).or_default();
+        if txns[reader].status != Status::Committed {
+            continue;
         }
-    }
-    if precedes.iter().any(|((one, other), precedes)| *precedes && rank[one] >= rank[other]) {
-        return false;
-    }
-    if level == Level::Causal {
-        for middle in order {
-            for one in order {
-                for other in order {
-                    if precedes[&(*one, *middle)] && precedes[&(*middle, *other)] {
-                        precedes.insert((*one, *other), true);
-                    }
+
+        let ops = &txns[reader].ops;
+        for (op_index, op) in ops.iter().enumerate() {
+            let RegisterOp::Read(key, value) = *op else { continue };
+            if let Some(own_value) = last_write(&ops[..op_index], key) {
+                if value != Some(own_value) {
+                    return None;
                 }
+            } else if value.is_none() {
+                reads.push(ExternalRead { key, writer: None });
+            } else {
+                let is_writer = |txn: &usize| *txn != reader && last_write(&txns[*txn].ops, key) == value;
+                let writer = commit_set.iter().copied().find(is_writer)?;
+                reads.push(ExternalRead { key, writer: Some(writer) });
             }
         }
     }
+    Some(reads_by_txn)
+}
 
-    let writes = |index: usize, key: u8| {
-        txns[index].ops.iter().any(|op| matches!(op, RegisterOp::Write(op_key, _) if *op_key == key))
-    };
-    order.iter().all(|reader| {
-        reads_from[reader].iter().all(|(op_index, key, from)| {
-            order.iter().filter(|other| Some(**other) != *from && writes(**other, *key)).all(|other| {
-                let is_seen = match level {
-                    Level::ReadCommitted => reads_from[reader]
-                        .iter()
-                        .any(|(index, _, from)| index < op_index && *from == Some(*other)),
-                    Level::ReadAtomic | Level::Causal => precedes[&(*other, *reader)],
-                };
-                !is_seen || from.is_some_and(|from| rank[other] < rank[&from])
-            })
-        })
+fn last_write(ops: &[RegisterOp<u8, u32>], key: u8) -> Option<u32> {
+    ops.iter().rev().find_map(|op| match op {
+        RegisterOp::Write(op_key, value) if *op_key == key => Some(*value),
+        _ => None,
     })
 }
 
-/// Whether any commit order explains it.
+/// Whether this commit order explains the history at a level, directly by the axioms of Biswas and Enea.
+pub fn satisfies_axioms(history: &Registers, level: Level, order: &[usize]) -> bool {
+    let Some(reads_by_txn) = external_reads(history, order) else { return false };
+    let rank: BTreeMap<usize, usize> = order.iter().enumerate().map(|(rank, txn)| (*txn, rank)).collect();
+    let txns = history.transactions();
+
+    // The commit order must contain the session order and the reads-from relation.
+    let mut precedes = BTreeSet::new();
+    for &first in order {
+        for &second in order {
+            let is_session_order = txns[first].process == txns[second].process && first < second;
+            let is_read_from = reads_by_txn[&second].iter().any(|read| read.writer == Some(first));
+            if is_session_order || is_read_from {
+                precedes.insert((first, second));
+            }
+        }
+    }
+    if precedes.iter().any(|(first, second)| rank[first] >= rank[second]) {
+        return false;
+    }
+    if level == Level::Causal {
+        precedes = transitive_closure(&precedes);
+    }
+
+    // Any other writer of the key that is visible to a read must commit before the writer that it reads from.
+    for (&reader, reads) in &reads_by_txn {
+        for (read_index, read) in reads.iter().enumerate() {
+            for &other in order {
+                if Some(other) == read.writer || last_write(&txns[other].ops, read.key).is_none() {
+                    continue;
+                }
+                let is_visible = match level {
+                    Level::ReadCommitted => {
+                        reads[..read_index].iter().any(|earlier| earlier.writer == Some(other))
+                    }
+                    Level::ReadAtomic | Level::Causal => precedes.contains(&(other, reader)),
+                };
+                let commits_earlier = read.writer.is_some_and(|writer| rank[&other] < rank[&writer]);
+                if is_visible && !commits_earlier {
+                    return false;
+                }
+            }
+        }
+    }
+    true
+}
+
+/// Warshall's algorithm, for a relation that is given as pairs.
+pub fn transitive_closure<T: Copy + Ord>(pairs: &BTreeSet<(T, T)>) -> BTreeSet<(T, T)> {
+    let mut closure = pairs.clone();
+    let middles: BTreeSet<T> = pairs.iter().map(|(from, _)| *from).collect();
+    for middle in middles {
+        let sources: Vec<T> = closure.iter().filter(|(_, to)| *to == middle).map(|(from, _)| *from).collect();
+        let targets: Vec<T> = closure.iter().filter(|(from, _)| *from == middle).map(|(_, to)| *to).collect();
+        for source in sources {
+            closure.extend(targets.iter().map(|target| (source, *target)));
+        }
+    }
+    closure
+}
+
+/// Whether any commit order explains the history at this level.
 pub fn weak_oracle(history: &Registers, level: Level) -> bool {
     commit_sets(history).into_iter().any(|mut commit_set| {
-        permutations(&mut commit_set, 0, &mut |order| satisfies_axioms(history, level, order))
+        any_permutation(&mut commit_set, 0, &mut |order| satisfies_axioms(history, level, order))
     })
 }
 
@@ -148,13 +173,13 @@ pub enum Order {
     RealTime,
 }
 
-fn may_follow<O>(history: &History<O>, order: Order, one: usize, other: usize) -> bool {
-    let one = &history.transactions()[one];
-    let other = &history.transactions()[other];
+fn may_precede<O>(history: &History<O>, order: Order, first: usize, second: usize) -> bool {
+    let first = &history.transactions()[first];
+    let second = &history.transactions()[second];
     match order {
         Order::Any => true,
-        Order::Session => one.process != other.process || one.invoked() < other.invoked(),
-        Order::RealTime => other.ended().is_none_or(|ended| ended > one.invoked()),
+        Order::Session => first.process != second.process || first.invoked() < second.invoked(),
+        Order::RealTime => second.ended().is_none_or(|ended| ended > first.invoked()),
     }
 }
 
@@ -167,7 +192,7 @@ pub trait Replayable {
     /// The value that it adds, with its key.
     fn added(&self) -> Option<(u8, u32)>;
     /// Whether its result agrees with the state.
-    fn sees(&self, state: &State) -> bool;
+    fn result_agrees_with(&self, state: &State) -> bool;
 }
 
 impl Replayable for ListOp<u8, u32> {
@@ -175,7 +200,7 @@ impl Replayable for ListOp<u8, u32> {
         if let Self::Append(key, value) = self { Some((*key, *value)) } else { None }
     }
 
-    fn sees(&self, state: &State) -> bool {
+    fn result_agrees_with(&self, state: &State) -> bool {
         let Self::Read(key, values) = self else { return true };
         state.get(key).map_or(&[][..], Vec::as_slice) == values
     }
@@ -186,16 +211,16 @@ impl Replayable for RegisterOp<u8, u32> {
         if let Self::Write(key, value) = self { Some((*key, *value)) } else { None }
     }
 
-    fn sees(&self, state: &State) -> bool {
+    fn result_agrees_with(&self, state: &State) -> bool {
         let Self::Read(key, value) = self else { return true };
         state.get(key).and_then(|versions| versions.last()) == value.as_ref()
     }
 }
 
 /// The state after a transaction; `None` if its reads do not agree with the state.
-fn run<O: Replayable>(txn: &Transaction<O>, mut state: State) -> Option<State> {
+fn replay<O: Replayable>(txn: &Transaction<O>, mut state: State) -> Option<State> {
     for op in &txn.ops {
-        if txn.status == Status::Committed && !op.sees(&state) {
+        if txn.status == Status::Committed && !op.result_agrees_with(&state) {
             return None;
         }
         if let Some((key, value)) = op.added() {
@@ -209,21 +234,26 @@ fn run<O: Replayable>(txn: &Transaction<O>, mut state: State) -> Option<State> {
 /// history.
 pub fn serial_oracle<O: Replayable>(history: &History<O>, order: Order) -> bool {
     fn search<O: Replayable>(history: &History<O>, order: Order, remaining: &[usize], state: &State) -> bool {
-        remaining.is_empty()
-            || remaining.iter().any(|index| {
-                let rest: Vec<_> = remaining.iter().copied().filter(|other| other != index).collect();
-                rest.iter().all(|other| may_follow(history, order, *index, *other))
-                    && run(&history.transactions()[*index], state.clone())
-                        .is_some_and(|state| search(history, order, &rest, &state))
-            })
+        if remaining.is_empty() {
+            return true;
+        }
+        remaining.iter().any(|next| {
+            let rest: Vec<_> = remaining.iter().copied().filter(|other| other != next).collect();
+            if !rest.iter().all(|other| may_precede(history, order, *next, *other)) {
+                return false;
+            }
+            let Some(state) = replay(&history.transactions()[*next], state.clone()) else { return false };
+            search(history, order, &rest, &state)
+        })
     }
     commit_sets(history).iter().any(|commit_set| search(history, order, commit_set, &State::new()))
 }
 
-/// Whether any order of starts and commits explains it. Each transaction reads what had been committed at its
-/// start, and no transaction commits a key that another one has committed since (Berenson et al., SIGMOD
-/// 1995, §4.2).
+/// Whether any order of starts and commits explains a history. Each transaction reads what had been committed
+/// at its start, and no transaction commits a key that another one has committed since (Berenson et al.,
+/// SIGMOD 1995, §4.2).
 pub fn snapshot_oracle<O: Replayable>(history: &History<O>) -> bool {
+    #[derive(Clone)]
     struct Running {
         index: usize,
         snapshot: State,
@@ -238,30 +268,30 @@ pub fn snapshot_oracle<O: Replayable>(history: &History<O>) -> bool {
         if waiting.is_empty() && running.is_empty() {
             return true;
         }
-        let copy = |without: usize| {
-            let kept = running.iter().filter(|txn| txn.index != without);
-            kept.map(|txn| Running { index: txn.index, snapshot: txn.snapshot.clone() }).collect::<Vec<_>>()
+
+        let can_start = |txn: &usize| {
+            if replay(&history.transactions()[*txn], state.clone()).is_none() {
+                return false;
+            }
+            let waiting: Vec<_> = waiting.iter().copied().filter(|other| other != txn).collect();
+            let mut running = running.to_vec();
+            running.push(Running { index: *txn, snapshot: state.clone() });
+            search(history, &waiting, &running, state)
         };
 
-        let starts = waiting.iter().any(|index| {
-            let rest: Vec<_> = waiting.iter().copied().filter(|other| other != index).collect();
-            let mut running = copy(usize::MAX);
-            running.push(Running { index: *index, snapshot: state.clone() });
-            run(&history.transactions()[*index], state.clone()).is_some()
-                && search(history, &rest, &running, state)
-        });
-        starts
-            || running.iter().any(|txn| {
-                let ops = &history.transactions()[txn.index].ops;
-                let mut next = state.clone();
-                for (key, value) in ops.iter().filter_map(O::added) {
-                    if txn.snapshot.get(&key) != state.get(&key) {
-                        return false;
-                    }
-                    next.entry(key).or_default().push(value);
+        let can_commit = |txn: &Running| {
+            let mut next_state = state.clone();
+            for (key, value) in history.transactions()[txn.index].ops.iter().filter_map(O::added) {
+                if txn.snapshot.get(&key) != state.get(&key) {
+                    return false;
                 }
-                search(history, waiting, &copy(txn.index), &next)
-            })
+                next_state.entry(key).or_default().push(value);
+            }
+            let running: Vec<_> = running.iter().filter(|other| other.index != txn.index).cloned().collect();
+            search(history, waiting, &running, &next_state)
+        };
+
+        waiting.iter().any(can_start) || running.iter().any(can_commit)
     }
     commit_sets(history).iter().any(|commit_set| search(history, commit_set, &[], &State::new()))
 }
@@ -281,6 +311,7 @@ pub enum Kind {
 pub struct Shape {
     pub transactions: usize,
     pub keys: u8,
+    /// The largest number of operations in a transaction.
     pub ops: usize,
     pub processes: usize,
     pub aborted_percent: usize,
@@ -299,18 +330,38 @@ pub const SMALL: Shape = Shape {
     is_read_at_end: false,
 };
 
-fn random_ops(rng: &mut Rng, shape: Shape, next: &mut u32) -> Vec<ListOp<u8, u32>> {
+/// The operations of a transaction, without the results of its reads. Each append gets a new value.
+fn random_ops(rng: &mut Rng, shape: Shape, last_value: &mut u32) -> Ops {
     let count = 1 + rng.below(shape.ops);
-    let mut one = || {
+    let mut ops = Vec::new();
+    for _ in 0..count {
         let key = u8::try_from(rng.below(usize::from(shape.keys))).unwrap();
         if rng.chance(50) {
-            *next += 1;
-            ListOp::Append(key, *next)
+            *last_value += 1;
+            ops.push(ListOp::Append(key, *last_value));
         } else {
-            ListOp::Read(key, Vec::new())
+            ops.push(ListOp::Read(key, Vec::new()));
         }
-    };
-    (0..count).map(|_| one()).collect()
+    }
+    ops
+}
+
+/// The status of a transaction, with these chances that it is not `Committed`.
+pub fn random_status(rng: &mut Rng, aborted_percent: usize, unknown_percent: usize) -> Status {
+    match rng.below(100) {
+        roll if roll < aborted_percent => Status::Aborted,
+        roll if roll < aborted_percent + unknown_percent => Status::Unknown,
+        _ => Status::Committed,
+    }
+}
+
+/// Decides whether a transaction takes effect. Half of those with an unknown outcome do.
+fn takes_effect(rng: &mut Rng, status: Status) -> bool {
+    match status {
+        Status::Committed => true,
+        Status::Unknown => rng.chance(50),
+        Status::Aborted => false,
+    }
 }
 
 /// Fills in the results of reads, and adds the appends to the state.
@@ -343,21 +394,12 @@ fn shuffle(rng: &mut Rng, values: &mut [u32]) {
     }
 }
 
-/// A small history of lists.
-pub fn lists(rng: &mut Rng, kind: Kind, shape: Shape) -> Lists {
-    let mut next = 0;
-    let plans: Vec<_> = (0..shape.transactions).map(|_| random_ops(rng, shape, &mut next)).collect();
-    let outcomes: Vec<_> = plans
-        .iter()
-        .map(|_| match rng.below(100) {
-            roll if roll < shape.aborted_percent => Status::Aborted,
-            roll if roll < shape.aborted_percent + shape.unknown_percent => Status::Unknown,
-            _ => Status::Committed,
-        })
-        .collect();
+/// The version order that the reads of [`Kind::AnyPrefix`] see. It may contain aborted appends, and need not
+/// agree with any order of the transactions.
+fn random_version_order(rng: &mut Rng, plans: &[Ops], outcomes: &[Status]) -> State {
     let mut versions = State::new();
-    for (plan, outcome) in plans.iter().zip(&outcomes) {
-        if *outcome == Status::Committed || *outcome == Status::Unknown && rng.chance(50) || rng.chance(5) {
+    for (plan, outcome) in plans.iter().zip(outcomes) {
+        if takes_effect(rng, *outcome) || rng.chance(5) {
             execute(plan, &mut versions);
         }
     }
@@ -367,10 +409,28 @@ pub fn lists(rng: &mut Rng, kind: Kind, shape: Shape) -> Lists {
             shuffle(rng, values);
         }
     }
+    versions
+}
+
+/// The progress of an open transaction.
+enum Progress {
+    Invoked { txn: usize },
+    Executed { txn: usize, results: Ops },
+}
+
+/// A random history of transactions that append to lists and read them.
+pub fn lists(rng: &mut Rng, kind: Kind, shape: Shape) -> Lists {
+    const FINAL_READER: u64 = 999_999;
+
+    let mut last_value = 0;
+    let plans: Vec<_> = (0..shape.transactions).map(|_| random_ops(rng, shape, &mut last_value)).collect();
+    let outcomes: Vec<_> =
+        plans.iter().map(|_| random_status(rng, shape.aborted_percent, shape.unknown_percent)).collect();
+    let versions = random_version_order(rng, &plans, &outcomes);
 
     let mut builder = HistoryBuilder::new();
     let mut state = State::new();
-    let mut open: BTreeMap<u64, (usize, Option<Ops>)> = BTreeMap::new();
+    let mut open: BTreeMap<u64, Progress> = BTreeMap::new();
     let mut processes_by_client: Vec<u64> = (0..).take(shape.processes).collect();
     let mut begun = 0;
     while begun < plans.len() || !open.is_empty() {
@@ -379,49 +439,55 @@ pub fn lists(rng: &mut Rng, kind: Kind, shape: Shape) -> Lists {
         match open.remove(&process) {
             None if begun < plans.len() => {
                 builder.invoke(process, plans[begun].clone()).unwrap();
-                open.insert(process, (begun, None));
+                open.insert(process, Progress::Invoked { txn: begun });
                 begun += 1;
             }
             None => {}
-            Some((txn, None)) => {
-                let is_done =
-                    outcomes[txn] == Status::Committed || outcomes[txn] == Status::Unknown && rng.chance(50);
-                let done = match kind {
-                    Kind::Correct | Kind::Changed if is_done => execute(&plans[txn], &mut state),
-                    Kind::AnyPrefix => read_any_prefix(rng, &plans[txn], &versions),
+            Some(Progress::Invoked { txn }) => {
+                let is_effective = takes_effect(rng, outcomes[txn]);
+                let results = match kind {
+                    Kind::Correct | Kind::Changed if is_effective => execute(&plans[txn], &mut state),
                     Kind::Correct | Kind::Changed => plans[txn].clone(),
+                    Kind::AnyPrefix => read_any_prefix(rng, &plans[txn], &versions),
                 };
-                open.insert(process, (txn, Some(done)));
+                open.insert(process, Progress::Executed { txn, results });
             }
-            Some((txn, Some(done))) => match outcomes[txn] {
+            Some(Progress::Executed { txn, results }) => match outcomes[txn] {
                 Status::Committed => {
-                    builder.ok(process, done).unwrap();
+                    builder.ok(process, results).unwrap();
                 }
                 Status::Aborted => {
                     builder.fail(process).unwrap();
                 }
                 Status::Unknown => {
                     builder.info(process).unwrap();
+                    // The client continues as a new process.
                     processes_by_client[client] += 1_000;
                 }
             },
         }
     }
+
     if shape.is_read_at_end {
-        let whole = if kind == Kind::AnyPrefix { &versions } else { &state };
-        let all: Vec<_> = (0..shape.keys)
-            .map(|key| ListOp::Read(key, whole.get(&key).cloned().unwrap_or_default()))
+        let final_state = if kind == Kind::AnyPrefix { &versions } else { &state };
+        let reads: Vec<_> = (0..shape.keys)
+            .map(|key| ListOp::Read(key, final_state.get(&key).cloned().unwrap_or_default()))
             .collect();
-        builder.invoke(999_999, all.clone()).unwrap();
-        builder.ok(999_999, all).unwrap();
+        builder.invoke(FINAL_READER, reads.clone()).unwrap();
+        builder.ok(FINAL_READER, reads).unwrap();
     }
 
     let history = builder.finish();
-    if kind == Kind::Changed { with_changed_read(rng, &history, next, shape.is_read_at_end) } else { history }
+    if kind == Kind::Changed {
+        with_changed_read(rng, &history, last_value, shape.is_read_at_end)
+    } else {
+        history
+    }
 }
 
-/// Changes one read, but not in the last transaction if `keeps_last` is set.
-fn with_changed_read(rng: &mut Rng, history: &Lists, values: u32, keeps_last: bool) -> Lists {
+/// Changes one read, but not in the last transaction if `keeps_last` is set. The values from 1 to
+/// `last_value` are in use.
+fn with_changed_read(rng: &mut Rng, history: &Lists, last_value: u32, keeps_last: bool) -> Lists {
     let count = history.transactions().len() - usize::from(keeps_last);
     let mut reads = Vec::new();
     for (index, txn) in history.transactions()[..count].iter().enumerate() {
@@ -432,50 +498,60 @@ fn with_changed_read(rng: &mut Rng, history: &Lists, values: u32, keeps_last: bo
         }
     }
 
-    let target = if reads.is_empty() { (usize::MAX, 0) } else { *rng.pick(&reads) };
-    rebuilt(history, |index, ops| {
+    if reads.is_empty() {
+        return map_operations(history, |_, ops| ops.to_vec());
+    }
+
+    let (changed_txn, changed_op) = *rng.pick(&reads);
+    map_operations(history, |txn, ops| {
         let mut ops = ops.to_vec();
-        if index == target.0 {
-            if let ListOp::Read(_, seen) = &mut ops[target.1] {
-                match rng.below(5) {
-                    0 => {
-                        seen.pop();
-                    }
-                    1 => seen.clear(),
-                    2 => seen.push(1 + u32::try_from(rng.below(values as usize + 1)).unwrap()),
-                    3 => shuffle(rng, seen),
-                    _ if seen.is_empty() => {}
-                    _ => {
-                        seen.remove(0);
-                    }
-                }
-            }
+        if txn == changed_txn {
+            let ListOp::Read(_, list) = &mut ops[changed_op] else { unreachable!("a read was picked") };
+            corrupt_list(rng, list, last_value);
         }
         ops
     })
 }
 
-/// The same events with other operations.
-pub fn rebuilt<O: quorate_consistency::txn::Operation + Clone, P>(
+/// Removes, adds or reorders elements. An added one may never have been appended.
+fn corrupt_list(rng: &mut Rng, list: &mut Vec<u32>, last_value: u32) {
+    match rng.below(5) {
+        0 => {
+            list.pop();
+        }
+        1 => list.clear(),
+        2 => list.push(1 + u32::try_from(rng.below(last_value as usize + 1)).unwrap()),
+        3 => shuffle(rng, list),
+        _ if list.is_empty() => {}
+        _ => {
+            list.remove(0);
+        }
+    }
+}
+
+/// The same events with other operations. `convert` gets the index and the operations of each transaction.
+pub fn map_operations<O: quorate_consistency::txn::Operation + Clone, P>(
     history: &History<P>,
-    mut ops: impl FnMut(usize, &[P]) -> Vec<O>,
+    mut convert: impl FnMut(usize, &[P]) -> Vec<O>,
 ) -> History<O> {
-    let mut builder = HistoryBuilder::new();
+    let txns = history.transactions();
+    let converted: Vec<_> = txns.iter().enumerate().map(|(index, txn)| convert(index, &txn.ops)).collect();
+
     let mut events = Vec::new();
-    for (index, txn) in history.transactions().iter().enumerate() {
-        events.push((txn.invoked(), index, false));
-        events.push((txn.ended().unwrap_or(usize::MAX), index, true));
+    for (index, txn) in txns.iter().enumerate() {
+        events.push((txn.invoked(), index));
+        events.push((txn.ended().unwrap_or(usize::MAX), index));
     }
     events.sort_unstable();
-    let done: Vec<_> =
-        history.transactions().iter().enumerate().map(|(index, txn)| ops(index, &txn.ops)).collect();
-    for (_, index, is_end) in events {
-        let txn = &history.transactions()[index];
-        match (is_end, txn.status) {
-            (false, _) => builder.invoke(txn.process, done[index].clone()).unwrap(),
-            (true, Status::Committed) => builder.ok(txn.process, done[index].clone()).unwrap(),
-            (true, Status::Aborted) => builder.fail(txn.process).unwrap(),
-            (true, Status::Unknown) => builder.info(txn.process).unwrap(),
+
+    let mut builder = HistoryBuilder::new();
+    for (time, index) in events {
+        let txn = &txns[index];
+        match txn.status {
+            _ if time == txn.invoked() => builder.invoke(txn.process, converted[index].clone()).unwrap(),
+            Status::Committed => builder.ok(txn.process, converted[index].clone()).unwrap(),
+            Status::Aborted => builder.fail(txn.process).unwrap(),
+            Status::Unknown => builder.info(txn.process).unwrap(),
         };
     }
     builder.finish()
@@ -483,12 +559,12 @@ pub fn rebuilt<O: quorate_consistency::txn::Operation + Clone, P>(
 
 /// Converts a history of lists to one of registers. Appends become writes, and reads return the last value.
 pub fn as_registers(history: &Lists) -> Registers {
-    rebuilt(history, |_, ops| {
-        let one = |op: &ListOp<u8, u32>| match op {
+    map_operations(history, |_, ops| {
+        let convert = |op: &ListOp<u8, u32>| match op {
             ListOp::Append(key, value) => RegisterOp::Write(*key, *value),
             ListOp::Read(key, values) => RegisterOp::Read(*key, values.last().copied()),
         };
-        ops.iter().map(one).collect()
+        ops.iter().map(convert).collect()
     })
 }
 
@@ -508,7 +584,7 @@ pub fn weak_discrepancy(history: &Registers, options: WeakOptions) -> Option<&'s
         if let Some(order) = &report.order {
             let order: Vec<_> = order.iter().map(|id| id.index()).collect();
             if !satisfies_axioms(history, level, &order) {
-                return Some("`explains`: an invalid order");
+                return Some("`satisfies_axioms`: an invalid order");
             }
         }
         if stronger_level_holds(history, level, options) && report.order.is_none() {
@@ -554,10 +630,22 @@ pub fn list_discrepancy(history: &Lists, options: Options) -> Option<&'static st
     let report = check_list_append(history, options).unwrap();
     assert_eq!(report, check_list_append(history, options).unwrap(), "the checker is not deterministic");
     assert!(!report.is_truncated);
+
     let appends = |ops: &[ListOp<u8, u32>], key, value| ops.contains(&ListOp::Append(key, value));
-    let is_closed = cycles_are_closed(history, &report, appends, |_, _, _| true);
+    let accept_any_read = |_: &[ListOp<u8, u32>], _, _| true;
+    if !cycles_are_closed(history, &report, appends, accept_any_read) {
+        return Some("an invalid cycle");
+    }
     oracle_discrepancy(history, &report, is_version_order_known)
-        .or((!is_closed).then_some("an invalid cycle"))
+}
+
+/// Options without an assumption about keys, with sequential keys, and with linearizable keys.
+pub fn key_assumptions() -> [Options; 3] {
+    let mut sequential = Options::default();
+    sequential.sequential_keys = true;
+    let mut linearizable = Options::default();
+    linearizable.linearizable_keys = true;
+    [Options::default(), sequential, linearizable]
 }
 
 /// Compares a report with the oracles. It may miss a violation, unless `is_complete` is set.
@@ -589,28 +677,27 @@ pub fn cycles_are_closed<O>(
     writes: impl Fn(&[O], u8, u32) -> bool,
     reads: impl Fn(&[O], u8, Option<u32>) -> bool,
 ) -> bool {
-    let get = |id: TxnId| history.get(id).unwrap();
+    let is_in_history = |from: TxnId, to: TxnId, dependency: &Dependency<u8, u32>| {
+        let from = history.get(from).unwrap();
+        let to = history.get(to).unwrap();
+        match *dependency {
+            Dependency::Ww { key, before, after } => {
+                writes(&from.ops, key, before) && writes(&to.ops, key, after)
+            }
+            Dependency::Wr { key, value } => {
+                writes(&from.ops, key, value) && reads(&to.ops, key, Some(value))
+            }
+            Dependency::Rw { key, value } => writes(&to.ops, key, value) && reads(&from.ops, key, None),
+            Dependency::Process => from.process == to.process && from.invoked() < to.invoked(),
+            Dependency::Realtime => from.ended().is_some_and(|ended| ended < to.invoked()),
+        }
+    };
+
     report.findings.iter().all(|finding| {
         let Evidence::Cycle(steps) = &finding.evidence else { return true };
-        let next = steps.iter().cycle().skip(1);
-        steps.len() > 1
-            && steps.iter().zip(next).all(|(step, next)| {
-                let from = get(step.from);
-                let to = get(step.to);
-                step.to == next.from
-                    && match step.why {
-                        Dependency::Ww { key, before, after } => {
-                            writes(&from.ops, key, before) && writes(&to.ops, key, after)
-                        }
-                        Dependency::Wr { key, value } => {
-                            writes(&from.ops, key, value) && reads(&to.ops, key, Some(value))
-                        }
-                        Dependency::Rw { key, value } => {
-                            writes(&to.ops, key, value) && reads(&from.ops, key, None)
-                        }
-                        Dependency::Process => from.process == to.process && from.invoked() < to.invoked(),
-                        Dependency::Realtime => from.ended().is_some_and(|ended| ended < to.invoked()),
-                    }
-            })
+        let next_steps = steps.iter().cycle().skip(1);
+        let is_closed =
+            steps.len() > 1 && steps.iter().zip(next_steps).all(|(step, next)| step.to == next.from);
+        is_closed && steps.iter().all(|step| is_in_history(step.from, step.to, &step.why))
     })
 }

@@ -14,7 +14,8 @@ pub struct UniqueUnorderedQueues;
 #[derive(Clone, Copy, Debug)]
 pub struct UniqueStacks;
 
-fn taken() -> impl Iterator<Item = Option<u8>> {
+/// The results that a dequeue or a pop may be given: nothing, or one of the first values.
+fn removal_results() -> impl Iterator<Item = Option<u8>> {
     [None].into_iter().chain((0..16).map(Some))
 }
 
@@ -29,7 +30,7 @@ impl Domain for UniqueQueues {
     fn rets(&self, op: &QueueOp<u8>, _: usize) -> Vec<QueueRet<u8>> {
         match op {
             QueueOp::Enqueue(_) => vec![QueueRet::Enqueued],
-            QueueOp::Dequeue => taken().map(QueueRet::Dequeued).collect(),
+            QueueOp::Dequeue => removal_results().map(QueueRet::Dequeued).collect(),
         }
     }
 }
@@ -58,7 +59,7 @@ impl Domain for UniqueStacks {
     fn rets(&self, op: &StackOp<u8>, _: usize) -> Vec<StackRet<u8>> {
         match op {
             StackOp::Push(_) => vec![StackRet::Pushed],
-            StackOp::Pop => taken().map(StackRet::Popped).collect(),
+            StackOp::Pop => removal_results().map(StackRet::Popped).collect(),
         }
     }
 }

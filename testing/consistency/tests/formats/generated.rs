@@ -29,20 +29,22 @@ fn generated_histories_are_linearizable_until_a_violation_is_planted() {
             let pending_percent = *rng.pick(&[0, 10]);
             let shape =
                 Shape { processes: 1 + rng.below(4), operations: 25, pending_percent, failed_percent: 5 };
+
             let mut recording = objects(workload, &mut rng, shape);
-            assert_eq!(objects(workload, &mut { Rng(seed) }, shape).header, recording.header);
+            assert_eq!(objects(workload, &mut Rng(seed), shape).header, recording.header);
             assert!(is_linearizable(kind, &recording.entries), "{kind:?} {seed}");
             operations += recording.entries.iter().filter(|entry| entry.kind == Kind::Invoke).count();
+
             let Some(line) = plant(&mut recording, kind, &mut rng) else { continue };
             let text = recording.write(Format::Native).unwrap();
             assert!(!is_linearizable(kind, &recording.entries), "{kind:?} {seed}: line {line}: {text}");
             let again = Recording::read(&text, Format::Native).unwrap();
-            assert_eq!(again, recording, "lines are those of the text");
+            assert_eq!(again, recording, "the entries have the line numbers of the text");
             planted += 1;
         }
     }
 
-    println!("{operations} operations, {planted} mistakes");
+    println!("{operations} operations, {planted} planted violations");
     assert!(!depth::is_full() || planted > 600);
 }
 
@@ -52,22 +54,24 @@ fn generated_histories_have_concurrent_failed_and_pending_calls() {
     let workload = Objects { kind: ObjectKind::CasRegister, keys: 1, values: 5 };
     let entries = objects(workload, &mut Rng(1), shape).entries;
     let count = |kind| entries.iter().filter(|entry| entry.kind == kind).count();
-    let counts = [Kind::Invoke, Kind::Ok, Kind::Fail, Kind::Info].map(count);
-    println!("invoked, returned, failed, pending: {counts:?}");
-    assert_eq!(counts[0], 2_000);
-    assert!(counts[3] > 100 && counts[2] > 200);
+    let [invoked, returned, failed, pending] = [Kind::Invoke, Kind::Ok, Kind::Fail, Kind::Info].map(count);
+    println!("{invoked} invoked, {returned} returned, {failed} failed, {pending} pending");
+    assert_eq!(invoked, shape.operations);
+    assert!(pending > 100 && failed > 200);
+
     let mut open = 0;
-    let mut most = 0;
+    let mut open_max = 0;
     for entry in &entries {
         open = if entry.kind == Kind::Invoke { open + 1 } else { open - 1 };
-        most = most.max(open);
+        open_max = open_max.max(open);
     }
 
-    assert_eq!(most, 8);
+    assert_eq!(open_max, shape.processes);
 }
 
 #[test]
 fn simulated_databases_satisfy_their_level_and_not_the_next_stronger_one() {
+    // The strongest level comes first.
     let models = [
         (Isolation::StrictSerializable, Model::StrictSerializable),
         (Isolation::Serializable, Model::Serializable),
@@ -76,8 +80,9 @@ fn simulated_databases_satisfy_their_level_and_not_the_next_stronger_one() {
         (Isolation::ReadUncommitted, Model::ReadUncommitted),
     ];
 
-    for (nth, (isolation, model)) in models.into_iter().enumerate() {
-        let mut broken = 0;
+    let mut stronger = None;
+    for (isolation, model) in models {
+        let mut stronger_violated = 0;
         let mut aborted = 0;
         for seed in 0..depth::scaled(40) {
             let shape = Shape { processes: 5, operations: 120, pending_percent: 2, failed_percent: 5 };
@@ -86,13 +91,18 @@ fn simulated_databases_satisfy_their_level_and_not_the_next_stronger_one() {
             let history = recording.transactions::<ListOp<Value, Value>>().unwrap().history;
             let report = check_list_append(&history, Options::default()).unwrap();
             assert_ne!(report.holds(model), Some(false), "{isolation:?} {seed}: {:?}", report.anomalies());
-            let stronger = nth.checked_sub(1).map(|nth| models[nth].1);
-            broken += usize::from(stronger.is_some_and(|model| report.holds(model) == Some(false)));
+            stronger_violated +=
+                usize::from(stronger.is_some_and(|model| report.holds(model) == Some(false)));
             aborted += recording.entries.iter().filter(|entry| entry.kind == Kind::Fail).count();
         }
 
-        println!("{isolation:?}: the next stronger model is broken in {broken} of 40, {aborted} aborted");
-        assert!(!depth::is_full() || nth == 0 || broken > 20, "{isolation:?}");
+        println!(
+            "{isolation:?}: the next stronger model is broken in {stronger_violated} of 40, {aborted} aborted"
+        );
+        if depth::is_full() && stronger.is_some() {
+            assert!(stronger_violated > 20, "{isolation:?}");
+        }
+        stronger = Some(model);
     }
 }
 

@@ -11,14 +11,18 @@ fn samples() -> Vec<(Format, String)> {
         "{{:process 0, :type :invoke, :f :txn, :value {ops}}}\n{{:process 1, :type :invoke, :f :txn, :value [[:r 1 nil]]}}\n\
          {{:process 0, :type :ok, :f :txn, :value {ops}}}\n{{:process 1, :type :ok, :f :txn, :value [[:r 1 5]]}}\n"
     );
+
     let mut samples = Vec::new();
     for format in Format::ALL {
-        let order = if format.is_of_sessions() { "[:r 2 5]" } else { "[:r 2 nil]" };
-        let mut recording = Recording::read(&edn.replace("[:r 2 nil]", order), Format::Edn).unwrap();
+        // The AWDIT format cannot express a read of the initial value, so formats of sessions get another
+        // read.
+        let read = if format.is_of_sessions() { "[:r 2 5]" } else { "[:r 2 nil]" };
+        let mut recording = Recording::read(&edn.replace("[:r 2 nil]", read), Format::Edn).unwrap();
         if format.is_of_sessions() {
             recording.header.order = quorate_consistency::format::Order::Sessions;
         }
-        // JSON has no keywords.
+
+        // JSON has no keywords, so `:w` and `:r` become strings if the format rejects them.
         let text = recording.write(format).or_else(|_| {
             let text = recording.write(Format::Native)?.replace("{\"word\": \"w\"}", "\"w\"");
             Recording::read(&text.replace("{\"word\": \"r\"}", "\"r\""), Format::Native)?.write(format)
@@ -46,7 +50,7 @@ fn a_truncated_file_is_rejected_unless_it_ends_between_entries() {
             }
         }
 
-        println!("{format:?}: {rejected} of {} beginnings are refused", text.len());
+        println!("{format:?}: {rejected} of {} prefixes are rejected", text.len());
         assert!(rejected > 0);
     }
 }
@@ -55,6 +59,7 @@ fn a_truncated_file_is_rejected_unless_it_ends_between_entries() {
 fn an_inserted_character_causes_no_panic() {
     let insertions =
         ["\0", "\u{feff}", "(", "[", "{", "\"", "#", "\\", "-", ";", "\r", "𝄞", "9999999999999999999999"];
+
     let mut accepted = 0;
     let mut rejected = 0;
     for (format, text) in samples() {
@@ -94,11 +99,11 @@ fn byte_order_marks_and_crlf_line_ends_are_accepted() {
 
 #[test]
 fn huge_nesting_is_rejected_and_huge_strings_are_accepted() {
-    const MANY: usize = 400_000;
+    const TEXT_BYTES: usize = 400_000;
     for format in Format::ALL {
         for part in ["[", "{", "(", "#{", "#x", "[[", "{\"a\":", "#_", "^", "'", "\"\\", "r(", "w ", ";"] {
             for beginning in ["", "{:process 0, :type :invoke, :f :write, :value ", "{\"p\": 0, \"v\": "] {
-                let text = format!("{beginning}{}", part.repeat(depth::scaled(MANY) / part.len()));
+                let text = format!("{beginning}{}", part.repeat(depth::scaled(TEXT_BYTES) / part.len()));
                 assert!(Recording::read(&text, format).is_err(), "{format:?}: {beginning}{part}");
             }
         }
@@ -127,9 +132,13 @@ fn huge_nesting_is_rejected_and_huge_strings_are_accepted() {
 #[test]
 fn tags_count_as_nesting() {
     let entry = |error: &str| read(&format!("{{:type :invoke, :f :read, :error [{error} 1]}}"), Format::Edn);
+
+    // Each repetition of these tags the next one, so the nesting grows.
     for level in ["#a ", "#a,", "#a #_ x ", "#a #_ #b [] ", "#a ;\r", "#a #_\\\" ", "#a #_\"\\\\\" "] {
         assert_eq!(entry(&level.repeat(2_000)).unwrap_err().mistake, Mistake::Deep, "{level}");
     }
+
+    // Each repetition of these is a complete value, so the nesting stays flat.
     for sibling in ["#a 1 ", "#a #b {} ", "#{} ", "#_ x ", "#inst \"#a [\" ", "\\[ "] {
         assert!(entry(&sibling.repeat(2_000)).is_ok(), "{sibling}");
     }
@@ -159,9 +168,11 @@ fn additional_fields_of_jepsen_entries_are_ignored() {
         #jepsen.history.Op{:index 1, :time 2, :type :ok, :process 0, :f :read, :value 3, :error [:ratio 1/2]}";
     let entries = read(text, Format::guess(text)).unwrap();
     assert_eq!(entries.iter().map(|entry| (entry.line, entry.process)).collect::<Vec<_>>(), [(1, 0), (4, 0)]);
+
     let json = "[{\"process\": \"nemesis\", \"type\": \"info\", \"f\": \"bump\", \"value\": 0.5},
         {\"process\": 0, \"type\": \"invoke\", \"f\": \"read\", \"value\": null, \"time\": 1.5, \"error\": {\"a\": 0.1}}]";
     assert_eq!(read(json, Format::guess(json)).unwrap().len(), 1);
+
     // All parts that an entry needs must be valid. A string that contains a number is not the name of a
     // process.
     for bad in [":process 0, :type :invoke, :f :write, :value 1/2", ":process \"0\", :type :invoke, :f :read"]

@@ -11,9 +11,9 @@ use quorate_consistency::{
 use quorate_sim::depth;
 
 use crate::common::{
-    Domain, Rng, Shape, changed,
-    domains::{CasRegisters, jepsen_fields},
-    oracle, right,
+    Domain, Rng, Shape,
+    domains::{CasRegisters, JepsenFields, jepsen_fields},
+    is_linearizable_by_oracle, linearizable_history, with_changed_result,
 };
 
 fn line(process: usize, kind: &str, f: &str, value: &str) -> String {
@@ -22,26 +22,34 @@ fn line(process: usize, kind: &str, f: &str, value: &str) -> String {
 
 #[test]
 fn each_key_is_an_object_of_its_own() {
-    let mut good = 0;
-    let mut bad = 0;
+    let mut linearizable = 0;
+    let mut violations = 0;
     for seed in 0..depth::scaled(400) {
         let mut rng = Rng(seed);
         let shape = Shape { operations: 6, processes: 2, pending_percent: 10, failed_percent: 0 };
         let mut histories = Vec::new();
         for _ in 0..3 {
-            let history = right(&CasRegisters, &mut rng, shape);
-            histories.push(if rng.chance(30) { changed(&CasRegisters, &mut rng, &history) } else { history });
+            let history = linearizable_history(&CasRegisters, &mut rng, shape);
+            histories.push(if rng.chance(30) {
+                with_changed_result(&CasRegisters, &mut rng, &history)
+            } else {
+                history
+            });
         }
 
-        let expected = histories.iter().all(|history| oracle(&CasRegisters.spec(), history));
-        *if expected { &mut good } else { &mut bad } += 1;
+        let expected =
+            histories.iter().all(|history| is_linearizable_by_oracle(&CasRegisters.spec(), history));
+        linearizable += u32::from(expected);
+        violations += u32::from(!expected);
+
         let mut text = String::new();
         for (key, history) in histories.iter().enumerate() {
             for event in history.events() {
-                let (nth, kind, f, value) = jepsen_fields(history, *event);
-                // As Jepsen prints a pair, and as it might.
-                let tag = ["", "#jepsen.independent/tuple ", "#clojure.lang.MapEntry "][nth % 3];
-                text += &line(key * 100 + nth, kind, f, &format!("{tag}[:k{key} {value}]"));
+                let JepsenFields { process, kind, f, value } = jepsen_fields(history, *event);
+                // A pair may be printed with or without a tag.
+                let tag = ["", "#jepsen.independent/tuple ", "#clojure.lang.MapEntry "][process % 3];
+                let unique_process = key * 100 + process;
+                text += &line(unique_process, kind, f, &format!("{tag}[:k{key} {value}]"));
             }
         }
 
@@ -52,44 +60,48 @@ fn each_key_is_an_object_of_its_own() {
         let case = Case::new(&object, &entries, FailedCas::Mismatch).unwrap();
         let verdict = case.trial(Options::default()).run(u64::MAX);
         assert_eq!(verdict.is_linearizable(), Some(expected), "{text}");
-        let by_key: BTreeMap<_, usize> = entries.iter().filter(|entry| entry.kind == Kind::Invoke).fold(
-            BTreeMap::new(),
-            |mut keys, entry| {
-                *keys.entry(entry.key.clone().unwrap()).or_default() += 1;
-                keys
-            },
-        );
-        assert_eq!(by_key.values().copied().collect::<Vec<_>>(), [6, 6, 6]);
+
+        let mut invocations_by_key: BTreeMap<_, usize> = BTreeMap::new();
+        for entry in entries.iter().filter(|entry| entry.kind == Kind::Invoke) {
+            *invocations_by_key.entry(entry.key.clone().unwrap()).or_default() += 1;
+        }
+        assert_eq!(invocations_by_key.into_values().collect::<Vec<_>>(), [shape.operations; 3]);
     }
 
-    println!("{good} linearizable, {bad} not");
-    assert!(!depth::is_full() || good > 50 && bad > 50);
+    println!("{linearizable} linearizable, {violations} not");
+    if depth::is_full() {
+        assert!(linearizable > 50);
+        assert!(violations > 50);
+    }
 }
 
 #[test]
 fn is_independent_is_false_for_histories_of_a_single_object() {
-    let is_many = |lines: &[(&str, &str)]| {
+    let has_independent_keys = |lines: &[(&str, &str)]| {
         let text: String =
-            lines.iter().enumerate().map(|(at, (f, value))| line(at, "invoke", f, value)).collect();
+            lines.iter().enumerate().map(|(process, (f, value))| line(process, "invoke", f, value)).collect();
         is_independent(&read(&text, Format::Edn).unwrap())
     };
 
-    assert!(is_many(&[("read", "[1 nil]"), ("cas", "[1 [2 3]]"), ("write", "[1 2]")]));
-    assert!(!is_many(&[("cas", "[2 3]"), ("write", "[1 2]")]), "a compare-and-set is a pair itself");
-    assert!(!is_many(&[("read", "nil"), ("write", "[1 2]")]), "a value may be a pair");
-    assert!(!is_many(&[("txn", "[[:r 1 nil] [:w 1 2]]")]));
-    assert!(!is_many(&[("read", "[1 2 3]")]));
+    assert!(has_independent_keys(&[("read", "[1 nil]"), ("cas", "[1 [2 3]]"), ("write", "[1 2]")]));
+    assert!(
+        !has_independent_keys(&[("cas", "[2 3]"), ("write", "[1 2]")]),
+        "a compare-and-set is a pair itself"
+    );
+    assert!(!has_independent_keys(&[("read", "nil"), ("write", "[1 2]")]), "a value may be a pair");
+    assert!(!has_independent_keys(&[("txn", "[[:r 1 nil] [:w 1 2]]")]));
+    assert!(!has_independent_keys(&[("read", "[1 2 3]")]));
     assert!(!is_independent(&[]));
     let keyed = "{:process 0, :type :invoke, :f :put, :key 1, :value [1 2]}";
-    assert!(!is_independent(&read(keyed, Format::Edn).unwrap()), "the key stands beside it");
+    assert!(!is_independent(&read(keyed, Format::Edn).unwrap()), "the entry already has a key");
 }
 
 #[test]
 fn independent_moves_the_first_element_of_a_pair_into_the_key() {
     let entries =
         read(&(line(0, "invoke", "read", "[7 nil]") + &line(0, "info", "read", ":timeout")), Format::Edn);
-    let lifted = independent(&entries.unwrap());
+    let keyed_entries = independent(&entries.unwrap());
     let parts = |entry: &Entry| (entry.key.clone(), entry.value.clone());
-    assert_eq!(parts(&lifted[0]), (Some(Value::Int(7)), Value::Nil));
-    assert_eq!(parts(&lifted[1]), (None, Value::Word("timeout".to_owned())), "an error is no pair");
+    assert_eq!(parts(&keyed_entries[0]), (Some(Value::Int(7)), Value::Nil));
+    assert_eq!(parts(&keyed_entries[1]), (None, Value::Word("timeout".to_owned())), "an error is no pair");
 }

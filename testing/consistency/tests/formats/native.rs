@@ -7,24 +7,27 @@ use quorate_sim::depth;
 
 use crate::common::Rng;
 
+/// The header is on line 1.
+const FIRST_ENTRY_LINE: usize = 2;
 const WORDS: [&str; 8] = ["", "a", "word", "x y", "a\"b\\c", "\0\n\t\u{1f}", "é→𝄞", "{\"set\": []}"];
 
+/// A random value with at most `depth` levels of collections.
 fn value(rng: &mut Rng, depth: usize) -> Value {
     let text = |rng: &mut Rng| (*rng.pick(&WORDS)).to_owned();
-    let many = |rng: &mut Rng| rng.below(4);
+    let length = |rng: &mut Rng| rng.below(4);
     match rng.below(if depth > 0 { 8 } else { 5 }) {
         0 => Value::Nil,
         1 => Value::Bool(rng.chance(50)),
         2 => Value::Int(*rng.pick(&[0, 1, -1, 42, i64::MAX, i64::MIN])),
         3 => Value::Text(text(rng)),
         4 => Value::Word(text(rng)),
-        5 => Value::List((0..many(rng)).map(|_| value(rng, depth - 1)).collect()),
-        6 => Value::Set((0..many(rng)).map(|_| value(rng, depth - 1)).collect()),
+        5 => Value::List((0..length(rng)).map(|_| value(rng, depth - 1)).collect()),
+        6 => Value::Set((0..length(rng)).map(|_| value(rng, depth - 1)).collect()),
         _ => {
             let mut map: Vec<_> =
-                (0..many(rng)).map(|_| (value(rng, depth - 1), value(rng, depth - 1))).collect();
+                (0..length(rng)).map(|_| (value(rng, depth - 1), value(rng, depth - 1))).collect();
             map.sort();
-            map.dedup_by(|one, other| one.0 == other.0);
+            map.dedup_by(|(key, _), (previous_key, _)| key == previous_key);
             Value::Map(map)
         }
     }
@@ -44,7 +47,8 @@ fn entry(rng: &mut Rng, line: usize) -> Entry {
 #[test]
 fn the_native_format_preserves_every_recording() {
     let mut entries = 0;
-    let mut others = [0; 4];
+    let other_formats = [Format::Edn, Format::Json, Format::Etcd, Format::Dbcop];
+    let mut written_counts = [0; 4];
     for seed in 0..depth::scaled(3_000) {
         let mut rng = Rng(seed);
         let model = rng.chance(50).then(|| (*rng.pick(&WORDS)).to_owned());
@@ -54,17 +58,16 @@ fn the_native_format_preserves_every_recording() {
         let count = 1 + rng.below(5);
         let recording = Recording {
             header: Header { model, init, order, failed_cas },
-            entries: (0..count).map(|nth| entry(&mut rng, 2 + nth)).collect(),
+            entries: (0..count).map(|nth| entry(&mut rng, FIRST_ENTRY_LINE + nth)).collect(),
         };
 
         let text = recording.write(Format::Native).unwrap();
         assert_eq!(Format::guess(&text), Format::Native);
         assert_eq!(Recording::read(&text, Format::Native).unwrap(), recording, "{text}");
         entries += count;
+
         // The other formats either represent the recording or reject it.
-        for (format, held) in
-            [Format::Edn, Format::Json, Format::Etcd, Format::Dbcop].into_iter().zip(&mut others)
-        {
+        for (format, written_count) in other_formats.into_iter().zip(&mut written_counts) {
             if let Ok(text) = recording.write(format) {
                 let again = Recording::read(&text, format).unwrap();
                 let without_lines = |recording: &Recording| {
@@ -72,14 +75,19 @@ fn the_native_format_preserves_every_recording() {
                     recording.entries.iter().map(line).collect::<Vec<_>>()
                 };
                 assert_eq!(without_lines(&again), without_lines(&recording), "{text}");
-                *held += 1;
+                *written_count += 1;
             }
         }
     }
 
-    println!("{entries} entries; held by EDN, JSON, logs and dbcop: {others:?}");
-    assert!(!depth::is_full() || others[..3].iter().all(|held| *held > 20));
-    assert_eq!(others[3], 0);
+    println!("{entries} entries; written as EDN, JSON, logs and dbcop: {written_counts:?}");
+    let [edn, json, etcd, dbcop] = written_counts;
+    if depth::is_full() {
+        assert!(edn > 20);
+        assert!(json > 20);
+        assert!(etcd > 20);
+    }
+    assert_eq!(dbcop, 0, "dbcop represents only transactions");
 }
 
 #[test]
@@ -97,7 +105,7 @@ fn the_native_header_needs_only_its_name_and_version() {
 fn a_malformed_file_fails_with_its_line_number() {
     let header = "{\"quorate\": \"history\", \"version\": 1}\n";
     let entry = "{\"p\": 0, \"t\": \"invoke\", \"f\": \"read\"}\n";
-    let refused = |text: &str| Recording::read(text, Format::Native).unwrap_err();
+    let rejection = |text: &str| Recording::read(text, Format::Native).unwrap_err();
     for bad in [
         "{\"quorate\": \"history\"}",
         "{\"quorate\": \"history\", \"version\": 2}",
@@ -109,8 +117,9 @@ fn a_malformed_file_fails_with_its_line_number() {
         "{\"quorate\": \"history\", \"version\": 1, \"failed_cas\": true}",
         "[]",
     ] {
-        assert_eq!(refused(&format!("{bad}\n{entry}")).line, 1, "{bad}");
+        assert_eq!(rejection(&format!("{bad}\n{entry}")).line, 1, "{bad}");
     }
+
     for bad in [
         "{\"p\": -1, \"t\": \"invoke\", \"f\": \"read\"}",
         "{\"p\": 0, \"t\": \"began\", \"f\": \"read\"}",
@@ -125,9 +134,10 @@ fn a_malformed_file_fails_with_its_line_number() {
         "{\"p\": 0, \"t\": \"invoke\", \"f\": \"w\"",
         "{\"p\": 0, \"t\": \"invoke\", \"f\": \"w\"} {}",
     ] {
-        assert_eq!(refused(&format!("{header}{entry}{bad}\n{entry}")).line, 3, "{bad}");
+        assert_eq!(rejection(&format!("{header}{entry}{bad}\n{entry}")).line, 3, "{bad}");
     }
-    assert_eq!(refused(header).mistake, Mistake::Empty);
+
+    assert_eq!(rejection(header).mistake, Mistake::Empty);
     let sessions = header.replace("1}", "1, \"order\": \"sessions\"}") + entry;
     assert_eq!(read(&sessions, Format::Native).unwrap_err().mistake, Mistake::Timeless);
 }
@@ -151,8 +161,8 @@ fn guess_detects_every_format() {
         ("[\n [\n  {", Format::Dbcop),
         ("{\n \"params\": {}, \"data\": []}", Format::Dbcop),
     ] {
-        for mark in ["", "\u{feff}", "\r\n "] {
-            assert_eq!(Format::guess(&format!("{mark}{text}")), format, "{text}");
+        for padding in ["", "\u{feff}", "\r\n "] {
+            assert_eq!(Format::guess(&format!("{padding}{text}")), format, "{text}");
         }
     }
 }

@@ -5,7 +5,7 @@ use quorate_consistency::{
     format::{Entry, Kind, Mistake, Object, ObjectKind, ObjectOp, ObjectRet, Recorded as _, Value},
 };
 
-/// An operation that each kind has, and what it returns.
+/// The name, the argument and the result of an operation that objects of this kind have.
 fn sample(kind: ObjectKind) -> (&'static str, Value, Value) {
     let one = Value::Int(1);
     let none = Value::Nil;
@@ -44,36 +44,45 @@ fn an_operation_of_another_kind_of_object_is_never_legal() {
     for (kind, object) in &objects {
         let (op, ret) = sample_call(object, *kind);
         let state = object.init(&object.key(&op));
-        let after = |object: &Object, op: &ObjectOp, ret: Option<&ObjectRet>| {
+        let next_state_count = |object: &Object, op: &ObjectOp, ret: Option<&ObjectRet>| {
             let mut next = Vec::new();
             object.step_all(&state, op, ret, &mut next);
             next.len()
         };
 
-        assert_eq!((after(object, &op, Some(&ret)), after(object, &op, None)), (1, 1), "{kind:?}");
-        assert!(object.same(&op, &op) && object.shown_key(&object.key(&op)).is_some(), "{kind:?}");
+        assert_eq!(next_state_count(object, &op, Some(&ret)), 1, "{kind:?}");
+        assert_eq!(next_state_count(object, &op, None), 1, "{kind:?}");
+        assert!(object.same(&op, &op), "{kind:?}");
+        assert!(object.shown_key(&object.key(&op)).is_some(), "{kind:?}");
+
         for (other_kind, other) in objects.iter().filter(|(other, _)| other != kind) {
-            let (foreign, returned) = sample_call(other, *other_kind);
-            for ret in [None, Some(&ret), Some(&returned)] {
-                assert_eq!(after(object, &foreign, ret), 0, "{kind:?} {other_kind:?}");
+            let (foreign_op, foreign_ret) = sample_call(other, *other_kind);
+
+            // No step is legal if the operation, its result or the state belongs to another kind.
+            for ret in [None, Some(&ret), Some(&foreign_ret)] {
+                assert_eq!(next_state_count(object, &foreign_op, ret), 0, "{kind:?} {other_kind:?}");
             }
-            assert_eq!(after(object, &op, Some(&returned)), 0, "{kind:?} {other_kind:?}");
-            assert_eq!(after(other, &op, Some(&ret)), 0, "{kind:?} {other_kind:?}");
-            assert!(!object.same(&op, &foreign) && !object.is_read_only(&foreign, None));
-            assert_eq!(object.growth(&foreign, Some(&returned)), Growth::Other);
-            assert!(
-                object.may_show(&state, &foreign, &returned) && object.may_show_after(&foreign, &op, &ret)
-            );
-            let key = object.key(&foreign);
-            assert_eq!((object.shown_key(&key), object.shown(&object.init(&key))), (None, Value::Nil));
-            assert_eq!(object.decide(&key, &[]), None);
-            assert_eq!(object.refused(&foreign), None);
+            assert_eq!(next_state_count(object, &op, Some(&foreign_ret)), 0, "{kind:?} {other_kind:?}");
+            assert_eq!(next_state_count(other, &op, Some(&ret)), 0, "{kind:?} {other_kind:?}");
+
+            // The hints for the search claim nothing about a foreign operation.
+            assert!(!object.same(&op, &foreign_op));
+            assert!(!object.is_read_only(&foreign_op, None));
+            assert_eq!(object.growth(&foreign_op, Some(&foreign_ret)), Growth::Other);
+            assert!(object.may_show(&state, &foreign_op, &foreign_ret));
+            assert!(object.may_show_after(&foreign_op, &op, &ret));
+
+            let foreign_key = object.key(&foreign_op);
+            assert_eq!(object.shown_key(&foreign_key), None);
+            assert_eq!(object.shown(&object.init(&foreign_key)), Value::Nil);
+            assert_eq!(object.decide(&foreign_key, &[]), None);
+            assert_eq!(object.refused(&foreign_op), None);
             rejected += 1;
         }
     }
 
     println!("{rejected} pairs of kinds");
-    assert_eq!(rejected, 13 * 12);
+    assert_eq!(rejected, objects.len() * (objects.len() - 1));
 }
 
 #[test]
@@ -82,7 +91,7 @@ fn an_initial_value_of_the_wrong_type_is_rejected() {
     for kind in ObjectKind::ALL {
         assert_eq!(ObjectKind::named(kind.name()), Some(kind));
         assert!(Object::new(kind, None).is_ok());
-        let fitting: &[Value] = match kind {
+        let accepted: &[Value] = match kind {
             ObjectKind::Register | ObjectKind::CasRegister => {
                 &[Value::Nil, Value::Int(1), text.clone(), Value::Map(Vec::new())]
             }
@@ -94,11 +103,11 @@ fn an_initial_value_of_the_wrong_type_is_rejected() {
 
         for init in [Value::Nil, Value::Int(1), text.clone(), Value::Map(Vec::new())] {
             match Object::new(kind, Some(&init)) {
-                Ok(_) => assert!(fitting.contains(&init), "{kind:?} {init}"),
-                Err(wrong) => {
-                    assert!(!fitting.contains(&init), "{kind:?} {init}");
-                    assert_eq!(wrong.kind, kind);
-                    assert!(wrong.to_string().contains(kind.name()), "{wrong}");
+                Ok(_) => assert!(accepted.contains(&init), "{kind:?} {init}"),
+                Err(error) => {
+                    assert!(!accepted.contains(&init), "{kind:?} {init}");
+                    assert_eq!(error.kind, kind);
+                    assert!(error.to_string().contains(kind.name()), "{error}");
                 }
             }
         }

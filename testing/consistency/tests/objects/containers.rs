@@ -1,10 +1,11 @@
 //! Queues and stacks to which each value is added once: compares the shortcuts with the search.
 
 use crate::common::{
-    Domain, End, Rng, Shape, changed,
+    Domain, Endpoint, Rng, Shape,
     erased::{Erasable, Erased, ErasedSpec, ErasedValue, erased},
-    rebuild, right, shapes,
+    interleavings, linearizable_history, rebuild, run_with_small_stack,
     unique::{UniqueQueues, UniqueStacks, UniqueUnorderedQueues},
+    with_changed_result,
 };
 use quorate_consistency::{
     History, HistoryBuilder, Linearizer, Nondeterministic, Options, Verdict,
@@ -17,6 +18,8 @@ fn without_shortcuts() -> Options {
     options.shortcuts = false;
     options
 }
+
+const LONG_HISTORY_OPERATIONS: u64 = 30_000;
 
 /// How many histories the shortcuts decided, and how many were violations.
 #[derive(Debug, Default)]
@@ -46,22 +49,23 @@ fn assert_agrees_with_search(
     coverage.without_search += usize::from(shortcut.steps() == 0);
 }
 
-/// Exchanges the results of two operations.
-fn swapped(
+/// Exchanges the results of two takes, which are dequeues or pops. `is_take` recognizes them by their result.
+fn with_swapped_results(
     rng: &mut Rng,
     history: &History<ErasedValue, ErasedValue>,
-    kind: &dyn Fn(&ErasedValue) -> bool,
+    is_take: &dyn Fn(&ErasedValue) -> bool,
 ) -> History<ErasedValue, ErasedValue> {
     let takes: Vec<_> =
-        history.operations().iter().enumerate().filter(|(_, op)| op.ret().is_some_and(kind)).collect();
+        history.operations().iter().enumerate().filter(|(_, op)| op.ret().is_some_and(is_take)).collect();
     if takes.is_empty() {
         return rebuild(history, |_, outcome| outcome.clone());
     }
-    let (one, first) = *rng.pick(&takes);
-    let (other, second) = *rng.pick(&takes);
+
+    let (first_index, first) = *rng.pick(&takes);
+    let (second_index, second) = *rng.pick(&takes);
     rebuild(history, |index, outcome| match index {
-        index if index == one => second.outcome.clone(),
-        index if index == other => first.outcome.clone(),
+        _ if index == first_index => second.outcome.clone(),
+        _ if index == second_index => first.outcome.clone(),
         _ => outcome.clone(),
     })
 }
@@ -79,12 +83,12 @@ fn compare_with_search(name: &str, domain: &Erased<'_>, is_take: &dyn Fn(&Erased
             failed_percent: 3,
         };
 
-        let mut history = right(domain, &mut rng, shape);
+        let mut history = linearizable_history(domain, &mut rng, shape);
         for _ in 0..rng.below(3) {
             history = if rng.chance(30) {
-                changed(domain, &mut rng, &history)
+                with_changed_result(domain, &mut rng, &history)
             } else {
-                swapped(&mut rng, &history, is_take)
+                with_swapped_results(&mut rng, &history, is_take)
             };
         }
 
@@ -92,11 +96,10 @@ fn compare_with_search(name: &str, domain: &Erased<'_>, is_take: &dyn Fn(&Erased
     }
 
     println!("{name}: {coverage:?}");
-    assert!(
-        !depth::is_full()
-            || coverage.without_search > 45_000 && (5_000..45_000).contains(&coverage.violations),
-        "{name}: {coverage:?}"
-    );
+    if depth::is_full() {
+        assert!(coverage.without_search > 45_000, "{name}: {coverage:?}");
+        assert!((5_000..45_000).contains(&coverage.violations), "{name}: {coverage:?}");
+    }
 }
 
 #[test]
@@ -119,7 +122,7 @@ fn the_stack_shortcut_agrees_with_the_search() {
     });
 }
 
-/// The kind of an operation. It adds its own number, or takes one.
+/// The kind of an operation. A put adds its own index as the value, and a take returns such a value or none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum OpKind {
     Put,
@@ -128,8 +131,9 @@ enum OpKind {
 }
 
 /// Every combination of kinds for this many operations. No operation takes a value that none adds.
-fn choices(operations: usize) -> Vec<Vec<OpKind>> {
+fn kind_combinations(operations: usize) -> Vec<Vec<OpKind>> {
     let mut all = Vec::new();
+    // Each digit of `number` selects a kind: a put, a take of nothing, or a take of one of the indexes.
     let digits = operations + 2;
     for number in 0..digits.pow(operations as u32) {
         let digit = |index: usize| number / digits.pow(index as u32) % digits;
@@ -140,28 +144,31 @@ fn choices(operations: usize) -> Vec<Vec<OpKind>> {
         };
 
         let choice: Vec<_> = (0..operations).map(kind_of).collect();
-        let is_put = |kind_of: &OpKind| match kind_of {
+        let is_possible = |kind: &OpKind| match kind {
             OpKind::Take(taken) => choice[usize::from(*taken)] == OpKind::Put,
             OpKind::Put | OpKind::TakeNothing => true,
         };
-        if choice.iter().all(is_put) {
+        if choice.iter().all(is_possible) {
             all.push(choice);
         }
     }
     all
 }
 
-fn every_small_history<S: Erasable>(
+/// `put` and `take` give the operation and the result that add or remove a value.
+fn compare_on_small_histories<S: Erasable>(
     name: &str,
     spec: S,
     put: impl Fn(u8) -> (S::Op, S::Ret),
     take: impl Fn(Option<u8>) -> (S::Op, S::Ret),
 ) {
     let erase = |(op, ret): (S::Op, S::Ret)| (ErasedValue::new(op), ErasedValue::new(ret));
-    every_small(name, &ErasedSpec::new(spec), &|value| erase(put(value)), &|taken| erase(take(taken)));
+    compare_on_erased_small_histories(name, &ErasedSpec::new(spec), &|value| erase(put(value)), &|taken| {
+        erase(take(taken))
+    });
 }
 
-fn every_small(
+fn compare_on_erased_small_histories(
     name: &str,
     spec: &ErasedSpec,
     put: &dyn Fn(u8) -> (ErasedValue, ErasedValue),
@@ -171,19 +178,21 @@ fn every_small(
     let mut count = 0;
     let operations_max = if depth::is_full() { 4 } else { 3 };
     for operations in 1..=operations_max {
-        let choices = choices(operations);
-        for shape in shapes(operations, operations) {
-            for choice in &choices {
-                let kind_of = |index: usize| match choice[index] {
+        let kind_combinations = kind_combinations(operations);
+        for shape in interleavings(operations, operations) {
+            for choice in &kind_combinations {
+                let op_and_result = |index: usize| match choice[index] {
                     OpKind::Put => put(index as u8),
                     OpKind::TakeNothing => take(None),
                     OpKind::Take(taken) => take(Some(taken)),
                 };
                 let mut builder = HistoryBuilder::new();
-                for end in &shape {
-                    match *end {
-                        End::Call(index) => builder.invoke(index as u64, kind_of(index).0).unwrap(),
-                        End::Return(index) => builder.ok(index as u64, kind_of(index).1).unwrap(),
+                for endpoint in &shape {
+                    let (Endpoint::Call(index) | Endpoint::Return(index)) = *endpoint;
+                    let (op, ret) = op_and_result(index);
+                    match endpoint {
+                        Endpoint::Call(_) => builder.invoke(index as u64, op).unwrap(),
+                        Endpoint::Return(_) => builder.ok(index as u64, ret).unwrap(),
                     };
                 }
                 assert_agrees_with_search(spec, &builder.finish(), &mut coverage);
@@ -193,42 +202,44 @@ fn every_small(
     }
 
     println!("{name}: {coverage:?} of {count}");
-    assert!(
-        (count > 10_000 || !depth::is_full()) && coverage.without_search * 2 > count,
-        "{name}: {coverage:?}"
-    );
+    assert!(coverage.without_search * 2 > count, "{name}: {coverage:?}");
+    assert!(!depth::is_full() || count > 10_000, "{name}: {count}");
 }
 
 #[test]
 fn the_shortcuts_agree_with_the_search_on_all_small_histories() {
     let put = |value| (QueueOp::Enqueue(value), QueueRet::Enqueued);
     let take = |taken| (QueueOp::Dequeue, QueueRet::Dequeued(taken));
-    every_small_history("queue", FifoQueue::new(), put, take);
-    every_small_history("unordered queue", UnorderedQueue::new(), put, take);
+    compare_on_small_histories("queue", FifoQueue::new(), put, take);
+    compare_on_small_histories("unordered queue", UnorderedQueue::new(), put, take);
     let put = |value| (StackOp::Push(value), StackRet::Pushed);
-    every_small_history("stack", Stack::new(), put, |taken| (StackOp::Pop, StackRet::Popped(taken)));
+    compare_on_small_histories("stack", Stack::new(), put, |taken| (StackOp::Pop, StackRet::Popped(taken)));
 }
 
-/// Operations of many processes, each with its effect at its return, and possibly one more that is wrong.
+/// A long history in which each operation takes effect at its return. `take` gives the legal operation and
+/// result for a state. If `wrong` is given, that operation and result come last.
 fn long_history<S: Nondeterministic<Key = ()>>(
     spec: &S,
     put: impl Fn(u32) -> (S::Op, S::Ret),
     take: impl Fn(&S::State) -> (S::Op, S::Ret),
     wrong: Option<(S::Op, S::Ret)>,
 ) -> History<S::Op, S::Ret> {
+    const CONCURRENCY: u64 = 20;
+
     let mut builder = HistoryBuilder::new();
     let mut rng = Rng(7);
     let mut state = spec.init(&());
     let mut next = Vec::new();
     let mut open = Vec::new();
-    let operations = depth::scaled(30_000);
-    for nth in 0..operations + 20 {
+    let operations = depth::scaled(LONG_HISTORY_OPERATIONS);
+    for nth in 0..operations + CONCURRENCY {
         if nth < operations {
             let is_put = rng.chance(50);
-            builder.invoke(nth, if is_put { put(nth as u32).0 } else { take(&state).0 }).unwrap();
+            let (op, _) = if is_put { put(nth as u32) } else { take(&state) };
+            builder.invoke(nth, op).unwrap();
             open.push((nth, is_put));
         }
-        if nth >= 20 {
+        if nth >= CONCURRENCY {
             let (process, is_put) = open.swap_remove(rng.below(open.len()));
             let (op, ret) = if is_put { put(process as u32) } else { take(&state) };
             next.clear();
@@ -238,8 +249,9 @@ fn long_history<S: Nondeterministic<Key = ()>>(
         }
     }
     if let Some((op, ret)) = wrong {
-        builder.invoke(1 << 40, op).unwrap();
-        builder.ok(1 << 40, ret).unwrap();
+        let unused_process = operations;
+        builder.invoke(unused_process, op).unwrap();
+        builder.ok(unused_process, ret).unwrap();
     }
     builder.finish()
 }
@@ -263,25 +275,28 @@ fn long_queue_and_stack_histories_are_decided_without_a_search() {
                     assert!(!is_wrong && witness.verify(spec, &history).is_ok(), "{name}");
                 }
                 Verdict::Violation(found) => {
-                    assert!(is_wrong && found.op.index() == depth::scaled(30_000), "{name}");
+                    assert!(is_wrong, "{name}");
+                    assert_eq!(found.op.index() as u64, depth::scaled(LONG_HISTORY_OPERATIONS), "{name}");
                 }
                 Verdict::Unknown(why) => panic!("{name}: {why:?}"),
             }
-            assert_eq!(linearizer.steps(), 0, "{name} is judged at once");
+            assert_eq!(linearizer.steps(), 0, "{name} is decided without a search");
         }
     }
 
+    const NEVER_ADDED: u32 = 1 << 30;
     let run = || {
         let put = |value| (QueueOp::Enqueue(value), QueueRet::Enqueued);
-        let wrong = (QueueOp::Dequeue, QueueRet::Dequeued(Some(1 << 30)));
+        let wrong = (QueueOp::Dequeue, QueueRet::Dequeued(Some(NEVER_ADDED)));
         let first = |state: &std::collections::VecDeque<u32>| {
             (QueueOp::Dequeue, QueueRet::Dequeued(state.front().copied()))
         };
         check_domain("queue", &FifoQueue::new(), put, first, wrong);
+
         let push = |value| (StackOp::Push(value), StackRet::Pushed);
-        let wrong = (StackOp::Pop, StackRet::Popped(Some(1 << 30)));
+        let wrong = (StackOp::Pop, StackRet::Popped(Some(NEVER_ADDED)));
         let top = |state: &Vec<u32>| (StackOp::Pop, StackRet::Popped(state.last().copied()));
         check_domain("stack", &Stack::new(), push, top, wrong);
     };
-    std::thread::Builder::new().stack_size(256 << 10).spawn(run).unwrap().join().unwrap();
+    run_with_small_stack(run);
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use crate::common::{
-    Domain, HistoryOf, Rng, SMALL, Shape, StateOf, changed,
+    Domain, HistoryOf, Rng, SMALL, Shape, StateOf,
     domains::for_every_domain,
     erased::{ErasedSpec, erased},
-    right,
+    linearizable_history, with_changed_result,
 };
 use quorate_consistency::{
     Counterexample, Explanation, History, HistoryBuilder, Linearizer, Nondeterministic, OpId, Options,
@@ -18,18 +18,21 @@ use quorate_consistency::{
 use quorate_sim::depth;
 
 const HISTORIES: u64 = 1_500;
+/// Gives these tests other histories than the tests that use the same seeds.
+const SEED_SALT: u64 = 0xe7 << 30;
 
 type CounterexampleOf<D> = Counterexample<<<D as Domain>::Spec as Nondeterministic>::Key, StateOf<D>>;
 
+/// Generates a linearizable history, and changes a result twice. Returns `None` if it is still linearizable.
 fn random_violation<D: Domain>(
     domain: &D,
     seed: u64,
     options: Options,
 ) -> Option<(HistoryOf<D>, CounterexampleOf<D>)> {
-    let mut rng = Rng(seed ^ 0xe7 << 30);
-    let mut history = right(domain, &mut rng, Shape { operations: 14, processes: 4, ..SMALL });
+    let mut rng = Rng(seed ^ SEED_SALT);
+    let mut history = linearizable_history(domain, &mut rng, Shape { operations: 14, processes: 4, ..SMALL });
     for _ in 0..2 {
-        history = changed(domain, &mut rng, &history);
+        history = with_changed_result(domain, &mut rng, &history);
     }
     match Linearizer::new(&domain.spec(), &history, options).run(u64::MAX) {
         Verdict::Violation(found) => Some((history, found)),
@@ -37,7 +40,7 @@ fn random_violation<D: Domain>(
     }
 }
 
-/// Two kinds of searches, which store orders in different ways.
+/// The search with and without reductions. The two store their orders in different ways.
 fn option_sets() -> [Options; 2] {
     let mut options = Options::default();
     options.shortcuts = false;
@@ -46,7 +49,7 @@ fn option_sets() -> [Options; 2] {
     [options, plain]
 }
 
-/// The state after an order.
+/// The states that a key may have after these operations.
 fn replay<S: Nondeterministic>(
     spec: &S,
     history: &History<S::Op, S::Ret>,
@@ -70,28 +73,37 @@ fn a_counterexample_linearizes_all_earlier_returns_and_reaches_its_first_state()
         let spec = domain.spec();
         let mut violations = 0;
         let mut longest = 0;
-        for (history, found) in option_sets().iter().flat_map(|options| {
-            (0..depth::scaled(HISTORIES)).filter_map(|seed| random_violation(domain, seed, *options))
-        }) {
+        let counterexamples = option_sets().into_iter().flat_map(|options| {
+            (0..depth::scaled(HISTORIES)).filter_map(move |seed| random_violation(domain, seed, options))
+        });
+        for (history, found) in counterexamples {
             let first = &found.configurations[0];
             let states = replay(&spec, &history, &found.key, &found.order);
             assert!(states.contains(&first.state), "{history:?} {found:?}");
-            let end = history.get(found.op).unwrap().returned().unwrap();
+
+            let culprit_return = history.get(found.op).unwrap().returned().unwrap();
             let ordered: BTreeSet<_> = found.order.iter().copied().collect();
-            assert_eq!(ordered.len(), found.order.len(), "nothing is there twice");
-            let mut latest = 0;
+            assert_eq!(ordered.len(), found.order.len(), "no operation is in the order twice");
+
+            // The order respects real time, and has only operations that were invoked before the culprit
+            // returned.
+            let mut latest_invocation = 0;
             for id in &found.order {
                 let operation = history.get(*id).unwrap();
-                latest = latest.max(operation.called());
-                assert!(latest < end && operation.returned().is_none_or(|returned| returned > latest));
+                latest_invocation = latest_invocation.max(operation.called());
+                assert!(latest_invocation < culprit_return);
+                assert!(operation.returned().is_none_or(|returned| returned > latest_invocation));
             }
-            for event in history.events().iter().take(end) {
+
+            // It contains every operation of the key that returned before the culprit.
+            for event in history.events().iter().take(culprit_return) {
                 if let quorate_consistency::Event::Return(id) = event {
-                    let of_the_key = spec.key(&history.get(*id).unwrap().op) == found.key;
-                    assert!(!of_the_key || ordered.contains(id), "{id} had returned: {history:?} {found:?}");
+                    let is_of_key = spec.key(&history.get(*id).unwrap().op) == found.key;
+                    assert!(!is_of_key || ordered.contains(id), "{id} had returned: {history:?} {found:?}");
                 }
             }
             assert!(first.waiting.iter().all(|id| !ordered.contains(id)));
+
             violations += 1;
             longest = longest.max(found.order.len());
         }
@@ -119,24 +131,27 @@ fn an_explanation_rejects_the_culprit_in_every_state_and_counts_all_operations()
                 assert!(matches!(situation.candidates[0].next, Next::Refused(_)), "{history:?}");
                 assert_eq!(situation.candidates.len(), configuration.waiting.len());
                 for candidate in &situation.candidates {
-                    *match candidate.next {
-                        Next::Refused(_) => &mut refused,
-                        Next::Leads(_) => &mut leads,
-                        Next::Idle => &mut idle,
-                    } += 1;
+                    match candidate.next {
+                        Next::Refused(_) => refused += 1,
+                        Next::Leads(_) => leads += 1,
+                        Next::Idle => idle += 1,
+                    }
                 }
             }
-            let certain = history.operations().iter().filter(|op| !matches!(op.outcome, Outcome::Failed));
+
+            // Each operation is either shown or counted as left out, however few are shown.
+            let not_failed = history.operations().iter().filter(|op| !matches!(op.outcome, Outcome::Failed));
             for explanation in [&explanation, &explanation.narrowed(4), &explanation.narrowed(1)] {
-                let out = explanation.left_out;
-                let counted = explanation.operations.len() + out.earlier + out.later + out.elsewhere;
-                assert_eq!(counted, certain.clone().count(), "{history:?}");
+                let left_out = explanation.left_out;
+                let counted =
+                    explanation.operations.len() + left_out.earlier + left_out.later + left_out.elsewhere;
+                assert_eq!(counted, not_failed.clone().count(), "{history:?}");
                 assert_eq!(explanation.operations[explanation.culprit].id, found.op);
                 assert!(explanation.timeline(80).contains('✗'));
             }
         }
 
-        println!("{name}: {refused} refused, {leads} lead on, {idle} change nothing");
+        println!("{name}: {refused} refused, {leads} change the state, {idle} change nothing");
     }
     for_every_domain!(check_domain);
 }
@@ -175,8 +190,9 @@ process 3                          ├┄┄┄┄┄┄┄┄┄┄┄┄┄┄
     println!("{explanation}");
     assert_eq!(explanation.to_string(), expected);
     assert_eq!(explanation.narrowed(1).remark().unwrap(), "operations not shown: 1 earlier");
-    let elsewhere = HistoryBuilder::new().finish();
-    assert_eq!(Explanation::new(&spec, &elsewhere, &found, &Debugged, 20), None);
+
+    let other_history = HistoryBuilder::new().finish();
+    assert_eq!(Explanation::new(&spec, &other_history, &found, &Debugged, 20), None);
 }
 
 #[test]
@@ -211,12 +227,14 @@ fn explanations_use_the_notation_of_the_recording() {
 
     let text = explain(ObjectKind::Mutex, None, RECORDED);
     assert!(text.contains("`acquire` cannot return: the mutex is held"), "{text}");
+
     let text = explain(
         ObjectKind::CasRegister,
         Some(&Value::Int(0)),
         "{:process 0, :type :invoke, :f :cas, :value [0 1]}\n{:process 0, :type :fail, :f :cas, :value [0 1]}",
     );
     assert!(text.contains("`cas [0 1]` cannot return false: the register holds 0"), "{text}");
+
     let key = "{:process 0, :type :invoke, :f :get, :key 7}\n{:process 0, :type :ok, :f :get, :key 7, :value \"x\"}";
     let text = explain(ObjectKind::Kv, None, key);
     assert!(text.contains("no order of key 7 explains that `get` of process 0 returned \"x\""), "{text}");
@@ -225,22 +243,26 @@ fn explanations_use_the_notation_of_the_recording() {
 
 #[test]
 fn written_entries_are_read_back_unchanged() {
-    let hostile = Value::Text("\" \\ \n \t \r é 🦀 </script> #{ :x".to_owned());
+    let special_text = Value::Text("\" \\ \n \t \r é 🦀 </script> #{ :x".to_owned());
     let edn = Value::List(vec![
         Value::Nil,
         Value::Int(-3),
         Value::Word("word".to_owned()),
-        Value::Set(BTreeSet::from([Value::Int(1), hostile.clone()])),
-        Value::Map(vec![(Value::Int(1), Value::Bool(true)), (Value::Word("a".to_owned()), hostile.clone())]),
+        Value::Set(BTreeSet::from([Value::Int(1), special_text.clone()])),
+        Value::Map(vec![
+            (Value::Int(1), Value::Bool(true)),
+            (Value::Word("a".to_owned()), special_text.clone()),
+        ]),
     ]);
     let json = Value::List(vec![
         Value::Nil,
         Value::Bool(false),
-        hostile.clone(),
+        special_text.clone(),
         Value::Map(vec![(Value::Text("a\u{1}\"".to_owned()), Value::Int(9))]),
     ]);
+
     for (format, value, key) in [
-        (Format::Edn, edn.clone(), Some(hostile.clone())),
+        (Format::Edn, edn.clone(), Some(special_text.clone())),
         (Format::Json, json, Some(Value::Text("k".to_owned()))),
         (Format::Etcd, Value::List(vec![Value::Nil, Value::Int(4)]), None),
     ] {
@@ -256,14 +278,14 @@ fn written_entries_are_read_back_unchanged() {
 
         let mut entries: Vec<_> = kinds.into_iter().enumerate().map(entry).collect();
         let mut again = format::read(&format::write(&entries, format), format).unwrap();
-        // A string may be of several lines.
+        // A string may span several lines, so the line numbers are not compared.
         for entry in entries.iter_mut().chain(&mut again) {
             entry.line = 0;
         }
         assert_eq!(again, entries, "{format:?}");
     }
 
-    let odd = Entry {
+    let with_quotes = Entry {
         line: 1,
         process: 0,
         kind: format::Kind::Invoke,
@@ -272,6 +294,7 @@ fn written_entries_are_read_back_unchanged() {
         key: None,
     };
 
-    let again = format::read(&format::write(core::slice::from_ref(&odd), Format::Edn), Format::Edn).unwrap();
-    assert_eq!(again, [odd]);
+    let again =
+        format::read(&format::write(core::slice::from_ref(&with_quotes), Format::Edn), Format::Edn).unwrap();
+    assert_eq!(again, [with_quotes]);
 }

@@ -7,14 +7,14 @@ use quorate_consistency::{
 
 type Builder = HistoryBuilder<RegisterOp<u8>, RegisterRet<u8>>;
 
-fn ids<const N: usize>(builder: &mut Builder, processes: [u64; N]) -> [OpId; N] {
+fn invoke_reads<const N: usize>(builder: &mut Builder, processes: [u64; N]) -> [OpId; N] {
     processes.map(|process| builder.invoke(process, RegisterOp::Read).unwrap())
 }
 
 #[test]
 fn a_process_has_one_operation_at_a_time() {
     let mut builder = Builder::new();
-    let [open] = ids(&mut builder, [1]);
+    let [open] = invoke_reads(&mut builder, [1]);
     let refused = builder.invoke(1, RegisterOp::Write(1)).unwrap_err();
     assert_eq!(refused.why, Malformed::DoubleInvoke { process: 1, open });
     assert_eq!(refused.payload, RegisterOp::Write(1), "it is given back");
@@ -33,7 +33,7 @@ fn a_completion_without_an_invocation_is_rejected() {
     assert_eq!(Err(refused.why), not_invoked);
     assert_eq!(builder.fail(7), not_invoked);
     assert_eq!(builder.info(7), not_invoked);
-    let [id] = ids(&mut builder, [7]);
+    let [id] = invoke_reads(&mut builder, [7]);
     assert_eq!(builder.fail(7), Ok(id));
     assert_eq!(builder.fail(7), not_invoked);
     assert_eq!(builder.finish().events(), []);
@@ -42,7 +42,7 @@ fn a_completion_without_an_invocation_is_rejected() {
 #[test]
 fn a_process_of_unknown_outcome_is_not_used_again() {
     let mut builder = Builder::new();
-    let [crashed] = ids(&mut builder, [3]);
+    let [crashed] = invoke_reads(&mut builder, [3]);
     assert_eq!(builder.info(3), Ok(crashed));
     let refused = Err(Malformed::ProcessCrashed { process: 3, crashed });
     assert_eq!(builder.invoke(3, RegisterOp::Read).map_err(Malformed::from), refused);
@@ -56,14 +56,17 @@ fn a_process_of_unknown_outcome_is_not_used_again() {
 #[test]
 fn failed_operations_keep_their_ids_and_have_no_events() {
     let mut builder = Builder::new();
-    let [a, b, c] = ids(&mut builder, [1, 2, 3]);
+    let [pending, failed, returned_read] = invoke_reads(&mut builder, [1, 2, 3]);
     builder.fail(2).unwrap();
     builder.ok(3, RegisterRet::Value(0)).unwrap();
     let history = builder.finish();
-    assert_eq!(history.events(), [Event::Call(a), Event::Call(c), Event::Return(c)]);
-    assert_eq!(history.get(b).map(|op| op.outcome.clone()), Some(Outcome::Failed));
-    assert_eq!(history.get(c).map(|op| (op.called(), op.returned())), Some((1, Some(2))));
-    assert_eq!(history.get(a).map(|op| (op.called(), op.returned())), Some((0, None)));
+    assert_eq!(
+        history.events(),
+        [Event::Call(pending), Event::Call(returned_read), Event::Return(returned_read)]
+    );
+    assert_eq!(history.get(failed).map(|op| op.outcome.clone()), Some(Outcome::Failed));
+    assert_eq!(history.get(returned_read).map(|op| (op.called(), op.returned())), Some((1, Some(2))));
+    assert_eq!(history.get(pending).map(|op| (op.called(), op.returned())), Some((0, None)));
 }
 
 fn interval(

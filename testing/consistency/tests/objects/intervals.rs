@@ -9,18 +9,20 @@ use quorate_sim::depth;
 
 #[test]
 fn intervals_that_touch_are_concurrent() {
-    let mut good = 0;
+    let mut linearizable = 0;
     let mut touching = 0;
     for seed in 0..depth::scaled(100_000) {
         let mut rng = Rng(seed);
         let shortest = rng.below(2) as u64;
         let intervals = random_intervals(&mut rng, shortest);
-        let expected = interval_oracle(&intervals, 0, 0);
-        good += u32::from(expected);
-        let ends = |index: u64| {
-            intervals.iter().any(|one| one.returned.as_ref().is_some_and(|(end, _)| *end == index))
+        let expected = interval_oracle(&intervals);
+        linearizable += u32::from(expected);
+
+        let is_return_time = |time: u64| {
+            intervals.iter().any(|interval| interval.returned.as_ref().is_some_and(|(end, _)| *end == time))
         };
-        touching += u32::from(intervals.iter().any(|one| ends(one.called)));
+        touching += u32::from(intervals.iter().any(|interval| is_return_time(interval.called)));
+
         let history = History::from_intervals(intervals.iter().cloned()).unwrap();
         assert_eq!(
             check(&Register { initial: 0 }, &history).is_linearizable(),
@@ -29,6 +31,9 @@ fn intervals_that_touch_are_concurrent() {
         );
     }
 
-    println!("{good} of 100000 are linearizable, in {touching} some intervals touch");
-    assert!(!depth::is_full() || (10_000..90_000).contains(&good) && touching > 50_000, "{good} {touching}");
+    println!("{linearizable} of 100000 are linearizable, in {touching} some intervals touch");
+    if depth::is_full() {
+        assert!((10_000..90_000).contains(&linearizable), "{linearizable} {touching}");
+        assert!(touching > 50_000, "{linearizable} {touching}");
+    }
 }

@@ -1,10 +1,10 @@
 //! Shrunk violations are still violations, and no more operations can be removed.
 
 use crate::common::{
-    Domain, HistoryOf, OpOf, RetOf, Rng, SMALL, Shape, changed,
+    Domain, HistoryOf, OpOf, RetOf, Rng, SMALL, Shape,
     domains::for_every_domain,
     erased::{ErasedSpec, ErasedValue, erased},
-    oracle as is_linearizable, right,
+    is_linearizable_by_oracle, linearizable_history, with_changed_result,
 };
 use quorate_consistency::{
     Event, History, HistoryBuilder, Keep, Minimized, Minimizer, Nondeterministic, OpId, Options, Outcome,
@@ -47,9 +47,9 @@ fn without<O: Clone, R: Clone>(history: &History<O, R>, removed: OpId) -> Histor
 /// Generates a linearizable history, and changes a result twice. Returns `None` if it is still linearizable.
 fn random_violation<D: Domain>(domain: &D, seed: u64) -> Option<HistoryOf<D>> {
     let mut rng = Rng(seed ^ SEED_SALT);
-    let mut history = right(domain, &mut rng, Shape { operations: 10, ..SMALL });
+    let mut history = linearizable_history(domain, &mut rng, Shape { operations: 10, ..SMALL });
     for _ in 0..2 {
-        history = changed(domain, &mut rng, &history);
+        history = with_changed_result(domain, &mut rng, &history);
     }
     check(&domain.spec(), &history).is_violation().then_some(history)
 }
@@ -95,11 +95,15 @@ fn a_minimized_violation_is_linearizable_without_any_one_operation() {
             let minimizer = Minimizer { keep: Keep::Violation, ..Minimizer::default() };
             let shrunk = minimize(domain, &history, minimizer);
             assert!(shrunk.is_minimal);
-            assert!(!is_linearizable(&domain.spec(), &shrunk.history), "{history:?}");
+            assert!(!is_linearizable_by_oracle(&domain.spec(), &shrunk.history), "{history:?}");
             for event in shrunk.history.events() {
                 let Event::Call(removed) = *event else { continue };
                 let smaller = without(&shrunk.history, removed);
-                assert!(is_linearizable(&domain.spec(), &smaller), "{removed} of {:?}", shrunk.history);
+                assert!(
+                    is_linearizable_by_oracle(&domain.spec(), &smaller),
+                    "{removed} of {:?}",
+                    shrunk.history
+                );
             }
             operations_before += history.operations().len();
             operations_after += shrunk.kept.len();
@@ -153,7 +157,7 @@ fn the_minimized_evidence_is_sufficient_and_necessary() {
         for history in violations(name, domain) {
             let shrunk = minimize(domain, &history, Minimizer::default());
             assert!(shrunk.is_minimal);
-            assert!(!is_linearizable(&domain.spec(), &shrunk.history), "{history:?}");
+            assert!(!is_linearizable_by_oracle(&domain.spec(), &shrunk.history), "{history:?}");
 
             let check_with_required = |required: &[OpId]| {
                 let marked = filter_map_operations(&history, |id, op| {

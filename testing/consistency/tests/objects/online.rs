@@ -1,6 +1,8 @@
 //! After every event, the online checker has the same verdict as a complete check.
 
-use crate::common::{Domain, Rng, SMALL, Shape, changed, domains::for_every_domain, right};
+use crate::common::{
+    Domain, Rng, SMALL, Shape, domains::for_every_domain, linearizable_history, with_changed_result,
+};
 use quorate_consistency::{
     Event, HistoryBuilder, Malformed, Online, Options, Outcome, Reduction, Reductions, Standing, Verdict,
     check,
@@ -8,16 +10,17 @@ use quorate_consistency::{
 };
 use quorate_sim::depth;
 
-/// Feeds the events of a history to the online and the batch checker, and returns the index of a violation.
-/// Operations that never return are given up early, late or never, and
-/// some that return are reported as failed.
+/// Feeds a random history to the online and the batch checker, and compares them after each event. Half of
+/// the operations that never return are reported as unknown immediately, and some that return are reported as
+/// failed. Returns the index of an event at which the history is a violation, if there is one.
 fn compare_with_batch<D: Domain>(domain: &D, seed: u64, shape: Shape, options: Options) -> Option<usize> {
     let spec = domain.spec();
     let mut rng = Rng(seed);
-    let mut history = right(domain, &mut rng, shape);
+    let mut history = linearizable_history(domain, &mut rng, shape);
     for _ in 0..rng.below(3) {
-        history = changed(domain, &mut rng, &history);
+        history = with_changed_result(domain, &mut rng, &history);
     }
+
     let mut online = Online::new(&spec, options);
     let mut builder = HistoryBuilder::new();
     let mut violated = None;
@@ -26,9 +29,9 @@ fn compare_with_batch<D: Domain>(domain: &D, seed: u64, shape: Shape, options: O
             Event::Call(id) => {
                 let process = id.index() as u64;
                 let op = &history.get(*id)?.op;
-                let one = online.invoke(process, op.clone());
-                let other = builder.invoke(process, op.clone());
-                assert_eq!(one.map_err(Malformed::from), other.map_err(Malformed::from));
+                let online_result = online.invoke(process, op.clone());
+                let batch_result = builder.invoke(process, op.clone());
+                assert_eq!(online_result.map_err(Malformed::from), batch_result.map_err(Malformed::from));
                 if matches!(history.get(*id)?.outcome, Outcome::Unknown) && rng.chance(50) {
                     assert_eq!(online.info(process), builder.info(process));
                 }
@@ -39,14 +42,14 @@ fn compare_with_batch<D: Domain>(domain: &D, seed: u64, shape: Shape, options: O
             Event::Return(id) => {
                 let process = id.index() as u64;
                 let ret = history.get(*id)?.ret()?;
-                let one = online.ok(process, ret.clone());
-                let other = builder.ok(process, ret.clone());
-                assert_eq!(one.map_err(Malformed::from), other.map_err(Malformed::from));
+                let online_result = online.ok(process, ret.clone());
+                let batch_result = builder.ok(process, ret.clone());
+                assert_eq!(online_result.map_err(Malformed::from), batch_result.map_err(Malformed::from));
             }
         }
 
-        // A failed operation disappears from the complete check, which may happen after a violation was
-        // found.
+        // The comparison ends after a violation: a later failure removes an operation from the batch history,
+        // which can change the verdict.
         let so_far = builder.clone().finish();
         let expected = match check(&spec, &so_far) {
             Verdict::Ok(_) => Standing::Linearizable,
@@ -112,7 +115,7 @@ fn a_client_that_never_answers_does_not_slow_the_others_down() {
     let spec = Register { initial: 0 };
     let mut online = Online::new(&spec, Options::default());
     let stuck = online.invoke(9, RegisterOp::Read).unwrap();
-    // With quadratic time, this would be six thousand million steps.
+    // If the time were quadratic in the number of writes, this test would need billions of steps.
     let writes = depth::scaled(40_000_u32);
     for nth in 0..writes {
         online.invoke(1, RegisterOp::Write(nth)).unwrap();
@@ -122,9 +125,12 @@ fn a_client_that_never_answers_does_not_slow_the_others_down() {
     }
 
     let mut late = online.clone();
-    late.ok(9, RegisterRet::Value(writes / 40 * 39)).unwrap();
+    let recent_value = writes / 40 * 39;
+    late.ok(9, RegisterRet::Value(recent_value)).unwrap();
     assert_eq!(late.standing(), Standing::Linearizable);
-    online.ok(9, RegisterRet::Value(writes)).unwrap();
+
+    let never_written = writes;
+    online.ok(9, RegisterRet::Value(never_written)).unwrap();
     assert_eq!(online.standing(), Standing::Violation { op: stuck });
 }
 
@@ -134,9 +140,11 @@ fn the_online_checker_rejects_malformed_events_and_stays_unchanged() {
     let mut online = Online::new(&spec, Options::default());
     let refused = online.ok(1, RegisterRet::Written).unwrap_err();
     assert_eq!((refused.why, refused.payload), (Malformed::NotInvoked { process: 1 }, RegisterRet::Written));
+
     let open = online.invoke(1, RegisterOp::Write(1)).unwrap();
     let refused = online.invoke(1, RegisterOp::Read).unwrap_err();
     assert_eq!(refused.why, Malformed::DoubleInvoke { process: 1, open });
+
     let mut other = online.clone();
     other.ok(1, RegisterRet::Value(1)).unwrap();
     assert_eq!(other.standing(), Standing::Violation { op: open });

@@ -10,7 +10,7 @@ use quorate_subjects::{assert_well_formed, interact};
 use crate::common::erased::{ErasedSpec, erased};
 
 /// `count` writes and reads, then a read of the first value. Two writes are still pending.
-fn stale(count: u64) -> History<CasOp<u64>, CasRet<u64>> {
+fn stale_read_history(count: u64) -> History<CasOp<u64>, CasRet<u64>> {
     let mut history = HistoryBuilder::new();
     for value in 1..=count {
         history.invoke(1, CasOp::Write(value)).unwrap();
@@ -27,9 +27,9 @@ fn stale(count: u64) -> History<CasOp<u64>, CasRet<u64>> {
     history.finish()
 }
 
-fn explained(count: u64, operations_max: usize) -> Explanation {
+fn explain_stale_read(count: u64, operations_max: usize) -> Explanation {
     let spec = ErasedSpec::new(CasRegister { initial: 0_u64 });
-    let history = erased(&stale(count));
+    let history = erased(&stale_read_history(count));
     let Verdict::Violation(found) = check(&spec, &history) else { panic!("it is stale") };
     Explanation::new(&spec, &history, &found, &Debugged, operations_max).unwrap()
 }
@@ -42,24 +42,26 @@ fn content(html: &str) -> &str {
 
 #[test]
 fn the_page_draws_and_describes_every_operation() {
-    let told = explained(5, 200);
-    let html = told.page("a <stale> read");
-    assert_eq!(html, explained(5, 200).page("a <stale> read"), "the same every time");
+    let explanation = explain_stale_read(5, 200);
+    let html = explanation.page("a <stale> read");
+    assert_eq!(html, explain_stale_read(5, 200).page("a <stale> read"), "the page is deterministic");
+
     let content = content(&html).replace("<body>", "");
     assert_well_formed(&content);
-    assert_eq!(content.matches("data-op=").count(), told.operations.len());
-    assert_eq!(content.matches("<template id=\"about-").count(), told.operations.len());
+    assert_eq!(content.matches("data-op=").count(), explanation.operations.len());
+    assert_eq!(content.matches("<template id=\"about-").count(), explanation.operations.len());
     assert_eq!(
         content.matches("class=\"number\"").count(),
         11,
-        "what had returned is in the order, and one more"
+        "the five writes, their five reads and the compare-and-set are in the order"
     );
     assert_eq!(content.matches("class=\"op culprit\"").count(), 1);
-    assert_eq!(content.matches("class=\"op waiting\"").count(), 0, "the compare-and-set has found its place");
+    assert_eq!(content.matches("class=\"op waiting\"").count(), 0, "the compare-and-set is linearized");
     assert_eq!(content.matches("class=\"op waiting endless\"").count(), 1);
+
     assert!(html.contains("a &lt;stale&gt; read") && html.contains("operations not shown: 1 later"));
     for address in ["http:", "https:", "src=", "@import", "url("] {
-        assert!(!html.contains(address), "it needs nothing else: {address}");
+        assert!(!html.contains(address), "the page is self-contained: {address}");
     }
 }
 
@@ -89,10 +91,10 @@ fn the_page_escapes_markup_in_values() {
 
 #[test]
 fn the_page_of_a_long_history_shows_the_violation_and_counts_the_omitted_operations() {
-    let told = explained(20_000, 200);
-    let html = told.page("long");
-    println!("{} operations in {} bytes", told.operations.len(), html.len());
-    assert_eq!(told.operations.len(), 200);
+    let explanation = explain_stale_read(20_000, 200);
+    let html = explanation.page("long");
+    println!("{} operations in {} bytes", explanation.operations.len(), html.len());
+    assert_eq!(explanation.operations.len(), 200);
     assert!(html.contains("operations not shown: 39803 earlier, 1 later"));
     assert!(html.contains(">40000</text>"), "the order is numbered from its beginning");
     assert!(html.len() < 200_000);
@@ -101,6 +103,8 @@ fn the_page_of_a_long_history_shows_the_violation_and_counts_the_omitted_operati
 #[test]
 #[ignore = "needs Chromium"]
 fn the_page_responds_to_url_fragments_clicks_and_keys() {
+    // `tell` records the text of the panel, the URL fragment and whether the back button is hidden, with bars
+    // between them. `interact` returns what the script has stored in `told`.
     let script = "
         const tell = (name) => { told[name] = $('panel').textContent + '|' + location.hash + '|' + $('back').hidden; };
         tell('asked');
@@ -113,21 +117,22 @@ fn the_page_responds_to_url_fragments_clicks_and_keys() {
         click('#back'); tell('again');
         told.chart = `scrolled ${$('chart').scrollLeft > 0}|`;
     ";
-    let told = interact("explain-clicks", &explained(30, 200).page("stale"), "operation=2", script);
-    let says = |name: &str, text: &str| assert!(told[name].contains(text), "{name}: {}", told[name]);
-    says("asked", "Write(2) → Written");
-    says("asked", "in the ordernumber 3 before it1 after it2");
-    says("asked", "|#operation=2|false");
-    says("why", "lead to 2 possible states");
-    says("why", "Read cannot return Value(1): the object holds 30");
-    says("why", "Write(1000000) leads to 1000000");
-    says("why", "||true");
-    says("clicked", "Read → Value(2)");
-    says("next", "Write(3) → Written");
-    says("back", "Read → Value(2)");
-    says("culprit", "cannot be linearized");
-    says("culprit", "the object holds 1000000");
-    says("last", "|#operation=62|");
-    says("again", "lead to 2 possible states");
-    says("chart", "scrolled true");
+
+    let told = interact("explain-clicks", &explain_stale_read(30, 200).page("stale"), "operation=2", script);
+    let assert_shows = |name: &str, text: &str| assert!(told[name].contains(text), "{name}: {}", told[name]);
+    assert_shows("asked", "Write(2) → Written");
+    assert_shows("asked", "in the ordernumber 3 before it1 after it2");
+    assert_shows("asked", "|#operation=2|false");
+    assert_shows("why", "lead to 2 possible states");
+    assert_shows("why", "Read cannot return Value(1): the object holds 30");
+    assert_shows("why", "Write(1000000) leads to 1000000");
+    assert_shows("why", "||true");
+    assert_shows("clicked", "Read → Value(2)");
+    assert_shows("next", "Write(3) → Written");
+    assert_shows("back", "Read → Value(2)");
+    assert_shows("culprit", "cannot be linearized");
+    assert_shows("culprit", "the object holds 1000000");
+    assert_shows("last", "|#operation=62|");
+    assert_shows("again", "lead to 2 possible states");
+    assert_shows("chart", "scrolled true");
 }

@@ -1,5 +1,5 @@
-//! Recorded histories of other projects, compared with the verdicts that these state, and histories of our
-//! own in the same formats. The former are not part of this repository.
+//! Recorded histories of other projects, compared with their published verdicts, and our own histories in the
+//! same formats. The former are not part of this repository.
 
 use std::{
     collections::BTreeMap,
@@ -8,10 +8,10 @@ use std::{
 };
 
 use crate::common::{
-    Domain, HistoryOf, Rng, Shape, changed,
-    domains::{CasRegisters, jepsen_fields},
+    Domain, HistoryOf, Rng, Shape,
+    domains::{CasRegisters, JepsenFields, jepsen_fields},
     erased::{Erasable, ErasedSpec, erased},
-    oracle, right,
+    is_linearizable_by_oracle, linearizable_history, with_changed_result,
 };
 use quorate_consistency::{
     Malformed, Outcome, check,
@@ -33,6 +33,7 @@ fn count_kinds(text: &str) -> BTreeMap<&'static str, usize> {
         .collect()
 }
 
+/// Parses a text, and checks that no entry is lost.
 fn read_all(text: &str, format: Format) -> Vec<Entry> {
     let entries = read(text, format).unwrap();
     let mut found = BTreeMap::from([(":invoke", 0), (":ok", 0), (":fail", 0), (":info", 0)]);
@@ -50,7 +51,13 @@ fn read_all(text: &str, format: Format) -> Vec<Entry> {
     entries
 }
 
-fn check_entries<M>(model: &M, entries: &[Entry], failed: FailedCas) -> (bool, usize)
+#[derive(Debug, PartialEq)]
+struct Checked {
+    is_linearizable: bool,
+    operations: usize,
+}
+
+fn check_entries<M>(model: &M, entries: &[Entry], failed: FailedCas) -> Checked
 where
     M: Recorded<Op: Debug, Ret: Debug> + Erasable + Clone,
 {
@@ -63,7 +70,7 @@ where
     if let quorate_consistency::Verdict::Ok(witness) = &verdict {
         assert_eq!(witness.verify(&spec, &history), Ok(()));
     }
-    (verdict.is_linearizable().unwrap(), operations)
+    Checked { is_linearizable: verdict.is_linearizable().unwrap(), operations }
 }
 
 #[test]
@@ -79,13 +86,13 @@ fn recorded_histories_get_their_published_verdicts() {
         let text = fs::read_to_string(directory.join(file)).unwrap();
         let expected = verdict == "true";
         let format = Format::guess(&text);
-        let verdict_and_count = match model {
+        let checked = match model {
             "cas-register init nil" => {
                 let model = CasRegister { initial: Value::Nil };
                 let entries = read_all(&text, format);
-                let kept = check_entries(&model, &entries, FailedCas::NotDone);
-                assert_eq!(kept, check_entries(&model, &entries, FailedCas::Mismatch), "{file}");
-                kept
+                let checked = check_entries(&model, &entries, FailedCas::NotDone);
+                assert_eq!(checked, check_entries(&model, &entries, FailedCas::Mismatch), "{file}");
+                checked
             }
             "cas-register init 0" => {
                 let model = CasRegister { initial: Value::Int(0) };
@@ -101,9 +108,9 @@ fn recorded_histories_get_their_published_verdicts() {
             other => panic!("{file} is of a model without a test: {other}"),
         };
 
-        assert_eq!(verdict_and_count.0, expected, "{file}");
+        assert_eq!(checked.is_linearizable, expected, "{file}");
         files += 1;
-        operations += verdict_and_count.1;
+        operations += checked.operations;
     }
 
     println!("{files} files, {operations} operations");
@@ -138,32 +145,34 @@ fn etcd_logs_have_one_operation_per_invocation_line() {
 fn as_etcd_log(history: &HistoryOf<CasRegisters>, separator: &str) -> String {
     let mut text = String::new();
     for event in history.events() {
-        let (process, kind, f, value) = jepsen_fields(history, *event);
+        let JepsenFields { process, kind, f, value } = jepsen_fields(history, *event);
         writeln!(text, "INFO  jepsen.util - {process}{separator}:{kind}{separator}:{f}{separator}{value}")
             .unwrap();
     }
     text
 }
 
+/// The process, the type, the operation and the value of a log line whose fields are separated by tabs.
+fn log_fields(line: &str) -> [&str; 4] {
+    let (_, entry) = line.split_once(" - ").unwrap();
+    entry.split('\t').collect::<Vec<_>>().try_into().unwrap()
+}
+
 fn as_edn(log: &str) -> String {
     let line = |line: &str| {
-        let words: Vec<_> = line.splitn(8, [' ', '\t']).filter(|word| !word.is_empty()).collect();
-        format!("{{:process {}, :type {}, :f {}, :value {}}}", words[3], words[4], words[5], words[6])
+        let [process, kind, f, value] = log_fields(line);
+        format!("{{:process {process}, :type {kind}, :f {f}, :value {value}}}")
     };
     log.lines().map(line).collect::<Vec<_>>().join("\n")
 }
 
 fn as_json(log: &str) -> String {
     let line = |line: &str| {
-        let words: Vec<_> = line.splitn(8, [' ', '\t']).filter(|word| !word.is_empty()).collect();
-        let name = |word: &str| format!("{:?}", word.trim_start_matches(':'));
-        let value = words[6].replace("nil", "null").replace(' ', ", ");
-        format!(
-            r#"{{"process": {}, "type": {}, "f": {}, "value": {value}}}"#,
-            words[3],
-            name(words[4]),
-            name(words[5])
-        )
+        let [process, kind, f, value] = log_fields(line);
+        let kind = kind.trim_start_matches(':');
+        let f = f.trim_start_matches(':');
+        let value = value.replace("nil", "null").replace(' ', ", ");
+        format!(r#"{{"process": {process}, "type": "{kind}", "f": "{f}", "value": {value}}}"#)
     };
     log.lines().map(line).collect::<Vec<_>>().join("\n")
 }
@@ -171,15 +180,17 @@ fn as_json(log: &str) -> String {
 #[test]
 fn generated_histories_keep_their_verdict_in_every_format() {
     let model = CasRegister { initial: Value::Int(0) };
-    let mut good = 0;
-    let mut bad = 0;
+    let mut linearizable = 0;
+    let mut violations = 0;
     for seed in 0..depth::scaled(400) {
         let mut rng = Rng(seed);
         let shape = Shape { operations: 6, processes: 3, pending_percent: 10, failed_percent: 0 };
-        let history = right(&CasRegisters, &mut rng, shape);
-        let history = changed(&CasRegisters, &mut rng, &history);
-        let expected = oracle(&CasRegisters.spec(), &history);
-        *if expected { &mut good } else { &mut bad } += 1;
+        let history = linearizable_history(&CasRegisters, &mut rng, shape);
+        let history = with_changed_result(&CasRegisters, &mut rng, &history);
+        let expected = is_linearizable_by_oracle(&CasRegisters.spec(), &history);
+        linearizable += u32::from(expected);
+        violations += u32::from(!expected);
+
         let tabs = as_etcd_log(&history, "\t");
         let spaces = as_etcd_log(&history, " ");
         let edn = as_edn(&tabs);
@@ -198,11 +209,15 @@ fn generated_histories_keep_their_verdict_in_every_format() {
             let entries = read(&text, Format::guess(&text)).unwrap();
             assert_eq!(entries.len(), history.events().len(), "{text}");
             let found = check_entries(&model, &entries, FailedCas::Mismatch);
-            assert_eq!(found, (expected, history.operations().len()), "{text}");
+            assert_eq!(found.is_linearizable, expected, "{text}");
+            assert_eq!(found.operations, history.operations().len(), "{text}");
         }
     }
 
-    assert!(!depth::is_full() || good > 50 && bad > 50, "{good} {bad}");
+    if depth::is_full() {
+        assert!(linearizable > 50, "{linearizable} {violations}");
+        assert!(violations > 50, "{linearizable} {violations}");
+    }
 }
 
 fn rejection(text: &str, format: Format) -> FormatError {
@@ -226,6 +241,7 @@ fn a_malformed_file_fails_with_its_line_number() {
     ] {
         assert_eq!(rejection(&format!("{good}{bad}\n{good}"), Format::Etcd).line, 2, "{bad}");
     }
+
     let good = "{:process 0, :type :invoke, :f :read, :value nil}\n";
     for bad in [
         "{:process 0, :type :began, :f :read}",
@@ -249,6 +265,7 @@ fn a_malformed_file_fails_with_its_line_number() {
     ] {
         assert_eq!(rejection(text, Format::Edn).line, line, "{text}");
     }
+
     let good = "{\"process\": 0, \"type\": \"invoke\", \"f\": \"read\"}";
     for (text, line) in [
         (format!("[{good}\n{good}]"), 2),
@@ -325,14 +342,15 @@ fn nemesis_entries_are_skipped_and_clojure_records_are_parsed() {
         {:process 0, :type :ok, :f :read, :value nil, :error [:a \"b\"]}";
     let entries = read(text, Format::Edn).unwrap();
     assert_eq!(entries.iter().map(|entry| entry.line).collect::<Vec<_>>(), [1, 3]);
-    assert!(check_entries(&CasRegister { initial: Value::Nil }, &entries, FailedCas::NotDone).0);
+    assert!(
+        check_entries(&CasRegister { initial: Value::Nil }, &entries, FailedCas::NotDone).is_linearizable
+    );
 }
 
 #[test]
 fn other_models_parse_their_operations() {
-    let verdict = |text: &str| Format::guess(text) == Format::Edn && !text.is_empty();
     let entries = |text: &str| {
-        assert!(verdict(text));
+        assert_eq!(Format::guess(text), Format::Edn);
         read(text, Format::Edn).unwrap()
     };
 
@@ -346,15 +364,18 @@ fn other_models_parse_their_operations() {
     let txn = |seen: &str| {
         op(0, "txn", "[[:r :x nil] [:w :x 1] [:r :x nil]]", &format!("[[:r :x {seen}] [:w :x 1] [:r :x 1]]"))
     };
-    assert!(check_entries(&multi, &entries(&txn("0")), FailedCas::NotDone).0);
-    assert!(!check_entries(&multi, &entries(&txn("1")), FailedCas::NotDone).0);
+    assert!(check_entries(&multi, &entries(&txn("0")), FailedCas::NotDone).is_linearizable);
+    assert!(!check_entries(&multi, &entries(&txn("1")), FailedCas::NotDone).is_linearizable);
+
     let locks = op(0, "acquire", "nil", "nil") + &op(1, "acquire", "nil", "nil");
-    assert!(!check_entries(&Mutex, &entries(&locks), FailedCas::NotDone).0);
+    assert!(!check_entries(&Mutex, &entries(&locks), FailedCas::NotDone).is_linearizable);
+
     let list =
         |seen: &str| op(0, "append", "1", "1") + &op(1, "append", "2", "2") + &op(0, "read", "nil", seen);
-    assert!(check_entries(&List::new(), &entries(&list("[1 2]")), FailedCas::NotDone).0);
-    assert!(!check_entries(&List::new(), &entries(&list("[2 1]")), FailedCas::NotDone).0);
+    assert!(check_entries(&List::new(), &entries(&list("[1 2]")), FailedCas::NotDone).is_linearizable);
+    assert!(!check_entries(&List::new(), &entries(&list("[2 1]")), FailedCas::NotDone).is_linearizable);
+
     let set = |seen: &str| op(0, "add", "1", "1") + &op(0, "read", "nil", seen);
-    assert!(check_entries(&Set::new(), &entries(&set("#{1}")), FailedCas::NotDone).0);
-    assert!(!check_entries(&Set::new(), &entries(&set("#{1 2}")), FailedCas::NotDone).0);
+    assert!(check_entries(&Set::new(), &entries(&set("#{1}")), FailedCas::NotDone).is_linearizable);
+    assert!(!check_entries(&Set::new(), &entries(&set("#{1 2}")), FailedCas::NotDone).is_linearizable);
 }

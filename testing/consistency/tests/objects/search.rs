@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use crate::common::{
-    Domain, HistoryOf, Rng, SMALL, Shape, changed,
+    Domain, HistoryOf, Rng, SMALL, Shape,
     domains::{Bags, CasRegisters, Kvs, Registers, Sets, for_every_domain},
     erased::{Erased, ErasedSpec, ErasedValue, erased},
-    rebuild, right,
+    linearizable_history, rebuild, run_with_small_stack, with_changed_result,
 };
 use quorate_consistency::{
     Counterexample, Event, Flaw, History, HistoryBuilder, Linearizer, OpId, Operation, Options, Outcome,
@@ -28,8 +28,8 @@ fn the_verdict_does_not_depend_on_how_the_steps_are_divided() {
     for seed in 0..depth::scaled(500) {
         let mut rng = Rng(seed);
         let shape = Shape { operations: 40, processes: 6, ..SMALL };
-        let history = right(&kvs, &mut rng, shape);
-        let history = changed(&kvs, &mut rng, &history);
+        let history = linearizable_history(&kvs, &mut rng, shape);
+        let history = with_changed_result(&kvs, &mut rng, &history);
         let mut uninterrupted = Linearizer::new(&spec, &history, Options::default());
         let verdict = uninterrupted.run(u64::MAX);
         for budget in [1, 7, 1_000] {
@@ -55,8 +55,8 @@ fn too_few_steps_give_unknown_and_never_a_wrong_verdict() {
     let spec = CasRegisters.spec();
     for seed in 0..depth::scaled(300) {
         let mut rng = Rng(seed);
-        let history = right(&CasRegisters, &mut rng, SMALL);
-        let history = changed(&CasRegisters, &mut rng, &history);
+        let history = linearizable_history(&CasRegisters, &mut rng, SMALL);
+        let history = with_changed_result(&CasRegisters, &mut rng, &history);
         let expected = check(&spec, &history);
         for steps in 0..30 {
             let verdict = Linearizer::new(&spec, &history, Options::default()).run(steps);
@@ -75,8 +75,8 @@ fn a_full_memo_gives_unknown_and_never_a_wrong_verdict() {
     for seed in 0..200 {
         let mut rng = Rng(seed);
         let shape = Shape { operations: 40, processes: 8, ..SMALL };
-        let history = right(&CasRegisters, &mut rng, shape);
-        let history = changed(&CasRegisters, &mut rng, &history);
+        let history = linearizable_history(&CasRegisters, &mut rng, shape);
+        let history = with_changed_result(&CasRegisters, &mut rng, &history);
         let expected = check(&spec, &history);
         let mut options = Options::default();
         options.memo_entries_max = 4;
@@ -99,7 +99,8 @@ fn too_many_open_operations_give_unknown() {
         builder.invoke(process, RegisterOp::Write(process)).unwrap();
     }
     let history = builder.finish();
-    // No operation reads these values, so a shortcut would omit them.
+
+    // No operation reads these values, so a shortcut or the reduction would omit the writes.
     let mut options = without_shortcuts();
     options.reductions = Reductions::ALL.without(Reduction::UnseenPending);
     let verdict = Linearizer::new(&Register { initial: 0 }, &history, options).run(u64::MAX);
@@ -108,6 +109,7 @@ fn too_many_open_operations_give_unknown() {
 
 #[test]
 fn hundreds_of_open_operations_are_searched() {
+    // The search stores sets of open calls in different ways up to 64 calls, up to 256 calls, and beyond.
     for open in [60, 64, 65, 256, 257, 1_000] {
         let mut builder = HistoryBuilder::new();
         for process in 0..open {
@@ -131,7 +133,7 @@ fn hundreds_of_open_operations_are_searched() {
 fn a_hundred_thousand_operations_do_not_overflow_the_stack() {
     fn check_domain(domain: &Erased<'_>, seed: u64, shape: Shape) {
         let spec = domain.spec();
-        let history = right(domain, &mut Rng(seed), shape);
+        let history = linearizable_history(domain, &mut Rng(seed), shape);
         let mut search = Linearizer::new(&spec, &history, without_shortcuts());
         match search.run(20_000_000) {
             Verdict::Ok(witness) => assert_eq!(witness.verify(&spec, &history), Ok(())),
@@ -143,14 +145,14 @@ fn a_hundred_thousand_operations_do_not_overflow_the_stack() {
 
     let shape =
         Shape { processes: 10, operations: depth::scaled(100_000), pending_percent: 0, failed_percent: 1 };
-    let small_stack = std::thread::Builder::new().stack_size(256 << 10);
+
     let run = move || {
         check_domain(&Erased(&CasRegisters), 1, shape);
         check_domain(&Erased(&Registers { unique: false }), 2, shape);
         check_domain(&Erased(&Kvs), 3, Shape { operations: depth::scaled(3_000), ..shape });
         check_domain(&Erased(&Bags), 4, shape);
     };
-    small_stack.spawn(run).unwrap().join().unwrap();
+    run_with_small_stack(run);
 }
 
 /// Lists to which each value is appended only once.
@@ -185,27 +187,28 @@ fn lookahead_decides_many_concurrent_appends_within_the_budget() {
     let domain = Erased(&UniqueAppends);
     for seed in 0..depth::scaled(10) {
         let mut rng = Rng(seed);
-        let history = right(&domain, &mut rng, shape);
-        let wrong = loop {
-            let wrong = changed(&domain, &mut rng, &history);
-            let mut pairs = history.operations().iter().zip(wrong.operations());
+        let history = linearizable_history(&domain, &mut rng, shape);
+        // Repeat until the change hits a read, which then returns a value that was never appended.
+        let violating = loop {
+            let violating = with_changed_result(&domain, &mut rng, &history);
+            let mut pairs = history.operations().iter().zip(violating.operations());
             let ret = |operation: &Operation<ErasedValue, ErasedValue>| {
                 operation.ret().map(ErasedValue::typed::<ListRet<usize>>).cloned()
             };
             if pairs.any(|(one, other)| ret(one) != ret(other)) {
-                break wrong;
+                break violating;
             }
         };
 
         let spec = domain.spec();
         let mut steps = Vec::new();
-        for (history, is_linearizable) in [(&history, true), (&wrong, false)] {
+        for (history, is_linearizable) in [(&history, true), (&violating, false)] {
             let mut search = Linearizer::new(&spec, history, Options::default());
             assert_eq!(search.run(1_000_000).is_linearizable(), Some(is_linearizable), "seed {seed}");
             steps.push(search.steps());
         }
 
-        println!("seed {seed}: {steps:?} steps for right and wrong");
+        println!("seed {seed}: {steps:?} steps without and with the violation");
     }
 }
 
@@ -218,13 +221,16 @@ fn a_register_with_unique_writes_is_decided_without_a_search() {
         builder.invoke(writer, RegisterOp::Write(nth + 1)).unwrap();
         builder.invoke(reader, RegisterOp::Read).unwrap();
         builder.ok(writer, RegisterRet::Written).unwrap();
-        builder.ok(reader, RegisterRet::Value(nth + u64::from(nth % 2 == 0))).unwrap();
+        // The reads alternate between the concurrent write and the one before it.
+        let seen = if nth % 2 == 0 { nth + 1 } else { nth };
+        builder.ok(reader, RegisterRet::Value(seen)).unwrap();
     }
 
     let good = builder.clone().finish();
     let spec = Register { initial: 0 };
     let mut linearizer = Linearizer::new(&spec, &good, Options::default());
     assert!(matches!(linearizer.run(1_000), Verdict::Ok(witness) if witness.verify(&spec, &good).is_ok()));
+
     let stale = builder.invoke(20, RegisterOp::Read).unwrap();
     builder.ok(20, RegisterRet::Value(77)).unwrap();
     let violating = builder.finish();
@@ -242,9 +248,9 @@ fn shortcuts_and_the_search_agree() {
         for seed in 0..depth::scaled(20_000) {
             let mut rng = Rng(seed);
             let shape = Shape { operations: 3 + rng.below(20), processes: 1 + rng.below(6), ..SMALL };
-            let mut history = right(domain, &mut rng, shape);
+            let mut history = linearizable_history(domain, &mut rng, shape);
             for _ in 0..rng.below(3) {
-                history = changed(domain, &mut rng, &history);
+                history = with_changed_result(domain, &mut rng, &history);
             }
             let mut shortcut = Linearizer::new(&spec, &history, Options::default());
             let search = Linearizer::new(&spec, &history, without_shortcuts()).run(u64::MAX);
@@ -291,10 +297,10 @@ fn a_large_growing_set_is_decided_without_a_search() {
     }
 }
 
-/// The events up to this index.
-fn prefix<D: Domain>(history: &HistoryOf<D>, until: usize) -> HistoryOf<D> {
+/// The first events of a history.
+fn prefix<D: Domain>(history: &HistoryOf<D>, event_count: usize) -> HistoryOf<D> {
     let mut builder = HistoryBuilder::new();
-    for event in &history.events()[..until] {
+    for event in &history.events()[..event_count] {
         match event {
             Event::Call(id) => {
                 builder.invoke(id.index() as u64, history.get(*id).unwrap().op.clone()).unwrap()
@@ -307,13 +313,13 @@ fn prefix<D: Domain>(history: &HistoryOf<D>, until: usize) -> HistoryOf<D> {
     builder.finish()
 }
 
-/// The same events, followed by the later results of the open operations.
-fn prefix_with_later_results<D: Domain>(history: &HistoryOf<D>, until: usize) -> HistoryOf<D> {
-    let called = |id: OpId| history.get(id).unwrap().called() < until;
+/// The first events of a history, followed by the returns of the operations that are open after them.
+fn prefix_with_later_results<D: Domain>(history: &HistoryOf<D>, event_count: usize) -> HistoryOf<D> {
+    let called = |id: OpId| history.get(id).unwrap().called() < event_count;
     let mut builder = HistoryBuilder::new();
     for (time, event) in history.events().iter().enumerate() {
         match event {
-            Event::Call(id) if time < until => {
+            Event::Call(id) if time < event_count => {
                 builder.invoke(id.index() as u64, history.get(*id).unwrap().op.clone()).unwrap();
             }
             Event::Return(id) if called(*id) => {
@@ -332,12 +338,13 @@ fn prefixes_of_linearizable_histories_are_linearizable() {
         for seed in 0..depth::scaled(150) {
             let mut rng = Rng(seed);
             let shape = Shape { operations: 12, processes: 4, failed_percent: 0, ..SMALL };
-            let history = right(domain, &mut rng, shape);
-            let history = changed(domain, &mut rng, &history);
+            let history = linearizable_history(domain, &mut rng, shape);
+            let history = with_changed_result(domain, &mut rng, &history);
             let verdicts: Vec<_> = (0..=history.events().len())
-                .map(|until| check(&spec, &prefix::<D>(&history, until)).is_ok())
+                .map(|event_count| check(&spec, &prefix::<D>(&history, event_count)).is_ok())
                 .collect();
-            assert!(verdicts.windows(2).all(|pair| pair[0] || !pair[1]), "{history:?}");
+            let mut from_first_violation = verdicts.iter().skip_while(|is_ok| **is_ok);
+            assert!(from_first_violation.all(|is_ok| !is_ok), "{history:?}");
         }
     }
     for_every_domain!(check_domain);
@@ -351,8 +358,8 @@ fn the_culprit_is_the_first_return_that_cannot_be_linearized() {
         for seed in 0..depth::scaled(500) {
             let mut rng = Rng(seed);
             let shape = Shape { operations: 15, processes: 4, failed_percent: 0, ..SMALL };
-            let history = right(domain, &mut rng, shape);
-            let history = changed(domain, &mut rng, &history);
+            let history = linearizable_history(domain, &mut rng, shape);
+            let history = with_changed_result(domain, &mut rng, &history);
             if let Verdict::Violation(found) = check(&spec, &history) {
                 let time = history.get(found.op).unwrap().returned().unwrap();
                 assert!(check(&spec, &prefix::<D>(&history, time)).is_ok(), "{history:?}");
@@ -364,6 +371,7 @@ fn the_culprit_is_the_first_return_that_cannot_be_linearized() {
             }
         }
 
+        // The operations of a mutex have only one possible result, so changing results gives no violation.
         assert!(!depth::is_full() || violations > 10 || name == "mutex", "{name}: {violations}");
     }
     for_every_domain!(check_domain);
@@ -379,6 +387,7 @@ fn a_counterexample_lists_the_culprit_the_states_and_the_open_calls() {
     builder.ok(3, RegisterRet::Value(0)).unwrap();
     builder.ok(2, RegisterRet::Written).unwrap();
     let history = builder.finish();
+
     let Verdict::Violation(Counterexample { op, configurations, .. }) =
         Linearizer::new(&Register { initial: 0_u8 }, &history, without_shortcuts()).run(u64::MAX)
     else {
@@ -405,13 +414,15 @@ fn a_hard_key_does_not_hide_a_violation_on_another_key() {
     }
     builder.invoke(50, KvOp::Get("hard")).unwrap();
     builder.ok(50, KvRet::Value(Some("nonsense".to_owned()))).unwrap();
-    let wrong = builder.invoke(51, KvOp::Get("wrong")).unwrap();
+
+    let violating = builder.invoke(51, KvOp::Get("wrong")).unwrap();
     builder.ok(51, KvRet::Value(Some("nonsense".to_owned()))).unwrap();
+
     let spec = ErasedSpec::new(Kv::<&str>::new(None));
     let history = erased(&builder.finish());
     match Linearizer::new(&spec, &history, Options::default()).run(10_000) {
         Verdict::Violation(found) => {
-            assert_eq!((format!("{:?}", found.key), found.op), ("\"wrong\"".to_owned(), wrong));
+            assert_eq!((format!("{:?}", found.key), found.op), ("\"wrong\"".to_owned(), violating));
         }
         verdict => panic!("{verdict:?}"),
     }
@@ -458,35 +469,33 @@ fn a_witness_with_a_flaw_is_rejected() {
     let Verdict::Ok(witness) = check(&spec, &history) else { panic!("it is linearizable") };
     assert_eq!(witness.verify(&spec, &history), Ok(()));
 
-    let stale =
-        rebuild(
-            &history,
-            |at, outcome| {
-                if at == 1 { Outcome::Returned(RegisterRet::Value(0)) } else { outcome.clone() }
-            },
-        );
+    let stale = rebuild(&history, |index, outcome| {
+        if index == 1 { Outcome::Returned(RegisterRet::Value(0)) } else { outcome.clone() }
+    });
     assert_eq!(witness.verify(&spec, &stale), Err(Flaw::Illegal { op: read }));
-    let mut more = HistoryBuilder::new();
-    more.invoke(1, RegisterOp::Write(1)).unwrap();
-    more.invoke(2, RegisterOp::Read).unwrap();
-    let third = more.invoke(3, RegisterOp::Read).unwrap();
+
+    let mut with_extra_read = HistoryBuilder::new();
+    with_extra_read.invoke(1, RegisterOp::Write(1)).unwrap();
+    with_extra_read.invoke(2, RegisterOp::Read).unwrap();
+    let third = with_extra_read.invoke(3, RegisterOp::Read).unwrap();
     for (process, ret) in [(1, RegisterRet::Written), (2, RegisterRet::Value(1)), (3, RegisterRet::Value(1))]
     {
-        more.ok(process, ret).unwrap();
+        with_extra_read.ok(process, ret).unwrap();
     }
-    assert_eq!(witness.verify(&spec, &more.finish()), Err(Flaw::Missing { op: third }));
-    let mut backwards = HistoryBuilder::new();
-    backwards.invoke(1, RegisterOp::Write(1)).unwrap();
-    backwards.invoke(2, RegisterOp::Read).unwrap();
-    backwards.ok(2, RegisterRet::Value(1)).unwrap();
-    backwards.fail(1).unwrap();
-    assert!(matches!(witness.verify(&spec, &backwards.finish()), Err(Flaw::Superfluous { .. })));
+    assert_eq!(witness.verify(&spec, &with_extra_read.finish()), Err(Flaw::Missing { op: third }));
+
+    let mut with_failed_write = HistoryBuilder::new();
+    with_failed_write.invoke(1, RegisterOp::Write(1)).unwrap();
+    with_failed_write.invoke(2, RegisterOp::Read).unwrap();
+    with_failed_write.ok(2, RegisterRet::Value(1)).unwrap();
+    with_failed_write.fail(1).unwrap();
+    assert!(matches!(witness.verify(&spec, &with_failed_write.finish()), Err(Flaw::Superfluous { .. })));
 }
 
 #[test]
 fn equal_histories_give_equal_witnesses() {
     for seed in 0..100 {
-        let history = right(&CasRegisters, &mut Rng(seed), Shape { operations: 30, ..SMALL });
+        let history = linearizable_history(&CasRegisters, &mut Rng(seed), Shape { operations: 30, ..SMALL });
         let spec = CasRegisters.spec();
         assert_eq!(check(&spec, &history), check(&spec, &history.clone()));
     }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use crate::common::{
-    Domain, Rng, SMALL, Shape, StateOf, changed,
+    Domain, Rng, SMALL, Shape, StateOf,
     domains::{Kvs, Registers, for_every_domain},
     erased::{Erasable, Erased},
-    right,
+    linearizable_history,
     unique::ManyValues,
+    with_changed_result,
 };
 use quorate_consistency::{
     Growth, Linearizer, Nondeterministic, Options, Spec,
@@ -21,6 +22,7 @@ use quorate_sim::depth;
 /// The reachable states of each key.
 type ReachableStates<D> = BTreeMap<<<D as Domain>::Spec as Nondeterministic>::Key, Vec<StateOf<D>>>;
 
+/// Collects some of the reachable states by applying random operations to states that are already known.
 fn reachable_states<D: Domain>(domain: &D, seed: u64) -> ReachableStates<D> {
     let spec = domain.spec();
     let mut rng = Rng(seed);
@@ -63,6 +65,7 @@ fn read_only_operations_change_no_state() {
         }
 
         println!("{name}: {claims} claims, legal in {legal} states");
+        // A mutex has no read-only operations.
         assert!(!depth::is_full() || name == "mutex" || legal > 100, "{name}: {claims} {legal}");
     }
     for_every_domain!(check_domain);
@@ -112,20 +115,24 @@ fn an_unknown_result_leads_to_the_states_of_all_possible_results() {
         for nth in 0..depth::scaled(200).max(20) {
             let op = domain.op(&mut rng, nth);
             for state in reachable.get(&spec.key(&op)).into_iter().flatten() {
-                let mut any = Vec::new();
-                let mut some = Vec::new();
-                spec.step_all(state, &op, None, &mut any);
+                let mut after_unknown_result = Vec::new();
+                spec.step_all(state, &op, None, &mut after_unknown_result);
+
+                let mut after_known_results = Vec::new();
                 let answer = domain.answer(state, &op);
                 for ret in domain.rets(&op, nth).iter().chain(&answer) {
-                    spec.step_all(state, &op, Some(ret), &mut some);
+                    spec.step_all(state, &op, Some(ret), &mut after_known_results);
                 }
-                assert!(some.iter().all(|state| any.contains(state)), "{name}: {op:?} in {state:?}");
-                // The domains know only a few values. Others, such as a large count, are not compared.
-                let is_known = !some.is_empty();
-                assert!(
-                    !is_known || any.iter().all(|state| some.contains(state) || name == "unordered queue"),
-                    "{name}: {op:?} in {state:?}"
-                );
+                let is_covered = after_known_results.iter().all(|next| after_unknown_result.contains(next));
+                assert!(is_covered, "{name}: {op:?} in {state:?}");
+
+                // A domain lists only a few results, so the converse cannot be checked if none of them is
+                // legal. It is not required of an unordered queue.
+                if after_known_results.is_empty() || name == "unordered queue" {
+                    continue;
+                }
+                let is_covered = after_unknown_result.iter().all(|next| after_known_results.contains(next));
+                assert!(is_covered, "{name}: {op:?} in {state:?}");
             }
         }
     }
@@ -146,10 +153,13 @@ fn specifications_are_deterministic_functions() {
 fn specifications_accept_legal_steps_and_reject_illegal_ones() {
     let queue = FifoQueue::new();
     let two = [1, 2].into_iter().collect();
-    let took = |value| Some(QueueRet::Dequeued(value));
-    assert_eq!(queue.step(&two, &QueueOp::Dequeue, took(Some(1)).as_ref()), Some([2].into_iter().collect()));
-    assert_eq!(queue.step(&two, &QueueOp::Dequeue, took(Some(2)).as_ref()), None);
-    assert_eq!(queue.step(&two, &QueueOp::Dequeue, took(None).as_ref()), None);
+    let dequeued = |value| Some(QueueRet::Dequeued(value));
+    assert_eq!(
+        queue.step(&two, &QueueOp::Dequeue, dequeued(Some(1)).as_ref()),
+        Some([2].into_iter().collect())
+    );
+    assert_eq!(queue.step(&two, &QueueOp::Dequeue, dequeued(Some(2)).as_ref()), None);
+    assert_eq!(queue.step(&two, &QueueOp::Dequeue, dequeued(None).as_ref()), None);
 
     let stack = Stack::new();
     assert_eq!(stack.step(&vec![1, 2], &StackOp::Pop, Some(&StackRet::Popped(Some(2)))), Some(vec![1]));
@@ -168,12 +178,12 @@ fn specifications_accept_legal_steps_and_reject_illegal_ones() {
     assert_eq!(kv.step(&None, &append, Some(&KvRet::Done)), Some(Some("b".to_owned())));
     assert_eq!(kv.step(&None, &KvOp::Get("k"), Some(&KvRet::Value(Some(String::new())))), None);
 
-    let absent = KvOp::Cas { key: "k", from: None, to: "b".to_owned() };
-    assert_eq!(kv.step(&None, &absent, Some(&KvRet::Swapped(true))), Some(Some("b".to_owned())));
-    assert_eq!(kv.step(&None, &absent, Some(&KvRet::Swapped(false))), None);
-    let there = Some("a".to_owned());
-    assert_eq!(kv.step(&there, &absent, Some(&KvRet::Swapped(false))), Some(there.clone()));
-    assert_eq!(kv.step(&there, &absent, None), Some(there));
+    let put_if_absent = KvOp::Cas { key: "k", from: None, to: "b".to_owned() };
+    assert_eq!(kv.step(&None, &put_if_absent, Some(&KvRet::Swapped(true))), Some(Some("b".to_owned())));
+    assert_eq!(kv.step(&None, &put_if_absent, Some(&KvRet::Swapped(false))), None);
+    let present = Some("a".to_owned());
+    assert_eq!(kv.step(&present, &put_if_absent, Some(&KvRet::Swapped(false))), Some(present.clone()));
+    assert_eq!(kv.step(&present, &put_if_absent, None), Some(present));
 
     let set = Set::new();
     let one = [1].into();
@@ -181,22 +191,25 @@ fn specifications_accept_legal_steps_and_reject_illegal_ones() {
     assert_eq!(set.step(&one, &SetOp::Add(2), Some(&SetRet::Done)), Some([1, 2].into()));
 }
 
+/// An operation that shows the state (`Growth::Shows`) must be possible, according to the hints, after every
+/// state since the last operation that did more than grow it (`Growth::Other`), and after that operation.
 #[test]
 fn lookahead_hints_never_rule_out_a_legal_result() {
     fn check_domain<D: Domain>(name: &str, domain: &D) {
         let spec = domain.spec();
         let mut rng = Rng(4);
-        let mut shown = 0;
+        let mut accepted_states = 0;
         let mut ruled_out = 0;
         for nth in 0..400 {
             let key = spec.key(&domain.op(&mut rng, nth));
             let mut states = vec![spec.init(&key)];
-            let mut other = None;
+            let mut last_reset = None;
             for _ in 0..8 {
                 let op = domain.op(&mut rng, nth);
                 if spec.key(&op) != key {
                     continue;
                 }
+
                 let last = &states[states.len() - 1];
                 let rets: Vec<_> =
                     domain.answer(last, &op).into_iter().chain(domain.rets(&op, nth)).collect();
@@ -206,21 +219,24 @@ fn lookahead_hints_never_rule_out_a_legal_result() {
                     Some((ret, next.pop()?))
                 });
                 let legal: Vec<_> = legal.collect();
+
                 for (ret, _) in &legal {
                     if spec.growth(&op, Some(ret)) == Growth::Shows {
                         let is_possible = |state| spec.may_show(state, &op, ret);
                         assert!(states.iter().all(is_possible), "{name}: {op:?} {ret:?} after {states:?}");
-                        shown += states.len();
-                        let is_possible = |other| spec.may_show_after(other, &op, ret);
+                        accepted_states += states.len();
+                        let is_possible = |reset| spec.may_show_after(reset, &op, ret);
                         assert!(
-                            other.as_ref().is_none_or(is_possible),
-                            "{name}: {op:?} {ret:?} after {other:?}"
+                            last_reset.as_ref().is_none_or(is_possible),
+                            "{name}: {op:?} {ret:?} after {last_reset:?}"
                         );
                     }
                 }
                 for ret in rets.iter().filter(|ret| spec.growth(&op, Some(ret)) == Growth::Shows) {
                     ruled_out += states.iter().filter(|state| !spec.may_show(state, &op, ret)).count();
                 }
+
+                // The run continues with one of the legal results.
                 if legal.is_empty() {
                     continue;
                 }
@@ -229,29 +245,42 @@ fn lookahead_hints_never_rule_out_a_legal_result() {
                 let ret = if rng.chance(20) { None } else { Some(*ret) };
                 if spec.growth(&op, ret) == Growth::Other && next != last {
                     states.clear();
-                    other = Some(op.clone());
+                    last_reset = Some(op.clone());
                 }
                 states.push(next.clone());
             }
         }
 
-        println!("{name}: {shown} states before what is shown, {ruled_out} ruled out");
+        println!("{name}: {accepted_states} states accepted, {ruled_out} ruled out");
         let looks_ahead = ["set", "growing set", "kv", "list", "log"].contains(&name);
-        assert_eq!(looks_ahead, shown > 100 && ruled_out > 100, "{name}: {shown} {ruled_out}");
+        assert_eq!(
+            looks_ahead,
+            accepted_states > 100 && ruled_out > 100,
+            "{name}: {accepted_states} {ruled_out}"
+        );
     }
     for_every_domain!(check_domain);
 }
 
 #[test]
 fn an_erased_domain_gets_the_same_verdicts_and_step_counts() {
-    fn run_search<D: Domain>(domain: &D, seed: u64, options: Options) -> (String, String, u64) {
+    /// The history and the verdict are debug output, so that runs of different types can be compared.
+    #[derive(Debug, PartialEq)]
+    struct Run {
+        history: String,
+        verdict: String,
+        steps: u64,
+    }
+
+    fn run_search<D: Domain>(domain: &D, seed: u64, options: Options) -> Run {
         let mut rng = Rng(seed);
-        let history = right(domain, &mut rng, Shape { operations: 15, pending_percent: 30, ..SMALL });
-        let history = changed(domain, &mut rng, &history);
+        let history =
+            linearizable_history(domain, &mut rng, Shape { operations: 15, pending_percent: 30, ..SMALL });
+        let history = with_changed_result(domain, &mut rng, &history);
         let spec = domain.spec();
         let mut search = Linearizer::new(&spec, &history, options);
         let verdict = format!("{:?}", search.run(u64::MAX));
-        (format!("{history:?}"), verdict, search.steps())
+        Run { history: format!("{history:?}"), verdict, steps: search.steps() }
     }
 
     fn check_domain<D: Domain<Spec: Erasable>>(name: &str, domain: &D) {
@@ -262,11 +291,11 @@ fn an_erased_domain_gets_the_same_verdicts_and_step_counts() {
                 options.shortcuts = shortcuts;
                 let typed = run_search(domain, seed, options);
                 assert_eq!(typed, run_search(&Erased(domain), seed, options), "{name}");
-                without_search += usize::from(typed.2 == 0);
+                without_search += usize::from(typed.steps == 0);
             }
         }
 
-        println!("{name}: {without_search} of 2000 are judged at once");
+        println!("{name}: {without_search} of 2000 are decided without a search");
     }
 
     // These have everything that a specification can provide: unseen calls, shortcuts, keys, and states that

@@ -16,6 +16,7 @@ use quorate_sim::depth;
 fn staleness_matches_the_brute_force_oracle() {
     let spec = Registers::new(0);
     let erased_spec = ErasedSpec::new(spec.clone());
+    let mut unbounded = 0;
     let mut count_by_k = [0; 8];
     for seed in 0..depth::scaled(20_000) {
         let mut rng = Rng(seed);
@@ -23,20 +24,20 @@ fn staleness_matches_the_brute_force_oracle() {
         let keys = 1 + rng.below(2);
         let history = random_stale_history(&mut rng, operations, keys);
         let found = measure_staleness(&spec, &history, u64::MAX).unwrap();
-        let each: Vec<_> = (0..keys as u8).map(|key| timed_ops(&history, key)).collect();
-        let k = each
-            .iter()
-            .map(|timed_ops| smallest_k(timed_ops, 0, &mut vec![0]))
-            .try_fold(1, |max, k| Some(k?.max(max)));
+        let ops_by_key: Vec<_> = (0..keys as u8).map(|key| timed_ops(&history, key)).collect();
+        // The k of a history is the largest k of its keys, if each key has one.
+        let k_by_key: Option<Vec<_>> = ops_by_key.iter().map(|ops| smallest_k(ops)).collect();
+        let k = k_by_key.and_then(|k_by_key| k_by_key.into_iter().max());
+
         match found {
             Staleness::Unbounded { read } => {
                 assert_eq!(k, None, "{history:?}");
                 assert!(matches!(history.get(read).unwrap().op, Access::Read(_)));
-                count_by_k[0] += 1;
+                unbounded += 1;
             }
             Staleness::Bounded { at_least, at_most, events } => {
                 assert_eq!((Some(at_least), Some(at_most)), (k, k), "{history:?}");
-                let expected = each.iter().map(|timed_ops| smallest_delta(timed_ops).unwrap()).max();
+                let expected = ops_by_key.iter().map(|timed_ops| smallest_delta(timed_ops).unwrap()).max();
                 assert_eq!(Some(events as usize), expected, "{history:?}");
                 count_by_k[at_least] += 1;
             }
@@ -46,19 +47,17 @@ fn staleness_matches_the_brute_force_oracle() {
         assert_eq!(check(&erased_spec, &erased(&history)).is_ok(), is_linearizable, "{history:?}");
     }
 
-    println!("{} have no k; by k: {:?}", count_by_k[0], &count_by_k[1..]);
-    assert!(
-        !depth::is_full()
-            || count_by_k[0] > 50
-                && count_by_k[1] > 1_000
-                && count_by_k[2] > 1_000
-                && count_by_k[3] > 500
-                && count_by_k[4] > 10,
-        "{count_by_k:?}"
-    );
+    println!("{unbounded} have no k; by k: {:?}", &count_by_k[1..]);
+    if depth::is_full() {
+        assert!(unbounded > 50, "{unbounded}");
+        for (k, count_min) in [(1, 1_000), (2, 1_000), (3, 500), (4, 10)] {
+            assert!(count_by_k[k] > count_min, "{count_by_k:?}");
+        }
+    }
 }
 
-/// Reads by overlapping clients that are each this many writes behind.
+/// Three processes write the values 1 to `writes` in turn, and each write returns after two more were
+/// invoked. Another process reads the value that is `lag` writes behind the latest invocation.
 fn lagging_history(
     writes: usize,
     lag: usize,
@@ -87,7 +86,7 @@ fn staleness_is_exact_with_enough_steps_and_bounded_with_few() {
         assert_eq!(found.exact(), Some(exact), "{lag}");
         let Staleness::Bounded { at_least, at_most, .. } = measure_staleness(&spec, &history, 100).unwrap()
         else {
-            panic!("all was written");
+            panic!("every value that is read was written");
         };
         assert!(at_least <= exact && exact <= at_most, "{lag}: {at_least} {at_most}");
     }

@@ -2,10 +2,11 @@
 //! much the reduction saves.
 
 use crate::common::{
-    Domain, HistoryOf, Rng, Shape, changed,
+    Domain, HistoryOf, Rng, Shape,
     erased::{ErasedSpec, erased},
-    oracle, right,
+    is_linearizable_by_oracle, linearizable_history,
     unique::ManyValues,
+    with_changed_result,
 };
 use quorate_consistency::{
     HistoryBuilder, Linearizer, Operation, Options, Reduction, Reductions, Verdict, check,
@@ -31,11 +32,12 @@ fn verdicts_with_unseen_pending_writes_match_the_oracle() {
 
     for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
-        let mut history = right(&ManyValues, &mut rng, MANY_PENDING);
+        let mut history = linearizable_history(&ManyValues, &mut rng, MANY_PENDING);
         if rng.chance(60) {
-            history = changed(&ManyValues, &mut rng, &history);
+            history = with_changed_result(&ManyValues, &mut rng, &history);
         }
-        let expected = oracle(&spec, &history);
+
+        let expected = is_linearizable_by_oracle(&spec, &history);
         let mut culprit = None;
         for reductions in option_sets {
             let mut options = Options::default();
@@ -52,27 +54,34 @@ fn verdicts_with_unseen_pending_writes_match_the_oracle() {
                 Verdict::Unknown(why) => panic!("{why:?}"),
             }
         }
+
         violations += u64::from(!expected);
-        let (pending, superfluous) = pending_unseen(&history);
-        unseen += u64::from(pending > 1);
-        left_out += u64::from(pending > 1 && superfluous);
+        if unseen_write_count(&history) > 1 {
+            unseen += 1;
+            // The search can leave such writes out, unless a failed compare-and-set may need one.
+            left_out += u64::from(!has_failed_cas(&history));
+        }
     }
 
     println!(
         "{violations} of {HISTORIES} are violations, {unseen} have unseen writes, {left_out} leave them out"
     );
-    assert!(
-        !depth::is_full()
-            || (HISTORIES / 10..HISTORIES / 10 * 9).contains(&violations)
-                && unseen > HISTORIES / 10
-                && left_out > HISTORIES / 20,
-        "{violations} {unseen} {left_out}"
-    );
+    if depth::is_full() {
+        assert!(
+            (HISTORIES / 10..HISTORIES / 10 * 9).contains(&violations),
+            "{violations} {unseen} {left_out}"
+        );
+        assert!(unseen > HISTORIES / 10, "{violations} {unseen} {left_out}");
+        assert!(left_out > HISTORIES / 20, "{violations} {unseen} {left_out}");
+    }
 }
 
-/// How many pending writes have values that no other operation uses, and whether no compare-and-set has
-/// failed.
-fn pending_unseen(history: &HistoryOf<ManyValues>) -> (usize, bool) {
+fn has_failed_cas(history: &HistoryOf<ManyValues>) -> bool {
+    history.operations().iter().any(|operation| operation.ret() == Some(&CasRet::Swapped(false)))
+}
+
+/// How many pending writes have values that no other operation reads or compares with.
+fn unseen_write_count(history: &HistoryOf<ManyValues>) -> usize {
     let operations = history.operations();
     let is_compared = |value: u8| {
         operations.iter().any(|operation| match (&operation.op, operation.ret()) {
@@ -85,8 +94,7 @@ fn pending_unseen(history: &HistoryOf<ManyValues>) -> (usize, bool) {
     let is_unseen = |operation: &&Operation<CasOp<u8>, CasRet<u8>>| {
         operation.ret().is_none() && matches!(operation.op, CasOp::Write(value) if !is_compared(value))
     };
-    let has_mismatches = operations.iter().any(|operation| operation.ret() == Some(&CasRet::Swapped(false)));
-    (operations.iter().filter(is_unseen).count(), !has_mismatches)
+    operations.iter().filter(is_unseen).count()
 }
 
 #[test]
@@ -96,6 +104,8 @@ fn a_hundred_unseen_pending_writes_need_few_steps() {
         for process in 0..100 {
             builder.invoke(1_000 + process, CasOp::Write(100 + process)).unwrap();
         }
+
+        // One process writes and reads other values.
         for nth in 0..300 {
             builder.invoke(1, CasOp::Write(nth % 5)).unwrap();
             builder.ok(1, CasRet::Written).unwrap();
@@ -106,8 +116,11 @@ fn a_hundred_unseen_pending_writes_need_few_steps() {
             builder.invoke(1, CasOp::Read).unwrap();
             builder.ok(1, CasRet::Value(nth % 5)).unwrap();
         }
+
+        // Its last read returns a value that was never written.
         builder.invoke(1, CasOp::Read).unwrap();
         builder.ok(1, CasRet::Value(77)).unwrap();
+
         let spec = ErasedSpec::new(CasRegister { initial: 0_u64 });
         let history = erased(&builder.finish());
         assert!(check(&spec, &history).is_violation());

@@ -16,19 +16,21 @@ use example::{Action, Operation, is_linearizable};
 /// Three clients write and read the values 0 to 2, and may read anything.
 #[test]
 fn wing_gong_gives_the_verdict_of_the_crate() {
-    let mut verdicts = [0, 0];
+    let mut linearizable = 0;
+    let mut violations = 0;
     for seed in 0..depth::scaled(20_000) {
         let mut rng = Rng(seed);
         let mut builder = HistoryBuilder::new();
         let mut history: Vec<Operation> = Vec::new();
+        // For each client, the index of its open operation in `history`.
         let mut running = [None; 3];
         for time in 0..4 + rng.draw() % 16 {
             let client = rng.below(3);
             let value = rng.draw() % 3;
             let process = client as u64;
             let slot = &mut running[client];
-            if let Some(at) = slot.take() {
-                let operation: &mut Operation = &mut history[at];
+            if let Some(index) = slot.take() {
+                let operation: &mut Operation = &mut history[index];
                 operation.returned = Some(time);
                 let ret = match operation.action {
                     Action::Write(_) => RegisterRet::Written,
@@ -46,14 +48,17 @@ fn wing_gong_gives_the_verdict_of_the_crate() {
                 history.push(Operation { called: time, returned: None, action });
             }
         }
+
+        // The example expects no reads that have not returned.
         history.retain(|call| call.returned.is_some() || matches!(call.action, Action::Write(_)));
         let expected = check(&Register { initial: 0 }, &builder.finish()).is_ok();
         assert_eq!(is_linearizable(&history), expected, "seed {seed}: {history:#?}");
-        verdicts[usize::from(expected)] += 1;
+        linearizable += u32::from(expected);
+        violations += u32::from(!expected);
     }
 
-    assert!(
-        !depth::is_full() || verdicts.iter().all(|count| *count > 1_000),
-        "wrong and right histories: {verdicts:?}"
-    );
+    if depth::is_full() {
+        assert!(linearizable > 1_000, "{linearizable} {violations}");
+        assert!(violations > 1_000, "{linearizable} {violations}");
+    }
 }

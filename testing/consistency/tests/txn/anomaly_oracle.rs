@@ -1,11 +1,12 @@
 //! Finds all dependencies and anomalies of transactions on registers, directly by the definitions and one
-//! pair at a time.
+//! pair at a time. The names of dependencies (ww, wr, rw) and of anomalies (G0, G1c, G-single and so on) are
+//! those of Adya and of Elle. A transaction is given by its index in the history.
 
 use std::collections::BTreeSet;
 
 use quorate_consistency::txn::{Anomaly, Models, Options, RegisterOp, Status, check_rw_register};
 
-use super::common::txn::{Registers, cycles_are_closed, oracle_discrepancy};
+use super::common::txn::{Registers, cycles_are_closed, oracle_discrepancy, transitive_closure};
 
 /// A version of a key: its writer, `None` for the initial one.
 type Version = Option<usize>;
@@ -19,7 +20,19 @@ enum Kind {
     Realtime,
 }
 
-type Edge = (usize, usize, Kind);
+/// A dependency between two transactions.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Edge {
+    from: usize,
+    to: usize,
+    kind: Kind,
+}
+
+/// The first and the last version of a key that a transaction has read or written.
+struct UsedVersions {
+    first: Version,
+    last: Version,
+}
 
 /// A history with its dependencies and anomalies.
 struct Analysis<'a> {
@@ -28,14 +41,14 @@ struct Analysis<'a> {
     edges: BTreeSet<Edge>,
     anomalies: BTreeSet<Anomaly>,
     /// Whether the order of all versions is known for every key.
-    is_total: bool,
+    is_version_order_total: bool,
 }
 
 impl<'a> Analysis<'a> {
     fn new(history: &'a Registers, options: Options) -> Self {
         let edges = BTreeSet::new();
         let anomalies = BTreeSet::new();
-        let mut analysis = Self { history, options, edges, anomalies, is_total: true };
+        let mut analysis = Self { history, options, edges, anomalies, is_version_order_total: true };
         analysis.check_reads();
         let keys: BTreeSet<u8> = analysis.txns().flat_map(|txn| analysis.ops(txn)).map(key_of).collect();
         for key in keys {
@@ -76,16 +89,26 @@ impl<'a> Analysis<'a> {
         self.txns().find(|txn| self.writes(*txn, key).contains(&value))
     }
 
+    /// Whether a transaction is known to have committed, by its status or because a committed one reads from
+    /// it.
     fn has_committed(&self, txn: usize) -> bool {
-        let is_seen = |reader: usize| {
-            self.has_status(reader, Status::Committed)
-                && self.ops(reader).iter().any(|op| match op {
-                    RegisterOp::Read(key, Some(value)) => self.writer(*key, *value) == Some(txn),
-                    _ => false,
-                })
+        let reads_from_txn = |reader: usize| {
+            self.ops(reader).iter().any(|op| match op {
+                RegisterOp::Read(key, Some(value)) => self.writer(*key, *value) == Some(txn),
+                _ => false,
+            })
         };
-        self.has_status(txn, Status::Committed)
-            || self.has_status(txn, Status::Unknown) && self.txns().any(is_seen)
+        match self.history.transactions()[txn].status {
+            Status::Committed => true,
+            Status::Aborted => false,
+            Status::Unknown => {
+                self.txns().any(|reader| self.has_status(reader, Status::Committed) && reads_from_txn(reader))
+            }
+        }
+    }
+
+    fn committed_txns(&self) -> Vec<usize> {
+        self.txns().filter(|txn| self.has_committed(*txn)).collect()
     }
 
     fn ended_before(&self, one: usize, other: usize) -> bool {
@@ -111,6 +134,7 @@ impl<'a> Analysis<'a> {
         }
     }
 
+    /// Finds the anomalies that a single read shows.
     fn check_reads(&mut self) {
         for txn in self.txns() {
             if !self.has_status(txn, Status::Committed) {
@@ -118,8 +142,9 @@ impl<'a> Analysis<'a> {
             }
             for (op_index, op) in self.ops(txn).iter().enumerate() {
                 let RegisterOp::Read(key, value) = op else { continue };
-                let before = self.ops(txn)[..op_index].iter().rfind(|op| key_of(op) == *key);
-                let expected = match before {
+
+                let previous_access = self.ops(txn)[..op_index].iter().rfind(|op| key_of(op) == *key);
+                let expected = match previous_access {
                     Some(RegisterOp::Write(_, value)) => Some(Some(*value)),
                     Some(RegisterOp::Read(_, value)) => Some(*value),
                     None => None,
@@ -127,6 +152,7 @@ impl<'a> Analysis<'a> {
                 if expected.is_some_and(|expected| expected != *value) {
                     self.anomalies.insert(Anomaly::Internal);
                 }
+
                 let Some(value) = value else { continue };
                 match self.writer(*key, *value) {
                     None => {
@@ -150,133 +176,136 @@ impl<'a> Analysis<'a> {
         }
     }
 
-    /// The first and the last version of a key that a transaction used.
-    fn versions_used(&self, txn: usize, key: u8) -> Option<(Version, Version)> {
-        let is_real = |version: &Version| version.is_none_or(|writer| self.has_committed(writer));
-        let seen = self.version_read(txn, key).filter(is_real);
-        let own = (!self.writes(txn, key).is_empty()).then_some(Some(txn));
-        self.has_committed(txn).then_some((seen.or(own)?, own.or(seen)?))
+    /// Returns `None` unless the transaction has committed and has used a committed version of the key.
+    fn versions_used(&self, txn: usize, key: u8) -> Option<UsedVersions> {
+        if !self.has_committed(txn) {
+            return None;
+        }
+        let is_committed = |version: &Version| version.is_none_or(|writer| self.has_committed(writer));
+        let read = self.version_read(txn, key).filter(is_committed);
+        let written = (!self.writes(txn, key).is_empty()).then_some(Some(txn));
+        Some(UsedVersions { first: read.or(written)?, last: written.or(read)? })
     }
 
     /// The pairs of versions whose order is known directly.
     fn version_edges(&self, key: u8) -> BTreeSet<(Version, Version)> {
+        // A written version follows the initial one, and the one that its writer has read.
         let mut version_edges = BTreeSet::new();
-        let committed: Vec<usize> = self.txns().filter(|txn| self.has_committed(*txn)).collect();
+        let committed = self.committed_txns();
         for txn in committed.iter().copied().filter(|txn| !self.writes(*txn, key).is_empty()) {
             version_edges.insert((None, Some(txn)));
-            version_edges.extend(self.version_read(txn, key).map(|seen| (seen, Some(txn))));
+            version_edges.extend(self.version_read(txn, key).map(|read| (read, Some(txn))));
         }
 
-        let follows = |one: usize, other: usize| match self.options {
-            Options { linearizable_keys: true, .. } => self.ended_before(one, other),
-            Options { sequential_keys: true, .. } => self.in_session(one, other),
+        // The options may say that versions also follow real time or the sessions.
+        let precedes = |first: usize, second: usize| match self.options {
+            Options { linearizable_keys: true, .. } => self.ended_before(first, second),
+            Options { sequential_keys: true, .. } => self.in_session(first, second),
             _ => false,
         };
-
         let users: Vec<usize> =
             committed.into_iter().filter(|txn| self.versions_used(*txn, key).is_some()).collect();
-        for one in &users {
-            for other in users.iter().filter(|other| follows(*one, **other)) {
-                if users.iter().any(|third| follows(*one, *third) && follows(*third, *other)) {
-                    continue;
-                }
-                version_edges.insert((
-                    self.versions_used(*one, key).unwrap().1,
-                    self.versions_used(*other, key).unwrap().0,
-                ));
-            }
+        for (earlier, later) in immediate_pairs(&users, precedes) {
+            let earlier = self.versions_used(earlier, key).unwrap();
+            let later = self.versions_used(later, key).unwrap();
+            version_edges.insert((earlier.last, later.first));
         }
-        version_edges.retain(|(one, other)| one != other);
+
+        version_edges.retain(|(earlier, later)| earlier != later);
         version_edges
+    }
+
+    /// The transitive order of the versions of a key. Cycles are reported and left out.
+    fn version_order(&mut self, key: u8) -> BTreeSet<(Version, Version)> {
+        let mut version_edges = self.version_edges(key);
+        let with_cycles = transitive_closure(&version_edges);
+        if with_cycles.iter().any(|(earlier, later)| earlier == later) {
+            self.anomalies.insert(Anomaly::CyclicVersions);
+        }
+        version_edges.retain(|(earlier, later)| !with_cycles.contains(&(*later, *earlier)));
+        transitive_closure(&version_edges)
     }
 
     /// Finds the dependencies and the anomalies on one key.
     fn check_key(&mut self, key: u8) {
-        let mut version_edges = self.version_edges(key);
-        let all = transitive_closure(&version_edges);
-        if all.iter().any(|(one, other)| one == other) {
-            self.anomalies.insert(Anomaly::CyclicVersions);
-        }
-        version_edges.retain(|(one, other)| !all.contains(&(*other, *one)));
-        let before = transitive_closure(&version_edges);
-        let next: Vec<(Version, usize)> = before
-            .iter()
-            .filter(|(one, other)| !before.iter().any(|(a, b)| a == one && before.contains(&(*b, *other))))
-            .filter_map(|(one, other)| Some((*one, (*other)?)))
+        let version_order = self.version_order(key);
+        let precedes = |earlier: Version, later: Version| version_order.contains(&(earlier, later));
+        let all_versions: Vec<Version> = self.txns().map(Some).chain([None]).collect();
+        // Each version with the writers of the versions that directly follow it.
+        let overwrites: Vec<(Version, usize)> = immediate_pairs(&all_versions, precedes)
+            .into_iter()
+            .filter_map(|(version, next)| Some((version, next?)))
             .collect();
-        let committed: Vec<usize> = self.txns().filter(|txn| self.has_committed(*txn)).collect();
-        for (one, other) in &next {
-            if let Some(one) = one.filter(|one| self.has_committed(*one)) {
-                self.edges.insert((one, *other, Kind::Ww));
+
+        for &(version, overwriter) in &overwrites {
+            if let Some(writer) = version.filter(|writer| self.has_committed(*writer)) {
+                self.edges.insert(Edge { from: writer, to: overwriter, kind: Kind::Ww });
             }
         }
 
+        let committed = self.committed_txns();
         let mut updated = BTreeSet::new();
-        for txn in committed.iter().copied() {
-            let Some(seen) = self.version_read(txn, key) else { continue };
-            if let Some(writer) = seen.filter(|writer| !self.has_status(*writer, Status::Aborted)) {
-                self.edges.insert((writer, txn, Kind::Wr));
+        for &reader in &committed {
+            let Some(read) = self.version_read(reader, key) else { continue };
+            if let Some(writer) = read.filter(|writer| !self.has_status(*writer, Status::Aborted)) {
+                self.edges.insert(Edge { from: writer, to: reader, kind: Kind::Wr });
             }
-            let after = next.iter().filter(|(one, other)| *one == seen && *other != txn);
-            self.edges.extend(after.map(|(_, other)| (txn, *other, Kind::Rw)));
-            if self.writes(txn, key).is_empty() {
+            for &(version, overwriter) in &overwrites {
+                if version == read && overwriter != reader {
+                    self.edges.insert(Edge { from: reader, to: overwriter, kind: Kind::Rw });
+                }
+            }
+
+            if self.writes(reader, key).is_empty() {
                 continue;
             }
-            if !updated.insert(seen) {
+            if !updated.insert(read) {
                 self.anomalies.insert(Anomaly::LostUpdate);
             }
-            if seen.is_some_and(|writer| self.has_status(writer, Status::Aborted)) {
+            if read.is_some_and(|writer| self.has_status(writer, Status::Aborted)) {
                 self.anomalies.insert(Anomaly::DirtyUpdate);
             }
         }
 
-        let writers = committed.iter().filter(|txn| !self.writes(**txn, key).is_empty());
-        let writers: Vec<Version> = writers.map(|txn| Some(*txn)).chain([None]).collect();
-        self.is_total &= writers.iter().all(|one| {
-            writers.iter().all(|other| {
-                one == other || before.contains(&(*one, *other)) || before.contains(&(*other, *one))
-            })
-        });
+        let writers = committed.into_iter().filter(|txn| !self.writes(*txn, key).is_empty());
+        let versions: Vec<Version> = writers.map(Some).chain([None]).collect();
+        let are_ordered =
+            |one: Version, other: Version| one == other || precedes(one, other) || precedes(other, one);
+        self.is_version_order_total &=
+            versions.iter().all(|one| versions.iter().all(|other| are_ordered(*one, *other)));
     }
 
+    /// Adds the edges of the session order and of real time.
     fn add_order_edges(&mut self) {
-        let committed: Vec<usize> = self.txns().filter(|txn| self.has_committed(*txn)).collect();
-        for one in &committed {
-            for other in &committed {
-                let next = |follows: &dyn Fn(usize, usize) -> bool| {
-                    follows(*one, *other)
-                        && !committed.iter().any(|third| follows(*one, *third) && follows(*third, *other))
-                };
-                if next(&|one, other| self.in_session(one, other)) {
-                    self.edges.insert((*one, *other, Kind::Process));
-                }
-                if next(&|one, other| self.ended_before(one, other)) {
-                    self.edges.insert((*one, *other, Kind::Realtime));
-                }
-            }
+        let committed = self.committed_txns();
+        for (from, to) in immediate_pairs(&committed, |first, second| self.in_session(first, second)) {
+            self.edges.insert(Edge { from, to, kind: Kind::Process });
+        }
+        for (from, to) in immediate_pairs(&committed, |first, second| self.ended_before(first, second)) {
+            self.edges.insert(Edge { from, to, kind: Kind::Realtime });
         }
     }
 
     /// Classifies the cycles of each strongly connected component.
     fn classify_cycles(&mut self) {
-        let reach = transitive_closure(&self.edges.iter().map(|(from, to, _)| (*from, *to)).collect());
+        let paths = transitive_closure(&self.edges.iter().map(|edge| (edge.from, edge.to)).collect());
         let mut remaining: BTreeSet<usize> =
-            self.txns().filter(|txn| reach.contains(&(*txn, *txn))).collect();
+            self.txns().filter(|txn| paths.contains(&(*txn, *txn))).collect();
         while let Some(first) = remaining.first().copied() {
-            let component: BTreeSet<usize> = remaining
+            let is_in_component = |txn: usize| paths.contains(&(first, txn)) && paths.contains(&(txn, first));
+            remaining.retain(|txn| !is_in_component(*txn));
+
+            let edges: Vec<Edge> = self
+                .edges
                 .iter()
                 .copied()
-                .filter(|txn| reach.contains(&(first, *txn)) && reach.contains(&(*txn, first)))
+                .filter(|edge| is_in_component(edge.from) && is_in_component(edge.to))
                 .collect();
-            remaining.retain(|txn| !component.contains(txn));
-            let inside =
-                self.edges.iter().filter(|(from, to, _)| component.contains(from) && component.contains(to));
-            let edges: Vec<Edge> = inside.copied().collect();
-            let mut walks = Vec::new();
-            for start in &component {
-                simple_cycles(&edges, *start, &mut vec![], &mut walks);
+            let mut cycles = Vec::new();
+            for start in self.txns().filter(|txn| is_in_component(*txn)) {
+                collect_simple_cycles(&edges, start, &mut vec![], &mut cycles);
             }
-            self.anomalies.extend(classify(&edges, &walks));
+            self.anomalies.extend(classify(&edges, &cycles));
         }
     }
 }
@@ -286,103 +315,165 @@ fn key_of(op: &RegisterOp<u8, u32>) -> u8 {
     *key
 }
 
-fn transitive_closure<T: Copy + Ord>(pairs: &BTreeSet<(T, T)>) -> BTreeSet<(T, T)> {
-    let mut all = pairs.clone();
-    loop {
-        let more: Vec<(T, T)> = all
-            .iter()
-            .flat_map(|(a, b)| all.iter().filter(move |(c, _)| b == c).map(move |(_, d)| (*a, *d)))
-            .filter(|pair| !all.contains(pair))
-            .collect();
-        if more.is_empty() {
-            return all;
+/// The pairs in which the first item precedes the second, with no third item between them.
+fn immediate_pairs<T: Copy>(items: &[T], precedes: impl Fn(T, T) -> bool) -> Vec<(T, T)> {
+    let mut pairs = Vec::new();
+    for &first in items {
+        for &second in items.iter().filter(|second| precedes(first, **second)) {
+            if !items.iter().any(|third| precedes(first, *third) && precedes(*third, second)) {
+                pairs.push((first, second));
+            }
         }
-        all.extend(more);
+    }
+    pairs
+}
+
+/// Collects all cycles that continue `path` from `start`, pass no transaction twice, and have no transaction
+/// below `start`. A cycle is given by the kinds of its edges.
+fn collect_simple_cycles(edges: &[Edge], start: usize, path: &mut Vec<Edge>, cycles: &mut Vec<Vec<Kind>>) {
+    let txn = path.last().map_or(start, |edge| edge.to);
+    for edge in edges.iter().filter(|edge| edge.from == txn && edge.to >= start) {
+        if edge.to == start {
+            cycles.push(path.iter().chain([edge]).map(|edge| edge.kind).collect());
+        } else if path.iter().all(|earlier| earlier.to != edge.to) {
+            path.push(*edge);
+            collect_simple_cycles(edges, start, path, cycles);
+            path.pop();
+        }
     }
 }
 
-/// All cycles that start at `start`, pass no transaction twice, and have no smaller transaction.
-fn simple_cycles(edges: &[Edge], start: usize, walk: &mut Vec<Edge>, found: &mut Vec<Vec<Kind>>) {
-    let txn = walk.last().map_or(start, |(_, to, _)| *to);
-    for edge in edges.iter().filter(|(from, to, _)| *from == txn && *to >= start) {
-        if edge.1 == start {
-            found.push(walk.iter().chain([edge]).map(|(.., kind)| *kind).collect());
-        } else if walk.iter().all(|(_, to, _)| *to != edge.1) {
-            walk.push(*edge);
-            simple_cycles(edges, start, walk, found);
-            walk.pop();
+/// The class of a cycle, by its ww, wr and rw edges.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Class {
+    G0,
+    G1c,
+    GSingle,
+    GNonadjacent,
+    G2Item,
+}
+
+impl Class {
+    const ALL: [Self; 5] = [Self::G0, Self::G1c, Self::GSingle, Self::GNonadjacent, Self::G2Item];
+
+    /// The anomaly for each of [`Variant::ALL`].
+    const fn anomalies(self) -> [Anomaly; 3] {
+        use Anomaly as A;
+        match self {
+            Self::G0 => [A::G0, A::G0Process, A::G0Realtime],
+            Self::G1c => [A::G1c, A::G1cProcess, A::G1cRealtime],
+            Self::GSingle => [A::GSingle, A::GSingleProcess, A::GSingleRealtime],
+            Self::GNonadjacent => [A::GNonadjacent, A::GNonadjacentProcess, A::GNonadjacentRealtime],
+            Self::G2Item => [A::G2Item, A::G2ItemProcess, A::G2ItemRealtime],
+        }
+    }
+
+    fn matches(self, cycle: &[Kind]) -> bool {
+        let rw_count = cycle.iter().filter(|kind| **kind == Kind::Rw).count();
+        let next_kinds = cycle.iter().cycle().skip(1);
+        let has_adjacent_rw = cycle.iter().zip(next_kinds).any(|pair| pair == (&Kind::Rw, &Kind::Rw));
+        match self {
+            Self::G0 => rw_count == 0 && cycle.contains(&Kind::Ww) && !cycle.contains(&Kind::Wr),
+            Self::G1c => rw_count == 0 && cycle.contains(&Kind::Wr),
+            Self::GSingle => rw_count == 1,
+            Self::GNonadjacent => rw_count > 1 && !has_adjacent_rw,
+            Self::G2Item => rw_count > 1 && has_adjacent_rw,
         }
     }
 }
 
-/// The additional edges of each variant, and the one that it needs.
-const VARIANTS: [(&[Kind], Option<Kind>); 3] = [
-    (&[], None),
-    (&[Kind::Process], Some(Kind::Process)),
-    (&[Kind::Process, Kind::Realtime], Some(Kind::Realtime)),
-];
+/// The variant of a cycle, by the kinds of edges that it has besides ww, wr and rw.
+#[derive(Clone, Copy)]
+enum Variant {
+    Plain,
+    Process,
+    Realtime,
+}
 
-const CLASSES: [[Anomaly; 3]; 5] = {
-    use Anomaly as A;
-    [
-        [A::G0, A::G0Process, A::G0Realtime],
-        [A::G1c, A::G1cProcess, A::G1cRealtime],
-        [A::GSingle, A::GSingleProcess, A::GSingleRealtime],
-        [A::GNonadjacent, A::GNonadjacentProcess, A::GNonadjacentRealtime],
-        [A::G2Item, A::G2ItemProcess, A::G2ItemRealtime],
-    ]
-};
+impl Variant {
+    const ALL: [Self; 3] = [Self::Plain, Self::Process, Self::Realtime];
 
-fn is_of_class(class: usize, walk: &[Kind]) -> bool {
-    let count = |kind: Kind| walk.iter().filter(|one| **one == kind).count();
-    let next = walk.iter().cycle().skip(1);
-    let is_adjacent = walk.iter().zip(next).any(|(one, next)| *one == Kind::Rw && *next == Kind::Rw);
-    match class {
-        0 => count(Kind::Ww) > 0 && count(Kind::Wr) + count(Kind::Rw) == 0,
-        1 => count(Kind::Wr) > 0 && count(Kind::Rw) == 0,
-        2 => count(Kind::Rw) == 1,
-        3 => count(Kind::Rw) > 1 && !is_adjacent,
-        _ => count(Kind::Rw) > 1 && is_adjacent,
+    fn allows(self, kind: Kind) -> bool {
+        match self {
+            Self::Plain => kind != Kind::Process && kind != Kind::Realtime,
+            Self::Process => kind != Kind::Realtime,
+            Self::Realtime => true,
+        }
+    }
+
+    const fn required_kind(self) -> Option<Kind> {
+        match self {
+            Self::Plain => None,
+            Self::Process => Some(Kind::Process),
+            Self::Realtime => Some(Kind::Realtime),
+        }
+    }
+
+    fn matches(self, cycle: &[Kind]) -> bool {
+        let has_required_edge = self.required_kind().is_none_or(|kind| cycle.contains(&kind));
+        has_required_edge && cycle.iter().all(|kind| self.allows(*kind))
     }
 }
 
 /// The anomalies of a component: for each class, the first variant that occurs.
-fn classify(edges: &[Edge], walks: &[Vec<Kind>]) -> Vec<Anomaly> {
-    let mut names = Vec::new();
-    let is_allowed = |kind: &Kind, variant: usize| *kind <= Kind::Rw || VARIANTS[variant].0.contains(kind);
-    let needs = |variant: usize, walk: &[Kind]| VARIANTS[variant].1.is_none_or(|kind| walk.contains(&kind));
-    for (class, anomalies) in CLASSES.into_iter().enumerate() {
-        let first = (0..3).find(|variant| {
-            let is_single_shown = CLASSES[2][..=*variant].iter().any(|anomaly| names.contains(anomaly));
-            let is_simple = walks.iter().any(|walk| {
-                is_of_class(class, walk)
-                    && walk.iter().all(|kind| is_allowed(kind, *variant))
-                    && needs(*variant, walk)
-            });
-            let allowed = edges.iter().filter(|(.., kind)| is_allowed(kind, *variant)).copied();
-            is_simple
-                || class == 3 && !is_single_shown && nonadjacent_walk(&allowed.collect::<Vec<_>>(), *variant)
-        });
-        names.extend(first.map(|variant| anomalies[variant]));
+fn classify(edges: &[Edge], cycles: &[Vec<Kind>]) -> Vec<Anomaly> {
+    let mut anomalies = Vec::new();
+    for class in Class::ALL {
+        for (index, variant) in Variant::ALL.into_iter().enumerate() {
+            let mut occurs = cycles.iter().any(|cycle| class.matches(cycle) && variant.matches(cycle));
+
+            // G-nonadjacent may also be a closed walk, unless G-single occurs in this or an earlier variant.
+            let has_single =
+                Class::GSingle.anomalies()[..=index].iter().any(|single| anomalies.contains(single));
+            if class == Class::GNonadjacent && !has_single {
+                occurs |= has_nonadjacent_walk(edges, variant);
+            }
+
+            if occurs {
+                anomalies.push(class.anomalies()[index]);
+                break;
+            }
+        }
     }
-    names
+    anomalies
 }
 
-/// Whether there is a closed walk with two rw edges that are not adjacent. It may pass transactions twice.
-fn nonadjacent_walk(edges: &[Edge], variant: usize) -> bool {
-    edges.iter().filter(|(.., kind)| *kind == Kind::Rw).any(|(start, to, _)| {
-        let mut seen = BTreeSet::from([(*to, true, false, VARIANTS[variant].1.is_none())]);
-        let mut waiting: Vec<_> = seen.iter().copied().collect();
-        while let Some((txn, is_after_rw, is_second, has_order_edge)) = waiting.pop() {
-            if txn == *start && !is_after_rw && is_second && has_order_edge {
+/// The state of a walk that begins with an rw edge.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Walk {
+    end: usize,
+    is_after_rw: bool,
+    has_second_rw: bool,
+    has_required_edge: bool,
+}
+
+/// Whether there is a closed walk with several rw edges, of which no two are adjacent. It may pass
+/// transactions twice.
+fn has_nonadjacent_walk(edges: &[Edge], variant: Variant) -> bool {
+    edges.iter().filter(|edge| edge.kind == Kind::Rw).any(|first_edge| {
+        let has_required_edge = variant.required_kind().is_none();
+        let start = Walk { end: first_edge.to, is_after_rw: true, has_second_rw: false, has_required_edge };
+        let mut visited = BTreeSet::from([start]);
+        let mut stack = vec![start];
+
+        while let Some(walk) = stack.pop() {
+            let is_closed = walk.end == first_edge.from;
+            if is_closed && !walk.is_after_rw && walk.has_second_rw && walk.has_required_edge {
                 return true;
             }
-            for (_, to, kind) in edges.iter().filter(|(from, ..)| *from == txn) {
-                let is_rw = *kind == Kind::Rw;
-                let next =
-                    (*to, is_rw, is_second || is_rw, has_order_edge || VARIANTS[variant].1 == Some(*kind));
-                if !(is_rw && is_after_rw) && seen.insert(next) {
-                    waiting.push(next);
+            for edge in edges.iter().filter(|edge| edge.from == walk.end && variant.allows(edge.kind)) {
+                let is_rw = edge.kind == Kind::Rw;
+                if is_rw && walk.is_after_rw {
+                    continue;
+                }
+                let longer = Walk {
+                    end: edge.to,
+                    is_after_rw: is_rw,
+                    has_second_rw: walk.has_second_rw || is_rw,
+                    has_required_edge: walk.has_required_edge || variant.required_kind() == Some(edge.kind),
+                };
+                if visited.insert(longer) {
+                    stack.push(longer);
                 }
             }
         }
@@ -395,6 +486,7 @@ pub(super) fn register_discrepancy(history: &Registers, options: Options) -> Opt
     let report = check_rw_register(history, options).unwrap();
     assert_eq!(report, check_rw_register(history, options).unwrap(), "the checker is not deterministic");
     assert!(!report.is_truncated);
+
     let analysis = Analysis::new(history, options);
     let anomalies: BTreeSet<Anomaly> = report.anomalies().into_iter().collect();
     if let Some(extra) = anomalies.difference(&analysis.anomalies).next() {
@@ -405,11 +497,13 @@ pub(super) fn register_discrepancy(history: &Registers, options: Options) -> Opt
         });
     }
 
-    // A component with a cycle that has one rw edge may also have one with several, which only a longer walk
-    // shows.
-    let is_extra =
-        |anomaly: Anomaly| CLASSES[3].contains(&anomaly) && analysis.violated() == report.violated();
-    if let Some(missed) = analysis.anomalies.difference(&anomalies).find(|anomaly| !is_extra(**anomaly)) {
+    // The checker may omit G-nonadjacent if that changes no verdict, as in a component that also has
+    // G-single.
+    let may_be_omitted = |anomaly: Anomaly| {
+        Class::GNonadjacent.anomalies().contains(&anomaly) && analysis.violated() == report.violated()
+    };
+    if let Some(missed) = analysis.anomalies.difference(&anomalies).find(|anomaly| !may_be_omitted(**anomaly))
+    {
         return Some(if is_cycle(*missed) {
             "definitions: a cycle missed"
         } else {
@@ -419,11 +513,13 @@ pub(super) fn register_discrepancy(history: &Registers, options: Options) -> Opt
     if !cycles_are_closed(history, &report, writes, reads) {
         return Some("an invalid cycle");
     }
+
+    // The brute-force oracles make no assumptions about keys.
     if options.sequential_keys || options.linearizable_keys {
         return None;
     }
-    let is_known = history.transactions().iter().all(|txn| txn.status != Status::Unknown);
-    oracle_discrepancy(history, &report, analysis.is_total && is_known)
+    let are_outcomes_known = history.transactions().iter().all(|txn| txn.status != Status::Unknown);
+    oracle_discrepancy(history, &report, analysis.is_version_order_total && are_outcomes_known)
 }
 
 fn is_cycle(anomaly: Anomaly) -> bool {
@@ -434,6 +530,7 @@ fn writes(ops: &[RegisterOp<u8, u32>], key: u8, value: u32) -> bool {
     ops.contains(&RegisterOp::Write(key, value))
 }
 
+/// Whether the operations read the key, and get this value if one is given.
 fn reads(ops: &[RegisterOp<u8, u32>], key: u8, value: Option<u32>) -> bool {
     ops.iter().any(
         |op| matches!(op, RegisterOp::Read(op_key, read) if *op_key == key && (value.is_none() || *read == value)),

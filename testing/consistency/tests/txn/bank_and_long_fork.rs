@@ -27,20 +27,23 @@ fn strict_checker() -> Bank<u8> {
 #[test]
 fn bank_findings_match_the_definitions() {
     for bug in [BankBug::None, BankBug::Torn, BankBug::Overdrawn] {
-        let mut found = 0;
+        let mut faulty = 0;
         for seed in 0..depth::scaled(HISTORIES) {
             let history = bank(&mut Rng(seed), bug, 40);
             assert_eq!(bank_discrepancy(&history, &strict_checker()), None, "seed {seed}: {history:?}");
-            found += u64::from(!strict_checker().check(&history).is_empty());
+            faulty += u64::from(!strict_checker().check(&history).is_empty());
             if bug == BankBug::None {
                 // Without an expected total, reads are compared with each other.
                 assert_eq!(Bank::default().check(&history), []);
             }
         }
 
-        println!("{bug:?}: something is wrong with {found} of {HISTORIES}");
-        assert_eq!(found > depth::scaled(HISTORIES) / 2, bug != BankBug::None);
-        assert!(bug != BankBug::None || found == 0);
+        println!("{bug:?}: {faulty} of {HISTORIES} histories have findings");
+        if bug == BankBug::None {
+            assert_eq!(faulty, 0);
+        } else {
+            assert!(faulty > depth::scaled(HISTORIES) / 2, "{bug:?}: {faulty}");
+        }
     }
 }
 
@@ -58,6 +61,7 @@ fn each_kind_of_bank_fault_is_reported() {
         findings.into_iter().map(|finding| finding.fault).collect::<Vec<_>>()
     };
 
+    // The checker expects the accounts 0 to 3, with a total of 40.
     let a = (0, Some(10));
     let b = (1, Some(10));
     let c = (2, Some(10));
@@ -66,9 +70,12 @@ fn each_kind_of_bank_fault_is_reported() {
     assert_eq!(faults(vec![a, b, c, (3, None)]), [BankFault::NilBalance(3)]);
     assert_eq!(faults(vec![a, b, c, (9, Some(10))]), [BankFault::UnexpectedAccount(9)]);
     assert_eq!(faults(vec![a, b, (2, Some(-1)), (3, Some(21))]), [BankFault::NegativeBalance(2, -1)]);
+
     let huge = i128::from(i64::MAX);
-    let most = vec![(0, Some(i64::MAX)), (1, Some(i64::MAX))];
-    assert_eq!(faults(most), [BankFault::WrongTotal { total: huge * 2, expected: 40 }]);
+    let maximal = vec![(0, Some(i64::MAX)), (1, Some(i64::MAX))];
+    assert_eq!(faults(maximal), [BankFault::WrongTotal { total: huge * 2, expected: 40 }]);
+
+    // Without an expected total, the first read sets it.
     let mut lenient = Bank::default();
     lenient.may_be_negative = true;
     let mut builder = HistoryBuilder::new();
@@ -93,7 +100,7 @@ fn long_fork_verdicts_match_the_oracle() {
         forked += u64::from(!check_long_fork(&history, Options::default()).unwrap().is_empty());
     }
 
-    println!("something is wrong with {forked} of {HISTORIES}");
+    println!("{forked} of {HISTORIES} histories have findings");
     assert!((HISTORIES / 20..HISTORIES / 2).contains(&forked), "{forked}");
 }
 
@@ -102,7 +109,8 @@ fn check_long_fork_rejects_histories_of_another_shape() {
     type Op = RegisterOp<char, u8>;
     let w = |key| Op::Write(key, 1);
     let r = |key| Op::Read(key, Some(1));
-    let none = |key| Op::Read(key, None);
+    let r_initial = |key| Op::Read(key, None);
+    // Returns the findings as text, and the ids of the transactions, which are all concurrent.
     let check = |txns: Vec<Vec<Op>>| {
         let mut builder = HistoryBuilder::new();
         let ids: Vec<_> =
@@ -126,15 +134,16 @@ fn check_long_fork_rejects_histories_of_another_shape() {
     }
 
     let (forked, _) =
-        check(vec![vec![w('x')], vec![w('y')], vec![r('x'), none('y')], vec![r('y'), none('x')]]);
+        check(vec![vec![w('x')], vec![w('y')], vec![r('x'), r_initial('y')], vec![r('y'), r_initial('x')]]);
     assert_eq!(forked.unwrap(), ["long-fork: T2 sees x written and y not, T3 sees y written and x not"]);
     let (garbage, _) = check(vec![vec![r('x')]]);
     assert_eq!(garbage.unwrap(), ["garbage-read: T0 reads a value that was never written to x"]);
 }
 
 #[test]
-fn recorded_bank_and_long_fork_histories_are_parsed_and_checked() {
+fn recorded_bank_histories_are_parsed_and_checked() {
     let edn = |lines: &[&str]| read(&lines.join("\n"), Format::Edn).unwrap();
+    // Returns the number of findings if the read returns `last`, or the line of the error.
     let bank = |last: &str| {
         let history = assemble_bank(&edn(&[
             "{:process 0, :type :invoke, :f :transfer, :value {:from 0, :to 1, :amount 3}}",
@@ -152,7 +161,8 @@ fn recorded_bank_and_long_fork_histories_are_parsed_and_checked() {
     assert_eq!(bank("{0 5, 1 nil}"), Ok(1));
     assert_eq!(bank("{0 5, 1 :x}"), Err(4));
     assert_eq!(bank("[2 8]"), Err(4));
-    let total = |total: i64| {
+
+    let findings_with_total = |total: i64| {
         let history = edn(&[
             "{:process 0, :type :invoke, :f :read, :value nil}",
             "{:process 0, :type :ok, :f :read, :value {0 2.25M, 1 7.9, 2 -0.15}}",
@@ -164,8 +174,12 @@ fn recorded_bank_and_long_fork_histories_are_parsed_and_checked() {
         findings.iter().map(|finding| finding.shown(bank_places(&history))).collect::<Vec<_>>()
     };
 
-    assert_eq!(total(1_000), [""; 0], "hundredths are counted, so sums are exact");
-    assert_eq!(total(-5), ["wrong-total: operation 0 of T0 reads a total of 10.00 instead of -0.05"]);
+    assert_eq!(findings_with_total(1_000), Vec::<String>::new(), "hundredths are counted, so sums are exact");
+    assert_eq!(
+        findings_with_total(-5),
+        ["wrong-total: operation 0 of T0 reads a total of 10.00 instead of -0.05"]
+    );
+
     // JSON keys are strings.
     let json = r#"{"process": 0, "type": "invoke", "f": "read", "value": null}
         {"process": 0, "type": "ok", "f": "read", "value": {"0": 2, "x": 8, "01": 0}}"#;
@@ -176,9 +190,14 @@ fn recorded_bank_and_long_fork_histories_are_parsed_and_checked() {
         names.iter().collect::<BTreeSet<_>>(),
         ["0", "\"01\"", "\"x\""].map(String::from).iter().collect()
     );
-    let strange = edn(&["{:process 0, :type :invoke, :f :deposit, :value 3}"]);
-    assert_eq!(assemble_bank(&strange).unwrap_err().line, 1);
 
+    let unknown_operation = edn(&["{:process 0, :type :invoke, :f :deposit, :value 3}"]);
+    assert_eq!(assemble_bank(&unknown_operation).unwrap_err().line, 1);
+}
+
+#[test]
+fn recorded_long_fork_histories_are_parsed_and_checked() {
+    // Returns the number of findings if the last transaction has the name `f` and the operations `last`.
     let fork = |f: &str, last: &str| {
         let mut lines = Vec::new();
         for kind in ["invoke", "ok"] {
@@ -199,6 +218,7 @@ fn recorded_bank_and_long_fork_histories_are_parsed_and_checked() {
 
 #[test]
 fn amounts_are_counted_in_their_smallest_unit() {
+    // An amount, its number of decimal places, and its value in hundredths.
     let cases = [
         ("0", 0, Some(0)),
         ("-7", 0, Some(-700)),
@@ -212,8 +232,8 @@ fn amounts_are_counted_in_their_smallest_unit() {
         assert_eq!(Places(2).count(amount), hundredths, "{amount}");
     }
 
-    for wrong in ["", "-", ".5", "5.", "1.2.3", "1e3", "+1", "x", "1.-5"] {
-        assert_eq!((Places::of(wrong), Places(2).count(wrong)), (None, None), "{wrong}");
+    for malformed in ["", "-", ".5", "5.", "1.2.3", "1e3", "+1", "x", "1.-5"] {
+        assert_eq!((Places::of(malformed), Places(2).count(malformed)), (None, None), "{malformed}");
     }
     assert_eq!(Places(2).count("92233720368547758.08"), None, "too large");
     assert_eq!([-5, 0, 1_234].map(|units| Places(2).show(units)), ["-0.05", "0.00", "12.34"]);

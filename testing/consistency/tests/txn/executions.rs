@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 
 use quorate_consistency::txn::{HistoryBuilder, RegisterOp, Status};
 
-use super::common::{Rng, txn::Registers};
+use super::common::{
+    Rng,
+    txn::{Registers, random_status},
+};
 
 type Op = RegisterOp<u8, u32>;
 
@@ -15,6 +18,7 @@ pub(crate) struct SmallShape {
     pub(crate) transactions: usize,
     pub(crate) processes: usize,
     pub(crate) keys: u8,
+    /// The largest number of operations in a transaction.
     pub(crate) ops: usize,
     /// The percentage of snapshots that are old.
     pub(crate) old_percent: usize,
@@ -127,7 +131,7 @@ fn commit_order(rng: &mut Rng, shape: SmallShape, plans: &[Plan]) -> Vec<usize> 
 
 /// Random transactions of concurrent clients, in the order of their invocations.
 fn plans(rng: &mut Rng, shape: SmallShape) -> Vec<Plan> {
-    let mut next = 0;
+    let mut last_value = 0;
     let mut plan = |rng: &mut Rng, process: u64| {
         let mut ops: Vec<PlannedOp> = Vec::new();
         for _ in 0..=rng.below(shape.ops) {
@@ -135,15 +139,11 @@ fn plans(rng: &mut Rng, shape: SmallShape) -> Vec<Plan> {
             if shape.is_mini && !ops.iter().any(|op| op.key == key) {
                 ops.push(PlannedOp { is_write: false, key, value: 0 });
             }
-            next += 1;
-            ops.push(PlannedOp { is_write: rng.chance(50), key, value: next });
+            last_value += 1;
+            ops.push(PlannedOp { is_write: rng.chance(50), key, value: last_value });
         }
 
-        let status = match rng.below(100) {
-            roll if roll < shape.aborted_percent => Status::Aborted,
-            roll if roll < shape.aborted_percent + shape.unknown_percent => Status::Unknown,
-            _ => Status::Committed,
-        };
+        let status = random_status(rng, shape.aborted_percent, shape.unknown_percent);
         Plan { process, ops, status, invoked: 0, ended: 0 }
     };
 
@@ -200,6 +200,7 @@ pub(crate) struct LongShape {
     pub(crate) transactions: usize,
     pub(crate) processes: usize,
     pub(crate) keys: u8,
+    /// The largest number of keys that a transaction uses.
     pub(crate) ops: usize,
     /// Whether each transaction reads a key before it writes it (mini-transactions).
     pub(crate) is_mini: bool,
@@ -207,10 +208,11 @@ pub(crate) struct LongShape {
     /// changed in between.
     pub(crate) has_snapshots: bool,
     pub(crate) unknown_percent: usize,
-    /// One of this many transactions has a read that returns the previous value.
+    /// One of this many transactions has a read that returns the previous value. With 0, none has.
     pub(crate) stale_every: usize,
 }
 
+/// The progress of an open transaction.
 enum Execution {
     Invoked(Vec<Op>),
     /// The transaction has read a snapshot, in which each key had this many versions.
@@ -219,17 +221,18 @@ enum Execution {
 }
 
 /// The operations of a transaction.
-fn random_ops(rng: &mut Rng, shape: LongShape, next: &mut u32) -> Vec<Op> {
+fn random_ops(rng: &mut Rng, shape: LongShape, last_value: &mut u32) -> Vec<Op> {
     let mut ops = Vec::new();
     for _ in 0..=rng.below(shape.ops) {
         let key = u8::try_from(rng.below(usize::from(shape.keys))).unwrap();
         let is_read = ops.iter().any(|op| matches!(op, Op::Read(read_key, _) if *read_key == key));
-        if !rng.chance(50) || shape.is_mini && !is_read {
+        let must_read = shape.is_mini && !is_read;
+        if !rng.chance(50) || must_read {
             ops.push(Op::Read(key, None));
         }
         if rng.chance(50) {
-            *next += 1;
-            ops.push(Op::Write(key, *next));
+            *last_value += 1;
+            ops.push(Op::Write(key, *last_value));
         }
     }
     ops
@@ -262,6 +265,7 @@ impl Store {
         has_stale_read
     }
 
+    /// The number of versions of each key.
     fn snapshot(&self) -> Vec<usize> {
         self.0.iter().map(Vec::len).collect()
     }
@@ -344,17 +348,27 @@ pub(crate) fn long_history(rng: &mut Rng, shape: LongShape) -> Registers {
     builder.finish()
 }
 
-/// Encodes 3-SAT instances as a history, and also returns whether all are satisfiable. They have these
-/// numbers of variables and clauses. For each variable, two transactions write a key, and two others read it,
-/// one from each. If one writer comes first, its reader comes before the other writer. For each clause, these
-/// are connected to a cycle that closes if all literals are false. So every level gives the same answer, and
-/// trying all assignments finds it.
-pub(crate) fn sat_history(rng: &mut Rng, sizes: &[(usize, usize)]) -> (Registers, bool) {
+/// The size of a random 3-SAT instance.
+#[derive(Clone, Copy)]
+pub(crate) struct SatSize {
+    pub(crate) variables: usize,
+    pub(crate) clauses: usize,
+}
+
+/// Encodes random 3-SAT instances as one history, and also returns whether all are satisfiable.
+///
+/// For each variable, two transactions write a key, and two others read it, one from each. If one writer
+/// comes first, its reader comes before the other writer. For each clause, these are connected to a cycle
+/// that closes if all literals are false. So every level gives the same answer, and trying all assignments
+/// finds it.
+///
+/// The two literals of the variable `v` have the numbers `2 * v` and `2 * v + 1`.
+pub(crate) fn sat_history(rng: &mut Rng, sizes: &[SatSize]) -> (Registers, bool) {
     let mut builder = HistoryBuilder::new();
     let mut next_key = 0_u8;
     let mut last_value = 0_u32;
     let mut is_satisfiable = true;
-    for (variables, clauses) in sizes.iter().copied() {
+    for &SatSize { variables, clauses } in sizes {
         let mut txns: Vec<Vec<Op>> = Vec::new();
         for _ in 0..variables {
             let one = last_value + 1;
@@ -402,10 +416,12 @@ pub(crate) fn sat_history(rng: &mut Rng, sizes: &[(usize, usize)]) -> (Registers
     (builder.finish(), is_satisfiable)
 }
 
-/// Whether the false literals form no cycle.
+/// Whether the false literals form no cycle. `assignment` has one bit for each variable.
 fn satisfies(assignment: usize, successors: &[Vec<usize>]) -> bool {
     let is_false = |literal: &usize| assignment >> (literal / 2) & 1 == literal % 2;
     let mut remaining: Vec<usize> = (0..successors.len()).filter(is_false).collect();
+
+    // Remove literals without a remaining successor. Only cycles, and the literals that lead to them, stay.
     loop {
         let kept = remaining.clone();
         remaining.retain(|literal| successors[*literal].iter().any(|successor| kept.contains(successor)));

@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::{
-    common::{Rng, txn::Registers},
+    common::{Rng, run_with_small_stack, txn::Registers},
     executions::{LongShape, long_history},
     isolation_oracle::{axiom_oracle, store_oracle},
     proofs::is_valid_refutation,
@@ -19,8 +19,8 @@ use quorate_sim::depth;
 
 type Op = RegisterOp<u8, u32>;
 
-/// Parses transactions such as `r x0, w y1`. Bars separate concurrent ones of different processes, and `;`
-/// begins the next transaction of the same process.
+/// Parses transactions such as `r x0, w y1`, where 0 is the initial value. Bars separate concurrent ones of
+/// different processes, and `;` begins the next transaction of the same process.
 fn parse(text: &str) -> Registers {
     let op = |op: &str| {
         let kind = op.as_bytes()[0];
@@ -37,6 +37,7 @@ fn parse(text: &str) -> Registers {
         .unwrap()
 }
 
+/// Like [`parse`], but each transaction ends before the next one begins.
 fn sequentially(text: &str) -> Registers {
     let mut builder = HistoryBuilder::new();
     for txn in parse(text).transactions() {
@@ -46,8 +47,9 @@ fn sequentially(text: &str) -> Registers {
     builder.finish()
 }
 
-/// The levels that hold: causal consistency, prefix consistency, snapshot isolation without and with real
-/// time, serializability without and with real time.
+/// A letter for each level that holds, and `-` for each that does not: causal consistency (`c`), prefix
+/// consistency (`p`), snapshot isolation without and with real time (`s`, `S`), and serializability without
+/// and with real time (`z`, `Z`). The solver must agree with both oracles.
 fn levels_that_hold(history: &Registers) -> String {
     let causal = check_weak(history, Level::Causal, WeakOptions::default()).unwrap().order.is_some();
     let mut held = String::from(if causal { "c" } else { "-" });
@@ -68,7 +70,7 @@ fn litmus_tests_distinguish_the_isolation_levels() {
     for (name, text, expected) in [
         ("nothing wrong", "w x1, w y1 | r x1, r y1", "cpsSzZ"),
         ("write skew", "r x0, r y0, w y1 | r x0, r y0, w x1", "cpsS--"),
-        ("a read-only transaction sees it", "r y0, w y1 | r x0, r y0, w x2 | r x0, r y1", "cpsS--"),
+        ("read-only transaction anomaly", "r y0, w y1 | r x0, r y0, w x2 | r x0, r y1", "cpsS--"),
         ("lost update", "r x0, w x1 | r x0, w x2", "cp----"),
         ("lost update of a version", "w x1 | r x1, w x2 | r x1, w x3", "cp----"),
         ("long fork", "w x1 | w y1 | r x1, r y0 | r x0, r y1", "c-----"),
@@ -85,7 +87,8 @@ fn litmus_tests_distinguish_the_isolation_levels() {
         println!("| {name} | `{text}` | {expected} |");
     }
 
-    assert_eq!(levels_that_hold(&HistoryBuilder::new().finish()), "cpsSzZ", "nothing at all");
+    assert_eq!(levels_that_hold(&HistoryBuilder::new().finish()), "cpsSzZ", "the empty history");
+
     for (name, text, expected) in [
         ("stale read", "w x1 | r x0", "cps-z-"),
         ("write skew one after the other", "r x0, w y1 | r y0, w x1", "cps---"),
@@ -105,14 +108,14 @@ fn solver_verdicts_on_recorded_transactions_match_the_oracles() {
     files.sort();
     for file in &files {
         let recorded = read_sessions(&fs::read_to_string(file).unwrap(), Format::Awdit).unwrap().history;
-        let small = |number: &u64| u32::try_from(*number).unwrap() + 1;
+        let convert_value = |number: &u64| u32::try_from(*number).unwrap() + 1;
         let key = |key: &u64| u8::try_from(*key).unwrap();
         let ops = |ops: &[RegisterOp<u64, u64>]| {
-            let one = |op: &RegisterOp<u64, u64>| match op {
-                RegisterOp::Write(op_key, value) => Op::Write(key(op_key), small(value)),
-                RegisterOp::Read(op_key, value) => Op::Read(key(op_key), value.as_ref().map(small)),
+            let convert = |op: &RegisterOp<u64, u64>| match op {
+                RegisterOp::Write(op_key, value) => Op::Write(key(op_key), convert_value(value)),
+                RegisterOp::Read(op_key, value) => Op::Read(key(op_key), value.as_ref().map(convert_value)),
             };
-            ops.iter().map(one).collect::<Vec<_>>()
+            ops.iter().map(convert).collect::<Vec<_>>()
         };
 
         let all = recorded.transactions();
@@ -144,10 +147,14 @@ const LONG: LongShape = LongShape {
     stale_every: 0,
 };
 
-/// The verdict, after it was verified.
-fn verified_verdict(history: &Registers, isolation: Isolation, shortcuts: bool) -> bool {
+fn without_shortcuts() -> SolverOptions {
     let mut options = SolverOptions::default();
-    options.shortcuts = shortcuts;
+    options.shortcuts = false;
+    options
+}
+
+/// Whether the level holds. The solver's commit order or refutation must be valid.
+fn verified_verdict(history: &Registers, isolation: Isolation, options: SolverOptions) -> bool {
     let mut solver = Solver::new(history, isolation, options).unwrap();
     match solver.run(100_000_000) {
         Solution::Holds(order) => {
@@ -164,21 +171,22 @@ fn verified_verdict(history: &Registers, isolation: Isolation, shortcuts: bool) 
 
 #[test]
 fn histories_of_a_serial_store_satisfy_every_level() {
-    for (seed, shape) in [
+    let shapes = [
         LONG,
         LongShape { keys: 10, ..LONG },
         LongShape { processes: 16, unknown_percent: 1, ..LONG },
         LongShape { is_mini: true, keys: 50, ..LONG },
-    ]
-    .into_iter()
-    .enumerate()
-    {
+    ];
+    for (seed, shape) in (0..).zip(shapes) {
         let history = long_history(
-            &mut Rng(seed as u64),
+            &mut Rng(seed),
             LongShape { transactions: depth::scaled(shape.transactions), ..shape },
         );
         for isolation in Isolation::ALL {
-            assert!(verified_verdict(&history, isolation, true), "{isolation}: {shape:?}");
+            assert!(
+                verified_verdict(&history, isolation, SolverOptions::default()),
+                "{isolation}: {shape:?}"
+            );
         }
     }
 }
@@ -186,19 +194,18 @@ fn histories_of_a_serial_store_satisfy_every_level() {
 #[test]
 fn histories_of_a_snapshot_store_satisfy_the_levels_up_to_snapshot_isolation() {
     let transactions = if depth::is_full() { 2_000 } else { 200 };
-    for (seed, shape) in [
-        LongShape { keys: 10, has_snapshots: true, transactions, ..LONG },
-        LongShape { keys: 10, has_snapshots: true, is_mini: true, transactions, ..LONG },
-    ]
-    .into_iter()
-    .enumerate()
-    {
-        let history = long_history(&mut Rng(seed as u64), shape);
+    for (seed, is_mini) in [(0, false), (1, true)] {
+        let shape = LongShape { keys: 10, has_snapshots: true, is_mini, transactions, ..LONG };
+        let history = long_history(&mut Rng(seed), shape);
         for isolation in Isolation::ALL {
             let expected = Isolation::StrongSnapshotIsolation.implies(isolation);
             // A short history may happen to hold at a stronger level.
             if expected || depth::is_full() {
-                assert_eq!(verified_verdict(&history, isolation, true), expected, "{isolation}: {shape:?}");
+                assert_eq!(
+                    verified_verdict(&history, isolation, SolverOptions::default()),
+                    expected,
+                    "{isolation}: {shape:?}"
+                );
             }
         }
     }
@@ -211,14 +218,22 @@ fn stale_reads_are_found_in_long_histories() {
         let shape = LongShape { transactions: 400, keys: 5, stale_every: 60, is_mini: seed % 2 == 0, ..LONG };
         let history = long_history(&mut Rng(seed), shape);
         for (isolation, found) in Isolation::ALL.into_iter().zip(&mut found) {
-            let holds = verified_verdict(&history, isolation, true);
-            assert_eq!(holds, verified_verdict(&history, isolation, false), "{isolation}, seed {seed}");
+            let holds = verified_verdict(&history, isolation, SolverOptions::default());
+            assert_eq!(
+                holds,
+                verified_verdict(&history, isolation, without_shortcuts()),
+                "{isolation}, seed {seed}"
+            );
             *found += u64::from(!holds);
         }
     }
 
     println!("violated: {found:?} of 30");
-    assert!(!depth::is_full() || found[4] > 20 && found[2] > 20, "{found:?}");
+    let [_, _, strong_snapshot, _, strict_serializable] = found;
+    if depth::is_full() {
+        assert!(strong_snapshot > 20, "{found:?}");
+        assert!(strict_serializable > 20, "{found:?}");
+    }
 }
 
 #[test]
@@ -240,8 +255,14 @@ fn mini_transactions_are_decided_without_a_search() {
 
         let history = long_history(&mut rng, shape);
         for isolation in Isolation::ALL {
-            let holds = verified_verdict(&history, isolation, true);
-            assert_eq!(holds, verified_verdict(&history, isolation, false), "{isolation}, seed {seed}");
+            let holds = verified_verdict(&history, isolation, SolverOptions::default());
+            assert_eq!(
+                holds,
+                verified_verdict(&history, isolation, without_shortcuts()),
+                "{isolation}, seed {seed}"
+            );
+
+            // Except for prefix consistency, the verdict is known before the first step.
             let solver = Solver::new(&history, isolation, SolverOptions::default()).unwrap();
             assert!(isolation == Isolation::Prefix || solver.solution().holds().is_some());
             total += 1;
@@ -250,7 +271,10 @@ fn mini_transactions_are_decided_without_a_search() {
     }
 
     println!("{held} of {total} hold");
-    assert!(!depth::is_full() || held > total / 4 && held < total * 3 / 4);
+    if depth::is_full() {
+        assert!(held > total / 4);
+        assert!(held < total * 3 / 4);
+    }
 }
 
 #[test]
@@ -262,10 +286,10 @@ fn long_histories_do_not_overflow_the_stack() {
                 LongShape { transactions: depth::scaled(20_000), keys: 30, has_snapshots, ..LONG },
             );
             for isolation in [Isolation::SnapshotIsolation, Isolation::StrictSerializable] {
-                let holds = verified_verdict(&history, isolation, false);
+                let holds = verified_verdict(&history, isolation, without_shortcuts());
                 println!("{isolation}: {holds}");
             }
         }
     };
-    std::thread::Builder::new().stack_size(256 << 10).spawn(run).unwrap().join().unwrap();
+    run_with_small_stack(run);
 }

@@ -9,7 +9,7 @@ use quorate_consistency::txn::{
 };
 
 use super::{
-    common::txn::{Registers, commit_sets, permutations},
+    common::txn::{Registers, any_permutation, commit_sets},
     proofs::is_valid_refutation,
 };
 
@@ -17,14 +17,17 @@ use super::{
 struct TxnSummary {
     /// Its index in the history.
     index: usize,
-    /// Each key that it reads from others, with the writer.
+    /// Each key that it reads from others, with the writer's index in the history; `None` for the initial
+    /// value.
     reads: Vec<(u8, Option<usize>)>,
+    /// The keys that it writes.
     writes: Vec<u8>,
 }
 
 /// The operations of these transactions; `None` if a read is wrong in any order.
 fn summarize(history: &Registers, commit_set: &[usize]) -> Option<Vec<TxnSummary>> {
-    let mut last: BTreeMap<(u8, u32), usize> = BTreeMap::new();
+    // The transaction whose last write of a key has this value.
+    let mut final_writers: BTreeMap<(u8, u32), usize> = BTreeMap::new();
     for index in commit_set {
         let mut own = BTreeMap::new();
         for op in &history.transactions()[*index].ops {
@@ -32,7 +35,7 @@ fn summarize(history: &Registers, commit_set: &[usize]) -> Option<Vec<TxnSummary
                 own.insert(*key, *value);
             }
         }
-        last.extend(own.into_iter().map(|written| (written, *index)));
+        final_writers.extend(own.into_iter().map(|written| (written, *index)));
     }
 
     let summary = |index: &usize| {
@@ -46,11 +49,11 @@ fn summarize(history: &Registers, commit_set: &[usize]) -> Option<Vec<TxnSummary
                 }
                 RegisterOp::Read(..) if txn.status != Status::Committed => {}
                 RegisterOp::Read(key, value) => match (own.get(key), value) {
-                    (Some(mine), value) if mine == value => {}
+                    (Some(own_value), value) if own_value == value => {}
                     (Some(_), _) => return None,
                     (None, None) => reads.push((*key, None)),
                     (None, Some(value)) => {
-                        let from = *last.get(&(*key, *value))?;
+                        let from = *final_writers.get(&(*key, *value))?;
                         if from == *index {
                             return None;
                         }
@@ -76,6 +79,12 @@ fn ended_before(history: &Registers, one: usize, other: usize) -> bool {
         && txns[one].ended().is_some_and(|ended| ended < txns[other].invoked())
 }
 
+/// Whether the level requires `one` to commit before `other` starts, because of their session or real time.
+fn ends_before_start(history: &Registers, isolation: Isolation, one: usize, other: usize) -> bool {
+    let is_real_time_order = REAL_TIME_LEVELS.contains(&isolation) && ended_before(history, one, other);
+    is_real_time_order || is_in_session(history, one, other)
+}
+
 pub(crate) const REAL_TIME_LEVELS: [Isolation; 2] =
     [Isolation::StrongSnapshotIsolation, Isolation::StrictSerializable];
 pub(crate) const SNAPSHOT_LEVELS: [Isolation; 2] =
@@ -86,12 +95,14 @@ pub(crate) fn axiom_oracle(history: &Registers, isolation: Isolation) -> bool {
     commit_sets(history).into_iter().any(|commit_set| {
         summarize(history, &commit_set).is_some_and(|summaries| {
             let mut order = Vec::new();
-            extend(history, isolation, &summaries, &mut order)
+            can_complete_order(history, isolation, &summaries, &mut order)
         })
     })
 }
 
-fn extend(
+/// Whether `order`, which holds indexes of `summaries`, is the beginning of a commit order that the axioms
+/// allow.
+fn can_complete_order(
     history: &Registers,
     isolation: Isolation,
     summaries: &[TxnSummary],
@@ -105,7 +116,7 @@ fn extend(
             return false;
         }
         order.push(next);
-        let found = extend(history, isolation, summaries, order);
+        let found = can_complete_order(history, isolation, summaries, order);
         order.pop();
         found
     })
@@ -122,9 +133,8 @@ fn may_commit_next(
 ) -> bool {
     let t3 = &summaries[next];
     let must_precede = |one: &TxnSummary, other: &TxnSummary| {
-        is_in_session(history, one.index, other.index)
-            || other.reads.iter().any(|(_, from)| *from == Some(one.index))
-            || REAL_TIME_LEVELS.contains(&isolation) && ended_before(history, one.index, other.index)
+        let is_read_from = other.reads.iter().any(|(_, from)| *from == Some(one.index));
+        is_read_from || ends_before_start(history, isolation, one.index, other.index)
     };
 
     // The commit order agrees with sessions, reads and, at strong levels, real time.
@@ -134,20 +144,23 @@ fn may_commit_next(
     {
         return false;
     }
+
     let position = |index: usize| order.iter().position(|placed| *placed == index).unwrap();
     let phi = |t2: usize| {
         order.iter().any(|t4| {
-            let up_to = position(t2) <= position(*t4);
-            let conflict = summaries[*t4].writes.iter().any(|key| t3.writes.contains(key));
+            let is_t2_up_to_t4 = position(t2) <= position(*t4);
+            let has_write_conflict = summaries[*t4].writes.iter().any(|key| t3.writes.contains(key));
             match isolation {
                 Isolation::Serializable | Isolation::StrictSerializable => true,
-                Isolation::Prefix => up_to && must_precede(&summaries[*t4], t3),
+                Isolation::Prefix => is_t2_up_to_t4 && must_precede(&summaries[*t4], t3),
                 Isolation::SnapshotIsolation | Isolation::StrongSnapshotIsolation => {
-                    up_to && (must_precede(&summaries[*t4], t3) || conflict)
+                    is_t2_up_to_t4 && (must_precede(&summaries[*t4], t3) || has_write_conflict)
                 }
             }
         })
     };
+
+    // Every other writer of the key that is visible to `t3` must commit before `t1`.
     t3.reads.iter().all(|(key, from)| {
         let t1 = from.map(|from| summaries.iter().position(|txn| txn.index == from).unwrap());
         order.iter().all(|t2| {
@@ -162,8 +175,8 @@ fn may_commit_next(
 pub(crate) fn store_oracle(history: &Registers, isolation: Isolation) -> bool {
     commit_sets(history).into_iter().any(|commit_set| {
         summarize(history, &commit_set).is_some_and(|summaries| {
-            let states = vec![None; summaries.len()];
-            simulate(history, isolation, &summaries, &states, &BTreeMap::new())
+            let stages = vec![Stage::Waiting; summaries.len()];
+            simulate(history, isolation, &summaries, &stages, &BTreeMap::new())
         })
     })
 }
@@ -173,25 +186,29 @@ type Store = BTreeMap<u8, usize>;
 
 #[derive(Clone)]
 enum Stage {
+    Waiting,
+    /// The transaction has read this snapshot.
     Started(Store),
     Done,
 }
 
+/// Whether all transactions can finish, from these stages and this store.
 fn simulate(
     history: &Registers,
     isolation: Isolation,
     summaries: &[TxnSummary],
-    stages: &[Option<Stage>],
+    stages: &[Stage],
     store: &Store,
 ) -> bool {
-    if stages.iter().all(|stage| matches!(stage, Some(Stage::Done))) {
+    if stages.iter().all(|stage| matches!(stage, Stage::Done)) {
         return true;
     }
-    let is_done = |index: usize| matches!(stages[index], Some(Stage::Done));
+
+    let is_done = |index: usize| matches!(stages[index], Stage::Done);
     let is_serial = matches!(isolation, Isolation::Serializable | Isolation::StrictSerializable);
     (0..summaries.len()).any(|index| {
         let txn = &summaries[index];
-        let mut after = stages.to_vec();
+        let mut next_stages = stages.to_vec();
         let written = || {
             let mut store = store.clone();
             store.extend(txn.writes.iter().map(|key| (*key, txn.index)));
@@ -199,33 +216,31 @@ fn simulate(
         };
 
         match &stages[index] {
-            None => {
+            Stage::Waiting => {
                 let may_start = (0..summaries.len()).all(|other| {
-                    let is_before = is_in_session(history, summaries[other].index, txn.index)
-                        || REAL_TIME_LEVELS.contains(&isolation)
-                            && ended_before(history, summaries[other].index, txn.index);
-                    !is_before || is_done(other)
+                    is_done(other)
+                        || !ends_before_start(history, isolation, summaries[other].index, txn.index)
                 });
-                let sees = txn.reads.iter().all(|(key, from)| store.get(key) == from.as_ref());
-                if !may_start || !sees {
+                let reads_agree = txn.reads.iter().all(|(key, from)| store.get(key) == from.as_ref());
+                if !may_start || !reads_agree {
                     return false;
                 }
                 if is_serial {
-                    after[index] = Some(Stage::Done);
-                    return simulate(history, isolation, summaries, &after, &written());
+                    next_stages[index] = Stage::Done;
+                    return simulate(history, isolation, summaries, &next_stages, &written());
                 }
-                after[index] = Some(Stage::Started(store.clone()));
-                simulate(history, isolation, summaries, &after, store)
+                next_stages[index] = Stage::Started(store.clone());
+                simulate(history, isolation, summaries, &next_stages, store)
             }
-            Some(Stage::Started(snapshot)) => {
+            Stage::Started(snapshot) => {
                 let is_unchanged = txn.writes.iter().all(|key| snapshot.get(key) == store.get(key));
                 if SNAPSHOT_LEVELS.contains(&isolation) && !is_unchanged {
                     return false;
                 }
-                after[index] = Some(Stage::Done);
-                simulate(history, isolation, summaries, &after, &written())
+                next_stages[index] = Stage::Done;
+                simulate(history, isolation, summaries, &next_stages, &written())
             }
-            Some(Stage::Done) => false,
+            Stage::Done => false,
         }
     })
 }
@@ -245,7 +260,7 @@ pub(crate) fn sat_discrepancy(
                 Some("`CommitOrder::verify`: an invalid order")
             }
             Solution::Violated(why) if !is_valid_refutation(history, isolation, why) => {
-                Some("`proves`: an invalid refutation")
+                Some("`is_valid_refutation`: an invalid refutation")
             }
             Solution::Unknown(_) => Some("unknown"),
             Solution::Holds(_) | Solution::Violated(_) => None,
@@ -267,7 +282,7 @@ pub(crate) fn solver_discrepancy(history: &Registers, options: SolverOptions) ->
             }
             Solution::Violated(_) if holds => return Some("`axiom_oracle`: a false violation"),
             Solution::Violated(why) if !is_valid_refutation(history, isolation, why) => {
-                return Some("`proves`: an invalid refutation");
+                return Some("`is_valid_refutation`: an invalid refutation");
             }
             Solution::Unknown(_) => return Some("unknown"),
             Solution::Holds(_) | Solution::Violated(_) => {}
@@ -275,12 +290,14 @@ pub(crate) fn solver_discrepancy(history: &Registers, options: SolverOptions) ->
         verdicts.insert(isolation, holds);
     }
 
-    let causal = check_weak(history, Level::Causal, WeakOptions::default()).unwrap().order.is_some();
-    let is_broken =
-        |one: Isolation, other: Isolation| one.implies(other) && verdicts[&one] && !verdicts[&other];
-    let all = || Isolation::ALL.into_iter();
-    assert!(!all().any(|one| all().any(|other| is_broken(one, other))), "{history:?}");
-    assert!(causal || !verdicts[&Isolation::Prefix], "{history:?}");
+    // Each level that holds implies the weaker ones, down to causal consistency.
+    for stronger in Isolation::ALL.into_iter().filter(|level| verdicts[level]) {
+        for weaker in Isolation::ALL.into_iter().filter(|level| stronger.implies(*level)) {
+            assert!(verdicts[&weaker], "{stronger} without {weaker}: {history:?}");
+        }
+    }
+    let is_causal = check_weak(history, Level::Causal, WeakOptions::default()).unwrap().order.is_some();
+    assert!(is_causal || !verdicts[&Isolation::Prefix], "{history:?}");
     None
 }
 
@@ -289,7 +306,7 @@ pub(crate) fn verify_disagrees_with_axioms(history: &Registers, isolation: Isola
     let ids: Vec<TxnId> = history.ids().collect();
     commit_sets(history).into_iter().any(|commit_set| {
         let summaries = summarize(history, &commit_set);
-        permutations(&mut (0..commit_set.len()).collect::<Vec<_>>(), 0, &mut |order| {
+        any_permutation(&mut (0..commit_set.len()).collect::<Vec<_>>(), 0, &mut |order| {
             let holds = summaries.as_ref().is_some_and(|summaries| {
                 (0..order.len()).all(|index| {
                     may_commit_next(history, isolation, summaries, &order[..index], order[index])

@@ -1,8 +1,8 @@
-//! Long histories of transactions: the checks do not recurse, and are fast.
+//! Long histories of transactions: the checks do not recurse.
 
 use crate::common::{
-    Rng,
-    txn::{Kind, Shape, as_registers, lists},
+    Rng, run_with_small_stack,
+    txn::{Kind, Shape, as_registers, key_assumptions, lists},
 };
 use quorate_consistency::txn::{
     Level, Options, WeakOptions, check_list_append, check_rw_register, check_weak,
@@ -28,21 +28,20 @@ fn long_histories_do_not_overflow_the_stack() {
             let report = check_list_append(&history, Options::default()).unwrap();
             println!("{kind:?}: {:?}", report.anomalies());
             assert_eq!(report.findings.is_empty(), kind == Kind::Correct);
+
             let registers = as_registers(&history);
-            for keys in 0..3 {
-                let mut options = Options::default();
-                options.sequential_keys = keys == 1;
-                options.linearizable_keys = keys == 2;
+            for options in key_assumptions() {
                 let report = check_rw_register(&registers, options).unwrap();
                 println!("{kind:?}, {options:?}: {:?}", report.anomalies());
                 assert_eq!(report.findings.is_empty(), kind == Kind::Correct);
                 assert!(!report.is_truncated);
             }
+
             for level in Level::ALL {
                 let report = check_weak(&registers, level, WeakOptions::default()).unwrap();
                 println!("{kind:?}, {level:?}: {} violations", report.violations.len());
             }
         }
     };
-    std::thread::Builder::new().stack_size(256 << 10).spawn(run).unwrap().join().unwrap();
+    run_with_small_stack(run);
 }

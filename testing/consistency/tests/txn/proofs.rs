@@ -27,8 +27,12 @@ pub(crate) fn is_valid_refutation<K: Ord + Clone, V: Ord + Clone>(
     }
 }
 
-/// The path that must exist for a true step, if it needs one.
-struct Premise(Option<(Moment, Moment)>);
+/// What a step needs besides the facts of the history.
+enum Premise {
+    Nothing,
+    /// A lemma must show a path from the first moment to the second.
+    Path(Moment, Moment),
+}
 
 struct ProofChecker<'a, K, V> {
     history: &'a History<RegisterOp<K, V>>,
@@ -63,27 +67,24 @@ impl<'a, K: Ord + Clone, V: Ord + Clone> ProofChecker<'a, K, V> {
         Self { history, isolation, reads, writes }
     }
 
-    fn moment(&self, txn: TxnId, is_start: bool) -> Moment {
+    /// At serializable levels, the start and the commit of a transaction are one moment.
+    fn moment(&self, txn: TxnId, point: Point) -> Moment {
         let is_serial = matches!(self.isolation, Isolation::Serializable | Isolation::StrictSerializable);
-        let point = match (is_serial, is_start) {
-            (true, _) => Point::Whole,
-            (false, true) => Point::Start,
-            (false, false) => Point::Commit,
-        };
-        Moment { txn, point }
+        Moment { txn, point: if is_serial { Point::Whole } else { point } }
     }
 
     fn start(&self, txn: TxnId) -> Moment {
-        self.moment(txn, true)
+        self.moment(txn, Point::Start)
     }
 
     fn commit(&self, txn: TxnId) -> Moment {
-        self.moment(txn, false)
+        self.moment(txn, Point::Commit)
     }
 
     /// The moments whose order puts one writer of a key before another.
     fn write_order(&self, one: TxnId, other: TxnId) -> (Moment, Moment) {
-        (self.commit(one), self.moment(other, SNAPSHOT_LEVELS.contains(&self.isolation)))
+        let may_overlap = !SNAPSHOT_LEVELS.contains(&self.isolation);
+        (self.commit(one), if may_overlap { self.commit(other) } else { self.start(other) })
     }
 
     fn reads_from(&self, reader: TxnId, key: &K, writer: TxnId) -> bool {
@@ -91,11 +92,14 @@ impl<'a, K: Ord + Clone, V: Ord + Clone> ProofChecker<'a, K, V> {
         seen.is_some() && seen == self.writes[writer.index()].get(key) && reader != writer
     }
 
+    /// Whether a proof shows a cycle. It may assume that the first writer in `assumption` precedes the
+    /// second.
     fn is_valid_proof(&self, proof: &Proof<K>, assumption: Option<(TxnId, TxnId)>) -> bool {
-        let is_true = |step: &ProofStep<K>, before: usize| {
-            let premise = self.premise(step, assumption);
-            let is_lemma = || proof.lemmas[..before].iter().any(|lemma| lemma.step == *step);
-            premise.is_some_and(|premise| premise.0.is_none() || is_lemma())
+        // A step with a premise must be one of the first `lemma_count` lemmas.
+        let is_true = |step: &ProofStep<K>, lemma_count: usize| match self.premise(step, assumption) {
+            None => false,
+            Some(Premise::Nothing) => true,
+            Some(Premise::Path(..)) => proof.lemmas[..lemma_count].iter().any(|lemma| lemma.step == *step),
         };
 
         let is_path = |steps: &[ProofStep<K>], from: Moment, to: Moment| {
@@ -104,14 +108,13 @@ impl<'a, K: Ord + Clone, V: Ord + Clone> ProofChecker<'a, K, V> {
                 && steps.windows(2).all(|pair| pair[0].to == pair[1].from)
         };
 
-        let lemmas = proof.lemmas.iter().enumerate().all(|(index, lemma)| {
-            lemma.since.iter().all(|step| is_true(step, index))
-                && matches!(self.premise(&lemma.step, assumption),
-                    Some(Premise(Some((from, to)))) if is_path(&lemma.since, from, to))
+        let are_lemmas_valid = proof.lemmas.iter().enumerate().all(|(index, lemma)| {
+            let Some(Premise::Path(from, to)) = self.premise(&lemma.step, assumption) else { return false };
+            is_path(&lemma.since, from, to) && lemma.since.iter().all(|step| is_true(step, index))
         });
 
         let Some(first) = proof.cycle.first() else { return false };
-        lemmas
+        are_lemmas_valid
             && is_path(&proof.cycle, first.from, first.from)
             && proof.cycle.iter().all(|step| is_true(step, proof.lemmas.len()))
     }
@@ -119,42 +122,56 @@ impl<'a, K: Ord + Clone, V: Ord + Clone> ProofChecker<'a, K, V> {
     /// Returns the premise of a step; `None` if the step is false.
     fn premise(&self, step: &ProofStep<K>, assumption: Option<(TxnId, TxnId)>) -> Option<Premise> {
         let ProofStep { from, to, reason } = step;
-        let one = from.txn;
-        let other = to.txn;
-        let txn = self.history.get(one)?;
-        let next = self.history.get(other)?;
-        let is_commit_to_start = *from == self.commit(one) && *to == self.start(other);
-        let is_start_to_commit = *from == self.start(one) && *to == self.commit(other);
-        let is_write_order = (*from, *to) == self.write_order(one, other);
+        let source = from.txn;
+        let target = to.txn;
+        let source_txn = self.history.get(source)?;
+        let target_txn = self.history.get(target)?;
+
+        let is_commit_to_start = *from == self.commit(source) && *to == self.start(target);
+        let is_start_to_commit = *from == self.start(source) && *to == self.commit(target);
+        let is_write_order = (*from, *to) == self.write_order(source, target);
         let writes = |txn: TxnId, key: &K| self.writes[txn.index()].contains_key(key);
-        let (is_true, premise) = match reason {
-            Reason::Within => (one == other && is_start_to_commit && from != to, None),
-            Reason::Session => (txn.process == next.process && one < other && is_commit_to_start, None),
+
+        let mut premise = Premise::Nothing;
+        let is_true = match reason {
+            Reason::Within => is_start_to_commit && source == target && from != to,
+            Reason::Session => {
+                is_commit_to_start && source_txn.process == target_txn.process && source < target
+            }
             Reason::RealTime => {
-                let ended = if txn.status == Status::Committed { txn.ended() } else { None };
-                let is_known = REAL_TIME_LEVELS.contains(&self.isolation) && self.history.has_real_time();
-                (is_known && ended.is_some_and(|ended| ended < next.invoked()) && is_commit_to_start, None)
+                let uses_real_time =
+                    REAL_TIME_LEVELS.contains(&self.isolation) && self.history.has_real_time();
+                let ended_before = source_txn.status == Status::Committed
+                    && source_txn.ended().is_some_and(|ended| ended < target_txn.invoked());
+                is_commit_to_start && uses_real_time && ended_before
             }
-            Reason::Read(key) => (self.reads_from(other, key, one) && is_commit_to_start, None),
+            Reason::Read(key) => is_commit_to_start && self.reads_from(target, key, source),
             Reason::Initial(key) => {
-                let is_initial = self.reads[one.index()].get(key) == Some(&None);
-                (is_initial && writes(other, key) && one != other && is_start_to_commit, None)
+                let reads_initial = self.reads[source.index()].get(key) == Some(&None);
+                is_start_to_commit && source != target && reads_initial && writes(target, key)
             }
+            // The source is visible to a reader of the target's version, so it is the earlier writer.
             Reason::Version { key, reader } => {
-                let is_true = writes(one, key) && self.reads_from(*reader, key, other) && is_write_order;
-                (is_true && one != other, Some((*from, self.start(*reader))))
+                premise = Premise::Path(*from, self.start(*reader));
+                is_write_order
+                    && source != target
+                    && writes(source, key)
+                    && self.reads_from(*reader, key, target)
             }
+            // The target overwrites the version that the source reads.
             Reason::Unseen { key, writer } => {
-                let is_true = self.reads_from(one, key, *writer) && writes(other, key) && is_start_to_commit;
-                (is_true && other != one && other != *writer, Some((self.commit(*writer), *to)))
+                premise = Premise::Path(self.commit(*writer), *to);
+                let is_overwriter = target != source && target != *writer && writes(target, key);
+                is_start_to_commit && is_overwriter && self.reads_from(source, key, *writer)
             }
+            // Two writers of a key may not overlap, and the source starts before the target commits.
             Reason::Conflict(key) => {
-                let is_true = writes(one, key) && writes(other, key) && one != other && is_write_order;
-                let is_true = is_true && SNAPSHOT_LEVELS.contains(&self.isolation);
-                (is_true, Some((self.start(one), self.commit(other))))
+                premise = Premise::Path(self.start(source), self.commit(target));
+                let both_write = source != target && writes(source, key) && writes(target, key);
+                is_write_order && both_write && SNAPSHOT_LEVELS.contains(&self.isolation)
             }
-            Reason::Supposed => (assumption == Some((one, other)) && is_write_order, None),
+            Reason::Supposed => is_write_order && assumption == Some((source, target)),
         };
-        is_true.then_some(Premise(premise))
+        is_true.then_some(premise)
     }
 }

@@ -12,24 +12,16 @@ use super::{
     anomaly_oracle::register_discrepancy,
     common::{
         Rng,
-        txn::{Kind, SMALL, Shape, as_registers, lists},
+        txn::{Kind, SMALL, Shape, as_registers, key_assumptions, lists},
     },
     stores::{self, Isolation},
 };
 
 const HISTORIES: u64 = 6_000;
 
-/// Without an assumption about keys, and with each of the two.
-fn options() -> [Options; 3] {
-    let mut all = [Options::default(); 3];
-    all[1].sequential_keys = true;
-    all[2].linearizable_keys = true;
-    all
-}
-
 #[test]
 fn register_anomalies_match_the_definitions() {
-    let mut seen = BTreeMap::new();
+    let mut count_by_anomaly = BTreeMap::new();
     for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
         let kind = [Kind::Changed, Kind::AnyPrefix, Kind::AnyPrefix][rng.below(3)];
@@ -39,15 +31,15 @@ fn register_anomalies_match_the_definitions() {
         let processes = 1 + rng.below(4);
         let shape = Shape { transactions, keys, ops, processes, ..SMALL };
         let history = as_registers(&lists(&mut rng, kind, shape));
-        let options = options()[rng.below(3)];
+        let options = key_assumptions()[rng.below(3)];
         assert_eq!(register_discrepancy(&history, options), None, "seed {seed}, {options:?}: {history:?}");
         for anomaly in check_rw_register(&history, options).unwrap().anomalies() {
-            *seen.entry(anomaly.name()).or_insert(0) += 1;
+            *count_by_anomaly.entry(anomaly.name()).or_insert(0) += 1;
         }
     }
 
-    println!("{seen:?}");
-    assert!(!depth::is_full() || seen.len() > 20, "{seen:?}");
+    println!("{count_by_anomaly:?}");
+    assert!(!depth::is_full() || count_by_anomaly.len() > 20, "{count_by_anomaly:?}");
 }
 
 #[test]
@@ -61,7 +53,7 @@ fn histories_of_a_serializable_store_have_no_anomalies() {
             Kind::Correct,
             Shape { transactions, processes, keys: 4, ..SMALL },
         ));
-        for options in options() {
+        for options in key_assumptions() {
             let report = check_rw_register(&history, options).unwrap();
             assert_eq!(report.findings, [], "seed {seed}, {options:?}: {history:?}");
             assert_eq!(report.holds(Model::StrictSerializable), Some(true));
@@ -72,13 +64,13 @@ fn histories_of_a_serializable_store_have_no_anomalies() {
 #[test]
 fn histories_of_a_store_satisfy_its_isolation_level() {
     for isolation in Isolation::ALL {
-        let mut seen = BTreeMap::new();
+        let mut count_by_anomaly = BTreeMap::new();
         for seed in 0..depth::scaled(HISTORIES / 4) {
             let mut rng = Rng(seed);
             let transactions = 5 + rng.below(40);
             let keys = 2 + rng.below(3);
             let history = stores::run(&mut rng, isolation, transactions, keys);
-            for options in options() {
+            for options in key_assumptions() {
                 let report = check_rw_register(&history, options).unwrap();
                 let model = match isolation {
                     Isolation::ReadUncommitted => Model::StrongReadUncommitted,
@@ -93,12 +85,12 @@ fn histories_of_a_store_satisfy_its_isolation_level() {
                     "seed {seed}, {options:?}: {found:?} in {history:?}"
                 );
                 for anomaly in found {
-                    *seen.entry(anomaly.name()).or_insert(0) += 1;
+                    *count_by_anomaly.entry(anomaly.name()).or_insert(0) += 1;
                 }
             }
         }
 
-        println!("{isolation:?}: {seen:?}");
+        println!("{isolation:?}: {count_by_anomaly:?}");
         let expected_anomalies: &[&str] = match isolation {
             Isolation::ReadUncommitted => &["G1a", "G1b", "G1c", "dirty-update", "G-single"],
             Isolation::ReadCommitted => &["internal", "lost-update", "G-single", "G2-item"],
@@ -107,10 +99,13 @@ fn histories_of_a_store_satisfy_its_isolation_level() {
         };
 
         assert!(
-            !depth::is_full() || expected_anomalies.iter().all(|anomaly| seen.contains_key(anomaly)),
-            "{isolation:?}: {seen:?}"
+            !depth::is_full()
+                || expected_anomalies.iter().all(|anomaly| count_by_anomaly.contains_key(anomaly)),
+            "{isolation:?}: {count_by_anomaly:?}"
         );
-        assert!(!expected_anomalies.is_empty() || seen.is_empty());
+        if isolation == Isolation::Serializable {
+            assert!(count_by_anomaly.is_empty(), "{count_by_anomaly:?}");
+        }
     }
 }
 
@@ -131,27 +126,27 @@ fn the_solver_refutes_every_level_that_an_anomaly_rules_out() {
             (Model::StrictSerializable, SolverIsolation::StrictSerializable),
         ] {
             let mut solver = Solver::new(&history, level, SolverOptions::default()).unwrap();
-            let holds = solver.run(1_000_000).holds();
-            let found = (report.holds(model), holds);
-            assert_ne!(found, (Some(false), Some(true)), "seed {seed}, {model}: {history:?}");
-            *counts.entry((model, found.0 == Some(true), holds == Some(true))).or_insert(0) += 1;
+            let is_solved = solver.run(1_000_000).holds() == Some(true);
+            let has_anomaly = report.holds(model) == Some(false);
+            assert!(!(is_solved && has_anomaly), "seed {seed}, {model}: {history:?}");
+            *counts.entry((model, has_anomaly, is_solved)).or_insert(0) += 1;
         }
     }
 
-    println!("model, nothing found, holds: {counts:?}");
+    println!("model, has an anomaly, is solved: {counts:?}");
 }
 
 type Op = RegisterOp<char, char>;
 
 /// `wx1` writes 1 to x, `rx1` reads it, `rx_` reads the initial value.
 fn ops(text: &str) -> Vec<Op> {
-    let one = |word: &str| match word.chars().collect::<Vec<_>>()[..] {
+    let parse_op = |word: &str| match word.chars().collect::<Vec<_>>()[..] {
         ['w', key, value] => Op::Write(key, value),
         ['r', key, '_'] => Op::Read(key, None),
         ['r', key, value] => Op::Read(key, Some(value)),
         _ => panic!("{word}"),
     };
-    text.split(' ').map(one).collect()
+    text.split(' ').map(parse_op).collect()
 }
 
 /// The anomalies of overlapping transactions, which are separated by bars. A `!` marks one that aborts, and a
@@ -226,8 +221,8 @@ fn each_anomaly_is_found_in_a_minimal_history() {
     }
 }
 
-/// The anomalies of transactions one after the other, with these processes, with each assumption about keys
-/// and without.
+/// The anomalies of transactions that run one after the other, on these processes: without an assumption
+/// about keys, with sequential keys, and with linearizable keys.
 fn sequentially(txns: &[(u64, &str)]) -> [Vec<Anomaly>; 3] {
     let mut builder = HistoryBuilder::new();
     for (process, txn) in txns {
@@ -236,7 +231,7 @@ fn sequentially(txns: &[(u64, &str)]) -> [Vec<Anomaly>; 3] {
     }
 
     let history = builder.finish();
-    options().map(|options| check_rw_register(&history, options).unwrap().anomalies())
+    key_assumptions().map(|options| check_rw_register(&history, options).unwrap().anomalies())
 }
 
 #[test]
@@ -246,6 +241,7 @@ fn sequential_and_linearizable_keys_order_blind_writes() {
     let stale = |process| sequentially(&[(0, "wx1"), (process, "rx_")]);
     assert_eq!(stale(0), [vec![A::GSingleProcess], vec![A::CyclicVersions], vec![A::CyclicVersions]]);
     assert_eq!(stale(1), [vec![A::GSingleRealtime], vec![A::GSingleRealtime], vec![A::CyclicVersions]]);
+
     // Writes without reads are in order if their key agrees with sessions or real time.
     let skew = |process| sequentially(&[(0, "wx1 wy1"), (process, "wx2 wy2"), (2, "rx1 ry2")]);
     assert_eq!(skew(0), [vec![], vec![A::GSingle], vec![A::CyclicVersions]]);

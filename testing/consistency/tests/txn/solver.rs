@@ -3,7 +3,7 @@
 
 use super::{
     common::{Rng, txn::Registers},
-    executions::{SmallShape, random_history, random_shape, sat_history},
+    executions::{SatSize, SmallShape, random_history, random_shape, sat_history},
     isolation_oracle::{
         axiom_oracle, sat_discrepancy, solver_discrepancy, store_oracle, verify_disagrees_with_axioms,
     },
@@ -34,14 +34,11 @@ fn solver_verdicts_on_small_histories_match_the_oracle() {
         }
     }
 
-    println!("of {HISTORIES} histories hold {holds_count:?}");
-    assert!(
-        !depth::is_full()
-            || holds_count
-                .iter()
-                .all(|holds_count| (HISTORIES / 10..HISTORIES * 9 / 10).contains(holds_count)),
-        "{holds_count:?}"
-    );
+    println!("of {HISTORIES} histories, the levels hold in {holds_count:?}");
+    if depth::is_full() {
+        let balanced = HISTORIES / 10..HISTORIES * 9 / 10;
+        assert!(holds_count.iter().all(|count| balanced.contains(count)), "{holds_count:?}");
+    }
 }
 
 #[test]
@@ -72,13 +69,17 @@ fn the_solver_decides_encoded_sat_instances() {
     let mut exhausted = 0;
     for seed in 0..depth::scaled(HISTORIES / 20) {
         let mut rng = Rng(seed);
-        let mut shape = || {
+        // Every fourth history has several independent instances.
+        let sizes = if seed % 4 == 0 {
+            [(3, 5), (5, 10), (4, 12), (3, 4)]
+                .map(|(variables, clauses)| SatSize { variables, clauses })
+                .to_vec()
+        } else {
             let variables = 3 + rng.below(7);
-            (variables, variables * 2 + rng.below(variables * 4))
+            vec![SatSize { variables, clauses: variables * 2 + rng.below(variables * 4) }]
         };
 
-        let shapes = if seed % 4 == 0 { vec![(3, 5), (5, 10), (4, 12), (3, 4)] } else { vec![shape()] };
-        let (history, holds) = sat_history(&mut rng, &shapes);
+        let (history, holds) = sat_history(&mut rng, &sizes);
         for options in [SolverOptions::default(), without_shortcuts()] {
             assert_eq!(sat_discrepancy(&history, holds, options), None, "seed {seed}: {history:?}");
         }
@@ -91,7 +92,11 @@ fn the_solver_decides_encoded_sat_instances() {
     }
 
     println!("solved: {solved}, forced: {forced}, case splits: {case_splits}, exhausted: {exhausted}");
-    assert!(!depth::is_full() || solved > 100 && case_splits > 100 && exhausted > 0);
+    if depth::is_full() {
+        assert!(solved > 100);
+        assert!(case_splits > 100);
+        assert!(exhausted > 0);
+    }
 }
 
 #[test]
@@ -99,13 +104,14 @@ fn the_solution_does_not_depend_on_how_the_steps_are_divided() {
     let mut unknown = 0;
     for seed in 0..60 {
         let mut rng = Rng(seed);
-        let (sat, _) = sat_history(&mut rng, &[(5, 18)]);
+        let (sat, _) = sat_history(&mut rng, &[SatSize { variables: 5, clauses: 18 }]);
         let shape = SmallShape { transactions: 8, ..random_shape(&mut rng) };
         for (history, isolation) in
             [(sat, Isolation::ALL[rng.below(5)]), (random_history(&mut rng, shape), Isolation::Serializable)]
         {
             let mut uninterrupted = Solver::new(&history, isolation, without_shortcuts()).unwrap();
             let expected = uninterrupted.run(u64::MAX).clone();
+
             let mut stepwise = Solver::new(&history, isolation, without_shortcuts()).unwrap();
             let mut granted = 0_u64;
             while matches!(stepwise.run(1), Solution::Unknown(Unresolved::Steps)) {
@@ -118,6 +124,7 @@ fn the_solution_does_not_depend_on_how_the_steps_are_divided() {
                 (&expected, uninterrupted.steps()),
                 "seed {seed}"
             );
+
             // A decided verdict no longer changes.
             assert_eq!(stepwise.run(1), &expected);
             if uninterrupted.steps() > 0 {
@@ -139,7 +146,7 @@ fn solve_with(history: &Registers, isolation: Isolation, steps: u64) -> Solution
 
 #[test]
 fn exceeding_a_solver_limit_gives_unknown() {
-    let (history, _) = sat_history(&mut Rng(1), &[(9, 12)]);
+    let (history, _) = sat_history(&mut Rng(1), &[SatSize { variables: 9, clauses: 12 }]);
     let mut options = without_shortcuts();
     options.cells_max = 10;
     let mut solver = Solver::new(&history, Isolation::Serializable, options).unwrap();

@@ -27,11 +27,16 @@ impl Isolation {
 
 type Op = RegisterOp<u8, u32>;
 
+/// An open transaction.
+#[derive(Default)]
 struct Running {
+    /// All its operations, without the results of reads.
     plan: Vec<Op>,
+    /// The operations that have run so far, with their results.
     executed: Vec<Op>,
     /// For each key, the number of committed versions when the transaction began.
-    began: BTreeMap<u8, usize>,
+    snapshot: BTreeMap<u8, usize>,
+    /// Its last write of each key.
     written: BTreeMap<u8, u32>,
     /// Whether it has committed, once the store has ended it.
     has_committed: Option<bool>,
@@ -39,23 +44,30 @@ struct Running {
 
 struct Store {
     isolation: Isolation,
+    /// The versions of each key, with the latest last.
     versions: BTreeMap<u8, Vec<u32>>,
-    /// For each key, its current writer and the number of earlier versions.
-    locks: BTreeMap<u8, (u64, usize)>,
+    /// The write locks, which only read uncommitted uses.
+    locks: BTreeMap<u8, Lock>,
+}
+
+struct Lock {
+    owner: u64,
+    /// How many versions the key had before the owner wrote it.
+    version_count: usize,
 }
 
 impl Store {
-    fn count(&self, key: u8) -> usize {
+    fn version_count(&self, key: u8) -> usize {
         self.versions.get(&key).map_or(0, Vec::len)
     }
 
     fn read(&self, txn: &Running, key: u8) -> Option<u32> {
-        let count = match self.isolation {
-            Isolation::ReadUncommitted | Isolation::ReadCommitted => self.count(key),
-            Isolation::Snapshot | Isolation::Serializable => txn.began.get(&key).copied().unwrap_or(0),
+        let version_count = match self.isolation {
+            Isolation::ReadUncommitted | Isolation::ReadCommitted => self.version_count(key),
+            Isolation::Snapshot | Isolation::Serializable => txn.snapshot.get(&key).copied().unwrap_or(0),
         };
 
-        let committed = || count.checked_sub(1).map(|client| self.versions[&key][client]);
+        let committed = || version_count.checked_sub(1).map(|latest| self.versions[&key][latest]);
         txn.written.get(&key).copied().or_else(committed)
     }
 
@@ -66,8 +78,9 @@ impl Store {
             RegisterOp::Read(key, _) => txn.executed.push(RegisterOp::Read(key, self.read(txn, key))),
             RegisterOp::Write(key, value) => {
                 if self.isolation == Isolation::ReadUncommitted {
-                    let count = self.count(key);
-                    if self.locks.entry(key).or_insert((process, count)).0 != process {
+                    let version_count = self.version_count(key);
+                    let lock = self.locks.entry(key).or_insert(Lock { owner: process, version_count });
+                    if lock.owner != process {
                         return false;
                     }
                     self.versions.entry(key).or_default().push(value);
@@ -80,18 +93,18 @@ impl Store {
     }
 
     fn undo(&mut self, process: u64) {
-        for (key, (_, count)) in self.locks.iter().filter(|(_, (owner, _))| *owner == process) {
-            self.versions.entry(*key).or_default().truncate(*count);
+        for (key, lock) in self.locks.iter().filter(|(_, lock)| lock.owner == process) {
+            self.versions.entry(*key).or_default().truncate(lock.version_count);
         }
-        self.locks.retain(|_, (owner, _)| *owner != process);
+        self.locks.retain(|_, lock| lock.owner != process);
     }
 
-    /// Commits the transaction if the level allows it.
+    /// Commits the transaction if the level allows it, and returns whether it did.
     fn commit(&mut self, process: u64, txn: &Running) -> bool {
-        let is_unchanged = |key: &u8| txn.began.get(key).copied().unwrap_or(0) == self.count(*key);
+        let is_unchanged = |key: &u8| txn.snapshot.get(key).copied().unwrap_or(0) == self.version_count(*key);
         let may_commit = match self.isolation {
             Isolation::ReadUncommitted => {
-                self.locks.retain(|_, (owner, _)| *owner != process);
+                self.locks.retain(|_, lock| lock.owner != process);
                 return true;
             }
             Isolation::ReadCommitted => true,
@@ -117,31 +130,22 @@ pub(super) fn run(rng: &mut Rng, isolation: Isolation, transactions: usize, keys
     let mut running: BTreeMap<u64, Running> = BTreeMap::new();
     let mut processes: Vec<u64> = (0..4).collect();
     let mut invoked = 0;
-    let mut next = 0;
+    let mut last_value = 0;
     while invoked < transactions || !running.is_empty() {
         let client = rng.below(processes.len());
         let process = processes[client];
         let Some(mut txn) = running.remove(&process) else {
             if invoked < transactions {
                 invoked += 1;
-                let plan = plan(rng, keys, &mut next);
+                let plan = plan(rng, keys, &mut last_value);
                 builder.invoke(process, plan.clone()).unwrap();
-                let began = BTreeMap::new();
-                running.insert(
-                    process,
-                    Running {
-                        plan,
-                        executed: Vec::new(),
-                        began,
-                        written: BTreeMap::new(),
-                        has_committed: None,
-                    },
-                );
+                running.insert(process, Running { plan, ..Running::default() });
             }
             continue;
         };
 
         match txn.has_committed {
+            // The client misses the outcome, and continues as a new process.
             Some(_) if rng.chance(4) => {
                 builder.info(process).unwrap();
                 processes[client] += 1_000;
@@ -154,11 +158,16 @@ pub(super) fn run(rng: &mut Rng, isolation: Isolation, transactions: usize, keys
             }
             None => {
                 if txn.executed.is_empty() {
-                    txn.began = store.versions.iter().map(|(key, versions)| (*key, versions.len())).collect();
+                    txn.snapshot =
+                        store.versions.iter().map(|(key, versions)| (*key, versions.len())).collect();
                 }
-                let may_continue =
-                    !rng.chance(3) && (txn.executed.len() == txn.plan.len() || store.step(process, &mut txn));
-                if !may_continue {
+
+                let mut must_abort = rng.chance(3);
+                if !must_abort && txn.executed.len() < txn.plan.len() {
+                    must_abort = !store.step(process, &mut txn);
+                }
+
+                if must_abort {
                     store.undo(process);
                     txn.has_committed = Some(false);
                 } else if txn.executed.len() == txn.plan.len() && rng.chance(50) {
@@ -171,15 +180,16 @@ pub(super) fn run(rng: &mut Rng, isolation: Isolation, transactions: usize, keys
     builder.finish()
 }
 
-fn plan(rng: &mut Rng, keys: usize, next: &mut u32) -> Vec<Op> {
-    let count = 1 + rng.below(4);
-    let mut one = || {
+/// The operations of a random transaction. Each write gets a new value.
+fn plan(rng: &mut Rng, keys: usize, last_value: &mut u32) -> Vec<Op> {
+    let length = 1 + rng.below(4);
+    let mut random_op = || {
         let key = u8::try_from(rng.below(keys)).unwrap();
         if rng.chance(50) {
             return RegisterOp::Read(key, None);
         }
-        *next += 1;
-        RegisterOp::Write(key, *next)
+        *last_value += 1;
+        RegisterOp::Write(key, *last_value)
     };
-    (0..count).map(|_| one()).collect()
+    (0..length).map(|_| random_op()).collect()
 }

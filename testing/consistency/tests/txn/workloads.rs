@@ -27,17 +27,21 @@ pub(super) enum BankBug {
     Overdrawn,
 }
 
+const READER: u64 = 0;
+const TRANSFERRER: u64 = 1;
+
 /// A bank whose clients transfer money and read balances.
 pub(super) fn bank(rng: &mut Rng, bug: BankBug, transactions: usize) -> BankHistory {
     let mut builder = HistoryBuilder::new();
-    let mut balances: BTreeMap<u8, i64> = (0..ACCOUNTS).map(|account| (account, TOTAL / 4)).collect();
+    let mut balances: BTreeMap<u8, i64> =
+        (0..ACCOUNTS).map(|account| (account, TOTAL / i64::from(ACCOUNTS))).collect();
     let read = |balances: &BTreeMap<u8, i64>| {
         vec![BankOp::Read(balances.iter().map(|(account, balance)| (*account, Some(*balance))).collect())]
     };
     for _ in 0..transactions {
         if rng.chance(40) {
-            builder.invoke(0, vec![BankOp::Read(Vec::new())]).unwrap();
-            builder.ok(0, read(&balances)).unwrap();
+            builder.invoke(READER, vec![BankOp::Read(Vec::new())]).unwrap();
+            builder.ok(READER, read(&balances)).unwrap();
             continue;
         }
 
@@ -46,18 +50,18 @@ pub(super) fn bank(rng: &mut Rng, bug: BankBug, transactions: usize) -> BankHist
         let to = account();
         let amount = i64::try_from(1 + rng.below(8)).unwrap();
         let transfer = vec![BankOp::Transfer { from, to, amount }];
-        builder.invoke(1, transfer.clone()).unwrap();
+        builder.invoke(TRANSFERRER, transfer.clone()).unwrap();
         if balances[&from] < amount && bug != BankBug::Overdrawn {
-            builder.fail(1).unwrap();
+            builder.fail(TRANSFERRER).unwrap();
             continue;
         }
         *balances.get_mut(&from).unwrap() -= amount;
         if bug == BankBug::Torn && rng.chance(50) {
-            builder.invoke(0, vec![BankOp::Read(Vec::new())]).unwrap();
-            builder.ok(0, read(&balances)).unwrap();
+            builder.invoke(READER, vec![BankOp::Read(Vec::new())]).unwrap();
+            builder.ok(READER, read(&balances)).unwrap();
         }
         *balances.get_mut(&to).unwrap() += amount;
-        builder.ok(1, transfer).unwrap();
+        builder.ok(TRANSFERRER, transfer).unwrap();
     }
     builder.finish()
 }
@@ -83,9 +87,10 @@ pub(super) fn bank_discrepancy(history: &BankHistory, bank: &Bank<u8>) -> Option
 
 /// Transactions that write one key each or read a whole group. All of them overlap.
 pub(super) fn groups(rng: &mut Rng, transactions: usize) -> Registers {
-    let (groups, size) = [(1, 2), (1, 3), (2, 2)][rng.below(3)];
+    let (group_count, size) = [(1, 2), (1, 3), (2, 2)][rng.below(3)];
     let key = |group: usize, index: usize| u8::try_from(group * size + index).unwrap();
-    let mut unwritten: Vec<u8> = (0..u8::try_from(groups * size).unwrap()).collect();
+    let mut unwritten: Vec<u8> = (0..u8::try_from(group_count * size).unwrap()).collect();
+
     let mut plans = Vec::new();
     for _ in 0..transactions {
         if rng.chance(40) && !unwritten.is_empty() {
@@ -93,7 +98,8 @@ pub(super) fn groups(rng: &mut Rng, transactions: usize) -> Registers {
             continue;
         }
 
-        let group = rng.below(groups);
+        let group = rng.below(group_count);
+        // Every write has the value 1, so a read of 2 is garbage.
         let value = |rng: &mut Rng| rng.chance(45).then(|| if rng.chance(3) { 2 } else { 1 });
         let mut reads: Vec<_> =
             (0..size).map(|index| RegisterOp::Read(key(group, index), value(rng))).collect();

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use crate::common::{
     Domain, HistoryOf, Rng, SMALL, Shape,
     accesses::{
-        Accesses, Oracle, SPEC, Step, for_every_history, in_rounds, parse, partial_orders, random_programs,
-        sequentially, simulate_replicas,
+        Accesses, OpSet, Oracle, SPEC, Step, for_every_history, in_rounds, parse, partial_orders,
+        random_programs, sequentially, simulate_replicas,
     },
     domains::{Kvs, for_every_domain},
-    right,
+    linearizable_history, run_with_small_stack,
 };
 use quorate_consistency::{
     BadPattern, CausalModel, Flaw, History, HistoryBuilder, Interval, Nondeterministic, Options, Outcome,
@@ -19,18 +19,49 @@ use quorate_consistency::{
 };
 use quorate_sim::depth;
 
-const SEQUENTIAL: usize = 1;
+/// Gives a test other histories than the tests that use the same seeds.
+const SEED_SALT: u64 = 0x5e9 << 20;
 
-/// The index of each model in the verdicts.
-const CAUSAL: [(usize, CausalModel); 4] = [
-    (2, CausalModel::CausalConvergent),
-    (3, CausalModel::CausalMemory),
-    (4, CausalModel::Causal),
-    (5, CausalModel::Pram),
-];
+/// Which models hold for a history.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is the verdict of a checker of its own")]
+struct Verdicts {
+    linearizable: bool,
+    sequential: bool,
+    causal_convergent: bool,
+    causal_memory: bool,
+    causal: bool,
+    pram: bool,
+}
 
-/// Linearizable, sequentially consistent, CCv, CM, CC, PRAM.
-fn verdicts(history: &Accesses) -> [bool; 6] {
+impl Verdicts {
+    const fn of(self, model: CausalModel) -> bool {
+        match model {
+            CausalModel::CausalConvergent => self.causal_convergent,
+            CausalModel::CausalMemory => self.causal_memory,
+            CausalModel::Causal => self.causal,
+            CausalModel::Pram => self.pram,
+        }
+    }
+
+    const fn to_array(self) -> [bool; 6] {
+        [
+            self.linearizable,
+            self.sequential,
+            self.causal_convergent,
+            self.causal_memory,
+            self.causal,
+            self.pram,
+        ]
+    }
+
+    /// `y` or `n` for each model, in the order of the fields.
+    fn letters(self) -> String {
+        self.to_array().into_iter().map(|holds| if holds { 'y' } else { 'n' }).collect()
+    }
+}
+
+fn verdicts(history: &Accesses) -> Verdicts {
     let sequential = match check_sequential(&SPEC, history).unwrap() {
         SequentialVerdict::Ok(witness) => {
             assert_eq!(witness.verify_sequential(&SPEC, history), Ok(()));
@@ -42,27 +73,34 @@ fn verdicts(history: &Accesses) -> [bool; 6] {
 
     let registers = RegisterHistory::new(&SPEC, history).unwrap();
     let causal = |model| registers.check_causal(model).is_ok();
-    [
-        check(&SPEC, history).is_ok(),
+    Verdicts {
+        linearizable: check(&SPEC, history).is_ok(),
         sequential,
-        causal(CausalModel::CausalConvergent),
-        causal(CausalModel::CausalMemory),
-        causal(CausalModel::Causal),
-        causal(CausalModel::Pram),
-    ]
+        causal_convergent: causal(CausalModel::CausalConvergent),
+        causal_memory: causal(CausalModel::CausalMemory),
+        causal: causal(CausalModel::Causal),
+        pram: causal(CausalModel::Pram),
+    }
 }
 
-/// Pairs of indexes, of which the first model implies the second.
-const IMPLIES: [(usize, usize); 6] = [(0, 1), (1, 2), (1, 3), (2, 4), (3, 4), (3, 5)];
-
-fn assert_lattice(holds: [bool; 6], history: &Accesses) {
-    for (strong, weak) in IMPLIES {
-        assert!(!holds[strong] || holds[weak], "{strong} without {weak}: {history:?}");
+/// Checks that each model that holds implies the weaker ones.
+fn assert_lattice(verdicts: Verdicts, history: &Accesses) {
+    let Verdicts { linearizable, sequential, causal_convergent, causal_memory, causal, pram } = verdicts;
+    for (stronger, weaker) in [
+        (linearizable, sequential),
+        (sequential, causal_convergent),
+        (sequential, causal_memory),
+        (causal_convergent, causal),
+        (causal_memory, causal),
+        (causal_memory, pram),
+    ] {
+        assert!(!stronger || weaker, "{verdicts:?}: {history:?}");
     }
 }
 
 #[test]
 fn litmus_tests_get_their_known_verdicts() {
+    // The letters stand for linearizability, sequential consistency, CCv, CM, CC and PRAM.
     let table = [
         // Store buffering, message passing, write-to-read causality, independent reads of independent writes.
         ("w x1, r y0 | w y1, r x0", "nnyyyy"),
@@ -84,22 +122,21 @@ fn litmus_tests_get_their_known_verdicts() {
     for (text, expected) in table {
         let processes = parse(text);
         let history = in_rounds(&processes);
-        let actual: String = verdicts(&history).iter().map(|holds| if *holds { 'y' } else { 'n' }).collect();
-        assert_eq!(actual, expected, "{text}");
+        assert_eq!(verdicts(&history).letters(), expected, "{text}");
     }
 
     let stale = sequentially(&parse("w x1 | r x0"));
-    assert_eq!(verdicts(&stale), [false, true, true, true, true, true], "a stale read");
+    assert_eq!(verdicts(&stale).letters(), "nyyyyy", "a stale read");
 }
 
-fn assert_matches_definitions(processes: &[Vec<Step>], orders: &[Vec<u16>]) -> [bool; 6] {
+fn assert_matches_definitions(processes: &[Vec<Step>], orders: &[Vec<OpSet>]) -> Verdicts {
     let history = in_rounds(processes);
     let oracle = Oracle::new(processes);
     let holds = verdicts(&history);
-    assert_eq!(holds[SEQUENTIAL], oracle.sequential(), "{processes:?}");
-    for (index, model) in CAUSAL {
-        assert_eq!(holds[index], oracle.causal(model, orders), "{model:?} {processes:?}");
-        assert_eq!(holds[index], oracle.holds_with_least_order(model), "{model:?} {processes:?}");
+    assert_eq!(holds.sequential, oracle.is_sequential(), "{processes:?}");
+    for model in CausalModel::ALL {
+        assert_eq!(holds.of(model), oracle.holds_with_any_order(model, orders), "{model:?} {processes:?}");
+        assert_eq!(holds.of(model), oracle.holds_with_least_order(model), "{model:?} {processes:?}");
     }
 
     assert_lattice(holds, &history);
@@ -108,10 +145,12 @@ fn assert_matches_definitions(processes: &[Vec<Step>], orders: &[Vec<u16>]) -> [
 
 #[test]
 fn verdicts_on_all_small_histories_match_the_definitions() {
-    let mut counts = [0_u64; 7];
+    let mut total = 0;
+    let mut counts = [0_u64; 6];
     let count_max = if depth::is_full() { 4 } else { 3 };
     for count in 1..=count_max {
         let orders = partial_orders(count);
+        // The numbers of operations of the processes.
         let shapes: &[&[usize]] = match count {
             1 => &[&[1]],
             2 => &[&[2], &[1, 1]],
@@ -122,16 +161,16 @@ fn verdicts_on_all_small_histories_match_the_definitions() {
         for sizes in shapes {
             for_every_history(sizes, |processes| {
                 let holds = assert_matches_definitions(processes, &orders);
-                counts[6] += 1;
-                for (holds, count) in holds.iter().zip(&mut counts) {
+                total += 1;
+                for (holds, count) in holds.to_array().iter().zip(&mut counts) {
                     *count += u64::from(*holds);
                 }
             });
         }
     }
 
-    println!("LIN SC CCv CM CC PRAM of all: {counts:?}");
-    assert!(!depth::is_full() || counts[6] > 10_000, "{counts:?}");
+    println!("LIN SC CCv CM CC PRAM of {total}: {counts:?}");
+    assert!(!depth::is_full() || total > 10_000, "{total}");
 }
 
 #[test]
@@ -143,18 +182,19 @@ fn verdicts_on_five_operations_match_the_definitions() {
         let process_count = 2 + rng.below(2);
         let processes = random_programs(&mut rng, process_count, 5, 2);
         let holds = assert_matches_definitions(&processes, &orders);
-        for (holds, count) in holds.iter().zip(&mut counts) {
+        for (holds, count) in holds.to_array().iter().zip(&mut counts) {
             *count += u64::from(*holds);
         }
     }
 
     println!("LIN SC CCv CM CC PRAM: {counts:?}");
     let [_, sequential, convergent, memory, causal, pram] = counts;
-    assert!(
-        !depth::is_full()
-            || sequential < convergent && sequential < memory && memory < causal && memory < pram,
-        "{counts:?}"
-    );
+    if depth::is_full() {
+        assert!(sequential < convergent, "{counts:?}");
+        assert!(sequential < memory, "{counts:?}");
+        assert!(memory < causal, "{counts:?}");
+        assert!(memory < pram, "{counts:?}");
+    }
 }
 
 #[test]
@@ -166,9 +206,9 @@ fn verdicts_on_eight_operations_match_the_brute_force_oracle() {
         let history = in_rounds(&processes);
         let oracle = Oracle::new(&processes);
         let holds = verdicts(&history);
-        assert_eq!(holds[SEQUENTIAL], oracle.sequential(), "{processes:?}");
-        for (index, model) in CAUSAL {
-            assert_eq!(holds[index], oracle.holds_with_least_order(model), "{model:?} {processes:?}");
+        assert_eq!(holds.sequential, oracle.is_sequential(), "{processes:?}");
+        for model in CausalModel::ALL {
+            assert_eq!(holds.of(model), oracle.holds_with_least_order(model), "{model:?} {processes:?}");
         }
         assert_lattice(holds, &history);
     }
@@ -184,32 +224,33 @@ fn has_sequential_order<S: Nondeterministic>(spec: &S, history: &History<S::Op, 
         }
     }
 
-    let mut work = vec![(processes.into_values().collect::<Vec<_>>(), BTreeMap::new())];
-    while let Some((left, states)) = work.pop() {
-        if left.iter().flatten().all(|index| history.operations()[*index].ret().is_none()) {
+    // Each entry has the remaining operations of each process, and the state of each key.
+    let mut stack = vec![(processes.into_values().collect::<Vec<_>>(), BTreeMap::new())];
+    while let Some((remaining, states)) = stack.pop() {
+        if remaining.iter().flatten().all(|index| history.operations()[*index].ret().is_none()) {
             return true;
         }
-        for (process, ids) in left.iter().enumerate().filter(|(_, ids)| !ids.is_empty()) {
+        for (process, ids) in remaining.iter().enumerate().filter(|(_, ids)| !ids.is_empty()) {
             let operation = &history.operations()[ids[0]];
             let key = spec.key(&operation.op);
             let before = states.get(&key).cloned().unwrap_or_else(|| spec.init(&key));
             let mut next = Vec::new();
             spec.step_all(&before, &operation.op, operation.ret(), &mut next);
             for state in next {
-                let mut left = left.clone();
+                let mut remaining = remaining.clone();
                 let mut states = states.clone();
-                left[process].remove(0);
+                remaining[process].remove(0);
                 states.insert(key.clone(), state);
-                work.push((left, states));
+                stack.push((remaining, states));
             }
         }
     }
     false
 }
 
-/// The same processes, with the result of one operation changed in some histories.
+/// A linearizable history in which, half of the time, one operation gets a random result.
 fn possibly_changed<D: Domain>(domain: &D, rng: &mut Rng, shape: Shape) -> HistoryOf<D> {
-    let history = right(domain, rng, shape);
+    let history = linearizable_history(domain, rng, shape);
     let target = rng.below(history.operations().len() * 2);
     let mut builder = HistoryBuilder::new();
     for event in history.events() {
@@ -235,12 +276,12 @@ fn possibly_changed<D: Domain>(domain: &D, rng: &mut Rng, shape: Shape) -> Histo
 fn sequential_consistency_of_any_object_matches_the_brute_force_oracle() {
     fn check_domain<D: Domain>(name: &str, domain: &D) {
         let spec = domain.spec();
-        let mut counts = [0; 2];
-        let mut plain = Options::default();
-        plain.reductions = quorate_consistency::Reductions::NONE;
-        plain.exact = true;
+        let mut consistent = 0;
+        let mut without_reductions = Options::default();
+        without_reductions.reductions = quorate_consistency::Reductions::NONE;
+        without_reductions.exact = true;
         for seed in 0..depth::scaled(600) {
-            let history = possibly_changed(domain, &mut Rng(seed ^ 0x5e9 << 20), SMALL);
+            let history = possibly_changed(domain, &mut Rng(seed ^ SEED_SALT), SMALL);
             let verdict = check_sequential(&spec, &history).unwrap();
             let holds = verdict.is_sequential().unwrap();
             assert_eq!(holds, has_sequential_order(&spec, &history), "{history:?}");
@@ -248,13 +289,14 @@ fn sequential_consistency_of_any_object_matches_the_brute_force_oracle() {
             if let SequentialVerdict::Ok(witness) = &verdict {
                 assert_eq!(witness.verify_sequential(&spec, &history), Ok(()));
             }
-            let plain = Sequencer::new(&spec, &history, plain).unwrap().run(u64::MAX);
-            assert_eq!(plain.is_sequential(), Some(holds), "{history:?}");
-            counts[usize::from(holds)] += 1;
+
+            let unreduced = Sequencer::new(&spec, &history, without_reductions).unwrap().run(u64::MAX);
+            assert_eq!(unreduced.is_sequential(), Some(holds), "{history:?}");
+            consistent += u32::from(holds);
         }
 
-        println!("{name}: {counts:?}");
-        assert!(!depth::is_full() || counts[1] > 100, "{name}: {counts:?}");
+        println!("{name}: {consistent} are sequentially consistent");
+        assert!(!depth::is_full() || consistent > 100, "{name}: {consistent}");
     }
     for_every_domain!(check_domain);
 }
@@ -292,39 +334,44 @@ fn a_violation_shows_the_longest_order() {
 fn sequential_steps_can_be_divided_and_limited() {
     let spec = Kvs.spec();
     let mut unknown = 0;
-    let mut full = 0;
+    let mut memo_full = 0;
     for seed in 0..300 {
         let history = possibly_changed(&Kvs, &mut Rng(seed), Shape { operations: 14, ..SMALL });
-        let mut whole = Sequencer::new(&spec, &history, Options::default()).unwrap();
-        let verdict = whole.run(u64::MAX);
-        let mut parts = Sequencer::new(&spec, &history, Options::default()).unwrap();
+        let mut uninterrupted = Sequencer::new(&spec, &history, Options::default()).unwrap();
+        let verdict = uninterrupted.run(u64::MAX);
+        let mut stepwise = Sequencer::new(&spec, &history, Options::default()).unwrap();
         loop {
-            match parts.run(3) {
+            match stepwise.run(3) {
                 SequentialVerdict::Unknown(why) => assert_eq!(why, Unknown::Steps),
-                last => break assert_eq!(last, verdict),
+                last => {
+                    assert_eq!(last, verdict);
+                    break;
+                }
             }
             unknown += 1;
         }
 
-        assert_eq!((parts.steps(), parts.run(1)), (whole.steps(), verdict.clone()));
+        assert_eq!(stepwise.steps(), uninterrupted.steps());
+        assert_eq!(stepwise.run(1), verdict, "the verdict is final");
+
         let mut options = Options::default();
         options.memo_entries_max = 12;
         match Sequencer::new(&spec, &history, options).unwrap().run(u64::MAX) {
             SequentialVerdict::Unknown(why) => {
                 assert_eq!(why, Unknown::Memo);
-                full += 1;
+                memo_full += 1;
             }
             other => assert_eq!(other, verdict),
         }
     }
 
-    assert!(unknown > 300 && full > 30, "{unknown} {full}");
+    assert!(unknown > 300 && memo_full > 30, "{unknown} {memo_full}");
 }
 
 #[test]
 fn histories_of_simulated_replicas_satisfy_their_model() {
-    for (index, model) in CAUSAL {
-        let mut weaker = 0;
+    for model in CausalModel::ALL {
+        let mut rejected_by_another_model = 0;
         for seed in 0..depth::scaled(1_500) {
             let mut rng = Rng(seed);
             let processes = 2 + rng.below(5);
@@ -332,15 +379,20 @@ fn histories_of_simulated_replicas_satisfy_their_model() {
             let steps = simulate_replicas(&mut rng, model, processes, operations);
             let history = in_rounds(&steps);
             let registers = RegisterHistory::new(&SPEC, &history).unwrap();
-            assert_eq!(registers.check_causal(model), Ok(()), "{index} {steps:?}");
+            assert_eq!(registers.check_causal(model), Ok(()), "{model:?} {steps:?}");
             let holds = CausalModel::ALL.map(|model| registers.check_causal(model).is_ok());
             let [pram, causal, convergent, memory] = holds;
-            assert!((!memory || causal && pram) && (!convergent || causal), "{steps:?}");
-            weaker += u64::from(holds.contains(&false));
+            if memory {
+                assert!(causal && pram, "{steps:?}");
+            }
+            if convergent {
+                assert!(causal, "{steps:?}");
+            }
+            rejected_by_another_model += u64::from(holds.contains(&false));
         }
 
-        println!("{model:?}: {weaker} of 1500 are none of another model");
-        assert!(!depth::is_full() || weaker > 0, "{model:?}");
+        println!("{model:?}: {rejected_by_another_model} of 1500 violate another model");
+        assert!(!depth::is_full() || rejected_by_another_model > 0, "{model:?}");
     }
 }
 
@@ -419,8 +471,8 @@ fn a_pending_write_may_be_read_and_a_failed_one_may_not() {
         builder.finish()
     };
 
-    assert_eq!(verdicts(&history(true)), [false; 6]);
-    assert_eq!(verdicts(&history(false)), [true; 6]);
+    assert_eq!(verdicts(&history(true)).letters(), "nnnnnn", "the write has failed");
+    assert_eq!(verdicts(&history(false)).letters(), "yyyyyy", "the write is pending");
 }
 
 #[test]
@@ -450,7 +502,7 @@ fn long_histories_do_not_overflow_the_stack() {
         }
         assert_eq!(check_sequential(&spec, &history).unwrap().is_sequential(), Some(true));
     };
-    std::thread::Builder::new().stack_size(256 << 10).spawn(check_history).unwrap().join().unwrap();
+    run_with_small_stack(check_history);
 }
 
 #[test]
@@ -458,10 +510,14 @@ fn check_convergence_counts_agreeing_keys_and_reports_divergent_reads() {
     let converge = |text: &str| check_convergence(&sequentially(&parse(text)));
     let agreed = converge("w x1, w y2 | r x1 | r x1, r y2").unwrap();
     assert_eq!((agreed.agreed, agreed.unread, agreed.unsettled), (1, 1, 0));
+
     let diverged = converge("w x1 | w x2 | r x1, r x2 | r x2, r x1").unwrap_err();
     assert_eq!((diverged.one.index(), diverged.other.index()), (3, 5));
+
     // Reads before the return of the last write do not count.
     assert_eq!(converge("r x0 | w x1 | r x1").unwrap().agreed, 0);
+
+    // A pending write may still take effect, so reads that differ are no divergence.
     let mut builder = HistoryBuilder::new();
     builder.invoke(0, Access::Write('x', 1)).unwrap();
     builder.info(0).unwrap();

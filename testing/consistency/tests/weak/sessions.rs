@@ -3,7 +3,8 @@
 use crate::common::{
     Rng,
     accesses::{
-        Oracle, SPEC, for_every_history, in_rounds, parse, random_programs, session_oracle, simulate_replicas,
+        Oracle, SPEC, Step, for_every_history, in_rounds, parse, random_programs, session_oracle,
+        simulate_replicas,
     },
     versions::{self, holds_by_definition},
 };
@@ -17,14 +18,16 @@ const PRAM: Guarantees = Guarantees::ALL.without(Guarantee::WritesFollowReads);
 
 #[test]
 fn session_guarantees_by_value_match_the_brute_force_oracle() {
-    let mut counts = [0_u64; 2];
-    let mut check_history = |processes: &[Vec<crate::common::accesses::Step>]| {
+    let mut held = 0;
+    let mut violated = 0;
+    let mut check_history = |processes: &[Vec<Step>]| {
         let history = RegisterHistory::new(&SPEC, &in_rounds(processes)).unwrap();
         let oracle = Oracle::new(processes);
         for guarantees in Guarantees::choices() {
             let holds = history.check_sessions(guarantees).is_ok();
             assert_eq!(holds, session_oracle(&oracle, guarantees), "{guarantees:?} {processes:?}");
-            counts[usize::from(holds)] += 1;
+            held += u32::from(holds);
+            violated += u32::from(!holds);
         }
     };
 
@@ -38,21 +41,32 @@ fn session_guarantees_by_value_match_the_brute_force_oracle() {
         check_history(&random_programs(&mut rng, processes, operations, 2));
     }
 
-    println!("broken and held: {counts:?}");
-    assert!(!depth::is_full() || counts[0] > 5_000 && counts[1] > 5_000, "{counts:?}");
+    println!("{violated} violated, {held} held");
+    if depth::is_full() {
+        assert!(violated > 5_000, "{violated} {held}");
+        assert!(held > 5_000, "{violated} {held}");
+    }
 }
 
 #[test]
 fn three_guarantees_are_pram_and_all_four_are_causal_memory() {
-    let mut counts = [0_u64; 4];
-    let mut check_history = |processes: &[Vec<crate::common::accesses::Step>]| {
+    let mut neither = 0;
+    let mut pram_only = 0;
+    let mut both = 0;
+    let mut check_history = |processes: &[Vec<Step>]| {
         let history = RegisterHistory::new(&SPEC, &in_rounds(processes)).unwrap();
         let pram = history.check_causal(CausalModel::Pram);
         let memory = history.check_causal(CausalModel::CausalMemory);
         assert_eq!(history.check_sessions(PRAM).is_ok(), pram.is_ok(), "{processes:?}");
         assert_eq!(history.check_sessions(Guarantees::ALL).is_ok(), memory.is_ok(), "{processes:?}");
         assert_eq!(history.broken_guarantees().is_none(), memory.is_ok());
-        counts[usize::from(pram.is_ok()) * 2 + usize::from(memory.is_ok())] += 1;
+
+        match (pram, memory) {
+            (Err(_), Err(_)) => neither += 1,
+            (Ok(()), Err(_)) => pram_only += 1,
+            (Ok(()), Ok(())) => both += 1,
+            (Err(_), Ok(())) => panic!("causal memory implies PRAM: {processes:?}"),
+        }
     };
 
     for seed in 0..depth::scaled(2_000) {
@@ -65,9 +79,12 @@ fn three_guarantees_are_pram_and_all_four_are_causal_memory() {
         }
     }
 
-    println!("neither, PRAM only, both: {counts:?}");
-    assert_eq!(counts[1], 0);
-    assert!(!depth::is_full() || counts[0] > 500 && counts[2] > 10 && counts[3] > 500, "{counts:?}");
+    println!("{neither} satisfy neither, {pram_only} only PRAM, {both} both");
+    if depth::is_full() {
+        assert!(neither > 500);
+        assert!(pram_only > 10);
+        assert!(both > 500);
+    }
 }
 
 #[test]
@@ -93,17 +110,20 @@ fn session_guarantees_by_version_match_the_definitions() {
         let mut rng = Rng(seed);
         let is_causal = rng.chance(20);
         let ops = versions::random_history(&mut rng, is_causal);
+
         let history = VersionedHistory::new(&ops).unwrap();
         let found = history.check(Guarantees::ALL).err().unwrap_or_default();
         assert!(!is_causal || found.is_empty(), "{ops:?}");
+
         for (guarantee, broken) in Guarantee::ALL.into_iter().zip(&mut broken) {
             for read in 0..ops.len() {
-                let holds = !found.iter().any(|one| one.read == read && one.guarantee == guarantee);
+                let holds =
+                    !found.iter().any(|violation| violation.read == read && violation.guarantee == guarantee);
                 assert_eq!(holds, holds_by_definition(&ops, guarantee, read), "{guarantee:?} {read} {ops:?}");
                 *broken += u64::from(!holds);
             }
             let alone = history.check(Guarantees::NONE.with(guarantee)).err().unwrap_or_default();
-            assert!(alone.iter().eq(found.iter().filter(|one| one.guarantee == guarantee)));
+            assert!(alone.iter().eq(found.iter().filter(|violation| violation.guarantee == guarantee)));
         }
     }
 
