@@ -24,7 +24,7 @@ pub(crate) use self::edit::{Directory, Edit};
 use self::shard_map::ShardMap;
 use crate::{
     Layout,
-    id::{GroupId, Member},
+    id::{FIRST_SHARD, GroupId, Member},
 };
 
 /// Maps keys to shards. Stored data depends on it, so it must never change.
@@ -91,12 +91,13 @@ pub(crate) struct Placement {
 }
 
 impl Table {
+    /// The shard that owns a key. `None` until the cluster is bootstrapped.
     pub(crate) fn part_of(&self, key: &[u8]) -> Option<GroupId> {
         match self.layout? {
-            Layout::Hash(parts) => Some(HASHING.key(key).scaled(parts) + 1),
+            Layout::Hash(shards) => Some(FIRST_SHARD + HASHING.key(key).scaled(shards)),
             Layout::Ranges => {
                 let mut up_to_key = self.ranges.range::<[u8], _>((Bound::Unbounded, Bound::Included(key)));
-                up_to_key.next_back().map(|(_, part)| *part)
+                up_to_key.next_back().map(|(_, shard)| *shard)
             }
         }
     }
@@ -129,7 +130,7 @@ impl Table {
             && !self.needs_plan
             && self.splits.is_empty()
             && self.planned.is_empty()
-            && self.parts.values().all(|part| part.outgoing.is_none())
+            && self.parts.values().all(|placement| placement.outgoing.is_none())
     }
 }
 
@@ -139,6 +140,7 @@ impl Placement {
         Self { founders, generation: 0, target, outgoing: None, source }
     }
 
+    /// All replicas: the target, and those that are outgoing.
     pub(crate) fn replicas(&self) -> impl Iterator<Item = Member> + Clone {
         self.target.iter().chain(self.outgoing.iter().flatten()).copied()
     }
@@ -147,6 +149,7 @@ impl Placement {
         self.replicas().find(|replica| replica.node == node)
     }
 
+    /// The nodes of the target.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = NodeId> + Clone {
         self.target.iter().map(|replica| replica.node)
     }
@@ -177,16 +180,27 @@ impl Placement {
     fn reverted(&self, is_healthy: impl Fn(NodeId) -> bool) -> Option<Vec<NodeId>> {
         let mut outgoing = self.outgoing.clone()?;
         outgoing.sort_by_key(|replica| (!is_healthy(replica.node), replica.generation));
-        let mut outgoing = outgoing.into_iter().map(|replica| replica.node).peekable();
-        let replace =
-            |replica: &Member| match (is_healthy(replica.node), replica.generation == self.generation) {
-                (true, _) => Some(replica.node),
-                (false, true) => outgoing.next(),
-                // An earlier move that was redirected may have added it.
-                (false, false) => outgoing.next_if(|node| is_healthy(*node)).or(Some(replica.node)),
-            };
-        let nodes: Vec<_> = self.target.iter().filter_map(replace).collect();
-        (!nodes.is_empty() && !self.is_on(&nodes)).then_some(nodes)
+        // The healthy nodes come first, and among them the oldest replicas.
+        let mut substitutes = outgoing.into_iter().map(|replica| replica.node).peekable();
+
+        let mut nodes = Vec::new();
+        for replica in &self.target {
+            if is_healthy(replica.node) {
+                nodes.push(replica.node);
+            } else if replica.generation == self.generation {
+                // This move is adding the replica, so it is dropped even if there is no substitute.
+                nodes.extend(substitutes.next());
+            } else {
+                // The replica may have data, so only a healthy node replaces it.
+                let substitute = substitutes.next_if(|node| is_healthy(*node));
+                nodes.push(substitute.unwrap_or(replica.node));
+            }
+        }
+
+        if nodes.is_empty() || self.is_on(&nodes) {
+            return None;
+        }
+        Some(nodes)
     }
 
     /// Starts a move, or redirects the one in progress. Reordering the same nodes only changes the preferred

@@ -1,7 +1,8 @@
 //! The requests with which an operator reads whole shards. None of them changes a log.
 //!
 //! A copy of a shard's state stays on the node that made it until it is fetched, so it survives elections and
-//! moves. Each request may be duplicated or delayed.
+//! moves. That node is its *holder*. A *session* is one backup, or one read of a shard, and has the id of its
+//! first call. Each request may be duplicated or delayed.
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
@@ -23,21 +24,21 @@ pub(crate) enum Step {
     Holder { node: NodeId, session: CallId, action: Action },
 }
 
-/// All but [`Query::Status`] wait while the shard splits.
+/// A request to the leader of a shard. All but [`Query::Status`] wait while the shard splits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Query {
+    /// Only describes the shard.
     Status,
+    /// Describes the shard once it is not splitting.
     Describe,
     /// Copies the state. The id of this call is that of the session.
     Copy,
     /// Pauses writes on the leader's node, and waits until no key is locked. Copies the state if the applied
     /// index is `at`.
-    Capture {
-        session: CallId,
-        at: Option<u64>,
-    },
+    Capture { session: CallId, at: Option<u64> },
 }
 
+/// A request to the holder of a session's copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Action {
     /// The reply is a [`Chunk`], or `None` if the copy is gone.
@@ -50,6 +51,7 @@ pub(crate) enum Action {
     EndRead,
 }
 
+/// A shard as its leader sees it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Description {
     pub(crate) call: CallId,
@@ -61,6 +63,7 @@ pub(crate) struct Description {
     pub(crate) end: Option<Bytes>,
     /// The shard that starts at `end`, or the next id if keys are hashed.
     pub(crate) next: Option<GroupId>,
+    /// Whether the leader's node still pauses writes for the backup.
     pub(crate) is_paused: bool,
 }
 

@@ -35,6 +35,7 @@ use crate::{
 pub(crate) struct Group {
     id: GroupId,
     pub(crate) member: Member,
+    /// The initial voters of the group.
     pub(crate) founders: Vec<NodeId>,
     // Boxed, because the nodes of the fleet's B-tree are half empty.
     pub(crate) raft: Box<Raft>,
@@ -73,13 +74,17 @@ pub(crate) enum Command {
 }
 
 pub(crate) enum Event {
+    /// A request for the leader of another group.
     Request(GroupId, Request),
+    /// A response for the node that has made the call.
     Answer(CallId, Answer),
     /// The group is about to quiesce, and first wants to drop the replies to old requests.
     WantsForget,
-    /// A quorum has confirmed that this replica leads.
+    /// A quorum has confirmed that this replica leads, so the node may serve this export.
     Export(Export),
+    /// A snapshot is due, and the group waits for its turn.
     WantsSnapshot,
+    /// The replica cannot apply its log, so the node must stop.
     Broken(Unreadable),
 }
 
@@ -97,16 +102,13 @@ impl Group {
             clock.skip(view.config.settings.election_timeout);
         }
 
-        let raft = Box::new(raft);
-        let replicated = Box::new(ReplicatedState::new(state));
-        let applied = Index::ZERO;
         Self {
             id,
             member,
             founders,
-            raft,
-            replicated,
-            applied,
+            raft: Box::new(raft),
+            replicated: Box::new(ReplicatedState::new(state)),
+            applied: Index::ZERO,
             log_bytes: 0,
             snapshot_bytes: 0,
             wants_snapshot: false,

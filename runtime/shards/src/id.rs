@@ -8,6 +8,8 @@ pub(crate) type GroupId = u32;
 
 /// The group that stores the placement of all shards.
 pub(crate) const DIRECTORY: GroupId = 0;
+/// The shard with the lowest id. If keys are partitioned by range, it has the lowest keys.
+pub(crate) const FIRST_SHARD: GroupId = 1;
 
 /// The id of one replica of a group.
 ///

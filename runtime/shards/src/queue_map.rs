@@ -37,8 +37,11 @@ impl<K: Ord + Copy, V> QueueMap<K, V> {
     #[inline]
     pub(crate) fn first_key(&self) -> Option<K> {
         let queued = self.queue.front().map(|(key, _)| *key);
-        let Some((out_of_order, _)) = self.out_of_order.first_key_value() else { return queued };
-        queued.filter(|queued| queued < out_of_order).or(Some(*out_of_order))
+        let Some((&out_of_order, _)) = self.out_of_order.first_key_value() else { return queued };
+        match queued {
+            Some(queued) => Some(queued.min(out_of_order)),
+            None => Some(out_of_order),
+        }
     }
 
     #[inline]
@@ -64,6 +67,7 @@ impl<K: Ord + Copy, V> QueueMap<K, V> {
             self.queue.push_back((key, Some(value)));
             return true;
         }
+
         let Some(at) = self.position(key) else { return self.out_of_order.insert(key, value).is_none() };
         let was_gap = self.queue[at].1.replace(value).is_none();
         self.gaps -= usize::from(was_gap);
@@ -103,17 +107,17 @@ impl<K: Ord + Copy, V> QueueMap<K, V> {
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         let mut queued = self.queue.iter().filter_map(|(key, value)| Some((key, value.as_ref()?))).peekable();
         let mut out_of_order = self.out_of_order.iter().peekable();
-        iter::from_fn(move || {
-            let is_next =
-                |(key, _): &(&K, &V)| out_of_order.peek().is_none_or(|(out_of_order, _)| key < out_of_order);
-            queued.next_if(is_next).or_else(|| out_of_order.next())
+        iter::from_fn(move || match (queued.peek(), out_of_order.peek()) {
+            (Some((queued_key, _)), Some((other_key, _))) if other_key < queued_key => out_of_order.next(),
+            (Some(_), _) => queued.next(),
+            (None, _) => out_of_order.next(),
         })
     }
 
     pub(crate) fn shrink_to_fit(&mut self) {
         self.queue.shrink_to_fit();
         if self.out_of_order.is_empty() {
-            self.out_of_order = BTreeMap::new(); // an emptied map keeps a node
+            self.out_of_order = BTreeMap::new(); // frees the node that an emptied `BTreeMap` keeps
         }
     }
 

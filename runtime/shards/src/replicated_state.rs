@@ -1,6 +1,7 @@
 //! The replicated state of a group. It is identical on all replicas, so it depends only on the log entries.
 //!
-//! Start with [`ReplicatedState::evaluate`], which has the rules that make calls linearizable.
+//! Start with [`ReplicatedState::evaluate`], which has the rules that make calls linearizable. A *call* is a
+//! client's request, and a [`Share`] is the subset of its changes that are in one shard.
 
 mod locks;
 mod sessions;
@@ -128,20 +129,17 @@ impl ReplicatedState {
     pub(crate) fn apply(&mut self, entry: Entry, results: &mut Vec<Applied>) -> Result<usize, Unreadable> {
         let mut dropped = 0;
         match entry {
-            Entry::Write(share) => {
-                let verdict = match self.evaluate(&share, results) {
-                    Verdict::Granted => self.write(&share, results)?,
-                    verdict @ (Verdict::Finished | Verdict::WrongShard | Verdict::Locked) => verdict,
-                };
-                results.push(Applied::Evaluated { txn: None, share, verdict });
-            }
+            Entry::Write(share) => self.write(share, results)?,
             Entry::Lock(txn, share) => self.lock(txn, share, results)?,
             Entry::Commit(record) => self.apply_commit_record(record, results)?,
-            Entry::Edit(edit) => drop(self.state.apply(&[], &edit)?),
-            Entry::Move(generation, replicas) if generation > self.target.generation => {
-                self.target = Target { generation, replicas };
+            Entry::Edit(edit) => {
+                let _reply = self.state.apply(&[], &edit)?;
             }
-            Entry::Move(..) => {}
+            Entry::Move(generation, replicas) => {
+                if generation > self.target.generation {
+                    self.target = Target { generation, replicas };
+                }
+            }
             Entry::Cut(new, at) => self.range.begin_cut(new, at),
             Entry::Load(piece) => self.load(&piece, results)?,
             Entry::Release(new) => dropped = self.range.release(new),
@@ -149,6 +147,7 @@ impl ReplicatedState {
                 dropped = oldest.into_iter().map(|call| self.sessions.forget_before(call)).sum();
             }
         }
+
         self.cut_when_unlocked()?;
         Ok(dropped)
     }
@@ -164,6 +163,7 @@ impl ReplicatedState {
     fn evaluate(&mut self, share: &Share, results: &mut Vec<Applied>) -> Verdict {
         let call = share.call;
         self.sessions.forget_before(CallId { number: share.oldest, ..call });
+
         // 1. A call is applied once, however often it is sent.
         if self.sessions.is_forgotten(call) || self.report_stored_outcomes(share, results) {
             return Verdict::Finished;
@@ -198,7 +198,8 @@ impl ReplicatedState {
     }
 
     /// Applies all changes if the state machine accepts them all.
-    fn write(&mut self, share: &Share, results: &mut Vec<Applied>) -> Result<Verdict, Unreadable> {
+    fn check_and_apply(&mut self, share: &Share, results: &mut Vec<Applied>) -> Result<Verdict, Unreadable> {
+        // A single change is decoded only once.
         if let [Change { index, key, encoded }] = &share.changes[..] {
             match self.state.check_and_apply(key, encoded)? {
                 Ok(outcome) => self.record_outcome(share.call, *index, outcome, results),
@@ -238,11 +239,22 @@ impl ReplicatedState {
         results.push(Applied::Outcome { call, index, outcome });
     }
 
+    fn write(&mut self, share: Share, results: &mut Vec<Applied>) -> Result<(), Unreadable> {
+        let mut verdict = self.evaluate(&share, results);
+        if verdict == Verdict::Granted {
+            verdict = self.check_and_apply(&share, results)?;
+        }
+
+        results.push(Applied::Evaluated { txn: None, share, verdict });
+        Ok(())
+    }
+
     fn lock(&mut self, txn: Txn, share: Share, results: &mut Vec<Applied>) -> Result<(), Unreadable> {
-        let verdict = match self.evaluate(&share, results) {
-            Verdict::Granted => self.check(&share, results)?,
-            verdict @ (Verdict::Finished | Verdict::WrongShard | Verdict::Locked) => verdict,
-        };
+        let mut verdict = self.evaluate(&share, results);
+        if verdict == Verdict::Granted {
+            verdict = self.check(&share, results)?;
+        }
+
         if verdict == Verdict::Granted {
             self.locks.lock(txn, share.clone());
         }
@@ -264,8 +276,10 @@ impl ReplicatedState {
                 results.push(Applied::Unlocked(txn));
             }
         }
+
         results.push(Applied::Recorded);
-        Ok(Commit::absorb(&mut self.commits, record)?)
+        Commit::absorb(&mut self.commits, record)?;
+        Ok(())
     }
 
     pub(crate) fn snapshot(&mut self) -> Result<Bytes, Unreadable> {
@@ -289,6 +303,7 @@ impl ReplicatedState {
         let Snapshot { state, sessions, locks, range, target, starts, committed, held, ended, forgotten } =
             decode(snapshot)?;
         let held = held.into_iter().map(|(txn, StoredHeld { share, others })| (txn, Held { share, others }));
+
         self.sessions = sessions.into_owned();
         self.locks = locks.into_owned();
         self.range = range.into_owned();

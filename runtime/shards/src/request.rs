@@ -52,7 +52,7 @@ pub(crate) struct Read {
     pub(crate) query: SmallBytes,
 }
 
-/// The changes of a call that are in one shard.
+/// The changes of a call that are in one shard: for a transaction, its branch.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(crate) struct Share {
     pub(crate) call: CallId,
@@ -80,8 +80,9 @@ pub(crate) enum Answer {
 }
 
 impl Answer {
-    /// Not an outcome, but a notice that the call needs a key whose lock may be held for long. Before 0.1.1,
-    /// a node ignores this impossible position, whereas a new variant would make it drop the whole message.
+    /// Reports that the call needs a key whose lock may be held for long. This is encoded as an outcome at an
+    /// impossible position, which nodes before 0.1.1 ignore. A new variant would make them drop the whole
+    /// message.
     pub(crate) const STALE_LOCK: Self = Self::Outcome(KEYS_MAX, Err(Error::Unavailable));
 }
 

@@ -70,7 +70,7 @@ impl<S: Part> Shards<S> {
     ) -> Result<Self, StartError> {
         let id = config.id;
         let cluster = config.cluster.as_str().into();
-        let start::Started { handle, host: host_metrics, ended } =
+        let start::Started { handle, host_metrics, ended } =
             start::start(config, machine::Config::new::<S>(id, []), Box::new(prepare))?;
 
         // Only a warning matters here: `start` fails if the initial state cannot be read back at all.
@@ -187,17 +187,17 @@ impl<S: Part> Shards<S> {
     #[doc(alias = "shard_status")]
     pub async fn part_status(&self, part: u32) -> Result<PartStatus, Error> {
         let on_leader = self.describe(part, Query::Status).await?;
-        let local = self
-            .status()
-            .await?
-            .parts
-            .into_iter()
-            .find(|shard| shard.id == part)
-            .ok_or(Error::Unavailable)?;
-        let leader = Some(on_leader.leader.0);
-        let applied = Some(on_leader.applied);
-        let bytes = Some(on_leader.bytes);
-        Ok(PartStatus { leader, applied, bytes, has_locks: on_leader.has_locks, is_resting: false, ..local })
+        let mut shards = self.status().await?.parts.into_iter();
+        let local = shards.find(|shard| shard.id == part).ok_or(Error::Unavailable)?;
+
+        Ok(PartStatus {
+            leader: Some(on_leader.leader.0),
+            applied: Some(on_leader.applied),
+            bytes: Some(on_leader.bytes),
+            has_locks: on_leader.has_locks,
+            is_resting: false,
+            ..local
+        })
     }
 
     /// The node's metrics in the Prometheus text format, including those of `quorate-host`. The
@@ -225,8 +225,12 @@ impl<S: Part> Shards<S> {
 
     /// Waits until the node stops, and returns why.
     pub async fn ended(&self) -> Ended {
-        let mut ended = self.ended.clone();
-        ended.wait_for(Option::is_some).await.ok().and_then(|ended| ended.clone()).unwrap_or(Ended::Panicked)
+        let mut receiver = self.ended.clone();
+        match receiver.wait_for(Option::is_some).await {
+            Ok(ended) => ended.clone().unwrap_or(Ended::Panicked),
+            // Only a panic ends the node's thread without a report.
+            Err(_) => Ended::Panicked,
+        }
     }
 
     /// Shuts the node down gracefully: transfers leadership to other nodes, and stops once pending calls have
@@ -277,8 +281,9 @@ impl<S: Part> Shards<S> {
         result
     }
 
-    /// A status that lists this shard. Asks the directory only if this node does not know the shard yet.
-    async fn status_with(&self, part: u32) -> Result<Status, Error> {
+    /// Returns a status that lists the shard. Asks the directory only if this node does not know the shard
+    /// yet.
+    async fn status_with_shard(&self, part: u32) -> Result<Status, Error> {
         let has_part = |status: &Status| status.parts.iter().any(|shard| shard.id == part);
         let mut status = self.status().await?;
         if !has_part(&status) {
@@ -290,18 +295,20 @@ impl<S: Part> Shards<S> {
 
     /// Returns a future that is ready once a node turns out to belong to another cluster.
     async fn watch_for_cluster_mismatch(&self) -> Result<impl Future<Output = Error>, Error> {
-        let nodes = self.handle.inspect(|node, _| node.expected()).await.map_err(|_| Error::Stopped)?;
+        let nodes = self.handle.inspect(|node, _| node.known_members()).await.map_err(|_| Error::Stopped)?;
         Ok(async move { Error::OtherCluster(self.handle.stranger_among(&nodes).await.0) })
     }
 
-    async fn wait_until(&self, holds: impl Fn(&Node) -> bool + Send + 'static) -> Result<(), Error> {
+    /// Waits until the condition holds. The node's event loop polls it.
+    async fn wait_until(&self, condition: impl Fn(&Node) -> bool + Send + 'static) -> Result<(), Error> {
         let (caller, result) = oneshot::channel();
-        // If this fails, it drops `caller`.
-        let _ = self.handle.enter(|callers, _| callers.watch(Box::new(holds), caller)).await;
+        // If the node has stopped, `caller` is dropped, so that `result` fails.
+        let _ = self.handle.enter(|callers, _| callers.watch(Box::new(condition), caller)).await;
         result.await.unwrap_or(Err(Error::Stopped)).map(drop)
     }
 }
 
+/// A random number, from the seed that the standard library gets from the operating system.
 pub(crate) fn random() -> u64 {
     RandomState::new().hash_one(0)
 }

@@ -67,7 +67,10 @@ impl<W: Write> Writer<W> {
     }
 
     pub(super) fn data(&mut self, bytes: &Bytes) -> Result<(), BackupError> {
-        bytes.chunks(BYTES_MAX).try_for_each(|chunk| self.frame(&Item::Data(bytes.slice_ref(chunk))))
+        for chunk in bytes.chunks(BYTES_MAX) {
+            self.frame(&Item::Data(bytes.slice_ref(chunk)))?;
+        }
+        Ok(())
     }
 
     pub(super) fn end_shard(&mut self, end: Option<Bytes>) -> Result<(), BackupError> {
@@ -77,8 +80,9 @@ impl<W: Write> Writer<W> {
 
     fn frame(&mut self, value: &impl Serialize) -> Result<(), BackupError> {
         let body = encode(value);
-        let mut bytes = Vec::new();
         self.digest = chain_digest(self.digest, &body);
+
+        let mut bytes = Vec::new();
         let copy = |to: &mut Vec<u8>| {
             to.extend_from_slice(&body);
             Ok::<_, Infallible>(())
@@ -164,19 +168,17 @@ impl<R: Read> Backup<R> {
             return Ok(None);
         }
 
+        // The count stays `None` unless this call succeeds.
         let id = self.shards_read.take().ok_or(BackupError::Damaged)? + 1;
-        let mut bytes = Vec::new();
-        let end = loop {
-            let digest_before = self.frames.digest;
-            match self.frames.next()? {
-                Item::Data(data) => bytes.extend_from_slice(&data),
-                Item::End { end, digest } if digest == digest_before => break end,
-                Item::End { .. } => return Err(BackupError::Damaged),
-            }
-        };
+        let (bytes, end) = self.frames.read_shard()?;
+
+        // Every range but the last has an end, and the ends ascend.
         let is_last = id == self.head.parts;
-        let is_unbounded = is_last || self.head.layout != Layout::Ranges;
-        let is_end_valid = end.as_ref().map_or(is_unbounded, |end| !is_unbounded && *end > self.previous_end);
+        let needs_end = self.head.layout == Layout::Ranges && !is_last;
+        let is_end_valid = match &end {
+            Some(end) => needs_end && *end > self.previous_end,
+            None => !needs_end,
+        };
         if !is_end_valid {
             return Err(BackupError::Damaged);
         }
@@ -204,6 +206,19 @@ impl<R: Read> Backup<R> {
 }
 
 impl<R: Read> Frames<R> {
+    /// Reads and verifies the frames of one shard. Returns its encoded state and the end of its range.
+    fn read_shard(&mut self) -> Result<(Vec<u8>, Option<Bytes>), BackupError> {
+        let mut bytes = Vec::new();
+        loop {
+            let digest_before = self.digest;
+            match self.next()? {
+                Item::Data(data) => bytes.extend_from_slice(&data),
+                Item::End { end, digest } if digest == digest_before => return Ok((bytes, end)),
+                Item::End { .. } => return Err(BackupError::Damaged),
+            }
+        }
+    }
+
     fn next<T: DeserializeOwned>(&mut self) -> Result<T, BackupError> {
         loop {
             match frame::decode(FRAME_BYTES_MAX, &mut self.buffer) {
@@ -211,8 +226,13 @@ impl<R: Read> Frames<R> {
                     self.digest = chain_digest(self.digest, &body);
                     return decode(&body).map_err(|_| BackupError::Damaged);
                 }
-                Ok(None) if self.fill()? => {}
-                Ok(None) | Err(_) => return Err(BackupError::Damaged),
+                Ok(None) => {
+                    let has_more = self.fill()?;
+                    if !has_more {
+                        return Err(BackupError::Damaged);
+                    }
+                }
+                Err(_) => return Err(BackupError::Damaged),
             }
         }
     }

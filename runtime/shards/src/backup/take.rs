@@ -17,13 +17,13 @@ use super::{
 use crate::{
     Error, Layout, Status,
     export::{Action, Chunk, Description, Query, Step},
-    id::{CallId, DIRECTORY, GroupId},
+    id::{CallId, DIRECTORY, FIRST_SHARD, GroupId},
     machine::{Command, Reply},
 };
 
 /// How many shards are asked concurrently.
 const QUERIES_MAX: usize = 256;
-/// How many bytes are cloned concurrently, so that a node does not clone much in one step.
+/// How many bytes of state the leaders clone for one batch of queries. A node is blocked while it clones.
 const CLONED_BYTES_MAX: u64 = 8 << 20;
 /// A larger shard counts as this size, so that several nodes can clone at the same time.
 const COUNTED_BYTES_MAX: u64 = CLONED_BYTES_MAX / 8;
@@ -62,13 +62,13 @@ pub(crate) async fn cancellable_backup<F: Future<Output = CommandResults>>(
     on_cancel: impl FnMut(Command),
     to: impl Write,
 ) -> Result<(), BackupError> {
-    let unavailable = || BackupError::Node { part: 1, source: Error::Unavailable };
+    let unavailable = || BackupError::Node { part: FIRST_SHARD, source: Error::Unavailable };
     let layout = status.layout.ok_or_else(unavailable)?;
 
     // Nothing is paused unless every shard is available.
     let known_shards = status.parts.iter().filter(|shard| layout != Layout::Ranges || shard.first.is_some());
     let known_ids = known_shards.map(|shard| shard.id);
-    let first_round = query_shards(&mut execute, known_ids, |_| 0, |_| Query::Describe).await?;
+    let first_round = query_shards(&mut execute, known_ids, clones_nothing, |_| Query::Describe).await?;
 
     // The id of the first call identifies the backup.
     let session = first_round.values().next().ok_or_else(unavailable)?.call;
@@ -98,8 +98,9 @@ async fn write_shards<F: Future<Output = CommandResults>>(
     captured: &Round,
     mut writer: Writer<impl Write>,
 ) -> Result<(), BackupError> {
-    let mut next = Some(1);
-    while let Some((&shard, description)) = next.and_then(|shard| captured.get_key_value(&shard)) {
+    let mut next = Some(FIRST_SHARD);
+    while let Some(shard) = next {
+        let Some(description) = captured.get(&shard) else { break };
         let mut fetch = Fetch::new(shard, session, description);
         while let Some(bytes) = fetch.next(execute).await.map_err(shard_error(shard))? {
             writer.data(&bytes)?;
@@ -110,7 +111,8 @@ async fn write_shards<F: Future<Output = CommandResults>>(
     Ok(())
 }
 
-/// The nodes that may have paused writes or cloned shards for a backup.
+/// The nodes that may have paused writes or cloned shards for a backup. Dropping this ends the backup on
+/// them.
 struct Holders<C: FnMut(Command)> {
     session: CallId,
     nodes: BTreeSet<NodeId>,
@@ -141,7 +143,7 @@ async fn capture<F: Future<Output = CommandResults>>(
     leaders: &mut BTreeSet<NodeId>,
 ) -> Result<Round, BackupError> {
     let pause = |_| Query::Capture { session, at: None };
-    let mut previous = query_shards(execute, shard_ids(first), |_| 0, pause).await?;
+    let mut previous = query_shards(execute, shard_ids(first), clones_nothing, pause).await?;
     leaders.extend(previous.values().map(|description| description.leader));
 
     loop {
@@ -163,10 +165,17 @@ async fn capture<F: Future<Output = CommandResults>>(
 
 /// The shards of a round, and those that were split off them.
 fn shard_ids(round: &Round) -> BTreeSet<GroupId> {
-    round.iter().flat_map(|(shard, description)| [Some(*shard), description.next]).flatten().collect()
+    let successors = round.values().filter_map(|description| description.next);
+    round.keys().copied().chain(successors).collect()
 }
 
-/// Runs one round: sends a query to the leader of each shard, and collects the replies.
+/// The `cloned_bytes` of a query that copies no state.
+const fn clones_nothing(_: GroupId) -> u64 {
+    0
+}
+
+/// Runs one round: sends a query to the leader of each shard, and collects the replies. `cloned_bytes`
+/// estimates how much the query makes the leader clone.
 async fn query_shards<F: Future<Output = CommandResults>>(
     execute: &mut impl FnMut(Vec<Command>) -> F,
     shards: impl IntoIterator<Item = GroupId>,
@@ -208,7 +217,7 @@ fn batches(
 fn decode_reply<T: serde::de::DeserializeOwned>(
     outcome: Option<Result<Vec<Reply>, Error>>,
 ) -> Result<T, Error> {
-    let replies = outcome.ok_or(Error::Stopped)??;
+    let replies = outcome.unwrap_or(Err(Error::Stopped))?;
     replies.first().ok_or(Error::Stopped)?.decode()
 }
 
@@ -247,7 +256,8 @@ impl Fetch {
         let chunk = chunk.ok_or(Error::Unavailable)?;
 
         // All chunks must come from the same copy.
-        if chunk.applied != self.applied || *self.hash.get_or_insert(chunk.hash) != chunk.hash {
+        let first_hash = *self.hash.get_or_insert(chunk.hash);
+        if chunk.applied != self.applied || chunk.hash != first_hash {
             return Err(Error::Unavailable);
         }
 

@@ -13,24 +13,31 @@ use serde::{Deserialize, Serialize};
 use super::{NodeRecord, Placement, ShardMap, Stage, Table};
 use crate::{
     Layout, Part,
-    id::{GroupId, Member},
+    id::{FIRST_SHARD, GroupId, Member},
     settings::{NODES_MAX, PARTS_MAX},
 };
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Edit {
-    // From operators.
+    /// From an operator: adds a node, or changes its address.
     Add(NodeId, String),
+    /// From an operator: starts to remove a node.
     Remove(NodeId),
+    /// From an operator: requests a split at this key.
     Split(Bytes),
-    // From the directory's leader. `Found` bootstraps the cluster, and `Silent` lists the unreachable nodes.
+    /// From the directory's leader: bootstraps the cluster. `parts` has the nodes of each shard.
     Found { layout: Layout, copies: u32, nodes: BTreeMap<NodeId, String>, parts: Vec<Vec<NodeId>> },
+    /// From the directory's leader: the node has become a voter of the directory.
     Joined(NodeId),
+    /// From the directory's leader: the node is no longer a voter of the directory.
     Left(NodeId),
+    /// From the directory's leader: these nodes are unreachable.
     Silent(BTreeSet<NodeId>),
+    /// From the directory's leader: replaces the planned moves, if the table still has this version.
     Plan { version: u64, moves_max: u32, moves: BTreeMap<GroupId, Vec<NodeId>> },
-    // From the leaders of shards.
+    /// From a shard's leader: the move with this generation is complete.
     Moved { part: GroupId, generation: u32 },
+    /// From a new shard's leader: it has loaded its keys, so its split is complete.
     Loaded(GroupId),
 }
 
@@ -87,15 +94,15 @@ impl Part for Directory {
 impl Table {
     fn may_add(&self, node: NodeId, address: &str) -> Result<(), String> {
         let has_address = |record: &NodeRecord| !address.is_empty() && record.address == address;
+        let same_address = self.nodes.iter().find(|(id, record)| **id != node && has_address(record));
+
         if node.0 > Member::NODE_MAX {
             Err(format!("the highest id of a node is {}", Member::NODE_MAX))
         } else if self.is_leaving(node) {
             Err(format!("node {} was removed; give the new node another id", node.0))
         } else if !self.nodes.contains_key(&node) && self.nodes.len() >= NODES_MAX {
             Err(format!("a cluster has at most {NODES_MAX} nodes"))
-        } else if let Some((other, _)) =
-            self.nodes.iter().find(|(id, record)| **id != node && has_address(record))
-        {
+        } else if let Some((other, _)) = same_address {
             Err(format!("that is the address of node {}", other.0))
         } else {
             Ok(())
@@ -200,9 +207,9 @@ impl Table {
         self.nodes = nodes.into_iter().map(active).collect();
 
         let placements = shards.into_iter().map(|nodes| Placement::new(nodes, None));
-        self.parts = (1..).zip(placements).collect();
+        self.parts = (FIRST_SHARD..).zip(placements).collect();
         if layout == Layout::Ranges {
-            Arc::make_mut(&mut self.ranges).insert(Bytes::new(), 1);
+            Arc::make_mut(&mut self.ranges).insert(Bytes::new(), FIRST_SHARD);
         }
     }
 
@@ -228,21 +235,26 @@ impl Table {
     /// Starts planned moves up to the limit. Moves that wait for an unreachable node do not count toward it,
     /// or they could block all others forever. A move in progress is redirected immediately.
     fn begin_moves(&mut self, is_new_plan: bool) {
-        let moving = self.parts.values().filter(|part| part.is_advancing(&self.silent)).count();
+        let moving = self.parts.values().filter(|placement| placement.is_advancing(&self.silent)).count();
         let mut moves_left = (self.moves_max as usize).saturating_sub(moving);
+
         for (&id, nodes) in self.planned.clone().iter() {
             // Only a new plan has redirections and changes of the leader, which the limit does not apply to.
             if moves_left == 0 && !is_new_plan {
                 return;
             }
-            if let Some(part) = self.parts.get(&id) {
-                let is_new = part.outgoing.is_none() && !part.is_on(nodes);
-                let mut retargeted = part.clone();
+
+            if let Some(placement) = self.parts.get(&id) {
+                let mut retargeted = placement.clone();
                 retargeted.retarget(nodes);
-                if is_new && (moves_left == 0 || !retargeted.is_advancing(&self.silent)) {
-                    continue;
+
+                let starts_move = placement.outgoing.is_none() && !placement.is_on(nodes);
+                if starts_move {
+                    if moves_left == 0 || !retargeted.is_advancing(&self.silent) {
+                        continue;
+                    }
+                    moves_left -= 1;
                 }
-                moves_left -= usize::from(is_new);
                 self.parts.insert(id, retargeted);
             }
             self.planned.remove(id);
@@ -252,24 +264,27 @@ impl Table {
     /// A shard splits at one key at a time. The new shard starts on the same nodes, so a split waits until a
     /// move in progress is complete.
     fn begin_splits(&mut self) {
-        let sources = self.parts.values().filter_map(|part| part.source.as_ref());
+        let sources = self.parts.values().filter_map(|placement| placement.source.as_ref());
         let splitting: BTreeSet<_> = sources.map(|(source, _)| *source).collect();
-        let wanted: Vec<_> = self.splits.iter().filter_map(|at| Some((self.part_of(at)?, at))).collect();
+        let requested: Vec<_> = self.splits.iter().filter_map(|at| Some((self.part_of(at)?, at))).collect();
 
-        // The middle key goes first, so that both halves can continue concurrently.
-        for (source, at) in wanted.chunk_by(|a, b| a.0 == b.0).map(|keys| keys[keys.len() / 2]) {
-            let Some(part) = self.parts.get(&source) else { continue };
-            if part.outgoing.is_none() && !splitting.contains(&source) {
-                let new = Placement::new(part.nodes().collect(), Some((source, at.clone())));
-                let id = self.parts.iter().next_back().map_or(1, |(last, _)| last + 1);
-                self.parts.insert(id, new);
+        for splits_of_shard in requested.chunk_by(|(shard, _), (next_shard, _)| shard == next_shard) {
+            // The middle key goes first, so that both halves can continue concurrently.
+            let (source, at) = splits_of_shard[splits_of_shard.len() / 2];
+            let Some(placement) = self.parts.get(&source) else { continue };
+            if placement.outgoing.is_some() || splitting.contains(&source) {
+                continue;
             }
+
+            let new = Placement::new(placement.nodes().collect(), Some((source, at.clone())));
+            let id = self.parts.iter().next_back().map_or(FIRST_SHARD, |(last, _)| last + 1);
+            self.parts.insert(id, new);
         }
     }
 
     fn mark_drained(&mut self) {
         for node in self.nodes_in(Stage::Leaving).collect::<Vec<_>>() {
-            if self.parts.values().all(|part| part.replica_on(node).is_none()) {
+            if self.parts.values().all(|placement| placement.replica_on(node).is_none()) {
                 self.nodes.entry(node).and_modify(|record| record.stage = Stage::Drained);
             }
         }

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, fmt};
 use quorate_machine::NodeId;
 
 use super::{Placement, Stage, Table};
+use crate::id::GroupId;
 
 /// A change that is not complete. [`Shards::settled`](crate::Shards::settled) waits for all of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,26 +45,28 @@ struct Needs {
     receivers: BTreeSet<NodeId>,
 }
 
+/// A move that is planned or in progress.
+struct PendingMove {
+    shard: GroupId,
+    /// The shard's placement during the move.
+    placement: Placement,
+    needs: Needs,
+}
+
 impl Table {
-    /// `configured` are the nodes of the configuration, which count until the cluster is bootstrapped.
+    /// The changes that are not complete. `configured` are the nodes of the configuration, which count until
+    /// the cluster is bootstrapped.
     pub(crate) fn pending(&self, configured: &[NodeId], reaches: &dyn Fn(NodeId) -> bool) -> Vec<Pending> {
         if self.layout.is_none() {
             return vec![Needs::for_quorum(configured, reaches).into_pending(Operation::Bootstrap)];
         }
-        let voters =
-            self.nodes.iter().filter(|(_, record)| record.stage != Stage::Joining).map(|(node, _)| *node);
-        let directory = Needs::for_quorum(&voters.collect::<Vec<_>>(), reaches);
 
-        let moves = self.parts.iter().filter_map(|(id, part)| {
-            let mut part = part.clone();
-            if let Some(nodes) = self.planned.get(id) {
-                part.retarget(nodes);
-            }
-            let is_pending = part.outgoing.is_some() || self.planned.get(id).is_some();
-            is_pending.then(|| (*id, Needs::for_move(&part, reaches), part))
-        });
-        let moves: Vec<_> = moves.collect();
+        // Every change needs a quorum of the directory.
+        let voters = self.nodes.iter().filter(|(_, record)| record.stage != Stage::Joining);
+        let voters: Vec<_> = voters.map(|(node, _)| *node).collect();
+        let directory = Needs::for_quorum(&voters, reaches);
 
+        let moves = self.pending_moves(reaches);
         let mut all = Vec::new();
         let mut add = |operation, needs: Needs| all.push(needs.union(&directory).into_pending(operation));
         for node in self.nodes_in(Stage::Joining) {
@@ -71,14 +74,18 @@ impl Table {
         }
 
         for node in self.nodes_in(Stage::Leaving).chain(self.nodes_in(Stage::Drained)) {
-            let its_moves = moves.iter().filter(|(_, _, part)| part.replica_on(node).is_some());
-            let needs = its_moves.fold(Needs::default(), |all, (_, needs, _)| all.union(needs));
+            let mut needs = Needs::default();
+            for pending in &moves {
+                if pending.placement.replica_on(node).is_some() {
+                    needs = needs.union(&pending.needs);
+                }
+            }
             add(Operation::Remove(node.0), needs);
         }
 
         for at in &self.splits {
             let source = self.part_of(at).and_then(|id| self.parts.get(&id));
-            let needs = source.map(|part| Needs::for_move(part, reaches));
+            let needs = source.map(|placement| Needs::for_move(placement, reaches));
             add(Operation::Split(at.to_vec()), needs.unwrap_or_default());
         }
 
@@ -86,10 +93,28 @@ impl Table {
             add(Operation::Rebalance, Needs::default());
         }
 
-        for (id, needs, _) in moves {
-            add(Operation::Move(id), needs);
+        for PendingMove { shard, needs, .. } in moves {
+            add(Operation::Move(shard), needs);
         }
         all
+    }
+
+    fn pending_moves(&self, reaches: &dyn Fn(NodeId) -> bool) -> Vec<PendingMove> {
+        let mut moves = Vec::new();
+        for (&shard, placement) in self.parts.iter() {
+            let planned = self.planned.get(&shard);
+            if planned.is_none() && placement.outgoing.is_none() {
+                continue;
+            }
+
+            let mut placement = placement.clone();
+            if let Some(nodes) = planned {
+                placement.retarget(nodes);
+            }
+            let needs = Needs::for_move(&placement, reaches);
+            moves.push(PendingMove { shard, placement, needs });
+        }
+        moves
     }
 }
 
@@ -109,12 +134,16 @@ impl Needs {
     }
 
     /// A move needs its new replicas, and majorities of the old ones and of the target.
-    fn for_move(part: &Placement, reaches: &dyn Fn(NodeId) -> bool) -> Self {
-        let is_new = |generation| part.outgoing.is_some() && generation == part.generation;
-        let (new, old): (Vec<_>, Vec<_>) = part.replicas().partition(|replica| is_new(replica.generation));
+    fn for_move(placement: &Placement, reaches: &dyn Fn(NodeId) -> bool) -> Self {
+        let is_new = |generation| placement.outgoing.is_some() && generation == placement.generation;
+        let (new, old): (Vec<_>, Vec<_>) =
+            placement.replicas().partition(|replica| is_new(replica.generation));
+        let old_nodes: Vec<_> = old.iter().map(|replica| replica.node).collect();
+        let target_nodes: Vec<_> = placement.nodes().collect();
+
         Self::for_receivers(new.iter().map(|replica| replica.node), reaches)
-            .union(&Self::for_quorum(&old.iter().map(|replica| replica.node).collect::<Vec<_>>(), reaches))
-            .union(&Self::for_quorum(&part.nodes().collect::<Vec<_>>(), reaches))
+            .union(&Self::for_quorum(&old_nodes, reaches))
+            .union(&Self::for_quorum(&target_nodes, reaches))
     }
 
     fn union(mut self, other: &Self) -> Self {
@@ -138,8 +167,9 @@ impl fmt::Display for Pending {
             Operation::Remove(node) => write!(f, "the removal of node {node}"),
             Operation::Split(at) => write!(f, "the split at \"{}\"", at.escape_ascii()),
             Operation::Rebalance => write!(f, "the rebalancing"),
-            Operation::Move(part) => write!(f, "the move of shard {part}"),
+            Operation::Move(shard) => write!(f, "the move of shard {shard}"),
         }?;
+
         match (&self.waits_for[..], self.is_blocked) {
             ([], _) => write!(f, " is in progress"),
             (nodes, true) => write!(f, " waits for the unreachable nodes {nodes:?}"),

@@ -38,11 +38,11 @@ impl Table {
     pub(crate) fn note_unreachable(&self, is_unreachable: impl Fn(&NodeId) -> bool) -> Option<Edit> {
         let unreachable = self.nodes.keys().copied().filter(is_unreachable).collect();
         let expects_moves = self.needs_plan || !self.planned.is_empty();
-        (expects_moves && unreachable != self.silent).then_some(Edit::Silent(unreachable))
+        if expects_moves && unreachable != self.silent { Some(Edit::Silent(unreachable)) } else { None }
     }
 
-    /// A split waits for its shard's move. This edit reverts such moves to nodes that are not healthy, since
-    /// they might never complete. The plan after the split brings them back.
+    /// A split waits for its shard's move, and a move to an unhealthy node might never complete. This edit
+    /// reverts such moves. They are planned again after the split.
     pub(crate) fn revert_blocking_moves(&self, is_healthy: impl Fn(NodeId) -> bool) -> Option<Edit> {
         let splitting = self.splits.iter().filter_map(|at| self.part_of(at));
         let reverted = |id| Some((id, self.parts.get(&id)?.reverted(&is_healthy)?));
@@ -50,6 +50,8 @@ impl Table {
         if moves.is_empty() {
             return None;
         }
+
+        // The edit replaces the whole plan, so it must repeat the other moves.
         for (id, nodes) in self.planned.iter() {
             moves.entry(*id).or_insert_with(|| nodes.clone());
         }
@@ -58,11 +60,11 @@ impl Table {
 
     /// The current placement as a slot table of `quorate-hashring`, with one slot for each shard.
     fn as_slots(&self) -> Option<Slots> {
-        let mut slots =
-            balanced_slots(self.parts.len().try_into().ok()?, self.copies, self.nodes.keys().copied())?;
-        for (slot, part) in (0..).zip(self.parts.values()) {
+        let count = self.parts.len().try_into().ok()?;
+        let mut slots = balanced_slots(count, self.copies, self.nodes.keys().copied())?;
+        for (slot, placement) in (0..).zip(self.parts.values()) {
             let nodes: Vec<_> =
-                part.nodes().filter_map(|node| slots.nodes().find(&node.0.to_string())).collect();
+                placement.nodes().filter_map(|node| slots.nodes().find(&node.0.to_string())).collect();
             slots.assign(slots.epoch(), slot, &nodes).ok()?;
         }
         Some(slots)
@@ -70,13 +72,16 @@ impl Table {
 }
 
 fn balanced_slots(count: u32, copies: u32, nodes: impl Iterator<Item = NodeId>) -> Option<Slots> {
-    Some(Slots::new(SlotSpec { count, copies, ..SlotSpec::default() }).ok()?.with_nodes(ring_nodes(nodes)?))
+    let empty = Slots::new(SlotSpec { count, copies, ..SlotSpec::default() }).ok()?;
+    Some(empty.with_nodes(ring_nodes(nodes)?))
 }
 
+/// The nodes for `quorate-hashring`, where a node's name is its id in decimal.
 fn ring_nodes(nodes: impl Iterator<Item = NodeId>) -> Option<Nodes> {
     Nodes::of(nodes.map(|node| Node::new(node.0.to_string()))).ok()
 }
 
+/// The nodes of each slot.
 fn placements(slots: &Slots) -> Vec<Vec<NodeId>> {
     let id = |index| slots.nodes().get(index)?.name().parse().ok().map(NodeId);
     (0..slots.count()).map(|slot| slots.replicas(slot).iter().copied().filter_map(id).collect()).collect()

@@ -61,8 +61,8 @@ impl<V: Clone + PartialEq> ShardMap<V> {
     /// The entries that `old` lacks, or has with another value.
     pub(crate) fn changed_since<'a>(&'a self, old: &'a Self) -> impl Iterator<Item = (&'a GroupId, &'a V)> {
         let is_shared = |number, page| old.pages.get(number).is_some_and(|old| Arc::ptr_eq(old, page));
-        let pages = self.pages.iter().filter(move |(number, page)| !is_shared(*number, *page));
-        pages.flat_map(|(_, page)| page.iter()).filter(|(id, value)| old.get(id) != Some(*value))
+        let changed_pages = self.pages.iter().filter(move |(number, page)| !is_shared(*number, *page));
+        changed_pages.flat_map(|(_, page)| page.iter()).filter(|(id, value)| old.get(id) != Some(*value))
     }
 }
 
@@ -85,7 +85,9 @@ impl<V: Clone + PartialEq> FromIterator<(GroupId, V)> for ShardMap<V> {
 impl<V: Serialize> Serialize for ShardMap<V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(Some(self.len()))?;
-        self.iter().try_for_each(|(id, value)| map.serialize_entry(id, value))?;
+        for (id, value) in self.iter() {
+            map.serialize_entry(id, value)?;
+        }
         map.end()
     }
 }

@@ -22,6 +22,7 @@ use crate::{
     state::{decode, encode},
 };
 
+/// A leader's state for two-phase commit, as coordinator and as participant.
 #[derive(Clone)]
 pub(super) struct Transactions {
     commit: Commit,
@@ -56,7 +57,13 @@ impl Transactions {
     }
 }
 
+/// The id of a shard in two-phase commit.
+fn participant_id(shard: GroupId) -> NodeId {
+    NodeId(shard.into())
+}
+
 impl Group {
+    /// Begins a transaction with these branches, with this shard as its coordinator.
     pub(super) fn coordinate(
         &mut self,
         shares: &[(GroupId, Share)],
@@ -68,8 +75,8 @@ impl Group {
         transactions.last_tag += 1;
         let tag = Tag(transactions.last_tag);
         transactions.calls.insert(tag, first.call);
-        transactions.participants.extend(shares.iter().map(|(part, _)| *part));
-        let shares = shares.iter().map(|(part, share)| (NodeId((*part).into()), encode(share))).collect();
+        transactions.participants.extend(shares.iter().map(|(shard, _)| *shard));
+        let shares = shares.iter().map(|(shard, share)| (participant_id(*shard), encode(share))).collect();
         self.step_commit(Input::Submit { tag, command: Command::Begin { shares } }, out)
     }
 
@@ -79,7 +86,7 @@ impl Group {
         message: commit::Message,
         out: &mut Out,
     ) -> Result<(), Unreadable> {
-        self.step_commit(Input::Receive { from: NodeId(from.into()), message }, out)
+        self.step_commit(Input::Receive { from: participant_id(from), message }, out)
     }
 
     /// Lets the participants forget this idle shard's transactions. Returns whether there were any.
@@ -89,15 +96,16 @@ impl Group {
             return false;
         };
         let participants = std::mem::take(&mut transactions.participants);
-        for part in &participants {
-            out.emit(Event::Request(*part, Request::Over(id, transactions.commit.oldest())));
+        for shard in &participants {
+            out.emit(Event::Request(*shard, Request::Over(id, transactions.commit.oldest())));
         }
         !participants.is_empty()
     }
 
+    /// Forgets the transactions of the coordinator `from` whose numbers are below `below`.
     pub(super) fn on_ended(&mut self, from: GroupId, below: u64, out: &mut Out) -> Result<(), Unreadable> {
         if let Some(transactions) = self.transactions()? {
-            transactions.commit.forget(NodeId(from.into()), below, &mut transactions.out);
+            transactions.commit.forget(participant_id(from), below, &mut transactions.out);
         }
         self.step_commit(Input::Wake, out)
     }
@@ -127,13 +135,15 @@ impl Group {
                 work.lock_times.on_granted(txn, now);
             }
         }
-        if self.transactions()?.is_none_or(|transactions| !transactions.awaiting_vote.contains_key(&txn)) {
+
+        let Some(transactions) = self.transactions()? else { return Ok(()) };
+        if !transactions.awaiting_vote.contains_key(&txn) {
             return Ok(());
         }
 
         match verdict {
             Verdict::Granted => self.vote(txn, Vote::Yes, out)?,
-            Verdict::Locked if self.may_wait(&share) => self.block(Some(txn), share),
+            Verdict::Locked if self.may_wait(&share) => self.wait_for_locks(Some(txn), share),
             Verdict::Locked | Verdict::WrongShard | Verdict::Finished => self.vote(txn, Vote::No, out)?,
         }
         Ok(())
@@ -197,7 +207,8 @@ impl Group {
             }
             Effect::Emit(commit::Event::Prepare { txn, share }) => {
                 let share: Share = decode(&share)?;
-                transactions.awaiting_vote.insert(txn, share.keys().max().cloned().unwrap_or_default());
+                let last_key = share.keys().max().cloned().unwrap_or_default();
+                transactions.awaiting_vote.insert(txn, last_key);
                 if self.is_reserved(&share) {
                     return self.take_vote_command(txn, Vote::No);
                 }
@@ -220,7 +231,8 @@ impl Group {
         Ok(None)
     }
 
-    /// Recovers two-phase commit from the log when this leader first needs it.
+    /// The state of two-phase commit, or `None` on a follower. A leader recovers it from the log on first
+    /// use.
     fn transactions(&mut self) -> Result<Option<&mut Transactions>, Unreadable> {
         let Some(leader) = &mut self.leader else { return Ok(None) };
         let transactions = &mut leader.work.transactions;
@@ -229,14 +241,17 @@ impl Group {
                 vote_timeout: self.view.config.settings.election_timeout * 2,
                 resend_after: self.view.config.settings.heartbeat,
                 share_bytes_max: 2 * BYTES_MAX,
-                ..commit::Config::new(NodeId(self.id.into()))
+                ..commit::Config::new(participant_id(self.id))
             };
-            // Otherwise a shard that is down would make the others remember all later transactions.
+
+            // With cooperative termination, a shard that is down would make the others remember all later
+            // transactions.
             let mut commit = commit::Builder::new(config)
                 .cooperative_termination(false)
                 .start(self.replicated.commits.clone(), self.clock.now())
                 .map_err(|why| Unreadable::because(format!("two-phase commit cannot be recovered: {why}")))?;
             commit.forget_at_once();
+
             *transactions = Some(Box::new(Transactions {
                 commit,
                 out: Outbox::new(),

@@ -6,7 +6,7 @@ use super::{Event, Group, Out};
 use crate::export::Export;
 
 impl Group {
-    /// The size of the latest snapshot and of the log after it.
+    /// The size in bytes of the latest snapshot and of the log after it.
     pub(crate) const fn bytes(&self) -> u64 {
         (self.snapshot_bytes + self.log_bytes) as u64
     }
@@ -16,6 +16,7 @@ impl Group {
     pub(super) fn confirm_export(&mut self, export: Export) {
         self.last_read_tag += 1;
         let tag = Tag(self.last_read_tag);
+
         let Some(leader) = &mut self.leader else { return };
         self.clock.resume();
         if self.raft.read(self.clock.now(), tag).is_ok() {
@@ -23,6 +24,8 @@ impl Group {
         }
     }
 
+    /// Handles the result of the `ReadIndex` request. An export that is not confirmed is dropped, and
+    /// its caller retries it.
     pub(super) fn on_export_ended(&mut self, tag: Tag, is_confirmed: bool, out: &mut Out) {
         let Some(export) = self.work().and_then(|work| work.exports.remove(&tag)) else { return };
         if is_confirmed {

@@ -21,7 +21,7 @@ use crate::{
     Settings,
     export::Export,
     id::{CallId, DIRECTORY},
-    replicated_state::{Applied, Entry, Verdict},
+    replicated_state::{Applied, Entry, Fetch, Verdict},
     request::{Answer, Read, Request},
     state::encode,
 };
@@ -46,6 +46,7 @@ pub(super) struct Work {
     pub(super) waiters: Waiters,
     pub(super) lock_times: LockTimes,
     pub(super) transactions: Option<Box<Transactions>>,
+    /// Whether the leader has done any work since it was last idle.
     pub(super) has_served: bool,
 }
 
@@ -83,8 +84,8 @@ impl Leader {
 }
 
 impl Work {
-    /// Whether to start this request. At the limit, requests that wait for a lock are dropped: they may wait
-    /// long, and their nodes retry them.
+    /// Registers a call, and returns whether to start it: it must be new, and within the limits. At a limit,
+    /// the requests that wait for a lock are dropped, because they may wait long. Their nodes retry them.
     fn admit(&mut self, call: CallId, settings: &Settings) -> bool {
         let Settings { calls_max, calls_bytes_max, .. } = *settings;
         let is_full = self.calls.len() >= calls_max || self.waiters.bytes() >= calls_bytes_max;
@@ -113,17 +114,24 @@ impl Group {
             self.report_stale_lock(share.call, share.keys(), out);
         }
 
-        let settings = &self.view.config.settings;
-        let piece_bytes = settings.piece_bytes;
-        let Some(work) = self.leader.as_mut().map(|leader| &mut leader.work) else { return Ok(()) };
-
+        let Some(leader) = &mut self.leader else { return Ok(()) };
         // While Raft accepts no entries, no new work starts.
-        if !work.proposed.is_empty() || request.call().is_some_and(|call| !work.admit(call, settings)) {
+        if leader.has_proposed() {
             return Ok(());
         }
+        if let Some(call) = request.call() {
+            let is_admitted = leader.work.admit(call, &self.view.config.settings);
+            if !is_admitted {
+                return Ok(());
+            }
+        }
 
-        work.has_served = true;
+        leader.work.has_served = true;
         self.clock.resume();
+        self.serve(request, out)
+    }
+
+    fn serve(&mut self, request: Request, out: &mut Out) -> Result<(), Unreadable> {
         match request {
             Request::Read(read) => self.confirm(read, out),
             Request::Write(share) => self.propose(&Entry::Write(share)),
@@ -131,16 +139,21 @@ impl Group {
             Request::Commit(from, message) => self.on_commit_message(from, message, out)?,
             Request::Over(from, below) => self.on_ended(from, below, out)?,
             Request::Report(edit) if self.id == DIRECTORY => self.propose(&Entry::Edit(edit)),
-            Request::Fetch(fetch) if self.replicated.range.has(&fetch.at) => {
-                self.cut_or_reserve(fetch, out)?;
-            }
-            Request::Fetch(fetch) => {
-                if let Some(piece) = self.replicated.range.piece(&fetch, piece_bytes) {
-                    out.emit(Event::Request(fetch.new, Request::Load(piece)));
-                }
-            }
+            Request::Fetch(fetch) => self.on_fetch(fetch, out)?,
             Request::Load(piece) if self.replicated.range.lacks(&piece) => self.propose(&Entry::Load(piece)),
             Request::Report(_) | Request::Load(_) | Request::Export(_) => {}
+        }
+        Ok(())
+    }
+
+    /// The first fetch of a new shard starts the split. Later ones get a chunk, once the keys are set aside.
+    fn on_fetch(&mut self, fetch: Fetch, out: &mut Out) -> Result<(), Unreadable> {
+        if self.replicated.range.has(&fetch.at) {
+            return self.cut_or_reserve(fetch, out);
+        }
+
+        if let Some(piece) = self.replicated.range.piece(&fetch, self.view.config.settings.piece_bytes) {
+            out.emit(Event::Request(fetch.new, Request::Load(piece)));
         }
         Ok(())
     }
@@ -227,11 +240,8 @@ impl Group {
         if !self.replicated.range.has(&read.key) {
             self.answer(read.call, Answer::Again, out);
         } else if !self.replicated.locks.has(&read.key) {
-            self.answer(
-                read.call,
-                Answer::Outcome(0, self.replicated.state.read(&read.key, &read.query)),
-                out,
-            );
+            let outcome = self.replicated.state.read(&read.key, &read.query);
+            self.answer(read.call, Answer::Outcome(0, outcome), out);
         } else if let Some(work) = self.work() {
             work.waiters.push_read(read);
         }

@@ -18,7 +18,7 @@ use crate::{
 /// For how many heartbeats a leader is idle before it quiesces. By then its followers know the commit index.
 const IDLE_HEARTBEATS: u8 = 3;
 
-/// The clock of a group.
+/// The clock of a group. It runs with the node's clock, except while the group is quiescent.
 #[derive(Clone)]
 pub(super) struct Clock {
     now: Time,
@@ -37,6 +37,7 @@ impl Clock {
         self.now
     }
 
+    /// Converts a deadline of the group to the node's time. `None` while the clock is stopped.
     pub(super) fn on_node_clock(&self, at: Time) -> Option<Time> {
         (!self.is_quiescent).then(|| self.node_now + at.since(self.now))
     }
@@ -69,10 +70,19 @@ impl Group {
 
     /// Called at each heartbeat of a leader that has nothing to reconcile.
     pub(super) fn quiesce_if_idle(&mut self, out: &mut Out) {
-        let is_idle = self.is_idle() && (self.clock.idle_heartbeats == 0 || !self.announce_ended(out));
-        if !is_idle {
+        if !self.is_idle() {
             self.clock.resume();
             return;
+        }
+
+        // After one idle heartbeat, the participants may forget this shard's transactions. If there were any,
+        // the count of idle heartbeats starts again.
+        if self.clock.idle_heartbeats > 0 {
+            let has_announced = self.announce_ended(out);
+            if has_announced {
+                self.clock.resume();
+                return;
+            }
         }
 
         let Some(leader) = &mut self.leader else { return };
@@ -81,9 +91,11 @@ impl Group {
             return;
         }
 
-        // The commit index reaches the disk only with the next entry. So the directory appends one, and a
-        // node restarts with the complete table.
-        if leader.shrink() && (self.id == DIRECTORY || self.replicated.sessions.are_large()) {
+        // A leader that has served requests may first append an entry that drops their outcomes. The
+        // directory always does, because its commit index reaches the disk only with the next entry, and a
+        // node should restart with the complete table.
+        let has_served = leader.shrink();
+        if has_served && (self.id == DIRECTORY || self.replicated.sessions.are_large()) {
             out.emit(Event::WantsForget);
             return;
         }
@@ -105,6 +117,7 @@ impl Group {
             && self.raft.members().voters().has_quorum(|id| self.view.reaches(Member::from_raft(id).node))
     }
 
+    /// The leader has quiesced with this last entry. A follower does the same if it has applied that entry.
     pub(super) fn on_quiesce(&mut self, last: LogId) {
         let status = self.raft.status();
         let is_caught_up = status.term == last.term && status.last == last && self.applied == last.index;
@@ -118,8 +131,8 @@ impl Group {
         }
     }
 
-    /// Heartbeats and their responses do not wake a replica: [`Message::Rest`] may overtake the last ones. But a
-    /// replica that lacks entries needs its clock, because Raft waits a little before it reports that.
+    /// Heartbeats and their responses do not wake a replica: [`Message::Rest`] may overtake the last ones.
+    /// But a replica that lacks entries needs its clock, because Raft waits a little before it reports that.
     pub(super) fn resume_for(&mut self, message: &quorate_raft::Message) {
         let wakes = if let Body::Append { prev, entries, .. } = &message.body {
             !entries.is_empty() || (self.is_quiescent() && prev.index > self.raft.status().last.index)
@@ -131,23 +144,28 @@ impl Group {
         }
     }
 
+    /// Stores a new view of the cluster, and wakes the replica if that requires an election or other work.
     pub(super) fn on_view(&mut self, view: Arc<View>) {
         self.view = view;
         if !self.is_quiescent() {
             return;
         }
+
         if !self.reaches_leader() {
             // The leader's node has already been unresponsive for this long.
             self.clock.skip(self.view.config.settings.election_timeout);
             self.clock.resume();
-        } else if self.has_leader_restarted()
-            || (self.leader.is_some() && (!self.is_idle() || !self.actions().is_empty()))
-        {
+        } else if self.has_leader_restarted() || self.has_work_as_leader() {
             self.clock.resume();
         }
     }
 
-    /// A restart ends a leadership. If that node is still the preferred leader, it requests votes itself.
+    fn has_work_as_leader(&self) -> bool {
+        self.leader.is_some() && (!self.is_idle() || !self.actions().is_empty())
+    }
+
+    /// Whether the leader has restarted, which ends its leadership. A node that is still the preferred leader
+    /// does not count, because it requests votes itself.
     fn has_leader_restarted(&self) -> bool {
         let leader = self.leader_node();
         leader.is_some_and(|node| self.view.has_restarted(node)) && leader != self.view.leader_of(self.id)

@@ -26,30 +26,30 @@ const TRANSFER_INTERVAL_TIMEOUTS: u32 = 5;
 pub(super) enum Action {
     Propose(Entry),
     Send(GroupId, Request),
-    /// Changes Raft's voters to these.
-    Change(Vec<NodeId>),
+    /// Starts a membership change.
+    ChangeVoters(Vec<NodeId>),
     TransferLeadership(Member),
 }
 
 #[derive(Clone)]
 pub(super) struct Schedule {
     pub(super) due_at: Time,
-    /// The end of the log after the latest actions. The next actions wait until it is applied, so that none
-    /// is proposed twice.
-    done_upto: Index,
+    /// The next actions wait until this entry is applied, so that none is proposed twice, and a successor
+    /// must have it. It is the end of the log after the latest actions, or `applied_before` if that is later.
+    barrier: Index,
     /// What was applied at the previous heartbeat. A follower that lacks it is too far behind to lead.
     applied_before: Index,
     /// The earliest time for the next leadership transfer. Writes block during one, so attempts are rare.
-    transfers_at: Time,
+    next_transfer_at: Time,
 }
 
 impl Schedule {
     pub(super) fn new(now: Time, settings: &Settings) -> Self {
         Self {
             due_at: now,
-            done_upto: Index::ZERO,
+            barrier: Index::ZERO,
             applied_before: Index::ZERO,
-            transfers_at: now + settings.election_timeout,
+            next_transfer_at: now + settings.election_timeout,
         }
     }
 }
@@ -66,8 +66,8 @@ impl Group {
 
         leader.schedule.due_at = now + self.view.config.settings.heartbeat;
         let applied_before = mem::replace(&mut leader.schedule.applied_before, self.applied);
-        leader.schedule.done_upto = leader.schedule.done_upto.max(applied_before);
-        if self.applied < leader.schedule.done_upto || leader.has_proposed() || self.raft.is_handing_over() {
+        leader.schedule.barrier = leader.schedule.barrier.max(applied_before);
+        if self.applied < leader.schedule.barrier || leader.has_proposed() || self.raft.is_handing_over() {
             return Ok(());
         }
 
@@ -84,11 +84,12 @@ impl Group {
 
         if let Some(leader) = &mut self.leader {
             leader.work.has_served = true;
-            leader.schedule.done_upto = self.raft.status().last.index;
+            leader.schedule.barrier = self.raft.status().last.index;
         }
         Ok(())
     }
 
+    /// The next steps toward the desired state, for the directory or for a shard.
     pub(super) fn actions(&self) -> Vec<Action> {
         let actions = match self.table() {
             Some(table) => {
@@ -105,20 +106,25 @@ impl Group {
 
     fn reconcile_plan(&self, table: &Table) -> Option<Action> {
         let config = &self.view.config;
-        let address = |node: &NodeId| (*node, config.nodes.get(node).cloned().unwrap_or_default());
+        let with_address = |node: &NodeId| (*node, config.nodes.get(node).cloned().unwrap_or_default());
         let edit = table
             .note_unreachable(|node| !self.view.reaches(*node))
-            .or_else(|| table.plan(&config.settings, &self.founders.iter().map(address).collect()))
+            .or_else(|| table.plan(&config.settings, &self.founders.iter().map(with_address).collect()))
             .or_else(|| table.revert_blocking_moves(|node| self.view.is_healthy(node)))?;
         Some(Action::Propose(Entry::Edit(encode(&edit))))
     }
 
     /// A node has joined or left once Raft has committed the membership change.
     fn reconcile_stage(&self, table: &Table) -> Option<Action> {
+        if !self.raft.are_members_settled() {
+            return None;
+        }
+
         let is_voter = |node: &NodeId| self.raft.members().voters().contains(*node);
         let joined = table.nodes_in(Stage::Joining).find(is_voter).map(Edit::Joined);
-        let edit = joined.or(table.nodes_in(Stage::Drained).find(|node| !is_voter(node)).map(Edit::Left))?;
-        self.raft.are_members_settled().then(|| Action::Propose(Entry::Edit(encode(&edit))))
+        let left = table.nodes_in(Stage::Drained).find(|node| !is_voter(node)).map(Edit::Left);
+        let edit = joined.or(left)?;
+        Some(Action::Propose(Entry::Edit(encode(&edit))))
     }
 
     /// All nodes vote in the directory, except unreachable joining nodes: Raft would wait for them.
@@ -144,17 +150,22 @@ impl Group {
         if wanted.generation < *generation || wanted.outgoing.is_none() {
             return None;
         }
-        let moved = || Some(report(&Edit::Moved { part: self.id, generation: *generation }));
-        self.change_voters_to(target.iter().map(|replica| replica.in_raft()).collect()).or_else(moved)
+
+        let voters = target.iter().map(|replica| replica.in_raft()).collect();
+        if let Some(change) = self.change_voters_to(voters) {
+            return Some(change);
+        }
+        Some(report(&Edit::Moved { part: self.id, generation: *generation }))
     }
 
     /// Returns `None` once a membership with exactly these voters is committed.
     fn change_voters_to(&self, mut voters: Vec<NodeId>) -> Option<Action> {
         voters.sort();
         let is_done = self.raft.members().target() == voters && self.raft.are_members_settled();
-        (!is_done).then_some(Action::Change(voters))
+        (!is_done).then_some(Action::ChangeVoters(voters))
     }
 
+    /// A new shard fetches its next chunk, or reports that it has loaded all.
     pub(super) fn reconcile_load(&self) -> Option<Action> {
         let (source, at) = self.view.table.parts.get(&self.id)?.source.as_ref()?;
         Some(match self.replicated.range.fetch(self.id, at) {
@@ -163,6 +174,7 @@ impl Group {
         })
     }
 
+    /// Drops the data that was set aside for a new shard, once that has loaded it.
     fn reconcile_release(&self) -> Option<Action> {
         let is_loaded = |new: &GroupId| {
             self.view.table.parts.get(new).is_some_and(|placement| placement.source.is_none())
@@ -170,13 +182,14 @@ impl Group {
         self.replicated.range.outgoing().find(is_loaded).map(|new| Action::Propose(Entry::Release(new)))
     }
 
-    /// A removed node never confirms that it has received its last replies.
+    /// Ends the sessions of removed nodes, which never confirm that they have received their last replies.
     fn reconcile_sessions(&self) -> Option<Action> {
         let removed = self.view.table.removed.iter();
         let ends: Vec<_> = removed.filter_map(|node| self.replicated.sessions.end_of(*node)).collect();
         (!ends.is_empty()).then_some(Action::Propose(Entry::Forget(ends)))
     }
 
+    /// Transfers the leadership to the preferred leader.
     fn reconcile_leader(&self) -> Option<Action> {
         let wanted = self.view.leader_of(self.id).filter(|node| *node != self.member.node)?;
         let is_voter = |other: &Member| self.raft.members().voters().contains(other.in_raft());
@@ -188,13 +201,16 @@ impl Group {
         match action {
             Action::Propose(entry) => self.propose(&entry),
             Action::Send(to, request) => out.emit(Event::Request(to, request)),
-            Action::Change(voters) => drop(self.change(&voters)),
+            Action::ChangeVoters(voters) => {
+                // If Raft is busy, the next heartbeat tries again.
+                let _started = self.start_membership_change(&voters);
+            }
             Action::TransferLeadership(successor) => self.transfer_leadership(successor.in_raft()),
         }
     }
 
     /// Starts a membership change. Returns `None` if Raft is busy with this change or an earlier one.
-    fn change(&mut self, voters: &[NodeId]) -> Option<()> {
+    fn start_membership_change(&mut self, voters: &[NodeId]) -> Option<()> {
         let mut members = self.raft.members().clone();
         let before = members.target();
         if before == voters {
@@ -212,11 +228,11 @@ impl Group {
 
     fn transfer_leadership(&mut self, successor: NodeId) {
         let Some(leader) = &mut self.leader else { return };
-        let Schedule { done_upto, transfers_at, .. } = &mut leader.schedule;
+        let Schedule { barrier, next_transfer_at, .. } = &mut leader.schedule;
         let now = self.clock.now();
-        let keeps_up = self.raft.hears(successor) && self.raft.copied_by(successor) >= Some(*done_upto);
-        if keeps_up && (*transfers_at <= now || self.view.is_stopping()) {
-            *transfers_at = now + self.view.config.settings.election_timeout * TRANSFER_INTERVAL_TIMEOUTS;
+        let keeps_up = self.raft.hears(successor) && self.raft.copied_by(successor) >= Some(*barrier);
+        if keeps_up && (*next_transfer_at <= now || self.view.is_stopping()) {
+            *next_transfer_at = now + self.view.config.settings.election_timeout * TRANSFER_INTERVAL_TIMEOUTS;
             self.raft.hand_over_to(now, successor);
         }
     }

@@ -77,7 +77,7 @@ impl Waiters {
         self.writes.retain(|write| write.txn != Some(txn));
     }
 
-    /// Drops all but transactions, and removes them from the `calls` in progress.
+    /// Drops all waiters except transactions, and removes them from the `calls` in progress.
     pub(super) fn shed(&mut self, calls: &mut CallSet) {
         for write in self.writes.iter().filter(|write| write.txn.is_none()) {
             calls.remove(write.share.call);
@@ -97,15 +97,22 @@ impl LockTimes {
 }
 
 impl Write {
-    /// Writes within this shard go first, since they take no locks.
-    const fn priority(&self) -> (bool, Rank) {
-        (self.txn.is_none(), self.share.rank())
+    const fn priority(&self) -> Priority {
+        Priority { is_local: self.txn.is_none(), rank: self.share.rank() }
     }
 }
 
+/// The order in which waiting writes get their keys. The greatest goes first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Priority {
+    /// Writes within this shard go before transactions, since they take no locks.
+    is_local: bool,
+    rank: Rank,
+}
+
 impl Group {
-    /// Wait-die: a transaction waits only for those of a lower rank, so there is no deadlock. It does not wait
-    /// for a stale lock either, because it holds locks in other shards meanwhile.
+    /// Wait-die: a transaction waits only for those of a lower rank, so there is no deadlock. It does not
+    /// wait for a stale lock either, because it holds locks in other shards meanwhile.
     pub(super) fn may_wait(&self, share: &Share) -> bool {
         self.replicated.locks.holders(share).all(|(_, holder)| holder.rank() < share.rank())
             && !self.needs_stale_lock(share)
@@ -115,6 +122,7 @@ impl Group {
     pub(super) fn is_reserved(&self, share: &Share) -> bool {
         let Some(work) = self.leader.as_ref().map(|leader| &leader.work) else { return false };
         let keys: BTreeSet<_> = share.keys().collect();
+
         let split_reserves = |split: &PendingSplit| {
             self.clock.now() < split.expires_at
                 && keys.last().is_some_and(|last| **last >= split.first_key)
@@ -122,10 +130,11 @@ impl Group {
         };
         let write_reserves = |write: &Write| {
             write.share.changes.len() > 1
-                && write.priority() > (false, share.rank())
+                && write.priority() > Priority { is_local: false, rank: share.rank() }
                 && write.share.keys().any(|key| keys.contains(key))
                 && !self.needs_stale_lock(&write.share)
         };
+
         work.lock_times.split.as_ref().is_some_and(split_reserves)
             || work.waiters.writes.iter().any(write_reserves)
     }
@@ -154,16 +163,18 @@ impl Group {
         granted_at.is_none_or(|at| self.clock.now().since(*at) >= self.view.config.settings.election_timeout)
     }
 
-    /// A cut closes the new range until all its locks are released, which can take as long as another shard is
-    /// down. So it is proposed only when no key there is locked, or about to be.
+    /// Starts a split, or reserves its keys. After a cut, the new range is unavailable until all its locks
+    /// are released, which can take as long as another shard is down. So the cut is proposed only when no key
+    /// there is locked, or about to be.
     pub(super) fn cut_or_reserve(&mut self, fetch: Fetch, out: &mut Out) -> Result<(), Unreadable> {
         let Fetch { new, at, .. } = fetch;
         let expires_at = self.clock.now() + self.view.config.settings.election_timeout;
         let is_locked = self.replicated.locks.has_any_from(&at);
         let Some(work) = self.work() else { return Ok(()) };
-        if is_locked
-            || work.transactions.as_ref().is_some_and(|transactions| transactions.are_locking_from(&at))
-        {
+        let is_being_locked =
+            work.transactions.as_ref().is_some_and(|transactions| transactions.are_locking_from(&at));
+
+        if is_locked || is_being_locked {
             work.lock_times.split = Some(PendingSplit { first_key: at.into(), expires_at });
             // Aborts the transactions that wait in the range. Their coordinator may be down.
             return self.retry_waiters(out);
@@ -194,13 +205,17 @@ impl Group {
                 Some(txn) if self.is_reserved(&share) || !self.may_wait(&share) => aborted.push(txn),
                 Some(txn) if !is_locked => self.propose(&Entry::Lock(txn, share)),
                 None if !is_locked => self.propose(&Entry::Write(share)),
-                _ => self.block(txn, share),
+                _ => self.wait_for_locks(txn, share),
             }
         }
-        aborted.into_iter().try_for_each(|txn| self.vote(txn, Vote::No, out))
+
+        for txn in aborted {
+            self.vote(txn, Vote::No, out)?;
+        }
+        Ok(())
     }
 
-    pub(super) fn block(&mut self, txn: Option<Txn>, share: Share) {
+    pub(super) fn wait_for_locks(&mut self, txn: Option<Txn>, share: Share) {
         if let Some(work) = self.work() {
             work.waiters.push_write(txn, share);
         }

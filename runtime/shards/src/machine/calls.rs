@@ -36,9 +36,11 @@ const BACKOFF_DOUBLINGS_MAX: u32 = 8;
 #[derive(Clone)]
 pub(super) struct Calls {
     node: NodeId,
-    /// The number of this start, once it is durable. Until then, a crash could cause call ids to be reused.
+    /// How many times this node has started. It is `None` until that is durable, and no call is sent
+    /// meanwhile, because a crash could cause call ids to be reused.
     pub(super) start: Option<u64>,
-    next: u64,
+    next_number: u64,
+    /// The pending calls, by number.
     waiting: QueueMap<u64, PendingCall>,
     timers: Timers,
     /// Two queues, indexed by [`PendingCall::queue`].
@@ -82,7 +84,7 @@ impl Calls {
         Self {
             node,
             start: None,
-            next: 0,
+            next_number: 0,
             waiting: QueueMap::default(),
             timers: Timers::default(),
             retry_queues: Default::default(),
@@ -107,41 +109,16 @@ impl Calls {
     }
 
     pub(super) fn oldest(&self) -> Option<CallId> {
-        let number = self.waiting.first_key().unwrap_or(self.next);
+        let number = self.waiting.first_key().unwrap_or(self.next_number);
         Some(CallId { node: self.node, start: self.start?, number })
     }
 
     pub(super) fn begin(&mut self, now: Time, tag: Tag, call: Call, timeout: Duration) {
-        let outcomes = match &call {
-            Call::Write(changes) if changes.len() > 1 => vec![None; changes.len()],
-            Call::Write(_) | Call::Read { .. } | Call::Edit(_) | Call::Refresh | Call::Export(..) => {
-                Vec::new()
-            }
-        };
-        let bytes = match &call {
-            Call::Read { key, query } => key.len() + query.len(),
-            Call::Write(changes) => changes.iter().map(Change::bytes).sum(),
-            Call::Edit(edit) => edit.len(),
-            Call::Refresh | Call::Export(..) => 0,
-        };
-        self.pending.add(bytes);
-
-        let waiting = PendingCall {
-            tag,
-            call,
-            attempts: 0,
-            in_flight: None,
-            is_rejected: false,
-            needs_stale_lock: false,
-            is_stalled: false,
-            bytes,
-            due_at: now,
-            expires_at: now + timeout,
-            outcomes,
-        };
-        self.waiting.insert(self.next, waiting);
-        self.timers.add_new(now, self.next);
-        self.next += 1;
+        let pending = PendingCall::new(now, tag, call, timeout);
+        self.pending.add(pending.bytes);
+        self.waiting.insert(self.next_number, pending);
+        self.timers.add_new(now, self.next_number);
+        self.next_number += 1;
     }
 
     /// The next request to send. Also fails the calls that have timed out.
@@ -151,9 +128,10 @@ impl Calls {
         view: &View,
         out: &mut OutboxOf<Node>,
     ) -> Option<(GroupId, Request)> {
-        let settings @ &Settings { heartbeat, election_timeout, .. } = &view.config.settings;
+        let settings = &view.config.settings;
         // After a start, it takes a few heartbeats until the other nodes count as reachable.
-        let knows_health = now.since(self.started_at) >= election_timeout;
+        let knows_health = now.since(self.started_at) >= settings.election_timeout;
+
         loop {
             let number = self.timers.pop_due(now)?;
             let oldest = self.oldest();
@@ -168,19 +146,21 @@ impl Calls {
                 && request
                     .as_ref()
                     .is_some_and(|(group, request)| needs_unavailable_shard(*group, request, view));
+
+            // Stalled calls may take half of the limits. The other half is for the shards that work.
             let is_stalled = is_unavailable || waiting.needs_stale_lock;
-            match (waiting.is_stalled, is_stalled) {
-                // The other half of the limits is for the shards that work.
-                (false, true) if self.stalled.is_half_of(settings) => {
+            if is_stalled && !waiting.is_stalled {
+                if self.stalled.is_half_of(settings) {
                     self.remove(now, number)?.give_up(Error::Unavailable, out);
                     continue;
                 }
-                (false, true) => self.stalled.add(waiting.bytes),
-                (true, false) => self.stalled.subtract(waiting.bytes),
-                (false, false) | (true, true) => {}
+                self.stalled.add(waiting.bytes);
+            } else if waiting.is_stalled && !is_stalled {
+                self.stalled.subtract(waiting.bytes);
             }
             waiting.is_stalled = is_stalled;
 
+            // After a conflict, a transaction waits until older ones on its keys have left the retry queue.
             let queue = &self.retry_queues[waiting.queue()];
             if !is_unavailable && waiting.is_rejected && queue.must_wait(number, &waiting.call) {
                 waiting.due_at = waiting.expires_at;
@@ -198,13 +178,14 @@ impl Calls {
                 }
             }
 
-            waiting.attempts = waiting.attempts.saturating_add(request.is_some().into());
-            let heartbeats = if is_unavailable { u32::MAX } else { waiting.attempts.saturating_add(1) };
-            let pause = heartbeat.saturating_mul(heartbeats).min(election_timeout / 2);
-            waiting.due_at = waiting.expires_at.min(now + pause);
+            if request.is_some() {
+                waiting.attempts = waiting.attempts.saturating_add(1);
+            }
+            waiting.due_at = waiting.next_attempt_at(now, is_unavailable, settings);
             self.timers.add(waiting.due_at, number);
 
-            // Without a response, a shard may be down, and other calls must not wait for that.
+            // If the previous attempt got no response, a shard may be down. The call then leaves the retry
+            // queue, so that it does not hold up others.
             let was_rejected = mem::take(&mut waiting.is_rejected);
             if !was_rejected || is_unavailable {
                 self.leave_retry_queue(now, number);
@@ -232,29 +213,34 @@ impl Calls {
         match answer {
             _ if answer == Answer::STALE_LOCK => self.on_stale_lock(now, call.number),
             Answer::Outcome(index, outcome) if !waiting.is_ahead_of(&view.table, &outcome) => {
-                if let Some(result) = waiting.complete(index, outcome) {
-                    if let Some(in_flight) = waiting.in_flight {
-                        let reply_bytes = result.iter().flatten().map(|reply| reply.0.len()).sum();
-                        self.flows.on_response(now, in_flight, reply_bytes, view);
-                    }
-                    out.emit(Event::Done { tag: waiting.tag, result });
-                    self.timers.cancel(waiting.due_at, call.number);
-                    self.remove(now, call.number);
+                let Some(result) = waiting.complete(index, outcome) else { return };
+                if let Some(in_flight) = waiting.in_flight {
+                    let replies = result.as_deref().unwrap_or_default();
+                    let reply_bytes = replies.iter().map(|reply| reply.0.len()).sum();
+                    self.flows.on_response(now, in_flight, reply_bytes, view);
                 }
+
+                out.emit(Event::Done { tag: waiting.tag, result });
+                self.timers.cancel(waiting.due_at, call.number);
+                self.remove(now, call.number);
             }
-            // A random backoff keeps conflicting transactions from colliding again.
-            Answer::Outcome(..) | Answer::Again => {
-                let doublings = waiting.attempts.min(BACKOFF_DOUBLINGS_MAX);
-                let pause = view.config.settings.heartbeat / BACKOFF_DIVISOR * (1 << doublings);
-                if let Some(in_flight) = waiting.in_flight.take() {
-                    self.flows.on_response(now, in_flight, 0, view);
-                }
-                waiting.is_rejected = true;
-                self.retry_queues[waiting.queue()].join(call.number, &waiting.call);
-                let at = now + self.rng.span(pause / 4..pause);
-                self.advance_retry(at, call.number);
-            }
+            Answer::Outcome(..) | Answer::Again => self.retry_after_backoff(now, call.number, view),
         }
+    }
+
+    /// A random backoff keeps conflicting transactions from colliding again.
+    fn retry_after_backoff(&mut self, now: Time, number: u64, view: &View) {
+        let Some(waiting) = self.waiting.get_mut(number) else { return };
+        if let Some(in_flight) = waiting.in_flight.take() {
+            self.flows.on_response(now, in_flight, 0, view);
+        }
+        waiting.is_rejected = true;
+        self.retry_queues[waiting.queue()].join(number, &waiting.call);
+
+        let doublings = waiting.attempts.min(BACKOFF_DOUBLINGS_MAX);
+        let backoff_max = view.config.settings.heartbeat / BACKOFF_DIVISOR * (1 << doublings);
+        let retry_at = now + self.rng.span(backoff_max / 4..backoff_max);
+        self.advance_retry(retry_at, number);
     }
 
     /// Moves a call to the queue of those that need a stale lock.
@@ -291,7 +277,7 @@ impl Calls {
         }
     }
 
-    /// Moves the retry of a call that was asked to retry forward to this time.
+    /// If a leader has rejected the call, makes its retry due at this time, unless it is due earlier.
     fn advance_retry(&mut self, at: Time, number: u64) {
         let Some(waiting) = self.waiting.get_mut(number) else { return };
         if waiting.is_rejected && at < waiting.due_at {
@@ -319,7 +305,7 @@ impl Calls {
     }
 
     pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.start, self.next, &self.retry_queues).hash(&mut hasher);
+        (self.start, self.next_number, &self.retry_queues).hash(&mut hasher);
         for (number, PendingCall { call, attempts, outcomes, .. }) in self.waiting.iter() {
             (number, call, attempts, outcomes).hash(&mut hasher);
         }
@@ -361,6 +347,46 @@ fn needs_unavailable_shard(group: GroupId, request: &Request, view: &View) -> bo
 }
 
 impl PendingCall {
+    fn new(now: Time, tag: Tag, call: Call, timeout: Duration) -> Self {
+        let outcomes = match &call {
+            Call::Write(changes) if changes.len() > 1 => vec![None; changes.len()],
+            Call::Write(_) | Call::Read { .. } | Call::Edit(_) | Call::Refresh | Call::Export(..) => {
+                Vec::new()
+            }
+        };
+        let bytes = match &call {
+            Call::Read { key, query } => key.len() + query.len(),
+            Call::Write(changes) => changes.iter().map(Change::bytes).sum(),
+            Call::Edit(edit) => edit.len(),
+            Call::Refresh | Call::Export(..) => 0,
+        };
+
+        Self {
+            tag,
+            call,
+            attempts: 0,
+            in_flight: None,
+            is_rejected: false,
+            needs_stale_lock: false,
+            is_stalled: false,
+            bytes,
+            due_at: now,
+            expires_at: now + timeout,
+            outcomes,
+        }
+    }
+
+    /// The pause grows by a heartbeat with each attempt, up to half an election timeout.
+    fn next_attempt_at(&self, now: Time, is_unavailable: bool, settings: &Settings) -> Time {
+        let pause_max = settings.election_timeout / 2;
+        let pause = if is_unavailable {
+            pause_max
+        } else {
+            settings.heartbeat.saturating_mul(self.attempts.saturating_add(1)).min(pause_max)
+        };
+        self.expires_at.min(now + pause)
+    }
+
     /// Calls that need a stale lock have their own queue. They may retry until they time out, and other calls
     /// on their keys must not wait for that.
     fn queue(&self) -> usize {
@@ -385,24 +411,30 @@ impl PendingCall {
             Call::Write(_) => Kind::Write,
         };
 
-        if let Some(in_flight) = self.in_flight.as_mut().filter(|in_flight| in_flight.group == group) {
-            in_flight.kind = kind;
-            return flows.should_resend(now, in_flight, self.bytes, view);
+        match &mut self.in_flight {
+            Some(in_flight) if in_flight.group == group => {
+                in_flight.kind = kind;
+                flows.should_resend(now, in_flight, self.bytes, view)
+            }
+            _ => {
+                self.in_flight = Some(InFlight { group, kind, sent: Sent::at(now) });
+                true
+            }
         }
-        self.in_flight = Some(InFlight { group, kind, sent: Sent::at(now) });
-        true
     }
 
     /// Builds the request for the next attempt. It looks up the shards each time, since ranges split. Returns
     /// `None` while this node has no table.
     fn request(&self, number: u64, oldest: CallId, table: &Table) -> Option<(GroupId, Request)> {
-        table.layout?;
+        table.layout?; // the cluster is not bootstrapped yet
+
         let call = CallId { number, ..oldest };
         let share = |changes| Share { call, oldest: oldest.number, attempt: self.attempts, changes };
         let read = |key, query| Request::Read(Read { call, key, query });
+
         Some(match self.call.clone() {
             Call::Read { key, query } => (table.part_of(&key)?, read(key, query)),
-            Call::Export(part, step) => (part, Request::Export(Export { call, step })),
+            Call::Export(group, step) => (group, Request::Export(Export { call, step })),
             Call::Refresh => (DIRECTORY, read(SmallBytes::default(), SmallBytes::default())),
             Call::Edit(edit) => {
                 let change = Change { index: 0, key: SmallBytes::default(), encoded: edit.into() };
@@ -413,11 +445,12 @@ impl PendingCall {
                 if changes.iter().skip(1).all(|change| table.part_of(&change.key) == Some(first)) {
                     return Some((first, Request::Write(share(changes))));
                 }
-                let mut parts = BTreeMap::<_, Vec<_>>::new();
+
+                let mut by_shard = BTreeMap::<_, Vec<_>>::new();
                 for change in changes {
-                    parts.entry(table.part_of(&change.key)?).or_default().push(change);
+                    by_shard.entry(table.part_of(&change.key)?).or_default().push(change);
                 }
-                let shares = parts.into_iter().map(|(shard, changes)| (shard, share(changes))).collect();
+                let shares = by_shard.into_iter().map(|(group, changes)| (group, share(changes))).collect();
                 (first, Request::Transact(shares))
             }
         })
@@ -442,6 +475,7 @@ impl PendingCall {
         if self.outcomes.is_empty() {
             return (index == 0).then(|| outcome.map(|reply| vec![Reply(reply)]));
         }
+
         *self.outcomes.get_mut(index)? = Some(outcome);
         let is_complete = self.outcomes.iter().all(Option::is_some);
         is_complete.then(|| self.outcomes.drain(..).flatten().map(|outcome| outcome.map(Reply)).collect())
@@ -450,9 +484,7 @@ impl PendingCall {
     /// Fails the call. A write that was sent may still be applied.
     fn give_up(&self, without_effect: Error, out: &mut OutboxOf<Node>) {
         let may_apply = self.attempts > 0 && matches!(self.call, Call::Write(_) | Call::Edit(_));
-        out.emit(Event::Done {
-            tag: self.tag,
-            result: Err(if may_apply { Error::Unknown } else { without_effect }),
-        });
+        let error = if may_apply { Error::Unknown } else { without_effect };
+        out.emit(Event::Done { tag: self.tag, result: Err(error) });
     }
 }

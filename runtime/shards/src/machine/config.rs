@@ -25,6 +25,7 @@ pub struct Config {
     pub nodes: BTreeMap<NodeId, String>,
     /// The layout of the cluster, timeouts and limits.
     pub settings: Settings,
+    /// Creates the empty state of a shard.
     pub(crate) empty: fn() -> Box<dyn State>,
 }
 
@@ -61,11 +62,18 @@ impl Config {
         if self.nodes.keys().chain([&self.id]).any(|node| node.0 > Member::NODE_MAX) {
             return Err(RecoverError::Config("the highest id of a node is 4294967295"));
         }
-        (self.empty)().snapshot().map_err(|why| RecoverError::State(why.to_string()))?;
-        self.settings.violated_rule().map_or(Ok(()), |rule| Err(RecoverError::Config(rule)))
+
+        let mut empty_state = (self.empty)();
+        empty_state.snapshot().map_err(|why| RecoverError::State(why.to_string()))?;
+
+        match self.settings.violated_rule() {
+            Some(rule) => Err(RecoverError::Config(rule)),
+            None => Ok(()),
+        }
     }
 
-    /// The size limits are not configurable, so that every node accepts what any other has written.
+    /// The Raft configuration of a replica. The size limits are not configurable, so that every node accepts
+    /// what any other has written.
     pub(super) fn raft(
         &self,
         member: Member,

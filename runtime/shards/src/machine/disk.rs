@@ -12,7 +12,8 @@ const SLOW_AFTER: u32 = 2;
 /// For how many election timeouts no sync must be slow before the node leads again.
 const RECOVERED_AFTER: u32 = 5;
 
-/// Times one record after the other. A sync is slow if it takes more than half an election timeout.
+/// Measures the sync latency of one record at a time. A sync is slow if it takes more than half an
+/// election timeout.
 #[derive(Clone, Default)]
 pub(super) struct Disk {
     /// The record that is being timed, and when it was issued.
@@ -25,16 +26,25 @@ pub(super) struct Disk {
 
 impl Disk {
     pub(super) fn on_issued(&mut self, now: Time, ticket: Option<Ticket>) {
-        self.sample = self.sample.or(ticket.map(|ticket| (ticket, now)));
+        if self.sample.is_none() {
+            self.sample = ticket.map(|ticket| (ticket, now));
+        }
     }
 
     pub(super) fn on_persisted(&mut self, now: Time, ticket: Ticket, election_timeout: Duration) {
         let was_slow = self.is_slow(now, election_timeout);
-        let Some((_, issued_at)) = self.sample.take_if(|(sample, _)| *sample <= ticket) else { return };
+        let Some((sampled, issued_at)) = self.sample else { return };
+        if ticket < sampled {
+            return;
+        }
+        self.sample = None;
+
         let took = now.since(issued_at);
         if took > election_timeout / 2 {
             self.slow_for = self.slow_for.saturating_add(took);
-            self.slow_at = was_slow.then_some(now);
+            if was_slow {
+                self.slow_at = Some(now);
+            }
         } else {
             // Only a fast sync shows a recovery. An idle disk may be as slow as before.
             self.slow_for = Duration::ZERO;
@@ -45,11 +55,14 @@ impl Disk {
     }
 
     pub(super) fn is_slow(&self, now: Time, election_timeout: Duration) -> bool {
-        let pending = self.sample.map(|(_, issued_at)| now.since(issued_at));
-        let is_lasting = |pending: Duration| {
-            pending > election_timeout / 2
-                && self.slow_for.saturating_add(pending) >= election_timeout * SLOW_AFTER
-        };
-        self.slow_at.is_some() || pending.is_some_and(is_lasting)
+        if self.slow_at.is_some() {
+            return true;
+        }
+
+        // The sync in progress counts too, since it may never end.
+        let Some((_, issued_at)) = self.sample else { return false };
+        let pending = now.since(issued_at);
+        pending > election_timeout / 2
+            && self.slow_for.saturating_add(pending) >= election_timeout * SLOW_AFTER
     }
 }

@@ -63,11 +63,20 @@ enum Data {
 impl Exports {
     /// Finds or starts the backup of a session. Returns `None` if a later backup has replaced it.
     fn backup(&mut self, now: Time, session: CallId, pause: Duration) -> Option<&mut Backup> {
-        let new = Backup { session, paused_until: Some(now + pause), used_at: now, copies: BTreeMap::new() };
         if self.backups.get(&session.node).is_none_or(|known| known.session < session) {
+            let new =
+                Backup { session, paused_until: Some(now + pause), used_at: now, copies: BTreeMap::new() };
             self.backups.insert(session.node, new);
         }
-        let backup = self.backups.get_mut(&session.node).filter(|known| known.session == session)?;
+        self.use_backup(now, session)
+    }
+
+    /// Finds the backup of a session, and postpones its expiry.
+    fn use_backup(&mut self, now: Time, session: CallId) -> Option<&mut Backup> {
+        let backup = self.backups.get_mut(&session.node)?;
+        if backup.session != session {
+            return None;
+        }
         backup.used_at = now;
         Some(backup)
     }
@@ -75,13 +84,13 @@ impl Exports {
     fn perform(
         &mut self,
         now: Time,
-        part: GroupId,
+        shard: GroupId,
         session: CallId,
         action: Action,
         bytes_max: usize,
     ) -> Outcome {
         match action {
-            Action::Fetch { offset } => return self.fetch(now, part, session, offset, bytes_max),
+            Action::Fetch { offset } => return self.fetch(now, shard, session, offset, bytes_max),
             Action::EndRead => {
                 self.reads.remove(&session);
             }
@@ -98,18 +107,14 @@ impl Exports {
         Ok(Bytes::new().into())
     }
 
-    fn fetch(&mut self, now: Time, part: GroupId, session: CallId, offset: usize, max: usize) -> Outcome {
+    fn fetch(&mut self, now: Time, shard: GroupId, session: CallId, offset: usize, max: usize) -> Outcome {
         let copy = if let Some(read) = self.reads.get_mut(&session) {
             read.used_at = now;
             Some(&mut read.copy)
         } else {
-            self.backups.get_mut(&session.node).filter(|backup| backup.session == session).and_then(
-                |backup| {
-                    backup.used_at = now;
-                    backup.copies.get_mut(&part)
-                },
-            )
+            self.use_backup(now, session).and_then(|backup| backup.copies.get_mut(&shard))
         };
+
         let chunk = copy.map(|copy| copy.chunk(offset, max)).transpose()?;
         Ok(encode(&chunk).into())
     }
@@ -130,6 +135,7 @@ impl ShardCopy {
                 (HASHING.key(&bytes).get(), bytes)
             }
         };
+
         let end = all.len().min(offset.saturating_add(bytes_max));
         let bytes = all.slice(offset.min(end)..end);
         let is_last = end == all.len();
@@ -139,29 +145,36 @@ impl ShardCopy {
 }
 
 impl Node {
-    /// Whether a request is not for the leader of its group: it is for the holder of a copy, or a write that
-    /// is dropped during a pause. Its caller retransmits such a write.
-    pub(super) fn intercept(&mut self, part: GroupId, request: &Request, out: &mut OutboxOf<Self>) -> bool {
+    /// Takes a request that must not go to the leader of its group, and returns whether it did. A request for
+    /// the holder of a copy is served or forwarded. During a pause, a write is dropped, and its caller
+    /// retransmits it.
+    pub(super) fn intercept(&mut self, shard: GroupId, request: &Request, out: &mut OutboxOf<Self>) -> bool {
         let now = self.clock.latest();
         let &Request::Export(Export { call, step: Step::Holder { node, session, action } }) = request else {
-            let pauses = |backup: &Backup| backup.is_paused(now) && self.view.reaches(backup.session.node);
-            let is_write = matches!(request, Request::Write(_) | Request::Transact(_)) && part != DIRECTORY;
-            return is_write && self.exports.backups.values().any(pauses);
+            let is_write = matches!(request, Request::Write(_) | Request::Transact(_)) && shard != DIRECTORY;
+            return is_write && self.are_writes_paused(now);
         };
+
         if node == self.id {
             let outcome =
-                self.exports.perform(now, part, session, action, self.view.config.settings.piece_bytes);
+                self.exports.perform(now, shard, session, action, self.view.config.settings.piece_bytes);
             self.reply(call, Answer::Outcome(0, outcome), out);
         } else {
-            self.peers.send(node, Item::Request { group: part, hops: 1, request: request.clone() }, out);
+            self.peers.send(node, Item::Request { group: shard, hops: 1, request: request.clone() }, out);
         }
         true
     }
 
+    /// The pause of a backup holds only while the node that takes the backup is reachable.
+    fn are_writes_paused(&self, now: Time) -> bool {
+        let mut backups = self.exports.backups.values();
+        backups.any(|backup| backup.is_paused(now) && self.view.reaches(backup.session.node))
+    }
+
     /// Answers a query, after a quorum has confirmed that this node leads the shard.
-    pub(super) fn on_export(&mut self, part: GroupId, export: &Export, out: &mut OutboxOf<Self>) {
+    pub(super) fn on_export(&mut self, shard: GroupId, export: &Export, out: &mut OutboxOf<Self>) {
         let Step::Leader(query) = export.step else { return };
-        let answer = match self.describe(part, export.call, query) {
+        let answer = match self.describe(shard, export.call, query) {
             Some(description) => Answer::Outcome(0, Ok(encode(&description).into())),
             None => Answer::Again,
         };
@@ -169,25 +182,26 @@ impl Node {
     }
 
     /// Describes a shard, and copies it if the query asks for that. Returns `None` if the caller must retry.
-    fn describe(&mut self, part: GroupId, call: CallId, query: Query) -> Option<Description> {
+    fn describe(&mut self, shard: GroupId, call: CallId, query: Query) -> Option<Description> {
         let now = self.clock.latest();
         let table = &self.view.table;
-        let group = self.groups.get(&part)?;
+        let group = self.groups.get(&shard)?;
         let applied = group.applied.0;
         let end = group.replicated.range.end().cloned();
         let next = match table.layout? {
-            Layout::Hash(parts) => (part < parts).then(|| part + 1),
+            Layout::Hash(shards) => (shard < shards).then(|| shard + 1),
             Layout::Ranges => end.as_ref().and_then(|end| table.ranges.get(end).copied()),
         };
 
         // Until a split is complete, some keys are in neither of its two shards, or in both.
-        let is_splitting = (end.is_some() && next.is_none()) || table.parts.get(&part)?.source.is_some();
+        let is_splitting = (end.is_some() && next.is_none()) || table.parts.get(&shard)?.source.is_some();
         let has_locks = !group.replicated.locks.is_empty();
         let leader = self.id;
         let bytes = group.bytes();
         let mut description =
             Description { call, leader, applied, bytes, has_locks, end, next, is_paused: false };
         let copy = || ShardCopy { applied, data: Data::State(group.replicated.state.clone()) };
+
         match query {
             Query::Status => {}
             _ if is_splitting => return None,
@@ -215,9 +229,10 @@ impl Node {
                 if has_locks {
                     return None;
                 }
-                if at == Some(applied) && backup.copies.get(&part).is_none_or(|copy| copy.applied != applied)
-                {
-                    backup.copies.insert(part, copy());
+
+                let has_current_copy = backup.copies.get(&shard).is_some_and(|copy| copy.applied == applied);
+                if at == Some(applied) && !has_current_copy {
+                    backup.copies.insert(shard, copy());
                 }
                 description.is_paused = backup.is_paused(now);
             }

@@ -9,6 +9,9 @@ use crate::{
     request::{Answer, Request},
 };
 
+/// An upper bound of what an [`Item::Group`] adds to its Raft message, in bytes.
+const GROUP_OVERHEAD_BYTES: usize = 32;
+
 /// A message between nodes: a heartbeat, or a batch of messages from all groups of the sender.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub struct Message(pub(super) Body);
@@ -34,7 +37,8 @@ pub(super) struct Heartbeat {
     pub(super) links: BTreeSet<NodeId>,
     /// The oldest request that may be pending on the sender.
     pub(super) oldest: Option<CallId>,
-    /// Which of the sender and its links should lead nothing, because they are about to stop.
+    /// The nodes that should lead no group, because they are about to stop or have a slow disk. Only the
+    /// sender and its `links` can be among them.
     pub(super) stopping: BTreeSet<NodeId>,
 }
 
@@ -60,7 +64,7 @@ impl Item {
     /// An upper bound of the encoded size, in bytes.
     pub(super) fn bytes_bound(&self) -> usize {
         if let Self::Group { message: group::Message::Raft(message), .. } = self {
-            return message.bytes_bound() + 32;
+            return message.bytes_bound() + GROUP_OVERHEAD_BYTES;
         }
         postcard::serialize_with_flavor(self, postcard::ser_flavors::Size::default()).unwrap_or(0)
     }

@@ -65,16 +65,25 @@ impl Peers {
     }
 
     pub(super) fn health(&self) -> Health {
-        let linked = self.links().flat_map(|(node, heartbeat)| heartbeat.links.iter().copied().chain([node]));
-        let stopping = self.links().flat_map(|(_, heartbeat)| heartbeat.stopping.iter().copied());
-        Health {
-            reachable: linked.chain([self.own]).collect(),
-            stopping: stopping.chain((self.is_stopping || self.has_slow_disk).then_some(self.own)).collect(),
-            restarted: self.restarted.keys().copied().collect(),
+        let mut reachable = BTreeSet::from([self.own]);
+        let mut stopping = BTreeSet::new();
+        for (node, heartbeat) in self.links() {
+            reachable.insert(node);
+            reachable.extend(&heartbeat.links);
+            stopping.extend(&heartbeat.stopping);
         }
+        if self.avoids_leading() {
+            stopping.insert(self.own);
+        }
+
+        Health { reachable, stopping, restarted: self.restarted.keys().copied().collect() }
     }
 
-    /// The nodes to which messages travel in both directions.
+    const fn avoids_leading(&self) -> bool {
+        self.is_stopping || self.has_slow_disk
+    }
+
+    /// The nodes to which messages travel in both directions, with their latest heartbeats.
     fn links(&self) -> impl Iterator<Item = (NodeId, &Heartbeat)> {
         let received = self.received.iter().map(|(node, received)| (*node, &received.heartbeat));
         received.filter(|(_, heartbeat)| heartbeat.hears.contains(&self.own))
@@ -93,7 +102,7 @@ impl Peers {
             return;
         }
 
-        // A node names no request until its start is on disk.
+        // A heartbeat has no start number until the start is on disk, so its absence also shows a restart.
         let start = heartbeat.oldest.map(|call| call.start);
         if self.starts.get(&from).is_some_and(|known| start.is_none_or(|start| start > *known)) {
             self.note_restart(now, from);
@@ -142,13 +151,21 @@ impl Peers {
         let links = self.links().map(|(node, _)| node).collect();
 
         // Only a node's report about itself is relayed, so that it ends when that node restarts.
-        let stopping =
-            self.links().filter(|(node, heartbeat)| heartbeat.stopping.contains(node)).map(|(node, _)| node);
-        let stopping = stopping.chain((self.is_stopping || self.has_slow_disk).then_some(self.own)).collect();
-        let heartbeat = Heartbeat { hears, links, oldest, stopping };
+        let mut stopping = BTreeSet::new();
+        for (node, heartbeat) in self.links() {
+            if heartbeat.stopping.contains(&node) {
+                stopping.insert(node);
+            }
+        }
+        if self.avoids_leading() {
+            stopping.insert(self.own);
+        }
 
-        for to in known.union(&heartbeat.hears).filter(|to| **to != self.own) {
-            out.send(*to, Message(Body::Heartbeat(heartbeat.clone())));
+        let heartbeat = Heartbeat { hears, links, oldest, stopping };
+        for &to in known.union(&heartbeat.hears) {
+            if to != self.own {
+                out.send(to, Message(Body::Heartbeat(heartbeat.clone())));
+            }
         }
     }
 
@@ -162,8 +179,8 @@ impl Peers {
     }
 
     pub(super) fn flush(&mut self, out: &mut OutboxOf<Node>) {
-        // An old log may name an earlier replica on this node.
         for (to, Batch { items, .. }) in mem::take(&mut self.unsent) {
+            // An old log may name an earlier replica on this node. Messages to it are dropped.
             if to == self.own {
                 continue;
             }
@@ -171,6 +188,7 @@ impl Peers {
         }
     }
 
+    /// The destination itself, or a relay if the direct link is broken.
     fn next_hop(&self, to: NodeId) -> NodeId {
         if self.received.get(&to).is_some_and(|received| received.heartbeat.hears.contains(&self.own)) {
             return to;

@@ -17,15 +17,18 @@ use crate::{
 };
 
 impl Node {
+    /// If the directory's replica has a new table, adopts it, and creates and deletes replicas accordingly.
     pub(super) fn follow_directory(&mut self, out: &mut OutboxOf<Self>) {
-        let table = self.groups.get(&DIRECTORY).and_then(Group::table);
-        let Some(table) = table.filter(|table| table.version > self.view.table.version).cloned() else {
+        let Some(table) = self.groups.get(&DIRECTORY).and_then(Group::table) else { return };
+        if table.version <= self.view.table.version {
             return;
-        };
+        }
+
+        let table = Arc::clone(table);
         let old = Arc::clone(&self.view.table);
         self.update_view(Arc::clone(&table), self.view.health.clone(), out);
-        for (group, part) in table.parts.changed_since(&old.parts) {
-            self.place(*group, part, out);
+        for (group, placement) in table.parts.changed_since(&old.parts) {
+            self.apply_placement(*group, placement, out);
         }
     }
 
@@ -45,10 +48,10 @@ impl Node {
 
     /// After a restart, the table can be older than the replicas. It must neither delete a replica that it
     /// does not list yet, nor recreate a deleted one.
-    fn place(&mut self, group: GroupId, part: &Placement, out: &mut OutboxOf<Self>) {
-        let wanted = part.replica_on(self.id).map(|replica| replica.generation);
+    fn apply_placement(&mut self, group: GroupId, placement: &Placement, out: &mut OutboxOf<Self>) {
+        let wanted = placement.replica_on(self.id).map(|replica| replica.generation);
         if let Some(generation) = self.groups.get(&group).map(|replica| replica.member.generation) {
-            if wanted == Some(generation) || part.generation < generation {
+            if wanted == Some(generation) || placement.generation < generation {
                 return;
             }
             self.groups.remove(&group);
@@ -56,12 +59,15 @@ impl Node {
             out.note(Record(Stored::Deleted { group, generation }));
         }
 
-        if let Some(generation) = wanted.filter(|wanted| self.deleted.get(&group) < Some(wanted)) {
-            self.create(group, generation, part.founders.clone(), out);
+        let Some(generation) = wanted else { return };
+        let was_deleted = self.deleted.get(&group).is_some_and(|deleted| *deleted >= generation);
+        if !was_deleted {
+            self.create(group, generation, placement.founders.clone(), out);
         }
     }
 
-    /// `Created` needs no ticket: it reaches the disk before any later record of the replica.
+    /// Creates an empty replica. Its `Created` record needs no ticket, because it reaches the disk before any
+    /// later record of the replica.
     pub(super) fn create(
         &mut self,
         group: GroupId,
@@ -75,6 +81,7 @@ impl Node {
         }
     }
 
+    /// Starts a replica from its log.
     pub(super) fn open(
         &mut self,
         group: GroupId,

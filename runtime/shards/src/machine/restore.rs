@@ -11,13 +11,13 @@ use crate::{
     Backup, BackupError, Layout, Part, Settings,
     backup::Shard,
     directory::{Directory, Table},
-    id::{DIRECTORY, GroupId},
+    id::{DIRECTORY, FIRST_SHARD, GroupId},
     replicated_state::ReplicatedState,
     state::{State, encode},
 };
 
 /// The entry that the snapshots stand for.
-const FIRST: LogId = LogId { term: Term(1), index: Index(1) };
+const SNAPSHOT_ENTRY: LogId = LogId { term: Term(1), index: Index(1) };
 
 /// Restores a backup for your own driver, as [`Shards::start_from`](crate::Shards::start_from) does.
 ///
@@ -42,33 +42,35 @@ pub fn restore<S: Part>(
 
     let parts = backup.unread_parts().ok_or(BackupError::PartlyRead)?;
     let mut table = initial_table(backup.layout(), parts, config);
-    let mut write_group = |group, founders, state, end| {
-        let records = records(group, founders, state, end, config).map_err(BackupError::state::<S>(group))?;
-        records.into_iter().map(Record).try_for_each(&mut write).map_err(BackupError::Write)
+    let mut write_group = |group, founders, state: Box<dyn State>, end| {
+        let records = initial_records(group, founders, state, end, config);
+        for record in records.map_err(BackupError::state::<S>(group))? {
+            write(Record(record)).map_err(BackupError::Write)?;
+        }
+        Ok::<(), BackupError>(())
     };
+
     while let Some(Shard { id, state, end }) = backup.next_shard::<S>()? {
+        // The next shard starts where this one ends.
         if let Some(end) = &end {
             Arc::make_mut(&mut table.ranges).insert(end.clone(), id + 1);
         }
-        if let Some(placement) =
-            table.parts.get(&id).filter(|placement| placement.replica_on(config.id).is_some())
-        {
-            write_group(id, placement.founders.clone(), Box::new(state) as Box<dyn State>, end)?;
+
+        let Some(placement) = table.parts.get(&id) else { continue };
+        if placement.replica_on(config.id).is_some() {
+            write_group(id, placement.founders.clone(), Box::new(state), end)?;
         }
     }
 
     let fingerprint = encode(&(backup.digest(), &table)).to_vec();
-    write_group(
-        DIRECTORY,
-        config.nodes.keys().copied().collect(),
-        Box::new(Directory(Arc::new(table))),
-        None,
-    )?;
+    let all_nodes = config.nodes.keys().copied().collect();
+    write_group(DIRECTORY, all_nodes, Box::new(Directory(Arc::new(table))), None)?;
     Ok(fingerprint)
 }
 
-/// The directory of a new cluster with this many shards. Of the ranges it has only the first.
+/// The directory of a new cluster with this many shards. The caller must add all ranges but the first.
 fn initial_table(layout: Layout, parts: u32, config: &Config) -> Table {
+    // Only a hash layout bootstraps more than one shard. The real layout replaces it below.
     let settings = Settings { layout: Layout::Hash(parts), ..config.settings.clone() };
     let mut directory = Directory::default();
     if let Some(bootstrap) = directory.0.plan(&settings, &config.nodes) {
@@ -78,12 +80,13 @@ fn initial_table(layout: Layout, parts: u32, config: &Config) -> Table {
     let mut table = Arc::unwrap_or_clone(directory.0);
     table.layout = Some(layout);
     if layout == Layout::Ranges {
-        Arc::make_mut(&mut table.ranges).insert(Bytes::new(), 1);
+        Arc::make_mut(&mut table.ranges).insert(Bytes::new(), FIRST_SHARD);
     }
     table
 }
 
-fn records(
+/// The records of a replica whose log consists of a snapshot of this state.
+fn initial_records(
     group: GroupId,
     founders: Vec<super::NodeId>,
     state: Box<dyn State>,
@@ -95,12 +98,13 @@ fn records(
     let snapshot = replicated.snapshot()?;
     let chunks =
         snapshot.chunks(config.settings.piece_bytes).map(|chunk| snapshot.slice_ref(chunk)).collect();
-    let vote = quorate_raft::Record::Vote { term: FIRST.term, vote: None };
-    let log = [vote]
-        .into_iter()
-        .chain(snapshot_records(FIRST, chunks))
-        .map(move |record| Stored::Raft(group, record));
-    Ok([Stored::Created { group, generation: 0, founders }].into_iter().chain(log).collect())
+
+    let vote = quorate_raft::Record::Vote { term: SNAPSHOT_ENTRY.term, vote: None };
+    let mut records = vec![Stored::Created { group, generation: 0, founders }, Stored::Raft(group, vote)];
+    for record in snapshot_records(SNAPSHOT_ENTRY, chunks) {
+        records.push(Stored::Raft(group, record));
+    }
+    Ok(records)
 }
 
 impl Image {

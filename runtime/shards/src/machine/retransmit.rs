@@ -18,13 +18,14 @@ const UNPACED_BYTES_MAX: usize = 8 << 10;
 /// An estimate of what a request and its response add to their payloads.
 const OVERHEAD_BYTES: usize = 32;
 
-/// Calls of different kinds overtake each other although none is lost.
+/// The kind of a call. Each kind has its own pacer, because calls of different kinds overtake each other
+/// even if none is lost.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
     Read,
     Write,
     Transaction,
-    /// It needs a stale lock or an unavailable shard.
+    /// The call needs a stale lock or an unavailable shard.
     Stalled,
 }
 

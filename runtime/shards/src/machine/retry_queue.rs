@@ -1,5 +1,5 @@
-//! Queues the transactions of one node that had a conflict by key, oldest first. If hundreds retried
-//! concurrently, they would mostly abort each other.
+//! After a conflict, the transactions of a node retry one at a time for each key, oldest first. If hundreds
+//! retried concurrently, they would mostly abort each other.
 
 use std::collections::BTreeSet;
 
@@ -19,6 +19,7 @@ impl RetryQueue {
         self.0.extend(keys(call).map(|key| (key.clone(), number)));
     }
 
+    /// Whether an older call is queued for one of this call's keys.
     pub(super) fn must_wait(&self, number: u64, call: &Call) -> bool {
         keys(call).any(|key| self.first(key).is_some_and(|first| first < number))
     }
@@ -34,6 +35,7 @@ impl RetryQueue {
         successors
     }
 
+    /// The oldest call that is queued for a key.
     fn first(&self, key: &SmallBytes) -> Option<u64> {
         self.0.range((key.clone(), 0)..=(key.clone(), u64::MAX)).next().map(|(_, number)| *number)
     }

@@ -22,7 +22,11 @@ impl Snapshots {
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
-        self.started_at.or((!self.queue.is_empty()).then_some(self.paused_until))
+        // After a snapshot, an immediate wake measures how long it took.
+        if self.started_at.is_some() {
+            return self.started_at;
+        }
+        if self.queue.is_empty() { None } else { Some(self.paused_until) }
     }
 
     /// The group that takes its snapshot in this wake. The pause after a snapshot is as long as the snapshot

@@ -62,14 +62,14 @@ impl Node {
     /// This node's view of its cluster. Takes time proportional to the number of shards.
     pub fn status(&self) -> Status {
         let table = &self.view.table;
-        let first_keys: BTreeMap<_, _> = table.ranges.iter().map(|(first, part)| (part, first)).collect();
-        let parts = table.parts.iter().map(|(id, part)| {
+        let first_keys: BTreeMap<_, _> = table.ranges.iter().map(|(first, id)| (id, first)).collect();
+        let shards = table.parts.iter().map(|(id, placement)| {
             let replica = self.groups.get(id);
             PartStatus {
                 id: *id,
                 first: first_keys.get(id).map(|first| first.to_vec()),
-                nodes: part.nodes().map(|node| node.0).collect(),
-                is_moving: part.outgoing.is_some(),
+                nodes: placement.nodes().map(|node| node.0).collect(),
+                is_moving: placement.outgoing.is_some(),
                 leader: replica.and_then(Group::leader_node).map(|node| node.0),
                 applied: replica.map(|replica| replica.applied.0),
                 bytes: replica.map(Group::bytes),
@@ -77,18 +77,15 @@ impl Node {
                 has_locks: replica.is_some_and(|replica| !replica.replicated.locks.is_empty()),
             }
         });
+        let unreachable = table.nodes.keys().filter(|node| !self.view.reaches(**node));
+
         Status {
             layout: table.layout,
             nodes: table.nodes.keys().map(|node| node.0).collect(),
-            unreachable: table
-                .nodes
-                .keys()
-                .filter(|node| !self.view.reaches(**node))
-                .map(|node| node.0)
-                .collect(),
-            parts: parts.collect(),
+            unreachable: unreachable.map(|node| node.0).collect(),
+            parts: shards.collect(),
             is_settled: self.is_settled(),
-            pending: table.pending(&Vec::from_iter(self.expected()), &|node| self.view.reaches(node)),
+            pending: table.pending(&Vec::from_iter(self.known_members()), &|node| self.view.reaches(node)),
             waiting: self.calls.len(),
         }
     }
@@ -120,7 +117,7 @@ impl Node {
     }
 
     /// The nodes in the directory, or those in the configuration while the directory is empty.
-    pub(crate) fn expected(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn known_members(&self) -> BTreeSet<NodeId> {
         if self.view.table.nodes.is_empty() {
             self.view.config.nodes.keys().copied().collect()
         } else {

@@ -12,6 +12,7 @@ pub(super) struct Throttle {
     now: Time,
     /// The node's time that corresponds to `now`.
     node_now: Time,
+    /// How many times slower than the node's clock this one runs.
     slowdown: u64,
 }
 
@@ -20,16 +21,19 @@ impl Throttle {
         Self { now, node_now: now, slowdown: 1 }
     }
 
+    /// Converts the node's time to the groups' time.
     pub(super) fn at(&self, node_now: Time) -> Time {
         let passed = node_now.as_nanos().saturating_sub(self.node_now.as_nanos());
         Time::from_nanos(self.now.as_nanos().saturating_add(passed / self.slowdown))
     }
 
+    /// Converts a deadline of the groups to the node's time.
     pub(super) fn on_node_clock(&self, at: Time) -> Time {
         let left = at.as_nanos().saturating_sub(self.now.as_nanos());
         Time::from_nanos(self.node_now.as_nanos().saturating_add(left.saturating_mul(self.slowdown)))
     }
 
+    /// Sets the speed for this number of groups that are awake.
     pub(super) fn adapt(&mut self, node_now: Time, awake: usize) {
         let slowdown = 1 + (awake / AWAKE_MAX) as u64;
         *self = Self { now: self.at(node_now), node_now, slowdown };

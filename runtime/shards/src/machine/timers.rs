@@ -33,7 +33,10 @@ impl Timers {
     }
 
     pub(super) fn pop_due(&mut self, now: Time) -> Option<u64> {
-        let (at, number) = self.first().filter(|(at, _)| *at <= now)?;
+        let (at, number) = self.first()?;
+        if now < at {
+            return None;
+        }
         self.cancel(at, number);
         Some(number)
     }

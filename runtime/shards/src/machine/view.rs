@@ -9,7 +9,7 @@ use quorate_machine::NodeId;
 
 use super::Config;
 use crate::{
-    directory::{Placement, Stage, Table},
+    directory::{Stage, Table},
     id::{DIRECTORY, GroupId},
 };
 
@@ -54,12 +54,20 @@ impl View {
     /// is not shown the moves of other shards.
     pub(super) fn affected_since(&self, old: &Self) -> Option<Vec<GroupId>> {
         let round = |view: &Self| view.table.version / EDITS_PER_BROADCAST;
-        let is_minor = self.table.continues_rebalancing(&old.table) && self.health == old.health;
-        (is_minor && round(self) == round(old)).then(|| {
-            let moved = self.table.parts.changed_since(&old.table.parts).map(|(id, _)| *id);
-            let led = self.substitutes.iter().filter(|(id, node)| old.substitutes.get(id) != Some(node));
-            moved.chain(led.map(|(id, _)| *id)).chain([DIRECTORY]).collect()
-        })
+        let only_shards_moved = self.table.continues_rebalancing(&old.table) && self.health == old.health;
+        if !only_shards_moved || round(self) != round(old) {
+            return None;
+        }
+
+        let mut affected: Vec<_> =
+            self.table.parts.changed_since(&old.table.parts).map(|(id, _)| *id).collect();
+        for (id, leader) in &self.substitutes {
+            if old.substitutes.get(id) != Some(leader) {
+                affected.push(*id);
+            }
+        }
+        affected.push(DIRECTORY);
+        Some(affected)
     }
 
     pub(crate) fn reaches(&self, node: NodeId) -> bool {
@@ -78,15 +86,18 @@ impl View {
         self.health.stopping.contains(&self.config.id)
     }
 
-    /// The preferred leader. A shard's is its first node, which the plan has balanced, if that is healthy.
-    /// Nodes that agree on the health of all nodes compute the same result without communication.
+    /// The preferred leader of a group. For a shard, that is the first node of its placement, if it is
+    /// healthy. Nodes that agree on the health of all nodes compute the same result without communication.
     pub(crate) fn leader_of(&self, group: GroupId) -> Option<NodeId> {
         if group == DIRECTORY {
             let candidates = self.table.nodes_in(Stage::Active).filter(|node| self.health.can_lead(*node));
             return candidates.min_by_key(|node| self.has_restarted(*node));
         }
-        let first = self.table.parts.get(&group)?.nodes().next().filter(|node| self.is_healthy(*node));
-        first.or_else(|| self.substitutes.get(&group).copied())
+
+        match self.table.parts.get(&group)?.nodes().next() {
+            Some(first) if self.is_healthy(first) => Some(first),
+            _ => self.substitutes.get(&group).copied(),
+        }
     }
 }
 
@@ -96,20 +107,24 @@ fn substitutes(table: &Table, health: &Health) -> BTreeMap<GroupId, NodeId> {
         return BTreeMap::new();
     }
 
-    let mut counts = BTreeMap::<NodeId, usize>::new();
-    let mut orphans = Vec::new();
-    for (id, part) in table.parts.iter() {
-        match part.nodes().next().filter(|node| health.is_healthy(*node)) {
-            Some(first) => *counts.entry(first).or_default() += 1,
-            None => orphans.push((*id, part)),
+    let mut shards_led = BTreeMap::<NodeId, usize>::new();
+    let mut leaderless = Vec::new();
+    for (id, placement) in table.parts.iter() {
+        match placement.nodes().next() {
+            Some(first) if health.is_healthy(first) => *shards_led.entry(first).or_default() += 1,
+            _ => leaderless.push((*id, placement)),
         }
     }
 
-    let assign = |(id, part): (GroupId, &Placement)| {
-        let candidates = part.nodes().filter(|node| health.can_lead(*node));
-        let node = candidates.min_by_key(|node| (!health.is_healthy(*node), counts.get(node).copied()))?;
-        *counts.entry(node).or_default() += 1;
-        Some((id, node))
-    };
-    orphans.into_iter().filter_map(assign).collect()
+    let mut substitutes = BTreeMap::new();
+    for (id, placement) in leaderless {
+        // A node that has restarted recently is the last choice.
+        let cost = |node: &NodeId| (!health.is_healthy(*node), shards_led.get(node).copied().unwrap_or(0));
+        let candidates = placement.nodes().filter(|node| health.can_lead(*node));
+        if let Some(node) = candidates.min_by_key(cost) {
+            *shards_led.entry(node).or_default() += 1;
+            substitutes.insert(id, node);
+        }
+    }
+    substitutes
 }

@@ -10,6 +10,7 @@ use crate::{request::Share, small_bytes::SmallBytes};
 /// The transactions that have passed their check in a shard and have not ended there.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Locks {
+    /// The changes that each transaction makes in this shard.
     shares: BTreeMap<Txn, Share>,
     /// The holder of each locked key.
     keys: BTreeMap<SmallBytes, Txn>,
@@ -33,6 +34,7 @@ impl Locks {
         self.keys.range::<[u8], _>((Bound::Included(key), Bound::Unbounded)).map(|(_, txn)| *txn)
     }
 
+    /// Whether this key or a later one is locked.
     pub(crate) fn has_any_from(&self, key: &[u8]) -> bool {
         self.keys.last_key_value().is_some_and(|(last, _)| **last >= *key)
     }
@@ -55,8 +57,9 @@ impl Locks {
         for key in share.keys() {
             self.keys.remove(key);
         }
+
         if self.is_empty() {
-            *self = Self::default(); // an emptied map keeps a kilobyte
+            *self = Self::default(); // frees the kilobyte that an emptied `BTreeMap` keeps
         }
         Some(share)
     }

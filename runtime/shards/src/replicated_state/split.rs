@@ -1,6 +1,11 @@
 //! Range splits. The new shard starts as an empty group. Once it has a leader, the old shard sets the keys
 //! aside, and the new one loads them through its own log. So a majority of one of the two groups has them at
 //! all times, despite moves and crashes.
+//!
+//! 1. The old shard applies a *cut*: its range now ends at the split key.
+//! 2. Once no key beyond that end is locked, it moves those keys from its state to [`Outgoing`].
+//! 3. The new shard fetches them in chunks ([`Piece`]), and appends each to its log.
+//! 4. Once the directory shows that the split is complete, the old shard *releases* its copy.
 
 use std::collections::BTreeMap;
 
@@ -26,6 +31,7 @@ pub(crate) struct Range {
     outgoing: BTreeMap<GroupId, Outgoing>,
     /// In a new shard: the data that it has loaded so far.
     incoming: Incoming,
+    /// In a new shard: whether it has loaded all its data.
     is_loaded: bool,
 }
 
@@ -61,12 +67,16 @@ struct Handover {
 /// A request for the next chunk.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(crate) struct Fetch {
+    /// The new shard.
     pub(crate) new: GroupId,
+    /// Its first key.
     pub(crate) at: Bytes,
+    /// The hash and the length of its [`Incoming`] data.
     hash: u64,
     offset: usize,
 }
 
+/// A chunk of an encoded [`Handover`].
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(crate) struct Piece {
     /// The hash of all chunks together. Two replicas may encode the same state as different bytes, so the
@@ -99,8 +109,10 @@ impl Range {
 
     /// The next request of the shard `new`, whose first key is `at`. `None` once it has loaded everything.
     pub(crate) fn fetch(&self, new: GroupId, at: &Bytes) -> Option<Fetch> {
-        let Incoming { hash, bytes } = &self.incoming;
-        (!self.is_loaded).then(|| Fetch { new, at: at.clone(), hash: *hash, offset: bytes.len() })
+        if self.is_loaded {
+            return None;
+        }
+        Some(Fetch { new, at: at.clone(), hash: self.incoming.hash, offset: self.incoming.bytes.len() })
     }
 
     /// The requested chunk, or the first chunk if the earlier ones came from another encoding.
@@ -118,6 +130,7 @@ impl Range {
         !self.is_loaded && piece.offset == expected_offset
     }
 
+    /// Ends the range at `at`, and assigns the rest to the shard `new`. A duplicate has no effect.
     pub(super) fn begin_cut(&mut self, new: GroupId, at: Bytes) {
         if self.has(&at) {
             let end = self.end.replace(at);
@@ -148,6 +161,7 @@ impl ReplicatedState {
         Ok(())
     }
 
+    /// Adds a chunk to the incoming data. After the last one, the data becomes this shard's state.
     pub(super) fn load(&mut self, piece: &Piece, results: &mut Vec<Applied>) -> Result<(), Unreadable> {
         if !self.range.lacks(piece) {
             return Ok(());
@@ -157,6 +171,7 @@ impl ReplicatedState {
         *hash = piece.hash;
         bytes.truncate(piece.offset);
         bytes.extend_from_slice(&piece.bytes);
+
         if piece.is_last {
             let Handover { state, sessions, end } = decode(&std::mem::take(bytes))?;
             self.sessions = sessions;

@@ -14,6 +14,7 @@ use crate::{
     Backup, BackupError, Error, Part,
     backup::take::{Fetch, cancellable_backup},
     export::{Action, Description, Query, Step},
+    id::FIRST_SHARD,
     machine::{self, Command, Node, Reply},
     state::decode_state,
 };
@@ -66,6 +67,7 @@ impl<S: Part> Shards<S> {
         while let Some(chunk) = fetch.next(&mut |commands| self.call_all(commands)).await? {
             bytes.extend_from_slice(&chunk);
         }
+
         // If this fails, the copy expires.
         let _ = self.call(fetch.command(Action::EndRead), Error::Stopped).await;
         let state = decode_state(&bytes).map_err(|why| Error::NoReply(why.to_string()))?;
@@ -99,11 +101,14 @@ impl<S: Part> Shards<S> {
     /// [`BackupError`]. What was written is then incomplete, and [`Backup`] rejects it.
     pub async fn backup(&self, to: impl Write) -> Result<(), BackupError> {
         let _only_one = self.backups.lock().await;
-        let status = self.status_with(1).await.map_err(|source| BackupError::Node { part: 1, source })?;
+        let status = self.status_with_shard(FIRST_SHARD).await;
+        let status = status.map_err(|source| BackupError::Node { part: FIRST_SHARD, source })?;
+
         // No caller has tag 0, so the result is dropped. A node that has stopped cannot end its backup.
         let on_cancel = |command| _ = self.handle.answer(Tag(0), command);
         let execute = |commands| self.call_all(commands);
         let result = cancellable_backup(&self.cluster, random(), &status, execute, on_cancel, to).await;
+
         match &result {
             Ok(()) => tracing::info!(node = self.id, "backup written"),
             Err(error) => tracing::warn!(node = self.id, %error, "backup failed"),
@@ -126,24 +131,28 @@ impl<S: Part> Shards<S> {
     #[doc(alias = "restore")]
     #[allow(clippy::needless_pass_by_value, reason = "the same signature as `start`")]
     pub fn start_from(backup: Backup<impl Read>, config: Config) -> Result<Self, StartError> {
-        Self::start_after(&config, |config, machine| write_directory::<S>(backup, config, machine))
+        Self::start_after(&config, |config, machine| restore_data_directory::<S>(backup, config, machine))
     }
 
-    pub(super) async fn describe(&self, part: u32, query: Query) -> Result<Description, Error> {
-        let has_part = || self.handle.inspect(move |node, _| node.has_part(part));
-        if has_part().await != Ok(true) {
-            self.status_with(part).await?;
+    /// Sends a query to the leader of a shard, and returns its description of the shard.
+    pub(super) async fn describe(&self, shard: u32, query: Query) -> Result<Description, Error> {
+        let is_known = self.handle.inspect(move |node, _| node.has_part(shard)).await;
+        if is_known != Ok(true) {
+            self.status_with_shard(shard).await?;
         }
-        decode_single_reply(&self.call(Command::export(part, Step::Leader(query)), Error::Stopped).await?)
+
+        let replies = self.call(Command::export(shard, Step::Leader(query)), Error::Stopped).await?;
+        decode_single_reply(&replies)
     }
 
     /// Submits all commands before it waits for the first result.
     async fn call_all(&self, commands: Vec<Command>) -> Vec<Result<Vec<Reply>, Error>> {
         let mut calls = Vec::new();
-        let mut results = Vec::new();
         for command in commands {
             calls.push(self.submit(command).await);
         }
+
+        let mut results = Vec::new();
         for call in calls {
             results.push(call.await.unwrap_or(Err(Error::Stopped)));
         }
@@ -151,12 +160,15 @@ impl<S: Part> Shards<S> {
     }
 }
 
-fn write_directory<S: Part>(
+/// Writes the backup into a new data directory, as the first records of the node's write-ahead log.
+fn restore_data_directory<S: Part>(
     backup: Backup<impl Read>,
     config: &Config,
     machine: &machine::Config,
 ) -> Result<(), BackupError> {
-    backup.unread_parts().ok_or(BackupError::PartlyRead)?;
+    if backup.unread_parts().is_none() {
+        return Err(BackupError::PartlyRead);
+    }
     if config.is_joining || !restore::begin::<BackupError>(&config.data)? {
         return Err(BackupError::NotNew { path: config.data.clone() });
     }
@@ -167,14 +179,18 @@ fn write_directory<S: Part>(
     let recover = |image| Node::recover(machine.clone(), image, 0, Time::ZERO);
     let limits = quorate_journal::Limits::default();
     let (_, mut journal, _) = Journal::open::<Node, Postcard>(Arc::clone(&folder), limits, recover, |_| {})?;
+
     let mut tickets = (1..).map(Ticket);
     let write = |record| journal.persist::<_, Postcard>(tickets.next(), record).map_err(io::Error::other);
-    let restored = machine::restore::<S>(backup, machine, write);
+    let fingerprint = machine::restore::<S>(backup, machine, write);
 
     // The journal is finished even after an error, so that the directory is unlocked for the next attempt.
     let finished = journal.finish().map_err(io::Error::other);
-    begin_from(&folder, &founders, [&restored?[..]])?;
-    finished.and_then(|()| restore::finish(&folder))?;
+    let fingerprint = fingerprint?;
+    begin_from(&folder, &founders, [&fingerprint[..]])?;
+    finished?;
+
+    restore::finish(&folder)?;
     tracing::info!(node = config.id.0, "backup restored");
     Ok(())
 }

@@ -13,8 +13,8 @@ use crate::{
     machine::{Command, Event, Node, Reply},
 };
 
-/// How often to check the membership and the conditions that callers wait for. That is too slow for every
-/// turn of the loop.
+/// How often to check the membership and the conditions that callers wait for. These checks are too slow to
+/// run in every turn of the event loop.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Sending fails if the caller has dropped its future, which is not an error.
@@ -25,14 +25,17 @@ pub(super) struct Callers {
     id: u64,
     events: Events,
     pub(super) failures: Failures,
+    /// The callers that wait for the result of a command.
     waiting: BTreeMap<Tag, Caller>,
+    /// The callers that wait until a condition holds.
     watching: Vec<(Condition, Caller)>,
     last_tag: u64,
+    /// Keeps the host connected to the members.
     roster: Roster,
     /// The addresses that were last passed to the roster.
     members: BTreeMap<NodeId, Bytes>,
     next_poll_at: Time,
-    is_handing_over: bool,
+    is_transferring_leadership: bool,
     broken_sender: Option<oneshot::Sender<Broken>>,
 }
 
@@ -48,7 +51,7 @@ impl Callers {
             roster,
             members: BTreeMap::new(),
             next_poll_at: Time::default(),
-            is_handing_over: false,
+            is_transferring_leadership: false,
             broken_sender: Some(broken_sender),
         }
     }
@@ -65,16 +68,18 @@ impl Callers {
     }
 
     pub(super) const fn begin_leadership_transfer(&mut self) {
-        self.is_handing_over = true;
+        self.is_transferring_leadership = true;
     }
 
-    fn connect(&mut self, now: Time, node: &Node, commands: &mut Commands<Command>) {
+    /// Connects to the current members, and disconnects from former ones.
+    fn update_connections(&mut self, now: Time, node: &Node, commands: &mut Commands<Command>) {
         let listed = node.addresses().map(|(id, address)| (id, Bytes::from(address.to_owned())));
         let mut members: BTreeMap<_, _> = listed.collect();
+
         // A removed node stays connected until it has been notified, unless a member has taken its address.
         for (id, address) in &self.members {
-            if node.is_gone(*id) && !node.has_notified(*id) && !members.values().any(|taken| taken == address)
-            {
+            let awaits_notice = node.is_gone(*id) && !node.has_notified(*id);
+            if awaits_notice && !members.values().any(|taken| taken == address) {
                 members.insert(*id, address.clone());
             }
         }
@@ -94,9 +99,7 @@ impl Application for Callers {
     fn on_event(&mut self, _: Time, event: Event, _: &mut Commands<Command>) {
         match event {
             Event::Done { tag, result } => {
-                self.failures.timeouts +=
-                    u64::from(matches!(result, Err(Error::Unknown | Error::Unavailable)));
-                self.failures.busy += u64::from(matches!(result, Err(Error::Busy)));
+                self.failures.count(&result);
                 if let Some(caller) = self.waiting.remove(&tag) {
                     let _ = caller.send(result);
                 }
@@ -122,11 +125,11 @@ impl Application for Callers {
         }
 
         self.next_poll_at = now + POLL_INTERVAL;
-        self.connect(now, node, commands);
+        self.update_connections(now, node, commands);
         self.events.on_turn(now, self.id, node);
-        if self.is_handing_over {
+        if self.is_transferring_leadership {
             node.hand_over();
-            self.is_handing_over = !node.has_handed_over();
+            self.is_transferring_leadership = !node.has_handed_over();
         }
 
         for (condition, caller) in mem::take(&mut self.watching) {
@@ -141,6 +144,6 @@ impl Application for Callers {
     }
 
     fn has_pending(&self) -> bool {
-        !self.waiting.is_empty() || self.is_handing_over
+        !self.waiting.is_empty() || self.is_transferring_leadership
     }
 }

@@ -41,15 +41,24 @@ impl Config {
     ) -> Result<Self, StartError> {
         let data = data.into();
         let nodes = Vec::from_iter(nodes);
-        // The list follows the rules of a service with one group.
+
+        // The list has the same rules as that of `quorate-service`, which also provides the defaults.
         let quorate_service::Config { listen, host, .. } =
             quorate_service::Config::new(cluster, id, &data, nodes.iter().copied())?;
-        let nodes =
-            nodes.into_iter().filter_map(|(id, text)| Some((NodeId(id), text.parse().ok()?))).collect();
-        let cluster = cluster.to_owned();
-        let id = NodeId(id);
-        let settings = Settings::default();
-        Ok(Self { cluster, id, data, nodes, is_joining: false, certificates: None, listen, settings, host })
+        // That has validated the addresses, so none is skipped here.
+        let nodes = nodes.into_iter().filter_map(|(id, text)| Some((NodeId(id), text.parse().ok()?)));
+
+        Ok(Self {
+            cluster: cluster.to_owned(),
+            id: NodeId(id),
+            data,
+            nodes: nodes.collect(),
+            is_joining: false,
+            certificates: None,
+            listen,
+            settings: Settings::default(),
+            host,
+        })
     }
 
     /// Configures a node that joins a running cluster, once a member has [added](crate::Shards::add) it.
@@ -68,7 +77,7 @@ impl Config {
 
     /// A node whose address is a host name listens on all interfaces. Without certificates only loopback is
     /// allowed, so `localhost` listens there.
-    pub(super) fn to_listen(&self) -> SocketAddr {
+    pub(super) fn listen_address(&self) -> SocketAddr {
         let is_local = |own: &Address| own.to_string().to_lowercase().starts_with("localhost:");
         if self.certificates.is_none()
             && self.listen.ip().is_unspecified()

@@ -15,32 +15,34 @@ const WARNINGS_MAX: usize = 8;
 
 #[derive(Default)]
 pub(super) struct Events {
+    /// The status at the previous comparison.
     before: Option<Status>,
-    compares_at: Time,
-    reminds_at: Time,
+    next_comparison_at: Time,
+    next_warning_at: Time,
 }
 
 impl Events {
     pub(super) fn on_turn(&mut self, now: Time, id: u64, node: &Node) {
-        if now < self.compares_at {
+        if now < self.next_comparison_at {
             return;
         }
 
-        self.compares_at = now + COMPARE_EVERY;
+        self.next_comparison_at = now + COMPARE_EVERY;
         let mut status = node.status();
         let Some(before) = self.before.take() else {
             status.unreachable.clear(); // no heartbeat can have arrived yet
             self.before = Some(status);
             return;
         };
+
         compare_nodes(id, &before, &status);
         compare_shards(id, &before, &status);
         if status.is_settled && !before.is_settled {
             info!(node = id, "the cluster is settled");
         }
 
-        if self.reminds_at <= now && warn_of_stalls(id, &before, &status) {
-            self.reminds_at = now + REMIND_EVERY;
+        if self.next_warning_at <= now && warn_of_stalls(id, &before, &status) {
+            self.next_warning_at = now + REMIND_EVERY;
         }
         self.before = Some(status);
     }
@@ -58,29 +60,36 @@ fn compare_nodes(node: u64, before: &Status, now: &Status) {
         warn!(node, peer, "node is unreachable");
     }
 
-    for peer in
-        only_in(&before.unreachable, &now.unreachable).into_iter().filter(|peer| now.nodes.contains(peer))
-    {
-        info!(node, peer, "node is reachable again");
+    for peer in only_in(&before.unreachable, &now.unreachable) {
+        if now.nodes.contains(&peer) {
+            info!(node, peer, "node is reachable again");
+        }
     }
 }
 
 fn compare_shards(node: u64, before: &Status, now: &Status) {
-    let before: BTreeMap<_, _> = before.parts.iter().map(|part| (part.id, part)).collect();
+    let before: BTreeMap<_, _> = before.parts.iter().map(|shard| (shard.id, shard)).collect();
     if before.is_empty() {
         return;
     }
 
-    for part @ PartStatus { id: shard, .. } in &now.parts {
-        let old = before.get(shard);
-        if part.first.is_some() && old.is_none_or(|old| old.first.is_none()) {
+    for current in &now.parts {
+        let shard = current.id;
+        let old = before.get(&shard);
+        // A new shard gets its first key when the split is complete.
+        if current.first.is_some() && old.is_none_or(|old| old.first.is_none()) {
             info!(node, shard, "split complete");
         }
+
         let Some(old) = old else { continue };
-        match (old.applied, part.applied) {
+
+        // A shard has an applied index exactly if this node has a replica of it.
+        match (old.applied, current.applied) {
             (None, Some(_)) => info!(node, shard, "replica created"),
             (Some(_), None) => info!(node, shard, "replica deleted"),
-            _ if old.leader != part.leader => debug!(node, shard, leader = part.leader, "leader changed"),
+            _ if old.leader != current.leader => {
+                debug!(node, shard, leader = current.leader, "leader changed");
+            }
             _ => {}
         }
     }
@@ -95,9 +104,10 @@ fn warn_of_stalls(node: u64, before: &Status, now: &Status) -> bool {
         warn!(node, blocked = moves.len() + others.len(), "{pending}");
     }
 
-    let is_leaderless = |part: &PartStatus| part.applied.is_some() && part.leader.is_none();
-    let both = before.parts.iter().zip(&now.parts);
-    let leaderless: Vec<_> = both.filter(|(old, new)| is_leaderless(old) && is_leaderless(new)).collect();
+    let is_leaderless = |shard: &PartStatus| shard.applied.is_some() && shard.leader.is_none();
+    let before_and_now = before.parts.iter().zip(&now.parts);
+    let leaderless: Vec<_> =
+        before_and_now.filter(|(old, new)| is_leaderless(old) && is_leaderless(new)).collect();
     if let Some((first, _)) = leaderless.first() {
         warn!(node, shards = leaderless.len(), first = first.id, "shards have no leader");
     }

@@ -11,6 +11,7 @@ use quorate_host::{
     AddressError, Folder, Handle, Host, Identity, Metrics, Network, OpenError, Roster, RunError,
 };
 use quorate_journal::restore;
+use quorate_machine::NodeId;
 use tokio::sync::{oneshot, watch};
 
 use super::{Callers, Config, random};
@@ -21,6 +22,8 @@ use crate::{
 
 /// The size of a node's largest message or record, which the host must accept.
 const HOST_LIMIT_BYTES_MIN: u32 = 3 << 20;
+/// For how many election timeouts a removed node stays connected.
+const GRACE_TIMEOUTS: u32 = 10;
 
 /// Why a node cannot be started. `{:?}` prints the message, so that a `main` that returns this error prints a
 /// readable line.
@@ -67,10 +70,11 @@ pub enum Ended {
 
 pub(super) struct Started {
     pub(super) handle: Handle<Callers>,
-    pub(super) host: Arc<Metrics>,
+    pub(super) host_metrics: Arc<Metrics>,
     pub(super) ended: watch::Receiver<Option<Ended>>,
 }
 
+/// Prepares the data directory before it is opened, for example from a backup.
 type Prepare<'a> = Box<dyn FnOnce(&Config, &machine::Config) -> Result<(), BackupError> + 'a>;
 
 pub(super) fn start(
@@ -78,21 +82,9 @@ pub(super) fn start(
     mut machine: machine::Config,
     prepare: Prepare<'_>,
 ) -> Result<Started, StartError> {
-    let listen = config.to_listen();
-    let Config { cluster, id, data, nodes, is_joining, certificates, settings, host: limits, .. } =
-        config.clone();
-    let given = || nodes.keys().copied().filter(|node| !is_joining || *node != id).collect();
-
-    // The stored list takes precedence: with a shorter one, a node could bootstrap a cluster of its own.
-    let stored = Folder::founders(&data).map_err(OpenError::Folder)?;
-    let founders: BTreeSet<_> = match stored {
-        Some(stored) if !restore::is_interrupted(&data) => stored,
-        _ => given(),
-    };
-    if founders.is_empty() {
-        return Err(RecoverError::Config("a joining node must list at least one member").into());
-    }
-
+    let listen = config.listen_address();
+    let Config { cluster, id, data, nodes, certificates, settings, host: limits, .. } = config.clone();
+    let founders = initial_members(config)?;
     if limits.message_bytes_max.min(limits.record_bytes_max) < HOST_LIMIT_BYTES_MIN {
         return Err(
             RecoverError::Config("message_bytes_max and record_bytes_max must be at least 3 MiB").into()
@@ -104,7 +96,7 @@ pub(super) fn start(
     machine.settings = settings;
     machine.validate()?;
 
-    let roster = Roster::new(id, nodes.clone(), machine.settings.election_timeout * 10);
+    let roster = Roster::new(id, nodes.clone(), machine.settings.election_timeout * GRACE_TIMEOUTS);
     let mut network = Network::new(nodes).with_founders(founders);
     if let Some(certificates) = certificates {
         network = network.with_certificates(certificates);
@@ -112,6 +104,7 @@ pub(super) fn start(
 
     let listener = network.listen(listen)?;
     prepare(config, &machine)?;
+
     let slow_sync = machine.settings.election_timeout / 3;
     let identity = Identity { cluster, node: id };
     let seed = random();
@@ -119,11 +112,30 @@ pub(super) fn start(
     let (broken_sender, broken) = oneshot::channel();
     let host = Host::open_on(&network, config, listener, machine, Callers::new(id.0, roster, broken_sender))?;
     host.warn_of_syncs_above(slow_sync);
+
     let handle = host.handle();
-    let metrics = host.metrics();
-    Ok(Started { handle, host: metrics, ended: spawn(format!("quorate-{}", id.0), host, broken)? })
+    let host_metrics = host.metrics();
+    let ended = spawn(format!("quorate-{}", id.0), host, broken)?;
+    Ok(Started { handle, host_metrics, ended })
 }
 
+/// The members that have bootstrapped the cluster. A stored list takes precedence over the configuration:
+/// with a shorter one, a node could bootstrap a cluster of its own.
+fn initial_members(config: &Config) -> Result<BTreeSet<NodeId>, StartError> {
+    let stored = Folder::founders(&config.data).map_err(OpenError::Folder)?;
+    let is_founder = |node: &NodeId| !config.is_joining || *node != config.id;
+    let founders = match stored {
+        Some(stored) if !restore::is_interrupted(&config.data) => stored,
+        _ => config.nodes.keys().copied().filter(is_founder).collect(),
+    };
+
+    if founders.is_empty() {
+        return Err(RecoverError::Config("a joining node must list at least one member").into());
+    }
+    Ok(founders)
+}
+
+/// Runs the host on a new thread, and returns the receiver of the reason why it stops.
 fn spawn(
     name: String,
     host: Host<Callers>,
@@ -131,10 +143,15 @@ fn spawn(
 ) -> io::Result<watch::Receiver<Option<Ended>>> {
     let (report, ended) = watch::channel(None);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+
+    // A broken replica stops the host.
     let handle = host.handle();
     let broken = runtime.spawn(async move { broken.await.inspect(|_| handle.stop()) });
+
     thread::Builder::new().name(name).spawn(move || {
-        let ended = match (runtime.block_on(host.run()), runtime.block_on(broken)) {
+        let run_result = runtime.block_on(host.run());
+        let broken_result = runtime.block_on(broken);
+        let ended = match (run_result, broken_result) {
             (Err(error), _) => Ended::Failed(Arc::new(error)),
             (Ok(()), Ok(Ok(why))) => Ended::Broken(why),
             (Ok(()), _) => Ended::Stopped,
