@@ -37,7 +37,7 @@ impl Health {
         } else if let Some(reason) = self.handle.why_rejoining() {
             Err(reason.to_owned())
         } else if leader.is_none() {
-            Err(self.leaderless())
+            Err(self.why_leaderless())
         } else {
             Ok(())
         }
@@ -53,8 +53,9 @@ impl Health {
 
     async fn ask_replica(&self) -> Result<(), NotReady> {
         let (outcome, outcome_receiver) = oneshot::channel();
-        let entered = self.handle.enter(|desk, _| desk.assign(Task::Admin(Admin::CheckReady), outcome)).await;
-        entered.map_err(|_| NotReady::Stopped)?;
+        let task = Task::Admin(Admin::CheckReady);
+        self.handle.enter(|desk, _| desk.assign(task, outcome)).await.map_err(|_| NotReady::Stopped)?;
+
         match outcome_receiver.await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(Failure::Members(quorate_replica::Failure::NotReady(reason)))) => Err(reason),
@@ -62,7 +63,7 @@ impl Health {
         }
     }
 
-    fn leaderless(&self) -> String {
+    fn why_leaderless(&self) -> String {
         let empty = self.handle.empty_peers();
         if !empty.is_empty() {
             return format!(
@@ -82,13 +83,14 @@ impl Health {
     pub(crate) async fn watch(self) {
         let mut role = self.role.clone();
         while role.wait_for(|view| view.leader.is_none()).await.is_ok() {
-            if timeout(LEADERLESS_MAX, role.wait_for(|view| view.leader.is_some())).await.is_ok() {
+            let is_brief = timeout(LEADERLESS_MAX, role.wait_for(|view| view.leader.is_some())).await.is_ok();
+            if is_brief {
                 continue;
             }
 
             // The host logs why a node with an empty directory waits.
             if self.handle.why_rejoining().is_none() {
-                tracing::warn!("{}", self.leaderless());
+                tracing::warn!("{}", self.why_leaderless());
             }
 
             let Ok(leader) = role.wait_for(|view| view.leader.is_some()).await.map(|view| view.leader) else {

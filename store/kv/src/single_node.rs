@@ -18,10 +18,11 @@ use crate::{
 
 /// If the node is to continue alone, makes its data the initial state of a new cluster. The log is replaced
 /// by a snapshot, because its membership could prevent the election of a leader.
-pub(crate) fn begin_if_left(config: &NodeConfig) -> Result<(), RescueError> {
+pub(crate) fn bootstrap_if_alone(config: &NodeConfig) -> Result<(), RescueError> {
     let own_id = config.identity.node;
     // If the directory cannot be read, the host says why when it opens it.
-    if config.core.raft.voters.ids() != [own_id] || !lacks_founders(&config.data).unwrap_or(false) {
+    let is_alone = config.core.raft.voters.ids() == [own_id] && lacks_founders(&config.data).unwrap_or(false);
+    if !is_alone {
         return Ok(());
     }
 
@@ -29,14 +30,16 @@ pub(crate) fn begin_if_left(config: &NodeConfig) -> Result<(), RescueError> {
         "the data directory has no list of members, so this node bootstraps a new cluster with its data, without the others; \
          `quorate rescue` can dump such a directory without starting a node"
     );
-    begin(config, own_id)
+    bootstrap(config, own_id)
 }
 
 /// The list of initial members is written last, when the node starts. After a crash, all of this is done
 /// again.
-fn begin(config: &NodeConfig, own_id: NodeId) -> Result<(), RescueError> {
+fn bootstrap(config: &NodeConfig, own_id: NodeId) -> Result<(), RescueError> {
     let folder = Arc::new(Folder::open(&config.data, config.identity.clone())?);
     let raft = &config.core.raft;
+
+    // The journal passes the log only to this callback, so it is copied out here.
     let mut image = Image::default();
     let recover = |found: Image| {
         image = found.clone();
@@ -48,7 +51,8 @@ fn begin(config: &NodeConfig, own_id: NodeId) -> Result<(), RescueError> {
     let last = last_log_id(&image);
     let parts = replay_to_snapshot(&image, raft.snapshot_part_bytes_max)?;
 
-    // The new ids are written first, so that no member of the old cluster mistakes this node for the original.
+    // The new ids are written first, so that no member of the old cluster mistakes this node for the
+    // original.
     let unwritable = |source: io::Error| FolderError::Unwritable { path: config.data.clone(), source };
     begin_apart(&folder, &[own_id].into(), parts.iter().map(|part| &part[..])).map_err(unwritable)?;
 

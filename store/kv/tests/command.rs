@@ -18,7 +18,7 @@ fn error_lines_are_those_of_redis() {
     for case in cases.lines().filter(|line| !line.is_empty()) {
         let (line, expected) = case.split_once(" => ").unwrap();
         let error = parse(line).expect_err(line);
-        assert_eq!(format!("{error}|"), format!("{expected}|"), "{line}");
+        assert_eq!(error.to_string(), expected, "{line}");
         tried += 1;
     }
 
@@ -44,14 +44,12 @@ fn every_command_rejects_a_wrong_number_of_arguments() {
         };
 
         let arity = Err(CommandError::Arity { command: spec.name });
-        let words = |count: usize| {
-            [spec.name].into_iter().chain(["1"].into_iter().cycle()).take(count).collect::<Vec<_>>()
-        };
+        let with_words = |count: usize| spec.name.to_owned() + &" 1".repeat(count - 1);
         if fewest > 1 {
-            assert_eq!(parse(&words(fewest - 1).join(" ")), arity, "{} with too few words", spec.name);
+            assert_eq!(parse(&with_words(fewest - 1)), arity, "{} with too few words", spec.name);
         }
         if exact {
-            assert_eq!(parse(&words(fewest + 1).join(" ")), arity, "{} with too many words", spec.name);
+            assert_eq!(parse(&with_words(fewest + 1)), arity, "{} with too many words", spec.name);
         }
     }
 }

@@ -42,7 +42,8 @@ fn limit(config: &mut NodeConfig) {
     config.metrics = Some(any_port());
 }
 
-/// Sets a key to 50,000 bytes, and returns the reply. A command after it in the same pipeline needs no space.
+/// Sets a key to 50,000 bytes, and returns the reply. Also checks that a deletion in the same pipeline
+/// succeeds, since that needs no space.
 async fn set(client: &mut TcpStream, key: usize) -> String {
     let value = "x".repeat(50_000);
     let mut reply = String::new();
@@ -103,6 +104,7 @@ pub(crate) async fn a_node_with_a_full_disk_reads_and_deletes_and_can_be_started
     let mut removed = keys;
     let started_at = Instant::now();
 
+    // Deleting keys frees space for new ones, again and again.
     for _ in 0..5 {
         expect(&mut client, remove_all.as_bytes(), format!(":{removed}\r\n").as_bytes()).await;
         removed = keys / 2;

@@ -1,6 +1,6 @@
 //! Checks the properties that every state machine must have, on a complete node of the store.
 
-use core::time::Duration;
+use core::{fmt::Debug, time::Duration};
 
 use bytes::Bytes;
 use quickcheck::{Arbitrary, Gen};
@@ -15,6 +15,7 @@ use quorate_sim::{
     Plan, Subject,
     laws::{Encoded, Names, Scripted, below, near},
 };
+use serde::{Serialize, de::DeserializeOwned};
 
 struct Kv;
 
@@ -25,7 +26,7 @@ impl Subject for Kv {
     fn config(&self, id: NodeId, plan: &Plan, (): &()) -> Config {
         let voters = Voters::majority((1..=u64::from(plan.nodes)).map(NodeId)).unwrap();
         let mut raft = quorate_raft::Config::new(id, voters);
-        raft.snapshot_part_bytes_max = 32; // too short for members, whose ids a law could not rename
+        raft.snapshot_part_bytes_max = 32; // too short for a member list, whose ids the tests cannot rename
         raft.snapshot_parts_max = 64;
         raft.log_keep_entries = 2;
         raft.outstanding_max = 40;
@@ -39,9 +40,9 @@ impl Subject for Kv {
 
     fn app(&self, _: NodeId, _: &Plan) {}
 
-    fn command(&self, k: u64, rng: &mut Rng) -> Command {
+    fn command(&self, number: u64, rng: &mut Rng) -> Command {
         let key = rng.below(3).to_string().into();
-        Command::Write { at_ms: 1_000_000 + k, operations: vec![Operation::Increment { key, by: 1 }] }
+        Command::Write { at_ms: 1_000_000 + number, operations: vec![Operation::Increment { key, by: 1 }] }
     }
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {
@@ -55,8 +56,9 @@ impl Subject for Kv {
 impl Scripted for Kv {
     fn message(&self, g: &mut Gen, core: &Core) -> Message {
         let status = core.raft().status();
-        // Random inputs rarely elect a leader, and soon depose it.
         let term = status.term;
+        // Purely random messages would rarely elect a leader, and would soon depose it. So votes are often
+        // granted, and a leader mostly gets messages of its own term.
         let grants_vote = below(g, 3) == 0;
 
         match status.role {
@@ -163,18 +165,20 @@ impl Scripted for Kv {
     }
 
     fn round_trip(&self, encoded: Encoded<'_, Self>) -> Option<Result<(), String>> {
-        let (same, shown) = match encoded {
-            Encoded::Message(message) => (survives_encoding::<Message>(message), format!("{message:?}")),
-            Encoded::Record(record) => (survives_encoding::<Record>(record), format!("{record:?}")),
-            Encoded::Image(_) => return None,
-        };
-        Some(if same { Ok(()) } else { Err(format!("{shown} comes back as something else")) })
+        match encoded {
+            Encoded::Message(message) => Some(check_encoding::<Message>(message)),
+            Encoded::Record(record) => Some(check_encoding::<Record>(record)),
+            Encoded::Image(_) => None,
+        }
     }
 }
 
-fn survives_encoding<T: PartialEq + serde::Serialize + serde::de::DeserializeOwned>(value: &T) -> bool {
+fn check_encoding<T: Debug + PartialEq + Serialize + DeserializeOwned>(value: &T) -> Result<(), String> {
     let bytes = postcard::to_allocvec(value).unwrap();
-    postcard::from_bytes::<T>(&bytes).is_ok_and(|back| back == *value)
+    match postcard::from_bytes::<T>(&bytes) {
+        Ok(decoded) if decoded == *value => Ok(()),
+        decoded => Err(format!("{value:?} is decoded as {decoded:?}")),
+    }
 }
 
 fn key(g: &mut Gen) -> Bytes {
@@ -197,7 +201,7 @@ fn operation(g: &mut Gen) -> Operation {
     }
 }
 
-/// Messages of leaders, candidates and followers. Some of them, and some entries, are nonsense.
+/// Messages of leaders, candidates and followers. Some of them, and some entries, are invalid.
 fn body(g: &mut Gen, status: &Status) -> Body {
     let round = near(g, 1);
     // Raft counts entries, and no log gets near the largest number.

@@ -28,7 +28,8 @@ async fn expect_replies(client: &mut TcpStream, calls: &[(&str, &str)]) {
     }
 }
 
-/// What Redis 8.4 answers, except for SET with both IFEQ and XX, which it takes in one order only.
+/// The replies are those of Redis 8.4, except for SET with both IFEQ and XX, which Redis accepts in one
+/// order.
 #[tokio::test]
 async fn a_value_is_replaced_or_removed_only_if_it_is_the_given_one() {
     let (node, _directory) = start(|_| {}).await;
@@ -66,16 +67,16 @@ async fn a_value_is_replaced_or_removed_only_if_it_is_the_given_one() {
 async fn the_lock_scripts_of_client_libraries_are_emulated() {
     let (node, _directory) = start(|_| {}).await;
     let mut client = connect(&node).await;
-    let [release, extend, renew] = [
-        "EVALSHA c3f8721cbb97f72bc19e972846bd7aaf91901658 1 lock",
-        "EVALSHA f335028e570b0f7f958d558097d9857b8dd9b09b 1 lock",
-        "EVALSHA 86adac77e1e4eac7090cbbe12386ad98a2b4124c 1 lock",
-    ];
-    let [acquire, release_all, expired] = [
-        "EVALSHA e5a322e2634ef59a516e8ea150cb085afafee684 2 a b",
-        "EVALSHA 0f0f23b9048b36752b5be114f357ba083449f908 2 a b",
-        "EVALSHA e950836ed1e694540c503ef9972b8de518044d3b 1 lock",
-    ];
+    // redis-py
+    let release = "EVALSHA c3f8721cbb97f72bc19e972846bd7aaf91901658 1 lock";
+    let extend = "EVALSHA f335028e570b0f7f958d558097d9857b8dd9b09b 1 lock";
+    let renew = "EVALSHA 86adac77e1e4eac7090cbbe12386ad98a2b4124c 1 lock";
+    // redlock
+    let acquire = "EVALSHA e5a322e2634ef59a516e8ea150cb085afafee684 2 a b";
+    let release_all = "EVALSHA 0f0f23b9048b36752b5be114f357ba083449f908 2 a b";
+    // redsync's release, which reports an expired lock
+    let expired = "EVALSHA e950836ed1e694540c503ef9972b8de518044d3b 1 lock";
+
     let calls = [
         ("SET lock me NX PXAT 9999999990000", "+OK"),
         (&format!("{extend} you 10000 0"), ":0"),
@@ -199,11 +200,11 @@ async fn a_lock_that_exceeds_a_log_entry_is_rejected() {
     node.stop().await.unwrap();
 }
 
-/// Adds one to a number, as often as needed until no other client comes between.
+/// Increments a number by compare-and-set, and retries after a conflict.
 async fn add_one(client: &mut BufReader<TcpStream>) {
     loop {
         client.write_all(b"GET n\r\n").await.unwrap();
-        line(client).await;
+        let _length = line(client).await;
         let last = line(client).await.parse::<u32>().unwrap();
         client.write_all(format!("SET n {} IFEQ {last}\r\n", last + 1).as_bytes()).await.unwrap();
         if line(client).await == "+OK" {

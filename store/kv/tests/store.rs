@@ -89,6 +89,7 @@ impl Arbitrary for TimedOperation {
 #[derive(Default)]
 struct Model {
     now_ms: u64,
+    /// The value and the expiry time of each key.
     keys: BTreeMap<Bytes, (Bytes, Option<u64>)>,
 }
 
@@ -121,12 +122,7 @@ impl Model {
             }
             Operation::Increment { key, by } => {
                 let (value, end) = self.keys.get(&key).cloned().unwrap_or(("0".into(), None));
-                let Some(number) = std::str::from_utf8(&value)
-                    .unwrap()
-                    .parse::<i64>()
-                    .ok()
-                    .filter(|n| n.to_string().as_bytes() == value)
-                else {
+                let Some(number) = canonical_integer(&value) else {
                     return Reply::error("ERR value is not an integer or out of range");
                 };
                 let Some(sum) = number.checked_add(by) else {
@@ -157,7 +153,9 @@ impl Model {
                 Reply::flag(true)
             }
             Operation::Persist { key } => {
-                Reply::flag(self.keys.get_mut(&key).and_then(|item| item.1.take()).is_some())
+                let Some((_, expiry)) = self.keys.get_mut(&key) else { return Reply::flag(false) };
+                let had_expiry = expiry.take().is_some();
+                Reply::flag(had_expiry)
             }
             Operation::FlushAll => {
                 self.keys.clear();
@@ -197,6 +195,12 @@ impl Model {
             }
         }
     }
+}
+
+/// Parses an integer that has no `+` and no leading zeros.
+fn canonical_integer(text: &[u8]) -> Option<i64> {
+    let number: i64 = std::str::from_utf8(text).unwrap().parse().ok()?;
+    if number.to_string().as_bytes() == text { Some(number) } else { None }
 }
 
 /// Compares everything that a client can see, and the counts of memory and of a snapshot's bytes.
@@ -246,7 +250,7 @@ pub(crate) fn the_store_agrees_with_the_model() {
 
 #[test]
 pub(crate) fn a_snapshot_restores_the_whole_store_for_any_chunk_size() {
-    fn comes_back(steps: Vec<TimedOperation>, part_bytes: u8, counts_changes: bool) {
+    fn round_trips(steps: Vec<TimedOperation>, part_bytes: u8, counts_changes: bool) {
         let mut store = new_store(counts_changes);
         let mut now_ms = 1_000;
         for step in steps {
@@ -264,16 +268,12 @@ pub(crate) fn a_snapshot_restores_the_whole_store_for_any_chunk_size() {
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(60, 8))
         .tests(scaled(1_000))
-        .quickcheck(comes_back as fn(Vec<TimedOperation>, u8, bool));
+        .quickcheck(round_trips as fn(Vec<TimedOperation>, u8, bool));
 }
 
 #[test]
 fn an_incremental_snapshot_shows_the_store_as_it_was_at_the_start() {
-    fn is_of_that_moment(
-        before: Vec<TimedOperation>,
-        during: Vec<(TimedOperation, u8)>,
-        counts_changes: bool,
-    ) {
+    fn shows_the_start(before: Vec<TimedOperation>, during: Vec<(TimedOperation, u8)>, counts_changes: bool) {
         let mut store = new_store(counts_changes);
         let mut now_ms = 1_000;
         let mut run = |store: &mut Store, step: TimedOperation| {
@@ -281,20 +281,22 @@ fn an_incremental_snapshot_shows_the_store_as_it_was_at_the_start() {
             apply(store, now_ms, NO_MEMORY_LIMIT, step.operation);
         };
 
-        for before in before {
-            run(&mut store, before);
+        for step in before {
+            run(&mut store, step);
         }
 
         let expected = store.clone();
         store.begin_image(7);
         let mut parts = None;
-        for (during, roll) in during {
+        // The random number decides whether to flush the store, and whether and how far to continue the
+        // snapshot.
+        for (step, roll) in during {
             if roll % 16 == 0 {
                 apply(&mut store, 0, NO_MEMORY_LIMIT, Operation::FlushAll);
             }
-            run(&mut store, during);
-            if roll % 2 == 0 {
-                parts = parts.or_else(|| store.continue_image(usize::from(roll)));
+            run(&mut store, step);
+            if roll % 2 == 0 && parts.is_none() {
+                parts = store.continue_image(usize::from(roll));
             }
         }
 
@@ -305,7 +307,7 @@ fn an_incremental_snapshot_shows_the_store_as_it_was_at_the_start() {
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(40, 9))
         .tests(scaled(3_000))
-        .quickcheck(is_of_that_moment as fn(Vec<TimedOperation>, Vec<(TimedOperation, u8)>, bool));
+        .quickcheck(shows_the_start as fn(Vec<TimedOperation>, Vec<(TimedOperation, u8)>, bool));
 }
 
 #[test]
@@ -339,10 +341,23 @@ fn a_malformed_snapshot_is_rejected() {
     assert!(Store::restore(&[wrong_count.into()]).is_err(), "more items than bytes");
 }
 
+/// The next cursor and the keys in the reply to one SCAN.
+fn scan_step(store: &Store, scan: Scan) -> (u64, Vec<Bytes>) {
+    let reply = store.answer(&Query::Scan(scan), 0);
+    let Reply::Array(fields) = &reply else { panic!("{reply:?}") };
+    let [Reply::Bulk(cursor), Reply::Array(keys)] = &fields[..] else { panic!("{reply:?}") };
+
+    let keys = keys.iter().map(|key| match key {
+        Reply::Bulk(key) => key.clone(),
+        _ => panic!("{reply:?}"),
+    });
+    (std::str::from_utf8(cursor).unwrap().parse().unwrap(), keys.collect())
+}
+
 /// A scan with SCAN returns every key that exists from its start to its end, whatever else changes.
 #[test]
 fn a_scan_misses_no_key_that_stays() {
-    fn misses_none(stable_keys: Vec<u16>, churn: Vec<(u16, bool)>, count: u8) -> bool {
+    fn misses_none(stable_keys: Vec<u16>, churn: Vec<(u16, bool)>, count: u8) {
         let name = |number: &u16| Bytes::from(number.to_string());
         let set = |store: &mut Store, key| {
             apply(store, 1, NO_MEMORY_LIMIT, Operation::Set(plain(key, Bytes::new())));
@@ -358,16 +373,10 @@ fn a_scan_misses_no_key_that_stays() {
         let mut found = Vec::new();
         loop {
             let scan = Scan { cursor, pattern: None, count: usize::from(count % 7) + 1, type_name: None };
-            let Reply::Array(answer) = store.answer(&Query::Scan(scan), 0) else { return false };
-            let [Reply::Bulk(next), Reply::Array(keys)] = &answer[..] else { return false };
-            found.extend(keys.iter().filter_map(|key| match key {
-                Reply::Bulk(key) => Some(key.clone()),
-                _ => None,
-            }));
-            cursor = std::str::from_utf8(next).unwrap().parse().unwrap();
-            if cursor > 1 << 53 {
-                return false; // clients in JavaScript store cursors in a double, which would round this one
-            }
+            let (next, keys) = scan_step(&store, scan);
+            found.extend(keys);
+            cursor = next;
+            assert!(cursor <= 1 << 53, "JavaScript's doubles would round the cursor {cursor}");
             if cursor == 0 {
                 break;
             }
@@ -382,13 +391,14 @@ fn a_scan_misses_no_key_that_stays() {
             }
         }
 
-        let once = stable_keys.iter().all(|key| found.iter().filter(|other| *other == key).count() == 1);
-        once && stable_keys.iter().all(|key| found.contains(key))
+        for key in &stable_keys {
+            assert_eq!(found.iter().filter(|other| *other == key).count(), 1, "{key:?}");
+        }
     }
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(100, 9))
         .tests(500)
-        .quickcheck(misses_none as fn(Vec<u16>, Vec<(u16, bool)>, u8) -> bool);
+        .quickcheck(misses_none as fn(Vec<u16>, Vec<(u16, bool)>, u8));
 }
 
 #[test]
@@ -402,8 +412,12 @@ fn the_memory_limit_of_a_batch_rejects_only_growth() {
 
     let append = || Operation::Append { key: key(1), tail: Bytes::from_static(b"6") };
     assert_eq!(apply(&mut store, 1, 167, append()), full);
-    assert_eq!(get(&store, &key(1)), Reply::bulk("12345"), "a refused append changes nothing");
-    assert_eq!(apply(&mut store, 1, 10, set(b"123")), Reply::OK, "what gives memory back is never refused");
+    assert_eq!(get(&store, &key(1)), Reply::bulk("12345"), "a rejected append changes nothing");
+    assert_eq!(
+        apply(&mut store, 1, 10, set(b"123")),
+        Reply::OK,
+        "a write that frees memory is never rejected"
+    );
 
     let ended = Set { expiry: Expiry::Ends(End::AtMs(0)), ..plain(key(2), Bytes::new()) };
     assert_eq!(
@@ -421,8 +435,8 @@ pub(crate) fn keys_expire_by_log_time_which_never_goes_back() {
     let ends = Set { expiry: Expiry::Ends(End::AfterMs(10)), ..plain(key(1), Bytes::from_static(b"v")) };
     apply(&mut store, 1_000, NO_MEMORY_LIMIT, Operation::Set(ends));
     let pttl = Query::Ttl { key: key(1), shape: TtlShape { absolute: false, milliseconds: true } };
-    assert_eq!(store.answer(&pttl, 1_004), Reply::Integer(6), "the asker's clock says how much is left");
-    assert_eq!(store.answer(&pttl, 9_999), Reply::Integer(0), "but not that it is gone");
+    assert_eq!(store.answer(&pttl, 1_004), Reply::Integer(6), "the caller's clock determines the TTL");
+    assert_eq!(store.answer(&pttl, 9_999), Reply::Integer(0), "the caller's clock does not remove the key");
     assert_eq!(get(&store, &key(1)), Reply::bulk("v"));
 
     apply(&mut store, 1_009, NO_MEMORY_LIMIT, Operation::Tick);
@@ -433,7 +447,7 @@ pub(crate) fn keys_expire_by_log_time_which_never_goes_back() {
 
     apply(&mut store, 5, NO_MEMORY_LIMIT, Operation::Tick);
     assert_eq!(store.log_time_ms(), 1_010);
-    assert_eq!(store.usage().keys, 0, "its memory is given back");
+    assert_eq!(store.usage().keys, 0, "its memory is freed");
 }
 
 /// The memory of expired keys is freed in steps, which clients must not notice.

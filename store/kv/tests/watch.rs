@@ -52,7 +52,7 @@ pub(crate) fn a_version_lasts_until_the_next_change_of_its_key() {
         ("DEL", 1, &[Operation::Del { keys: vec![KEY] }]),
         ("SET and DEL", 1, &[set("v", Condition::Always), Operation::GetDel { key: KEY }]),
         ("INCR", 1, &[Operation::Increment { key: KEY, by: 1 }]),
-        ("the end of its time", 9, &[expire(5)]),
+        ("expiry", 9, &[expire(5)]),
         ("SET and FLUSHALL", 9, &[set("v", Condition::Always), Operation::FlushAll]),
     ];
 
@@ -79,24 +79,18 @@ pub(crate) fn a_transaction_that_depends_on_an_older_version_does_nothing() {
     let old = store.version(&KEY);
     apply(&mut store, 1, set("1", Condition::Always));
 
-    let steps = || vec![Step::Write(set("2", Condition::Always)), Step::Read(Query::DbSize)];
-    let mut transact = |version| {
-        let transaction =
-            Transaction { unchanged: vec![("missing".into(), old), (KEY, version)], steps: steps() };
-        (
-            store.transact(1, u64::MAX, transaction),
-            store.answer(&Query::Get { key: KEY }, 1),
-            store.version(&KEY),
-        )
+    let expecting = |version| Transaction {
+        unchanged: vec![("missing".into(), old), (KEY, version)],
+        steps: vec![Step::Write(set("2", Condition::Always)), Step::Read(Query::DbSize)],
     };
+    let get = Query::Get { key: KEY };
 
-    let (rejected, value, version) = transact(old);
-    assert_eq!(rejected, None);
-    assert_eq!(value, Reply::bulk("1"));
+    assert_eq!(store.transact(1, u64::MAX, expecting(old)), None);
+    assert_eq!(store.answer(&get, 1), Reply::bulk("1"));
 
-    let (done, value, _) = transact(version);
-    assert_eq!(done, Some(vec![Reply::OK, Reply::Integer(1)]));
-    assert_eq!(value, Reply::bulk("2"));
+    let current = store.version(&KEY);
+    assert_eq!(store.transact(1, u64::MAX, expecting(current)), Some(vec![Reply::OK, Reply::Integer(1)]));
+    assert_eq!(store.answer(&get, 1), Reply::bulk("2"));
 }
 
 /// The usual loop of client libraries.
@@ -125,13 +119,13 @@ pub(crate) async fn line(client: &mut BufReader<TcpStream>) -> String {
     line.trim_end().to_owned()
 }
 
-/// Adds one to a number, as often as needed until no other client comes between.
+/// Increments a number in an optimistic transaction, and retries after a conflict.
 async fn add_one(client: &mut BufReader<TcpStream>) {
     loop {
         client.write_all(b"WATCH n\r\nGET n\r\n").await.unwrap();
         assert_eq!(line(client).await, "+OK");
 
-        line(client).await;
+        let _length = line(client).await;
         let next = line(client).await.parse::<u32>().unwrap() + 1;
         client.write_all(format!("MULTI\r\nSET n {next}\r\nEXEC\r\n").as_bytes()).await.unwrap();
         assert_eq!([line(client).await, line(client).await], ["+OK", "+QUEUED"]);

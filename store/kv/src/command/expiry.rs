@@ -1,9 +1,18 @@
-//! The options of SET and GETEX that say when a key expires.
+//! Expiry times in commands, and the options of SET and GETEX that say when a key expires.
 
 use bytes::Bytes;
 
-use super::{CommandError, keys::time_ms};
-use crate::operation::End;
+use super::CommandError;
+use crate::{number, operation::End, query::TtlShape};
+
+// The four ways to state an expiry: as a duration or as a Unix time, in either unit.
+pub(super) const SECONDS: TtlShape = TtlShape { absolute: false, milliseconds: false };
+pub(super) const MILLISECONDS: TtlShape = TtlShape { absolute: false, milliseconds: true };
+pub(super) const UNIX_SECONDS: TtlShape = TtlShape { absolute: true, milliseconds: false };
+pub(super) const UNIX_MILLISECONDS: TtlShape = TtlShape { absolute: true, milliseconds: true };
+
+/// The latest possible current time, in the year 10889.
+const LATEST_NOW_MS: i64 = 1 << 48;
 
 /// The options so far. The time is parsed last, because Redis reports a wrong option before a wrong number.
 #[derive(Default)]
@@ -16,7 +25,7 @@ pub(super) struct ExpiryOptions<'a> {
 #[derive(Clone, Copy, PartialEq)]
 enum Kind {
     WithoutTime,
-    Time { milliseconds: bool, absolute: bool },
+    Time(TtlShape),
 }
 
 /// What the options mean together.
@@ -41,26 +50,30 @@ impl<'a> ExpiryOptions<'a> {
         option: &[u8],
         options: &mut impl Iterator<Item = &'a Bytes>,
     ) -> Result<(), CommandError> {
-        let (milliseconds, absolute) = match option {
-            b"EX" => (false, false),
-            b"PX" => (true, false),
-            b"EXAT" => (false, true),
-            b"PXAT" => (true, true),
+        let shape = match option {
+            b"EX" => SECONDS,
+            b"PX" => MILLISECONDS,
+            b"EXAT" => UNIX_SECONDS,
+            b"PXAT" => UNIX_MILLISECONDS,
             _ => return Err(CommandError::Syntax),
         };
 
         self.time = Some(options.next().ok_or(CommandError::Syntax)?);
-        self.choose(Kind::Time { milliseconds, absolute })
+        self.choose(Kind::Time(shape))
     }
 
     fn choose(&mut self, kind: Kind) -> Result<(), CommandError> {
-        if *self.kind.get_or_insert(kind) == kind { Ok(()) } else { Err(CommandError::Syntax) }
+        if self.kind.is_some_and(|earlier| earlier != kind) {
+            return Err(CommandError::Syntax);
+        }
+        self.kind = Some(kind);
+        Ok(())
     }
 
     pub(super) fn resolve(self, command: &'static str) -> Result<ExpiryChoice, CommandError> {
         match (self.kind, self.time) {
-            (Some(Kind::Time { milliseconds, absolute }), Some(time)) => {
-                positive_end(command, time, milliseconds, absolute).map(ExpiryChoice::Ends)
+            (Some(Kind::Time(shape)), Some(time)) => {
+                positive_end(command, time, shape).map(ExpiryChoice::Ends)
             }
             (Some(_), _) => Ok(ExpiryChoice::WithoutTime),
             (None, _) => Ok(ExpiryChoice::Unspecified),
@@ -69,16 +82,22 @@ impl<'a> ExpiryOptions<'a> {
 }
 
 /// When a key expires. The time must be positive.
-pub(super) fn positive_end(
-    command: &'static str,
-    time: &[u8],
-    milliseconds: bool,
-    absolute: bool,
-) -> Result<End, CommandError> {
-    let ms = time_ms(command, time, milliseconds, absolute)?;
-    match ms {
-        ..=0 => Err(CommandError::InvalidExpireTime { command }),
-        _ if absolute => Ok(End::AtMs(ms)),
-        _ => Ok(End::AfterMs(ms)),
+pub(super) fn positive_end(command: &'static str, time: &[u8], shape: TtlShape) -> Result<End, CommandError> {
+    let ms = time_ms(command, time, shape)?;
+    if ms <= 0 {
+        return Err(CommandError::InvalidExpireTime { command });
+    }
+    Ok(if shape.absolute { End::AtMs(ms) } else { End::AfterMs(ms) })
+}
+
+/// Parses a time or a duration as milliseconds. A duration must not overflow when it is added to any clock.
+pub(super) fn time_ms(command: &'static str, time: &[u8], shape: TtlShape) -> Result<i64, CommandError> {
+    let time = number::integer(time).ok_or(CommandError::NotAnInteger)?;
+    let unit_ms = if shape.milliseconds { 1 } else { 1_000 };
+    let base_ms = if shape.absolute { 0 } else { LATEST_NOW_MS };
+
+    match time.checked_mul(unit_ms) {
+        Some(ms) if ms.checked_add(base_ms).is_some() => Ok(ms),
+        _ => Err(CommandError::InvalidExpireTime { command }),
     }
 }

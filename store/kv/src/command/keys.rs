@@ -6,6 +6,7 @@ use bytes::Bytes;
 use super::{
     CommandError, Request,
     error::{SHOWN_BYTES_MAX, shown},
+    expiry::{MILLISECONDS, SECONDS, UNIX_MILLISECONDS, UNIX_SECONDS, time_ms},
 };
 use crate::{
     number,
@@ -24,11 +25,11 @@ pub(super) fn exists(rest: &[Bytes]) -> Parsed {
 }
 
 pub(super) fn type_of(rest: &[Bytes]) -> Parsed {
-    Ok(Request::Read(Query::Type { key: key(rest)? }))
+    Ok(Request::Read(Query::Type { key: first_argument(rest)? }))
 }
 
 pub(super) fn keys(rest: &[Bytes]) -> Parsed {
-    Ok(Request::Read(Query::Keys { pattern: pattern(key(rest)?)? }))
+    Ok(Request::Read(Query::Keys { pattern: pattern(first_argument(rest)?)? }))
 }
 
 pub(super) fn dbsize(_: &[Bytes]) -> Parsed {
@@ -52,7 +53,7 @@ pub(super) fn flushall(rest: &[Bytes]) -> Parsed {
 pub(super) fn scan(rest: &[Bytes]) -> Parsed {
     /// The default COUNT of SCAN.
     const DEFAULT_COUNT: usize = 10;
-    let cursor = number::unsigned(&key(rest)?).ok_or(CommandError::InvalidCursor)?;
+    let cursor = number::unsigned(&first_argument(rest)?).ok_or(CommandError::InvalidCursor)?;
 
     let mut scan = Scan { cursor, pattern: None, count: DEFAULT_COUNT, type_name: None };
     for option in rest.get(1..).unwrap_or_default().chunks(2) {
@@ -80,26 +81,26 @@ fn pattern(text: Bytes) -> Result<Bytes, CommandError> {
 }
 
 pub(super) fn expire(rest: &[Bytes]) -> Parsed {
-    parse_expire("expire", false, false, rest)
+    parse_expire("expire", SECONDS, rest)
 }
 
 pub(super) fn pexpire(rest: &[Bytes]) -> Parsed {
-    parse_expire("pexpire", true, false, rest)
+    parse_expire("pexpire", MILLISECONDS, rest)
 }
 
 pub(super) fn expireat(rest: &[Bytes]) -> Parsed {
-    parse_expire("expireat", false, true, rest)
+    parse_expire("expireat", UNIX_SECONDS, rest)
 }
 
 pub(super) fn pexpireat(rest: &[Bytes]) -> Parsed {
-    parse_expire("pexpireat", true, true, rest)
+    parse_expire("pexpireat", UNIX_MILLISECONDS, rest)
 }
 
-fn parse_expire(command: &'static str, milliseconds: bool, absolute: bool, rest: &[Bytes]) -> Parsed {
+fn parse_expire(command: &'static str, shape: TtlShape, rest: &[Bytes]) -> Parsed {
     let [key, time, options @ ..] = rest else { return Err(CommandError::Arity { command }) };
     let when = expire_when(options)?;
-    let ms = time_ms(command, time, milliseconds, absolute)?;
-    let end = if absolute { End::AtMs(ms) } else { End::AfterMs(ms) };
+    let ms = time_ms(command, time, shape)?;
+    let end = if shape.absolute { End::AtMs(ms) } else { End::AfterMs(ms) };
     Ok(Request::Write(Operation::Expire { key: key.clone(), end, when }))
 }
 
@@ -132,46 +133,31 @@ fn expire_when(options: &[Bytes]) -> Result<ExpireWhen, CommandError> {
 }
 
 pub(super) fn ttl(rest: &[Bytes]) -> Parsed {
-    ttl_query(rest, TtlShape { absolute: false, milliseconds: false })
+    ttl_query(rest, SECONDS)
 }
 
 pub(super) fn pttl(rest: &[Bytes]) -> Parsed {
-    ttl_query(rest, TtlShape { absolute: false, milliseconds: true })
+    ttl_query(rest, MILLISECONDS)
 }
 
 pub(super) fn expiretime(rest: &[Bytes]) -> Parsed {
-    ttl_query(rest, TtlShape { absolute: true, milliseconds: false })
+    ttl_query(rest, UNIX_SECONDS)
 }
 
 pub(super) fn pexpiretime(rest: &[Bytes]) -> Parsed {
-    ttl_query(rest, TtlShape { absolute: true, milliseconds: true })
+    ttl_query(rest, UNIX_MILLISECONDS)
 }
 
 fn ttl_query(rest: &[Bytes], shape: TtlShape) -> Parsed {
-    Ok(Request::Read(Query::Ttl { key: key(rest)?, shape }))
+    Ok(Request::Read(Query::Ttl { key: first_argument(rest)?, shape }))
 }
 
 pub(super) fn persist(rest: &[Bytes]) -> Parsed {
-    Ok(Request::Write(Operation::Persist { key: key(rest)? }))
+    Ok(Request::Write(Operation::Persist { key: first_argument(rest)? }))
 }
 
-/// A time in milliseconds, or a duration that can be added to any clock without overflow.
-pub(super) fn time_ms(
-    command: &'static str,
-    time: &[u8],
-    milliseconds: bool,
-    absolute: bool,
-) -> Result<i64, CommandError> {
-    /// The latest possible time, in the year 10889.
-    const LATEST_NOW_MS: i64 = 1 << 48;
-    let time = number::integer(time).ok_or(CommandError::NotAnInteger)?;
-    let unit = if milliseconds { 1 } else { 1_000 };
-    let base = if absolute { 0 } else { LATEST_NOW_MS };
-    let ms = time.checked_mul(unit).filter(|ms| ms.checked_add(base).is_some());
-    ms.ok_or(CommandError::InvalidExpireTime { command })
-}
-
-fn key(rest: &[Bytes]) -> Result<Bytes, CommandError> {
+/// The first argument. It exists, because the table has checked the number of arguments.
+fn first_argument(rest: &[Bytes]) -> Result<Bytes, CommandError> {
     rest.first().cloned().ok_or(CommandError::Syntax)
 }
 

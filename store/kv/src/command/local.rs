@@ -109,8 +109,8 @@ pub(super) fn discard(_: &[Bytes]) -> Parsed {
 
 pub(super) fn config(rest: &[Bytes]) -> Parsed {
     match subcommand(rest) {
-        (b"GET", [_, ..]) => local(Local::ConfigGet(rest.get(1..).unwrap_or_default().to_vec())),
-        (b"GET", _) => Err(CommandError::Arity { command: "config|get" }),
+        (b"GET", []) => Err(CommandError::Arity { command: "config|get" }),
+        (b"GET", patterns) => local(Local::ConfigGet(patterns.to_vec())),
         (b"HELP", _) => answer(help(
             "CONFIG",
             &[("GET <pattern>", "Return parameters matching the glob-like <pattern>.")],
@@ -120,14 +120,17 @@ pub(super) fn config(rest: &[Bytes]) -> Parsed {
 }
 
 pub(super) fn command(rest: &[Bytes]) -> Parsed {
-    match (subcommand(rest), rest) {
-        (_, []) => answer(docs::info(&[])),
-        ((b"COUNT", []), _) => answer(docs::count()),
-        ((b"COUNT", _), _) => Err(CommandError::Arity { command: "command|count" }),
-        ((b"LIST", filter), _) => answer(docs::list(filter)?),
-        ((b"INFO", names), _) => answer(docs::info(names)),
-        ((b"DOCS", names), _) => answer(docs::docs(names)),
-        ((b"HELP", _), _) => answer(help("COMMAND", COMMAND_HELP)),
+    if rest.is_empty() {
+        return answer(docs::info(&[]));
+    }
+
+    match subcommand(rest) {
+        (b"COUNT", []) => answer(docs::count()),
+        (b"COUNT", _) => Err(CommandError::Arity { command: "command|count" }),
+        (b"LIST", filter) => answer(docs::list(filter)?),
+        (b"INFO", names) => answer(docs::info(names)),
+        (b"DOCS", names) => answer(docs::docs(names)),
+        (b"HELP", _) => answer(help("COMMAND", COMMAND_HELP)),
         _ => Err(unknown("COMMAND", rest)),
     }
 }

@@ -8,10 +8,10 @@ const RELEASE: &str = "if redis . call ( 'get' , KEYS [ 1 ] ) == ARGV [ 1 ] then
 /// case of commands.
 pub(super) fn is_release(mut script: &[u8]) -> bool {
     for expected in RELEASE.split(' ').map(str::as_bytes) {
-        let Some(rest) = strip_token(expected, skip_gap(script)) else { return false };
+        let Some(rest) = strip_token(expected, skip_blanks(script)) else { return false };
         script = rest;
     }
-    skip_gap(script).is_empty()
+    skip_blanks(script).is_empty()
 }
 
 /// What follows this token, if the script begins with it.
@@ -20,15 +20,18 @@ fn strip_token<'a>(token: &[u8], script: &'a [u8]) -> Option<&'a [u8]> {
     let is_word =
         |bytes: &[u8]| bytes.first().is_some_and(|byte| byte.is_ascii_alphanumeric() || *byte == b'_');
     let is_same = match (token, found) {
+        // The name of a command may have either kind of quotes, and any case.
         ([b'\'', command @ .., _], [b'\'', name @ .., b'\''] | [b'"', name @ .., b'"']) => {
             name.eq_ignore_ascii_case(command)
         }
+        // A word must not be the beginning of a longer one.
         _ => token == found && !(is_word(token) && is_word(rest)),
     };
     is_same.then_some(rest)
 }
 
-fn skip_gap(mut script: &[u8]) -> &[u8] {
+/// Skips white space, semicolons and line comments.
+fn skip_blanks(mut script: &[u8]) -> &[u8] {
     loop {
         script = match script.trim_ascii_start() {
             [b';', rest @ ..] => rest,

@@ -1,4 +1,5 @@
 //! Commands for local reads and session tokens. Only a connection can execute them: see `server/session.rs`.
+//! These parsers validate the arguments, and give the replies for callers that have no connection.
 
 use bytes::Bytes;
 use quorate_replica::Seen;
@@ -13,14 +14,14 @@ pub(super) fn mode(_: &[Bytes]) -> Parsed {
     Ok(Request::Local(Local::Answer(Reply::OK)))
 }
 
-/// Without other nodes, this one is the master.
+/// ROLE: without a cluster, this node is the master.
 #[expect(clippy::unnecessary_wraps, reason = "the table of commands holds one type of parser")]
 pub(super) fn role(_: &[Bytes]) -> Parsed {
     let alone = vec![Reply::bulk("master"), Reply::Integer(0), Reply::Array(Vec::new())];
     Ok(Request::Local(Local::Answer(Reply::Array(alone))))
 }
 
-/// Without a connection, nothing was seen.
+/// QUORATE.SEEN: without a connection, the token is empty.
 pub(super) fn seen(rest: &[Bytes]) -> Parsed {
     let reply = match rest {
         [] => Reply::bulk(Seen::default().to_string()),

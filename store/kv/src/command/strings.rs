@@ -5,12 +5,12 @@ use bytes::Bytes;
 
 use super::{
     CommandError, Request,
-    expiry::{ExpiryChoice, ExpiryOptions, positive_end},
+    expiry::{ExpiryChoice, ExpiryOptions, MILLISECONDS, SECONDS, positive_end},
 };
 use crate::{
     number,
     operation::{Condition, ExpireWhen, Expiry, Operation, Set, SetAnswer},
-    query::Query,
+    query::{Query, TtlShape},
 };
 
 type Parsed = Result<Request, CommandError>;
@@ -35,7 +35,7 @@ pub(super) fn set(rest: &[Bytes]) -> Parsed {
     Ok(Request::Write(Operation::Set(set)))
 }
 
-/// Also returns the value that the key must have (IFEQ).
+/// Parses the arguments of SET. Also returns the value that the key must have (IFEQ), if there is one.
 pub(super) fn set_if(rest: &[Bytes]) -> Result<(Set, Option<Bytes>), CommandError> {
     let [key, value, options @ ..] = rest else { return Err(CommandError::Arity { command: "set" }) };
     let mut set = plain(key, value);
@@ -91,16 +91,16 @@ pub(super) fn getset(rest: &[Bytes]) -> Parsed {
 }
 
 pub(super) fn setex(rest: &[Bytes]) -> Parsed {
-    set_with_expiry("setex", false, rest)
+    set_with_expiry("setex", SECONDS, rest)
 }
 
 pub(super) fn psetex(rest: &[Bytes]) -> Parsed {
-    set_with_expiry("psetex", true, rest)
+    set_with_expiry("psetex", MILLISECONDS, rest)
 }
 
-fn set_with_expiry(command: &'static str, milliseconds: bool, rest: &[Bytes]) -> Parsed {
+fn set_with_expiry(command: &'static str, shape: TtlShape, rest: &[Bytes]) -> Parsed {
     let [key, time, value] = rest else { return Err(CommandError::Arity { command }) };
-    let end = positive_end(command, time, milliseconds, false)?;
+    let end = positive_end(command, time, shape)?;
     Ok(Request::Write(Operation::Set(Set { expiry: Expiry::Ends(end), ..plain(key, value) })))
 }
 
@@ -182,6 +182,7 @@ fn key(rest: &[Bytes]) -> Result<Bytes, CommandError> {
     rest.first().cloned().ok_or(CommandError::Syntax)
 }
 
+/// SET without options.
 pub(super) fn plain(key: &Bytes, value: &Bytes) -> Set {
     Set {
         key: key.clone(),

@@ -44,12 +44,13 @@ impl Core {
         self.replica.hold();
     }
 
-    /// Ends [`hold`](Self::hold). With a stamp, the node rejoins.
+    /// Ends [`hold`](Self::hold). A stamp means that the node rejoins after it has lost its data directory.
     pub(crate) fn release(&mut self, now: Time, stamp: Option<u64>) {
         self.replica.release(now, stamp);
     }
 
-    /// Ends like [`change`](Self::change), or with an error as its only reply.
+    /// Executes an operator's command. It ends like [`change`](Self::change), or with an error as its only
+    /// reply.
     pub(crate) fn administer(&mut self, now: Time, tag: Tag, admin: Admin, out: &mut OutboxOf<Self>) {
         let command = match admin {
             Admin::Transfer(to) => Command::TransferLeadership(to),

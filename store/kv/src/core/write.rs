@@ -32,6 +32,7 @@ const TRANSACTION: u8 = 1;
 impl Serialize for Write {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Self { at_ms, memory_bytes_max, operations, transaction } = self;
+        // The last two fields exist only in a transaction.
         let length = if transaction.is_some() { FIELDS.len() } else { FIELDS.len() - 2 };
         let mut fields = serializer.serialize_struct(NAME, length)?;
         fields.serialize_field("at_ms", at_ms)?;
@@ -47,13 +48,13 @@ impl Serialize for Write {
 
 impl<'de> Deserialize<'de> for Write {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_struct(NAME, FIELDS, Fields)
+        deserializer.deserialize_struct(NAME, FIELDS, WriteVisitor)
     }
 }
 
-struct Fields;
+struct WriteVisitor;
 
-impl<'de> Visitor<'de> for Fields {
+impl<'de> Visitor<'de> for WriteVisitor {
     type Value = Write;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -89,7 +90,10 @@ mod tests {
     }
 
     fn read(bytes: &[u8]) -> Option<Write> {
-        postcard::take_from_bytes(bytes).ok().filter(|(_, rest)| rest.is_empty()).map(|(write, _)| write)
+        match postcard::take_from_bytes(bytes) {
+            Ok((write, [])) => Some(write),
+            _ => None,
+        }
     }
 
     #[test]

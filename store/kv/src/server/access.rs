@@ -30,14 +30,20 @@ impl Access {
         self.granted
     }
 
-    /// Returns the reply to a command that must not run, or is answered by it.
+    /// Handles authentication. Returns the reply to AUTH, or the error for a command that must not run.
+    /// Returns `None` if the command may proceed.
     pub(super) fn check(&mut self, words: &[Bytes]) -> Option<Reply> {
         let password = self.password.as_ref()?;
         if members::is_admin_command(words) {
-            return (!self.granted).then_some(Reply::error(PASSWORD_FIRST));
+            return self.reject_unless_granted(PASSWORD_FIRST);
         }
 
-        let spec = command::find(words.first()?).filter(|spec| spec.arity.allows(words.len()))?;
+        // As in Redis, an unknown command or a wrong number of arguments is reported first.
+        let spec = command::find(words.first()?)?;
+        if !spec.arity.allows(words.len()) {
+            return None;
+        }
+
         match (spec.name, words.get(1..).unwrap_or_default()) {
             ("auth", [given]) => Some(authenticate(&mut self.granted, password, DEFAULT_USER, given)),
             ("auth", [user, given]) => Some(authenticate(&mut self.granted, password, user, given)),
@@ -45,17 +51,24 @@ impl Access {
             ("auth" | "quit", _) => None,
             ("hello", _) if command::parse(words).is_err() => None,
             ("hello", rest) => {
-                let rejection = credentials(rest)
-                    .map(|(user, given)| authenticate(&mut self.granted, password, user, given))
-                    .filter(|reply| *reply != Reply::OK);
-                rejection.or_else(|| (!self.granted).then_some(Reply::error(PASSWORD_BEFORE_HELLO)))
+                if let Some((user, given)) = credentials(rest) {
+                    let reply = authenticate(&mut self.granted, password, user, given);
+                    if reply != Reply::OK {
+                        return Some(reply);
+                    }
+                }
+                self.reject_unless_granted(PASSWORD_BEFORE_HELLO)
             }
             ("reset", _) => {
                 self.granted = false;
                 None
             }
-            _ => (!self.granted).then_some(Reply::error(PASSWORD_FIRST)),
+            _ => self.reject_unless_granted(PASSWORD_FIRST),
         }
+    }
+
+    const fn reject_unless_granted(&self, line: &'static str) -> Option<Reply> {
+        if self.granted { None } else { Some(Reply::error(line)) }
     }
 }
 

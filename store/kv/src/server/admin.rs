@@ -12,17 +12,23 @@ pub(super) async fn answer(shared: &Shared, command: Admin) -> Reply {
         return Reply::error(STOPPED);
     }
 
+    // A command that succeeds has no reply.
     let rejection = match outcome_receiver.await {
         Ok(Ok(replies)) => replies.into_iter().next(),
         Ok(Err(failure)) => Some(Reply::Error(failure.to_string().into())),
         Err(_) => Some(Reply::error(STOPPED)),
     };
 
-    match rejection {
-        Some(rejection) => rejection,
-        None if command == Admin::Compact && shared.handle.checkpoint().await.is_err() => {
-            Reply::error(STOPPED)
-        }
-        None => Reply::OK,
+    if let Some(rejection) = rejection {
+        return rejection;
     }
+
+    // After a compaction, only a checkpoint frees the disk space.
+    if command == Admin::Compact {
+        let checkpointed = shared.handle.checkpoint().await;
+        if checkpointed.is_err() {
+            return Reply::error(STOPPED);
+        }
+    }
+    Reply::OK
 }

@@ -66,14 +66,14 @@ pub(super) fn combine(
     for (mut operations, caller) in writes {
         let bytes = bytes_bound(&operations);
         let replies = operations.len();
-        match entries.last_mut().filter(|entry| entry.bytes + bytes <= bytes_max) {
-            Some(entry) => {
+        match entries.last_mut() {
+            Some(entry) if entry.bytes + bytes <= bytes_max => {
                 let previous = core::mem::replace(&mut entry.callers.last, caller);
                 entry.callers.earlier.push((previous, last_replies));
                 entry.operations.append(&mut operations);
                 entry.bytes += bytes;
             }
-            None => entries.push(Writes { operations, callers: Callers::one(caller), bytes }),
+            _ => entries.push(Writes { operations, callers: Callers::one(caller), bytes }),
         }
 
         last_replies = replies;
@@ -110,26 +110,29 @@ mod tests {
     use super::*;
     use crate::core::{Command, Config};
 
-    /// Which nodes wait shortly after a write on each of the `writers`, if these have slow disks. The leader
-    /// is first, and the first write is the submitted one.
+    /// Submits a write on each of the `writers`, while the nodes in `slow` have slow disks. Returns which
+    /// nodes then delay their next writes. Node 0 is the leader, and the [`Submission`] is the first write.
     fn waiting(writers: &[usize], slow: &[usize], since_submission: Duration) -> [bool; 3] {
         let mut lab = Lab::<Core>::new();
         let mut ids = [1, 2, 3].map(NodeId);
         for id in ids {
-            lab.start(id, Config::new(quorate_raft::Config::new(id, Voters::majority(ids).unwrap())))
-                .unwrap();
+            let raft = quorate_raft::Config::new(id, Voters::majority(ids).unwrap());
+            lab.start(id, Config::new(raft)).unwrap();
         }
         lab.run(Duration::from_secs(5));
+
         ids.sort_by_key(|id| lab.node(*id).unwrap().raft().status().role != Role::Leader);
         for node in slow {
             lab.delay_disk(ids[*node], Duration::from_secs(1));
         }
+
         let upto = lab.node(ids[0]).unwrap().raft().status().last.index.next();
         for writer in writers {
             let operations = vec![Operation::Increment { key: "key".into(), by: 1 }];
             lab.submit(ids[*writer], Command::Write { at_ms: 1, operations });
             lab.run(Duration::from_millis(40));
         }
+
         let submission = Submission { at: Time::ZERO, upto };
         let now = Time::ZERO + since_submission;
         ids.map(|id| submission.delays_next(now, lab.node(id).unwrap()))

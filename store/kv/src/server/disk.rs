@@ -22,6 +22,11 @@ const MEASURE_EVERY: Duration = Duration::from_millis(20);
 /// space is neither in the directory nor free.
 const CAPACITY_VALID_FOR: Duration = Duration::from_secs(5);
 
+/// How many times the store can be on the disk. The maximum is reached when a node was far behind and gets a
+/// snapshot from the leader: the store is in the latest checkpoint, twice in the journal since then (as the
+/// old log and as the new snapshot), and twice in the next checkpoint, which also has the old snapshot.
+const STORE_COPIES_MAX: u64 = 5;
+
 /// The disk with a node's data directory.
 #[derive(Debug)]
 pub(crate) struct Disk {
@@ -84,7 +89,8 @@ impl Disk {
 
         let store_bytes = core.store().usage().snapshot_bytes();
         let checkpoint_bytes = store_bytes.saturating_add(core.raft().status().log_bytes as u64);
-        let allowed = if space.free < checkpoint_bytes.saturating_add(self.file_bytes.min(capacity / 8)) {
+        let restart_bytes = self.file_bytes.min(capacity / 8);
+        let allowed = if space.free < checkpoint_bytes.saturating_add(restart_bytes) {
             FreeSpace::Little
         } else if store_bytes > self.store_bytes_max(capacity) {
             FreeSpace::SameSize
@@ -92,12 +98,14 @@ impl Disk {
             FreeSpace::Enough
         };
 
-        if (allowed == FreeSpace::Enough) != (self.allowed == FreeSpace::Enough) {
+        let is_full = allowed != FreeSpace::Enough;
+        let was_full = self.allowed != FreeSpace::Enough;
+        if is_full != was_full {
             let Space { free, used } = space;
-            let change = if allowed == FreeSpace::Enough {
-                "the disk has free space again"
-            } else {
+            let change = if is_full {
                 "the disk is full: writes that add data are rejected"
+            } else {
+                "the disk has free space again"
             };
             tracing::warn!(free, used, store_bytes, folder = %self.directory.display(), "{change}");
         }
@@ -132,6 +140,7 @@ impl Disk {
         measured
     }
 
+    /// The used plus the free bytes. A decrease counts only after [`CAPACITY_VALID_FOR`].
     fn capacity(&mut self, now: Time, space: Space) -> u64 {
         let capacity = space.free.saturating_add(space.used);
         match self.capacity {
@@ -143,12 +152,11 @@ impl Disk {
         }
     }
 
-    /// The store is on the disk up to five times, when this node was far behind and gets a snapshot from the
-    /// leader: in the latest checkpoint, twice in the journal since then, as the old log and as the new
-    /// snapshot, and twice in the next checkpoint, with the old snapshot. On a small disk, three quarters
-    /// have to do for the log.
+    /// The largest store that fits beside the log. On a small disk, at most three quarters are reserved for
+    /// the log.
     fn store_bytes_max(&self, capacity: u64) -> u64 {
-        (capacity - self.log_bytes_max.min(capacity / 4 * 3)) / 5
+        let log_bytes = self.log_bytes_max.min(capacity / 4 * 3);
+        (capacity - log_bytes) / STORE_COPIES_MAX
     }
 }
 
@@ -173,7 +181,7 @@ impl Space {
 mod tests {
     use super::Space;
 
-    /// So do ramfs and many FUSE file systems.
+    /// Like procfs, ramfs and many FUSE file systems report no size.
     #[test]
     fn the_space_of_a_file_system_that_reports_no_size_is_unknown() {
         assert!(Space::of("/proc/sys".as_ref()).is_err());

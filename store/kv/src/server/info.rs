@@ -47,19 +47,17 @@ const SECTIONS: [Section; 6] = [
 
 /// INFO: the named sections, or all.
 pub(super) async fn info(shared: &Shared, wanted: &[Bytes]) -> Reply {
-    let Some(snapshot) = NodeState::take(shared).await else { return stopped() };
-    let all = wanted.is_empty()
-        || wanted.iter().any(|name| {
-            [b"all".as_slice(), b"default", b"everything"].iter().any(|all| name.eq_ignore_ascii_case(all))
-        });
+    let Some(state) = NodeState::take(shared).await else { return stopped() };
+    let is_named = |name: &str| wanted.iter().any(|wanted| wanted.eq_ignore_ascii_case(name.as_bytes()));
+    let wants_all = wanted.is_empty() || is_named("all") || is_named("default") || is_named("everything");
 
     let mut text = String::new();
     for (name, section) in SECTIONS {
-        if all || wanted.iter().any(|wanted| wanted.eq_ignore_ascii_case(name.as_bytes())) {
+        if wants_all || is_named(name) {
             let gap = if text.is_empty() { "" } else { "\r\n" };
             // Writing to a string cannot fail.
             let _ = write!(text, "{gap}# {name}\r\n");
-            let _ = section(&mut text, shared, &snapshot);
+            let _ = section(&mut text, shared, &state);
         }
     }
 
@@ -68,14 +66,14 @@ pub(super) async fn info(shared: &Shared, wanted: &[Bytes]) -> Reply {
 
 /// CONFIG GET: the settings that match one of the patterns.
 pub(super) async fn config(shared: &Shared, patterns: &[Bytes]) -> Reply {
-    let Some(snapshot) = NodeState::take(shared).await else { return stopped() };
+    let Some(state) = NodeState::take(shared).await else { return stopped() };
     let settings = [
         ("appendfsync", "always".to_owned()),
         ("appendonly", "yes".to_owned()),
         ("bind", shared.address.ip().to_string()),
         ("databases", "1".to_owned()),
         ("maxclients", shared.limits.connections_max.to_string()),
-        ("maxmemory", snapshot.memory_bytes_max.to_string()),
+        ("maxmemory", state.memory_bytes_max.to_string()),
         ("maxmemory-policy", "noeviction".to_owned()),
         ("port", shared.address.port().to_string()),
         ("proto-max-bulk-len", shared.limits.command_bytes_max.to_string()),
@@ -121,22 +119,22 @@ fn server(text: &mut String, shared: &Shared, _: &NodeState) -> core::fmt::Resul
     write!(text, "uptime_in_seconds:{}\r\n", shared.started.elapsed().as_secs())
 }
 
-fn clients(text: &mut String, shared: &Shared, snapshot: &NodeState) -> core::fmt::Result {
+fn clients(text: &mut String, shared: &Shared, state: &NodeState) -> core::fmt::Result {
     write!(text, "connected_clients:{}\r\n", shared.counters.connected.load(Ordering::Relaxed))?;
     write!(text, "maxclients:{}\r\n", shared.limits.connections_max)?;
-    write!(text, "blocked_clients:{}\r\n", snapshot.outstanding)
+    write!(text, "blocked_clients:{}\r\n", state.outstanding)
 }
 
-fn memory(text: &mut String, _: &Shared, snapshot: &NodeState) -> core::fmt::Result {
-    write!(text, "used_memory:{}\r\n", snapshot.usage.bytes)?;
-    write!(text, "maxmemory:{}\r\nmaxmemory_policy:noeviction\r\n", snapshot.memory_bytes_max)?;
-    write!(text, "disk_full:{}\r\n", u8::from(snapshot.is_disk_full))?;
-    write!(text, "log_bytes:{}\r\n", snapshot.raft.log_bytes)
+fn memory(text: &mut String, _: &Shared, state: &NodeState) -> core::fmt::Result {
+    write!(text, "used_memory:{}\r\n", state.usage.bytes)?;
+    write!(text, "maxmemory:{}\r\nmaxmemory_policy:noeviction\r\n", state.memory_bytes_max)?;
+    write!(text, "disk_full:{}\r\n", u8::from(state.is_disk_full))?;
+    write!(text, "log_bytes:{}\r\n", state.raft.log_bytes)
 }
 
-fn stats(text: &mut String, shared: &Shared, snapshot: &NodeState) -> core::fmt::Result {
+fn stats(text: &mut String, shared: &Shared, state: &NodeState) -> core::fmt::Result {
     let counters = &shared.counters;
-    let core = &snapshot.counters;
+    let core = &state.counters;
     write!(text, "total_connections_received:{}\r\n", counters.accepted.load(Ordering::Relaxed))?;
     write!(text, "rejected_connections:{}\r\n", counters.rejected.load(Ordering::Relaxed))?;
     write!(text, "total_commands_processed:{}\r\n", counters.commands.load(Ordering::Relaxed))?;
@@ -145,9 +143,9 @@ fn stats(text: &mut String, shared: &Shared, snapshot: &NodeState) -> core::fmt:
     write!(text, "snapshots_taken:{}\r\nsnapshots_restored:{}\r\n", core.compactions, core.restores)
 }
 
-fn replication(text: &mut String, _: &Shared, snapshot: &NodeState) -> core::fmt::Result {
-    let raft = &snapshot.raft;
-    snapshot.replication.describe(text)?;
+fn replication(text: &mut String, _: &Shared, state: &NodeState) -> core::fmt::Result {
+    let raft = &state.raft;
+    state.replication.describe(text)?;
     let role = match raft.role {
         Role::Follower => "follower",
         Role::PreCandidate => "pre-candidate",
@@ -157,17 +155,17 @@ fn replication(text: &mut String, _: &Shared, snapshot: &NodeState) -> core::fmt
 
     write!(text, "raft_id:{}\r\nraft_role:{role}\r\nraft_term:{}\r\n", raft.id.0, raft.term.0)?;
     write!(text, "raft_leader:{}\r\n", raft.leader.map_or_else(|| "none".to_owned(), |id| id.0.to_string()))?;
-    write!(text, "raft_committed:{}\r\nraft_applied:{}\r\n", snapshot.committed, snapshot.applied)?;
-    write!(text, "raft_catching_up:{}\r\n", u8::from(snapshot.is_catching_up))?;
+    write!(text, "raft_committed:{}\r\nraft_applied:{}\r\n", state.committed, state.applied)?;
+    write!(text, "raft_catching_up:{}\r\n", u8::from(state.is_catching_up))?;
     write!(text, "raft_first:{}\r\nraft_last:{}\r\n", raft.first.0, raft.last.index.0)?;
     write!(text, "raft_durable:{}\r\nraft_snapshot:{}\r\n", raft.durable.0, raft.snapshot.index.0)?;
     write!(text, "raft_log_entries:{}\r\n", raft.last.index.next().distance_from(raft.first))
 }
 
-fn keyspace(text: &mut String, _: &Shared, snapshot: &NodeState) -> core::fmt::Result {
-    let Usage { keys, keys_with_end, .. } = snapshot.usage;
+fn keyspace(text: &mut String, _: &Shared, state: &NodeState) -> core::fmt::Result {
+    let Usage { keys, keys_with_end, .. } = state.usage;
     if keys > 0 {
         write!(text, "db0:keys={keys},expires={keys_with_end},avg_ttl=0\r\n")?;
     }
-    write!(text, "log_time_ms:{}\r\n", snapshot.log_time_ms)
+    write!(text, "log_time_ms:{}\r\n", state.log_time_ms)
 }

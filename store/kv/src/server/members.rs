@@ -38,7 +38,7 @@ pub(super) enum Request {
     Admin(Admin),
 }
 
-/// Whether this is the command, whatever its arguments.
+/// Whether this is `QUORATE`, whatever its arguments.
 pub(super) fn is_admin_command(words: &[Bytes]) -> bool {
     words.first().is_some_and(|name| name.eq_ignore_ascii_case(b"QUORATE"))
 }
@@ -96,13 +96,16 @@ async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<
     let ids = shared.handle.inspect(|core, _| core.raft().members().target()).await;
     let Ok(ids) = ids else { return Reply::error(STOPPED) };
     let added = add.as_ref().map(|(id, _)| *id);
-    let is_done = added.is_some_and(|id| ids.contains(&id)); // a replacement may be repeated
 
-    if let Some(non_member) = remove.filter(|id| !ids.contains(id) && !is_done) {
-        let ids: Vec<_> = ids.iter().map(|id| id.0.to_string()).collect();
-        return Reply::Error(
-            format!("ERR node {} is not a member; the members are {}", non_member.0, ids.join(", ")).into(),
-        );
+    // A replacement may be retried after it has removed the old node.
+    let is_retry = added.is_some_and(|id| ids.contains(&id));
+    if let Some(removed) = remove {
+        if !is_retry && !ids.contains(&removed) {
+            let members: Vec<_> = ids.iter().map(|id| id.0.to_string()).collect();
+            let members = members.join(", ");
+            let line = format!("ERR node {} is not a member; the members are {members}", removed.0);
+            return Reply::Error(line.into());
+        }
     }
 
     if added.is_some() && added == remove {
@@ -168,7 +171,8 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
 
 /// A node's peer address. Initial members may not have announced theirs in the log.
 pub(super) fn address_of(id: NodeId, members: &Members, known: &BTreeMap<NodeId, Address>) -> String {
-    let announced = members.addresses().get(&id).filter(|address| !address.is_empty());
-    let listed = || known.get(&id).map(ToString::to_string).unwrap_or_default();
-    announced.map_or_else(listed, |address| String::from_utf8_lossy(address).into_owned())
+    match members.addresses().get(&id) {
+        Some(announced) if !announced.is_empty() => String::from_utf8_lossy(announced).into_owned(),
+        _ => known.get(&id).map(ToString::to_string).unwrap_or_default(),
+    }
 }

@@ -100,8 +100,8 @@ impl Pipeline {
         self.work
     }
 
-    /// Adds a request whose work is already known. `waiting_bytes` is the memory of the queued commands that it
-    /// executes, if it is EXEC.
+    /// Adds a request whose work is already known. `waiting_bytes` is the memory of the queued commands that
+    /// it executes, if it is EXEC.
     pub(super) fn push_work(&mut self, work: Work, request: &Decoded, waiting_bytes: usize) {
         self.count(request);
         self.bytes += waiting_bytes;
@@ -193,7 +193,7 @@ impl Pipeline {
             return;
         }
 
-        let Some(reads) = queries.iter().map(as_operations).collect::<Option<Vec<_>>>() else { return };
+        let Some(reads) = queries.iter().map(as_operation).collect::<Option<Vec<_>>>() else { return };
         operations.extend(reads);
         self.write_bytes = bytes;
         self.work.pop();
@@ -201,12 +201,12 @@ impl Pipeline {
 }
 
 /// The operation that answers this query, if there is one.
-fn as_operations(query: &Query) -> Option<Operation> {
+fn as_operation(query: &Query) -> Option<Operation> {
     if let Query::Get { key } = query { Some(Operation::get(key.clone())) } else { None }
 }
 
-/// The number of keys that the core looks at without getting their names. A dump on its own is written in
-/// many steps.
+/// How many keys a query scans. A dump counts as unlimited, so that it gets a group of its own: only then
+/// does the core write it in many short steps.
 fn scanned_keys(query: &Query) -> usize {
     match query {
         Query::Scan(scan) => scan.count.min(SCANNED_MAX),
@@ -234,10 +234,13 @@ impl Group {
     /// core would reject them together.
     pub(super) fn split_by_disk_need(&self) -> Vec<Self> {
         let Self::Writes(operations) = self else { return Vec::new() };
-        let has = |writes_value| operations.iter().any(|write| write.writes_value() == writes_value);
-        if !(has(true) && has(false)) {
+        let has_value_write = operations.iter().any(Operation::writes_value);
+        let has_other = || operations.iter().any(|operation| !operation.writes_value());
+        if !has_value_write || !has_other() {
             return Vec::new();
         }
+
+        // Each write of a value is a group of its own.
         let parts = operations.chunk_by(|one, next| !one.writes_value() && !next.writes_value());
         parts.map(|part| Self::Writes(part.to_vec())).collect()
     }

@@ -37,9 +37,9 @@ pub(super) enum Submission {
 pub(super) enum Source {
     /// The connection replies itself.
     Local(Local),
-    /// The next reply of the machine.
-    Machine,
-    /// The machine's next replies are this number of values, from which the query is answered.
+    /// The next reply of the core.
+    Core,
+    /// The core's next replies are this number of values, from which the query is answered.
     Values(Query, usize),
 }
 
@@ -57,14 +57,17 @@ impl Plan {
         let has_writes = requests.iter().any(|request| matches!(request, Request::Write(_)));
         let reads_more_than_values =
             |request: &Request| matches!(request, Request::Read(query) if !is_answered_by_values(query));
-        let (plan, bytes) =
-            if !watched.is_empty() || (has_writes && requests.iter().any(reads_more_than_values)) {
-                Self::transaction(requests, watched)
-            } else if has_writes {
-                Self::with_writes(requests)
-            } else {
-                (Self::read_only(requests), 0)
-            };
+        let needs_transaction =
+            !watched.is_empty() || (has_writes && requests.iter().any(reads_more_than_values));
+
+        // Each plan comes with the size of its log entry.
+        let (plan, bytes) = if needs_transaction {
+            Self::transaction(requests, watched)
+        } else if has_writes {
+            Self::with_writes(requests)
+        } else {
+            (Self::read_only(requests), 0)
+        };
         if bytes > batch_bytes_max { Err(TooLong) } else { Ok(plan) }
     }
 
@@ -82,7 +85,7 @@ impl Plan {
             };
 
             steps.push(step);
-            sources.push(Source::Machine);
+            sources.push(Source::Core);
         }
 
         let transaction = Transaction { unchanged, steps };
@@ -94,14 +97,14 @@ impl Plan {
         let mut queries = Vec::new();
         let mut sources = Vec::new();
         for request in requests {
-            sources.push(match request {
-                Request::Local(local) => Source::Local(local),
+            match request {
+                Request::Local(local) => sources.push(Source::Local(local)),
                 Request::Read(query) => {
                     queries.push(query);
-                    Source::Machine
+                    sources.push(Source::Core);
                 }
-                Request::Write(_) => continue, // there is none
-            });
+                Request::Write(_) => {} // the caller has checked that there is none
+            }
         }
 
         let submission =
@@ -113,19 +116,18 @@ impl Plan {
         let mut operations = Vec::new();
         let mut sources = Vec::new();
         for request in requests {
-            sources.push(match request {
-                Request::Local(local) => Source::Local(local),
+            match request {
+                Request::Local(local) => sources.push(Source::Local(local)),
                 Request::Write(operation) => {
                     operations.push(operation);
-                    Source::Machine
+                    sources.push(Source::Core);
                 }
                 Request::Read(query) => {
                     let reads = as_operations(&query);
-                    let count = reads.len();
+                    sources.push(Source::Values(query, reads.len()));
                     operations.extend(reads);
-                    Source::Values(query, count)
                 }
-            });
+            }
         }
 
         let bytes = operations.iter().map(Operation::bytes_bound).sum();

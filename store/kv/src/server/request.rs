@@ -75,11 +75,10 @@ const WORD_BYTES: usize = 8;
 
 impl Decoder {
     pub(super) const fn new(command_bytes_max: usize) -> Self {
-        let words = Vec::new();
         Self {
             command_bytes_max,
             has_access: true,
-            words,
+            words: Vec::new(),
             remaining_words: None,
             length: None,
             bytes: REQUEST_BYTES,
@@ -100,6 +99,7 @@ impl Decoder {
     ) -> Result<Option<Decoded>, ProtocolError> {
         self.has_access = has_access;
         loop {
+            // Each of these returns whether the buffer held all of its part of the request.
             let complete = match (self.remaining_words, buffer.first()) {
                 (Some(_), _) => self.take_words(buffer)?,
                 (None, None) => return Ok(None),
@@ -148,7 +148,8 @@ impl Decoder {
             return Err(invalid);
         }
 
-        self.remaining_words = u64::try_from(count).ok().filter(|count| *count > 0);
+        // As in Redis, a count below 1 is an empty request, which is skipped.
+        self.remaining_words = if count > 0 { Some(count.unsigned_abs()) } else { None };
         if !self.has_access && self.remaining_words > Some(UNAUTHENTICATED_WORDS_MAX) {
             return Err(ProtocolError::UnauthenticatedWordCount);
         }
@@ -165,8 +166,7 @@ impl Decoder {
             self.words.push(buffer.split_to(length).freeze());
             buffer.advance(2); // like Redis, accept any two bytes here
             self.length = None;
-            self.remaining_words =
-                remaining_words.checked_sub(1).filter(|remaining_words| *remaining_words > 0);
+            self.remaining_words = if remaining_words > 1 { Some(remaining_words - 1) } else { None };
         }
 
         Ok(true)
@@ -176,8 +176,9 @@ impl Decoder {
         if self.length.is_some() {
             return Ok(self.length);
         }
-        if let Some(other) = buffer.first().filter(|byte| **byte != b'$') {
-            return Err(ProtocolError::NotAWord(*other));
+        match buffer.first() {
+            None | Some(b'$') => {}
+            Some(other) => return Err(ProtocolError::NotAWord(*other)),
         }
 
         let too_long = ProtocolError::LengthTooLong;
@@ -193,6 +194,7 @@ impl Decoder {
         Ok(self.length)
     }
 
+    /// Counts a word of this length toward the limit of a command.
     fn charge(&mut self, word: usize) -> Result<(), ProtocolError> {
         self.bytes = self.bytes.saturating_add(word).saturating_add(WORD_BYTES);
         if self.bytes > self.command_bytes_max {

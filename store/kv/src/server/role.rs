@@ -17,7 +17,7 @@ pub(super) struct Replication {
     is_leader: bool,
     /// Where other nodes reach the leader, if it is known.
     leader: Option<PeerAddress>,
-    /// The members that answer this leader, and how much of the log they have.
+    /// The members that respond to this leader, each with its match index.
     followers: Vec<(PeerAddress, u64)>,
     offset: u64,
 }
@@ -89,12 +89,13 @@ impl Replication {
             ]);
         }
 
-        let (host, port, link) = self.link();
-        let state = if link == "up" { "connected" } else { "connect" };
+        let (host, port, _) = self.link();
+        let state = if self.leader.is_some() { "connected" } else { "connect" };
         let port = Reply::Integer(port.parse().unwrap_or(0));
         Reply::Array(vec![role, Reply::bulk(host.to_owned()), port, Reply::bulk(state), offset])
     }
 
+    /// The leader's host and port, and the status of the link to it.
     fn link(&self) -> (&str, &str, &'static str) {
         self.leader.as_ref().map_or(("", "0", "down"), |PeerAddress { host, port }| (host, port, "up"))
     }

@@ -17,9 +17,13 @@ pub(super) struct Session {
 /// A command for the session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
+    /// READONLY (`true`) or READWRITE (`false`).
     ReadLocally(bool),
+    /// QUORATE.SEEN with a token, which is merged into that of the session.
     Add(Seen),
+    /// QUORATE.SEEN without arguments, which returns the session's token.
     Show,
+    /// ROLE.
     Role,
 }
 

@@ -59,7 +59,7 @@ impl Transaction {
                 self.open = Some(Open::default());
                 Some(Work::Answer(Reply::OK))
             }
-            (b"WATCH", [_, ..]) => Some(Work::Watch(copied(rest))),
+            (b"WATCH", [_, ..]) => Some(Work::Watch(copy_words(rest))),
             (b"UNWATCH", []) => Some(Work::Unwatch(Reply::OK)),
             _ => None,
         }
@@ -109,7 +109,7 @@ pub(super) fn aborted(reason: &str) -> Reply {
 }
 
 /// The words share the connection's input buffer, which would stay in memory with each of them.
-fn copied(words: &[Bytes]) -> Vec<Bytes> {
+fn copy_words(words: &[Bytes]) -> Vec<Bytes> {
     words.iter().map(|word| Bytes::copy_from_slice(word)).collect()
 }
 
@@ -117,13 +117,16 @@ impl Open {
     fn queue(&mut self, request: &Decoded, bytes_max: usize) -> Reply {
         if self.rejected {
             // Nothing will run, so only find out whether this command is wrong, too.
-            return command::parse(&request.words).map_or_else(|error| self.on_error(&error), |_| queued());
+            return match command::parse(&request.words) {
+                Ok(_) => queued(),
+                Err(error) => self.on_error(&error),
+            };
         }
         if self.bytes + request.bytes > bytes_max {
             return self.reject(TOO_LONG.into());
         }
 
-        let words = copied(&request.words);
+        let words = copy_words(&request.words);
         match command::parse(&words) {
             // These look at all keys, in many steps.
             Ok(Request::Read(Query::Keys { .. } | Query::Scan(_) | Query::Dump)) => {
@@ -145,14 +148,14 @@ impl Open {
     /// replies of EXEC.
     fn on_error(&mut self, error: &CommandError) -> Reply {
         let line = error.to_string();
-        let unknown = matches!(
+        let aborts = matches!(
             error,
             CommandError::Unknown { .. }
                 | CommandError::UnknownSubcommand { .. }
                 | CommandError::Arity { .. }
                 | CommandError::Conditional
         );
-        if unknown {
+        if aborts {
             return self.reject(line);
         }
 

@@ -19,7 +19,8 @@ impl Store {
         self.answer_ahead(query, now_ms, 0)
     }
 
-    /// Answers a query while the log's time is `ahead_ms` ahead of the wall clock. A key then expires that much earlier than the log says.
+    /// Answers a query while the log's time is `ahead_ms` ahead of the wall clock. A key then expires that
+    /// much earlier than the log says.
     pub(crate) fn answer_ahead(&self, query: &Query, now_ms: u64, ahead_ms: u64) -> Reply {
         match query {
             Query::Get { key } => Reply::optional(self.value(key)),
@@ -51,9 +52,16 @@ impl Store {
     fn ttl(&self, key: &Bytes, shape: TtlShape, now_ms: u64, ahead_ms: u64) -> Reply {
         let Some(item) = self.get(&Slot::of(key)) else { return Reply::Integer(NO_KEY) };
         let Some(at_ms) = item.ends_at_ms else { return Reply::Integer(NO_EXPIRY) };
-        let log_ms = now_ms.saturating_add(ahead_ms).max(self.log_time_ms);
-        let milliseconds = at_ms.saturating_sub(if shape.absolute { ahead_ms } else { log_ms });
-        Reply::count(if shape.milliseconds { milliseconds } else { milliseconds.saturating_add(500) / 1_000 })
+
+        let milliseconds = if shape.absolute {
+            // The client gets the time of its wall clock.
+            at_ms.saturating_sub(ahead_ms)
+        } else {
+            let log_now_ms = now_ms.saturating_add(ahead_ms).max(self.log_time_ms);
+            at_ms.saturating_sub(log_now_ms)
+        };
+        let rounded_seconds = milliseconds.saturating_add(500) / 1_000;
+        Reply::count(if shape.milliseconds { milliseconds } else { rounded_seconds })
     }
 
     fn keys(&self, pattern: &Bytes) -> Reply {
@@ -88,8 +96,8 @@ impl Store {
     }
 }
 
-/// The cursor that continues with the key at `position`. Clients in JavaScript store cursors in a double, so it
-/// has at most 53 bits. 0 would end the scan.
+/// The cursor that continues with the key at `position`. Clients in JavaScript store cursors in a double, so
+/// it has at most 53 bits. 0 would end the scan.
 const fn cursor_of(position: u64) -> u64 {
     (position >> CURSOR_SHIFT) + 1
 }

@@ -79,8 +79,10 @@ impl Store {
         self.discarded = before.discarded;
         self.discarded.add_items(before.items);
         self.discarded.add_expiries(before.expiries);
+
         let snapshot = before.snapshot.into_inner();
-        self.discarded
-            .add_items(snapshot.and_then(IncrementalSnapshot::into_flushed_items).unwrap_or_default());
+        if let Some(items) = snapshot.and_then(IncrementalSnapshot::into_flushed_items) {
+            self.discarded.add_items(items);
+        }
     }
 }

@@ -36,9 +36,11 @@ impl Store {
     /// chunks when it is complete, and `None` before that or if none was begun.
     pub fn continue_image(&mut self, bytes_max: usize) -> Option<Vec<Bytes>> {
         let Self { items, snapshot, .. } = self;
-        if !snapshot.as_mut()?.write(items, bytes_max) {
+        let is_complete = snapshot.as_mut()?.write(items, bytes_max);
+        if !is_complete {
             return None;
         }
+
         let IncrementalSnapshot { parts, flushed_items, .. } = snapshot.take()?;
         self.discarded.add_items(flushed_items.unwrap_or_default());
         Some(parts.finish())
@@ -89,18 +91,22 @@ impl IncrementalSnapshot {
         is_ahead_of_cursor && self.flushed_items.is_none() && !self.preserved.contains_key(slot)
     }
 
-    /// Returns whether everything is written.
+    /// Writes about `bytes_max` more, by merging the current items with the preserved ones in the order of
+    /// their slots. Returns whether everything is written.
     fn write(&mut self, items: &BTreeMap<Slot, Item>, bytes_max: usize) -> bool {
         let Self { parts, cursor, preserved, flushed_items } = self;
         let from = cursor.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
         let mut current = flushed_items.as_ref().unwrap_or(items).range((from, Bound::Unbounded)).peekable();
         let mut work_bytes = 0_usize;
         let mut last = None;
+
         let is_complete = loop {
             if work_bytes >= bytes_max {
                 break false;
             }
-            // The old item replaces the current one.
+
+            // A preserved item comes next if its slot is not after that of the next current item. If the
+            // slots are equal, it replaces that item.
             let old_entry = preserved
                 .first_entry()
                 .filter(|old_entry| current.peek().is_none_or(|(slot, _)| old_entry.key() <= *slot));
@@ -112,6 +118,7 @@ impl IncrementalSnapshot {
                 let Some((slot, item)) = current.next() else { break true };
                 (slot.clone(), Some(item.clone()))
             };
+
             work_bytes += ITEM_WORK_BYTES;
             if let Some(item) = item {
                 work_bytes += slot.key.len() + item.value.len();
@@ -120,7 +127,9 @@ impl IncrementalSnapshot {
             last = Some(slot);
         };
 
-        *cursor = last.or(cursor.take());
+        if last.is_some() {
+            *cursor = last;
+        }
         is_complete
     }
 }

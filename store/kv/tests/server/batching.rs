@@ -1,0 +1,105 @@
+//! How the writes of pipelines and of concurrent clients share log entries.
+
+use std::time::Duration;
+
+use tokio::io::AsyncReadExt as _;
+
+use super::{connect, expect, send_concurrently, start};
+
+#[tokio::test]
+pub(crate) async fn concurrent_writes_share_log_entries_and_each_client_gets_its_own_replies() {
+    let (node, _directory) = start(|config| {
+        config.clients.command_bytes_max = 1_000;
+        config.core.raft.proposal_bytes_max = 2_000;
+    })
+    .await;
+    let pipeline = |client: usize| format!("INCRBY {client:080} {client}\r\n").repeat(client % 3 + 1);
+    let requests: Vec<String> = (0..60).map(pipeline).collect();
+
+    for (client, stream) in send_concurrently(&node, &requests).await.iter_mut().enumerate() {
+        for sum in (1..=client % 3 + 1).map(|times| times * client) {
+            expect(stream, b"", format!(":{sum}\r\n").as_bytes()).await;
+        }
+    }
+
+    let counters = node.handle().inspect(|core, _| core.counters()).await.unwrap();
+    assert_eq!(counters.operations, 120, "{counters:?}");
+    assert!(counters.entries < 30, "{counters:?}");
+
+    node.stop().await.unwrap();
+}
+
+#[tokio::test]
+pub(crate) async fn concurrent_writes_are_not_too_large_for_a_small_log() {
+    let (node, _directory) = start(|config| {
+        config.core.raft.log_bytes_max = 8_000;
+        config.core.snapshot_log_bytes_min = 2_000;
+        config.host.turn_max = Duration::from_secs(60);
+    })
+    .await;
+
+    for mut client in send_concurrently(&node, &vec![format!("SET k {:0500}\r\n", 0); 30]).await {
+        let mut reply = [0; 5];
+        client.read_exact(&mut reply).await.unwrap();
+        assert!(matches!(&reply, b"+OK\r\n" | b"-BUSY"), "{}", String::from_utf8_lossy(&reply));
+    }
+    node.stop().await.unwrap();
+}
+
+/// Every checkpoint rewrites the log, and delays the syncs of other writes for that long.
+#[tokio::test]
+pub(crate) async fn a_small_store_keeps_a_short_log_of_large_entries() {
+    let (node, _directory) = start(|_| ()).await;
+    let write = format!("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$16000\r\n{:016000}\r\n", 0);
+    let mut client = connect(&node).await;
+    for _ in 0..1_300 {
+        expect(&mut client, write.as_bytes(), b"+OK\r\n").await;
+    }
+
+    let log_bytes = node.handle().inspect(|core, _| core.raft().status().log_bytes).await.unwrap();
+    assert!(log_bytes < 18 << 20, "{log_bytes}");
+
+    node.stop().await.unwrap();
+}
+
+/// The number of log entries for these pipelines of `SET`, if they arrive in one turn.
+async fn entries_for(pipelines: &[String]) -> u64 {
+    let (node, _directory) = start(|config| config.host.turn_max = Duration::from_secs(60)).await;
+    for (client, pipeline) in send_concurrently(&node, pipelines).await.iter_mut().zip(pipelines) {
+        expect(client, b"", "+OK\r\n".repeat(pipeline.lines().count()).as_bytes()).await;
+    }
+    let entries = node.handle().inspect(|core, _| core.counters().entries).await.unwrap();
+    node.stop().await.unwrap();
+    entries
+}
+
+/// The time budget of a turn applies only to writes that are submitted one by one.
+#[tokio::test]
+pub(crate) async fn only_a_part_of_a_large_burst_is_deferred_to_the_end_of_the_turn() {
+    let entries = entries_for(&vec![format!("SET k {:08000}\r\n", 0); 100]).await;
+    assert!(entries > 60, "{entries}");
+}
+
+#[tokio::test]
+async fn a_shared_log_entry_adds_no_more_expiring_keys_than_an_entry_removes() {
+    let entries = entries_for(&vec!["SET k v EX 1000\r\n".repeat(143); 7]).await;
+    assert!(entries > 1, "1,001 writes are in one entry");
+}
+
+/// Each log entry waits for the disks of a majority, so a pipeline should have few.
+#[tokio::test]
+async fn values_read_between_writes_take_no_log_entries_of_their_own() {
+    let (node, _directory) = start(|_| {}).await;
+    let mut client = connect(&node).await;
+    expect(&mut client, b"PING\r\n", b"+PONG\r\n").await;
+    let entries = || async { node.handle().inspect(|core, _| core.counters().entries).await.unwrap() };
+    let before = entries().await;
+    let sent =
+        (0..50).map(|n| format!("GET a\r\nSET a {}\r\nGET b\r\n", n % 10)).collect::<Vec<_>>().concat();
+    let expected =
+        (0..49).map(|n| format!("$1\r\n{}\r\n+OK\r\n$-1\r\n", n % 10)).collect::<Vec<_>>().concat();
+    expect(&mut client, sent.as_bytes(), format!("$-1\r\n+OK\r\n$-1\r\n{expected}").as_bytes()).await;
+    assert_eq!(entries().await - before, 1);
+
+    node.stop().await.unwrap();
+}

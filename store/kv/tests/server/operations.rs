@@ -1,0 +1,133 @@
+//! What operators use: the configuration, health checks, metrics and membership changes.
+
+use std::{collections::BTreeMap, net::SocketAddr};
+
+use quorate_host::Identity;
+use quorate_kv::{Network, Node, NodeConfig, node::StartError, server::Password};
+use quorate_machine::NodeId;
+
+use super::{any_port, config, connect, expect, page, start};
+
+#[tokio::test]
+async fn an_invalid_configuration_is_rejected_before_any_file_is_created() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut outside = config(&folder);
+    outside.client = SocketAddr::from(([0, 0, 0, 0], 0));
+    let error = Node::start(outside).await.unwrap_err();
+    assert!(matches!(error, StartError::Address(_)), "{error}");
+
+    let mut large = config(&folder);
+    large.clients.command_bytes_max = large.core.raft.proposal_bytes_max;
+    let error = Node::start(large).await.unwrap_err();
+    assert!(matches!(error, StartError::Limits(_)), "{error}");
+
+    let mut narrow = config(&folder);
+    narrow.host.record_bytes_max = 1024;
+    let error = Node::start(narrow).await.unwrap_err();
+    assert!(matches!(error, StartError::BatchTooLarge { .. }), "{error}");
+    assert!(!folder.path().join("data").exists(), "the data folder was touched");
+}
+
+#[tokio::test]
+async fn health_and_the_size_of_the_store_are_shown() {
+    let (node, _directory) = start(|config| config.metrics = Some(any_port())).await;
+    expect(&mut connect(&node).await, b"MSET a 1 b 2\r\n", b"+OK\r\n").await;
+    assert!(page(&node, "/health").await.starts_with("HTTP/1.1 200 OK\r\n"));
+    while !page(&node, "/metrics").await.contains("\nquorate_keys 2\n") {}
+    node.stop().await.unwrap();
+}
+
+/// Node 3 has a wrong address for the others, where nothing responds.
+#[tokio::test]
+async fn a_node_that_receives_from_its_leader_but_cannot_reach_it_is_not_ready() {
+    let unresponsive = [(); 2].map(|()| std::net::TcpListener::bind(any_port()).unwrap());
+    let addresses = quorate_sim::ports::free_addresses::<3>().map(|address| address.parse().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+
+    let mut nodes = Vec::new();
+    for id in 1..=3 {
+        let mut peers: BTreeMap<_, _> = (1..).map(NodeId).zip(addresses).collect();
+        if id == 3 {
+            peers.extend(
+                (1..).map(NodeId).zip(unresponsive.iter().map(|socket| socket.local_addr().unwrap())),
+            );
+        }
+
+        let identity = Identity { cluster: "one-way".into(), node: NodeId(id) };
+        let mut config =
+            NodeConfig::new(identity, folder.path().join(id.to_string()), any_port(), peers).unwrap();
+        config.metrics = Some(any_port());
+        nodes.push(Node::start(config).await.unwrap());
+    }
+
+    wait_for_page(&nodes[0], "/ready", "200 OK").await;
+    wait_for_page(&nodes[2], "/health", "200 OK").await;
+    wait_for_page(&nodes[2], "/metrics", "\nquorate_has_leader 1\n").await;
+    let page = wait_for_page(&nodes[2], "/ready", "cannot reach its leader").await;
+    assert!(page.starts_with("HTTP/1.1 503 "), "{page}");
+
+    for node in nodes {
+        node.stop().await.unwrap();
+    }
+}
+
+/// Tries again after an election.
+async fn wait_for_page(node: &Node, path: &str, text: &str) -> String {
+    let mut found = String::new();
+    for _ in 0..20 {
+        node.role().wait_for(|view| view.leader.is_some()).await.unwrap();
+        found = page(node, path).await;
+        if found.contains(text) {
+            return found;
+        }
+    }
+
+    panic!("{path} lacks {text:?}: {found}")
+}
+
+/// The command for operators needs the password like others, and tools for Redis do not see it.
+#[tokio::test]
+pub(crate) async fn members_are_shown_and_changed_by_a_hidden_command() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut network = Network::default();
+    network.client_password = Some(Password::new(b"secret"));
+    let node = Node::start_on(network, config(&folder)).await.unwrap();
+    let mut client = connect(&node).await;
+    expect(&mut client, b"QUORATE MEMBERS REMOVE 1\r\n", b"-NOAUTH Authentication required.\r\n").await;
+    expect(&mut client, b"AUTH secret\r\nCOMMAND INFO quorate\r\n", b"+OK\r\n*1\r\n$-1\r\n").await;
+
+    let usage =
+        b"-ERR usage: QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, \
+        QUORATE MEMBERS REPLACE id new-id address, QUORATE TRANSFER [id], QUORATE OK-TO-STOP id, or QUORATE COMPACT\r\n";
+
+    for wrong in [
+        "QUORATE",
+        "QUORATE MEMBERS ADD 2",
+        "quorate members list",
+        "QUORATE NODES",
+        "QUORATE COMPACT 1",
+        "QUORATE OK-TO-STOP",
+    ] {
+        expect(&mut client, format!("{wrong}\r\n").as_bytes(), usage).await;
+    }
+
+    for (wrong, error) in [
+        ("ADD two 127.0.0.1:1", "a node id must be a number"),
+        ("ADD 2 somewhere", "write the address of a node as host:port"),
+        (
+            "ADD 2 192.0.2.1:1",
+            "192.0.2.1:1 is not a loopback address: traffic is neither authenticated nor encrypted, so anyone who can reach the port could read and change all data",
+        ),
+        ("REMOVE 2", "node 2 is not a member; the members are 1"),
+        ("REPLACE 1 1 127.0.0.1:1", "the new node needs another id: it cannot know the votes of the old one"),
+        (
+            "REMOVE 1",
+            "a cluster has 1 to 64 voters, old and new ones together, with addresses of at most 255 bytes",
+        ),
+    ] {
+        let sent = format!("QUORATE MEMBERS {wrong}\r\n");
+        expect(&mut client, sent.as_bytes(), format!("-ERR {error}\r\n").as_bytes()).await;
+    }
+
+    node.stop().await.unwrap();
+}
