@@ -160,10 +160,16 @@ fn with_log_limit(id: NodeId, log_bytes_max: usize) -> Config {
     Config { log_bytes_max, batch_entries_max: 4, ..config(&IDS, id) }
 }
 
-/// A leader appends 100 kB without a quorum. One follower returns with a limit of 10 kB, and is returned too.
-fn follower_behind_a_long_tail() -> (Lab<Raft>, NodeId) {
+/// A leader commits `committed_kb`, and appends another 100 kB without a quorum. Then one follower restarts
+/// with a limit of 10 kB. Returns the cluster and that follower.
+fn follower_behind_a_long_tail(committed_kb: usize) -> (Lab<Raft>, NodeId) {
     let mut lab = cluster(&IDS, |config| config.batch_entries_max = 4);
     let leader = lab.node(IDS[0]).and_then(Raft::leader).expect("a leader");
+    for _ in 0..committed_kb {
+        lab.submit(leader, Command::Propose(vec![7; 1_000].into()));
+    }
+    lab.run(Duration::from_millis(500));
+
     let followers: Vec<_> = IDS.into_iter().filter(|id| *id != leader).collect();
     for id in &followers {
         lab.crash(*id);
@@ -180,8 +186,19 @@ fn follower_behind_a_long_tail() -> (Lab<Raft>, NodeId) {
 
 #[test]
 pub(crate) fn a_new_leader_commits_a_tail_that_exceeds_its_followers_limit() {
-    let (lab, follower) = follower_behind_a_long_tail();
+    let (lab, follower) = follower_behind_a_long_tail(0);
     assert!(delivered(&lab, follower) > Index(100), "only {} is delivered", delivered(&lab, follower));
+}
+
+#[test]
+fn a_follower_compacts_its_committed_entries_before_it_accepts_a_long_tail() {
+    let (mut lab, follower) = follower_behind_a_long_tail(10);
+    assert!(delivered(&lab, follower) < Index(20), "{} is delivered", delivered(&lab, follower));
+    assert!(lab.node(follower).is_some_and(Raft::should_compact));
+
+    compact(&mut lab, follower, 1);
+    lab.run(Duration::from_secs(3));
+    assert!(delivered(&lab, follower) > Index(110), "only {} is delivered", delivered(&lab, follower));
 }
 
 /// A compaction frees these, so the follower can wait for that.
