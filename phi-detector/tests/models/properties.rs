@@ -2,7 +2,10 @@
 
 use quickcheck::Gen;
 use quorate_machine::{Rng, Time};
-use quorate_phi_detector::{Detector, Model as _, Stamp, grain, model::AnyModel};
+use quorate_phi_detector::{
+    Detector, Model, Stamp, grain,
+    model::{AnyModel, Timeout},
+};
 use quorate_sim::laws::{
     below,
     values::{Rising, Values},
@@ -163,4 +166,29 @@ fn stats_of_another_model_are_ignored() {
             assert_eq!(peer.stats, before, "{name} with stats of {other}");
         }
     }
+}
+
+fn assert_available_until_deadline(model: impl Model) {
+    let mut peer = Detector::new(model);
+    for sequence in 0..20 {
+        peer.stamped(Time::from_nanos(sequence * Trace::INTERVAL), Stamp { generation: 1, sequence });
+    }
+
+    for threshold in thresholds() {
+        let Some(deadline) = peer.deadline(&threshold) else { continue };
+        let before = Time::from_nanos(deadline.as_nanos() - 1);
+        assert!(peer.is_available(before, &threshold), "{peer:?}, {threshold:?}");
+        assert!(!peer.is_available(deadline, &threshold), "{peer:?}, {threshold:?}");
+    }
+}
+
+/// `is_available` has a shortcut for some models, which must not change its answer.
+#[test]
+fn every_model_is_available_exactly_until_its_deadline() {
+    for (_, model) in all() {
+        assert_available_until_deadline(model);
+    }
+
+    // Outside an `AnyModel`, a model without a shortcut uses the default of the trait.
+    assert_available_until_deadline(Timeout::new(kinds::ms(1_500)).unwrap());
 }
