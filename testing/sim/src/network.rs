@@ -223,22 +223,28 @@ impl<M: Clone> Network<M> {
         self.links[from * self.nodes + to].cuts == 0
     }
 
-    /// Partitions these links.
+    /// Partitions these links. A node is never cut off from itself.
     pub(crate) fn cut(&mut self, links: LinkSet) {
-        self.update_links(links, |link| link.cuts += 1);
+        self.update_links_between_nodes(links, |link| link.cuts += 1);
     }
 
     /// Reverts one earlier [`cut`](Self::cut). A link stays cut while other partitions cover it.
     pub(crate) fn undo_cut(&mut self, links: LinkSet) {
-        self.update_links(links, |link| link.cuts = link.cuts.saturating_sub(1));
+        self.update_links_between_nodes(links, |link| link.cuts = link.cuts.saturating_sub(1));
     }
 
-    /// Holds back the messages on these links until this time.
+    /// Holds back the messages on these links until this time, including those from a node to itself.
     pub(crate) fn clog(&mut self, links: LinkSet, until: Time) {
-        self.update_links(links, |link| link.clog(until));
+        self.update_links_between_nodes(links, |link| link.clog(until));
+
+        for node in node_indexes(links.from, self.nodes) {
+            if links.to.contains(NodeId(node as u64 + 1)) {
+                self.links[node * self.nodes + node].clog(until);
+            }
+        }
     }
 
-    fn update_links(&mut self, links: LinkSet, update: impl Fn(&mut Link)) {
+    fn update_links_between_nodes(&mut self, links: LinkSet, update: impl Fn(&mut Link)) {
         for from in node_indexes(links.from, self.nodes) {
             for to in node_indexes(links.to, self.nodes).filter(|to| *to != from) {
                 update(&mut self.links[from * self.nodes + to]);
@@ -418,5 +424,17 @@ mod tests {
         assert!(!network.is_open(0, 1) && network.is_open(1, 0) && network.is_open(2, 1));
         network.undo_cut(one_way);
         assert!(network.is_open(0, 1));
+    }
+
+    #[test]
+    fn a_clog_holds_back_a_message_that_a_node_sends_to_itself() {
+        let mut network = Network::<u64>::new(&plan_with(&PLAN()), 2, &Rng::new(5));
+        let all = NodeSet::first(2);
+        let until = Time::ZERO + Duration::from_secs(10);
+        network.clog(LinkSet { from: all, to: all, both: false }, until);
+
+        let mut arrival = None;
+        network.send(Time::ZERO, (0, 0), 1, &mut Counters::default(), |at, _| arrival = Some(at));
+        assert!(arrival >= Some(until), "it arrives at {arrival:?}");
     }
 }
