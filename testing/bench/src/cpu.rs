@@ -18,9 +18,9 @@ pub fn timed<T>(work: impl FnOnce() -> T) -> (Duration, T) {
     let mut work = Some(work);
     let mut result = None;
 
-    let begun = cpu_time();
+    let start = cpu_time();
     counted(&mut || result = work.take().map(|work| work()));
-    let time = cpu_time().saturating_sub(begun);
+    let time = cpu_time().saturating_sub(start);
 
     (time, result.expect("the work has run"))
 }

@@ -44,9 +44,9 @@ fn id_at(port: u16) -> u64 {
 /// An event about another node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// It is up.
+    /// The node with this id is up.
     Up(u64),
-    /// It is down.
+    /// The node with this id is down.
     Down(u64),
 }
 
@@ -58,49 +58,64 @@ pub struct Slowness {
     /// The number of slow nodes.
     pub slow: usize,
     /// How long their messages are held back. Then they pass for half a second.
-    pub closed: Duration,
+    pub blocked_for: Duration,
 }
 
 impl Slowness {
-    const OPEN: Duration = Duration::from_millis(500);
+    const UNBLOCKED_FOR: Duration = Duration::from_millis(500);
 
-    /// The delay of a message to or from a process that is sent now.
-    fn wait(&self, now: Time, process: usize) -> Duration {
-        let period = u64::try_from((self.closed + Self::OPEN).as_nanos()).unwrap_or(u64::MAX);
-        let at = Duration::from_nanos(now.as_nanos() % period);
-        if process < self.slow { self.closed.saturating_sub(at) } else { Duration::ZERO }
+    /// The delay of a message that is sent now, to or from this process.
+    fn delay(&self, now: Time, process: usize) -> Duration {
+        if process >= self.slow {
+            return Duration::ZERO;
+        }
+
+        let period = u64::try_from((self.blocked_for + Self::UNBLOCKED_FOR).as_nanos()).unwrap_or(u64::MAX);
+        let time_in_period = Duration::from_nanos(now.as_nanos() % period);
+        self.blocked_for.saturating_sub(time_in_period)
     }
 }
 
 /// The results of an experiment.
 #[derive(Clone, Copy, Debug)]
-pub struct Seen {
+pub struct Observations {
     slowness: Slowness,
     /// The number of times that a healthy node declared another healthy one down.
-    pub false_downs: u64,
+    pub false_positives: u64,
     /// The number of messages.
     pub messages: u64,
 }
 
-impl<M: Machine<Event = Change>> Around<M> for Seen {
+impl<M: Machine<Event = Change>> Around<M> for Observations {
     fn on_send(&mut self, now: Time, from: usize, to: NodeId, _: &M::Message) -> Option<(usize, Duration)> {
         self.messages += 1;
-        let to = usize::try_from(to.0).ok()?.checked_sub(1).filter(|to| *to < self.slowness.nodes)?;
-        let leaves = self.slowness.wait(now, from);
-        Some((to, leaves + self.slowness.wait(now + leaves, to)))
+        let to = usize::try_from(to.0).ok()?.checked_sub(1)?;
+        if to >= self.slowness.nodes {
+            return None;
+        }
+
+        let at_sender = self.slowness.delay(now, from);
+        let at_receiver = self.slowness.delay(now + at_sender, to);
+        Some((to, at_sender + at_receiver))
     }
 
     fn on_event(&mut self, _: Time, process: usize, event: Change) {
         if let Change::Down(other) = event {
             let is_healthy = |process: u64| process >= self.slowness.slow as u64;
-            self.false_downs += u64::from(is_healthy(process as u64) && is_healthy(other - 1));
+            if is_healthy(process as u64) && is_healthy(other - 1) {
+                self.false_positives += 1;
+            }
         }
     }
 }
 
 /// Runs the experiment for two minutes.
-pub fn experiment<M: Machine<Event = Change>>(slowness: Slowness, seed: u64, members: Vec<M>) -> Seen {
-    let around = Seen { slowness, false_downs: 0, messages: 0 };
+pub fn experiment<M: Machine<Event = Change>>(
+    slowness: Slowness,
+    seed: u64,
+    members: Vec<M>,
+) -> Observations {
+    let around = Observations { slowness, false_positives: 0, messages: 0 };
     let mut crowd = Crowd::new(seed, LATENCY, Chance::NEVER, around);
     for (id, member) in (1..).zip(members) {
         crowd.start(NodeId(id), member);

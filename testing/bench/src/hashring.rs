@@ -1,8 +1,8 @@
 //! Compares consistent hashing with other crates. All entrants of a [`Contest`] do the same work.
 //!
-//! All hash the same keys of 16 bytes with SipHash-1-3 and a key of zeros, if the hash can be chosen. Crates with the same
-//! tokens or the same function must return the same owners, which is asserted. The owners of the others must
-//! pass the checks in `check.rs`.
+//! All entrants hash the same keys of 16 bytes, with SipHash-1-3 and a key of zeros if the hash can be chosen.
+//! Crates with the same tokens or the same function must return the same owners. The owners that the other
+//! crates return must pass the checks in `check.rs`.
 
 mod addresses;
 mod changes;
@@ -13,29 +13,28 @@ mod numbered;
 mod rings;
 mod scored;
 
-use crate::contest::{Contest, Made, Table};
+pub use self::changes::{SIZED_RINGS, SizedRing};
+use crate::contest::{Contest, LazyContest, Table};
 
 /// All tables.
-pub const TABLES: [Table<Made>; 15] = [
+pub const TABLES: [Table<LazyContest>; 15] = [
     ("from bytes to owner", floor::contests),
     ("ring", rings::lookups),
-    ("ring of many nodes", rings::many),
-    ("one address", addresses::one),
-    ("three addresses", addresses::three),
-    ("ring of addresses", addresses::build),
+    ("ring of many nodes", rings::large_rings),
+    ("one address", addresses::owner_contests),
+    ("three addresses", addresses::replica_contests),
+    ("ring of addresses", addresses::build_contests),
     ("ketama", rings::ketama),
-    ("three copies", rings::copies),
+    ("three copies", rings::replicas),
     ("21 probes", rings::probes),
     ("jump", numbered::jump),
-    ("by number", numbered::numbers),
+    ("by number", numbered::stateless),
     ("anchor", numbered::anchor),
     ("rendezvous", scored::rendezvous),
     ("Maglev", scored::maglev),
     ("changes", changes::contests),
 ];
 
-pub use self::changes::{built, kept};
-
-fn made(contest: impl FnOnce() -> Contest + 'static) -> Made {
+fn lazy(contest: impl FnOnce() -> Contest + 'static) -> LazyContest {
     Box::new(contest)
 }

@@ -27,7 +27,7 @@ pub type KvHistory = History<KvOp<u32>, KvRet>;
 
 /// The verdict of a checker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Judged {
+pub struct TimedVerdict {
     /// Whether it is linearizable.
     pub linearizable: bool,
     /// CPU time without parsing.
@@ -36,7 +36,7 @@ pub struct Judged {
     pub steps: u64,
 }
 
-impl Judged {
+impl TimedVerdict {
     /// Checks the verdict.
     ///
     /// # Panics
@@ -46,19 +46,19 @@ impl Judged {
     }
 }
 
-fn timed(judge: impl FnOnce() -> (bool, u64)) -> Judged {
-    let begun = cpu_time();
-    let (linearizable, steps) = judge();
-    Judged { linearizable, time: cpu_time().saturating_sub(begun), steps }
+fn timed(checker: impl FnOnce() -> (bool, u64)) -> TimedVerdict {
+    let start = cpu_time();
+    let (linearizable, steps) = checker();
+    TimedVerdict { linearizable, time: cpu_time().saturating_sub(start), steps }
 }
 
 /// The logs of Jepsen's etcd tests in a directory, sorted by name.
 ///
 /// # Errors
 /// The directory cannot be read.
-pub fn logs(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
+pub fn logs(directory: &Path) -> std::io::Result<Vec<PathBuf>> {
     let mut logs: Vec<_> =
-        fs::read_dir(folder)?.map(|file| file.map(|file| file.path())).collect::<Result<_, _>>()?;
+        fs::read_dir(directory)?.map(|file| file.map(|file| file.path())).collect::<Result<_, _>>()?;
     logs.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
     logs.sort();
     Ok(logs)
@@ -68,7 +68,7 @@ pub fn logs(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
 ///
 /// # Errors
 /// The log cannot be read.
-pub fn quorate_log(path: &Path) -> Result<Judged, Box<dyn std::error::Error>> {
+pub fn quorate_log(path: &Path) -> Result<TimedVerdict, Box<dyn std::error::Error>> {
     let entries = read(&fs::read_to_string(path)?, Format::Etcd)?;
     let spec = CasRegister { initial: Value::Nil };
     let history = assemble(&spec, &entries, FailedCas::Mismatch)?.history;
@@ -79,7 +79,7 @@ pub fn quorate_log(path: &Path) -> Result<Judged, Box<dyn std::error::Error>> {
 }
 
 /// Checks a log with `todc-utils` and its own reader.
-pub fn todc_log(path: &Path) -> Judged {
+pub fn todc_log(path: &Path) -> TimedVerdict {
     let history = etcd::history_from_log(path.display().to_string());
     timed(|| (WGLChecker::<etcd::EtcdSpecification>::is_linearizable(history), 0))
 }
@@ -97,15 +97,17 @@ impl Rng {
     }
 }
 
-/// A call or a return of a process.
+/// An event of a history: a process calls an operation, or the operation returns.
 #[derive(Clone, Debug)]
-pub(crate) enum End<O, R> {
+pub(crate) enum HistoryEvent<O, R> {
     Call(O),
     Return(R),
 }
 
-/// The history of a correct object, where each call takes effect at a random moment between call and return.
-/// `focus_percent` is how often the same process continues. The higher it is, the less calls overlap.
+/// Generates the history of a correct object, in which each operation takes effect at a random moment between
+/// its call and its return. `draw` chooses an operation, `effect` applies it, and `on_event` receives each event.
+///
+/// `focus_percent` is how often the same process continues. The higher it is, the less operations overlap.
 pub(crate) fn simulate<O, R>(
     processes: u32,
     operations: u32,
@@ -113,22 +115,25 @@ pub(crate) fn simulate<O, R>(
     rng: &mut Rng,
     mut draw: impl FnMut(&mut Rng) -> O,
     mut effect: impl FnMut(&O) -> R,
-    mut see: impl FnMut(u32, End<O, R>),
+    mut on_event: impl FnMut(u32, HistoryEvent<O, R>),
 ) where
     O: Clone,
 {
+    // The open operation of each process, with its result once it has taken effect.
     let mut running: Vec<Option<(O, Option<R>)>> = (0..processes).map(|_| None).collect();
-    let (mut invoked, mut process) = (0, 0);
+    let mut invoked = 0;
+    let mut process = 0;
     while invoked < operations || running.iter().any(Option::is_some) {
         if rng.below(100) >= focus_percent {
             process = rng.below(processes);
         }
+
         let slot = &mut running[process as usize];
         *slot = match slot.take() {
             None if invoked < operations => {
                 invoked += 1;
                 let op = draw(rng);
-                see(process, End::Call(op.clone()));
+                on_event(process, HistoryEvent::Call(op.clone()));
                 Some((op, None))
             }
             None => None,
@@ -137,23 +142,24 @@ pub(crate) fn simulate<O, R>(
                 Some((op, Some(ret)))
             }
             Some((_, Some(ret))) => {
-                see(process, End::Return(ret));
+                on_event(process, HistoryEvent::Return(ret));
                 None
             }
         };
     }
 }
 
-fn record<O, R>(builder: &mut HistoryBuilder<O, R>, process: u32, end: End<O, R>) {
-    let fits = match end {
-        End::Call(op) => builder.invoke(process.into(), op).is_ok(),
-        End::Return(ret) => builder.ok(process.into(), ret).is_ok(),
+fn record<O, R>(builder: &mut HistoryBuilder<O, R>, process: u32, event: HistoryEvent<O, R>) {
+    let is_accepted = match event {
+        HistoryEvent::Call(op) => builder.invoke(process.into(), op).is_ok(),
+        HistoryEvent::Return(ret) => builder.ok(process.into(), ret).is_ok(),
     };
-    debug_assert!(fits, "a process has one operation at a time");
+    debug_assert!(is_accepted, "a process has one operation at a time");
 }
 
-/// Reads, writes and compare-and-sets of five values, a third each. `pending_permille` of the calls take effect, but never
-/// return, and a new process replaces the caller. If `wrong`, the last read returns a value that nobody wrote.
+/// Reads, writes and compare-and-sets of five values, a third each. `pending_permille` of the calls take
+/// effect, but never return, and a new process replaces the caller. If `wrong`, the last read returns a value
+/// that nobody wrote.
 pub fn cas_history(
     processes: u32,
     operations: u32,
@@ -161,13 +167,18 @@ pub fn cas_history(
     seed: u64,
     wrong: bool,
 ) -> CasHistory {
-    let (mut state, mut builder) = (0, HistoryBuilder::new());
-    let (mut fate, mut names, mut next_name) = (Rng(!seed), (0..processes).collect::<Vec<_>>(), processes);
+    let mut state = 0;
+    let mut builder = HistoryBuilder::new();
+    let mut pending_rng = Rng(!seed);
+    let mut process_ids: Vec<u32> = (0..processes).collect();
+    let mut next_id = processes;
+
     let draw = |rng: &mut Rng| match rng.below(3) {
         0 => CasOp::Read,
         1 => CasOp::Write(rng.below(5)),
         _ => CasOp::Cas { from: rng.below(5), to: rng.below(5) },
     };
+
     let effect = |op: &CasOp<u32>| match op {
         CasOp::Read => CasRet::Value(state),
         CasOp::Write(value) => {
@@ -176,33 +187,41 @@ pub fn cas_history(
         }
         CasOp::Cas { from, to } => {
             let swapped = state == *from;
-            state = if swapped { *to } else { state };
+            if swapped {
+                state = *to;
+            }
             CasRet::Swapped(swapped)
         }
     };
-    let see = |process: u32, end: End<CasOp<u32>, CasRet<u32>>| {
-        let name = &mut names[process as usize];
-        if matches!(end, End::Return(_)) && fate.below(1000) < pending_permille {
-            *name = next_name;
-            next_name += 1;
+
+    let on_event = |process: u32, event: HistoryEvent<CasOp<u32>, CasRet<u32>>| {
+        let id = &mut process_ids[process as usize];
+        if matches!(event, HistoryEvent::Return(_)) && pending_rng.below(1000) < pending_permille {
+            *id = next_id;
+            next_id += 1;
         } else {
-            record(&mut builder, *name, end);
+            record(&mut builder, *id, event);
         }
     };
-    simulate(processes, operations, 0, &mut Rng(seed), draw, effect, see);
+
+    simulate(processes, operations, 0, &mut Rng(seed), draw, effect, on_event);
     if wrong {
-        record(&mut builder, next_name, End::Call(CasOp::Read));
-        record(&mut builder, next_name, End::Return(CasRet::Value(9)));
+        record(&mut builder, next_id, HistoryEvent::Call(CasOp::Read));
+        record(&mut builder, next_id, HistoryEvent::Return(CasRet::Value(9)));
     }
     builder.finish()
 }
 
 /// Gets, puts and appends of a few keys. If `wrong`, the last get returns a value that nobody wrote.
 pub fn kv_history(processes: u32, operations: u32, keys: u32, seed: u64, wrong: bool) -> KvHistory {
-    let (mut store, mut builder, mut nth) = (vec![String::new(); keys as usize], HistoryBuilder::new(), 0);
+    let mut store = vec![String::new(); keys as usize];
+    let mut builder = HistoryBuilder::new();
+    let mut count = 0;
+
     let draw = |rng: &mut Rng| {
-        nth += 1;
-        let (key, value) = (rng.below(keys), format!(" {nth}"));
+        count += 1;
+        let key = rng.below(keys);
+        let value = format!(" {count}");
         match rng.below(3) {
             0 => KvOp::Get(key),
             // Only a few puts, so that the appended values grow.
@@ -210,6 +229,7 @@ pub fn kv_history(processes: u32, operations: u32, keys: u32, seed: u64, wrong: 
             _ => KvOp::Append(key, value),
         }
     };
+
     let effect = |op: &KvOp<u32>| match op {
         KvOp::Get(key) => KvRet::Value(Some(store[*key as usize].clone())),
         KvOp::Put(key, value) => {
@@ -222,17 +242,19 @@ pub fn kv_history(processes: u32, operations: u32, keys: u32, seed: u64, wrong: 
         }
         KvOp::Delete(_) | KvOp::Cas { .. } => KvRet::Done,
     };
-    let see = |process, end| record(&mut builder, process, end);
-    simulate(processes, operations, 0, &mut Rng(seed), draw, effect, see);
+
+    let on_event = |process, event| record(&mut builder, process, event);
+
+    simulate(processes, operations, 0, &mut Rng(seed), draw, effect, on_event);
     if wrong {
-        record(&mut builder, 0, End::Call(KvOp::Get(0)));
-        record(&mut builder, 0, End::Return(KvRet::Value(Some("what nobody wrote".to_owned()))));
+        record(&mut builder, 0, HistoryEvent::Call(KvOp::Get(0)));
+        record(&mut builder, 0, HistoryEvent::Return(KvRet::Value(Some("what nobody wrote".to_owned()))));
     }
     builder.finish()
 }
 
 /// Checks a history with `quorate-consistency`.
-pub fn quorate_kv(history: &KvHistory) -> Judged {
+pub fn quorate_kv(history: &KvHistory) -> TimedVerdict {
     let spec = Kv::new(Some(String::new()));
     timed(|| {
         let mut search = Linearizer::new(&spec, history, Options::default());
@@ -241,7 +263,7 @@ pub fn quorate_kv(history: &KvHistory) -> Judged {
 }
 
 /// Checks a history with `quorate-consistency`.
-pub fn quorate_cas(history: &CasHistory) -> Judged {
+pub fn quorate_cas(history: &CasHistory) -> TimedVerdict {
     let spec = CasRegister { initial: 0 };
     timed(|| {
         let mut search = Linearizer::new(&spec, history, Options::default());
@@ -251,18 +273,21 @@ pub fn quorate_cas(history: &CasHistory) -> Judged {
 
 /// Reads and writes of five values, half each. The last read returns a value that nobody wrote.
 #[derive(Clone, Debug)]
-pub struct WrongRead(Vec<(u32, RegisterEnd)>);
+pub struct WrongRead(Vec<(u32, RegisterEvent)>);
 
-type RegisterEnd = End<RegisterOp<u32>, RegisterRet<u32>>;
+type RegisterEvent = HistoryEvent<RegisterOp<u32>, RegisterRet<u32>>;
 
 impl WrongRead {
     /// A history with this number of processes and calls per process.
     pub fn new(processes: u32, calls: u32, seed: u64) -> Self {
-        let (mut state, mut ends) = (0, Vec::new());
+        let mut state = 0;
+        let mut events = Vec::new();
+
         let draw = |rng: &mut Rng| match rng.below(2) {
             0 => RegisterOp::Read,
             _ => RegisterOp::Write(rng.below(5)),
         };
+
         let effect = |op: &RegisterOp<u32>| match op {
             RegisterOp::Read => RegisterRet::Value(state),
             RegisterOp::Write(value) => {
@@ -270,21 +295,24 @@ impl WrongRead {
                 RegisterRet::Written
             }
         };
-        simulate(processes, processes * calls - 1, 85, &mut Rng(seed), draw, effect, |process, end| {
-            ends.push((process, end));
+
+        simulate(processes, processes * calls - 1, 85, &mut Rng(seed), draw, effect, |process, event| {
+            events.push((process, event));
         });
-        ends.push((0, End::Call(RegisterOp::Read)));
-        ends.push((0, End::Return(RegisterRet::Value(9))));
-        Self(ends)
+        events.push((0, HistoryEvent::Call(RegisterOp::Read)));
+        events.push((0, HistoryEvent::Return(RegisterRet::Value(9))));
+        Self(events)
     }
 
     /// Checks it with `quorate-consistency`.
-    pub fn quorate(&self) -> Judged {
+    pub fn quorate(&self) -> TimedVerdict {
         let mut builder = HistoryBuilder::new();
-        for (process, end) in self.0.clone() {
-            record(&mut builder, process, end);
+        for (process, event) in self.0.clone() {
+            record(&mut builder, process, event);
         }
-        let (spec, history) = (Register { initial: 0 }, builder.finish());
+        let history = builder.finish();
+
+        let spec = Register { initial: 0 };
         timed(|| {
             let mut search = Linearizer::new(&spec, &history, Options::default());
             (search.run(u64::MAX).is_ok(), search.steps())
@@ -292,21 +320,24 @@ impl WrongRead {
     }
 
     /// Checks it with `stateright`.
-    pub fn stateright(&self) -> Judged {
+    pub fn stateright(&self) -> TimedVerdict {
         let mut tester = LinearizabilityTester::new(PeerRegister(0));
-        for (process, end) in self.0.clone() {
-            let fits = match end {
-                End::Call(RegisterOp::Read) => tester.on_invoke(process, PeerOp::Read).is_ok(),
-                End::Call(RegisterOp::Write(value)) => {
+        for (process, event) in self.0.clone() {
+            let is_accepted = match event {
+                HistoryEvent::Call(RegisterOp::Read) => tester.on_invoke(process, PeerOp::Read).is_ok(),
+                HistoryEvent::Call(RegisterOp::Write(value)) => {
                     tester.on_invoke(process, PeerOp::Write(value)).is_ok()
                 }
-                End::Return(RegisterRet::Value(seen)) => {
+                HistoryEvent::Return(RegisterRet::Value(seen)) => {
                     tester.on_return(process, PeerRet::ReadOk(seen)).is_ok()
                 }
-                End::Return(RegisterRet::Written) => tester.on_return(process, PeerRet::WriteOk).is_ok(),
+                HistoryEvent::Return(RegisterRet::Written) => {
+                    tester.on_return(process, PeerRet::WriteOk).is_ok()
+                }
             };
-            debug_assert!(fits, "a process has one operation at a time");
+            debug_assert!(is_accepted, "a process has one operation at a time");
         }
+
         timed(|| (tester.is_consistent(), 0))
     }
 }

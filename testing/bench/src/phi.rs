@@ -11,15 +11,15 @@ mod peers;
 mod quality;
 mod single;
 
-use crate::contest::{Made, Table};
+use crate::contest::{LazyContest, Table};
 
 pub use self::{
     candidates::{AnyDetector, Candidate, candidates},
-    cpu_share::{POLLED, monitored, polled},
-    memory::{SIZED, keep_in_memory},
-    peers::{Accrual, Approximate, Pekko},
-    quality::{LEVELS, RATES, Record, Setting, TRACES, calibrated, evaluate},
+    cpu_share::{WATCHERS, Watcher},
+    memory::{DETECTORS, SIZED_DETECTORS, SizedDetector},
+    peers::{PekkoPort, PhiAccrual, PingDetector},
+    quality::{Evaluation, LEVELS, RATES, Setting, TRACES, calibrated, evaluate},
 };
 
 /// The table of times.
-pub const TABLE: Table<Made> = ("one peer", single::contests);
+pub const TABLE: Table<LazyContest> = ("one peer", single::contests);

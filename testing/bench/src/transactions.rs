@@ -1,4 +1,4 @@
-//! Checkers of transactions and causal models, on correct histories.
+//! Generates valid histories, and times the checkers of transactions and causal models on them.
 //!
 //! The crate registry has no other checkers of these models.
 
@@ -15,7 +15,7 @@ use quorate_consistency::{
 
 use crate::{
     cpu::cpu_time,
-    linearizability::{End, Rng, simulate},
+    linearizability::{HistoryEvent, Rng, simulate},
 };
 
 /// Transactions on lists that grow.
@@ -36,7 +36,7 @@ pub struct Shape {
     pub keys: u32,
     /// The number of writes after which a new key replaces a key.
     pub writes_per_key: u32,
-    /// The most operations in a transaction. The least is one.
+    /// The maximum number of operations in a transaction. The minimum is one.
     pub operations_max: u32,
     /// Whether a transaction reads each key before it writes it.
     pub reads_first: bool,
@@ -44,7 +44,7 @@ pub struct Shape {
 
 /// An operation to execute.
 #[derive(Clone, Copy, Debug)]
-enum Ask {
+enum Request {
     Read(u32),
     Write(u32, u32),
 }
@@ -63,27 +63,34 @@ impl Keys {
         Self { shape, in_use: (0..shape.keys).collect(), writes: vec![0; count], next_value: 0 }
     }
 
-    fn draw(&mut self, rng: &mut Rng) -> Vec<Ask> {
-        let mut asks = Vec::new();
+    /// Draws the operations of one transaction. Every write has a unique value.
+    fn draw(&mut self, rng: &mut Rng) -> Vec<Request> {
+        let mut requests = Vec::new();
         for _ in 0..=rng.below(self.shape.operations_max) {
             let slot = rng.below(self.shape.keys) as usize;
             let key = self.in_use[slot];
-            let is_read = asks.iter().any(|ask| matches!(ask, Ask::Read(read) if *read == key));
-            if rng.below(2) == 0 || self.shape.reads_first && !is_read {
-                asks.push(Ask::Read(key));
+            let was_read =
+                requests.iter().any(|request| matches!(request, Request::Read(read) if *read == key));
+            if rng.below(2) == 0 || self.shape.reads_first && !was_read {
+                requests.push(Request::Read(key));
             }
-            if matches!(asks.last(), Some(Ask::Read(last)) if *last == key) && rng.below(2) == 0 {
+
+            // Half of the reads are followed by a write of the same key.
+            let follows_read = matches!(requests.last(), Some(Request::Read(last)) if *last == key);
+            if follows_read && rng.below(2) == 0 {
                 continue;
             }
+
             self.next_value += 1;
-            asks.push(Ask::Write(key, self.next_value));
+            requests.push(Request::Write(key, self.next_value));
+
             self.writes[slot] += 1;
             if self.writes[slot] >= self.shape.writes_per_key {
                 self.writes[slot] = 0;
                 self.in_use[slot] = self.in_use.iter().max().map_or(0, |last| last + 1);
             }
         }
-        asks
+        requests
     }
 }
 
@@ -92,7 +99,7 @@ impl Keys {
 struct Store(Vec<Vec<u32>>);
 
 impl Store {
-    fn of(&mut self, key: u32) -> &mut Vec<u32> {
+    fn values(&mut self, key: u32) -> &mut Vec<u32> {
         let key = key as usize;
         if self.0.len() <= key {
             self.0.resize_with(key + 1, Vec::new);
@@ -102,30 +109,35 @@ impl Store {
 }
 
 /// Executes each transaction at one moment between its start and its end.
-fn serial<O: quorate_consistency::txn::Operation + Clone>(
+fn serial_history<O: quorate_consistency::txn::Operation + Clone>(
     shape: Shape,
     seed: u64,
-    op: impl Fn(&mut Store, Ask) -> O,
+    op: impl Fn(&mut Store, Request) -> O,
 ) -> History<O> {
-    let (mut keys, mut store, mut builder) = (Keys::new(shape), Store::default(), TxnBuilder::new());
+    let mut keys = Keys::new(shape);
+    let mut store = Store::default();
+    let mut builder = TxnBuilder::new();
+
     let draw = |rng: &mut Rng| keys.draw(rng);
-    let effect = |asks: &Vec<Ask>| asks.iter().map(|ask| op(&mut store, *ask)).collect::<Vec<O>>();
-    simulate(shape.processes, shape.transactions, 0, &mut Rng(seed), draw, effect, |process, end| {
-        let fits = match end {
-            End::Call(_) => builder.invoke(process.into(), Vec::new()).is_ok(),
-            End::Return(ops) => builder.ok(process.into(), ops).is_ok(),
+    let effect =
+        |requests: &Vec<Request>| requests.iter().map(|request| op(&mut store, *request)).collect::<Vec<O>>();
+
+    simulate(shape.processes, shape.transactions, 0, &mut Rng(seed), draw, effect, |process, event| {
+        let is_accepted = match event {
+            HistoryEvent::Call(_) => builder.invoke(process.into(), Vec::new()).is_ok(),
+            HistoryEvent::Return(ops) => builder.ok(process.into(), ops).is_ok(),
         };
-        debug_assert!(fits, "a process runs one transaction at a time");
+        debug_assert!(is_accepted, "a process runs one transaction at a time");
     });
     builder.finish()
 }
 
 /// Transactions that append to lists and read them.
 pub fn lists(shape: Shape, seed: u64) -> Lists {
-    serial(shape, seed, |store, ask| match ask {
-        Ask::Read(key) => ListOp::Read(key, store.of(key).clone()),
-        Ask::Write(key, value) => {
-            store.of(key).push(value);
+    serial_history(shape, seed, |store, request| match request {
+        Request::Read(key) => ListOp::Read(key, store.values(key).clone()),
+        Request::Write(key, value) => {
+            store.values(key).push(value);
             ListOp::Append(key, value)
         }
     })
@@ -133,10 +145,10 @@ pub fn lists(shape: Shape, seed: u64) -> Lists {
 
 /// Transactions that write and read registers.
 pub fn registers(shape: Shape, seed: u64) -> RegisterTxns {
-    serial(shape, seed, |store, ask| match ask {
-        Ask::Read(key) => RegisterOp::Read(key, store.of(key).last().copied()),
-        Ask::Write(key, value) => {
-            store.of(key).push(value);
+    serial_history(shape, seed, |store, request| match request {
+        Request::Read(key) => RegisterOp::Read(key, store.values(key).last().copied()),
+        Request::Write(key, value) => {
+            store.values(key).push(value);
             RegisterOp::Write(key, value)
         }
     })
@@ -144,7 +156,10 @@ pub fn registers(shape: Shape, seed: u64) -> RegisterTxns {
 
 /// Single reads and writes of registers by processes that share one store.
 pub fn accesses(operations: u32, processes: u32, keys: u32, seed: u64) -> Accesses {
-    let (mut next_value, mut store, mut builder) = (0, vec![0; keys as usize], HistoryBuilder::new());
+    let mut next_value = 0;
+    let mut store = vec![0; keys as usize];
+    let mut builder = HistoryBuilder::new();
+
     let draw = |rng: &mut Rng| {
         let key = rng.below(keys);
         if rng.below(2) == 0 {
@@ -160,19 +175,20 @@ pub fn accesses(operations: u32, processes: u32, keys: u32, seed: u64) -> Access
             RegisterRet::Written
         }
     };
-    simulate(processes, operations, 0, &mut Rng(seed), draw, effect, |process, end| {
-        let fits = match end {
-            End::Call(access) => builder.invoke(process.into(), access).is_ok(),
-            End::Return(ret) => builder.ok(process.into(), ret).is_ok(),
+
+    simulate(processes, operations, 0, &mut Rng(seed), draw, effect, |process, event| {
+        let is_accepted = match event {
+            HistoryEvent::Call(access) => builder.invoke(process.into(), access).is_ok(),
+            HistoryEvent::Return(ret) => builder.ok(process.into(), ret).is_ok(),
         };
-        debug_assert!(fits, "a process has one operation at a time");
+        debug_assert!(is_accepted, "a process has one operation at a time");
     });
     builder.finish()
 }
 
 /// How transactions are checked.
 #[derive(Clone, Copy, Debug)]
-pub enum Judge {
+pub enum Checker {
     /// For anomalies.
     Anomalies,
     /// By the axioms of a level.
@@ -193,34 +209,34 @@ pub fn time_of((is_correct, time): Answer) -> Duration {
     time
 }
 
-fn timed(judge: impl FnOnce() -> Option<bool>) -> Answer {
-    let begun = cpu_time();
-    let answer = judge();
-    (answer, cpu_time().saturating_sub(begun))
+fn timed(checker: impl FnOnce() -> Option<bool>) -> Answer {
+    let start = cpu_time();
+    let answer = checker();
+    (answer, cpu_time().saturating_sub(start))
 }
 
 /// Checks lists for anomalies.
-pub fn judge_lists(history: &Lists) -> Answer {
+pub fn check_lists(history: &Lists) -> Answer {
     timed(|| check_list_append(history, Options::default()).ok().map(|report| report.findings.is_empty()))
 }
 
 /// Checks registers.
-pub fn judge_registers(history: &RegisterTxns, judge: Judge) -> Answer {
-    timed(|| match judge {
-        Judge::Anomalies => {
+pub fn check_registers(history: &RegisterTxns, checker: Checker) -> Answer {
+    timed(|| match checker {
+        Checker::Anomalies => {
             check_rw_register(history, Options::default()).ok().map(|report| report.findings.is_empty())
         }
-        Judge::Weak(level) => {
+        Checker::Weak(level) => {
             check_weak(history, level, WeakOptions::default()).ok().map(|report| report.order.is_some())
         }
-        Judge::Exact(isolation, steps) => {
+        Checker::Exact(isolation, steps) => {
             solve(history, isolation, steps).ok().and_then(|solution| solution.holds())
         }
     })
 }
 
 /// Checks accesses for a causal model. This includes finding the write that each read returns.
-pub fn judge_accesses(history: &Accesses, model: CausalModel) -> Answer {
+pub fn check_accesses(history: &Accesses, model: CausalModel) -> Answer {
     timed(|| {
         let history = RegisterHistory::new(&Registers::new(0), history).ok()?;
         Some(history.check_causal(model).is_ok())

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use quorate_bench::{linearizability::Judged, transactions::time_of};
+use quorate_bench::{linearizability::TimedVerdict, transactions::time_of};
 
 #[test]
 #[should_panic(expected = "the verdict is wrong")]
 fn a_checker_that_accepts_a_wrong_read_is_rejected() {
-    Judged { linearizable: true, time: Duration::ZERO, steps: 0 }.check(false);
+    TimedVerdict { linearizable: true, time: Duration::ZERO, steps: 0 }.check(false);
 }
 
 #[test]

@@ -2,20 +2,20 @@
 
 use std::panic::{self, AssertUnwindSafe};
 
-use crdts::{CmRDT as _, CvRDT as _, MVReg, VClock as Tree};
-use quorate_bench::vclock::{Registers as _, TABLES};
+use crdts::{CmRDT as _, CvRDT as _, MVReg, VClock as CrdtsClock};
+use quorate_bench::vclock::{MultiValueRegister as _, TABLES};
 use quorate_machine::Rng;
 use quorate_vclock::{Dot, Overflow, Siblings, VClock};
 
 #[test]
-fn every_entrant_comes_to_the_same() {
+fn all_entrants_compute_the_same_results() {
     for mut contest in TABLES.into_iter().flat_map(|(_, contests)| contests()) {
         // Large contests need only one repetition.
-        contest.check(if contest.things > 100 { 1 } else { 100 });
+        contest.check(if contest.operations > 100 { 1 } else { 100 });
     }
 }
 
-fn same(ours: &VClock<u8>, theirs: &Tree<u8>) -> bool {
+fn same(ours: &VClock<u8>, theirs: &CrdtsClock<u8>) -> bool {
     ours.iter()
         .map(|dot| (*dot.actor, dot.counter.get()))
         .eq(theirs.iter().map(|dot| (*dot.actor, dot.counter)))
@@ -24,16 +24,22 @@ fn same(ours: &VClock<u8>, theirs: &Tree<u8>) -> bool {
 /// Three replicas of each crate with the same operations.
 struct Pair {
     ours: [VClock<u8>; 3],
-    theirs: [Tree<u8>; 3],
+    theirs: [CrdtsClock<u8>; 3],
 }
 
 impl Pair {
     fn step(&mut self, rng: &mut Rng) {
         let mut below = |bound| usize::try_from(rng.below(bound)).unwrap_or(0);
-        let (at, from, kind) = (below(3), below(3), below(6));
-        let (actor, counter) = (u8::try_from(below(4)).unwrap_or(0), 1 + below(5) as u64);
-        let (other, tree) = (self.ours[from].clone(), self.theirs[from].clone());
-        let (ours, theirs) = (&mut self.ours[at], &mut self.theirs[at]);
+        let to = below(3);
+        let from = below(3);
+        let kind = below(6);
+        let actor = u8::try_from(below(4)).unwrap_or(0);
+        let counter = 1 + below(5) as u64;
+
+        let other = self.ours[from].clone();
+        let crdts_clock = self.theirs[from].clone();
+        let ours = &mut self.ours[to];
+        let theirs = &mut self.theirs[to];
         match kind {
             0 | 1 => {
                 let dot = ours.increment(actor).expect("counters are small");
@@ -47,25 +53,25 @@ impl Pair {
             }
             3 => {
                 ours.merge(&other);
-                theirs.merge(tree);
+                theirs.merge(crdts_clock);
             }
             4 => {
                 ours.meet(&other);
-                theirs.glb(&tree);
+                theirs.glb(&crdts_clock);
             }
             _ => {
-                assert_eq!((*ours).partial_cmp(&other), (*theirs).partial_cmp(&tree));
+                assert_eq!((*ours).partial_cmp(&other), (*theirs).partial_cmp(&crdts_clock));
                 assert_eq!(ours.get(&actor), theirs.get(&actor));
-                let both = Tree::intersection(theirs, &tree);
+                let both = CrdtsClock::intersection(theirs, &crdts_clock);
                 assert!(both.iter().all(|dot| ours.get(dot.actor) == other.get(dot.actor)));
             }
         }
-        assert!(same(&self.ours[at], &self.theirs[at]), "{:?}, {:?}", self.ours[at], self.theirs[at]);
+        assert!(same(&self.ours[to], &self.theirs[to]), "{:?}, {:?}", self.ours[to], self.theirs[to]);
     }
 }
 
 #[test]
-fn clocks_of_crdts_come_to_the_same() {
+fn random_operations_give_the_same_clocks_as_in_crdts() {
     let mut steps = 0;
     for seed in 0..100_000 {
         let mut rng = Rng::new(seed);
@@ -80,7 +86,7 @@ fn clocks_of_crdts_come_to_the_same() {
 
 /// This holds only if every write has a fresh context.
 #[test]
-fn registers_of_crdts_hold_the_same() {
+fn random_operations_give_the_same_siblings_as_in_crdts() {
     let mut siblings_max = 0;
     for seed in 0..10_000 {
         let mut rng = Rng::new(seed);
@@ -88,20 +94,24 @@ fn registers_of_crdts_hold_the_same() {
         let mut theirs: [MVReg<u64, u64>; 3] = Default::default();
         for value in 0..20 {
             let mut below = |bound| usize::try_from(rng.below(bound)).unwrap_or(0);
-            let (at, from) = (below(3), below(3));
+            let to = below(3);
+            let from = below(3);
             if below(2) == 0 {
-                ours[at].overwrite(at as u64, value);
-                theirs[at].overwrite(at as u64, value);
+                ours[to].overwrite(to as u64, value);
+                theirs[to].overwrite(to as u64, value);
             } else {
-                let (other, peer) = (ours[from].clone(), theirs[from].clone());
-                ours[at].sync(&other);
-                theirs[at].merge(peer);
+                let our_source = ours[from].clone();
+                let their_source = theirs[from].clone();
+                ours[to].sync(&our_source);
+                theirs[to].merge(their_source);
             }
-            let (mut held, mut peers) = (ours[at].held(), theirs[at].held());
-            held.sort_unstable();
-            peers.sort_unstable();
-            assert_eq!(held, peers, "seed {seed}");
-            siblings_max = siblings_max.max(held.len());
+
+            let mut our_values = ours[to].current_values();
+            let mut their_values = theirs[to].current_values();
+            our_values.sort_unstable();
+            their_values.sort_unstable();
+            assert_eq!(our_values, their_values, "seed {seed}");
+            siblings_max = siblings_max.max(our_values.len());
         }
     }
     println!("up to {siblings_max} siblings");
@@ -110,7 +120,8 @@ fn registers_of_crdts_hold_the_same() {
 /// If one of two equal clocks has an entry of zero, each is greater than the other. Ours cannot have such an entry.
 #[test]
 fn a_zero_makes_clocks_of_crdts_unequal() {
-    let (empty, zero) = (Tree::<u8>::new(), Tree { dots: [(1, 0)].into() });
+    let empty = CrdtsClock::<u8>::new();
+    let zero = CrdtsClock { dots: [(1, 0)].into() };
     assert_ne!(empty, zero);
     assert!(empty > zero && zero > empty);
     assert_eq!(VClock::from([(1_u8, 0)]), VClock::new());
@@ -119,7 +130,7 @@ fn a_zero_makes_clocks_of_crdts_unequal() {
 /// The last counter wraps to zero or panics, depending on the build profile. Ours returns an error.
 #[test]
 fn clocks_of_crdts_overflow() {
-    let full: Tree<u8> = crdts::Dot::new(1, u64::MAX).into();
+    let full: CrdtsClock<u8> = crdts::Dot::new(1, u64::MAX).into();
     let next = panic::catch_unwind(AssertUnwindSafe(|| full.inc(1).counter));
     assert!(next.is_err() || next.is_ok_and(|counter| counter == 0));
     assert_eq!(VClock::from([(1_u8, u64::MAX)]).increment(1), Err(Overflow));
@@ -128,16 +139,17 @@ fn clocks_of_crdts_overflow() {
 /// If a dot arrives before earlier ones, the clock silently includes those, too.
 #[test]
 fn clocks_of_crdts_claim_what_a_dot_skips() {
-    let mut tree = Tree::<u8>::new();
-    tree.apply(crdts::Dot::new(1, 5));
-    assert_eq!(tree.get(&1), 5);
+    let mut crdts_clock = CrdtsClock::<u8>::new();
+    crdts_clock.apply(crdts::Dot::new(1, 5));
+    assert_eq!(crdts_clock.get(&1), 5);
+
     let mut clock = VClock::<u8>::new();
     assert!(clock.observe_next(Dot::new(1, 5).unwrap()).is_err());
     assert!(clock.is_empty());
 }
 
-/// Two clients that have read nothing write through the same server, and both writes get the same dot. Merging keeps one of
-/// them, and which one depends on the order.
+/// Two clients that have read nothing write through the same server, and both writes get the same dot. Merging
+/// keeps one of them, and which one depends on the order.
 #[test]
 fn registers_of_crdts_lose_a_write() {
     let write = |value| {
@@ -146,10 +158,12 @@ fn registers_of_crdts_lose_a_write() {
         register.apply(register.write(value, context));
         register
     };
-    let (mut one, mut other) = (write("x"), write("y"));
+    let mut one = write("x");
+    let mut other = write("y");
     one.merge(write("y"));
     other.merge(write("x"));
-    assert_eq!((one.read().val, other.read().val), (vec!["x"], vec!["y"]));
+    assert_eq!(one.read().val, ["x"]);
+    assert_eq!(other.read().val, ["y"]);
 
     let mut server = Siblings::<u8, &str>::new();
     server.update(&VClock::new(), 1, "x").unwrap();

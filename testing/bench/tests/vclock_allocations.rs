@@ -18,21 +18,22 @@ fn allocations(work: impl FnOnce()) -> usize {
 }
 
 /// The bytes that the result of `build` holds.
-fn held<T>(build: impl FnOnce() -> T) -> usize {
+fn heap_bytes<T>(build: impl FnOnce() -> T) -> usize {
     let region = Region::new(ALLOCATOR);
-    let made = build();
+    let value = build();
     let change = region.change();
-    drop(black_box(made));
+    drop(black_box(value));
     change.bytes_allocated - change.bytes_deallocated
 }
 
 /// The bytes of a context and of a set with the same dots.
-fn sizes(what: &str, dots: &[(u64, u64)]) -> (usize, usize) {
+fn sizes(label: &str, dots: &[(u64, u64)]) -> (usize, usize) {
     let make = || {
         dots.iter().filter_map(|(actor, counter)| Dot::new(*actor, *counter)).collect::<CausalContext<u64>>()
     };
-    let (context, set) = (held(make), held(|| dots.iter().copied().collect::<BTreeSet<_>>()));
-    println!("{what}: {context} bytes as a context, {set} as a set");
+    let context = heap_bytes(make);
+    let set = heap_bytes(|| dots.iter().copied().collect::<BTreeSet<_>>());
+    println!("{label}: {context} bytes as a context, {set} as a set");
     (context, set)
 }
 
@@ -63,7 +64,8 @@ fn hot_paths_do_not_allocate() {
     assert_eq!(allocations(|| assert!(dot(&mut clock))), 1, "one freed");
     assert_eq!(allocations(|| clock.merge(&other)), 0, "names are not cloned");
 
-    let (mut dense, fixed) = (DenseClock::<8>::new(), DenseClock::from([1; 8]));
+    let mut dense = DenseClock::<8>::new();
+    let fixed = DenseClock::from([1; 8]);
     let work = || {
         black_box(dense.increment(3).is_ok());
         dense.merge(&fixed);

@@ -27,10 +27,10 @@ fn memory() {
     for nodes in [100_u32, 1_000, 10_000] {
         let claims: Vec<_> = (1..=u64::from(nodes)).map(|id| quorate::Node::alone(id).claim()).collect();
         let mut node = quorate::Node::alone(u64::from(nodes) + 1);
-        let all = claims.clone();
+        let received = claims.clone();
 
         let region = Region::new(ALLOCATOR);
-        node.hear(all);
+        node.receive_claims(received);
         let change = region.change();
 
         // The list of claims was allocated before the measurement, and is free now.
@@ -47,22 +47,32 @@ fn check<M: Member>() {
     group.run();
 }
 
-/// Lifeguard's experiment, three times for each setting.
+/// Prints the false positives in the experiment of the Lifeguard paper.
 fn slowness() {
     println!(
         "\n| slow nodes of {NODES} | closed for | foca | kinship-core | quorate |\n|---:|---:|---:|---:|---:|"
     );
-    let mut all = [0; 3];
+    let mut totals = [0; 3];
     for slow in [4, 16, 32] {
         for seconds in [2, 8, 16, 32] {
-            let slowness = Slowness { nodes: NODES as usize, slow, closed: Duration::from_secs(seconds) };
-            let downs = |run: &dyn Fn(u64) -> u64| (1..=3).map(run).sum::<u64>();
-            let foca = downs(&|seed| experiment(slowness, seed, foca::Node::group(NODES)).false_downs);
-            let kinship = downs(&|seed| experiment(slowness, seed, kinship::Node::group(NODES)).false_downs);
-            let quorate = downs(&|seed| experiment(slowness, seed, quorate::Node::group(NODES)).false_downs);
-            all = [all[0] + foca, all[1] + kinship, all[2] + quorate];
-            println!("| {slow} | {seconds} s | {foca} | {kinship} | {quorate} |");
+            let slowness =
+                Slowness { nodes: NODES as usize, slow, blocked_for: Duration::from_secs(seconds) };
+            let counts = [
+                false_positives::<foca::Node>(slowness),
+                false_positives::<kinship::Node>(slowness),
+                false_positives::<quorate::Node>(slowness),
+            ];
+            println!("| {slow} | {seconds} s | {} | {} | {} |", counts[0], counts[1], counts[2]);
+
+            for (total, count) in totals.iter_mut().zip(counts) {
+                *total += count;
+            }
         }
     }
-    println!("| all | | {} | {} | {} |", all[0], all[1], all[2]);
+    println!("| all | | {} | {} | {} |", totals[0], totals[1], totals[2]);
+}
+
+/// The sum over three runs of the experiment.
+fn false_positives<M: Member>(slowness: Slowness) -> u64 {
+    (1..=3).map(|seed| experiment(slowness, seed, M::group(NODES)).false_positives).sum()
 }

@@ -5,12 +5,15 @@ use std::{alloc::System, env, error::Error};
 
 use quorate_bench::{
     contest,
-    hashring::{TABLES, built, kept},
+    hashring::{SIZED_RINGS, TABLES},
 };
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
+
+/// The tokens of each ring in the table of memory.
+const TOKENS: usize = 160_000;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = env::args().skip(1);
@@ -35,14 +38,16 @@ fn memory() {
     println!(
         "\n| a ring of 160,000 tokens | bytes kept | for each token | reserved in all while it is built |\n|---|---:|---:|---:|"
     );
-    for name in kept() {
-        built(name, &mut || ());
+    for (name, build) in SIZED_RINGS {
+        // The first build initializes whatever a crate allocates only once.
+        build(&mut || ());
+
         let region = Region::new(ALLOCATOR);
-        built(name, &mut || {
+        build(&mut || {
             let change = region.change();
-            let all = change.bytes_allocated;
-            let kept = all.saturating_sub(change.bytes_deallocated);
-            println!("| {name} | {kept} | {} | {all} |", kept / 160_000);
+            let allocated = change.bytes_allocated;
+            let kept = allocated.saturating_sub(change.bytes_deallocated);
+            println!("| {name} | {kept} | {} | {allocated} |", kept / TOKENS);
         });
     }
 }

@@ -5,14 +5,14 @@
 use std::{env, error::Error, io};
 
 use quorate_bench::{
-    contest::{self, Entrant, Make, Table},
+    contest::{self, Entrant, IntoContest, Table},
     cpu::Callgrind,
     gossip::{Group, Member, PHASE_SECONDS, foca, kinship, quorate},
     hashring, phi, vclock,
 };
 
 /// A turn has at least this many instructions, so that those of its start do not matter.
-const TURN: u64 = 200_000;
+const TURN_MIN: u64 = 200_000;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -32,9 +32,9 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     let mut callgrind = Callgrind::new(out_file.clone());
     for name in wanted {
-        tables(&hashring::TABLES, name, &mut callgrind)?;
-        tables(&vclock::TABLES, name, &mut callgrind)?;
-        tables(&[phi::TABLE], name, &mut callgrind)?;
+        print_table(&hashring::TABLES, name, &mut callgrind)?;
+        print_table(&vclock::TABLES, name, &mut callgrind)?;
+        print_table(&[phi::TABLE], name, &mut callgrind)?;
         if name == "gossip" {
             gossip(&mut callgrind)?;
         }
@@ -43,32 +43,36 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 /// Prints the table with this name, if it is among these.
-fn tables<M: Make>(tables: &[Table<M>], wanted: &str, callgrind: &mut Callgrind) -> io::Result<()> {
+fn print_table<M: IntoContest>(
+    tables: &[Table<M>],
+    wanted: &str,
+    callgrind: &mut Callgrind,
+) -> io::Result<()> {
     let Some((name, contests)) = tables.iter().find(|(name, _)| *name == wanted) else { return Ok(()) };
 
     println!("\n| {name} | instructions |\n|---|---|");
     for contest in contests() {
-        let mut contest = contest.make();
+        let mut contest = contest.into_contest();
         contest.check(1);
 
         let mut cells = Vec::new();
         for entrant in &mut contest.entrants {
-            let instructions = per_repetition(entrant, callgrind)? / contest.things;
+            let instructions = instructions_per_repetition(entrant, callgrind)? / contest.operations;
             cells.push(format!("{} {instructions}", entrant.name));
         }
-        println!("| {} | {} |", contest.what, cells.join("; "));
+        println!("| {} | {} |", contest.label, cells.join("; "));
     }
     Ok(())
 }
 
-fn per_repetition(entrant: &mut Entrant, callgrind: &mut Callgrind) -> io::Result<u64> {
+fn instructions_per_repetition(entrant: &mut Entrant, callgrind: &mut Callgrind) -> io::Result<u64> {
     callgrind.take()?;
 
     let mut times = 1;
     loop {
         entrant.take_turn(times);
         let instructions = callgrind.take()?;
-        if instructions >= TURN || times >= TURN {
+        if instructions >= TURN_MIN || times >= TURN_MIN {
             return Ok(instructions / times);
         }
         times *= 16;
@@ -87,6 +91,7 @@ fn gossip(callgrind: &mut Callgrind) -> io::Result<()> {
     Ok(())
 }
 
+/// Prints the rows of one crate for a group of this size.
 fn group<M: Member>(nodes: u32, callgrind: &mut Callgrind) -> io::Result<()> {
     let row = |phase: &str, members: u32, instructions: u64, bytes: u64| {
         let seconds = u64::from(members) * PHASE_SECONDS;

@@ -1,54 +1,62 @@
 //! Compares linearizability checkers: `linearizability [DIRECTORY OF ETCD LOGS]` prints a table in Markdown.
+#![expect(clippy::print_stdout, reason = "it prints figures")]
 
 use std::{env, error::Error, path::Path, time::Duration};
 
 use quorate_bench::linearizability::{
-    Judged, WrongRead, cas_history, kv_history, logs, quorate_cas, quorate_kv, quorate_log, todc_log,
+    TimedVerdict, WrongRead, cas_history, kv_history, logs, quorate_cas, quorate_kv, quorate_log, todc_log,
 };
 
 /// Each time is the best of this number of runs.
 const RUNS: usize = 5;
 
-fn best(mut judge: impl FnMut() -> Judged) -> Judged {
-    let mut runs: Vec<_> = (0..RUNS).map(|_| judge()).collect();
-    runs.sort_by_key(|judged| judged.time);
+fn best(mut checker: impl FnMut() -> TimedVerdict) -> TimedVerdict {
+    let mut runs: Vec<_> = (0..RUNS).map(|_| checker()).collect();
+    runs.sort_by_key(|verdict| verdict.time);
     runs[0]
 }
 
-fn row(what: &str, linearizable: &str, ours: Judged, peer: Option<(&str, Judged)>) {
+fn row(label: &str, linearizable: &str, ours: TimedVerdict, peer: Option<(&str, TimedVerdict)>) {
     let time = |time: Duration| format!("{:.3} ms", time.as_secs_f64() * 1e3);
-    let (name, other, ratio) = peer.map_or(("", String::new(), String::new()), |(name, judged)| {
-        let ratio = judged.time.as_secs_f64() / ours.time.as_secs_f64();
-        (name, time(judged.time), format!("{ratio:.0}"))
-    });
-    say(&format!(
-        "| {what} | {linearizable} | {} | {} | {name} | {other} | {ratio} |",
-        time(ours.time),
-        ours.steps
-    ));
-}
-
-#[expect(clippy::print_stdout, reason = "a table is what this is for")]
-fn say(line: &str) {
-    println!("{line}");
+    let peer_cells = match peer {
+        Some((name, peer)) => {
+            let ratio = peer.time.as_secs_f64() / ours.time.as_secs_f64();
+            format!("{name} | {} | {ratio:.0}", time(peer.time))
+        }
+        None => " |  | ".to_owned(),
+    };
+    println!("| {label} | {linearizable} | {} | {} | {peer_cells} |", time(ours.time), ours.steps);
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    say(
-        "| history | linearizable | quorate | steps | peer | its time | ratio |\n|---|---|---:|---:|---|---:|---:|",
+    println!(
+        "| history | linearizable | quorate | steps | peer | its time | ratio |\n|---|---|---:|---:|---|---:|---:|"
     );
     match env::args().nth(1) {
-        Some(folder) => etcd(Path::new(&folder))?,
-        None => say("| etcd logs | skipped: no directory was given | | | | | |"),
+        Some(directory) => etcd(Path::new(&directory))?,
+        None => println!("| etcd logs | skipped: no directory was given | | | | | |"),
     }
+
+    register();
+    cas_register();
+    store();
+    Ok(())
+}
+
+fn register() {
     for (processes, calls) in [(3, 10), (3, 20), (3, 30)] {
         let history = WrongRead::new(processes, calls, 1);
-        let (ours, peer) = (best(|| history.quorate()), history.stateright());
+        let ours = best(|| history.quorate());
+        let peer = history.stateright();
         ours.check(false);
         peer.check(false);
+
         row(&format!("{processes} × {calls}, one wrong read"), "no", ours, Some(("stateright 0.31", peer)));
     }
-    for (processes, operations, pending, wrong) in [
+}
+
+fn cas_register() {
+    for (processes, operations, pending_permille, wrong) in [
         (5, 1_000, 0, false),
         (5, 1_000, 7, false),
         (5, 1_000, 7, true),
@@ -60,9 +68,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         (10, 100_000, 0, true),
         (20, 10_000, 0, false),
     ] {
-        let history = cas_history(processes, operations, pending, 1, wrong);
+        let history = cas_history(processes, operations, pending_permille, 1, wrong);
         let ours = best(|| quorate_cas(&history));
         ours.check(!wrong);
+
         let unfinished = history.operations().iter().filter(|op| op.ret().is_none()).count();
         row(
             &format!("CAS, {processes} processes, {operations} operations, {unfinished} pending"),
@@ -71,33 +80,38 @@ fn main() -> Result<(), Box<dyn Error>> {
             None,
         );
     }
+}
+
+fn store() {
     for (keys, wrong) in [(50, false), (50, true), (10, false), (10, true)] {
         let history = kv_history(50, 5_000, keys, 1, wrong);
         let ours = best(|| quorate_kv(&history));
         ours.check(!wrong);
+
         let linearizable = if wrong { "no" } else { "yes" };
         row(&format!("store of {keys} keys, 50 processes, 5000 operations"), linearizable, ours, None);
     }
-    Ok(())
 }
 
-fn etcd(folder: &Path) -> Result<(), Box<dyn Error>> {
-    let (mut all, mut all_peer) =
-        (Judged { linearizable: true, time: Duration::ZERO, steps: 0 }, Duration::ZERO);
+fn etcd(directory: &Path) -> Result<(), Box<dyn Error>> {
+    let mut total = TimedVerdict { linearizable: true, time: Duration::ZERO, steps: 0 };
+    let mut peer_total = total;
     let mut worst = Duration::ZERO;
-    let logs = logs(folder)?;
+
+    let logs = logs(directory)?;
     for log in &logs {
         let first = quorate_log(log)?;
         let ours = best(|| quorate_log(log).unwrap_or(first));
         let peer = todc_log(log);
         assert_eq!(ours.linearizable, peer.linearizable, "{} is judged alike", log.display());
-        all.time += ours.time;
-        all.steps += ours.steps;
-        all_peer += peer.time;
+
+        total.time += ours.time;
+        total.steps += ours.steps;
+        peer_total.time += peer.time;
         worst = worst.max(ours.time);
     }
-    let peer = Judged { linearizable: true, time: all_peer, steps: 0 };
-    let what = format!("{} etcd logs, the worst {:.3} ms", logs.len(), worst.as_secs_f64() * 1e3);
-    row(&what, "some", all, Some(("todc-utils 0.1.1", peer)));
+
+    let label = format!("{} etcd logs, the worst {:.3} ms", logs.len(), worst.as_secs_f64() * 1e3);
+    row(&label, "some", total, Some(("todc-utils 0.1.1", peer_total)));
     Ok(())
 }

@@ -5,9 +5,9 @@ use std::{alloc::System, env, error::Error};
 
 use quorate_bench::{
     contest,
-    phi::{POLLED, SIZED, TABLE, keep_in_memory, monitored, polled},
+    phi::{DETECTORS, SIZED_DETECTORS, TABLE, WATCHERS},
 };
-use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
+use stats_alloc::{INSTRUMENTED_SYSTEM, Region, Stats, StatsAlloc};
 
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
@@ -33,33 +33,21 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// The memory that `made` has in use when it calls back.
-fn bytes<T>(made: impl FnOnce(&mut dyn FnMut()) -> T) -> (T, isize) {
-    let region = Region::new(ALLOCATOR);
-    let mut bytes = 0;
-    let result = made(&mut || {
-        let change = region.change();
-        let all = isize::try_from(change.bytes_allocated).unwrap_or(0);
-        bytes = all - isize::try_from(change.bytes_deallocated).unwrap_or(0);
-    });
-    (result, bytes)
-}
-
-/// The memory of detectors that have heard 1,100 heartbeats.
+/// Prints the memory of detectors whose windows are full.
 fn memory() {
-    const COUNT: usize = 1_000;
     println!("\n| one detector | bytes | allocations in one heartbeat |\n|---|---:|---:|");
-    for name in SIZED {
+    for (name, keep_in_memory) in SIZED_DETECTORS {
         let region = Region::new(ALLOCATOR);
-        let allocations = || region.change().allocations + region.change().reallocations;
-        let (mut before, mut after) = (0, 0);
-        let ((), bytes) = bytes(|done| {
-            keep_in_memory(name, COUNT, &mut || before = allocations(), &mut || {
-                after = allocations();
-                done();
-            });
+        let mut before = Stats::default();
+        let mut after = Stats::default();
+        keep_in_memory(&mut || {
+            before = after;
+            after = region.change();
         });
-        println!("| {name} | {} | {} |", bytes / COUNT.cast_signed(), (after - before) / COUNT);
+
+        let bytes = after.bytes_allocated - after.bytes_deallocated;
+        let allocations = after.allocations + after.reallocations - before.allocations - before.reallocations;
+        println!("| {name} | {} | {} |", bytes / DETECTORS, allocations / DETECTORS);
     }
 }
 
@@ -68,9 +56,10 @@ fn cpu() {
         "\n| share of a core, 100,000 peers | `Monitor` | 1 poll/s | 10 polls/s |\n|---|---:|---:|---:|"
     );
     let percent = |share: f64| format!("{:.1} %", share * 100.0);
-    for (row, name) in POLLED.into_iter().enumerate() {
-        // The first two rows are ours.
-        let monitor = if row < 2 { percent(monitored(row == 1)) } else { String::new() };
-        println!("| {name} | {monitor} | {} | {} |", percent(polled(name, 1)), percent(polled(name, 10)));
+    for watcher in WATCHERS {
+        let name = watcher.name;
+        let monitored = watcher.monitor.map_or_else(String::new, |monitor| percent(monitor()));
+        let [slow_polls, fast_polls] = [1, 10].map(|rate| percent((watcher.poll)(name, rate)));
+        println!("| {name} | {monitored} | {slow_polls} | {fast_polls} |");
     }
 }

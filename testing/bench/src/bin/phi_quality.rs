@@ -6,30 +6,38 @@
 
 use std::{env, error::Error};
 
-use quorate_bench::phi::{LEVELS, RATES, Record, TRACES, calibrated, candidates, evaluate};
+use quorate_bench::phi::{Evaluation, LEVELS, RATES, TRACES, calibrated, candidates, evaluate};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = env::args().skip(1);
     let seeds: u64 = arguments.next().map_or(Ok(20), |seeds| seeds.parse())?;
-    let beats: usize = arguments.next().map_or(Ok(250_000), |beats| beats.parse())?;
-    println!("{seeds} seeds of {beats} heartbeats\n");
-    let mut records: Vec<(&str, Vec<Record>)> = vec![];
+    let heartbeats: usize = arguments.next().map_or(Ok(250_000), |heartbeats| heartbeats.parse())?;
+    println!("{seeds} seeds of {heartbeats} heartbeats\n");
+
+    let mut evaluations: Vec<(&str, Vec<Evaluation>)> = vec![];
     for setting in TRACES {
-        let all = candidates().iter().map(|candidate| evaluate(candidate, &setting, seeds, beats)).collect();
-        records.push((setting.name, all));
+        let by_candidate =
+            candidates().iter().map(|candidate| evaluate(candidate, &setting, seeds, heartbeats)).collect();
+        evaluations.push((setting.name, by_candidate));
     }
-    for (name, records) in &records {
-        calibration(name, records);
+
+    for (name, evaluations) in &evaluations {
+        calibration(name, evaluations);
     }
-    detection(&records);
+    detection(&evaluations);
     Ok(())
 }
 
-fn calibration(trace: &str, records: &[Record]) {
+/// Prints the φ that each detector really achieves on a trace, for each φ that it claims.
+fn calibration(trace: &str, evaluations: &[Evaluation]) {
     let levels: Vec<String> = LEVELS.iter().map(|level| format!("φ {level}")).collect();
     println!("| {trace} | {} |\n|---|{}", levels.join(" | "), "---:|".repeat(levels.len()));
-    for (candidate, record) in candidates().iter().zip(records).filter(|(candidate, _)| candidate.is_phi) {
-        let cells: Vec<String> = calibrated(record)
+    for (candidate, evaluation) in candidates().iter().zip(evaluations) {
+        if !candidate.is_phi {
+            continue;
+        }
+
+        let cells: Vec<String> = calibrated(evaluation)
             .iter()
             .map(|level| match (level.measured, level.limits.high) {
                 (Some(measured), Some(high)) => format!("{measured:.2} ({:.2}–{high:.2})", level.limits.low),
@@ -41,15 +49,17 @@ fn calibration(trace: &str, records: &[Record]) {
     println!();
 }
 
-fn detection(records: &[(&str, Vec<Record>)]) {
-    let traces: Vec<&str> = records.iter().map(|(name, _)| *name).collect();
+/// Prints the detection times at equal rates of false positives.
+fn detection(evaluations: &[(&str, Vec<Evaluation>)]) {
+    let traces: Vec<&str> = evaluations.iter().map(|(name, _)| *name).collect();
     println!("| `T_D`, ms | {} |\n|---|{}", traces.join(" | "), "---:|".repeat(traces.len()));
+
     for (index, candidate) in candidates().iter().enumerate() {
-        let cells: Vec<String> = records
+        let cells: Vec<String> = evaluations
             .iter()
-            .map(|(_, all)| {
+            .map(|(_, by_candidate)| {
                 let times = RATES.map(|rate| {
-                    let time = all.get(index).and_then(|record| record.detection_time(rate));
+                    let time = by_candidate.get(index).and_then(|evaluation| evaluation.detection_time(rate));
                     time.map_or_else(|| "–".to_owned(), |time| format!("{:.0}", time * 1e3))
                 });
                 times.join(" / ")

@@ -5,7 +5,7 @@ use std::{env, error::Error};
 
 use quorate_bench::{
     cpu::cpu_time,
-    sim::{Search, Searcher},
+    sim::{ModelChecker, Search},
 };
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -14,26 +14,29 @@ fn main() -> Result<(), Box<dyn Error>> {
         "| nodes | commands | wakes | searcher | states | transitions | seconds | states/s | transitions/s |"
     );
     println!("|---:|---:|---:|---|---:|---:|---:|---:|---:|");
+
     for (nodes, commands, wakes) in [(3, 2, 2), (3, 3, 3), (5, 2, 1)] {
         let search = Search { nodes, commands, wakes };
-        let mut best = Searcher::ALL.map(|_| (u128::MAX, None));
+
+        let mut best_micros = ModelChecker::ALL.map(|_| u128::MAX);
+        let mut counts = ModelChecker::ALL.map(|_| None);
         for _ in 0..rounds {
-            for (best, searcher) in best.iter_mut().zip(Searcher::ALL) {
-                let begun = cpu_time();
-                let found = searcher.run(search);
-                let micros = cpu_time().saturating_sub(begun).as_micros().max(1);
-                *best = (best.0.min(micros), Some(found));
+            for (index, model_checker) in ModelChecker::ALL.into_iter().enumerate() {
+                let start = cpu_time();
+                counts[index] = Some(model_checker.run(search));
+                let micros = cpu_time().saturating_sub(start).as_micros().max(1);
+                best_micros[index] = best_micros[index].min(micros);
             }
         }
-        if let [(_, Some(quorate)), (_, Some(stateright))] = best {
-            search.check(quorate, stateright);
-        }
+        let [Some(quorate), Some(stateright)] = counts else { continue };
+        search.check(quorate, stateright);
 
-        for ((micros, found), searcher) in best.into_iter().zip(Searcher::ALL) {
-            let Some(found) = found else { continue };
+        for (index, found) in [quorate, stateright].into_iter().enumerate() {
+            let model_checker = ModelChecker::ALL[index];
+            let micros = best_micros[index];
             let per_second = |count: u64| u128::from(count) * 1_000_000 / micros;
             println!(
-                "| {nodes} | {commands} | {wakes} | {searcher} | {} | {} | {}.{:03} | {} | {} |",
+                "| {nodes} | {commands} | {wakes} | {model_checker} | {} | {} | {}.{:03} | {} | {} |",
                 found.states,
                 found.transitions,
                 micros / 1_000_000,

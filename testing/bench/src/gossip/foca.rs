@@ -36,26 +36,31 @@ impl Identity for Id {
     }
 }
 
+/// The pending timers, each with its deadline and sequence number, earliest first.
+type Timers = BinaryHeap<Reverse<(Time, u64, Timer<Id>)>>;
+
 /// A member of a group of foca.
 #[expect(missing_debug_implementations, reason = "foca has none")]
 pub struct Node {
     foca: Foca<Id, PostcardCodec, SmallRng, NoCustomBroadcast>,
-    timers: BinaryHeap<Reverse<(Time, u64, Timer<Id>)>>,
-    set: u64,
+    timers: Timers,
+    /// The number of timers that were set. It orders those that expire at the same time.
+    timers_set: u64,
 }
 
 impl Node {
     /// A member that knows nodes 1 to `nodes`.
     fn knowing(id: u64, nodes: u32) -> Self {
-        let size = NonZeroU32::new(nodes).expect("somebody");
+        let size = NonZeroU32::new(nodes).expect("the group has members");
         let mut config = Config::new_lan(size);
-        config.max_packet_size = PACKET_BYTES.try_into().expect("a size");
+        config.max_packet_size = PACKET_BYTES.try_into().expect("it is not zero");
         let foca = Foca::new(Id(address(id), 0), config, SmallRng::seed_from_u64(id), PostcardCodec);
-        let mut node = Self { foca, timers: BinaryHeap::new(), set: 0 };
+        let mut node = Self { foca, timers: BinaryHeap::new(), timers_set: 0 };
 
         let members = (1..=u64::from(nodes)).map(|id| foca::Member::alive(Id(address(id), 0)));
         let out = &mut OutboxOf::<Self>::new();
-        let driver = Driver { now: Time::ZERO, timers: &mut node.timers, set: &mut node.set, out };
+        let driver =
+            Driver { now: Time::ZERO, timers: &mut node.timers, timers_set: &mut node.timers_set, out };
         node.foca.apply_many(members, false, driver).expect("correct updates");
         node
     }
@@ -80,11 +85,11 @@ impl Machine for Node {
     type Event = Change;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
-        let (timers, set) = (&mut self.timers, &mut self.set);
         match input {
             // foca only returns errors about messages to an earlier incarnation.
             Input::Receive { message, .. } => {
-                drop(self.foca.handle_data(&message, Driver { now, timers, set, out }));
+                let driver = Driver { now, timers: &mut self.timers, timers_set: &mut self.timers_set, out };
+                drop(self.foca.handle_data(&message, driver));
             }
             Input::Wake => {
                 while let Some(Reverse((at, _, _))) = self.timers.peek() {
@@ -92,7 +97,8 @@ impl Machine for Node {
                         return;
                     }
                     let Some(Reverse((_, _, timer))) = self.timers.pop() else { return };
-                    let driver = Driver { now, timers: &mut self.timers, set: &mut self.set, out };
+                    let driver =
+                        Driver { now, timers: &mut self.timers, timers_set: &mut self.timers_set, out };
                     drop(self.foca.handle_timer(timer, driver));
                 }
             }
@@ -105,14 +111,15 @@ impl Machine for Node {
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
-        self.set.hash(&mut hasher);
+        self.timers_set.hash(&mut hasher);
     }
 }
 
+/// Performs the effects of one call into foca.
 struct Driver<'a> {
     now: Time,
-    timers: &'a mut BinaryHeap<Reverse<(Time, u64, Timer<Id>)>>,
-    set: &'a mut u64,
+    timers: &'a mut Timers,
+    timers_set: &'a mut u64,
     out: &'a mut OutboxOf<Node>,
 }
 
@@ -134,7 +141,7 @@ impl Runtime<Id> for Driver<'_> {
     }
 
     fn submit_after(&mut self, timer: Timer<Id>, after: Duration) {
-        *self.set += 1;
-        self.timers.push(Reverse((self.now + after, *self.set, timer)));
+        *self.timers_set += 1;
+        self.timers.push(Reverse((self.now + after, *self.timers_set, timer)));
     }
 }

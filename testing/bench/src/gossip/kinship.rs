@@ -19,17 +19,7 @@ impl Member for Node {
     const NAME: &'static str = "kinship-core";
 
     fn group(nodes: u32) -> Vec<Self> {
-        let ids = 1..=u64::from(nodes);
-        let start = |id: u64| {
-            let (config, now) = (Config::lan(Security::InsecurePlaintext), Instant::from_nanos(0));
-            let identity = Identity::new(id.to_string(), address(id).into()).expect("a valid name");
-            let mut node =
-                kinship_core::Node::new(config, identity, now, id, &[0; 32]).expect("valid settings");
-            ids.clone()
-                .for_each(|id| node.add_member(now, &id.to_string(), address(id).into()).expect("capacity"));
-            Self { node, peers: BTreeMap::new() }
-        };
-        ids.clone().map(start).collect()
+        (1..=u64::from(nodes)).map(|id| Self::knowing(id, nodes)).collect()
     }
 
     fn bytes((_, bytes): &Self::Message) -> &[u8] {
@@ -38,22 +28,40 @@ impl Member for Node {
 }
 
 impl Node {
-    /// The index of an accepted connection holds the peer's id, and the peer's index for it.
+    /// A member that knows nodes 1 to `nodes`.
+    fn knowing(id: u64, nodes: u32) -> Self {
+        let config = Config::lan(Security::InsecurePlaintext);
+        let identity = Identity::new(id.to_string(), address(id).into()).expect("a valid name");
+        let now = Instant::from_nanos(0);
+        let mut node = kinship_core::Node::new(config, identity, now, id, &[0; 32]).expect("valid settings");
+
+        for member in 1..=u64::from(nodes) {
+            node.add_member(now, &member.to_string(), address(member).into()).expect("there is capacity");
+        }
+        Self { node, peers: BTreeMap::new() }
+    }
+
+    /// Sends a datagram or a frame. The index of an inbound connection has the id of the node that opened it
+    /// in its lowest 16 bits, and that node's own index for the connection above them.
     fn transmit(&mut self, transmit: Transmit, out: &mut OutboxOf<Self>) {
         match transmit {
             Transmit::Datagram { to, payload } => out.send(NodeId(id_at(to.port())), (None, payload)),
-            Transmit::Connect { conn, to } => _ = self.peers.insert(conn, NodeId(id_at(to.port()))),
+            Transmit::Connect { conn, to } => {
+                self.peers.insert(conn, NodeId(id_at(to.port())));
+            }
             Transmit::Stream { conn, frame } if conn.is_inbound() => {
-                out.send(
-                    NodeId(conn.index() & 0xffff),
-                    (Some(StreamId::outbound(conn.index() >> 16)), frame),
-                );
+                let peer = NodeId(conn.index() & 0xffff);
+                let stream_at_peer = StreamId::outbound(conn.index() >> 16);
+                out.send(peer, (Some(stream_at_peer), frame));
             }
             Transmit::Stream { conn, frame } => {
                 let own = id_at(self.node.identity().addr().port());
-                out.send(self.peers[&conn], (Some(StreamId::inbound(conn.index() << 16 | own)), frame));
+                let stream_at_peer = StreamId::inbound(conn.index() << 16 | own);
+                out.send(self.peers[&conn], (Some(stream_at_peer), frame));
             }
-            Transmit::Close { conn } => _ = self.peers.remove(&conn),
+            Transmit::Close { conn } => {
+                self.peers.remove(&conn);
+            }
         }
     }
 }
@@ -74,14 +82,15 @@ impl Machine for Node {
             Input::Receive { message: (Some(conn), bytes), .. } => {
                 let mut rest = &bytes[..];
                 while let Some((length, frames)) = rest.split_first_chunk() {
-                    let frame;
-                    (frame, rest) = frames.split_at(u32::from_be_bytes(*length) as usize);
+                    let (frame, following) = frames.split_at(u32::from_be_bytes(*length) as usize);
                     self.node.handle_stream(now, conn, StreamEvent::Frame(frame));
+                    rest = following;
                 }
             }
             Input::Wake => self.node.handle_timeout(now),
             Input::Submit { .. } | Input::Persisted(_) => {}
         }
+
         while let Some(transmit) = self.node.poll_transmit() {
             self.transmit(transmit, out);
         }

@@ -12,7 +12,7 @@ use super::{Change, Member, PACKET_BYTES, address};
 pub struct Node {
     gossip: Gossip,
     out: OutboxOf<Gossip>,
-    /// For encoding, as foca has one.
+    /// The buffer for encoding. It is reused, like the one of foca.
     buffer: Vec<u8>,
 }
 
@@ -38,8 +38,8 @@ impl Node {
         }
     }
 
-    /// Receives these claims in one message from the first node that they are about, or from the second one.
-    pub fn hear(&mut self, claims: Vec<Claim>) {
+    /// Receives these claims in one message from the first other node that they are about.
+    pub fn receive_claims(&mut self, claims: Vec<Claim>) {
         let is_other = |claim: &&Claim| claim.node != self.gossip.summary().id;
         let Some(sender) = claims.iter().find(is_other).cloned() else { return };
         let from = sender.node;
@@ -55,7 +55,7 @@ impl Member for Node {
         let mut group: Vec<_> = (1..=u64::from(nodes)).map(Self::alone).collect();
         let claims: Vec<_> = group.iter().map(Self::claim).collect();
         for node in &mut group {
-            node.hear(claims.clone());
+            node.receive_claims(claims.clone());
         }
         group
     }

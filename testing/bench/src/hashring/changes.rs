@@ -6,29 +6,29 @@ use conhash::ConsistentHash;
 use quorate_hashring::{Elastic as _, Node, NodeMap, Place as _, Ring};
 
 use super::{
-    Made,
+    LazyContest,
     check::{self, Owner},
     keys::{Key, Sip13, hashing, identity, names, nodes},
-    made,
-    rings::{Named, Virtual, numbers, ring, sip13_bytes, virtuals},
+    lazy,
+    rings::{Named, Virtual, ketama_of, numbers, ring, sip13_bytes, virtuals},
 };
 use crate::{
-    contest::{Contest, Entrant, Work},
+    contest::{Contest, Entrant, Measurement},
     cpu::timed,
 };
 
-/// The number of nodes of a ring that is changed.
+/// The number of nodes of a ring that is changed, or whose memory is measured.
 const NODES: u32 = 1_000;
 
 /// An entrant that builds a new ring of `nodes` each time. The time does not include checking and dropping it.
-pub(super) fn builder<T>(
+pub(super) fn ring_builder<T>(
     name: &'static str,
     nodes: u32,
     mut build: impl FnMut() -> T + 'static,
     owner: impl Fn(&T, Key) -> Owner + 'static,
 ) -> Entrant {
     Entrant::prepared(name, move |times| {
-        let mut work = Work::default();
+        let mut work = Measurement::default();
         for _ in 0..times {
             let (time, ring) = timed(&mut build);
             work.time += time;
@@ -39,39 +39,42 @@ pub(super) fn builder<T>(
     })
 }
 
-pub(super) fn contests() -> Vec<Made> {
-    vec![made(|| build(100)), made(|| build(1_000)), made(come_and_go)]
+pub(super) fn contests() -> Vec<LazyContest> {
+    vec![lazy(|| build(100)), lazy(|| build(1_000)), lazy(remove_and_add)]
 }
 
 type HashRing = hashring::HashRing<Virtual, Sip13>;
 type HashRings = hash_rings::consistent::Ring<'static, u32, Sip13>;
 
 fn build(count: u32) -> Contest {
-    let all = nodes(count);
-    let batch = move || Ring::new(hashing(), Ring::TOKENS).with_nodes(all.clone()).expect("few");
+    let members = nodes(count);
+    let batch =
+        move || Ring::new(hashing(), Ring::TOKENS).with_nodes(members.clone()).expect("the nodes fit");
     let one_by_one = move || {
         let mut map = NodeMap::new();
         for name in names(count) {
-            map.insert(name, ()).expect("new");
+            map.insert(name, ()).expect("the name is new");
         }
         map
     };
 
     let mut entrants = vec![
-        builder("quorate", count, batch, |ring, key| ring.owner(key.0).map(identity)),
-        builder("quorate, one by one", count, one_by_one, |map, key| map.table().owner(key.0).map(identity)),
-        builder("hashring", count, move || hashring_of(count), Changing::owner_of),
-        builder("hash-rings", count, move || hash_rings_of(count), Changing::owner_of),
-        builder("conhash", count, move || conhash_of(count), Changing::owner_of),
+        ring_builder("quorate", count, batch, |ring, key| ring.owner(key.0).map(identity)),
+        ring_builder("quorate, one by one", count, one_by_one, |map, key| {
+            map.table().owner(key.0).map(identity)
+        }),
+        ring_builder("hashring", count, move || hashring_of(count), MutableRing::owner_of),
+        ring_builder("hash-rings", count, move || hash_rings_of(count), MutableRing::owner_of),
+        ring_builder("conhash", count, move || conhash_of(count), MutableRing::owner_of),
     ];
     if count <= 100 {
         let build =
             move || consistent_hash_ring::RingBuilder::new(Sip13).vnodes(160).nodes_iter(0..count).build();
-        entrants.push(builder("consistent_hash_ring", count, build, |ring, key| {
+        entrants.push(ring_builder("consistent_hash_ring", count, build, |ring, key| {
             ring.try_get(key).copied().map(u64::from)
         }));
     }
-    Contest { what: format!("build {} tokens", count * 160), things: 1, entrants }
+    Contest { label: format!("build {} tokens", count * 160), operations: 1, entrants }
 }
 
 fn hashring_of(count: u32) -> HashRing {
@@ -98,7 +101,7 @@ fn conhash_of(count: u32) -> ConsistentHash<Named> {
 
 /// A ring whose nodes are numbered from 0.
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "hash-rings keeps references to its nodes")]
-trait Changing: 'static {
+trait MutableRing: 'static {
     fn leave(&mut self, number: &'static u32);
     fn join(&mut self, number: &'static u32);
     /// The number of the node that owns a key.
@@ -109,9 +112,9 @@ fn number_in(name: &str) -> Owner {
     name.strip_prefix("node-")?.parse().ok()
 }
 
-impl Changing for Ring {
+impl MutableRing for Ring {
     fn leave(&mut self, number: &'static u32) {
-        self.remove(&format!("node-{number}")).expect("it is there");
+        self.remove(&format!("node-{number}")).expect("the node is a member");
     }
 
     fn join(&mut self, number: &'static u32) {
@@ -123,7 +126,7 @@ impl Changing for Ring {
     }
 }
 
-impl Changing for HashRing {
+impl MutableRing for HashRing {
     fn leave(&mut self, number: &'static u32) {
         for token in 0..160 {
             self.remove(&Virtual(*number, token));
@@ -139,7 +142,7 @@ impl Changing for HashRing {
     }
 }
 
-impl Changing for HashRings {
+impl MutableRing for HashRings {
     fn leave(&mut self, number: &'static u32) {
         self.remove_node(number);
     }
@@ -153,7 +156,7 @@ impl Changing for HashRings {
     }
 }
 
-impl Changing for ConsistentHash<Named> {
+impl MutableRing for ConsistentHash<Named> {
     fn leave(&mut self, number: &'static u32) {
         self.remove(&Named(format!("node-{number}")));
     }
@@ -168,19 +171,19 @@ impl Changing for ConsistentHash<Named> {
 }
 
 /// An entrant that removes a node and adds it again. It checks one such change before the measurement.
-fn changer(name: &'static str, mut ring: impl Changing) -> Entrant {
-    let all = numbers(NODES);
+fn ring_changer(name: &'static str, mut ring: impl MutableRing) -> Entrant {
+    let members = numbers(NODES);
     let before = check::owners(|key| ring.owner_of(key));
     check::spread(name, NODES, &before);
 
-    let removed = all.iter().find(|number| before[0] == Some(u64::from(**number))).expect("a known node");
+    let removed = members.iter().find(|number| before[0] == Some(u64::from(**number))).expect("a known node");
     ring.leave(removed);
     check::removal(name, before[0], &before, &check::owners(|key| ring.owner_of(key)));
     ring.join(removed);
     assert!(check::owners(|key| ring.owner_of(key)) == before, "{name}: a node has not got its keys back");
 
     Entrant::new(name, move |times| {
-        for (number, _) in all.iter().cycle().zip(0..times) {
+        for (number, _) in members.iter().cycle().zip(0..times) {
             ring.leave(number);
             ring.join(number);
         }
@@ -188,50 +191,43 @@ fn changer(name: &'static str, mut ring: impl Changing) -> Entrant {
     })
 }
 
-fn come_and_go() -> Contest {
+fn remove_and_add() -> Contest {
     let entrants = vec![
-        changer("quorate", ring(NODES, 160)),
-        changer("hashring", hashring_of(NODES)),
-        changer("hash-rings", hash_rings_of(NODES)),
-        changer("conhash", conhash_of(NODES)),
+        ring_changer("quorate", ring(NODES, 160)),
+        ring_changer("hashring", hashring_of(NODES)),
+        ring_changer("hash-rings", hash_rings_of(NODES)),
+        ring_changer("conhash", conhash_of(NODES)),
     ];
-    Contest { what: format!("one of {NODES} nodes of 160 tokens goes and comes"), things: 1, entrants }
+    Contest { label: format!("one of {NODES} nodes of 160 tokens goes and comes"), operations: 1, entrants }
 }
 
-/// Builds a ring of a thousand nodes of 160 tokens, to measure its memory. Calls `kept` before the ring is dropped.
-pub fn built(name: &str, kept: &mut dyn FnMut()) {
-    match name {
-        "quorate" => keep(ring(1_000, 160), kept),
-        "hashring" => keep(hashring_of(1_000), kept),
-        "hash-rings" => keep(hash_rings_of(1_000), kept),
-        "conhash" => keep(conhash_of(1_000), kept),
-        "ketama" => {
-            let ring = names(1_000).fold(ketama::RingBuilder::new(), |ring, name| ring.node(&name, 1));
-            keep(ring.build(), kept);
-        }
-        _ => keep((), kept),
-    }
-}
+/// The name of a crate, and a function that builds its ring of 1,000 nodes with 160 tokens each. The function
+/// calls its argument while the ring is in memory.
+pub type SizedRing = (&'static str, fn(&mut dyn FnMut()));
 
-fn keep<T>(ring: T, kept: &mut dyn FnMut()) {
-    kept();
+/// The rings whose memory is measured.
+pub const SIZED_RINGS: [SizedRing; 5] = [
+    ("quorate", |measure| keep(ring(NODES, 160), measure)),
+    ("hashring", |measure| keep(hashring_of(NODES), measure)),
+    ("hash-rings", |measure| keep(hash_rings_of(NODES), measure)),
+    ("conhash", |measure| keep(conhash_of(NODES), measure)),
+    ("ketama", |measure| keep(ketama_of(NODES), measure)),
+];
+
+fn keep<T>(ring: T, measure: &mut dyn FnMut()) {
+    measure();
     drop(black_box(ring));
-}
-
-/// The names for [`built`].
-pub const fn kept() -> [&'static str; 5] {
-    ["quorate", "hashring", "hash-rings", "conhash", "ketama"]
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Changing, Key, NODES, Owner, builder, changer};
+    use super::{Key, MutableRing, NODES, Owner, ring_builder, ring_changer};
     use crate::hashring::keys::xxh3;
 
     /// Ignores all changes.
     struct Fixed;
 
-    impl Changing for Fixed {
+    impl MutableRing for Fixed {
         fn leave(&mut self, _: &'static u32) {}
 
         fn join(&mut self, _: &'static u32) {}
@@ -244,12 +240,12 @@ mod tests {
     #[test]
     #[should_panic(expected = "a removed node has keys")]
     fn an_entrant_that_ignores_changes_is_rejected() {
-        changer("wrong", Fixed);
+        ring_changer("wrong", Fixed);
     }
 
     #[test]
     #[should_panic(expected = "the keys are on 1 of 10 nodes")]
     fn an_entrant_that_builds_a_ring_of_one_node_is_rejected() {
-        builder("wrong", 10, || (), |(), _| Some(0)).take_turn(1);
+        ring_builder("wrong", 10, || (), |(), _| Some(0)).take_turn(1);
     }
 }

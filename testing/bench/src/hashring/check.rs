@@ -50,7 +50,7 @@ pub(super) fn removal(name: &str, removed: Owner, before: &[Owner], after: &[Own
 
 #[cfg(test)]
 mod tests {
-    use crate::hashring::keys::{Key, finder, replicator, xxh3};
+    use crate::hashring::keys::{Key, owner_lookup, replica_lookup, xxh3};
 
     fn one_of(nodes: u64, key: Key) -> u64 {
         xxh3(key).get() % nodes
@@ -58,38 +58,38 @@ mod tests {
 
     #[test]
     fn correct_entrants_pass() {
-        assert_eq!(finder("right", 10, |key| Some(one_of(10, key))).take_turn(2).sum, 2);
+        assert_eq!(owner_lookup("right", 10, |key| Some(one_of(10, key))).take_turn(2).sum, 2);
         let three = |key| [0, 1, 2].map(|rank| Some((one_of(10, key) + rank) % 10));
-        assert_eq!(replicator("right", 10, three).take_turn(2).sum, 2);
+        assert_eq!(replica_lookup("right", 10, three).take_turn(2).sum, 2);
     }
 
     #[test]
     #[should_panic(expected = "the keys are on 1 of 10 nodes")]
     fn an_entrant_that_always_answers_node_0_is_rejected() {
-        finder("wrong", 10, |_| Some(0)).take_turn(1);
+        owner_lookup("wrong", 10, |_| Some(0)).take_turn(1);
     }
 
     #[test]
     #[should_panic(expected = "the keys are on 11 of 10 nodes")]
     fn an_entrant_that_invents_a_node_is_rejected() {
-        finder("wrong", 10, |key| Some(one_of(11, key))).take_turn(1);
+        owner_lookup("wrong", 10, |key| Some(one_of(11, key))).take_turn(1);
     }
 
     #[test]
     #[should_panic(expected = "one node has")]
     fn an_entrant_that_puts_most_keys_on_one_node_is_rejected() {
-        finder("wrong", 10, |key| Some(one_of(100, key).min(9))).take_turn(1);
+        owner_lookup("wrong", 10, |key| Some(one_of(100, key).min(9))).take_turn(1);
     }
 
     #[test]
     #[should_panic(expected = "a key has no owner")]
     fn an_entrant_that_finds_too_few_replicas_is_rejected() {
-        replicator("wrong", 10, |key| [Some(one_of(10, key)), None]).take_turn(1);
+        replica_lookup("wrong", 10, |key| [Some(one_of(10, key)), None]).take_turn(1);
     }
 
     #[test]
     #[should_panic(expected = "two replicas of a key are on one node")]
     fn an_entrant_that_repeats_a_replica_is_rejected() {
-        replicator("wrong", 10, |key| [Some(one_of(10, key)); 3]).take_turn(1);
+        replica_lookup("wrong", 10, |key| [Some(one_of(10, key)); 3]).take_turn(1);
     }
 }

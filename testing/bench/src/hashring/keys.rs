@@ -1,4 +1,4 @@
-//! The keys and their hashes.
+//! The keys, their hashes, and the entrants that look them up.
 
 use core::{
     hash::{BuildHasher, Hash, Hasher},
@@ -12,7 +12,7 @@ use siphasher::sip::SipHasher13;
 
 use super::check::{self, Owner};
 use crate::{
-    contest::{Entrant, Work},
+    contest::{Entrant, Measurement},
     cpu::timed,
 };
 
@@ -50,7 +50,7 @@ pub(super) fn keys() -> &'static [Key] {
     })
 }
 
-/// Hidden from the compiler, so that it cannot treat the key as a constant.
+/// The default hash function. `black_box` keeps the compiler from treating its secret key as a constant.
 pub(super) fn hashing() -> Hashing {
     black_box(Hashing::default())
 }
@@ -68,31 +68,32 @@ pub(super) fn names(count: u32) -> impl Iterator<Item = String> {
     (0..count).map(|number| format!("node-{number}"))
 }
 
-/// An entrant that looks up all keys. `found` returns the result for one key as a number.
-pub(super) fn entrant(name: &'static str, mut found: impl FnMut(Key) -> u64 + 'static) -> Entrant {
+/// An entrant that looks up all keys. `look_up` returns the result for one key as a number.
+pub(super) fn entrant(name: &'static str, mut look_up: impl FnMut(Key) -> u64 + 'static) -> Entrant {
     let keys = keys();
     Entrant::new(name, move |times| {
         let mut sum = 0_u64;
         for _ in 0..times {
             for key in keys {
-                sum = sum.rotate_left(1).wrapping_add(found(black_box(*key)));
+                sum = sum.rotate_left(1).wrapping_add(look_up(black_box(*key)));
             }
         }
         sum
     })
 }
 
-/// The same for crates that return different owners among `nodes`. It checks the owners after each turn.
-pub(super) fn finder(
+/// An entrant that looks up the owner of each key among `nodes`, for crates that place keys differently. It
+/// checks the owners after each turn.
+pub(super) fn owner_lookup(
     name: &'static str,
     nodes: u32,
     mut owner: impl FnMut(Key) -> Owner + 'static,
 ) -> Entrant {
-    replicator(name, nodes, move |key| [owner(key)])
+    replica_lookup(name, nodes, move |key| [owner(key)])
 }
 
-/// The same for `N` replicas of each key.
-pub(super) fn replicator<const N: usize>(
+/// An entrant that looks up `N` replicas of each key among `nodes`. It checks them after each turn.
+pub(super) fn replica_lookup<const N: usize>(
     name: &'static str,
     nodes: u32,
     mut replicas: impl FnMut(Key) -> [Owner; N] + 'static,
@@ -109,7 +110,7 @@ pub(super) fn replicator<const N: usize>(
         });
 
         check::replicas(name, nodes, &lists);
-        Work { time, sum: times }
+        Measurement { time, sum: times }
     })
 }
 
@@ -117,8 +118,8 @@ pub(super) fn replicator<const N: usize>(
 #[inline]
 pub(super) fn first_three(mut nodes: impl Iterator<Item = u64>) -> [Owner; 3] {
     let mut list = [None; 3];
-    for place in &mut list {
-        *place = nodes.next();
+    for replica in &mut list {
+        *replica = nodes.next();
     }
     list
 }

@@ -10,13 +10,13 @@ use quorate_phi_detector::{
 };
 
 use super::{
-    peers::{Accrual, Approximate, Pekko},
+    peers::{PekkoPort, PhiAccrual, PingDetector},
     quality::Setting,
 };
 
 /// A detector of one peer.
 pub trait AnyDetector: Debug {
-    /// Receives a heartbeat. Some detectors use its number.
+    /// Receives a heartbeat. Some detectors use its sequence number.
     fn receive(&mut self, now: u64, stamp: Stamp);
 
     /// φ, or the detector's own measure of suspicion.
@@ -25,20 +25,25 @@ pub trait AnyDetector: Debug {
     /// The silence after which it reaches a threshold, if the last heartbeat came at `last`. The default is a
     /// binary search.
     fn horizon(&mut self, last: u64, threshold: &Threshold) -> u64 {
-        let (mut below, mut reaches) = (0, SILENCE_MAX);
+        let mut below = 0;
+        let mut reaches = SILENCE_MAX;
         while reaches - below > RESOLUTION {
             let middle = u64::midpoint(below, reaches);
-            if self.phi(last + middle) >= threshold.phi() { reaches = middle } else { below = middle }
+            if self.phi(last + middle) >= threshold.phi() {
+                reaches = middle;
+            } else {
+                below = middle;
+            }
         }
         reaches
     }
 }
 
-/// One day plus a microsecond.
+/// The binary search covers one day, with a resolution of a microsecond.
 const SILENCE_MAX: u64 = 24 * 3_600_000_000_000;
 const RESOLUTION: u64 = 1_000;
 
-/// Creates a detector.
+/// A kind of detector in the comparison.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate {
     /// The name in tables.
@@ -47,33 +52,30 @@ pub struct Candidate {
     pub is_phi: bool,
     /// The interval, in heartbeats, at which its detection times are computed.
     pub sample_every: u64,
-    /// Creates it.
+    /// Creates a detector for a trace.
     pub new: fn(&Setting) -> Box<dyn AnyDetector>,
 }
 
+/// A detector that computes its detection times directly.
 const fn own(name: &'static str, new: fn(&Setting) -> Box<dyn AnyDetector>) -> Candidate {
     Candidate { name, is_phi: true, sample_every: 199, new }
 }
 
 /// A detector whose detection times need a search.
-const fn searched(name: &'static str, new: fn(&Setting) -> Box<dyn AnyDetector>) -> Candidate {
+const fn with_search(name: &'static str, new: fn(&Setting) -> Box<dyn AnyDetector>) -> Candidate {
     Candidate { name, is_phi: true, sample_every: 19_997, new }
 }
 
 /// All detectors, ours first.
 pub fn candidates() -> Vec<Candidate> {
     vec![
-        Candidate { is_phi: false, ..own("fixed timeout", |setting| Box::new(Fixed::new(setting))) },
+        Candidate { is_phi: false, ..own("fixed timeout", |setting| Box::new(FixedTimeout::new(setting))) },
         own("Normal", |setting| Box::new(Stamped(Detector::new(normal(setting))))),
         own("Normal, a pause of one interval", |setting| {
-            Box::new(Stamped(Detector::new(normal(setting).with_pause(setting.interval).expect("a second"))))
+            let model = normal(setting).with_pause(setting.interval).expect("the pause is valid");
+            Box::new(Stamped(Detector::new(model)))
         }),
-        own("Normal, decaying", |setting| {
-            let memory = Decay::new(SAMPLES, LONGEST).expect("some");
-            Box::new(Stamped(Detector::new(
-                Normal::new(memory, DEVIATION_MIN, setting.interval).expect("a second"),
-            )))
-        }),
+        own("Normal, decaying", |setting| Box::new(Stamped(Detector::new(decaying(setting))))),
         own("Tail", |setting| Box::new(Stamped(Detector::new(tail(setting))))),
         own("Tail, not numbered", |setting| Box::new(Unnumbered(Detector::new(tail(setting))))),
         Candidate { is_phi: false, ..own("Chen", |setting| Box::new(Stamped(Detector::new(chen(setting))))) },
@@ -84,45 +86,50 @@ pub fn candidates() -> Vec<Candidate> {
             })
         },
         own("Exponential", |setting| Box::new(Stamped(Detector::new(exponential(setting))))),
-        searched("Akka's formula", |setting| Box::new(Logistic(Detector::new(normal(setting))))),
-        searched("chitchat's formula", |setting| {
-            Box::new(Means(Detector::new(exponential(setting).with_weight(5))))
+        with_search("Akka's formula", |setting| Box::new(Logistic(Detector::new(normal(setting))))),
+        with_search("chitchat's formula", |setting| {
+            Box::new(MeanRatio(Detector::new(exponential(setting).with_weight(5))))
         }),
-        searched("phi-accrual-failure-detector", |setting| {
-            let least = Duration::from_millis(1);
-            Box::new(Pekko::new(SAMPLES.into(), least, Duration::ZERO, setting.interval))
+        with_search("phi-accrual-failure-detector", |setting| {
+            let deviation_min = Duration::from_millis(1);
+            Box::new(PekkoPort::new(SAMPLES.into(), deviation_min, Duration::ZERO, setting.interval))
         }),
-        searched("phi-detector", |setting| Box::new(Approximate::new(setting.interval))),
-        searched("phi-accrual", |_| Box::new(Accrual::new(10))),
+        with_search("phi-detector", |setting| Box::new(PingDetector::new(setting.interval))),
+        with_search("phi-accrual", |_| Box::new(PhiAccrual::new(10))),
     ]
 }
 
 const SAMPLES: u16 = 1_000;
-const LONGEST: Duration = Duration::from_secs(16);
+const INTERVAL_MAX: Duration = Duration::from_secs(16);
 const DEVIATION_MIN: Duration = Duration::from_micros(10);
 
 fn window() -> Window {
-    Window::new(SAMPLES, LONGEST).expect("some")
+    Window::new(SAMPLES, INTERVAL_MAX).expect("the number of samples is positive")
 }
 
 fn normal(setting: &Setting) -> Normal<Window> {
-    Normal::new(window(), DEVIATION_MIN, setting.interval).expect("a second")
+    Normal::new(window(), DEVIATION_MIN, setting.interval).expect("the durations are valid")
+}
+
+fn decaying(setting: &Setting) -> Normal<Decay> {
+    let memory = Decay::new(SAMPLES, INTERVAL_MAX).expect("the number of samples is positive");
+    Normal::new(memory, DEVIATION_MIN, setting.interval).expect("the durations are valid")
 }
 
 fn exponential(setting: &Setting) -> Exponential<Window> {
-    Exponential::new(window(), setting.interval).expect("a second")
+    Exponential::new(window(), setting.interval).expect("the durations are valid")
 }
 
 fn tail(setting: &Setting) -> Tail {
-    Tail::new(window(), DEVIATION_MIN, setting.interval).expect("a second")
+    Tail::new(window(), DEVIATION_MIN, setting.interval).expect("the durations are valid")
 }
 
 /// A φ of 1 is a hundredth of the interval.
 fn chen(setting: &Setting) -> Chen {
-    Chen::new(SAMPLES, setting.interval, setting.interval / 100).expect("a second")
+    Chen::new(SAMPLES, setting.interval, setting.interval / 100).expect("the durations are valid")
 }
 
-/// One of our detectors.
+/// One of our detectors, with the sequence numbers of the heartbeats.
 #[derive(Debug)]
 struct Stamped<M: Model>(Detector<M>);
 
@@ -140,7 +147,7 @@ impl<M: Model> AnyDetector for Stamped<M> {
     }
 }
 
-/// One of our detectors, without heartbeat numbers.
+/// One of our detectors, without the sequence numbers.
 #[derive(Debug)]
 struct Unnumbered<M: Model>(Detector<M>);
 
@@ -160,12 +167,12 @@ impl<M: Model> AnyDetector for Unnumbered<M> {
 
 /// A timeout, counted in intervals.
 #[derive(Debug)]
-struct Fixed {
+struct FixedTimeout {
     interval: f64,
     last: u64,
 }
 
-impl Fixed {
+impl FixedTimeout {
     fn new(setting: &Setting) -> Self {
         Self { interval: setting.interval.as_secs_f64() * 1e9, last: 0 }
     }
@@ -177,7 +184,7 @@ impl Fixed {
     clippy::cast_sign_loss,
     reason = "a day has 47 bits"
 )]
-impl AnyDetector for Fixed {
+impl AnyDetector for FixedTimeout {
     fn receive(&mut self, now: u64, _: Stamp) {
         self.last = now;
     }
@@ -201,21 +208,23 @@ impl AnyDetector for Logistic {
     }
 
     fn phi(&mut self, now: u64) -> f64 {
-        let (memory, stats) = (self.0.model().memory(), self.0.stats());
+        let memory = self.0.model().memory();
+        let stats = self.0.stats();
         let silence = self.0.last().map_or(Duration::ZERO, |last| Time::from_nanos(now).since(last));
         let deviation = memory.deviation(stats).max(DEVIATION_MIN.as_secs_f64() * 1e9);
-        let late = (silence.as_secs_f64() * 1e9 - memory.mean(stats)) / deviation;
-        let odds = (-late * (1.5976 + 0.070_566 * late * late)).exp();
-        if late > 0.0 { -(odds / (1.0 + odds)).log10() } else { -(1.0 - 1.0 / (1.0 + odds)).log10() }
+
+        let z_score = (silence.as_secs_f64() * 1e9 - memory.mean(stats)) / deviation;
+        let odds = (-z_score * (1.5976 + 0.070_566 * z_score * z_score)).exp();
+        if z_score > 0.0 { -(odds / (1.0 + odds)).log10() } else { -(1.0 - 1.0 / (1.0 + odds)).log10() }
     }
 }
 
 /// The silence divided by the mean interval, without the factor that makes it a decimal logarithm. This is
 /// chitchat's φ.
 #[derive(Debug)]
-struct Means(Detector<Exponential<Window>>);
+struct MeanRatio(Detector<Exponential<Window>>);
 
-impl AnyDetector for Means {
+impl AnyDetector for MeanRatio {
     fn receive(&mut self, now: u64, stamp: Stamp) {
         self.0.stamped(Time::from_nanos(now), stamp);
     }
@@ -225,7 +234,7 @@ impl AnyDetector for Means {
     }
 }
 
-impl AnyDetector for Pekko {
+impl AnyDetector for PekkoPort {
     fn receive(&mut self, now: u64, _: Stamp) {
         self.heartbeat(now);
     }
@@ -235,7 +244,7 @@ impl AnyDetector for Pekko {
     }
 }
 
-impl AnyDetector for Approximate {
+impl AnyDetector for PingDetector {
     fn receive(&mut self, now: u64, _: Stamp) {
         self.heartbeat(now);
     }
@@ -245,7 +254,7 @@ impl AnyDetector for Approximate {
     }
 }
 
-impl AnyDetector for Accrual {
+impl AnyDetector for PhiAccrual {
     fn receive(&mut self, now: u64, _: Stamp) {
         self.heartbeat(now);
     }

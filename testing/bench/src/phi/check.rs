@@ -3,12 +3,12 @@
 use quorate_machine::Time;
 use quorate_phi_detector::{Detector, Model, Threshold};
 
-use super::peers::{Accrual, Approximate, Pekko};
+use super::peers::{PekkoPort, PhiAccrual, PingDetector};
 
 const HOUR: u64 = 3_600_000_000_000;
 
 /// A detector of one peer. Times are in nanoseconds.
-pub(super) trait Detects: 'static {
+pub(super) trait TimedDetector: 'static {
     fn heartbeat(&mut self, now: u64);
 
     fn phi(&mut self, now: u64) -> f64;
@@ -20,7 +20,7 @@ pub(super) trait Detects: 'static {
 }
 
 /// Panics unless a detector trusts its peer at the last heartbeat, and suspects it an hour later.
-pub(super) fn check(name: &str, detector: &mut impl Detects, last: u64) {
+pub(super) fn check(name: &str, detector: &mut impl TimedDetector, last: u64) {
     let trusts = detector.phi(last) < 1.0 && detector.is_available(last);
     assert!(trusts, "{name} suspects a peer at its heartbeat");
 
@@ -28,7 +28,7 @@ pub(super) fn check(name: &str, detector: &mut impl Detects, last: u64) {
     assert!(suspects, "{name} trusts a peer after an hour of silence");
 }
 
-impl<M: Model + 'static> Detects for Detector<M> {
+impl<M: Model + 'static> TimedDetector for Detector<M> {
     fn heartbeat(&mut self, now: u64) {
         Self::heartbeat(self, Time::from_nanos(now));
     }
@@ -42,7 +42,7 @@ impl<M: Model + 'static> Detects for Detector<M> {
     }
 }
 
-impl Detects for Pekko {
+impl TimedDetector for PekkoPort {
     fn heartbeat(&mut self, now: u64) {
         Self::heartbeat(self, now);
     }
@@ -56,7 +56,7 @@ impl Detects for Pekko {
     }
 }
 
-impl Detects for Approximate {
+impl TimedDetector for PingDetector {
     fn heartbeat(&mut self, now: u64) {
         Self::heartbeat(self, now);
     }
@@ -66,7 +66,7 @@ impl Detects for Approximate {
     }
 }
 
-impl Detects for Accrual {
+impl TimedDetector for PhiAccrual {
     fn heartbeat(&mut self, now: u64) {
         Self::heartbeat(self, now);
     }

@@ -9,9 +9,9 @@ use quorate_phi_detector::{
 };
 
 use super::{
-    check::{Detects, check},
-    peers::{Accrual, Approximate, Pekko},
-    single::{DEVIATION_MIN, FIRST, decaying, normal},
+    check::{TimedDetector, check},
+    peers::{PekkoPort, PhiAccrual, PingDetector},
+    single::{DEVIATION_MIN, FIRST_INTERVAL, decaying, normal},
 };
 use crate::cpu::cpu_time;
 
@@ -21,10 +21,53 @@ const SECOND: u64 = 1_000_000_000;
 const WARM_UP: u64 = 100;
 const MEASURED: u64 = 11;
 
+/// The ways to watch many peers with one kind of detector. The functions return the share of a core.
+#[derive(Clone, Copy, Debug)]
+pub struct Watcher {
+    /// The name in the table.
+    pub name: &'static str,
+    /// Runs the detectors in a [`Monitor`]. The other crates have nothing like it.
+    pub monitor: Option<fn() -> f64>,
+    /// Polls the detectors. It takes the name for its check, and the polls per second.
+    pub poll: fn(&str, u64) -> f64,
+}
+
+/// All rows of the table.
+pub const WATCHERS: [Watcher; 5] = [
+    Watcher {
+        name: "Normal",
+        monitor: Some(|| monitor(normal(100))),
+        poll: |name, rate| poll(name, rate, || Detector::new(normal(100))),
+    },
+    Watcher {
+        name: "Normal, decaying",
+        monitor: Some(|| monitor(decaying(100))),
+        poll: |name, rate| poll(name, rate, || Detector::new(decaying(100))),
+    },
+    Watcher {
+        name: "phi-accrual-failure-detector",
+        monitor: None,
+        poll: |name, rate| {
+            poll(name, rate, || PekkoPort::new(100, DEVIATION_MIN, Duration::ZERO, FIRST_INTERVAL))
+        },
+    },
+    Watcher {
+        name: "phi-detector",
+        monitor: None,
+        poll: |name, rate| poll(name, rate, || PingDetector::new(FIRST_INTERVAL)),
+    },
+    Watcher {
+        name: "phi-accrual, 10",
+        monitor: None,
+        poll: |name, rate| poll(name, rate, || PhiAccrual::new(10)),
+    },
+];
+
 /// Calls `receive` with the second, time and sender of each heartbeat, in order. Each peer has its time
 /// within the second, and varies by up to 5 %. Returns the median share of a core.
 fn cpu_share(mut receive: impl FnMut(u64, u64, u32)) -> f64 {
-    let (mut rng, mut times) = (Rng::new(3), vec![]);
+    let mut rng = Rng::new(3);
+    let mut times = Vec::new();
     for second in 0..WARM_UP + MEASURED {
         let arrival = |peer: u32| {
             let offset = (u64::from(peer.wrapping_mul(0x9e37_79b1)) * SECOND) >> 32;
@@ -32,21 +75,21 @@ fn cpu_share(mut receive: impl FnMut(u64, u64, u32)) -> f64 {
         };
         let mut arrivals: Vec<_> = (0..PEERS).map(arrival).collect();
         arrivals.sort_unstable();
+
         let begun = cpu_time();
         for (at, peer) in arrivals {
             receive(second, at, peer);
         }
-        times.extend((second >= WARM_UP).then(|| cpu_time().saturating_sub(begun)));
+        if second >= WARM_UP {
+            times.push(cpu_time().saturating_sub(begun));
+        }
     }
+
     times.sort_unstable();
     times.get(times.len() / 2).map_or(f64::NAN, Duration::as_secs_f64)
 }
 
-/// Runs a monitor that only listens, with a window or a moving average.
-pub fn monitored(is_decaying: bool) -> f64 {
-    if is_decaying { monitor(decaying(100)) } else { monitor(normal(100)) }
-}
-
+/// Measures a [`Monitor`] that only receives heartbeats.
 fn monitor<M: Model>(model: M) -> f64 {
     let config = Config { beat: None, ..Config::new(NodeId(u64::MAX), model, vec![Threshold::default()]) };
     let mut monitor = Monitor::new(config, 1, Time::ZERO).expect("a valid configuration");
@@ -65,35 +108,21 @@ fn monitor<M: Model>(model: M) -> f64 {
         }
         let message = Message::Heartbeat(Stamp { generation: 1, sequence: second + 1 });
         monitor.step(at, Input::Receive { from: NodeId(peer.into()), message }, &mut out);
-        out.drain().for_each(|effect| _ = black_box(effect));
+        for effect in out.drain() {
+            black_box(effect);
+        }
         last = at;
         last_peer = peer;
     });
 
     let due = monitor.due(NodeId(last_peer.into()));
-    let is_soon = due.is_some_and(|due| last < due && due < last + 2 * FIRST);
+    let is_soon = due.is_some_and(|due| last < due && due < last + 2 * FIRST_INTERVAL);
     assert!(is_soon, "the monitor would suspect a peer at {due:?}, after a heartbeat at {last:?}");
     share
 }
 
-/// The names for [`polled`].
-pub const POLLED: [&str; 5] =
-    ["Normal", "Normal, decaying", "phi-accrual-failure-detector", "phi-detector", "phi-accrual, 10"];
-
 /// Keeps a detector per peer in an array, and asks each `rate` times per second whether φ has reached 8.
-pub fn polled(name: &str, rate: u64) -> f64 {
-    match name {
-        "Normal" => poll(name, rate, || Detector::new(normal(100))),
-        "Normal, decaying" => poll(name, rate, || Detector::new(decaying(100))),
-        "phi-accrual-failure-detector" => {
-            poll(name, rate, || Pekko::new(100, DEVIATION_MIN, Duration::ZERO, FIRST))
-        }
-        "phi-detector" => poll(name, rate, || Approximate::new(FIRST)),
-        _ => poll(name, rate, || Accrual::new(10)),
-    }
-}
-
-fn poll<T: Detects>(name: &str, rate: u64, new: impl Fn() -> T) -> f64 {
+fn poll<T: TimedDetector>(name: &str, rate: u64, new: impl Fn() -> T) -> f64 {
     let mut detectors: Vec<T> = (0..PEERS).map(|_| new()).collect();
     let mut next_poll = WARM_UP * SECOND;
     let mut last = 0;

@@ -2,61 +2,50 @@
 
 use core::{hint::black_box, time::Duration};
 
-use quorate_machine::Time;
-use quorate_phi_detector::{Detector, Model};
+use quorate_phi_detector::Detector;
 
 use super::{
-    peers::{Accrual, Approximate, Pekko},
-    single::{DEVIATION_MIN, FIRST, decaying, normal},
+    check::TimedDetector,
+    peers::{PekkoPort, PhiAccrual, PingDetector},
+    single::{DEVIATION_MIN, FIRST_INTERVAL, decaying, normal},
 };
 
-/// The names for [`keep_in_memory`].
-pub const SIZED: [&str; 6] = [
-    "Normal, 100",
-    "Normal, 1000",
-    "Normal, decaying",
-    "phi-accrual-failure-detector, 100",
-    "phi-detector",
-    "phi-accrual, 100",
+/// The number of detectors of each kind.
+pub const DETECTORS: usize = 1_000;
+
+/// Enough heartbeats to fill the largest window.
+const HEARTBEATS: u64 = 1_100;
+const SECOND: u64 = 1_000_000_000;
+
+/// The name of a kind of detector, and a function that keeps [`DETECTORS`] of them in memory. The function
+/// calls its argument twice: when their windows are full, and after one more heartbeat for each.
+pub type SizedDetector = (&'static str, fn(&mut dyn FnMut()));
+
+/// The detectors whose memory is measured.
+pub const SIZED_DETECTORS: [SizedDetector; 6] = [
+    ("Normal, 100", |measure| keep(|| Detector::new(normal(100)), measure)),
+    ("Normal, 1000", |measure| keep(|| Detector::new(normal(1_000)), measure)),
+    ("Normal, decaying", |measure| keep(|| Detector::new(decaying(100)), measure)),
+    ("phi-accrual-failure-detector, 100", |measure| {
+        keep(|| PekkoPort::new(100, DEVIATION_MIN, Duration::ZERO, FIRST_INTERVAL), measure);
+    }),
+    ("phi-detector", |measure| keep(|| PingDetector::new(FIRST_INTERVAL), measure)),
+    ("phi-accrual, 100", |measure| keep(|| PhiAccrual::new(100), measure)),
 ];
 
-/// Creates detectors that have heard 1,100 heartbeats each, to measure their memory. Calls `filled` before
-/// the last heartbeat of each, and `done` while all of them are in memory.
-pub fn keep_in_memory(name: &str, count: usize, filled: &mut dyn FnMut(), done: &mut dyn FnMut()) {
-    fn all<T>(
-        count: usize,
-        new: impl Fn() -> T,
-        mut heartbeat: impl FnMut(&mut T, u64),
-        calls: [&mut dyn FnMut(); 2],
-    ) {
-        let [filled, done] = calls;
-        let mut peers: Vec<T> = (0..count).map(|_| new()).collect();
-        for beat in 0..1_100 {
-            for peer in &mut peers {
-                heartbeat(peer, beat * 1_000_000_000);
-            }
+fn keep<T: TimedDetector>(new: impl Fn() -> T, measure: &mut dyn FnMut()) {
+    let mut detectors: Vec<T> = (0..DETECTORS).map(|_| new()).collect();
+    for second in 0..HEARTBEATS {
+        for detector in &mut detectors {
+            detector.heartbeat(second * SECOND);
         }
-        filled();
-        for peer in &mut peers {
-            heartbeat(peer, 1_100_000_000_000);
-        }
-        done();
-        drop(black_box(peers));
     }
-    fn own<M: Model>(count: usize, model: &M, calls: [&mut dyn FnMut(); 2]) {
-        let beat = |detector: &mut Detector<M>, now| _ = detector.heartbeat(Time::from_nanos(now));
-        all(count, || Detector::new(model.clone()), beat, calls);
+    measure();
+
+    for detector in &mut detectors {
+        detector.heartbeat(HEARTBEATS * SECOND);
     }
-    let calls: [&mut dyn FnMut(); 2] = [filled, done];
-    match name {
-        "Normal, 100" => own(count, &normal(100), calls),
-        "Normal, 1000" => own(count, &normal(1_000), calls),
-        "Normal, decaying" => own(count, &decaying(100), calls),
-        "phi-accrual-failure-detector, 100" => {
-            let new = || Pekko::new(100, DEVIATION_MIN, Duration::ZERO, FIRST);
-            all(count, new, |other, now| other.heartbeat(now), calls);
-        }
-        "phi-detector" => all(count, || Approximate::new(FIRST), Approximate::heartbeat, calls),
-        _ => all(count, || Accrual::new(100), Accrual::heartbeat, calls),
-    }
+    measure();
+
+    drop(black_box(detectors));
 }

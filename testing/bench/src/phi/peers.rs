@@ -10,9 +10,9 @@ use phi_accrual_failure_detector::{
 use phi_detector::PingWindow;
 
 /// A clock that the caller sets.
-struct Set(Rc<Cell<u64>>);
+struct ManualClock(Rc<Cell<u64>>);
 
-impl Clock for Set {
+impl Clock for ManualClock {
     type Timestamp = u64;
 
     fn timestamp(&self) -> u64 {
@@ -25,13 +25,13 @@ impl Clock for Set {
 }
 
 /// `phi-accrual-failure-detector` 0.1, a port of Pekko's.
-pub struct Pekko {
+pub struct PekkoPort {
     now: Rc<Cell<u64>>,
-    detector: FailureDetector<UnsyncState<Set>>,
+    detector: FailureDetector<UnsyncState<ManualClock>>,
 }
 
-impl Pekko {
-    /// A detector with this window, least deviation, pause and first interval.
+impl PekkoPort {
+    /// A detector with this window, minimum deviation, pause and first interval.
     ///
     /// # Panics
     /// If the crate rejects the arguments.
@@ -43,7 +43,7 @@ impl Pekko {
             .acceptable_heartbeat_pause(pause)
             .first_heartbeat_estimate(first);
         let detector =
-            builder.clock(Set(Rc::clone(&now))).build().expect("a configuration of positive numbers");
+            builder.clock(ManualClock(Rc::clone(&now))).build().expect("a configuration of positive numbers");
         Self { now, detector }
     }
 
@@ -66,19 +66,19 @@ impl Pekko {
     }
 }
 
-impl fmt::Debug for Pekko {
+impl fmt::Debug for PekkoPort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pekko").field("now", &self.now).finish_non_exhaustive()
+        f.debug_struct("PekkoPort").field("now", &self.now).finish_non_exhaustive()
     }
 }
 
 /// `phi-detector` 0.4. It receives intervals, so the caller has to remember the last heartbeat.
-pub struct Approximate {
+pub struct PingDetector {
     window: PingWindow,
     last: Option<u64>,
 }
 
-impl Approximate {
+impl PingDetector {
     /// A detector that expects this interval.
     pub fn new(first: Duration) -> Self {
         Self { window: PingWindow::new(first), last: None }
@@ -104,17 +104,17 @@ impl Approximate {
     }
 }
 
-impl fmt::Debug for Approximate {
+impl fmt::Debug for PingDetector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Approximate").field("last", &self.last).finish_non_exhaustive()
+        f.debug_struct("PingDetector").field("last", &self.last).finish_non_exhaustive()
     }
 }
 
-/// `phi-accrual` 0.1. It takes times in any unit. We use milliseconds, which fit its least deviation.
+/// `phi-accrual` 0.1. It takes times in any unit. We use milliseconds, which fit its minimum deviation.
 #[derive(Clone, Debug)]
-pub struct Accrual(PhiFailureDetector);
+pub struct PhiAccrual(PhiFailureDetector);
 
-impl Accrual {
+impl PhiAccrual {
     /// A detector with a window of this number of heartbeats.
     pub fn new(samples: usize) -> Self {
         Self(PhiFailureDetector::new().history_size(samples))

@@ -36,102 +36,130 @@ pub const TRACES: [Setting; 4] = [
 pub const LEVELS: [f64; 6] = [1.0, 2.0, 3.0, 4.0, 5.0, 8.0];
 /// The false positives per second at which detection times are compared.
 pub const RATES: [f64; 4] = [1e-2, 1e-3, 1e-4, 1e-5];
-/// The heartbeats of the warm-up.
+/// The number of heartbeats before the measurement.
 const WARM_UP: usize = 1_000;
 /// The number of thresholds to try, from 0.1 to 10,000.
-const TRIED: u32 = 280;
+const THRESHOLDS: u32 = 280;
 
-fn tried() -> Vec<Threshold> {
-    let phi = |step| 0.1 * 1e5_f64.powf(f64::from(step) / f64::from(TRIED - 1));
-    (0..TRIED).filter_map(|step| Threshold::new(phi(step)).ok()).collect()
+fn thresholds() -> Vec<Threshold> {
+    let phi = |step| 0.1 * 1e5_f64.powf(f64::from(step) / f64::from(THRESHOLDS - 1));
+    (0..THRESHOLDS).filter_map(|step| Threshold::new(phi(step)).ok()).collect()
 }
 
 /// The results of one detector for all seeds of a trace.
 #[derive(Clone, Debug, Default)]
-pub struct Record {
-    seeds: Vec<Counted>,
+pub struct Evaluation {
+    seeds: Vec<SeedCounts>,
 }
 
 /// The results for one seed.
 #[derive(Clone, Debug, Default)]
-struct Counted {
+struct SeedCounts {
+    /// The number of heartbeats before which φ was read.
     trials: u64,
+    /// For each of the [`LEVELS`], the number of heartbeats that arrived after φ had reached it.
     late: [u64; LEVELS.len()],
     /// The number of heartbeats that came after each of the thresholds, but not after the next one.
     reached: Vec<u64>,
+    /// The total time between the heartbeats of all trials.
     seconds: f64,
     /// For each threshold, the detection time integrated over the time in which the crash can happen, in
     /// seconds squared.
-    waited: Vec<f64>,
+    detection_integrals: Vec<f64>,
     /// The total time between the heartbeats for which detection times were computed.
-    asked: f64,
+    sampled_seconds: f64,
 }
 
 /// Feeds a detector with this number of heartbeats for each seed of a trace.
-pub fn evaluate(candidate: &Candidate, setting: &Setting, seeds: u64, beats: usize) -> Record {
-    let tried = tried();
-    let one = |seed| {
-        let trace = Trace::new((setting.config)(), seed).expect("a trace with a name");
-        count(candidate, (candidate.new)(setting).as_mut(), trace.take(WARM_UP + beats), &tried)
+pub fn evaluate(candidate: &Candidate, setting: &Setting, seeds: u64, heartbeats: usize) -> Evaluation {
+    let thresholds = thresholds();
+    let run_seed = |seed| {
+        let trace = Trace::new((setting.config)(), seed).expect("the presets are valid");
+        count(candidate, (candidate.new)(setting).as_mut(), trace.take(WARM_UP + heartbeats), &thresholds)
     };
-    Record { seeds: (0..seeds).map(one).collect() }
+    Evaluation { seeds: (0..seeds).map(run_seed).collect() }
 }
 
+/// Feeds a detector with one trace.
 fn count(
     candidate: &Candidate,
     detector: &mut dyn AnyDetector,
     trace: impl Iterator<Item = Arrival>,
-    tried: &[Threshold],
-) -> Counted {
-    let mut counted =
-        Counted { reached: vec![0; tried.len() + 1], waited: vec![0.0; tried.len()], ..Counted::default() };
+    thresholds: &[Threshold],
+) -> SeedCounts {
+    let mut counts = SeedCounts {
+        reached: vec![0; thresholds.len() + 1],
+        detection_integrals: vec![0.0; thresholds.len()],
+        ..SeedCounts::default()
+    };
     let mut last: Option<Arrival> = None;
-    let mut horizons: Vec<u64> = vec![];
+    // For each threshold, the silence that reaches it. This is computed only after a sample of the heartbeats.
+    let mut horizons: Vec<u64> = Vec::new();
+
     for (index, arrival) in trace.enumerate() {
-        let (now, sent) = (arrival.at.as_nanos(), arrival.sent.as_nanos());
+        let now = arrival.at.as_nanos();
+
         // Overtaken heartbeats do not count for the accuracy, but detectors without numbers receive them.
-        let newer = last.filter(|last| last.stamp < arrival.stamp);
-        if let Some(before) = newer.filter(|_| index >= WARM_UP) {
-            let phi = detector.phi(now.saturating_sub(1).max(before.at.as_nanos()));
-            counted.trials += 1;
-            for (late, level) in counted.late.iter_mut().zip(LEVELS) {
-                *late += u64::from(phi >= level);
-            }
-            if let Some(reached) =
-                counted.reached.get_mut(tried.partition_point(|threshold| threshold.phi() <= phi))
-            {
-                *reached += 1;
-            }
-            counted.seconds += arrival.sent.since(before.sent).as_secs_f64();
+        let is_newest = last.is_none_or(|last| last.stamp < arrival.stamp);
+        if is_newest
+            && index >= WARM_UP
+            && let Some(previous) = last
+        {
+            let phi = detector.phi(now.saturating_sub(1).max(previous.at.as_nanos()));
+            counts.add_trial(phi, arrival.sent.since(previous.sent), thresholds);
             if !horizons.is_empty() {
-                counted.asked += arrival.sent.since(before.sent).as_secs_f64();
-                for (waited, horizon) in counted.waited.iter_mut().zip(&horizons) {
-                    let suspected = before.at.as_nanos().saturating_add(*horizon);
-                    *waited += wait(suspected, before.sent.as_nanos(), sent);
-                }
+                counts.add_detection_times(&previous, &arrival, &horizons);
             }
         }
+
         detector.receive(now, arrival.stamp);
+
         horizons.clear();
-        if (index as u64).is_multiple_of(candidate.sample_every) && newer.is_some() {
-            horizons.extend(tried.iter().map(|threshold| detector.horizon(now, threshold)));
+        let is_sampled = (index as u64).is_multiple_of(candidate.sample_every);
+        if is_sampled && is_newest && last.is_some() {
+            horizons.extend(thresholds.iter().map(|threshold| detector.horizon(now, threshold)));
         }
-        if last.is_none_or(|last| last.stamp < arrival.stamp) {
+        if is_newest {
             last = Some(arrival);
         }
     }
-    counted
+    counts
+}
+
+impl SeedCounts {
+    /// Counts a heartbeat that arrives at this φ, and was sent `interval` after the previous one.
+    fn add_trial(&mut self, phi: f64, interval: Duration, thresholds: &[Threshold]) {
+        self.trials += 1;
+        self.seconds += interval.as_secs_f64();
+        self.reached[thresholds.partition_point(|threshold| threshold.phi() <= phi)] += 1;
+
+        for (late, level) in self.late.iter_mut().zip(LEVELS) {
+            if phi >= level {
+                *late += 1;
+            }
+        }
+    }
+
+    /// Adds the detection times for a crash between sending these two heartbeats.
+    fn add_detection_times(&mut self, previous: &Arrival, next: &Arrival, horizons: &[u64]) {
+        self.sampled_seconds += next.sent.since(previous.sent).as_secs_f64();
+
+        for (integral, horizon) in self.detection_integrals.iter_mut().zip(horizons) {
+            let suspected = previous.at.as_nanos().saturating_add(*horizon);
+            *integral += detection_integral(suspected, previous.sent.as_nanos(), next.sent.as_nanos());
+        }
+    }
 }
 
 /// The time from a crash to the suspicion, integrated over all times at which the crash can happen.
-fn wait(suspected: u64, from: u64, to: u64) -> f64 {
+fn detection_integral(suspected: u64, from: u64, to: u64) -> f64 {
     let seconds = |nanos: u64| Duration::from_nanos(nanos).as_secs_f64();
-    let (longest, shortest) =
-        (seconds(suspected.saturating_sub(from)), seconds(suspected.saturating_sub(to)));
+    let longest = seconds(suspected.saturating_sub(from));
+    let shortest = seconds(suspected.saturating_sub(to));
     (longest * longest - shortest * shortest) / 2.0
 }
 
-impl Record {
+impl Evaluation {
     fn trials(&self) -> u64 {
         self.seeds.iter().map(|seed| seed.trials).sum()
     }
@@ -139,18 +167,19 @@ impl Record {
     /// The shortest mean detection time of all thresholds with at most this false positive rate, in seconds.
     pub fn detection_time(&self, rate: f64) -> Option<f64> {
         let seconds: f64 = self.seeds.iter().map(|seed| seed.seconds).sum();
-        let asked: f64 = self.seeds.iter().map(|seed| seed.asked).sum();
-        let mut mistakes: u64 = self.trials();
+        let sampled_seconds: f64 = self.seeds.iter().map(|seed| seed.sampled_seconds).sum();
+
+        let mut false_positives: u64 = self.trials();
         let mut best: Option<f64> = None;
-        for index in 0..TRIED as usize {
-            let sum = |of: fn(&Counted) -> &Vec<u64>| -> u64 {
-                self.seeds.iter().filter_map(|seed| of(seed).get(index)).sum()
-            };
-            // Heartbeats that only reached the previous threshold are not mistakes of this one.
-            mistakes = mistakes.saturating_sub(sum(|seed| &seed.reached));
-            let waited: f64 = self.seeds.iter().filter_map(|seed| seed.waited.get(index)).sum();
-            if float(mistakes) <= rate * seconds {
-                let time = waited / asked;
+        for index in 0..THRESHOLDS as usize {
+            // Heartbeats that only reached the previous threshold are not false positives of this one.
+            let below: u64 = self.seeds.iter().map(|seed| seed.reached[index]).sum();
+            false_positives = false_positives.saturating_sub(below);
+
+            let integral: f64 =
+                self.seeds.iter().filter_map(|seed| seed.detection_integrals.get(index)).sum();
+            if float(false_positives) <= rate * seconds {
+                let time = integral / sampled_seconds;
                 best = Some(best.map_or(time, |best| best.min(time)));
             }
         }
@@ -169,32 +198,40 @@ pub struct Calibrated {
 }
 
 /// The accuracy of each value of [`LEVELS`].
-pub fn calibrated(record: &Record) -> Vec<Calibrated> {
-    (0..LEVELS.len()).map(|level| of_level(record, level)).collect()
+pub fn calibrated(evaluation: &Evaluation) -> Vec<Calibrated> {
+    (0..LEVELS.len()).map(|level| of_level(evaluation, level)).collect()
 }
 
-fn of_level(record: &Record, level: usize) -> Calibrated {
-    let late: Vec<u64> = record.seeds.iter().filter_map(|seed| seed.late.get(level)).copied().collect();
-    let (all, trials) = (late.iter().sum::<u64>(), record.trials());
-    let mut limits = Limits::of(all, trials, 0.95);
-    if all == 0 {
+fn of_level(evaluation: &Evaluation, level: usize) -> Calibrated {
+    let late: Vec<u64> = evaluation.seeds.iter().filter_map(|seed| seed.late.get(level)).copied().collect();
+    let total_late: u64 = late.iter().sum();
+    let trials = evaluation.trials();
+    let mut limits = Limits::of(total_late, trials, 0.95);
+    if total_late == 0 {
         return Calibrated { measured: None, limits };
     }
-    let shares: Vec<f64> =
-        record.seeds.iter().zip(&late).map(|(seed, late)| float(*late) / float(seed.trials.max(1))).collect();
+
+    let shares: Vec<f64> = evaluation
+        .seeds
+        .iter()
+        .zip(&late)
+        .map(|(seed, late)| float(*late) / float(seed.trials.max(1)))
+        .collect();
     let seeds = float(shares.len() as u64);
     let mean = shares.iter().sum::<f64>() / seeds;
     let variance = shares.iter().map(|share| (share - mean).powi(2)).sum::<f64>() / (seeds - 1.0).max(1.0);
-    let margin = STUDENT * (variance / seeds).sqrt();
+    let margin = T_QUANTILE * (variance / seeds).sqrt();
+
     limits.low = limits.low.min(-(mean + margin).min(1.0).log10());
     if mean > margin {
         limits.high = limits.high.map(|high| high.max(-(mean - margin).log10()));
     }
-    Calibrated { measured: Some((float(trials) / float(all)).log10()), limits }
+    Calibrated { measured: Some((float(trials) / float(total_late)).log10()), limits }
 }
 
-/// The quantile for 19 degrees of freedom, which fits 20 seeds. With more seeds it is too wide.
-const STUDENT: f64 = 2.093;
+/// The quantile of Student's t-distribution for 19 degrees of freedom, which fits 20 seeds. With more seeds it
+/// is too wide.
+const T_QUANTILE: f64 = 2.093;
 
 #[expect(clippy::cast_precision_loss, reason = "a figure for a table")]
 const fn float(count: u64) -> f64 {

@@ -10,41 +10,50 @@ use quorate_phi_detector::{
 };
 
 use super::{
-    Made,
-    check::{Detects, check},
-    peers::{Accrual, Approximate, Pekko},
+    LazyContest,
+    check::{TimedDetector, check},
+    peers::{PekkoPort, PhiAccrual, PingDetector},
 };
 use crate::{
-    contest::{Contest, Entrant, Work},
+    contest::{Contest, Entrant, Measurement},
     cpu::timed,
 };
 
-pub(super) const FIRST: Duration = Duration::from_secs(1);
+pub(super) const FIRST_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) const DEVIATION_MIN: Duration = Duration::from_millis(10);
-const LONGEST: Duration = Duration::from_secs(16);
+const INTERVAL_MAX: Duration = Duration::from_secs(16);
 /// The number of intervals, which are repeated.
 const INTERVALS: usize = 4_096;
 
 pub(super) fn normal(samples: u16) -> Normal<Window> {
-    let window = Window::new(samples, LONGEST).expect("some");
-    Normal::new(window, DEVIATION_MIN, FIRST).expect("a second")
+    let window = Window::new(samples, INTERVAL_MAX).expect("the number of samples is positive");
+    Normal::new(window, DEVIATION_MIN, FIRST_INTERVAL).expect("the durations are valid")
 }
 
 pub(super) fn decaying(samples: u16) -> Normal<Decay> {
-    let memory = Decay::new(samples, LONGEST).expect("some");
-    Normal::new(memory, DEVIATION_MIN, FIRST).expect("a second")
+    let memory = Decay::new(samples, INTERVAL_MAX).expect("the number of samples is positive");
+    Normal::new(memory, DEVIATION_MIN, FIRST_INTERVAL).expect("the durations are valid")
 }
 
 fn exponential(samples: u16) -> Exponential<Window> {
-    Exponential::new(Window::new(samples, LONGEST).expect("some"), FIRST).expect("a second")
+    Exponential::new(
+        Window::new(samples, INTERVAL_MAX).expect("the number of samples is positive"),
+        FIRST_INTERVAL,
+    )
+    .expect("the durations are valid")
 }
 
 fn tail() -> Tail {
-    Tail::new(Window::new(100, LONGEST).expect("some"), DEVIATION_MIN, FIRST).expect("a second")
+    Tail::new(
+        Window::new(100, INTERVAL_MAX).expect("the number of samples is positive"),
+        DEVIATION_MIN,
+        FIRST_INTERVAL,
+    )
+    .expect("the durations are valid")
 }
 
 fn chen() -> Chen {
-    Chen::new(100, FIRST, DEVIATION_MIN).expect("a second").unnumbered()
+    Chen::new(100, FIRST_INTERVAL, DEVIATION_MIN).expect("the durations are valid").unnumbered()
 }
 
 /// One second, plus or minus up to 5 %.
@@ -58,28 +67,28 @@ fn intervals() -> Vec<u64> {
 enum Operation {
     Heartbeat,
     Phi,
-    /// Asks before the next heartbeat is due, as for a healthy peer.
+    /// Queries the detector before the next heartbeat is due, as for a healthy peer.
     IsAvailable,
-    /// Asks when the next heartbeat is late.
+    /// Queries the detector when the next heartbeat is late.
     IsAvailableLate,
 }
 
-pub(super) fn contests() -> Vec<Made> {
+pub(super) fn contests() -> Vec<LazyContest> {
     vec![
-        Box::new(|| all("heartbeat", Operation::Heartbeat)),
+        Box::new(|| contest_of_all("heartbeat", Operation::Heartbeat)),
         Box::new(deadlines),
-        Box::new(|| all("φ", Operation::Phi)),
-        Box::new(|| all("is_available", Operation::IsAvailable)),
-        Box::new(|| all("is_available, late", Operation::IsAvailableLate)),
+        Box::new(|| contest_of_all("φ", Operation::Phi)),
+        Box::new(|| contest_of_all("is_available", Operation::IsAvailable)),
+        Box::new(|| contest_of_all("is_available, late", Operation::IsAvailableLate)),
     ]
 }
 
-fn contest(what: &str, entrants: Vec<Entrant>) -> Contest {
-    Contest { what: what.into(), things: INTERVALS as u64, entrants }
+fn contest(label: &str, entrants: Vec<Entrant>) -> Contest {
+    Contest { label: label.into(), operations: INTERVALS as u64, entrants }
 }
 
-fn all(what: &str, operation: Operation) -> Contest {
-    let pekko = Pekko::new(100, DEVIATION_MIN, Duration::ZERO, FIRST);
+fn contest_of_all(label: &str, operation: Operation) -> Contest {
+    let pekko = PekkoPort::new(100, DEVIATION_MIN, Duration::ZERO, FIRST_INTERVAL);
     let entrants = vec![
         entrant("Normal", Detector::new(normal(100)), operation),
         entrant("Normal, 1000", Detector::new(normal(1_000)), operation),
@@ -87,27 +96,33 @@ fn all(what: &str, operation: Operation) -> Contest {
         entrant("Exponential", Detector::new(exponential(100)), operation),
         entrant("Chen", Detector::new(chen()), operation),
         entrant("Tail", Detector::new(tail()), operation),
-        entrant("Timeout", Detector::new(Timeout::new(FIRST).expect("a second")), operation),
+        entrant(
+            "Timeout",
+            Detector::new(Timeout::new(FIRST_INTERVAL).expect("the durations are valid")),
+            operation,
+        ),
         entrant("phi-accrual-failure-detector", pekko, operation),
-        entrant("phi-detector", Approximate::new(FIRST), operation),
-        entrant("phi-accrual, 100", Accrual::new(100), operation),
-        entrant("phi-accrual, 10", Accrual::new(10), operation),
+        entrant("phi-detector", PingDetector::new(FIRST_INTERVAL), operation),
+        entrant("phi-accrual, 100", PhiAccrual::new(100), operation),
+        entrant("phi-accrual, 10", PhiAccrual::new(10), operation),
     ];
-    contest(what, entrants)
+    contest(label, entrants)
 }
 
-fn entrant<T: Detects>(name: &'static str, detector: T, operation: Operation) -> Entrant {
+fn entrant<T: TimedDetector>(name: &'static str, detector: T, operation: Operation) -> Entrant {
     match operation {
-        Operation::Heartbeat => receiver(name, detector, T::heartbeat),
+        Operation::Heartbeat => heartbeat_entrant(name, detector, T::heartbeat),
         // These silences are up to 7 deviations above the mean.
-        Operation::Phi => asker(name, detector, 950_000_000..1_200_000_000, T::phi),
-        Operation::IsAvailable => asker(name, detector, 0..950_000_000, T::is_available),
-        Operation::IsAvailableLate => asker(name, detector, 1_050_000_000..1_200_000_000, T::is_available),
+        Operation::Phi => query_entrant(name, detector, 950_000_000..1_200_000_000, T::phi),
+        Operation::IsAvailable => query_entrant(name, detector, 0..950_000_000, T::is_available),
+        Operation::IsAvailableLate => {
+            query_entrant(name, detector, 1_050_000_000..1_200_000_000, T::is_available)
+        }
     }
 }
 
 /// An entrant that calls `receive` at the end of each interval. It checks the detector after each turn.
-fn receiver<T: Detects>(
+fn heartbeat_entrant<T: TimedDetector>(
     name: &'static str,
     mut detector: T,
     receive: impl Fn(&mut T, u64) + 'static,
@@ -127,16 +142,16 @@ fn receiver<T: Detects>(
         });
 
         check(name, &mut detector, last);
-        Work { time, sum: times }
+        Measurement { time, sum: times }
     })
 }
 
-/// An entrant that calls `ask` after silences in this range, on a detector that has passed the check.
-fn asker<T: Detects, R>(
+/// An entrant that calls `query` after silences in this range, on a detector that has passed the check.
+fn query_entrant<T: TimedDetector, R>(
     name: &'static str,
     mut detector: T,
     silences: Range<u64>,
-    ask: impl Fn(&mut T, u64) -> R + 'static,
+    query: impl Fn(&mut T, u64) -> R + 'static,
 ) -> Entrant {
     let mut last = 0;
     for interval in intervals() {
@@ -151,7 +166,7 @@ fn asker<T: Detects, R>(
     Entrant::new(name, move |times| {
         for _ in 0..times {
             for now in &instants {
-                black_box(ask(black_box(&mut detector), *now));
+                black_box(query(black_box(&mut detector), *now));
             }
         }
         times
@@ -160,7 +175,7 @@ fn asker<T: Detects, R>(
 
 fn deadline_entrant<M: Model + 'static>(name: &'static str, model: M) -> Entrant {
     let threshold = Threshold::new(8.0).expect("above zero");
-    receiver(name, Detector::new(model), move |detector, now| {
+    heartbeat_entrant(name, Detector::new(model), move |detector, now| {
         detector.heartbeat(Time::from_nanos(now));
         black_box(detector.deadline(&threshold));
     })
@@ -177,19 +192,19 @@ fn deadlines() -> Contest {
             deadline_entrant("Exponential", exponential(100)),
             deadline_entrant("Chen", chen()),
             deadline_entrant("Tail", tail()),
-            deadline_entrant("Timeout", Timeout::new(FIRST).expect("a second")),
+            deadline_entrant("Timeout", Timeout::new(FIRST_INTERVAL).expect("the durations are valid")),
         ],
     )
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Detects, Operation, contests, entrant};
+    use super::{Operation, TimedDetector, contests, entrant};
 
     /// Ignores heartbeats, and always returns this φ.
     struct Constant(f64);
 
-    impl Detects for Constant {
+    impl TimedDetector for Constant {
         fn heartbeat(&mut self, _: u64) {}
 
         fn phi(&mut self, _: u64) -> f64 {

@@ -1,10 +1,13 @@
+//! The search of the model checkers, and the check of their results.
+
 use core::{fmt, str::FromStr};
 
 use quorate_sim::explore::{Scope, explore};
 
 use crate::sim::{stateright, subjects::toy::Toy};
 
-/// A small world whose every interleaving is explored. Nothing crashes, is lost or repeated, and disks answer at once.
+/// A small system whose every interleaving is explored. No node crashes, no message is lost or duplicated, and
+/// disks respond immediately.
 #[derive(Clone, Copy, Debug)]
 pub struct Search {
     /// The number of nodes. The first one writes.
@@ -17,16 +20,16 @@ pub struct Search {
 
 /// The result of a search that has visited everything and found no violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct SearchCounts {
     /// The number of different states.
     pub states: u64,
     /// The number of actions.
     pub transitions: u64,
 }
 
-/// The explorers.
+/// The model checkers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Searcher {
+pub enum ModelChecker {
     /// `quorate_sim::explore`.
     Quorate,
     /// stateright's breadth-first checker.
@@ -34,12 +37,12 @@ pub enum Searcher {
 }
 
 impl Search {
-    /// Checks that both searchers have explored the scope. quorate counts the immediate answer of a disk or a wake
+    /// Checks that both model checkers have explored the scope. quorate counts the immediate answer of a disk or a wake
     /// as a state of its own, whereas stateright's actor handles it in one step.
     ///
     /// # Panics
     /// Unless quorate has found one to three times as many states.
-    pub fn check(&self, quorate: Found, stateright: Found) {
+    pub fn check(&self, quorate: SearchCounts, stateright: SearchCounts) {
         let is_alike = (stateright.states..=3 * stateright.states).contains(&quorate.states);
         assert!(
             is_alike,
@@ -48,15 +51,15 @@ impl Search {
     }
 }
 
-impl Searcher {
-    /// All explorers.
+impl ModelChecker {
+    /// All model checkers.
     pub const ALL: [Self; 2] = [Self::Quorate, Self::Stateright];
 
     /// Visits every state of the scope.
     ///
     /// # Panics
     /// If an invariant was violated, or the search did not finish.
-    pub fn run(self, search: Search) -> Found {
+    pub fn run(self, search: Search) -> SearchCounts {
         match self {
             Self::Quorate => quorate(search),
             Self::Stateright => stateright::run(search),
@@ -72,28 +75,39 @@ impl Searcher {
     }
 }
 
-fn quorate(search: Search) -> Found {
+fn quorate(search: Search) -> SearchCounts {
     let Search { nodes, commands, wakes } = search;
-    let small = Scope { nodes, commands, wakes, crashes: 0, drops: 0, duplicates: 0, ..Scope::default() };
-    let report = explore(&Toy::default(), &Scope { delays: Some(0), states: u32::MAX, ..small });
+    let scope = Scope {
+        nodes,
+        commands,
+        wakes,
+        crashes: 0,
+        drops: 0,
+        duplicates: 0,
+        delays: Some(0),
+        states: u32::MAX,
+        ..Scope::default()
+    };
+
+    let report = explore(&Toy::default(), &scope);
     assert!(report.closed && report.counterexample.is_none(), "{report}");
-    Found { states: report.states, transitions: report.transitions }
+    SearchCounts { states: report.states, transitions: report.transitions }
 }
 
-impl fmt::Display for Searcher {
+impl fmt::Display for ModelChecker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
 }
 
-impl FromStr for Searcher {
+impl FromStr for ModelChecker {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
         let known = || Self::ALL.map(Self::name).join(", ");
         Self::ALL
             .into_iter()
-            .find(|searcher| searcher.name() == name)
+            .find(|model_checker| model_checker.name() == name)
             .ok_or_else(|| format!("{name} is none of {}", known()))
     }
 }

@@ -14,16 +14,16 @@ use stateright::{
 };
 
 use crate::sim::{
-    Found, Search,
-    race::RESEND_AFTER,
+    Search, SearchCounts,
     subjects::register::{Config, Event, Message, Register, Version},
+    workload::RESEND_AFTER,
 };
 
 /// The name of a node's next command in stateright.
 const COMMAND: &str = "command";
 
 /// Explores the scope breadth first in one thread.
-pub(crate) fn run(search: Search) -> Found {
+pub(crate) fn run(search: Search) -> SearchCounts {
     let nodes = (1..=u64::from(search.nodes)).map(|id| Node { search, id: NodeId(id) });
     let checker = ActorModel::new((), ())
         .actors(nodes)
@@ -39,7 +39,7 @@ pub(crate) fn run(search: Search) -> Found {
         .join();
     checker.assert_properties();
     assert!(checker.is_done(), "{search:?} was not searched to its end");
-    Found { states: checker.unique_state_count() as u64, transitions: checker.state_count() as u64 }
+    SearchCounts { states: checker.unique_state_count() as u64, transitions: checker.state_count() as u64 }
 }
 
 /// One node of the register.
@@ -49,7 +49,7 @@ struct Node {
     id: NodeId,
 }
 
-/// A node with its disk, and the rest of the scope, which only the writer uses.
+/// A node with its disk, and the commands and wake-ups that remain in the scope. Only the writer uses those.
 #[derive(Clone, Debug)]
 struct State {
     register: Register,
@@ -64,7 +64,7 @@ struct State {
 }
 
 impl State {
-    /// What distinguishes states. The digest of the machine replaces the machine.
+    /// The fields that distinguish two states, apart from the register itself.
     fn key(&self) -> impl Hash + PartialEq {
         (self.disk, self.written, self.commands, self.wakes, self.due())
     }
@@ -90,13 +90,13 @@ impl Hash for State {
 
 /// A [`Message`] with the traits that stateright needs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Letter {
+enum ActorMessage {
     Store(Version),
     Stored { number: u64 },
 }
 
 impl Actor for Node {
-    type Msg = Letter;
+    type Msg = ActorMessage;
     type Timer = ();
     type State = State;
     type Storage = ();
@@ -108,16 +108,31 @@ impl Actor for Node {
         let members = (1..=u64::from(nodes)).map(NodeId).collect();
         let config = Config { id: self.id, writer: NodeId(1), members, resend_after: RESEND_AFTER };
         let Ok::<_, Infallible>(register) = Register::recover(config, Version::default(), 0, Time::ZERO);
-        let (now, disk, written) = (Time::ZERO, Version::default(), Version::default());
-        let state = State { register, out: Outbox::new(), now, disk, written, commands, wakes };
+        let state = State {
+            register,
+            out: Outbox::new(),
+            now: Time::ZERO,
+            disk: Version::default(),
+            written: Version::default(),
+            commands,
+            wakes,
+        };
+
         self.offer_command(&state, out);
         state
     }
 
-    fn on_msg(&self, _: Id, state: &mut Cow<'_, State>, src: Id, letter: Letter, out: &mut Out<Self>) {
-        let message = match letter {
-            Letter::Store(version) => Message::Store(version),
-            Letter::Stored { number } => Message::Stored { number },
+    fn on_msg(
+        &self,
+        _: Id,
+        state: &mut Cow<'_, State>,
+        src: Id,
+        actor_message: ActorMessage,
+        out: &mut Out<Self>,
+    ) {
+        let message = match actor_message {
+            ActorMessage::Store(version) => Message::Store(version),
+            ActorMessage::Stored { number } => Message::Stored { number },
         };
         let mut next = State::clone(state);
         next.feed(Input::Receive { from: NodeId(usize::from(src) as u64 + 1), message }, out);
@@ -151,6 +166,7 @@ impl Actor for Node {
 }
 
 impl Node {
+    /// Lets the checker choose the node that receives the next command, if any remain.
     fn offer_command(&self, state: &State, out: &mut Out<Self>) {
         if self.id == NodeId(1) && state.commands > 0 {
             out.choose_random(COMMAND, (1..=u64::from(self.search.nodes)).collect());
@@ -166,7 +182,7 @@ impl State {
             self.register.step(self.now, input, &mut self.out);
             for effect in self.out.drain() {
                 match effect {
-                    Effect::Send { to, message } => out.send(actor(to), letter(&message)),
+                    Effect::Send { to, message } => out.send(actor(to), actor_message(&message)),
                     Effect::Persist { ticket, record } => {
                         let Ok::<_, Infallible>(()) = Register::absorb(&mut self.disk, record);
                         inputs.extend(ticket.map(Input::Persisted));
@@ -181,6 +197,7 @@ impl State {
         }
     }
 
+    /// Lets the checker fire the node's timer, if it has one and wake-ups remain.
     fn offer_wake(&self, out: &mut Out<Node>) {
         if self.wakes > 0 && self.due() == Some(false) {
             out.set_timer((), stateright::actor::model_timeout());
@@ -194,9 +211,9 @@ fn actor(node: NodeId) -> Id {
     Id::from(usize::try_from(node.0).unwrap_or(usize::MAX).saturating_sub(1))
 }
 
-fn letter(message: &Message) -> Letter {
+fn actor_message(message: &Message) -> ActorMessage {
     match *message {
-        Message::Store(version) => Letter::Store(version),
-        Message::Stored { number } => Letter::Stored { number },
+        Message::Store(version) => ActorMessage::Store(version),
+        Message::Stored { number } => ActorMessage::Stored { number },
     }
 }

@@ -1,4 +1,5 @@
-//! The simulations that measure the speed of quorate-sim: its toy and Raft's cluster, as in their tests.
+//! The simulations that measure the speed of quorate-sim: the example register and a Raft cluster, as in their
+//! tests.
 
 use core::time::Duration;
 
@@ -6,7 +7,7 @@ use quorate_machine::{Chance, NodeId, Time};
 use quorate_sim::{DiskPlan, NetworkPlan, Plan, PlannedCommand};
 pub use quorate_subjects::{raft as cluster, register, toy};
 
-/// Five nodes, a network that loses and repeats 2 % of the messages, and a client that writes all the time.
+/// Five nodes, a network that loses and duplicates 2 % of the messages, and a client that writes all the time.
 pub fn long_toy(commands: u32) -> Plan {
     let micros = Duration::from_micros;
     Plan {
@@ -27,7 +28,8 @@ pub fn long_toy(commands: u32) -> Plan {
     }
 }
 
-/// Three nodes of Raft on the same network. Each has a client that proposes or reads, and a few checkpoints.
+/// Three Raft nodes on the network of [`long_toy`]. Each has a client that proposes or reads, and writes
+/// checkpoints.
 pub fn long_raft(commands: u32) -> Plan {
     let Plan { network, disk, .. } = long_toy(0);
     let every = Duration::from_millis(2);

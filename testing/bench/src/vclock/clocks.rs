@@ -4,35 +4,35 @@ use crdts::{CmRDT as _, CvRDT as _};
 use quorate_vclock::{Causality, DenseClock, VClock};
 
 /// A vector clock with numbers as actors.
-pub trait Clocks: 'static {
+pub trait VectorClock: 'static {
     /// The name of the crate.
     const NAME: &'static str;
     /// A clock.
     type Clock: Clone;
 
     /// Creates a clock from entries that are sorted by actor and have small counters.
-    fn make(entries: &[(u64, u64)]) -> Self::Clock;
+    fn from_entries(entries: &[(u64, u64)]) -> Self::Clock;
     /// The relation between two clocks.
     fn compare(left: &Self::Clock, right: &Self::Clock) -> Causality;
     /// A clone of the right clock, if merging consumes it. Otherwise any cheap clock.
-    fn spare(right: &Self::Clock) -> Self::Clock;
-    /// Merges the right clock into the left one. `spare` comes from [`Clocks::spare`].
-    fn merge(left: &mut Self::Clock, right: &Self::Clock, spare: Self::Clock);
+    fn merge_argument(right: &Self::Clock) -> Self::Clock;
+    /// Merges the right clock into the left one. `merge_argument` comes from [`Self::merge_argument`].
+    fn merge(left: &mut Self::Clock, right: &Self::Clock, merge_argument: Self::Clock);
     /// Increments the counter of an actor.
     fn increment(clock: &mut Self::Clock, actor: u64);
     /// The counter of an actor.
     fn get(clock: &Self::Clock, actor: u64) -> u64;
 }
 
-/// quorate-vclock.
+/// The `VClock` of quorate-vclock.
 #[derive(Debug)]
-pub struct Sorted;
+pub struct Quorate;
 
-impl Clocks for Sorted {
+impl VectorClock for Quorate {
     const NAME: &'static str = "quorate";
     type Clock = VClock<u64>;
 
-    fn make(entries: &[(u64, u64)]) -> Self::Clock {
+    fn from_entries(entries: &[(u64, u64)]) -> Self::Clock {
         entries.iter().copied().collect()
     }
 
@@ -40,7 +40,7 @@ impl Clocks for Sorted {
         left.compare(right)
     }
 
-    fn spare(_: &Self::Clock) -> Self::Clock {
+    fn merge_argument(_: &Self::Clock) -> Self::Clock {
         VClock::new()
     }
 
@@ -57,18 +57,18 @@ impl Clocks for Sorted {
     }
 }
 
-/// quorate-vclock with fixed members. An actor is an index in the grid's list of actors.
+/// The `DenseClock` of quorate-vclock, which has fixed members. An actor is an index in the grid's list of actors.
 #[derive(Debug)]
 pub(super) struct Dense<const N: usize>;
 
-impl<const N: usize> Clocks for Dense<N> {
+impl<const N: usize> VectorClock for Dense<N> {
     const NAME: &'static str = "quorate, dense";
     type Clock = DenseClock<N>;
 
-    fn make(entries: &[(u64, u64)]) -> Self::Clock {
+    fn from_entries(entries: &[(u64, u64)]) -> Self::Clock {
         let mut counters = [0; N];
-        for (held, (_, counter)) in counters.iter_mut().zip(entries) {
-            *held = *counter;
+        for (stored, (_, counter)) in counters.iter_mut().zip(entries) {
+            *stored = *counter;
         }
         DenseClock::from(counters)
     }
@@ -77,7 +77,7 @@ impl<const N: usize> Clocks for Dense<N> {
         left.compare(right)
     }
 
-    fn spare(right: &Self::Clock) -> Self::Clock {
+    fn merge_argument(right: &Self::Clock) -> Self::Clock {
         *right
     }
 
@@ -99,15 +99,15 @@ fn slot<const N: usize>(actor: u64) -> usize {
     usize::try_from(actor / super::grid::SPREAD).unwrap_or(N)
 }
 
-/// crdts.
+/// The `VClock` of the crate crdts.
 #[derive(Debug)]
-pub struct Tree;
+pub struct Crdts;
 
-impl Clocks for Tree {
+impl VectorClock for Crdts {
     const NAME: &'static str = "crdts";
     type Clock = crdts::VClock<u64>;
 
-    fn make(entries: &[(u64, u64)]) -> Self::Clock {
+    fn from_entries(entries: &[(u64, u64)]) -> Self::Clock {
         entries.iter().map(|(actor, counter)| crdts::Dot::new(*actor, *counter)).collect()
     }
 
@@ -115,12 +115,12 @@ impl Clocks for Tree {
         causality(left.partial_cmp(right))
     }
 
-    fn spare(right: &Self::Clock) -> Self::Clock {
+    fn merge_argument(right: &Self::Clock) -> Self::Clock {
         right.clone()
     }
 
-    fn merge(left: &mut Self::Clock, _: &Self::Clock, spare: Self::Clock) {
-        left.merge(spare);
+    fn merge(left: &mut Self::Clock, _: &Self::Clock, merge_argument: Self::Clock) {
+        left.merge(merge_argument);
     }
 
     fn increment(clock: &mut Self::Clock, actor: u64) {
@@ -134,16 +134,18 @@ impl Clocks for Tree {
 
 /// The crate `vclock`, which counts events from 0.
 #[derive(Debug)]
-pub struct Hashed;
+pub struct VclockCrate;
 
-impl Clocks for Hashed {
+impl VectorClock for VclockCrate {
     const NAME: &'static str = "vclock";
     type Clock = ::vclock::VClock<u64, u64>;
 
-    fn make(entries: &[(u64, u64)]) -> Self::Clock {
+    fn from_entries(entries: &[(u64, u64)]) -> Self::Clock {
         let mut clock = ::vclock::VClock::default();
         for (actor, counter) in entries {
-            (0..*counter).for_each(|_| clock.incr(actor));
+            for _ in 0..*counter {
+                clock.incr(actor);
+            }
         }
         clock
     }
@@ -152,7 +154,7 @@ impl Clocks for Hashed {
         causality(left.partial_cmp(right))
     }
 
-    fn spare(_: &Self::Clock) -> Self::Clock {
+    fn merge_argument(_: &Self::Clock) -> Self::Clock {
         ::vclock::VClock::default()
     }
 

@@ -1,4 +1,4 @@
-//! Vector clocks of many sizes, with all relations.
+//! Measures comparing, merging and incrementing vector clocks, for a grid of sizes and causal relations.
 
 use core::hint::black_box;
 
@@ -6,9 +6,12 @@ use quorate_machine::Rng;
 use quorate_vclock::{Causality, DenseClock, VClock};
 
 use crate::{
-    contest::{Contest, Entrant, Work},
+    contest::{Contest, Entrant, Measurement},
     cpu::timed,
-    vclock::clocks::{Clocks, Dense, Hashed, Sorted, Tree},
+    vclock::{
+        clocks::{Crdts, Dense, Quorate, VclockCrate, VectorClock},
+        shuffle,
+    },
 };
 
 const SIZES: [u64; 6] = [1, 3, 8, 32, 100, 1_000];
@@ -34,61 +37,67 @@ fn checksum(counters: impl Iterator<Item = u64>) -> u64 {
 }
 
 /// The checksum of the first `size` actors of a clock.
-fn checksum_of<E: Clocks>(clock: &E::Clock, size: u64) -> u64 {
+fn checksum_of<E: VectorClock>(clock: &E::Clock, size: u64) -> u64 {
     checksum((0..size).map(|n| E::get(clock, actor(n))))
 }
 
-/// Two clocks of `size` actors with this relation. If `disjoint`, at least one actor and up to a fifth of them occur only in
-/// the second clock, and as many only in the first one if the relation allows it.
+/// Two clocks of `size` actors with this relation. If `disjoint`, at least one actor and up to a fifth of them
+/// occur only in the second clock, and as many only in the first one if the relation allows it.
 fn pair(size: u64, relation: Causality, disjoint: bool, seed: u64) -> (Entries, Entries) {
     let mut rng = Rng::new(seed);
     let counters: Entries = (0..size).map(|n| (actor(n), 2 + rng.below(6))).collect();
-    let (mut left, mut right) = (counters.clone(), counters);
-    let mut ahead = |clock: &mut Entries| {
-        let certain = rng.below(size);
-        for (at, (_, counter)) in (0..).zip(clock) {
-            *counter += u64::from(at == certain || rng.below(3) == 0);
-        }
-    };
+    let mut left = counters.clone();
+    let mut right = counters;
+
     match relation {
-        Causality::Before => ahead(&mut right),
-        Causality::After => ahead(&mut left),
+        Causality::Before => advance(&mut right, &mut rng),
+        Causality::After => advance(&mut left, &mut rng),
         Causality::Concurrent if !disjoint => {
-            // Each clock is ahead in some actors, starting with the first, so that neither contains the other.
-            ahead(&mut left);
-            ahead(&mut right);
-            if let ([first, ..], [.., last]) = (&mut *left, &mut *right) {
-                (first.1, last.1) = (9, 9);
+            advance(&mut left, &mut rng);
+            advance(&mut right, &mut rng);
+
+            // Each clock gets a counter above all others, so that neither contains the other.
+            if let ([(_, first), ..], [.., (_, last)]) = (&mut *left, &mut *right) {
+                *first = 9;
+                *last = 9;
             }
         }
         Causality::Concurrent | Causality::Equal => {}
     }
+
     if disjoint {
-        let alone = (size / 5).max(1);
-        let mut places: Vec<u64> = (0..size).collect();
-        for at in (1..places.len()).rev() {
-            places.swap(at, usize::try_from(rng.below(at as u64 + 1)).unwrap_or(0));
-        }
-        let mut places = places.into_iter().map(actor);
-        let rights: Vec<u64> = places.by_ref().take(usize::try_from(alone).unwrap_or(1)).collect();
-        left.retain(|(actor, _)| !rights.contains(actor));
+        let mut actors: Vec<u64> = (0..size).map(actor).collect();
+        shuffle(&mut actors, &mut rng);
+
+        let fifth = (actors.len() / 5).max(1);
+        left.retain(|(actor, _)| !actors[..fifth].contains(actor));
         if relation == Causality::Concurrent {
-            let lefts: Vec<u64> = places.take(usize::try_from(alone).unwrap_or(1)).collect();
-            right.retain(|(actor, _)| !lefts.contains(actor));
+            right.retain(|(actor, _)| !actors[fifth..2 * fifth].contains(actor));
         }
     }
     (left, right)
 }
 
-fn pairs<E: Clocks>(size: u64, relation: Causality, disjoint: bool) -> Vec<(E::Clock, E::Clock)> {
-    let made = (0..PAIRS).map(|seed| pair(size, relation, disjoint, seed));
-    made.map(|(left, right)| (E::make(&left), E::make(&right))).collect()
+/// Increments about a third of the counters, and at least one.
+fn advance(clock: &mut [(u64, u64)], rng: &mut Rng) {
+    let certain = rng.below(clock.len() as u64);
+    for (position, (_, counter)) in (0..).zip(clock) {
+        if position == certain || rng.below(3) == 0 {
+            *counter += 1;
+        }
+    }
 }
 
-/// The entrants for one operation. Clocks with fixed members cannot have different actors, so they are left out there.
+fn pairs<E: VectorClock>(size: u64, relation: Causality, disjoint: bool) -> Vec<(E::Clock, E::Clock)> {
+    let entries = (0..PAIRS).map(|seed| pair(size, relation, disjoint, seed));
+    entries.map(|(left, right)| (E::from_entries(&left), E::from_entries(&right))).collect()
+}
+
+/// The entrants for one operation. Clocks with fixed members cannot have different actors, so they are left out
+/// there.
 macro_rules! entrants {
     ($entrant:ident($size:expr, $relation:expr, $disjoint:expr)) => {{
-        let mut entrants = vec![$entrant::<Sorted>($size, $relation, $disjoint)];
+        let mut entrants = vec![$entrant::<Quorate>($size, $relation, $disjoint)];
         if !$disjoint {
             entrants.push(match $size {
                 1 => $entrant::<Dense<1>>($size, $relation, $disjoint),
@@ -99,75 +108,84 @@ macro_rules! entrants {
                 _ => $entrant::<Dense<1000>>($size, $relation, $disjoint),
             });
         }
-        entrants.push($entrant::<Tree>($size, $relation, $disjoint));
-        entrants.push($entrant::<Hashed>($size, $relation, $disjoint));
+        entrants.push($entrant::<Crdts>($size, $relation, $disjoint));
+        entrants.push($entrant::<VclockCrate>($size, $relation, $disjoint));
         entrants
     }};
 }
 
-fn cases() -> impl Iterator<Item = (u64, Causality, bool)> {
+/// Each size and relation, and whether the two clocks have different actors.
+fn cases() -> Vec<(u64, Causality, bool)> {
     use Causality::{Before, Concurrent, Equal};
-    let all = SIZES.into_iter().flat_map(|size| {
-        [(Equal, false), (Before, false), (Concurrent, false), (Before, true), (Concurrent, true)]
-            .map(|(relation, disjoint)| (size, relation, disjoint))
-    });
-    // One actor alone can neither be concurrent nor different.
-    all.filter(|(size, relation, disjoint)| *size > 1 || (*relation != Concurrent && !disjoint))
+
+    let mut cases = Vec::new();
+    for size in SIZES {
+        cases.extend([(size, Equal, false), (size, Before, false)]);
+
+        // Clocks of a single actor can neither be concurrent nor have different actors.
+        if size > 1 {
+            cases.extend([(size, Concurrent, false), (size, Before, true), (size, Concurrent, true)]);
+        }
+    }
+    cases
 }
 
-fn named(size: u64, relation: Causality, disjoint: bool) -> String {
+fn relation_label(size: u64, relation: Causality, disjoint: bool) -> String {
     let actors = if size == 1 { "actor" } else { "actors" };
     format!("{size} {actors}, {relation}{}", if disjoint { ", a fifth apart" } else { "" })
 }
 
-fn compares<E: Clocks>(size: u64, relation: Causality, disjoint: bool) -> Entrant {
+fn compare_entrant<E: VectorClock>(size: u64, relation: Causality, disjoint: bool) -> Entrant {
     let pairs = pairs::<E>(size, relation, disjoint);
     Entrant::new(E::NAME, move |times| {
-        let each = pairs.iter().cycle().zip(0..times);
-        each.map(|((left, right), _)| E::compare(black_box(left), black_box(right)) as u64).sum()
+        let cycle = pairs.iter().cycle().zip(0..times);
+        cycle.map(|((left, right), _)| E::compare(black_box(left), black_box(right)) as u64).sum()
     })
 }
 
 pub(super) fn compare() -> Vec<Contest> {
-    let contests = cases().map(|(size, relation, disjoint)| Contest {
-        what: named(size, relation, disjoint),
-        things: 1,
-        entrants: entrants!(compares(size, relation, disjoint)),
+    let contests = cases().into_iter().map(|(size, relation, disjoint)| Contest {
+        label: relation_label(size, relation, disjoint),
+        operations: 1,
+        entrants: entrants!(compare_entrant(size, relation, disjoint)),
     });
     contests.collect()
 }
 
 /// The number of clocks that are prepared at once.
-fn chunk(size: u64) -> u64 {
+fn batch_size(size: u64) -> u64 {
     (65_536 / size).clamp(64, 2_048)
 }
 
-/// Merges prepared clocks. If `cloning`, the preparation is a part of the work.
-fn merges<E: Clocks>(size: u64, relation: Causality, disjoint: bool, cloning: bool) -> Entrant {
+/// Merges prepared clocks. If `cloning`, the time includes cloning them.
+fn merge_entrant<E: VectorClock>(size: u64, relation: Causality, disjoint: bool, cloning: bool) -> Entrant {
     let pairs = pairs::<E>(size, relation, disjoint);
     Entrant::prepared(E::NAME, move |times| {
-        let mut work = Work::default();
-        let mut each = pairs.iter().cycle();
-        let mut left = times;
-        while left > 0 {
-            let part = left.min(chunk(size));
-            left -= part;
-            let sources: Vec<_> = each.by_ref().zip(0..part).map(|(pair, _)| pair).collect();
+        let mut work = Measurement::default();
+        let mut cycle = pairs.iter().cycle();
+        let mut remaining = times;
+        while remaining > 0 {
+            let count = remaining.min(batch_size(size));
+            remaining -= count;
+
+            let sources: Vec<_> = cycle.by_ref().zip(0..count).map(|(pair, _)| pair).collect();
             let mut merged = Vec::with_capacity(sources.len());
             let (time, ()) = if cloning {
                 timed(|| {
                     for (ours, theirs) in &sources {
                         let mut clock = black_box(ours).clone();
-                        E::merge(&mut clock, theirs, E::spare(theirs));
+                        E::merge(&mut clock, theirs, E::merge_argument(theirs));
                         merged.push(clock);
                     }
                 })
             } else {
-                let prepared: Vec<_> =
-                    sources.iter().map(|(ours, theirs)| (ours.clone(), theirs, E::spare(theirs))).collect();
+                let prepared: Vec<_> = sources
+                    .iter()
+                    .map(|(ours, theirs)| (ours.clone(), theirs, E::merge_argument(theirs)))
+                    .collect();
                 timed(|| {
-                    for (mut clock, theirs, spare) in prepared {
-                        E::merge(&mut clock, theirs, spare);
+                    for (mut clock, theirs, merge_argument) in prepared {
+                        E::merge(&mut clock, theirs, merge_argument);
                         merged.push(clock);
                     }
                 })
@@ -182,26 +200,32 @@ fn merges<E: Clocks>(size: u64, relation: Causality, disjoint: bool, cloning: bo
 }
 
 pub(super) fn merge() -> Vec<Contest> {
-    fn cloning<E: Clocks>(size: u64, relation: Causality, disjoint: bool) -> Entrant {
-        merges::<E>(size, relation, disjoint, true)
+    fn cloning<E: VectorClock>(size: u64, relation: Causality, disjoint: bool) -> Entrant {
+        merge_entrant::<E>(size, relation, disjoint, true)
     }
-    fn in_place<E: Clocks>(size: u64, relation: Causality, disjoint: bool) -> Entrant {
-        merges::<E>(size, relation, disjoint, false)
+
+    fn in_place<E: VectorClock>(size: u64, relation: Causality, disjoint: bool) -> Entrant {
+        merge_entrant::<E>(size, relation, disjoint, false)
     }
+
     let mut contests = Vec::new();
-    for (size, relation, disjoint) in cases().filter(|(_, relation, _)| *relation == Causality::Concurrent) {
-        let what = |how: &str| {
+    for (size, relation, disjoint) in cases() {
+        if relation != Causality::Concurrent {
+            continue;
+        }
+
+        let label = |method: &str| {
             let apart = if disjoint { ", a fifth apart" } else { "" };
-            format!("{size} actors{apart}, {how}")
+            format!("{size} actors{apart}, {method}")
         };
         contests.push(Contest {
-            what: what("in place"),
-            things: 1,
+            label: label("in place"),
+            operations: 1,
             entrants: entrants!(in_place(size, relation, disjoint)),
         });
         contests.push(Contest {
-            what: what("of clones"),
-            things: 1,
+            label: label("of clones"),
+            operations: 1,
             entrants: entrants!(cloning(size, relation, disjoint)),
         });
     }
@@ -219,12 +243,13 @@ pub(super) fn dense_merge() -> Vec<Contest> {
         counters: fn(&C) -> &[u64],
     ) -> Entrant {
         let pairs = (0..count).map(|seed| pair(32, Causality::Concurrent, false, seed));
-        let pairs: Vec<_> = pairs.map(|(left, right)| (Dense::make(&left), Dense::make(&right))).collect();
+        let pairs: Vec<_> =
+            pairs.map(|(left, right)| (Dense::from_entries(&left), Dense::from_entries(&right))).collect();
         Entrant::prepared(name, move |times| {
-            let mut work = Work::default();
+            let mut work = Measurement::default();
             for _ in 0..times {
-                let each = pairs.iter().cycle().zip(0..DENSE_PAIRS);
-                let mut clocks: Vec<_> = each.map(|((ours, theirs), _)| (make(ours), *theirs)).collect();
+                let cycle = pairs.iter().cycle().zip(0..DENSE_PAIRS);
+                let mut clocks: Vec<_> = cycle.map(|((ours, theirs), _)| (make(ours), *theirs)).collect();
                 let (time, ()) = timed(|| {
                     for (ours, theirs) in &mut clocks {
                         receive(ours, black_box(theirs));
@@ -237,6 +262,7 @@ pub(super) fn dense_merge() -> Vec<Contest> {
             work
         })
     }
+
     let contest = |count| {
         let receive = |clock: &mut DenseClock<32>, other: &DenseClock<32>| {
             clock.merge(other);
@@ -251,45 +277,46 @@ pub(super) fn dense_merge() -> Vec<Contest> {
         };
         let theirs = entrant("vec_clock", count, make, receive, vec_clock::VecClock::as_slice);
         Contest {
-            what: format!("32 actors, {count} pairs"),
-            things: DENSE_PAIRS,
+            label: format!("32 actors, {count} pairs"),
+            operations: DENSE_PAIRS,
             entrants: vec![ours, theirs],
         }
     };
     [PAIRS, DENSE_PAIRS].map(contest).into()
 }
 
-fn increments<E: Clocks>(size: u64, _: Causality, _: bool) -> Entrant {
+fn increment_entrant<E: VectorClock>(size: u64, _: Causality, _: bool) -> Entrant {
     let mut rng = Rng::new(size);
     let actors: Vec<u64> = (0..64).map(|_| actor(rng.below(size))).collect();
     let start: Entries = (0..size).map(|n| (actor(n), 1)).collect();
     Entrant::prepared(E::NAME, move |times| {
-        let mut clock = E::make(&start);
+        let mut clock = E::from_entries(&start);
         let (time, ()) = timed(|| {
             for (actor, _) in actors.iter().cycle().zip(0..times) {
                 E::increment(black_box(&mut clock), *actor);
             }
         });
-        Work { time, sum: checksum_of::<E>(&clock, size) }
+        Measurement { time, sum: checksum_of::<E>(&clock, size) }
     })
 }
 
 pub(super) fn increment() -> Vec<Contest> {
     let numbers = SIZES.map(|size| Contest {
-        what: named_size(size, "numbers"),
-        things: 1,
-        entrants: entrants!(increments(size, Causality::Equal, false)),
+        label: size_label(size, "numbers"),
+        operations: 1,
+        entrants: entrants!(increment_entrant(size, Causality::Equal, false)),
     });
     numbers.into_iter().chain([3, 32].map(increment_names)).collect()
 }
 
-fn named_size(size: u64, of: &str) -> String {
-    format!("{size} known {}, {of}", if size == 1 { "actor" } else { "actors" })
+fn size_label(size: u64, actor_type: &str) -> String {
+    format!("{size} known {}, {actor_type}", if size == 1 { "actor" } else { "actors" })
 }
 
 /// Actors are strings. Each call needs its own, so the caller's clone is a part of the work.
 fn increment_names(size: u64) -> Contest {
     use crdts::CmRDT as _;
+
     fn entrant<C>(
         name: &'static str,
         size: u64,
@@ -305,56 +332,56 @@ fn increment_names(size: u64) -> Contest {
                     increment(black_box(&mut clock), name.clone());
                 }
             });
-            Work { time, sum: checksum(names.iter().map(|name| get(&clock, name))) }
+            Measurement { time, sum: checksum(names.iter().map(|name| get(&clock, name))) }
         })
     }
     let ours = entrant(
-        Sorted::NAME,
+        Quorate::NAME,
         size,
         |names| names.iter().map(|name| (name.clone(), 1)).collect::<VClock<String>>(),
         |clock, name| drop(clock.increment(name)),
         VClock::get,
     );
     let theirs = entrant(
-        Tree::NAME,
+        Crdts::NAME,
         size,
         |names| names.iter().map(|name| crdts::Dot::new(name.clone(), 1)).collect::<crdts::VClock<String>>(),
         |clock, name| clock.apply(clock.inc(name)),
         crdts::VClock::get,
     );
-    Contest { what: named_size(size, "strings, cloned"), things: 1, entrants: vec![ours, theirs] }
+    Contest { label: size_label(size, "strings, cloned"), operations: 1, entrants: vec![ours, theirs] }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Causality, Clocks, Sorted, VClock, compares, increments, merges};
+    use super::{Causality, Quorate, VClock, VectorClock, compare_entrant, increment_entrant, merge_entrant};
     use crate::contest::check_all;
 
-    /// Its results look right in the last actor, and in the sum of all counters.
+    /// Finds all clocks equal, copies instead of merging, and always increments actor 0.
     struct Wrong;
 
-    impl Clocks for Wrong {
+    impl VectorClock for Wrong {
         const NAME: &'static str = "wrong";
         type Clock = VClock<u64>;
 
-        fn make(entries: &[(u64, u64)]) -> Self::Clock {
-            Sorted::make(entries)
+        fn from_entries(entries: &[(u64, u64)]) -> Self::Clock {
+            Quorate::from_entries(entries)
         }
 
         fn compare(_: &Self::Clock, _: &Self::Clock) -> Causality {
             Causality::Equal
         }
 
-        fn spare(right: &Self::Clock) -> Self::Clock {
+        fn merge_argument(right: &Self::Clock) -> Self::Clock {
             right.clone()
         }
 
-        fn merge(left: &mut Self::Clock, _: &Self::Clock, spare: Self::Clock) {
-            *left = spare;
+        fn merge(left: &mut Self::Clock, _: &Self::Clock, merge_argument: Self::Clock) {
+            *left = merge_argument;
         }
 
         fn increment(clock: &mut Self::Clock, _: u64) {
-            Sorted::increment(clock, 0);
+            Quorate::increment(clock, 0);
         }
 
         fn get(clock: &Self::Clock, actor: u64) -> u64 {
@@ -366,7 +393,8 @@ mod tests {
     #[should_panic(expected = "the results differ")]
     fn an_entrant_that_finds_all_clocks_equal_is_rejected() {
         check_all(
-            [compares::<Sorted>, compares::<Wrong>].map(|entrant| entrant(8, Causality::Before, false)),
+            [compare_entrant::<Quorate>, compare_entrant::<Wrong>]
+                .map(|entrant| entrant(8, Causality::Before, false)),
         );
     }
 
@@ -374,7 +402,7 @@ mod tests {
     #[should_panic(expected = "the results differ")]
     fn an_entrant_that_copies_instead_of_merging_is_rejected() {
         check_all(
-            [merges::<Sorted>, merges::<Wrong>]
+            [merge_entrant::<Quorate>, merge_entrant::<Wrong>]
                 .map(|entrant| entrant(8, Causality::Concurrent, false, false)),
         );
     }
@@ -383,7 +411,8 @@ mod tests {
     #[should_panic(expected = "the results differ")]
     fn an_entrant_that_increments_another_actor_is_rejected() {
         check_all(
-            [increments::<Sorted>, increments::<Wrong>].map(|entrant| entrant(8, Causality::Equal, false)),
+            [increment_entrant::<Quorate>, increment_entrant::<Wrong>]
+                .map(|entrant| entrant(8, Causality::Equal, false)),
         );
     }
 }

@@ -13,31 +13,31 @@ use uhlc::{HLC, HLCBuilder, ID, NTP64, Timestamp};
 
 use crate::contest::{Contest, Entrant};
 
-/// The physical clock. `uhlc` takes a function without a state, so the state is here, for all.
+/// The physical clock. It is global, because `uhlc` takes a plain function as its clock.
 static PHYSICAL: AtomicU64 = AtomicU64::new(0);
 
 /// `uhlc` stores its counter in the four lowest bits of the time, so physical time moves in steps of this
 /// size.
 const STEP: u64 = 16;
 
-const DRIFT: Duration = Duration::from_secs(3_600);
+const DRIFT_MAX: Duration = Duration::from_secs(3_600);
 
-fn physical() -> NTP64 {
+fn physical_time() -> NTP64 {
     NTP64(PHYSICAL.load(Ordering::Relaxed))
 }
 
-fn theirs() -> HLC {
+fn new_uhlc() -> HLC {
     PHYSICAL.store(STEP, Ordering::Relaxed);
     let id = ID::try_from([1]).unwrap_or_else(|_| ID::rand());
-    HLCBuilder::new().with_id(id).with_clock(physical).with_max_delta(DRIFT).build()
+    HLCBuilder::new().with_id(id).with_clock(physical_time).with_max_delta(DRIFT_MAX).build()
 }
 
-fn ours() -> Hlc {
+fn new_hlc() -> Hlc {
     PHYSICAL.store(STEP, Ordering::Relaxed);
     Hlc::new(u64::MAX)
 }
 
-fn shared() -> SystemHlc {
+fn new_system_hlc() -> SystemHlc {
     PHYSICAL.store(STEP, Ordering::Relaxed);
     SystemHlc::with_clock(Duration::MAX, || {
         UNIX_EPOCH + Duration::from_millis(PHYSICAL.load(Ordering::Relaxed))
@@ -45,7 +45,7 @@ fn shared() -> SystemHlc {
 }
 
 /// Advances the physical clock and returns its time.
-fn moved(step: u64) -> u64 {
+fn advance(step: u64) -> u64 {
     let now = PHYSICAL.load(Ordering::Relaxed) + step;
     PHYSICAL.store(now, Ordering::Relaxed);
     now
@@ -60,13 +60,14 @@ pub(super) fn contests() -> Vec<Contest> {
     ]
 }
 
-fn contest(what: &str, entrants: [Entrant; 3]) -> Contest {
-    Contest { what: what.to_owned(), things: 1, entrants: entrants.into() }
+fn contest(label: &str, entrants: [Entrant; 3]) -> Contest {
+    Contest { label: label.to_owned(), operations: 1, entrants: entrants.into() }
 }
 
 /// Issues one timestamp and then `times` more. Returns how many of these are greater than the previous one.
-fn rising<S: Ord>(times: u64, mut issue: impl FnMut() -> S) -> u64 {
-    let (mut last, mut rising) = (issue(), 0);
+fn count_rising<S: Ord>(times: u64, mut issue: impl FnMut() -> S) -> u64 {
+    let mut last = issue();
+    let mut rising = 0;
     for _ in 0..times {
         let stamp = issue();
         rising += u64::from(stamp > last);
@@ -75,49 +76,54 @@ fn rising<S: Ord>(times: u64, mut issue: impl FnMut() -> S) -> u64 {
     rising
 }
 
-fn stamps(what: &str, step: u64) -> Contest {
-    let mine = Entrant::new("quorate", move |times| {
-        let mut clock = ours();
-        rising(times, || black_box(&mut clock).now(moved(step)).expect("the clock has no limit"))
+fn stamps(label: &str, step: u64) -> Contest {
+    let plain = Entrant::new("quorate", move |times| {
+        let mut clock = new_hlc();
+        count_rising(times, || black_box(&mut clock).now(advance(step)).expect("the clock has no limit"))
     });
+
     let locked = Entrant::new("SystemHlc", move |times| {
-        let clock = shared();
-        rising(times, || {
-            moved(step);
+        let clock = new_system_hlc();
+        count_rising(times, || {
+            advance(step);
             black_box(&clock).now()
         })
     });
-    let other = Entrant::new("uhlc", move |times| {
-        let clock = theirs();
-        rising(times, || {
-            moved(step);
+
+    let peer = Entrant::new("uhlc", move |times| {
+        let clock = new_uhlc();
+        count_rising(times, || {
+            advance(step);
             black_box(&clock).new_timestamp()
         })
     });
-    contest(what, [mine, locked, other])
+    contest(label, [plain, locked, peer])
 }
 
 /// `SystemHlc` and `uhlc` have their default settings.
 fn system_stamps() -> Contest {
-    let (mut plain, locked, other) = (ours(), SystemHlc::default(), HLC::default());
-    let millis = || UNIX_EPOCH.elapsed().map_or(0, |it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX));
+    let mut plain = new_hlc();
+    let locked = SystemHlc::default();
+    let peer = HLC::default();
+    let millis =
+        || UNIX_EPOCH.elapsed().map_or(0, |elapsed| u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX));
     let entrants = [
         Entrant::new("quorate", move |times| {
-            rising(times, || plain.now(millis()).expect("the clock has no limit"))
+            count_rising(times, || plain.now(millis()).expect("the clock has no limit"))
         }),
-        Entrant::new("SystemHlc", move |times| rising(times, || locked.now())),
-        Entrant::new("uhlc", move |times| rising(times, || other.new_timestamp())),
+        Entrant::new("SystemHlc", move |times| count_rising(times, || locked.now())),
+        Entrant::new("uhlc", move |times| count_rising(times, || peer.new_timestamp())),
     ];
     contest("a stamp, from the system clock", entrants)
 }
 
 /// Passes `times` timestamps to `accept`, each ahead of the physical clock and of all earlier ones. Returns how
 /// many it has accepted, and the last one.
-fn messages(times: u64, mut accept: impl FnMut(u64) -> bool) -> (u64, u64) {
+fn receive_all(times: u64, mut accept: impl FnMut(u64) -> bool) -> (u64, u64) {
     let mut accepted = 0;
     let mut last = 0;
     for message in 0..times {
-        last = moved(STEP) + (message + 1) * STEP;
+        last = advance(STEP) + (message + 1) * STEP;
         accepted += u64::from(accept(last));
     }
     (accepted, last)
@@ -126,38 +132,40 @@ fn messages(times: u64, mut accept: impl FnMut(u64) -> bool) -> (u64, u64) {
 /// The result is the number of accepted messages, plus 1 if the clock is then ahead of the last. `uhlc` does less
 /// work here, because it returns no timestamp.
 fn received() -> Contest {
-    let mine = Entrant::new("quorate", move |times| {
-        let mut clock = ours();
-        let (accepted, last) = messages(times, |time| {
+    let plain = Entrant::new("quorate", move |times| {
+        let mut clock = new_hlc();
+        let (accepted, last) = receive_all(times, |time| {
             black_box(&mut clock).receive(PHYSICAL.load(Ordering::Relaxed), HlcStamp::new(time, 3)).is_ok()
         });
         accepted + u64::from(clock.now(0).is_ok_and(|next| next > HlcStamp::new(last, 3)))
     });
+
     let locked = Entrant::new("SystemHlc", move |times| {
-        let clock = shared();
+        let clock = new_system_hlc();
         let (accepted, last) =
-            messages(times, |time| black_box(&clock).update(HlcStamp::new(time, 3)).is_ok());
+            receive_all(times, |time| black_box(&clock).update(HlcStamp::new(time, 3)).is_ok());
         accepted + u64::from(clock.now() > HlcStamp::new(last, 3))
     });
-    let other = Entrant::new("uhlc", move |times| {
-        let clock = theirs();
+
+    let peer = Entrant::new("uhlc", move |times| {
+        let clock = new_uhlc();
         let stamp = |time: u64| Timestamp::new(NTP64(time + 3), *clock.get_id());
         let (accepted, last) =
-            messages(times, |time| black_box(&clock).update_with_timestamp(&stamp(time)).is_ok());
+            receive_all(times, |time| black_box(&clock).update_with_timestamp(&stamp(time)).is_ok());
         accepted + u64::from(clock.new_timestamp() > stamp(last))
     });
-    contest("a stamp received, ahead of the clock", [mine, locked, other])
+    contest("a stamp received, ahead of the clock", [plain, locked, peer])
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Entrant, rising, system_stamps};
+    use super::{Entrant, count_rising, system_stamps};
 
     #[test]
     #[should_panic(expected = "(\"wrong\", 0)")]
     fn an_entrant_that_repeats_a_stamp_is_rejected() {
         let mut contest = system_stamps();
-        contest.entrants.push(Entrant::new("wrong", |times| rising(times, || 7)));
+        contest.entrants.push(Entrant::new("wrong", |times| count_rising(times, || 7)));
         contest.check(3);
     }
 }

@@ -7,7 +7,7 @@ use quorate_machine::Rng;
 use quorate_vclock::itc::Stamp;
 
 use crate::{
-    contest::{Contest, Entrant, Work},
+    contest::{Contest, Entrant, Measurement},
     cpu::timed,
 };
 
@@ -18,7 +18,7 @@ const LIVE: u64 = 100;
 const STEPS: u64 = 1_000;
 
 /// An interval tree clock.
-trait Stamps: Clone + 'static {
+trait ItcStamp: Clone + 'static {
     fn seed() -> Self;
     fn event(&mut self);
     /// Splits this stamp, and returns the other half.
@@ -29,7 +29,7 @@ trait Stamps: Clone + 'static {
     fn descends(&self, other: &Self) -> bool;
 }
 
-impl Stamps for Stamp {
+impl ItcStamp for Stamp {
     fn seed() -> Self {
         Self::seed()
     }
@@ -46,9 +46,11 @@ impl Stamps for Stamp {
     }
 
     fn sync(&mut self, other: &mut Self) {
-        let (one, two) = (core::mem::replace(self, Self::seed()), core::mem::replace(other, Self::seed()));
-        if let Some((one, two)) = one.join(two).ok().and_then(|joined| joined.fork().ok()) {
-            (*self, *other) = (one, two);
+        let first = core::mem::replace(self, Self::seed());
+        let second = core::mem::replace(other, Self::seed());
+        if let Some((first, second)) = first.join(second).ok().and_then(|joined| joined.fork().ok()) {
+            *self = first;
+            *other = second;
         }
     }
 
@@ -57,7 +59,7 @@ impl Stamps for Stamp {
     }
 }
 
-impl Stamps for itc::Stamp {
+impl ItcStamp for itc::Stamp {
     fn seed() -> Self {
         Self::seed()
     }
@@ -73,7 +75,9 @@ impl Stamps for itc::Stamp {
     }
 
     fn sync(&mut self, other: &mut Self) {
-        (*self, *other) = self.join(other).fork();
+        let (first, second) = self.join(other).fork();
+        *self = first;
+        *other = second;
     }
 
     fn descends(&self, other: &Self) -> bool {
@@ -86,83 +90,101 @@ fn index(rng: &mut Rng, bound: u64) -> usize {
 }
 
 /// Two different random stamps.
-fn two<'a, S>(stamps: &'a mut [S], rng: &mut Rng) -> Option<[&'a mut S; 2]> {
-    let (one, other) = (index(rng, LIVE), index(rng, LIVE - 1));
-    stamps.get_disjoint_mut([one, if other < one { other } else { other + 1 }]).ok()
+fn random_pair<'a, S>(stamps: &'a mut [S], rng: &mut Rng) -> Option<[&'a mut S; 2]> {
+    let first = index(rng, LIVE);
+    let other = index(rng, LIVE - 1);
+    stamps.get_disjoint_mut([first, if other < first { other } else { other + 1 }]).ok()
 }
 
-fn live<S: Stamps>() -> Vec<S> {
+/// Forks a seed into [`LIVE`] stamps, and gives them a random history.
+fn live_stamps<S: ItcStamp>() -> Vec<S> {
     let mut rng = Rng::new(7);
     let mut stamps = vec![S::seed()];
     while (stamps.len() as u64) < LIVE {
-        let at = index(&mut rng, stamps.len() as u64);
-        let half = stamps.get_mut(at).map(S::fork);
+        let parent = index(&mut rng, stamps.len() as u64);
+        let half = stamps.get_mut(parent).map(S::fork);
         stamps.extend(half);
     }
+
     for _ in 0..STEPS {
         step(&mut stamps, &mut rng, 4);
     }
     stamps
 }
 
-/// One step: usually an event, and once in `syncs` steps a synchronization.
-fn step<S: Stamps>(stamps: &mut [S], rng: &mut Rng, syncs: u64) {
-    if rng.below(syncs) == 0 {
-        if let Some([one, other]) = two(stamps, rng) {
-            one.sync(other);
+/// One step: usually an event, and once in `sync_every` steps a synchronization.
+fn step<S: ItcStamp>(stamps: &mut [S], rng: &mut Rng, sync_every: u64) {
+    if rng.below(sync_every) == 0 {
+        if let Some([first, other]) = random_pair(stamps, rng) {
+            first.sync(other);
         }
     } else if let Some(stamp) = stamps.get_mut(index(rng, LIVE)) {
         stamp.event();
     }
 }
 
-/// The number of ordered pairs.
-fn ordered<S: Stamps>(stamps: &[S]) -> u64 {
+/// The number of pairs in which the first stamp descends from the second.
+fn ordered_pairs<S: ItcStamp>(stamps: &[S]) -> u64 {
     stamps.iter().map(|left| stamps.iter().filter(|right| left.descends(right)).count() as u64).sum()
 }
 
-fn steps<S: Stamps>(name: &'static str, syncs: u64) -> Entrant {
-    let start = live::<S>();
+fn step_entrant<S: ItcStamp>(name: &'static str, sync_every: u64) -> Entrant {
+    let start = live_stamps::<S>();
     Entrant::prepared(name, move |times| {
         let mut stamps = start.clone();
         let mut rng = Rng::new(3);
         let (time, ()) = timed(|| {
             for _ in 0..times {
-                step(&mut stamps, &mut rng, syncs);
+                step(&mut stamps, &mut rng, sync_every);
             }
         });
-        Work { time, sum: ordered(black_box(&stamps)) }
+        Measurement { time, sum: ordered_pairs(black_box(&stamps)) }
     })
 }
 
-fn compares<S: Stamps>(name: &'static str) -> Entrant {
-    let stamps = live::<S>();
-    Entrant::new(name, move |times| (0..times).map(|_| ordered(black_box(&stamps))).sum())
+fn compare_entrant<S: ItcStamp>(name: &'static str) -> Entrant {
+    let stamps = live_stamps::<S>();
+    Entrant::new(name, move |times| (0..times).map(|_| ordered_pairs(black_box(&stamps))).sum())
 }
 
 pub(super) fn contests() -> Vec<Contest> {
-    let contest = |what: &str, things, ours, theirs| Contest {
-        what: format!("{LIVE} live stamps, {what}"),
-        things,
+    let contest = |label: &str, operations, ours, theirs| Contest {
+        label: format!("{LIVE} live stamps, {label}"),
+        operations,
         entrants: vec![ours, theirs],
     };
     vec![
-        contest("events", 1, steps::<Stamp>("quorate", u64::MAX), steps::<itc::Stamp>("itc", u64::MAX)),
-        contest("join and fork", 1, steps::<Stamp>("quorate", 1), steps::<itc::Stamp>("itc", 1)),
-        contest("compare", LIVE * LIVE, compares::<Stamp>("quorate"), compares::<itc::Stamp>("itc")),
+        contest(
+            "events",
+            1,
+            step_entrant::<Stamp>("quorate", u64::MAX),
+            step_entrant::<itc::Stamp>("itc", u64::MAX),
+        ),
+        contest(
+            "join and fork",
+            1,
+            step_entrant::<Stamp>("quorate", 1),
+            step_entrant::<itc::Stamp>("itc", 1),
+        ),
+        contest(
+            "compare",
+            LIVE * LIVE,
+            compare_entrant::<Stamp>("quorate"),
+            compare_entrant::<itc::Stamp>("itc"),
+        ),
     ]
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Stamp, Stamps, steps};
+    use super::{ItcStamp, Stamp, step_entrant};
     use crate::contest::check_all;
 
     /// A Lamport clock, which orders concurrent events too.
     #[derive(Clone)]
     struct Lamport(u64);
 
-    impl Stamps for Lamport {
+    impl ItcStamp for Lamport {
         fn seed() -> Self {
             Self(0)
         }
@@ -188,6 +210,6 @@ mod tests {
     #[test]
     #[should_panic(expected = "the results differ")]
     fn an_entrant_that_orders_concurrent_stamps_is_rejected() {
-        check_all([steps::<Stamp>("right", 4), steps::<Lamport>("wrong", 4)]);
+        check_all([step_entrant::<Stamp>("right", 4), step_entrant::<Lamport>("wrong", 4)]);
     }
 }

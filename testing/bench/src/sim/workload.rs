@@ -1,3 +1,5 @@
+//! The workload of the simulators, and the check of their results.
+
 use core::{fmt, str::FromStr, time::Duration};
 
 use crate::sim::{quorate, turmoil};
@@ -11,7 +13,7 @@ pub(crate) const RESEND_AFTER: Duration = Duration::from_millis(50);
 
 /// Clients that write to one register each. Each writes the next value when the last one is written.
 #[derive(Clone, Copy, Debug)]
-pub struct Race {
+pub struct Workload {
     /// The number of nodes that store every register. The first one writes.
     pub nodes: u8,
     /// The number of registers. Each has one pending write.
@@ -20,7 +22,7 @@ pub struct Race {
     pub writes: u64,
 }
 
-/// The result of a race.
+/// The result of a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outcome {
     /// Values that a majority stores.
@@ -31,14 +33,14 @@ pub struct Outcome {
 
 /// The simulators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Runner {
+pub enum Simulator {
     /// quorate-sim.
     Quorate,
     /// turmoil, over its UDP.
     Turmoil,
 }
 
-impl Race {
+impl Workload {
     /// The result that every simulator must reach: each write is sent to every other node, and each of them replies.
     pub fn expected(&self) -> Outcome {
         let writes = u64::from(self.registers) * self.writes;
@@ -54,20 +56,20 @@ impl Race {
     }
 }
 
-impl Runner {
+impl Simulator {
     /// All simulators.
     pub const ALL: [Self; 2] = [Self::Quorate, Self::Turmoil];
 
-    /// Runs the whole race.
+    /// Runs the whole workload.
     ///
     /// # Panics
     /// If the result is not the expected one.
-    pub fn run(self, race: Race) -> Outcome {
+    pub fn run(self, workload: Workload) -> Outcome {
         let outcome = match self {
-            Self::Quorate => quorate::run(race),
-            Self::Turmoil => turmoil::run(race),
+            Self::Quorate => quorate::run(workload),
+            Self::Turmoil => turmoil::run(workload),
         };
-        race.check(self.name(), outcome);
+        workload.check(self.name(), outcome);
         outcome
     }
 
@@ -80,20 +82,20 @@ impl Runner {
     }
 }
 
-impl fmt::Display for Runner {
+impl fmt::Display for Simulator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
 }
 
-impl FromStr for Runner {
+impl FromStr for Simulator {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
         let known = || Self::ALL.map(Self::name).join(", ");
         Self::ALL
             .into_iter()
-            .find(|runner| runner.name() == name)
+            .find(|simulator| simulator.name() == name)
             .ok_or_else(|| format!("{name} is none of {}", known()))
     }
 }
