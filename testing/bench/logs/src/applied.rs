@@ -1,3 +1,5 @@
+//! The application of every node, which counts the proposals.
+
 /// What a node has applied. It reads every payload, so that no engine can avoid delivering them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Applied {

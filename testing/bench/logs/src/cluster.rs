@@ -1,3 +1,5 @@
+//! The interface of all engines, the workload, and the check of its results.
+
 use bytes::Bytes;
 
 use crate::Applied;
@@ -16,7 +18,7 @@ pub trait Cluster {
     /// Gives `count` proposals to the leader, without delivering messages.
     fn propose(&mut self, count: usize);
     /// Delivers messages until there are none. Then the leader has applied all proposals.
-    fn pump(&mut self);
+    fn deliver_all(&mut self);
     /// Notifies the followers of the last commit, if the engine would piggyback it on the next proposals.
     fn settle(&mut self) {}
     /// Compacts every node's log to its last [`KEEP`] entries.
@@ -30,7 +32,7 @@ pub trait Cluster {
 /// The number of proposals, and the size of their batches.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload {
-    /// The proposals between two calls of [`Cluster::pump`].
+    /// The proposals between two calls of [`Cluster::deliver_all`].
     pub batch: usize,
     /// All proposals, rounded up to whole batches.
     pub proposals: u64,
@@ -43,10 +45,12 @@ impl Workload {
     /// If a node has not applied all proposals.
     pub fn run(self, cluster: &mut dyn Cluster) -> u64 {
         let before = cluster.applied()[0].count;
-        let (mut proposed, mut compact_at) = (0, COMPACT_EVERY);
+
+        let mut proposed = 0;
+        let mut compact_at = COMPACT_EVERY;
         while proposed < self.proposals {
             cluster.propose(self.batch);
-            cluster.pump();
+            cluster.deliver_all();
             proposed += self.batch as u64;
             if proposed >= compact_at {
                 compact_at += COMPACT_EVERY;
@@ -54,6 +58,7 @@ impl Workload {
             }
         }
         cluster.settle();
+
         let [first, others @ ..] = cluster.applied();
         assert_eq!(first.count - before, proposed, "not everything was applied");
         assert!(others.iter().all(|other| *other == first), "the nodes differ");
@@ -68,7 +73,9 @@ pub(crate) fn payload(len: usize) -> Bytes {
 
 /// How a batch is proposed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ask {
+pub(crate) enum Proposing {
+    /// With one call per proposal.
     Singly,
+    /// With one call for the whole batch.
     AsList,
 }

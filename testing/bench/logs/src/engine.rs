@@ -1,10 +1,12 @@
+//! The list of engines, with their names on the command line.
+
 use core::{fmt, str::FromStr};
 
 use crate::{
     Cluster,
-    cluster::Ask,
+    cluster::Proposing,
     noraft::Noraft,
-    omnipaxos::Omni,
+    omnipaxos::Omnipaxos,
     quorate::Quorate,
     quorate_node::QuorateNode,
     quorate_paxos::QuoratePaxos,
@@ -51,14 +53,14 @@ impl Engine {
     /// A cluster with a leader, for batches of `batch` proposals of `payload_bytes` each.
     pub fn cluster(self, batch: usize, payload_bytes: usize) -> Box<dyn Cluster> {
         match self {
-            Self::Quorate => Box::new(Quorate::new(payload_bytes, Ask::Singly)),
-            Self::QuorateList => Box::new(Quorate::new(payload_bytes, Ask::AsList)),
-            Self::QuorateNode => Box::new(QuorateNode::new(payload_bytes, Ask::Singly)),
-            Self::QuoratePaxos => Box::new(QuoratePaxos::new(payload_bytes, Ask::Singly)),
-            Self::QuoratePaxosList => Box::new(QuoratePaxos::new(payload_bytes, Ask::AsList)),
+            Self::Quorate => Box::new(Quorate::new(payload_bytes, Proposing::Singly)),
+            Self::QuorateList => Box::new(Quorate::new(payload_bytes, Proposing::AsList)),
+            Self::QuorateNode => Box::new(QuorateNode::new(payload_bytes, Proposing::Singly)),
+            Self::QuoratePaxos => Box::new(QuoratePaxos::new(payload_bytes, Proposing::Singly)),
+            Self::QuoratePaxosList => Box::new(QuoratePaxos::new(payload_bytes, Proposing::AsList)),
             Self::RaftRs => Box::new(Tikv::new(payload_bytes, Tuning::Default)),
             Self::RaftRsTuned => Box::new(Tikv::new(payload_bytes, Tuning::Batches)),
-            Self::Omnipaxos => Box::new(Omni::new(payload_bytes, batch)),
+            Self::Omnipaxos => Box::new(Omnipaxos::new(payload_bytes, batch)),
             Self::Noraft => Box::new(Noraft::new()),
         }
     }

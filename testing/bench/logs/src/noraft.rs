@@ -1,3 +1,5 @@
+//! Drives three nodes of noraft.
+
 use noraft::{Action, LogIndex, Message, Node, NodeId};
 
 use crate::{Applied, Cluster, KEEP, NODES};
@@ -13,6 +15,7 @@ pub(crate) struct Noraft {
 struct Member {
     raft: Node,
     applied: Applied,
+    /// The index of the last applied entry.
     last: LogIndex,
 }
 
@@ -21,36 +24,43 @@ impl Noraft {
         let member = |id| Member { raft: Node::start(id), applied: Applied::default(), last: LogIndex::ZERO };
         let mut cluster = Self { nodes: IDS.map(member), messages: 0 };
         cluster.nodes[0].raft.create_cluster(&IDS);
-        cluster.pump();
+        cluster.deliver_all();
         cluster.settle();
-        assert!(cluster.nodes[0].raft.role().is_leader(), "the first node was to lead");
-        // The entries so far are no proposals. All later ones are.
-        cluster.nodes.iter_mut().for_each(|node| node.applied = Applied::default());
+        assert!(cluster.nodes[0].raft.role().is_leader(), "the first node is not the leader");
+
+        // The entries so far are not proposals, so they do not count.
+        for node in &mut cluster.nodes {
+            node.applied = Applied::default();
+        }
         cluster
     }
 
     /// Performs all actions of a node. Returns whether there were any.
-    fn perform(&mut self, place: usize) -> bool {
-        let any = !self.nodes[place].raft.actions().is_empty();
-        while let Some(action) = self.nodes[place].raft.actions_mut().next() {
+    fn perform(&mut self, index: usize) -> bool {
+        let has_work = !self.nodes[index].raft.actions().is_empty();
+        while let Some(action) = self.nodes[index].raft.actions_mut().next() {
             match action {
                 Action::BroadcastMessage(message) => {
-                    (0..NODES).filter(|peer| *peer != place).for_each(|peer| self.deliver(peer, &message));
+                    for peer in 0..NODES {
+                        if peer != index {
+                            self.deliver(peer, &message);
+                        }
+                    }
                 }
-                Action::SendMessage(to, message) => self.deliver(place_of(to), &message),
-                Action::InstallSnapshot(_) => unreachable!("nobody is behind"),
+                Action::SendMessage(to, message) => self.deliver(index_of(to), &message),
+                Action::InstallSnapshot(_) => unreachable!("no node is behind"),
                 Action::SetElectionTimeout
                 | Action::SaveCurrentTerm
                 | Action::SaveVotedFor
                 | Action::AppendLogEntries(_) => {}
             }
         }
-        any
+        has_work
     }
 
-    fn deliver(&mut self, place: usize, message: &Message) {
+    fn deliver(&mut self, index: usize, message: &Message) {
         self.messages += 1;
-        let node = &mut self.nodes[place];
+        let node = &mut self.nodes[index];
         node.raft.handle_message(message).expect("a message of a peer");
         node.apply();
     }
@@ -71,13 +81,13 @@ impl Cluster for Noraft {
         }
     }
 
-    fn pump(&mut self) {
+    fn deliver_all(&mut self) {
         while self.perform(0) | self.perform(1) | self.perform(2) {}
     }
 
     fn settle(&mut self) {
         self.nodes[0].raft.heartbeat();
-        self.pump();
+        self.deliver_all();
     }
 
     fn compact(&mut self) {
@@ -90,7 +100,7 @@ impl Cluster for Noraft {
     }
 
     fn applied(&self) -> [Applied; NODES] {
-        [0, 1, 2].map(|place| self.nodes[place].applied)
+        [0, 1, 2].map(|index| self.nodes[index].applied)
     }
 
     fn messages(&self) -> u64 {
@@ -98,6 +108,6 @@ impl Cluster for Noraft {
     }
 }
 
-fn place_of(id: NodeId) -> usize {
+fn index_of(id: NodeId) -> usize {
     usize::try_from(id.get()).expect("one of three")
 }

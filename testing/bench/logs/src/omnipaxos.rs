@@ -1,3 +1,5 @@
+//! Drives three nodes of omnipaxos.
+
 use std::{mem, sync::Arc};
 
 use omnipaxos::{ClusterConfig, OmniPaxos, ServerConfig, macros::Entry, messages::Message, util::LogEntry};
@@ -10,10 +12,10 @@ use crate::{Applied, Cluster, KEEP, NODES, cluster::payload};
 struct Proposal(Arc<[u8]>);
 
 /// Three nodes of omnipaxos. Its memory storage has no delay.
-pub(crate) struct Omni {
+pub(crate) struct Omnipaxos {
     nodes: Vec<Node>,
-    /// Empty between two deliveries; keeps its memory.
-    mail: Vec<Message<Proposal>>,
+    /// A buffer that is reused for each delivery.
+    in_flight: Vec<Message<Proposal>>,
     leader: usize,
     payload: Proposal,
     messages: u64,
@@ -22,15 +24,16 @@ pub(crate) struct Omni {
 struct Node {
     paxos: OmniPaxos<Proposal, MemoryStorage<Proposal>>,
     applied: Applied,
+    /// The number of decided entries that were read.
     read: usize,
 }
 
-impl Omni {
+impl Omnipaxos {
     /// A cluster that sends `batch` proposals at once. Proposals must come in batches of this size.
     pub(crate) fn new(payload_bytes: usize, batch: usize) -> Self {
         let mut cluster = Self {
             nodes: (1..=NODES as u64).map(|id| Node::new(id, batch)).collect(),
-            mail: Vec::new(),
+            in_flight: Vec::new(),
             leader: 0,
             payload: Proposal(payload(payload_bytes).as_ref().into()),
             messages: 0,
@@ -40,25 +43,27 @@ impl Omni {
     }
 
     /// Applies what a node has decided and delivers its messages. Returns whether there were any.
-    fn deliver_from(&mut self, place: usize) -> bool {
-        let mut mail = mem::take(&mut self.mail);
-        self.nodes[place].apply_decided();
-        self.nodes[place].paxos.take_outgoing_messages(&mut mail);
-        let any = !mail.is_empty();
-        for message in mail.drain(..) {
+    fn deliver_from(&mut self, index: usize) -> bool {
+        let mut in_flight = mem::take(&mut self.in_flight);
+        self.nodes[index].apply_decided();
+        self.nodes[index].paxos.take_outgoing_messages(&mut in_flight);
+        let has_work = !in_flight.is_empty();
+        for message in in_flight.drain(..) {
             self.messages += 1;
-            self.nodes[place_of(message.get_receiver())].paxos.handle_incoming(message);
+            self.nodes[index_of(message.get_receiver())].paxos.handle_incoming(message);
         }
-        self.mail = mail;
-        any
+        self.in_flight = in_flight;
+        has_work
     }
 
     fn elect(&mut self) {
         loop {
-            self.nodes.iter_mut().for_each(|node| node.paxos.tick());
-            self.pump();
+            for node in &mut self.nodes {
+                node.paxos.tick();
+            }
+            self.deliver_all();
             if let Some((id, true)) = self.nodes[0].paxos.get_current_leader() {
-                self.leader = place_of(id);
+                self.leader = index_of(id);
                 return;
             }
         }
@@ -87,25 +92,25 @@ impl Node {
     }
 }
 
-impl Cluster for Omni {
+impl Cluster for Omnipaxos {
     fn propose(&mut self, count: usize) {
         for _ in 0..count {
             self.nodes[self.leader].paxos.append(self.payload.clone()).expect("there is a leader");
         }
     }
 
-    fn pump(&mut self) {
+    fn deliver_all(&mut self) {
         while self.deliver_from(0) | self.deliver_from(1) | self.deliver_from(2) {}
     }
 
     fn compact(&mut self) {
         let upto = self.nodes[self.leader].read.saturating_sub(usize::try_from(KEEP).expect("it is small"));
         self.nodes[self.leader].paxos.trim(Some(upto)).expect("all have accepted it");
-        self.pump();
+        self.deliver_all();
     }
 
     fn applied(&self) -> [Applied; NODES] {
-        [0, 1, 2].map(|place| self.nodes[place].applied)
+        [0, 1, 2].map(|index| self.nodes[index].applied)
     }
 
     fn messages(&self) -> u64 {
@@ -113,6 +118,6 @@ impl Cluster for Omni {
     }
 }
 
-fn place_of(id: u64) -> usize {
+fn index_of(id: u64) -> usize {
     usize::try_from(id - 1).expect("one of three")
 }

@@ -1,3 +1,5 @@
+//! Compiles the shared driver for the `Raft` core.
+
 #[path = "driver.rs"]
 mod driver;
 

@@ -1,3 +1,5 @@
+//! Compiles the shared driver for `RaftNode`.
+
 #[path = "driver.rs"]
 mod driver;
 

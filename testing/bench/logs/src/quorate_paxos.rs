@@ -1,3 +1,5 @@
+//! Compiles the shared driver for the Paxos log.
+
 #[path = "driver.rs"]
 mod driver;
 

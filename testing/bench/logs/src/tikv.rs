@@ -1,3 +1,5 @@
+//! Drives three nodes of raft-rs.
+
 use bytes::Bytes;
 use raft::{
     Config, RawNode, StateRole,
@@ -29,6 +31,7 @@ struct Node {
     raft: RawNode<MemStorage>,
     storage: MemStorage,
     applied: Applied,
+    /// The index of the last applied entry.
     last: u64,
 }
 
@@ -41,20 +44,19 @@ impl Tikv {
             messages: 0,
         };
         cluster.nodes[0].raft.campaign().expect("a voter may campaign");
-        cluster.pump();
+        cluster.deliver_all();
         cluster.settle();
-        assert_eq!(cluster.nodes[0].raft.raft.state, StateRole::Leader, "the first node was to lead");
+        assert_eq!(cluster.nodes[0].raft.raft.state, StateRole::Leader, "the first node is not the leader");
         cluster
     }
-}
 
-impl Tikv {
     /// One turn of the event loop in the crate's documentation. Returns whether there was anything to do.
-    fn advance(&mut self, place: usize) -> bool {
-        let node = &mut self.nodes[place];
+    fn advance(&mut self, index: usize) -> bool {
+        let node = &mut self.nodes[index];
         if !node.raft.has_ready() {
             return false;
         }
+
         let mut ready = node.raft.ready();
         node.apply(ready.take_committed_entries());
         if !ready.entries().is_empty() {
@@ -63,13 +65,16 @@ impl Tikv {
         if let Some(state) = ready.hs() {
             node.storage.wl().set_hardstate(state.clone());
         }
-        let (messages, persisted) = (ready.take_messages(), ready.take_persisted_messages());
+        let messages = ready.take_messages();
+        let persisted = ready.take_persisted_messages();
+
         let mut light = node.raft.advance(ready);
         if let Some(commit) = light.commit_index() {
             node.storage.wl().mut_hard_state().set_commit(commit);
         }
         node.apply(light.take_committed_entries());
         node.raft.advance_apply();
+
         for message in messages.into_iter().chain(persisted).chain(light.take_messages()) {
             self.messages += 1;
             let to = usize::try_from(message.to - 1).expect("one of three");
@@ -112,7 +117,7 @@ impl Cluster for Tikv {
         match self.tuning {
             Tuning::Default => {
                 for _ in 0..count {
-                    leader.propose(vec![], self.payload.to_vec()).expect("there is room");
+                    leader.propose(vec![], self.payload.to_vec()).expect("the leader accepts proposals");
                 }
             }
             Tuning::Batches => {
@@ -120,18 +125,18 @@ impl Cluster for Tikv {
                 let mut message = Message { from: 1, to: 1, ..Message::default() };
                 message.set_msg_type(MessageType::MsgPropose);
                 message.set_entries((0..count).map(|_| entry()).collect::<Vec<_>>().into());
-                leader.step(message).expect("there is room");
+                leader.step(message).expect("the leader accepts proposals");
             }
         }
     }
 
-    fn pump(&mut self) {
+    fn deliver_all(&mut self) {
         while self.advance(0) | self.advance(1) | self.advance(2) {}
     }
 
     fn settle(&mut self) {
         self.nodes[0].raft.ping();
-        self.pump();
+        self.deliver_all();
     }
 
     fn compact(&mut self) {
@@ -142,7 +147,7 @@ impl Cluster for Tikv {
     }
 
     fn applied(&self) -> [Applied; NODES] {
-        [0, 1, 2].map(|place| self.nodes[place].applied)
+        [0, 1, 2].map(|index| self.nodes[index].applied)
     }
 
     fn messages(&self) -> u64 {

@@ -49,7 +49,7 @@ impl Cluster for Partial {
         }
     }
 
-    fn pump(&mut self) {}
+    fn deliver_all(&mut self) {}
 
     fn compact(&mut self) {}
 

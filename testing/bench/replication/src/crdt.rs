@@ -8,7 +8,7 @@ type Register = MVReg<u64, u8>;
 
 pub(crate) struct Maps {
     keys: u64,
-    /// What is written.
+    /// The value of all writes.
     value: u64,
     replicas: [Map<u64, Register, u8>; 3],
 }

@@ -30,7 +30,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let arguments = env::args().skip(1).map(|argument| argument.parse()).collect::<Result<Vec<u64>, _>>()?;
     if let [requests, batch] = arguments[..] {
         let mut nodes = Nodes::new(KEYS);
-        println!("{:?}", measure(requests, || nodes.run(Request::Write, requests, batch)));
+        let cost = measure(requests, || nodes.run(Request::Write, requests, batch));
+        println!("({}, {})", cost.nanos, cost.allocations_per_thousand);
         return Ok(());
     }
 
@@ -47,11 +48,15 @@ fn main() -> Result<(), Box<dyn Error>> {
     for (name, request) in kinds {
         let mut nodes = Nodes::new(KEYS);
         let [alone, batched] = [1, 64].map(|batch| measure(REQUESTS, || nodes.run(request, REQUESTS, batch)));
-        println!("| {name} | {} ns | {} ns | {} |", alone.0, batched.0, alone.1);
+        println!(
+            "| {name} | {} ns | {} ns | {} |",
+            alone.nanos, batched.nanos, alone.allocations_per_thousand
+        );
     }
+
     let mut maps = crdt::Maps::new(KEYS);
-    let (time, allocations) = measure(REQUESTS, || maps.write(REQUESTS));
-    println!("| write, `crdts::Map` of `MVReg` | {time} ns | | {allocations} |");
+    let cost = measure(REQUESTS, || maps.write(REQUESTS));
+    println!("| write, `crdts::Map` of `MVReg` | {} ns | | {} |", cost.nanos, cost.allocations_per_thousand);
 
     println!("\n| keys | that differ | bytes sent until they are equal |\n|---:|---:|---:|");
     for (keys, differing) in [(1_000, 10), (10_000, 10), (100_000, 10), (100_000, 1_000)] {
@@ -60,9 +65,16 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// The median time of a request in nanoseconds, and the allocations of a thousand.
-fn measure(requests: u64, mut work: impl FnMut()) -> (u128, u64) {
+struct Cost {
+    /// The median time of a request.
+    nanos: u128,
+    allocations_per_thousand: u64,
+}
+
+/// Measures `work`, which makes this number of requests, after one run to warm up.
+fn measure(requests: u64, mut work: impl FnMut()) -> Cost {
     work();
+
     let region = Region::new(ALLOCATOR);
     let mut times: Vec<u128> = (0..ROUNDS)
         .map(|_| {
@@ -72,8 +84,9 @@ fn measure(requests: u64, mut work: impl FnMut()) -> (u128, u64) {
         })
         .collect();
     times.sort_unstable();
+
     let allocations = region.change().allocations as u64 * 1_000 / (requests * ROUNDS as u64);
-    (times[ROUNDS / 2], allocations)
+    Cost { nanos: times[ROUNDS / 2], allocations_per_thousand: allocations }
 }
 
 /// The CPU time of this process, which other processes disturb less than wall-clock time.

@@ -21,13 +21,14 @@ pub(crate) enum Request {
 
 pub(crate) struct Nodes {
     stores: Vec<(Store, OutboxOf<Store>)>,
+    /// The messages in flight, each with the index of its receiver and the id of its sender.
     network: VecDeque<(usize, NodeId, Message)>,
-    /// Each key, with what its only client has seen.
+    /// Each key, with the session token of its only client.
     keys: Vec<(Bytes, Seen)>,
-    /// What is written.
+    /// The value of all writes.
     value: Bytes,
     now: Time,
-    answers: u64,
+    responses: u64,
 }
 
 impl Nodes {
@@ -39,13 +40,19 @@ impl Nodes {
             (store, Outbox::new())
         };
         let keys = (0..keys).map(|key| (Bytes::copy_from_slice(&key.to_be_bytes()), Seen::default()));
-        let (keys, stores) = (keys.collect(), ids.map(node).into());
-        let value = Bytes::from_static(b"value");
-        let mut nodes = Self { stores, network: VecDeque::new(), keys, value, now: Time::ZERO, answers: 0 };
-        nodes.wake();
-        nodes.carry();
-        nodes.wake();
-        nodes.carry();
+        let mut nodes = Self {
+            stores: ids.map(node).into(),
+            network: VecDeque::new(),
+            keys: keys.collect(),
+            value: Bytes::from_static(b"value"),
+            now: Time::ZERO,
+            responses: 0,
+        };
+
+        for _ in 0..2 {
+            nodes.wake();
+            nodes.deliver_all();
+        }
         nodes
     }
 
@@ -54,10 +61,10 @@ impl Nodes {
         let value = self.value.clone();
         let mut next = 0;
         while next < requests {
-            let answers = self.answers + batch;
+            let responses = self.responses + batch;
             for _ in 0..batch {
-                let nth = usize::try_from(next).expect("small") % self.keys.len();
-                let (key, seen) = (self.keys[nth].0.clone(), self.keys[nth].1.clone());
+                let index = usize::try_from(next).expect("it fits into a usize") % self.keys.len();
+                let (key, seen) = self.keys[index].clone();
                 let command = match request {
                     Request::Write => {
                         Command::Put { key, value: Some(value.clone()), copies: Copies::One, seen }
@@ -68,18 +75,31 @@ impl Nodes {
                     Request::Read => Command::Get { key, copies: Copies::One, seen },
                     Request::ReadMajority => Command::Get { key, copies: Copies::Majority, seen },
                 };
-                self.step(0, Input::Submit { tag: Tag(nth as u64), command });
+                self.step(0, Input::Submit { tag: Tag(index as u64), command });
                 next += 1;
             }
             self.sync(0);
-            if self.answers < answers {
+            if self.responses < responses {
                 self.step(0, Input::Wake);
             }
-            self.carry();
-            assert_eq!(self.answers, answers, "each request is answered");
+            self.deliver_all();
+            assert_eq!(self.responses, responses, "each request is answered");
         }
     }
 
+    /// Writes the next key on the first node, and drops the messages that would replicate the write.
+    fn write_without_replication(&mut self) {
+        let index = usize::try_from(self.responses).expect("it fits into a usize") % self.keys.len();
+        let (key, seen) = self.keys[index].clone();
+        let command =
+            Command::Put { key, value: Some(Bytes::from_static(b"other")), copies: Copies::One, seen };
+
+        self.step(0, Input::Submit { tag: Tag(index as u64), command });
+        self.sync(0);
+        self.network.clear();
+    }
+
+    /// Advances the time by a second, and wakes all nodes.
     fn wake(&mut self) {
         self.now += core::time::Duration::from_secs(1);
         for node in 0..self.stores.len() {
@@ -88,7 +108,7 @@ impl Nodes {
         }
     }
 
-    fn carry(&mut self) {
+    fn deliver_all(&mut self) {
         while let Some((to, from, message)) = self.network.pop_front() {
             self.step(to, Input::Receive { from, message });
             self.sync(to);
@@ -103,17 +123,22 @@ impl Nodes {
     fn step(&mut self, node: usize, input: Input<Message, Command>) {
         let (store, out) = &mut self.stores[node];
         store.step(self.now, input, out);
+
         let from = NodeId(node as u64 + 1);
         for effect in out.drain() {
             match effect {
                 Effect::Send { to, message } => {
-                    self.network.push_back((usize::try_from(to.0).expect("small") - 1, from, message));
+                    self.network.push_back((
+                        usize::try_from(to.0).expect("it fits into a usize") - 1,
+                        from,
+                        message,
+                    ));
                 }
                 Effect::Emit(Event::Got { tag, seen, .. } | Event::Stored { tag, seen }) => {
-                    self.answers += 1;
-                    self.keys[usize::try_from(tag.0).expect("small")].1 = seen;
+                    self.responses += 1;
+                    self.keys[usize::try_from(tag.0).expect("it fits into a usize")].1 = seen;
                 }
-                // A request without an answer stops the run.
+                // A request that fails is not counted, so `run` panics.
                 Effect::Persist { .. } | Effect::Emit(_) => {}
             }
         }
@@ -133,17 +158,20 @@ impl Replicas for Nodes {
     }
 }
 
-/// How many bytes three nodes with this many keys send until they are equal, after one of them missed some writes.
+/// The bytes that three nodes with this many keys send until they converge, after two of them have missed some
+/// writes.
 pub(crate) fn repair(keys: u64, differing: u64) -> usize {
     let mut nodes = Nodes::new(keys);
     nodes.run(Request::Write, keys, 100);
     for _ in 0..3 {
         nodes.wake();
-        nodes.carry();
+        nodes.deliver_all();
     }
+
     for _ in 0..differing {
-        nodes.run_unheard();
+        nodes.write_without_replication();
     }
+
     let mut bytes = 0;
     for _ in 0..3 {
         nodes.wake();
@@ -154,17 +182,4 @@ pub(crate) fn repair(keys: u64, differing: u64) -> usize {
         }
     }
     bytes
-}
-
-impl Nodes {
-    /// A write whose messages are lost.
-    fn run_unheard(&mut self) {
-        let nth = usize::try_from(self.answers).expect("small") % self.keys.len();
-        let (key, seen) = self.keys[nth].clone();
-        let command =
-            Command::Put { key, value: Some(Bytes::from_static(b"other")), copies: Copies::One, seen };
-        self.step(0, Input::Submit { tag: Tag(nth as u64), command });
-        self.sync(0);
-        self.network.clear();
-    }
 }

@@ -9,34 +9,42 @@ mod steno;
 use core::time::Duration;
 use std::{env, error::Error};
 
-use quorate::Work;
+use quorate::Workload;
 use rustix::time::{ClockId, clock_gettime};
 
+/// The number of other sagas that are open during a measurement.
 const OTHERS: u64 = 100_000;
+const ROUNDS: usize = 7;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
     let arguments = env::args().skip(1).map(|argument| argument.parse()).collect::<Result<Vec<u64>, _>>()?;
     if let [steps, sagas, others] = arguments[..] {
-        let work = Work { steps: usize::try_from(steps)?, sagas, at_once: 1, others };
-        println!("{} ns", quorate::run(&work).as_nanos() / u128::from(steps * sagas));
+        let workload = Workload { steps: usize::try_from(steps)?, sagas, concurrent: 1, others };
+        println!("{} ns", nanos_per_step(quorate::run(&workload), workload.steps, sagas));
         return Ok(());
     }
+
     println!("| steps in a row | quorate | quorate, {OTHERS} others open | steno |\n|---:|---:|---:|---:|");
-    for (steps, sagas, by_steno) in [(10, 100_000, 1_000), (100, 10_000, 50), (1_000, 1_000, 3)] {
+    for (steps, sagas, steno_sagas) in [(10, 100_000, 1_000), (100, 10_000, 50), (1_000, 1_000, 3)] {
+        let ours = |others| {
+            let time = quorate::run(&Workload { steps, sagas, concurrent: 1, others });
+            nanos_per_step(time, steps, sagas)
+        };
+
         let mut times = [const { Vec::new() }; 3];
         for _ in 0..ROUNDS {
-            for (times, others) in times.iter_mut().zip([0, OTHERS]) {
-                let work = Work { steps, sagas, at_once: 1, others };
-                times.push(quorate::run(&work).as_nanos() / u128::from(sagas * steps as u64));
-            }
-            times[2].push(steno::run(steps, by_steno).await.as_nanos() / u128::from(by_steno * steps as u64));
+            times[0].push(ours(0));
+            times[1].push(ours(OTHERS));
+            times[2].push(nanos_per_step(steno::run(steps, steno_sagas).await, steps, steno_sagas));
         }
+
         let [alone, among_others, steno] = times.map(median);
         println!("| {steps} | {alone} ns | {among_others} ns | {steno} ns |");
     }
-    let work = Work { steps: 10, sagas: OTHERS, at_once: OTHERS, others: 0 };
-    let times = (0..ROUNDS).map(|_| quorate::run(&work).as_nanos() / u128::from(10 * OTHERS));
+
+    let workload = Workload { steps: 10, sagas: OTHERS, concurrent: OTHERS, others: 0 };
+    let times = (0..ROUNDS).map(|_| nanos_per_step(quorate::run(&workload), workload.steps, workload.sagas));
     println!("\n{OTHERS} sagas of 10 steps that take turns: {} ns for a step", median(times.collect()));
     Ok(())
 }
@@ -46,7 +54,9 @@ fn check(name: &str, steps_run: u64, steps: usize, sagas: u64) {
     assert_eq!(steps_run, steps as u64 * sagas, "{name} has run another number of steps");
 }
 
-const ROUNDS: usize = 7;
+fn nanos_per_step(time: Duration, steps: usize, sagas: u64) -> u128 {
+    time.as_nanos() / u128::from(sagas * steps as u64)
+}
 
 fn median(mut times: Vec<u128>) -> u128 {
     times.sort_unstable();
@@ -60,12 +70,12 @@ fn cpu_time() -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use super::{Work, check, quorate, steno};
+    use super::{Workload, check, quorate, steno};
 
     #[tokio::test]
     async fn both_crates_pass_the_check() {
         // Each run asserts the number of its steps.
-        quorate::run(&Work { steps: 3, sagas: 4, at_once: 2, others: 5 });
+        quorate::run(&Workload { steps: 3, sagas: 4, concurrent: 2, others: 5 });
         steno::run(3, 4).await;
     }
 

@@ -13,66 +13,74 @@ use quorate_txn::saga::{
 use crate::{check, cpu_time};
 
 /// Sagas to run.
-pub(crate) struct Work {
-    /// The steps of each, in a row.
+pub(crate) struct Workload {
+    /// The number of sequential steps of each saga.
     pub(crate) steps: usize,
     pub(crate) sagas: u64,
-    /// How many run side by side. They take turns.
-    pub(crate) at_once: u64,
-    /// How many more are open the whole time, and wait for an answer.
+    /// How many sagas run concurrently. They take turns.
+    pub(crate) concurrent: u64,
+    /// How many other sagas stay open the whole time, waiting for a response.
     pub(crate) others: u64,
 }
 
 /// Runs sagas, and returns the time for it.
-pub(crate) fn run(work: &Work) -> Duration {
-    let config = Config { running_max: usize::MAX, ..Config::new(NodeId(1), vec![plan(work.steps)]) };
-    let mut runner = Runner {
+pub(crate) fn run(workload: &Workload) -> Duration {
+    let config = Config { running_max: usize::MAX, ..Config::new(NodeId(1), vec![plan(workload.steps)]) };
+    let mut driver = Driver {
         node: Executor::recover(config, Image::default(), 1, Time::ZERO).expect("a good configuration"),
         out: OutboxOf::<Executor>::new(),
         now: Time::ZERO,
-        answers: VecDeque::new(),
+        responses: VecDeque::new(),
         done: 0,
     };
-    runner.start(work.others);
-    runner.answers.clear();
+    driver.start(workload.others);
+    driver.responses.clear();
 
     let mut steps_run = 0;
-    let begun = cpu_time();
-    for _ in 0..work.sagas / work.at_once {
-        runner.start(work.at_once);
-        while let Some(answer) = runner.answers.pop_front() {
-            runner.submit(answer);
+    let start_time = cpu_time();
+    for _ in 0..workload.sagas / workload.concurrent {
+        driver.start(workload.concurrent);
+        while let Some(response) = driver.responses.pop_front() {
+            driver.submit(response);
             steps_run += 1;
         }
     }
-    let time = cpu_time().saturating_sub(begun);
+    let time = cpu_time().saturating_sub(start_time);
 
-    assert_eq!(runner.done, work.sagas);
-    check("quorate", steps_run, work.steps, work.sagas);
+    assert_eq!(driver.done, workload.sagas);
+    check("quorate", steps_run, workload.steps, workload.sagas);
     time
 }
 
 /// A sequence of steps. Each takes the result of the previous one.
 fn plan(steps: usize) -> Plan {
-    let names: Vec<&'static str> = (0..steps).map(|step| &*step.to_string().leak()).collect();
-    names.iter().enumerate().fold(Plan::new("long"), |plan, (nth, name)| {
-        let step = Step::undoable(name);
-        let before = nth.checked_sub(1).map(|before| names[before]);
-        plan.stage([before.map_or(step.clone(), |before| step.takes(before))])
-    })
+    let mut plan = Plan::new("long");
+    let mut previous = None;
+    for number in 0..steps {
+        let name: &'static str = number.to_string().leak();
+        let mut step = Step::undoable(name);
+        if let Some(previous) = previous {
+            step = step.takes(previous);
+        }
+
+        plan = plan.stage([step]);
+        previous = Some(name);
+    }
+    plan
 }
 
-/// Runs a node whose disk is memory, so that every record is durable at once.
-struct Runner {
+/// Drives an executor without a disk: every record counts as durable immediately.
+struct Driver {
     node: Executor,
     out: OutboxOf<Executor>,
     now: Time,
-    /// What the services answer.
-    answers: VecDeque<Command>,
+    /// The responses of the services that the executor has not received yet.
+    responses: VecDeque<Command>,
+    /// The number of sagas that have succeeded.
     done: u64,
 }
 
-impl Runner {
+impl Driver {
     fn start(&mut self, sagas: u64) {
         for _ in 0..sagas {
             self.submit(Command::Start { plan: "long", input: Bytes::from_static(b"in") });
@@ -94,7 +102,7 @@ impl Runner {
         self.out.perform(|effect| match effect {
             Effect::Emit(Event::Run(run)) => {
                 let report = Report::Done(Bytes::from_static(b"ok"));
-                self.answers.push_back(Command::Report { key: run.key, report });
+                self.responses.push_back(Command::Report { key: run.key, report });
             }
             Effect::Emit(Event::Ended { outcome, .. }) => self.done += u64::from(outcome.is_ok()),
             Effect::Emit(_) | Effect::Persist { .. } | Effect::Send { .. } => {}

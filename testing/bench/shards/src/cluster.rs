@@ -13,8 +13,9 @@ const SYNC: Duration = Duration::from_millis(1);
 /// Each disk writes 200 MB/s.
 const WRITE_BYTE: Duration = Duration::from_nanos(5);
 
+/// A state machine that the cluster can run.
 pub(crate) trait Subject: Durable<Message: Serialize, Record: Serialize> {
-    fn start(id: NodeId, nodes: &[NodeId], parts: u32) -> Self;
+    fn start(id: NodeId, nodes: &[NodeId], shards: u32) -> Self;
     fn write(key: u64, value: Bytes) -> Self::Command;
     /// Whether this event ends a write. Panics if one has failed, or has a wrong reply.
     fn is_written(event: Self::Event) -> bool;
@@ -23,35 +24,52 @@ pub(crate) trait Subject: Durable<Message: Serialize, Record: Serialize> {
 struct Node<M: Subject> {
     machine: M,
     out: OutboxOf<M>,
+    /// The time at which its link has sent all queued messages.
     sends_until: Time,
     is_syncing: bool,
-    /// What the next sync covers.
-    unsynced: (Option<Ticket>, u32),
+    /// The last ticket that the next sync covers.
+    unsynced_ticket: Option<Ticket>,
+    unsynced_bytes: u32,
 }
 
 pub(crate) struct Cluster<M: Subject> {
     now: Time,
     nodes: BTreeMap<NodeId, Node<M>>,
+    /// The scheduled inputs with their nodes, by time and sequence number.
     inputs: BTreeMap<(Time, u64), (NodeId, InputOf<M>)>,
+    /// The last sequence number.
     scheduled: u64,
     messages: u64,
-    /// One for each client whose write has just ended: its node.
-    answered: Vec<NodeId>,
+    /// The node of each client that is ready for its next write.
+    ready_clients: Vec<NodeId>,
 }
 
 impl<M: Subject> Cluster<M> {
     /// A cluster after its elections.
-    pub(crate) fn new(nodes: u64, parts: u32) -> Self {
+    pub(crate) fn new(nodes: u64, shards: u32) -> Self {
         let ids: Vec<_> = (1..=nodes).map(NodeId).collect();
         let node = |id: &NodeId| {
-            let mut machine = M::start(*id, &ids, parts);
+            let mut machine = M::start(*id, &ids, shards);
             machine.expect_checkpoints();
-            let (out, sends_until, is_syncing, unsynced) = Default::default();
-            (*id, Node { machine, out, sends_until, is_syncing, unsynced })
+            let node = Node {
+                machine,
+                out: OutboxOf::<M>::new(),
+                sends_until: Time::ZERO,
+                is_syncing: false,
+                unsynced_ticket: None,
+                unsynced_bytes: 0,
+            };
+            (*id, node)
         };
-        let (now, inputs, scheduled, messages, answered) = Default::default();
-        let mut cluster =
-            Self { now, nodes: ids.iter().map(node).collect(), inputs, scheduled, messages, answered };
+
+        let mut cluster = Self {
+            now: Time::ZERO,
+            nodes: ids.iter().map(node).collect(),
+            inputs: BTreeMap::new(),
+            scheduled: 0,
+            messages: 0,
+            ready_clients: Vec::new(),
+        };
         cluster.idle(10);
         cluster
     }
@@ -60,9 +78,10 @@ impl<M: Subject> Cluster<M> {
         self.nodes.into_values().map(|node| node.machine).collect()
     }
 
-    /// Returns how many messages were sent.
+    /// Runs without new writes, and returns how many messages were sent.
     pub(crate) fn idle(&mut self, seconds: u32) -> u64 {
-        let (end, before) = (self.now + Duration::from_secs(seconds.into()), self.messages);
+        let end = self.now + Duration::from_secs(seconds.into());
+        let before = self.messages;
         while self.now < end {
             self.step();
         }
@@ -71,25 +90,26 @@ impl<M: Subject> Cluster<M> {
 
     /// Clients on all nodes write, each one value after the other. Returns the simulated time.
     pub(crate) fn write(&mut self, writes: u32, clients: usize, bytes: usize) -> Duration {
-        let (begin, value, mut keys) = (self.now, Bytes::from(vec![7; bytes]), 0..u64::from(writes));
-        self.answered = self.nodes.keys().copied().cycle().take(clients).collect();
+        let start = self.now;
+        let value = Bytes::from(vec![7; bytes]);
+        let mut keys = 0..u64::from(writes);
+        self.ready_clients = self.nodes.keys().copied().cycle().take(clients).collect();
+
         let mut finished = 0;
         while finished < clients {
-            while let Some(id) = self.answered.pop() {
-                match keys.next() {
-                    Some(key) => self.schedule(
-                        self.now,
-                        id,
-                        Input::Submit { tag: Tag(key), command: M::write(key, value.clone()) },
-                    ),
-                    None => finished += 1,
+            while let Some(id) = self.ready_clients.pop() {
+                if let Some(key) = keys.next() {
+                    let command = M::write(key, value.clone());
+                    self.schedule(self.now, id, Input::Submit { tag: Tag(key), command });
+                } else {
+                    finished += 1;
                 }
             }
             if finished < clients {
                 self.step();
             }
         }
-        self.now.since(begin)
+        self.now.since(start)
     }
 
     fn schedule(&mut self, at: Time, to: NodeId, input: InputOf<M>) {
@@ -97,41 +117,67 @@ impl<M: Subject> Cluster<M> {
         self.inputs.insert((at, self.scheduled), (to, input));
     }
 
+    /// Advances the time to the next scheduled input or deadline, and returns that input with its node.
+    fn next_input(&mut self) -> (NodeId, InputOf<M>) {
+        let deadlines = self.nodes.iter().filter_map(|(id, node)| Some((node.machine.deadline()?, *id)));
+        let (deadline, id) = deadlines.min().expect("nodes send heartbeats");
+        let wake_at = deadline.max(self.now);
+
+        if let Some(first) = self.inputs.first_entry()
+            && first.key().0 <= wake_at
+        {
+            self.now = first.key().0;
+            return first.remove();
+        }
+
+        self.now = wake_at;
+        (id, Input::Wake)
+    }
+
     fn step(&mut self) {
-        let wakes = self.nodes.iter().filter_map(|(id, node)| Some((node.machine.deadline()?, *id))).min();
-        let (wake_at, woken) = wakes.expect("nodes send heartbeats");
-        let wake_at = wake_at.max(self.now);
-        let next = self.inputs.first_entry().filter(|first| first.key().0 <= wake_at);
-        let (now, (id, input)) = next.map_or((wake_at, (woken, Input::Wake)), |it| (it.key().0, it.remove()));
-        self.now = now;
+        let (id, input) = self.next_input();
+        let now = self.now;
         let node = self.nodes.get_mut(&id).expect("all nodes exist");
         let mut schedule = |at, to, input| {
             self.scheduled += 1;
             self.inputs.insert((at, self.scheduled), (to, input));
         };
-        node.is_syncing &= !matches!(input, Input::Persisted(_));
+
+        if matches!(input, Input::Persisted(_)) {
+            node.is_syncing = false;
+        }
         node.machine.step(now, input, &mut node.out);
+
         for effect in node.out.drain() {
             match effect {
                 Effect::Send { to, message } => {
                     self.messages += 1;
-                    node.sends_until = node.sends_until.max(now) + SEND_BYTE * size(&message);
+                    node.sends_until = node.sends_until.max(now) + SEND_BYTE * encoded_size(&message);
                     schedule(node.sends_until + LATENCY, to, Input::Receive { from: id, message });
                 }
                 Effect::Persist { ticket, record } => {
-                    node.unsynced = (ticket.or(node.unsynced.0), node.unsynced.1 + size(&record));
+                    node.unsynced_ticket = ticket.or(node.unsynced_ticket);
+                    node.unsynced_bytes += encoded_size(&record);
                 }
-                Effect::Emit(event) => self.answered.extend(M::is_written(event).then_some(id)),
+                Effect::Emit(event) => {
+                    if M::is_written(event) {
+                        self.ready_clients.push(id);
+                    }
+                }
             }
         }
-        if let ((Some(ticket), bytes), false) = (node.unsynced, node.is_syncing) {
-            (node.is_syncing, node.unsynced) = (true, (None, 0));
-            schedule(now + (SYNC + WRITE_BYTE * bytes), id, Input::Persisted(ticket));
+
+        if !node.is_syncing
+            && let Some(ticket) = node.unsynced_ticket.take()
+        {
+            schedule(now + (SYNC + WRITE_BYTE * node.unsynced_bytes), id, Input::Persisted(ticket));
+            node.is_syncing = true;
+            node.unsynced_bytes = 0;
         }
     }
 }
 
-fn size(value: &impl Serialize) -> u32 {
+fn encoded_size(value: &impl Serialize) -> u32 {
     let bytes = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default());
     bytes.expect("it can be encoded").try_into().expect("it is smaller than 4 GB")
 }
@@ -149,7 +195,7 @@ mod tests {
         let input = Input::Submit { tag: Tag(tag), command: M::write(key, Bytes::new()) };
         cluster.schedule(cluster.now, NodeId(1), input);
         cluster.idle(1);
-        cluster.answered.len()
+        cluster.ready_clients.len()
     }
 
     #[test]

@@ -39,9 +39,9 @@ impl Part for Sink {
 }
 
 impl Subject for Node {
-    fn start(id: NodeId, nodes: &[NodeId], parts: u32) -> Self {
+    fn start(id: NodeId, nodes: &[NodeId], shards: u32) -> Self {
         let mut config = Config::new::<Sink>(id, nodes.iter().copied());
-        config.settings.layout = Layout::Hash(parts);
+        config.settings.layout = Layout::Hash(shards);
         Self::recover(config, Image::default(), id.0, Time::ZERO).expect("the configuration is valid")
     }
 
@@ -51,7 +51,7 @@ impl Subject for Node {
 
     fn is_written(event: Event) -> bool {
         assert!(
-            matches!(&event, Event::Done { tag, result: Ok(it) } if it[0].decode() == Ok(tag.0)),
+            matches!(&event, Event::Done { tag, result: Ok(replies) } if replies[0].decode() == Ok(tag.0)),
             "a write has a wrong reply: {event:?}"
         );
         true

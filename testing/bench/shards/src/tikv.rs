@@ -3,9 +3,11 @@
 
 use raft::{Config, RawNode, StateRole, prelude::Message, storage::MemStorage};
 
-type Copy = RawNode<MemStorage>;
+const TICKS_PER_SECOND: u32 = 10;
 
-pub(crate) struct Groups(Vec<[Copy; 3]>);
+type Replica = RawNode<MemStorage>;
+
+pub(crate) struct Groups(Vec<[Replica; 3]>);
 
 impl Groups {
     pub(crate) fn new(count: u32) -> Self {
@@ -17,33 +19,36 @@ impl Groups {
 
     fn without_leaders(count: u32) -> Self {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let copy = |id| {
+        let replica = |id| {
             let config = Config { id, heartbeat_tick: 1, election_tick: 10, ..Config::default() };
             let storage = MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
             RawNode::new(&config, storage, &logger).expect("the configuration is valid")
         };
-        Self((0..count).map(|_| [1, 2, 3].map(copy)).collect())
+        Self((0..count).map(|_| [1, 2, 3].map(replica)).collect())
     }
 
     /// Panics unless each group has a leader.
     pub(crate) fn check(&self) {
-        let has_leader = |group: &[Copy; 3]| group.iter().any(|it| it.raft.state == StateRole::Leader);
+        let has_leader =
+            |group: &[Replica; 3]| group.iter().any(|member| member.raft.state == StateRole::Leader);
         assert!(self.0.iter().all(has_leader), "a group has no leader");
     }
 
     /// Returns how many messages were sent.
     pub(crate) fn idle(&mut self, seconds: u32) -> u64 {
-        let (mut count, mut messages) = (0, Vec::new());
-        for _ in 0..seconds * 10 {
+        let mut count = 0;
+        let mut messages = Vec::new();
+        for _ in 0..seconds * TICKS_PER_SECOND {
             for group in &mut self.0 {
-                for copy in group.iter_mut() {
-                    copy.tick();
-                    drain(copy, &mut messages);
+                for replica in group.iter_mut() {
+                    replica.tick();
+                    handle_ready(replica, &mut messages);
                 }
                 while let Some(message) = messages.pop() {
-                    let copy = group.iter_mut().find(|it| it.raft.id == message.to).expect("it is a member");
-                    copy.step(message).expect("the message is valid");
-                    drain(copy, &mut messages);
+                    let replica =
+                        group.iter_mut().find(|member| member.raft.id == message.to).expect("it is a member");
+                    replica.step(message).expect("the message is valid");
+                    handle_ready(replica, &mut messages);
                     count += 1;
                 }
             }
@@ -52,12 +57,12 @@ impl Groups {
     }
 }
 
-fn drain(copy: &mut Copy, messages: &mut Vec<Message>) {
-    if copy.has_ready() {
-        let mut ready = copy.ready();
-        copy.store().wl().append(ready.entries()).expect("the entries follow the log");
+fn handle_ready(replica: &mut Replica, messages: &mut Vec<Message>) {
+    if replica.has_ready() {
+        let mut ready = replica.ready();
+        replica.store().wl().append(ready.entries()).expect("the entries follow the log");
         messages.extend(ready.take_messages().into_iter().chain(ready.take_persisted_messages()));
-        messages.extend(copy.advance(ready).take_messages());
+        messages.extend(replica.advance(ready).take_messages());
     }
 }
 

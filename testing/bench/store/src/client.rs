@@ -1,6 +1,8 @@
+//! One client for the protocols of all engines.
+
 use std::net::SocketAddr;
 
-use crate::{Problem, engine::Engine, etcd, load::Work, resp};
+use crate::{Problem, engine::Engine, etcd, load::Workload, resp};
 
 /// A connection to a server.
 #[derive(Debug)]
@@ -20,15 +22,15 @@ impl Client {
     }
 
     /// Whether the server is the leader of its cluster.
-    pub(crate) async fn leads(&mut self) -> Result<bool, Problem> {
+    pub(crate) async fn is_leader(&mut self) -> Result<bool, Problem> {
         match self {
-            Self::Resp(client) => client.leads().await,
-            Self::Etcd(client) => client.leads().await,
+            Self::Resp(client) => client.is_leader().await,
+            Self::Etcd(client) => client.is_leader().await,
         }
     }
 
     /// Does the work once, with the key of this number and the following ones, and checks the replies.
-    pub(crate) async fn call(&mut self, work: Work, key: usize) -> Result<(), Problem> {
+    pub(crate) async fn call(&mut self, work: Workload, key: usize) -> Result<(), Problem> {
         match self {
             Self::Resp(client) => client.call(work, key).await,
             Self::Etcd(client) => client.call(work, key).await,

@@ -15,12 +15,12 @@ use serde::Serialize;
 use crate::{
     Problem,
     client::Client,
-    load::Work,
+    load::Workload,
     process::{CpuTime, Process},
 };
 
 /// How long a cluster may take until it has a leader.
-const PATIENCE: Duration = Duration::from_secs(30);
+const ELECTION_LIMIT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "snake_case")]
@@ -52,12 +52,12 @@ impl Engine {
         Ok(text.lines().next().unwrap_or_default().to_owned())
     }
 
-    /// etcd has no pipelines.
-    pub(crate) fn can(self, work: Work) -> bool {
-        self != Self::Etcd || matches!(work, Work::Put | Work::Get)
+    /// Whether the engine can run this workload. etcd has no pipelining.
+    pub(crate) fn supports(self, work: Workload) -> bool {
+        self != Self::Etcd || matches!(work, Workload::Put | Workload::Get)
     }
 
-    /// The program in the `PATH`, or quorate in the folder of this program, where cargo puts both.
+    /// The program in the `PATH`, or quorate in the directory of this program, where cargo puts both.
     pub(crate) fn program(self) -> PathBuf {
         match self {
             Self::Quorate | Self::Before => env::current_exe().unwrap_or_default().with_file_name("quorate"),
@@ -66,6 +66,7 @@ impl Engine {
         }
     }
 
+    /// What to do if the program is missing.
     const fn remedy(self) -> &'static str {
         match self {
             Self::Quorate => "build it with `cargo build --release -p quorate`",
@@ -75,61 +76,61 @@ impl Engine {
         }
     }
 
-    /// The arguments of all servers. `ports` has two for each: for clients, and for the other servers.
-    fn arguments(self, folder: &Path, ports: &[(u16, u16)]) -> Vec<Vec<String>> {
-        let data = |id: usize| folder.join(format!("data-{id}")).display().to_string();
-        let nodes = || ports.iter().enumerate().map(|(place, (client, peer))| (place + 1, client, peer));
+    /// The command-line arguments of one of the servers.
+    fn arguments(self, server: &Server, all: &[Server]) -> Vec<String> {
         match self {
-            Self::Quorate | Self::Before => {
-                let peers: Vec<String> =
-                    nodes().flat_map(|(id, _, peer)| ["--peer".to_owned(), format!("{id}={peer}")]).collect();
-                let own = |(id, client, _)| {
-                    format!("serve --id {id} --client {client} --data")
-                        .split(' ')
-                        .map(str::to_owned)
-                        .chain([data(id)])
-                        .chain(peers.clone())
-                        .collect()
-                };
-                nodes().map(own).collect()
-            }
-            Self::Etcd => {
-                let members: Vec<String> =
-                    nodes().map(|(id, _, peer)| format!("n{id}=http://127.0.0.1:{peer}")).collect();
-                let own = |(id, client, peer)| {
-                    vec![
-                        format!("--name=n{id}"),
-                        format!("--data-dir={}", data(id)),
-                        format!("--listen-client-urls=http://127.0.0.1:{client}"),
-                        format!("--advertise-client-urls=http://127.0.0.1:{client}"),
-                        format!("--listen-peer-urls=http://127.0.0.1:{peer}"),
-                        format!("--initial-advertise-peer-urls=http://127.0.0.1:{peer}"),
-                        format!("--initial-cluster={}", members.join(",")),
-                        "--logger=zap".to_owned(),
-                        "--log-level=error".to_owned(),
-                    ]
-                };
-                nodes().map(own).collect()
-            }
-            Self::Redis => {
-                let settings = "--bind 127.0.0.1 --appendonly yes --appendfsync always --port";
-                let own = |(id, client, _): (usize, &u16, _)| {
-                    settings
-                        .split(' ')
-                        .map(str::to_owned)
-                        .chain([
-                            client.to_string(),
-                            "--save".to_owned(),
-                            String::new(),
-                            "--dir".to_owned(),
-                            data(id),
-                        ])
-                        .collect()
-                };
-                nodes().map(own).collect()
-            }
+            Self::Quorate | Self::Before => quorate_arguments(server, all),
+            Self::Etcd => etcd_arguments(server, all),
+            Self::Redis => redis_arguments(server),
         }
     }
+}
+
+/// The settings of one server.
+struct Server {
+    id: usize,
+    client_port: u16,
+    peer_port: u16,
+    data_directory: String,
+}
+
+fn quorate_arguments(server: &Server, all: &[Server]) -> Vec<String> {
+    let mut arguments = words(&format!("serve --id {} --client {} --data", server.id, server.client_port));
+    arguments.push(server.data_directory.clone());
+    for peer in all {
+        arguments.extend(words(&format!("--peer {}={}", peer.id, peer.peer_port)));
+    }
+    arguments
+}
+
+fn etcd_arguments(server: &Server, all: &[Server]) -> Vec<String> {
+    let Server { id, client_port, peer_port, data_directory } = server;
+    let members: Vec<String> =
+        all.iter().map(|peer| format!("n{}=http://127.0.0.1:{}", peer.id, peer.peer_port)).collect();
+    vec![
+        format!("--name=n{id}"),
+        format!("--data-dir={data_directory}"),
+        format!("--listen-client-urls=http://127.0.0.1:{client_port}"),
+        format!("--advertise-client-urls=http://127.0.0.1:{client_port}"),
+        format!("--listen-peer-urls=http://127.0.0.1:{peer_port}"),
+        format!("--initial-advertise-peer-urls=http://127.0.0.1:{peer_port}"),
+        format!("--initial-cluster={}", members.join(",")),
+        "--logger=zap".to_owned(),
+        "--log-level=error".to_owned(),
+    ]
+}
+
+fn redis_arguments(server: &Server) -> Vec<String> {
+    let mut arguments = words("--bind 127.0.0.1 --appendonly yes --appendfsync always");
+    arguments.extend(["--port".to_owned(), server.client_port.to_string()]);
+    // An empty argument turns snapshots off.
+    arguments.extend(["--save".to_owned(), String::new()]);
+    arguments.extend(["--dir".to_owned(), server.data_directory.clone()]);
+    arguments
+}
+
+fn words(line: &str) -> Vec<String> {
+    line.split(' ').map(str::to_owned).collect()
 }
 
 impl Cluster {
@@ -140,15 +141,18 @@ impl Cluster {
         version: String,
         folder: &Path,
     ) -> Result<Self, Problem> {
-        let ports = free_ports(if engine == Engine::Redis { 1 } else { 3 })?;
+        let servers = plan_servers(if engine == Engine::Redis { 1 } else { 3 }, folder)?;
+
         let mut processes = Vec::new();
-        for (place, arguments) in engine.arguments(folder, &ports).into_iter().enumerate() {
-            // Redis does not create its folder. The others accept an empty one.
-            fs::create_dir_all(folder.join(format!("data-{}", place + 1)))?;
-            let log = folder.join(format!("log-{}", place + 1));
-            processes.push(Process::start(Command::new(program).args(arguments), log)?);
+        for server in &servers {
+            // Redis does not create its directory. The others accept an empty one.
+            fs::create_dir_all(&server.data_directory)?;
+            let log = folder.join(format!("log-{}", server.id));
+            processes
+                .push(Process::start(Command::new(program).args(engine.arguments(server, &servers)), log)?);
         }
-        let addresses = ports.iter().map(|(client, _)| local(*client)).collect();
+
+        let addresses = servers.iter().map(|server| loopback(server.client_port)).collect();
         let mut cluster = Self { engine, version, addresses, processes };
         cluster.leader().await?;
         Ok(cluster)
@@ -156,19 +160,19 @@ impl Cluster {
 
     /// The leader's address. Waits until there is a leader.
     pub(crate) async fn leader(&mut self) -> Result<SocketAddr, Problem> {
-        let begun = Instant::now();
+        let start = Instant::now();
         loop {
             for address in &self.addresses {
                 // An error means that the server is not ready yet.
-                if matches!(leads(self.engine, *address).await, Ok(true)) {
+                if matches!(is_leader(self.engine, *address).await, Ok(true)) {
                     return Ok(*address);
                 }
             }
             for process in &mut self.processes {
                 process.check()?;
             }
-            if begun.elapsed() > PATIENCE {
-                return Err(format!("no leader after {PATIENCE:?}").into());
+            if start.elapsed() > ELECTION_LIMIT {
+                return Err(format!("no leader after {ELECTION_LIMIT:?}").into());
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
@@ -192,18 +196,23 @@ impl Cluster {
     }
 }
 
-async fn leads(engine: Engine, address: SocketAddr) -> Result<bool, Problem> {
-    Client::connect(engine, address).await?.leads().await
+async fn is_leader(engine: Engine, address: SocketAddr) -> Result<bool, Problem> {
+    Client::connect(engine, address).await?.is_leader().await
 }
 
-/// Pairs of ports that no other program uses.
-fn free_ports(servers: usize) -> io::Result<Vec<(u16, u16)>> {
-    let ports = quorate_bench_store::free_ports(2 * servers)?;
-    let (clients, peers) = ports.split_at(servers);
-    Ok(clients.iter().copied().zip(peers.iter().copied()).collect())
+/// Gives each of `count` servers two free ports, and a directory in `parent`.
+fn plan_servers(count: usize, parent: &Path) -> io::Result<Vec<Server>> {
+    let ports = quorate_bench_store::free_ports(2 * count)?;
+    let server = |index: usize| Server {
+        id: index + 1,
+        client_port: ports[index],
+        peer_port: ports[count + index],
+        data_directory: parent.join(format!("data-{}", index + 1)).display().to_string(),
+    };
+    Ok((0..count).map(server).collect())
 }
 
-const fn local(port: u16) -> SocketAddr {
+const fn loopback(port: u16) -> SocketAddr {
     SocketAddr::new(core::net::IpAddr::V4(Ipv4Addr::LOCALHOST), port)
 }
 

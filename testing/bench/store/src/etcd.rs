@@ -1,4 +1,4 @@
-//! A client for etcd: gRPC with the few messages that are needed, under the numbers of etcd's `rpc.proto`.
+//! A client for etcd: gRPC with the few messages that are needed, with the field numbers of etcd's `rpc.proto`.
 
 use std::net::SocketAddr;
 
@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 
 use crate::{
     Problem,
-    load::{VALUE, Work, key_name},
+    load::{VALUE, Workload, key_name},
 };
 
 #[derive(Debug)]
@@ -20,7 +20,7 @@ pub(crate) struct Client {
 }
 
 #[derive(Message)]
-struct Put {
+struct PutRequest {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
@@ -28,36 +28,36 @@ struct Put {
 }
 
 #[derive(Message)]
-struct Range {
+struct RangeRequest {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
 }
 
 #[derive(Message)]
-struct Found {
+struct RangeResponse {
     #[prost(message, repeated, tag = "2")]
-    pairs: Vec<Pair>,
+    pairs: Vec<KeyValue>,
 }
 
 #[derive(Message)]
-struct Pair {
+struct KeyValue {
     #[prost(bytes = "vec", tag = "5")]
     value: Vec<u8>,
 }
 
 #[derive(Message)]
-struct Nothing {}
+struct Empty {}
 
 #[derive(Message)]
-struct Status {
+struct StatusResponse {
     #[prost(message, optional, tag = "1")]
-    header: Option<Header>,
+    header: Option<ResponseHeader>,
     #[prost(uint64, tag = "4")]
     leader: u64,
 }
 
 #[derive(Message)]
-struct Header {
+struct ResponseHeader {
     #[prost(uint64, tag = "2")]
     member: u64,
 }
@@ -67,59 +67,64 @@ impl Client {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
         let (requests, connection) = h2::client::handshake(stream).await?;
-        // It ends with the client. An error reaches the calls.
+        // This task stops when the client is dropped. If it fails, the calls return the error.
         tokio::spawn(async { drop(connection.await) });
         Ok(Self { requests, address })
     }
 
-    pub(crate) async fn leads(&mut self) -> Result<bool, Problem> {
-        let status: Status = self.ask("Maintenance/Status", &Nothing {}).await?;
+    pub(crate) async fn is_leader(&mut self) -> Result<bool, Problem> {
+        let status: StatusResponse = self.unary("Maintenance/Status", &Empty {}).await?;
         Ok(status.header.is_some_and(|header| header.member == status.leader))
     }
 
-    pub(crate) async fn call(&mut self, work: Work, key: usize) -> Result<(), Problem> {
+    pub(crate) async fn call(&mut self, work: Workload, key: usize) -> Result<(), Problem> {
         let key = key_name(key).into_bytes();
         if work.is_put(0) {
-            let _: Nothing = self.ask("KV/Put", &Put { key, value: VALUE.to_vec() }).await?;
+            let _: Empty = self.unary("KV/Put", &PutRequest { key, value: VALUE.to_vec() }).await?;
             return Ok(());
         }
-        let found: Found = self.ask("KV/Range", &Range { key }).await?;
-        if found.pairs.first().is_none_or(|pair| pair.value != VALUE) {
-            return Err(format!("wrong reply: {found:?}").into());
+
+        let response: RangeResponse = self.unary("KV/Range", &RangeRequest { key }).await?;
+        if response.pairs.first().is_none_or(|pair| pair.value != VALUE) {
+            return Err(format!("wrong reply: {response:?}").into());
         }
         Ok(())
     }
 
-    async fn ask<A: Message + Default>(
+    /// Makes a unary gRPC call.
+    async fn unary<Response: Message + Default>(
         &mut self,
         method: &str,
-        question: &impl Message,
-    ) -> Result<A, Problem> {
+        message: &impl Message,
+    ) -> Result<Response, Problem> {
         let request = Request::builder()
             .method(Method::POST)
             .uri(format!("http://{}/etcdserverpb.{method}", self.address))
             .header("content-type", "application/grpc")
             .header("te", "trailers")
             .body(())?;
+
         let mut requests = self.requests.clone().ready().await?;
         let (response, mut stream) = requests.send_request(request, false)?;
-        stream.send_data(frame(question)?, true)?;
+        stream.send_data(frame(message)?, true)?;
+
         let mut body = response.await?.into_body();
-        let mut answer = BytesMut::new();
+        let mut reply = BytesMut::new();
         while let Some(chunk) = body.data().await.transpose()? {
             body.flow_control().release_capacity(chunk.len())?;
-            answer.extend_from_slice(&chunk);
+            reply.extend_from_slice(&chunk);
         }
+
         let trailers = body.trailers().await?.unwrap_or_default();
-        if trailers.get("grpc-status").is_some_and(|status| status != "0") || answer.len() < HEADER_BYTES {
+        if trailers.get("grpc-status").is_some_and(|status| status != "0") || reply.len() < HEADER_BYTES {
             return Err(format!("{method} failed: {trailers:?}").into());
         }
-        answer.advance(HEADER_BYTES);
-        Ok(A::decode(answer)?)
+        reply.advance(HEADER_BYTES);
+        Ok(Response::decode(reply)?)
     }
 }
 
-/// gRPC puts before each message whether it is compressed, and its length.
+/// gRPC prefixes each message with a byte that says whether it is compressed, and four for its length.
 const HEADER_BYTES: usize = 5;
 
 fn frame(message: &impl Message) -> Result<Bytes, Problem> {

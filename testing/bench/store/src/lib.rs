@@ -34,9 +34,11 @@ pub fn file_system(parent: &Path) -> Result<String, Problem> {
     let mut findmnt = Command::new("findmnt");
     findmnt.args(["--noheadings", "--raw", "--output", "FSTYPE,SOURCE", "--target"]).arg(directory.path());
     let output = findmnt.output().map_err(|error| format!("cannot run findmnt: {error}"))?;
+
     let output = String::from_utf8(output.stdout)?;
     let (kind, device) =
-        output.lines().last().and_then(|it| it.split_once(' ')).ok_or("findmnt found nothing")?;
+        output.lines().last().and_then(|line| line.split_once(' ')).ok_or("findmnt found nothing")?;
+
     let name = fs::canonicalize(device).unwrap_or_default();
     let task = Path::new("/sys/fs/ext4").join(name.file_name().unwrap_or_default()).join("journal_task");
     let journal = match fs::read_to_string(task) {
@@ -63,8 +65,9 @@ pub fn free_ports(count: usize) -> io::Result<Vec<u16>> {
 /// # Errors
 /// Always.
 pub async fn until_stopped() -> io::Result<()> {
-    let [mut interrupt, mut terminate, mut hangup] =
-        [signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?, signal(SignalKind::hangup())?];
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut hangup = signal(SignalKind::hangup())?;
     tokio::select! {
         _ = interrupt.recv() => {}
         _ = terminate.recv() => {}

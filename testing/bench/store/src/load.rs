@@ -8,10 +8,10 @@ use tokio::task::JoinSet;
 
 use crate::{Problem, client::Client, engine::Cluster, process::CpuTime};
 
-/// What a client does again and again.
+/// The request that a client repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Work {
+pub(crate) enum Workload {
     Put,
     Get,
     /// A pipeline of puts.
@@ -20,9 +20,10 @@ pub(crate) enum Work {
     PutsAndGets,
 }
 
-pub(crate) const WORKS: [Work; 4] = [Work::Put, Work::Get, Work::Puts, Work::PutsAndGets];
+pub(crate) const WORKLOADS: [Workload; 4] =
+    [Workload::Put, Workload::Get, Workload::Puts, Workload::PutsAndGets];
 
-/// The commands of a pipeline.
+/// The number of commands in a pipeline.
 const PIPELINE: usize = 100;
 /// How many keys there are.
 const KEYS: usize = 10_000;
@@ -30,7 +31,7 @@ pub(crate) const VALUE: &[u8] = &[b'v'; 100];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Load {
-    pub(crate) work: Work,
+    pub(crate) work: Workload,
     pub(crate) clients: u16,
     #[serde(skip)]
     pub(crate) length: Duration,
@@ -45,13 +46,13 @@ pub(crate) struct Outcome {
     pub(crate) median_us: f64,
     /// The latency in microseconds that 99 % of the calls do not exceed.
     pub(crate) p99_us: f64,
-    /// The CPU time of all servers for each command in microseconds, in the programs.
+    /// The CPU time of all servers per command in microseconds, in user mode.
     pub(crate) user_us: f64,
-    /// The same in the kernel.
+    /// The CPU time of all servers per command in microseconds, in the kernel.
     pub(crate) kernel_us: f64,
 }
 
-impl Work {
+impl Workload {
     pub(crate) const fn commands(self) -> usize {
         match self {
             Self::Put | Self::Get => 1,
@@ -59,12 +60,12 @@ impl Work {
         }
     }
 
-    /// Whether the command at this place is a put.
-    pub(crate) const fn is_put(self, place: usize) -> bool {
+    /// Whether the command at this position in the pipeline is a put.
+    pub(crate) const fn is_put(self, position: usize) -> bool {
         match self {
             Self::Put | Self::Puts => true,
             Self::Get => false,
-            Self::PutsAndGets => place % 2 == 0,
+            Self::PutsAndGets => position % 2 == 0,
         }
     }
 }
@@ -82,13 +83,13 @@ pub(crate) async fn fill(cluster: &mut Cluster) -> Result<(), Problem> {
         let mut client = Client::connect(cluster.engine, leader).await?;
         running.spawn(async move {
             for key in (first..KEYS).step_by(CLIENTS) {
-                client.call(Work::Put, key).await?;
+                client.call(Workload::Put, key).await?;
             }
             Ok::<_, Problem>(())
         });
     }
-    while let Some(ended) = running.join_next().await {
-        ended??;
+    while let Some(result) = running.join_next().await {
+        result??;
     }
     Ok(())
 }
@@ -100,49 +101,55 @@ pub(crate) async fn run(cluster: &Cluster, servers: &[SocketAddr], load: Load) -
         clients.push(Client::connect(cluster.engine, *server).await?);
     }
 
-    let (begun, cpu) = (Instant::now(), cluster.cpu_time()?);
+    let start = Instant::now();
+    let cpu = cluster.cpu_time()?;
     let mut running = JoinSet::new();
-    for (place, client) in clients.into_iter().enumerate() {
-        let first = place * (KEYS / usize::from(load.clients));
-        running.spawn(repeat(client, load.work, first, begun + load.length));
+    for (position, client) in clients.into_iter().enumerate() {
+        let first = position * (KEYS / usize::from(load.clients));
+        running.spawn(repeat(client, load.work, first, start + load.length));
     }
+
     let mut latencies = Vec::new();
-    while let Some(ended) = running.join_next().await {
-        latencies.extend(ended??);
+    while let Some(result) = running.join_next().await {
+        latencies.extend(result??);
     }
-    Ok(Outcome::new(latencies, load.work, begun.elapsed(), cluster.cpu_time()? - cpu))
+    Ok(Outcome::new(latencies, load.work, start.elapsed(), cluster.cpu_time()? - cpu))
 }
 
 /// Does the work until the end, with other keys each time, and returns the latencies.
 async fn repeat(
     mut client: Client,
-    work: Work,
+    work: Workload,
     first: usize,
     end: Instant,
 ) -> Result<Vec<Duration>, Problem> {
-    let (mut latencies, mut key, mut now) = (Vec::new(), first, Instant::now());
+    let mut latencies = Vec::new();
+    let mut key = first;
+    let mut now = Instant::now();
     while now < end {
         client.call(work, key).await?;
         let answered = Instant::now();
         latencies.push(answered - now);
-        (key, now) = (key + work.commands(), answered);
+        key += work.commands();
+        now = answered;
     }
     Ok(latencies)
 }
 
 impl Outcome {
     #[expect(clippy::cast_precision_loss, reason = "figures for a table")]
-    pub(crate) fn new(mut latencies: Vec<Duration>, work: Work, length: Duration, cpu: CpuTime) -> Self {
+    pub(crate) fn new(mut latencies: Vec<Duration>, work: Workload, length: Duration, cpu: CpuTime) -> Self {
         latencies.sort_unstable();
-        let at_least = |percent: usize| {
-            let place = latencies.len() * percent / 100;
-            latencies.get(place).copied().unwrap_or_default().as_secs_f64() * 1e6
+        let percentile = |percent: usize| {
+            let position = latencies.len() * percent / 100;
+            latencies.get(position).copied().unwrap_or_default().as_secs_f64() * 1e6
         };
+
         let commands = (latencies.len() * work.commands()) as f64;
         Self {
             per_second: commands / length.as_secs_f64(),
-            median_us: at_least(50),
-            p99_us: at_least(99),
+            median_us: percentile(50),
+            p99_us: percentile(99),
             user_us: cpu.user.as_secs_f64() * 1e6 / commands,
             kernel_us: cpu.kernel.as_secs_f64() * 1e6 / commands,
         }

@@ -4,6 +4,7 @@
     clippy::disallowed_methods,
     reason = "it measures time, with real processes"
 )]
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "it prints figures, progress and errors")]
 
 mod client;
 mod engine;
@@ -13,14 +14,19 @@ mod process;
 mod report;
 mod resp;
 
-use std::{fs, path::PathBuf, process::ExitCode, time::Duration};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::Duration,
+};
 
 use clap::Parser;
 use quorate_bench_store::{Problem, file_system, new_folder, until_stopped};
 
 use crate::{
     engine::{Cluster, Engine},
-    load::{Load, WORKS, Work},
+    load::{Load, WORKLOADS, Workload},
     report::Report,
 };
 
@@ -67,7 +73,7 @@ async fn main() -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(problem) => {
-            tell(format_args!("error: {problem}"));
+            eprintln!("error: {problem}");
             ExitCode::FAILURE
         }
     }
@@ -75,29 +81,21 @@ async fn main() -> ExitCode {
 
 async fn measure(options: Options) -> Result<(), Problem> {
     let folder = new_folder(&options.folder)?;
-    let mut clusters = Vec::new();
-    let programs = options.engines.into_iter().map(|engine| (engine, engine.program()));
-    for (engine, program) in programs.chain(options.before.map(|program| (Engine::Before, program))) {
-        match engine.version(&program) {
-            Ok(version) => {
-                tell(format_args!("starting {engine} ({version})"));
-                let data = folder.path().join(engine.to_string());
-                let mut cluster = Cluster::start(engine, &program, version, &data).await?;
-                load::fill(&mut cluster).await.map_err(|problem| format!("{engine}: {problem}"))?;
-                clusters.push(cluster);
-            }
-            Err(missing) => tell(format_args!("{engine} is left out: {missing}")),
-        }
-    }
+    let mut clusters = start_clusters(&options, folder.path()).await?;
     if clusters.is_empty() {
         return Err("there is nothing to measure".into());
     }
+
     let mut report = Report::new(&clusters, file_system(folder.path())?);
     for turn in 0..options.turns {
-        tell(format_args!("turn {} of {}", turn + 1, options.turns));
+        eprintln!("turn {} of {}", turn + 1, options.turns);
         for load in loads(&options.clients, Duration::from_secs(options.seconds.into())) {
-            for cluster in clusters.iter_mut().filter(|cluster| cluster.engine.can(load.work)) {
+            for cluster in &mut clusters {
                 let engine = cluster.engine;
+                if !engine.supports(load.work) {
+                    continue;
+                }
+
                 let servers = cluster.servers(options.spread).await?;
                 let result = load::run(cluster, &servers, load)
                     .await
@@ -106,7 +104,8 @@ async fn measure(options: Options) -> Result<(), Problem> {
             }
         }
     }
-    print(&report.table()?);
+
+    print!("{}", report.table()?);
     if let Some(path) = options.json {
         let written = fs::write(&path, report.json()?);
         written.map_err(|error| format!("{} cannot be written: {error}", path.display()))?;
@@ -114,20 +113,36 @@ async fn measure(options: Options) -> Result<(), Problem> {
     Ok(())
 }
 
+/// Starts each engine that is installed, and creates all keys in it.
+async fn start_clusters(options: &Options, directory: &Path) -> Result<Vec<Cluster>, Problem> {
+    let mut programs: Vec<_> = options.engines.iter().map(|engine| (*engine, engine.program())).collect();
+    if let Some(program) = &options.before {
+        programs.push((Engine::Before, program.clone()));
+    }
+
+    let mut clusters = Vec::new();
+    for (engine, program) in programs {
+        let version = match engine.version(&program) {
+            Ok(version) => version,
+            Err(missing) => {
+                eprintln!("{engine} is left out: {missing}");
+                continue;
+            }
+        };
+
+        eprintln!("starting {engine} ({version})");
+        let data = directory.join(engine.to_string());
+        let mut cluster = Cluster::start(engine, &program, version, &data).await?;
+        load::fill(&mut cluster).await.map_err(|problem| format!("{engine}: {problem}"))?;
+        clusters.push(cluster);
+    }
+    Ok(clusters)
+}
+
 /// Single commands at each number of clients, and pipelines of one client.
 fn loads(clients: &[u16], length: Duration) -> impl Iterator<Item = Load> {
-    WORKS.into_iter().flat_map(move |work| {
-        let clients = if matches!(work, Work::Put | Work::Get) { clients } else { &[1] };
+    WORKLOADS.into_iter().flat_map(move |work| {
+        let clients = if matches!(work, Workload::Put | Workload::Get) { clients } else { &[1] };
         clients.iter().map(move |clients| Load { work, clients: *clients, length })
     })
-}
-
-#[expect(clippy::print_stdout, reason = "the result of the command")]
-fn print(text: &str) {
-    print!("{text}");
-}
-
-#[expect(clippy::print_stderr, reason = "it tells how far it is")]
-fn tell(line: core::fmt::Arguments<'_>) {
-    eprintln!("{line}");
 }

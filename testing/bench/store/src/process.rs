@@ -1,3 +1,5 @@
+//! The process of a server, and its CPU time.
+
 use core::{iter::Sum, ops::Sub, time::Duration};
 use std::{
     fs::{self, File},
@@ -12,7 +14,7 @@ use crate::Problem;
 #[derive(Debug)]
 pub(crate) struct Process {
     child: Child,
-    /// What it has printed.
+    /// The file with its output.
     log: PathBuf,
 }
 
@@ -30,29 +32,34 @@ impl Process {
         Ok(Self { child, log })
     }
 
-    /// An error with the end of the log if the server has ended.
+    /// Returns an error with the last lines of the log if the server has exited.
     pub(crate) fn check(&mut self) -> Result<(), Problem> {
         let Some(status) = self.child.try_wait()? else { return Ok(()) };
+
         let log = fs::read_to_string(&self.log)?;
-        let last: Vec<&str> = log.lines().rev().take(5).collect();
-        let last: Vec<&str> = last.into_iter().rev().collect();
-        Err(format!("a server has ended ({status}):\n{}", last.join("\n")).into())
+        let lines: Vec<&str> = log.lines().collect();
+        let last_lines = lines[lines.len().saturating_sub(5)..].join("\n");
+        Err(format!("a server has ended ({status}):\n{last_lines}").into())
     }
 
     pub(crate) fn cpu_time(&self) -> io::Result<CpuTime> {
         let text = fs::read_to_string(format!("/proc/{}/stat", self.child.id()))?;
         // The second field is the program's name in parentheses, which can contain spaces.
         let fields = text.rsplit(')').next().unwrap_or_default();
+        // `utime` and `stime` are the 12th and 13th field after the name.
         let mut ticks = fields.split_whitespace().skip(11).map_while(|field| field.parse::<u32>().ok());
-        let second = f64::from(u32::try_from(rustix::param::clock_ticks_per_second()).unwrap_or(100));
-        let mut next = || Duration::from_secs_f64(f64::from(ticks.next().unwrap_or_default()) / second);
+
+        let ticks_per_second =
+            f64::from(u32::try_from(rustix::param::clock_ticks_per_second()).unwrap_or(100));
+        let mut next =
+            || Duration::from_secs_f64(f64::from(ticks.next().unwrap_or_default()) / ticks_per_second);
         Ok(CpuTime { user: next(), kernel: next() })
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // Both fail if it has ended.
+        // These calls fail only if the process has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::{
     Problem,
     engine::{Cluster, Engine},
-    load::{Load, Outcome, Work},
+    load::{Load, Outcome, Workload},
 };
 
 #[derive(Debug, Serialize)]
@@ -51,13 +51,15 @@ impl Report {
         );
         for Row { engine, load: Load { work, clients, .. }, median, .. } in &self.rows {
             let work = match work {
-                Work::Put => "put",
-                Work::Get => "get",
-                Work::Puts => "100 puts in a pipeline",
-                Work::PutsAndGets => "50 puts and 50 gets in turns in a pipeline",
+                Workload::Put => "put",
+                Workload::Get => "get",
+                Workload::Puts => "100 puts in a pipeline",
+                Workload::PutsAndGets => "50 puts and 50 gets in turns in a pipeline",
             };
             let Outcome { per_second, median_us, p99_us, user_us, kernel_us } = median;
-            let (median, p99, cpu) = (median_us / 1e3, p99_us / 1e3, user_us + kernel_us);
+            let median = median_us / 1e3;
+            let p99 = p99_us / 1e3;
+            let cpu = user_us + kernel_us;
             let kernel = 100.0 * kernel_us / cpu.max(f64::MIN_POSITIVE);
             writeln!(
                 table,
@@ -75,17 +77,17 @@ impl Report {
 impl Outcome {
     /// The median of each figure on its own.
     fn median(turns: &[Self]) -> Self {
-        let of = |figure: fn(&Self) -> f64| {
+        let median_of = |figure: fn(&Self) -> f64| {
             let mut figures: Vec<f64> = turns.iter().map(figure).collect();
             figures.sort_by(f64::total_cmp);
             figures.get(figures.len() / 2).copied().unwrap_or_default()
         };
         Self {
-            per_second: of(|turn| turn.per_second),
-            median_us: of(|turn| turn.median_us),
-            p99_us: of(|turn| turn.p99_us),
-            user_us: of(|turn| turn.user_us),
-            kernel_us: of(|turn| turn.kernel_us),
+            per_second: median_of(|turn| turn.per_second),
+            median_us: median_of(|turn| turn.median_us),
+            p99_us: median_of(|turn| turn.p99_us),
+            user_us: median_of(|turn| turn.user_us),
+            kernel_us: median_of(|turn| turn.kernel_us),
         }
     }
 }
@@ -97,14 +99,14 @@ mod tests {
     use super::Report;
     use crate::{
         engine::Engine,
-        load::{Load, Outcome, Work},
+        load::{Load, Outcome, Workload},
         process::CpuTime,
     };
 
     #[test]
     fn the_table_has_the_median_of_all_turns() {
         let mut report = Report::new(&[], String::new());
-        let load = Load { work: Work::Puts, clients: 1, length: Duration::from_secs(1) };
+        let load = Load { work: Workload::Puts, clients: 1, length: Duration::from_secs(1) };
         let cpu = CpuTime { user: Duration::from_millis(30), kernel: Duration::from_millis(10) };
         for millis in [5, 1, 3] {
             let latencies = (1..=100).map(|nth| nth * Duration::from_micros(10 * millis)).collect();

@@ -9,7 +9,7 @@ use tokio::{
 
 use crate::{
     Problem,
-    load::{VALUE, Work, key_name},
+    load::{VALUE, Workload, key_name},
 };
 
 #[derive(Debug)]
@@ -26,27 +26,27 @@ impl Client {
         Ok(Self { stream: BufReader::new(stream), request: Vec::new(), reply: Vec::new() })
     }
 
-    /// Redis leads if it answers. quorate says which node it follows.
-    pub(crate) async fn leads(&mut self) -> Result<bool, Problem> {
+    /// quorate reports its own id and that of its leader. Redis reports neither, so it counts as a leader.
+    pub(crate) async fn is_leader(&mut self) -> Result<bool, Problem> {
         self.request.clear();
         self.request.extend_from_slice(b"INFO\r\n");
         self.stream.write_all(&self.request).await?;
         self.read_reply().await?;
+
         let info = String::from_utf8_lossy(&self.reply).into_owned();
         let field = |name: &str| info.lines().find_map(|line| line.strip_prefix(name));
-        let (leader, own) = (field("raft_leader:"), field("raft_id:"));
-        Ok(leader == own)
+        Ok(field("raft_leader:") == field("raft_id:"))
     }
 
-    pub(crate) async fn call(&mut self, work: Work, key: usize) -> Result<(), Problem> {
+    pub(crate) async fn call(&mut self, work: Workload, key: usize) -> Result<(), Problem> {
         self.request.clear();
-        for nth in 0..work.commands() {
-            self.add_command(work.is_put(nth), key + nth)?;
+        for position in 0..work.commands() {
+            self.add_command(work.is_put(position), key + position)?;
         }
         self.stream.write_all(&self.request).await?;
-        for nth in 0..work.commands() {
+        for position in 0..work.commands() {
             self.read_reply().await?;
-            let expected = if work.is_put(nth) { b"OK" } else { VALUE };
+            let expected = if work.is_put(position) { b"OK" } else { VALUE };
             if self.reply != expected {
                 return Err(format!("wrong reply: {}", String::from_utf8_lossy(&self.reply)).into());
             }
@@ -54,11 +54,11 @@ impl Client {
         Ok(())
     }
 
-    fn add_command(&mut self, puts: bool, key: usize) -> Result<(), Problem> {
+    fn add_command(&mut self, is_put: bool, key: usize) -> Result<(), Problem> {
         let key = key_name(key);
-        let (words, name) = if puts { (3, "SET") } else { (2, "GET") };
+        let (words, name) = if is_put { (3, "SET") } else { (2, "GET") };
         write!(self.request, "*{words}\r\n$3\r\n{name}\r\n${}\r\n{key}\r\n", key.len())?;
-        if puts {
+        if is_put {
             write!(self.request, "${}\r\n", VALUE.len())?;
             self.request.extend_from_slice(VALUE);
             self.request.extend_from_slice(b"\r\n");
@@ -66,15 +66,18 @@ impl Client {
         Ok(())
     }
 
-    /// Reads a line or a string into `reply`, without what surrounds it.
+    /// Reads a simple or bulk string into `reply`, without its type marker and line ending.
     async fn read_reply(&mut self) -> Result<(), Problem> {
         self.reply.clear();
         if self.stream.read_until(b'\n', &mut self.reply).await? == 0 {
             return Err("the server has closed the connection".into());
         }
+
         let line = core::str::from_utf8(&self.reply)?.trim_end();
-        if let Some(length) = line.strip_prefix('$').filter(|length| *length != "-1") {
-            self.reply.resize(length.parse::<usize>()? + 2, 0);
+        if line.starts_with('$') && line != "$-1" {
+            // A bulk string is followed by CRLF.
+            let length: usize = line[1..].parse()?;
+            self.reply.resize(length + 2, 0);
             self.stream.read_exact(&mut self.reply).await?;
             self.reply.truncate(self.reply.len() - 2);
         } else {

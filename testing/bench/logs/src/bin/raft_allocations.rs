@@ -19,11 +19,15 @@ fn main() -> Result<(), Box<dyn Error>> {
         return Err("usage: raft_allocations ENGINE BATCH".into());
     };
     let batch = batch.parse()?;
+
     let mut cluster = engine.parse::<Engine>()?.cluster(batch, 256);
     Workload { batch, proposals: WARM_UP }.run(&mut *cluster);
-    let (region, messages) = (Region::new(ALLOCATOR), cluster.messages());
+
+    let region = Region::new(ALLOCATOR);
+    let messages = cluster.messages();
     let proposals = Workload { batch, proposals: PROPOSALS }.run(&mut *cluster) as f64;
     let change = region.change();
+
     println!(
         "{:.3} {:.0} {:.3}",
         (change.allocations + change.reallocations) as f64 / proposals,

@@ -18,7 +18,8 @@ fn main() -> std::io::Result<std::process::ExitCode> {
     };
 
     // `cargo bench` adds this flag. `cargo test --benches` does not, and criterion then runs each benchmark once.
-    let (flag, arguments): (Vec<_>, Vec<_>) = env::args_os().skip(1).partition(|it| it == "--bench");
+    let (flag, arguments): (Vec<_>, Vec<_>) =
+        env::args_os().skip(1).partition(|argument| argument == "--bench");
     let status = Command::new(env!("CARGO"))
         .arg(if flag.is_empty() { "test" } else { "bench" })
         .args(["--package", env!("CARGO_PKG_NAME"), "--bench", "primitives", "--features", "measure", "--"])

@@ -80,13 +80,13 @@ fn drive<M: Durable>(
     mut succeeded: impl FnMut(&mut Lab<M>, NodeId, M::Event) -> bool,
 ) {
     for first in (0..OPERATIONS).step_by(clients) {
-        for nth in first..first + clients {
-            lab.submit(node, command(nth));
+        for number in first..first + clients {
+            lab.submit(node, command(number));
         }
         let mut waiting = clients;
         while waiting > 0 {
-            let (at, event) = lab.next_event(SECOND).expect("every command succeeds");
-            waiting -= usize::from(succeeded(lab, at, event));
+            let (source, event) = lab.next_event(SECOND).expect("every command succeeds");
+            waiting -= usize::from(succeeded(lab, source, event));
         }
     }
 }

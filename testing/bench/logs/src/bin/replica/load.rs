@@ -19,7 +19,7 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_secs(1);
 pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The default of openraft.
 pub(crate) const WRITES_PER_SNAPSHOT: u64 = 5_000;
-/// A compaction keeps so many entries, so that no follower skips commands by installing a snapshot.
+/// A compaction keeps this many entries, so that no follower skips commands by installing a snapshot.
 pub(crate) const TRAILING_ENTRIES: u64 = 16_384;
 
 /// How many commands each node has applied. A process runs only one cluster.
@@ -67,7 +67,9 @@ impl Load {
         if !self.operations.is_multiple_of(self.clients) {
             return Err("the number of operations must be a multiple of the number of clients".into());
         }
+
         leader.write(Bytes::new()).await?;
+
         let begun = cpu_time()?;
         let clients: Vec<_> = (0..self.clients).map(|_| tokio::spawn(self.client(leader))).collect();
         let mut sum = 0;
@@ -84,16 +86,19 @@ impl Load {
         if sum != expected {
             return Err(format!("the sum of the replies is {sum} instead of {expected}").into());
         }
+
         // One more write carries the last commit index to the followers.
         leader.write(Bytes::new()).await?;
         timeout(ELECTION_TIMEOUT, all_have_applied(count)).await.map_err(|_| "a follower is behind")??;
+
         let snapshots = SNAPSHOTS.load(Relaxed).try_into()?;
         Ok(Outcome { cpu_time: cpu_time()?.saturating_sub(begun), snapshots })
     }
 
     /// Returns the sum of its replies.
     async fn client(self, leader: impl Leader) -> Result<u64, Problem> {
-        let (mut sum, mut last) = (0, 1);
+        let mut sum = 0;
+        let mut last = 1;
         for _ in 0..self.operations / self.clients {
             let (count, minimum) = match self.operation {
                 Operation::Write => (leader.write(vec![b'v'; self.bytes as usize].into()).await?, last + 1),
@@ -102,7 +107,8 @@ impl Load {
             if count < minimum {
                 return Err(format!("a client received the count {count} after {last}").into());
             }
-            (sum, last) = (sum + count, count);
+            sum += count;
+            last = count;
         }
         Ok(sum)
     }

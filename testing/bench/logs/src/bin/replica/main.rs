@@ -58,9 +58,12 @@ fn main() -> ExitCode {
         None => table::print(options.rounds, options.instructions),
         Some(Mode::Once { engine, load }) => run_once(engine, load).map(|outcome| println!("{outcome}")),
     };
-    result
-        .inspect_err(|problem| eprintln!("error: {problem}"))
-        .map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+
+    if let Err(problem) = result {
+        eprintln!("error: {problem}");
+        return ExitCode::FAILURE;
+    }
+    ExitCode::SUCCESS
 }
 
 fn run_once(engine: Engine, load: Load) -> Result<Outcome, Problem> {

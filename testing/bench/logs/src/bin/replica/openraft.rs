@@ -51,11 +51,15 @@ pub(crate) async fn start(is_pipelined: bool) -> Result<impl Leader, Problem> {
         purge_batch_size: 1_024,
         ..Config::default()
     };
-    let (config, mut nodes) = (Arc::new(config.validate()?), Vec::new());
+    let config = Arc::new(config.validate()?);
+
+    let mut nodes = Vec::new();
     for (id, count) in (0..).zip(&APPLIED) {
-        let (network, state) = (Network { is_pipelined }, Counter::new(count));
+        let network = Network { is_pipelined };
+        let state = Counter::new(count);
         nodes.push(Raft::new(id, config.clone(), network, Log::default(), state).await?);
     }
+
     let leader = &NODES.get_or_init(|| nodes)[0];
     leader.initialize(BTreeSet::from([0, 1, 2])).await?;
     leader.wait(Some(ELECTION_TIMEOUT)).applied_index_at_least(Some(1), "the first election").await?;

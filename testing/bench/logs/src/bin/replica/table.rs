@@ -22,11 +22,13 @@ pub(crate) fn print(rounds: u16, counts_instructions: bool) -> Result<(), Proble
         let version = Command::new("valgrind").arg("--version").output();
         version.map_err(|error| format!("--instructions needs valgrind: {error}"))?;
     }
+
     let mut columns = vec!["bytes", "clients", "CPU time, µs: `Replica`", "openraft"];
     if counts_instructions {
         columns.extend(["instructions: `Replica`", "openraft"]);
     }
     println!("| operation | {} |\n|---|{}", columns.join(" | "), "---:|".repeat(columns.len()));
+
     for (operation, bytes) in
         [(Operation::Write, 0), (Operation::Write, 100), (Operation::Write, 1_024), (Operation::Read, 0)]
     {
@@ -56,6 +58,7 @@ fn cpu_micros(load: Load, rounds: u16) -> Result<Pair, Problem> {
             times.push(run(Command::new(env::current_exe()?), engine, load)?.cpu_time);
         }
     }
+
     Ok(Pair::new(times.map(|mut times| {
         times.sort();
         times[times.len() / 2].as_secs_f64() * 1e6 / f64::from(load.operations)
@@ -70,6 +73,7 @@ fn instructions(load: Load) -> Result<Pair, Problem> {
         // More than the trailing entries, so that the cost of removing entries is counted.
         Load { operation: Operation::Write, .. } => 40_960,
     };
+
     let profile = tempfile::NamedTempFile::new()?;
     let mut counts = Engine::ALL.map(|_| 0.0);
     for (engine, count) in Engine::ALL.into_iter().zip(&mut counts) {
@@ -84,6 +88,7 @@ fn callgrind(engine: Engine, load: Load, profile: &Path) -> Result<f64, Problem>
     valgrind.args(["--quiet", "--tool=callgrind"]).arg(format!("--callgrind-out-file={}", profile.display()));
     valgrind.arg(env::current_exe()?);
     run(valgrind, engine, load)?;
+
     let profile = fs::read_to_string(profile)?;
     let total = profile.lines().find_map(|line| line.strip_prefix("totals: "));
     Ok(total.ok_or("callgrind wrote no total")?.parse()?)
@@ -97,9 +102,11 @@ fn run(mut program: Command, engine: Engine, load: Load) -> Result<Outcome, Prob
         load.operations.to_string(),
         load.bytes.to_string(),
     ];
+
     let output = program.arg("once").args(&arguments).output()?;
     if !output.status.success() {
-        let (arguments, errors) = (arguments.join(" "), String::from_utf8_lossy(&output.stderr));
+        let arguments = arguments.join(" ");
+        let errors = String::from_utf8_lossy(&output.stderr);
         return Err(format!("`once {arguments}` failed ({}):\n{}", output.status, errors.trim_end()).into());
     }
     String::from_utf8(output.stdout)?.parse()

@@ -12,15 +12,19 @@ pub(super) fn measure(group: &mut Group<'_>) {
     group.bench("join, 32 members", MEMBERS, alone, join);
     group.bench("metadata update, 32 members", MEMBERS, joined, |lab| {
         lab.submit(FIRST, Command::Set { key: "url".into(), value: Some(PAYLOAD.into()) });
-        wait(lab, MEMBERS - 1, |it| matches!(it, Event::Set { value: Some(value), .. } if value == PAYLOAD));
+        wait(
+            lab,
+            MEMBERS - 1,
+            |event| matches!(event, Event::Set { value: Some(value), .. } if value == PAYLOAD),
+        );
     });
     group.bench("broadcast, 32 members", MEMBERS, joined, |lab| {
         lab.submit(FIRST, Command::Tell(PAYLOAD.into()));
-        wait(lab, MEMBERS - 1, |it| matches!(it, Event::Told { message, .. } if message == PAYLOAD));
+        wait(lab, MEMBERS - 1, |event| matches!(event, Event::Told { message, .. } if message == PAYLOAD));
     });
     group.bench("failure detection, 32 members", MEMBERS, joined, |lab| {
         lab.crash(FIRST);
-        wait(lab, MEMBERS - 1, |it| matches!(it, Event::Gone { id: FIRST, .. }));
+        wait(lab, MEMBERS - 1, |event| matches!(event, Event::Gone { id: FIRST, .. }));
     });
 }
 

@@ -9,13 +9,13 @@ use super::{Group, OPERATIONS, SECOND};
 pub(super) fn measure(group: &mut Group<'_>) {
     let threshold = Threshold::default();
     group.bench("heartbeat", OPERATIONS, trained, |(detector, now)| {
-        for nth in 0..OPERATIONS {
-            assert_eq!(detector.heartbeat(next(now, nth)), Beat::Next { missed: 0 });
+        for number in 0..OPERATIONS {
+            assert_eq!(detector.heartbeat(next(now, number)), Beat::Next { missed: 0 });
         }
     });
     group.bench("heartbeat and deadline", OPERATIONS, trained, |(detector, now)| {
-        for nth in 0..OPERATIONS {
-            detector.heartbeat(next(now, nth));
+        for number in 0..OPERATIONS {
+            detector.heartbeat(next(now, number));
             assert!(detector.deadline(&threshold) > Some(*now + SECOND));
         }
     });
@@ -27,15 +27,16 @@ pub(super) fn measure(group: &mut Group<'_>) {
 
 /// A detector with a full window, and the time of its last heartbeat.
 fn trained() -> (Detector<Normal>, Time) {
-    let (mut detector, mut now) = (Detector::for_interval(SECOND).expect("a valid interval"), Time::ZERO);
-    for nth in 0..OPERATIONS {
-        detector.heartbeat(next(&mut now, nth));
+    let mut detector = Detector::for_interval(SECOND).expect("a valid interval");
+    let mut now = Time::ZERO;
+    for number in 0..OPERATIONS {
+        detector.heartbeat(next(&mut now, number));
     }
     (detector, now)
 }
 
 /// Advances to the next heartbeat: a second, with jitter.
-fn next(now: &mut Time, nth: usize) -> Time {
-    *now += Duration::from_millis(968 + (nth as u64 * 37) % 64);
+fn next(now: &mut Time, number: usize) -> Time {
+    *now += Duration::from_millis(968 + (number as u64 * 37) % 64);
     black_box(*now)
 }

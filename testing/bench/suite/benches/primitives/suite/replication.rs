@@ -15,13 +15,13 @@ pub(super) fn measure(group: &mut Group<'_>) {
     }
     for (name, copies) in [("quorum read", Copies::Majority), ("local read", Copies::One)] {
         group.bench(name, OPERATIONS, filled, |lab| {
-            let get = |nth| Command::Get { key: key(nth), copies, seen: Seen::default() };
+            let get = |number| Command::Get { key: key(number), copies, seen: Seen::default() };
             drive(
                 lab,
                 NODES[1],
                 1,
                 get,
-                |_, _, it| matches!(it, Event::Got { values, .. } if values[..] == [PAYLOAD]),
+                |_, _, event| matches!(event, Event::Got { values, .. } if values[..] == [PAYLOAD]),
             );
         });
     }
@@ -40,8 +40,8 @@ fn filled() -> Lab<Store> {
 }
 
 fn write(lab: &mut Lab<Store>, clients: usize) {
-    let put = |nth| Command::Put {
-        key: key(nth),
+    let put = |number| Command::Put {
+        key: key(number),
         value: Some(PAYLOAD.into()),
         copies: Copies::Majority,
         seen: Seen::default(),
@@ -49,6 +49,6 @@ fn write(lab: &mut Lab<Store>, clients: usize) {
     drive(lab, NODES[0], clients, put, |_, _, event| matches!(event, Event::Stored { .. }));
 }
 
-fn key(nth: usize) -> Bytes {
-    Bytes::copy_from_slice(&nth.to_be_bytes())
+fn key(number: usize) -> Bytes {
+    Bytes::copy_from_slice(&number.to_be_bytes())
 }

@@ -33,12 +33,12 @@ fn executor() -> Lab<Executor> {
 fn sagas(lab: &mut Lab<Executor>, can_pay: bool) {
     let mut calls = 0;
     let start = |_| Command::Start { plan: "trip", input: PAYLOAD.into() };
-    drive(lab, NODES[0], 1, start, |lab, at, event| {
+    drive(lab, NODES[0], 1, start, |lab, source, event| {
         if let Event::Run(run) = &event {
             calls += 1;
             let report =
                 if can_pay || run.step != "pay" { Report::Done(Bytes::new()) } else { Report::Failed };
-            lab.submit(at, Command::Report { key: run.key, report });
+            lab.submit(source, Command::Report { key: run.key, report });
         }
         matches!(event, Event::Ended { outcome, .. } if outcome.is_ok() == can_pay)
     });
@@ -48,11 +48,11 @@ fn sagas(lab: &mut Lab<Executor>, can_pay: bool) {
 fn transactions(lab: &mut Lab<Commit>, clients: usize) {
     let [coordinator, participants @ ..] = NODES;
     let begin = |_| commit::Command::Begin { shares: participants.map(|id| (id, PAYLOAD.into())).into() };
-    drive(lab, coordinator, clients, begin, |lab, at, event| {
+    drive(lab, coordinator, clients, begin, |lab, source, event| {
         if let commit::Event::Prepare { txn, .. } = event {
-            lab.submit(at, commit::Command::Vote { txn, vote: Vote::Yes });
+            lab.submit(source, commit::Command::Vote { txn, vote: Vote::Yes });
         } else if let commit::Event::Finish { txn, .. } = event {
-            lab.submit(at, commit::Command::Done { txn });
+            lab.submit(source, commit::Command::Done { txn });
         }
         matches!(event, commit::Event::Decided { outcome: Outcome::Commit, .. })
     });

@@ -59,7 +59,9 @@ impl RaftStateMachine<Types> for Counter {
     async fn get_snapshot_builder(&mut self) -> Builder {
         SNAPSHOTS.fetch_add(1, Relaxed);
         let meta = SnapshotMeta { last_log_id: self.applied, last_membership: self.membership.clone() };
-        Builder(self.snapshot.insert(Snapshot { meta, snapshot: self.count.load(Relaxed) }).clone())
+        let snapshot = Snapshot { meta, snapshot: self.count.load(Relaxed) };
+        self.snapshot = Some(snapshot.clone());
+        Builder(snapshot)
     }
 
     async fn install_snapshot(&mut self, _: &SnapshotMetaOf<Types>, _: u64) -> io::Result<()> {
