@@ -33,7 +33,7 @@ pub(super) fn ring_builder<T>(
             let (time, ring) = timed(&mut build);
             work.time += time;
             work.sum += 1;
-            check::spread(name, nodes, &check::owners(|key| owner(&ring, key)));
+            check::balance(name, nodes, &check::owners(|key| owner(&ring, key)));
         }
         work
     })
@@ -174,7 +174,7 @@ impl MutableRing for ConsistentHash<Named> {
 fn ring_changer(name: &'static str, mut ring: impl MutableRing) -> Entrant {
     let members = numbers(NODES);
     let before = check::owners(|key| ring.owner_of(key));
-    check::spread(name, NODES, &before);
+    check::balance(name, NODES, &before);
 
     let removed = members.iter().find(|number| before[0] == Some(u64::from(**number))).expect("a known node");
     ring.leave(removed);
@@ -221,7 +221,7 @@ fn keep<T>(ring: T, measure: &mut dyn FnMut()) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Key, MutableRing, NODES, Owner, ring_builder, ring_changer};
+    use super::{Key, MutableRing, NODES, Owner, ring, ring_builder, ring_changer};
     use crate::hashring::keys::xxh3;
 
     /// Ignores all changes.
@@ -247,5 +247,11 @@ mod tests {
     #[should_panic(expected = "the keys are on 1 of 10 nodes")]
     fn an_entrant_that_builds_a_ring_of_one_node_is_rejected() {
         ring_builder("wrong", 10, || (), |(), _| Some(0)).take_turn(1);
+    }
+
+    #[test]
+    #[should_panic(expected = "the ring is unbalanced")]
+    fn an_entrant_that_builds_a_ring_with_one_token_per_node_is_rejected() {
+        ring_builder("wrong", 20, || ring(20, 1), MutableRing::owner_of).take_turn(1);
     }
 }

@@ -12,21 +12,43 @@ pub(super) fn owners(owner: impl Fn(Key) -> Owner) -> Vec<Owner> {
     keys().iter().copied().map(owner).collect()
 }
 
+/// With this many keys per node, a correct algorithm leaves no node without keys.
+const KEYS_PER_NODE_TO_REACH_ALL: usize = 40;
+
 /// Panics unless every key has an owner, and the keys are spread over about `nodes` of them.
 pub(super) fn spread(name: &str, nodes: u32, owners: &[Owner]) {
-    let mut shares = BTreeMap::new();
-    for owner in owners {
-        assert!(owner.is_some(), "{name}: a key has no owner");
-        *shares.entry(owner).or_insert(0_usize) += 1;
-    }
+    assert!(!owners.contains(&None), "{name}: a key has no owner");
 
     // As many random keys as nodes reach 63 % of them.
     let reachable = owners.len().min(nodes as usize);
+    let reaches_all = owners.len() / KEYS_PER_NODE_TO_REACH_ALL >= nodes as usize;
+    let required = if reaches_all { reachable } else { reachable / 2 + 1 };
+
+    let shares = shares(owners);
     let used = shares.len();
-    assert!(reachable / 2 < used && used <= reachable, "{name}: the keys are on {used} of {nodes} nodes");
+    assert!((required..=reachable).contains(&used), "{name}: the keys are on {used} of {nodes} nodes");
 
     let most = shares.into_values().max().unwrap_or(0);
     assert!(most <= owners.len() / 2, "{name}: one node has {most} of {} keys", owners.len());
+}
+
+/// Panics unless the keys are [`spread`] as evenly as a ring with 160 tokens per node spreads them.
+pub(super) fn balance(name: &str, nodes: u32, owners: &[Owner]) {
+    spread(name, nodes, owners);
+
+    // The constant allows for chance where a node has only a few keys.
+    let limit = 2 * owners.len() / nodes as usize + 16;
+    let most = shares(owners).into_values().max().unwrap_or(0);
+    assert!(most <= limit, "{name}: the ring is unbalanced, with {most} keys on one of {nodes} nodes");
+}
+
+/// The number of keys of each owner.
+fn shares(owners: &[Owner]) -> BTreeMap<Owner, usize> {
+    let mut shares = BTreeMap::new();
+    for owner in owners {
+        *shares.entry(*owner).or_insert(0) += 1;
+    }
+    shares
 }
 
 /// Panics unless the replicas of each key are on different nodes, and those of each rank are [`spread`].
@@ -91,5 +113,20 @@ mod tests {
     #[should_panic(expected = "two replicas of a key are on one node")]
     fn an_entrant_that_repeats_a_replica_is_rejected() {
         replica_lookup("wrong", 10, |key| [Some(one_of(10, key)); 3]).take_turn(1);
+    }
+
+    #[test]
+    #[should_panic(expected = "the keys are on 6 of 10 nodes")]
+    fn an_entrant_that_leaves_out_nodes_is_rejected() {
+        owner_lookup("wrong", 10, |key| Some(one_of(6, key))).take_turn(1);
+    }
+
+    #[test]
+    #[should_panic(expected = "the owners have changed")]
+    fn an_entrant_that_ignores_the_key_is_rejected() {
+        let mut round_robin = (0..10).cycle();
+        let mut entrant = owner_lookup("wrong", 10, move |_| round_robin.next());
+        entrant.take_turn(1);
+        entrant.take_turn(1);
     }
 }

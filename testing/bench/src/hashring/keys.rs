@@ -100,6 +100,7 @@ pub(super) fn replica_lookup<const N: usize>(
 ) -> Entrant {
     let keys = keys();
     let mut lists = vec![[None; N]; keys.len()];
+    let mut first_lists = None;
     Entrant::prepared(name, move |times| {
         let (time, ()) = timed(|| {
             for _ in 0..times {
@@ -110,6 +111,8 @@ pub(super) fn replica_lookup<const N: usize>(
         });
 
         check::replicas(name, nodes, &lists);
+        let first_lists = first_lists.get_or_insert_with(|| lists.clone());
+        assert!(*first_lists == lists, "{name}: the owners have changed between two turns");
         Measurement { time, sum: times }
     })
 }
