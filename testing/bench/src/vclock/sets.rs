@@ -47,41 +47,71 @@ pub(super) fn siblings() -> Vec<Contest> {
 }
 
 fn inserts(label: String, dots: &[(u64, u64)]) -> Contest {
-    let ours = dots.to_vec();
-    let theirs = dots.to_vec();
-    let context = Entrant::prepared("quorate", move |times| {
-        let mut work = Measurement::default();
-        for _ in 0..times {
-            let (time, (context, inserted)) = timed(|| {
-                let mut context = CausalContext::new();
-                let mut inserted = 0;
-                for (actor, counter) in &ours {
-                    inserted += u64::from(Dot::new(*actor, *counter).is_some_and(|dot| context.insert(dot)));
-                }
-                (context, inserted)
-            });
-            work.time += time;
-            work.sum += inserted + u64::try_from(black_box(&context).total()).unwrap_or(0);
-        }
-        work
-    });
-    let set = Entrant::prepared("BTreeSet", move |times| {
+    let entrants = vec![
+        insert_entrant::<CausalContext<u64>>("quorate", dots.to_vec()),
+        insert_entrant::<BTreeSet<(u64, u64)>>("BTreeSet", dots.to_vec()),
+    ];
+    Contest { label, operations: dots.len() as u64, entrants }
+}
+
+/// A set of dots. A dot is an actor and a counter.
+trait DotSet: Default {
+    /// Returns whether the dot is new.
+    fn add(&mut self, actor: u64, counter: u64) -> bool;
+    fn has(&self, actor: u64, counter: u64) -> bool;
+    fn size(&self) -> u64;
+}
+
+impl DotSet for CausalContext<u64> {
+    fn add(&mut self, actor: u64, counter: u64) -> bool {
+        Dot::new(actor, counter).is_some_and(|dot| self.insert(dot))
+    }
+
+    fn has(&self, actor: u64, counter: u64) -> bool {
+        Dot::new(actor, counter).is_some_and(|dot| self.contains(&dot))
+    }
+
+    fn size(&self) -> u64 {
+        u64::try_from(self.total()).unwrap_or(0)
+    }
+}
+
+impl DotSet for BTreeSet<(u64, u64)> {
+    fn add(&mut self, actor: u64, counter: u64) -> bool {
+        self.insert((actor, counter))
+    }
+
+    fn has(&self, actor: u64, counter: u64) -> bool {
+        self.contains(&(actor, counter))
+    }
+
+    fn size(&self) -> u64 {
+        self.len() as u64
+    }
+}
+
+/// An entrant that inserts the dots into an empty set. Afterwards it looks up a sample of them.
+fn insert_entrant<S: DotSet>(name: &'static str, dots: Vec<(u64, u64)>) -> Entrant {
+    Entrant::prepared(name, move |times| {
         let mut work = Measurement::default();
         for _ in 0..times {
             let (time, (set, inserted)) = timed(|| {
-                let mut set = BTreeSet::new();
+                let mut set = S::default();
                 let mut inserted = 0;
-                for dot in &theirs {
-                    inserted += u64::from(set.insert(*dot));
+                for (actor, counter) in &dots {
+                    inserted += u64::from(set.add(*actor, *counter));
                 }
                 (set, inserted)
             });
+
+            let has_sample = dots.iter().step_by(100).all(|(actor, counter)| set.has(*actor, *counter));
+            assert!(has_sample && !set.has(0, u64::MAX), "{name} has other dots than were inserted");
+
             work.time += time;
-            work.sum += inserted + black_box(&set).len() as u64;
+            work.sum += inserted + set.size();
         }
         work
-    });
-    Contest { label, operations: dots.len() as u64, entrants: vec![context, set] }
+    })
 }
 
 /// A register that keeps concurrent values. Actors and values are numbers.
@@ -145,7 +175,7 @@ fn registers<R: MultiValueRegister>(name: &'static str) -> Entrant {
 
 #[cfg(test)]
 mod tests {
-    use super::{MultiValueRegister, Siblings, registers};
+    use super::{DotSet, MultiValueRegister, Siblings, dense_dots, insert_entrant, registers};
     use crate::contest::check_all;
 
     #[derive(Default)]
@@ -169,5 +199,30 @@ mod tests {
     #[should_panic(expected = "the results differ")]
     fn an_entrant_that_loses_siblings_is_rejected() {
         check_all([registers::<Siblings<u64, u64>>("right"), registers::<LastWriteWins>("wrong")]);
+    }
+
+    /// Counts the dots instead of storing them.
+    #[derive(Default)]
+    struct Counter(u64);
+
+    impl DotSet for Counter {
+        fn add(&mut self, _: u64, _: u64) -> bool {
+            self.0 += 1;
+            true
+        }
+
+        fn has(&self, _: u64, _: u64) -> bool {
+            true
+        }
+
+        fn size(&self) -> u64 {
+            self.0
+        }
+    }
+
+    #[test]
+    #[should_panic(expected = "wrong has other dots")]
+    fn an_entrant_that_only_counts_dots_is_rejected() {
+        insert_entrant::<Counter>("wrong", dense_dots(100)).take_turn(1);
     }
 }
