@@ -46,7 +46,7 @@ impl<M: Member> Group<M> {
     /// Runs for [`PHASE_SECONDS`], and returns the bytes that were sent, including those to crashed members.
     ///
     /// # Panics
-    /// Unless each survivor has then declared exactly the crashed members down.
+    /// Unless each survivor has then declared exactly the crashed members down, and none of them up again.
     pub fn run(&mut self) -> u64 {
         self.crowd.around.bytes = 0;
         self.crowd.run_for(Duration::from_secs(PHASE_SECONDS));
@@ -58,6 +58,7 @@ impl<M: Member> Group<M> {
         let downs = &self.crowd.around.downs;
         assert!(downs.is_superset(&expected), "{} has missed a crash", M::NAME);
         assert!(downs.is_subset(&expected), "{} has declared a live member down", M::NAME);
+        assert_eq!(self.crowd.around.revivals, 0, "{} has declared a crashed member up again", M::NAME);
 
         self.crowd.around.bytes
     }
@@ -68,6 +69,8 @@ struct Traffic {
     bytes: u64,
     /// Each process with each node that it has declared down.
     downs: BTreeSet<(usize, u64)>,
+    /// How often a process has declared one of those nodes up again.
+    revivals: u64,
 }
 
 impl<M: Member> Around<Counted<M>> for Traffic {
@@ -78,8 +81,12 @@ impl<M: Member> Around<Counted<M>> for Traffic {
     }
 
     fn on_event(&mut self, _: Time, process: usize, event: Change) {
-        if let Change::Down(other) = event {
-            self.downs.insert((process, other));
+        match event {
+            Change::Down(other) => {
+                self.downs.insert((process, other));
+            }
+            Change::Up(other) if self.downs.contains(&(process, other)) => self.revivals += 1,
+            Change::Up(_) => {}
         }
     }
 }

@@ -97,6 +97,8 @@ impl Machine for Node {
         while let Some(event) = self.node.poll_event() {
             if let Event::MemberDead(member) = event {
                 out.emit(Change::Down(id_at(member.addr.port())));
+            } else if let Event::MemberJoined(member) = event {
+                out.emit(Change::Up(id_at(member.addr.port())));
             }
         }
     }
