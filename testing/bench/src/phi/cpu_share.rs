@@ -115,10 +115,14 @@ fn monitor<M: Model>(model: M) -> f64 {
         last_peer = peer;
     });
 
-    let due = monitor.due(NodeId(last_peer.into()));
+    check_deadline(monitor.due(NodeId(last_peer.into())), last);
+    share
+}
+
+/// Panics unless a monitor will suspect a peer within two intervals after its last heartbeat.
+fn check_deadline(due: Option<Time>, last: Time) {
     let is_soon = due.is_some_and(|due| last < due && due < last + 2 * FIRST_INTERVAL);
     assert!(is_soon, "the monitor would suspect a peer at {due:?}, after a heartbeat at {last:?}");
-    share
 }
 
 /// Keeps a detector per peer in an array, and asks each `rate` times per second whether φ has reached 8.
@@ -142,4 +146,15 @@ fn poll<T: TimedDetector>(name: &str, rate: u64, new: impl Fn() -> T) -> f64 {
 
     check(name, &mut detectors[last_peer as usize], last);
     share
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{FIRST_INTERVAL, Time, check_deadline};
+
+    #[test]
+    #[should_panic(expected = "the monitor would suspect a peer")]
+    fn a_monitor_that_ignores_heartbeats_is_rejected() {
+        check_deadline(Some(Time::ZERO + FIRST_INTERVAL), Time::ZERO + 100 * FIRST_INTERVAL);
+    }
 }
