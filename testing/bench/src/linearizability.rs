@@ -28,8 +28,8 @@ pub type KvHistory = History<KvOp<u32>, KvRet>;
 /// The verdict of a checker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimedVerdict {
-    /// Whether it is linearizable.
-    pub linearizable: bool,
+    /// Whether the history is linearizable, or `None` if the checker has given up.
+    pub linearizable: Option<bool>,
     /// CPU time without parsing.
     pub time: Duration,
     /// The number of steps, if the checker counts them.
@@ -42,11 +42,11 @@ impl TimedVerdict {
     /// # Panics
     /// If it is not the expected one.
     pub fn check(&self, linearizable: bool) {
-        assert_eq!(self.linearizable, linearizable, "the verdict is wrong");
+        assert_eq!(self.linearizable, Some(linearizable), "the verdict is wrong");
     }
 }
 
-fn timed(checker: impl FnOnce() -> (bool, u64)) -> TimedVerdict {
+fn timed(checker: impl FnOnce() -> (Option<bool>, u64)) -> TimedVerdict {
     let start = cpu_time();
     let (linearizable, steps) = checker();
     TimedVerdict { linearizable, time: cpu_time().saturating_sub(start), steps }
@@ -74,14 +74,14 @@ pub fn quorate_log(path: &Path) -> Result<TimedVerdict, Box<dyn std::error::Erro
     let history = assemble(&spec, &entries, FailedCas::Mismatch)?.history;
     Ok(timed(|| {
         let mut search = Linearizer::new(&spec, &history, Options::default());
-        (search.run(u64::MAX).is_ok(), search.steps())
+        (search.run(u64::MAX).is_linearizable(), search.steps())
     }))
 }
 
 /// Checks a log with `todc-utils` and its own reader.
 pub fn todc_log(path: &Path) -> TimedVerdict {
     let history = etcd::history_from_log(path.display().to_string());
-    timed(|| (WGLChecker::<etcd::EtcdSpecification>::is_linearizable(history), 0))
+    timed(|| (Some(WGLChecker::<etcd::EtcdSpecification>::is_linearizable(history)), 0))
 }
 
 /// `SplitMix64` (Steele, Lea and Flood, OOPSLA 2014).
@@ -258,7 +258,7 @@ pub fn quorate_kv(history: &KvHistory) -> TimedVerdict {
     let spec = Kv::new(Some(String::new()));
     timed(|| {
         let mut search = Linearizer::new(&spec, history, Options::default());
-        (search.run(u64::MAX).is_ok(), search.steps())
+        (search.run(u64::MAX).is_linearizable(), search.steps())
     })
 }
 
@@ -267,7 +267,7 @@ pub fn quorate_cas(history: &CasHistory) -> TimedVerdict {
     let spec = CasRegister { initial: 0 };
     timed(|| {
         let mut search = Linearizer::new(&spec, history, Options::default());
-        (search.run(u64::MAX).is_ok(), search.steps())
+        (search.run(u64::MAX).is_linearizable(), search.steps())
     })
 }
 
@@ -304,6 +304,19 @@ impl WrongRead {
         Self(events)
     }
 
+    /// Runs a checker on the history, and returns its verdict.
+    ///
+    /// # Panics
+    /// Unless the checker rejects the history, and accepts it without its last read.
+    pub fn measure(&self, checker: impl Fn(&Self) -> TimedVerdict) -> TimedVerdict {
+        let without_last_read = Self(self.0[..self.0.len() - 2].to_vec());
+        checker(&without_last_read).check(true);
+
+        let verdict = checker(self);
+        verdict.check(false);
+        verdict
+    }
+
     /// Checks it with `quorate-consistency`.
     pub fn quorate(&self) -> TimedVerdict {
         let mut builder = HistoryBuilder::new();
@@ -315,7 +328,7 @@ impl WrongRead {
         let spec = Register { initial: 0 };
         timed(|| {
             let mut search = Linearizer::new(&spec, &history, Options::default());
-            (search.run(u64::MAX).is_ok(), search.steps())
+            (search.run(u64::MAX).is_linearizable(), search.steps())
         })
     }
 
@@ -338,6 +351,6 @@ impl WrongRead {
             debug_assert!(is_accepted, "a process has one operation at a time");
         }
 
-        timed(|| (tester.is_consistent(), 0))
+        timed(|| (Some(tester.is_consistent()), 0))
     }
 }

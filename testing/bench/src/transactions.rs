@@ -186,6 +186,46 @@ pub fn accesses(operations: u32, processes: u32, keys: u32, seed: u64) -> Access
     builder.finish()
 }
 
+/// Two transactions that each read the other's append, which no isolation level allows (G1c).
+pub fn invalid_lists() -> Lists {
+    history_of([
+        vec![ListOp::Append(0, 1), ListOp::Read(1, vec![2])],
+        vec![ListOp::Append(1, 2), ListOp::Read(0, vec![1])],
+    ])
+}
+
+/// Two transactions that each read the other's write, which no isolation level allows (G1c).
+pub fn invalid_registers() -> RegisterTxns {
+    history_of([
+        vec![RegisterOp::Write(0, 1), RegisterOp::Read(1, Some(2))],
+        vec![RegisterOp::Write(1, 2), RegisterOp::Read(0, Some(1))],
+    ])
+}
+
+/// A history in which each of two processes commits one transaction.
+fn history_of<O: quorate_consistency::txn::Operation + Clone>(transactions: [Vec<O>; 2]) -> History<O> {
+    let mut builder = TxnBuilder::new();
+    for (process, ops) in (0..).zip(transactions) {
+        assert!(builder.invoke(process, Vec::new()).is_ok(), "the process is idle");
+        assert!(builder.ok(process, ops).is_ok(), "the transaction is open");
+    }
+    builder.finish()
+}
+
+/// A process reads a value that it has overwritten, which no causal model allows.
+pub fn invalid_accesses() -> Accesses {
+    let mut builder = HistoryBuilder::new();
+    for (access, ret) in [
+        (Access::Write(0, 1), RegisterRet::Written),
+        (Access::Write(0, 2), RegisterRet::Written),
+        (Access::Read(0), RegisterRet::Value(1)),
+    ] {
+        assert!(builder.invoke(0, access).is_ok(), "the process is idle");
+        assert!(builder.ok(0, ret).is_ok(), "the access is open");
+    }
+    builder.finish()
+}
+
 /// How transactions are checked.
 #[derive(Clone, Copy, Debug)]
 pub enum Checker {
@@ -207,6 +247,15 @@ pub type Answer = (Option<bool>, Duration);
 pub fn time_of((is_correct, time): Answer) -> Duration {
     assert_eq!(is_correct, Some(true), "the verdict is wrong");
     time
+}
+
+/// Checks the answer of a checker on an invalid history. All measured histories are valid, so a checker that
+/// accepts everything would pass without this.
+///
+/// # Panics
+/// Unless the checker has found the history incorrect.
+pub fn assert_rejected((is_correct, _): Answer) {
+    assert_eq!(is_correct, Some(false), "the verdict on an invalid history is wrong");
 }
 
 fn timed(checker: impl FnOnce() -> Option<bool>) -> Answer {

@@ -46,10 +46,8 @@ fn main() -> Result<(), Box<dyn Error>> {
 fn register() {
     for (processes, calls) in [(3, 10), (3, 20), (3, 30)] {
         let history = WrongRead::new(processes, calls, 1);
-        let ours = best(|| history.quorate());
-        let peer = history.stateright();
-        ours.check(false);
-        peer.check(false);
+        let ours = best(|| history.measure(WrongRead::quorate));
+        let peer = history.measure(WrongRead::stateright);
 
         row(&format!("{processes} × {calls}, one wrong read"), "no", ours, Some(("stateright 0.31", peer)));
     }
@@ -94,7 +92,7 @@ fn store() {
 }
 
 fn etcd(directory: &Path) -> Result<(), Box<dyn Error>> {
-    let mut total = TimedVerdict { linearizable: true, time: Duration::ZERO, steps: 0 };
+    let mut total = TimedVerdict { linearizable: None, time: Duration::ZERO, steps: 0 };
     let mut peer_total = total;
     let mut worst = Duration::ZERO;
 
@@ -103,7 +101,7 @@ fn etcd(directory: &Path) -> Result<(), Box<dyn Error>> {
         let first = quorate_log(log)?;
         let ours = best(|| quorate_log(log).unwrap_or(first));
         let peer = todc_log(log);
-        assert_eq!(ours.linearizable, peer.linearizable, "{} is judged alike", log.display());
+        assert_eq!(ours.linearizable, peer.linearizable, "the verdicts on {} differ", log.display());
 
         total.time += ours.time;
         total.steps += ours.steps;

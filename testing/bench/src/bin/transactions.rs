@@ -4,7 +4,8 @@
 use std::{alloc::System, time::Duration};
 
 use quorate_bench::transactions::{
-    Answer, Checker, Shape, accesses, check_accesses, check_lists, check_registers, lists, registers, time_of,
+    Answer, Checker, Shape, accesses, assert_rejected, check_accesses, check_lists, check_registers,
+    invalid_accesses, invalid_lists, invalid_registers, lists, registers, time_of,
 };
 use quorate_consistency::{
     CausalModel,
@@ -51,6 +52,7 @@ fn main() {
     for (length, writes_per_key) in [("short", 16), ("long", 256)] {
         let history = lists(Shape { writes_per_key, ..shape }, 1);
         let label = format!("{} transactions on {length} lists, up to {writes_per_key}", shape.transactions);
+        assert_rejected(check_lists(&invalid_lists()));
         row(&label, "list-append", shape.transactions, || check_lists(&history));
     }
 
@@ -59,6 +61,7 @@ fn main() {
         let history = registers(shape, 1);
         let label = format!("{} transactions on registers, {kind}", shape.transactions);
         let checker_row = |name: &str, checker| {
+            assert_rejected(check_registers(&invalid_registers(), checker));
             row(&label, name, shape.transactions, || check_registers(&history, checker));
         };
         checker_row("rw-register", Checker::Anomalies);
@@ -74,6 +77,7 @@ fn main() {
         let history = accesses(operations, processes, 100, 1);
         let label = format!("{operations} accesses by {processes} processes");
         for (name, model) in ["PRAM", "CC", "CCv", "CM"].into_iter().zip(CausalModel::ALL) {
+            assert_rejected(check_accesses(&invalid_accesses(), model));
             row(&label, name, operations, || check_accesses(&history, model));
         }
     }
