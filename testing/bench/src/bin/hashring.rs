@@ -1,10 +1,10 @@
 //! Compares consistent hashing algorithms: `hashring [ROUNDS] [TABLE]` prints medians in Markdown.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
 
-use std::{alloc::System, env, error::Error};
+use std::{alloc::System, error::Error};
 
 use quorate_bench::{
-    contest,
+    contest::{self, Arguments},
     hashring::{SIZED_RINGS, TABLES},
 };
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
@@ -16,19 +16,16 @@ static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 const TOKENS: usize = 160_000;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let mut arguments = env::args().skip(1);
-    let rounds: usize = arguments.next().map_or(Ok(21), |rounds| rounds.parse())?;
-    let wanted = arguments.next();
-    if let Some(wanted) = &wanted {
-        let mut names = TABLES.map(|(name, _)| name).to_vec();
-        names.push("memory");
-        contest::check_name(wanted, &names)?;
-    }
+    let mut names = TABLES.map(|(name, _)| name).to_vec();
+    names.push("memory");
+    let arguments = Arguments::parse(&names)?;
 
-    for table in TABLES.into_iter().filter(|(name, _)| wanted.as_ref().is_none_or(|wanted| wanted == name)) {
-        print!("{}", contest::table(table, rounds));
+    for table in TABLES {
+        if arguments.selects(table.0) {
+            print!("{}", contest::table(table, arguments.rounds));
+        }
     }
-    if wanted.is_none_or(|wanted| wanted == "memory") {
+    if arguments.selects("memory") {
         memory();
     }
     Ok(())

@@ -1,10 +1,10 @@
 //! Compares failure detectors: `phi [ROUNDS] [TABLE]` prints medians in Markdown.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
 
-use std::{alloc::System, env, error::Error};
+use std::{alloc::System, error::Error};
 
 use quorate_bench::{
-    contest,
+    contest::{self, Arguments},
     phi::{DETECTORS, SIZED_DETECTORS, TABLE, WATCHERS},
 };
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, Stats, StatsAlloc};
@@ -13,21 +13,15 @@ use stats_alloc::{INSTRUMENTED_SYSTEM, Region, Stats, StatsAlloc};
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let mut arguments = env::args().skip(1);
-    let rounds: usize = arguments.next().map_or(Ok(21), |rounds| rounds.parse())?;
-    let wanted = arguments.next();
-    if let Some(wanted) = &wanted {
-        contest::check_name(wanted, &[TABLE.0, "memory", "cpu"])?;
-    }
+    let arguments = Arguments::parse(&[TABLE.0, "memory", "cpu"])?;
 
-    let is_wanted = |table: &str| wanted.as_ref().is_none_or(|wanted| wanted == table);
-    if is_wanted(TABLE.0) {
-        print!("{}", contest::table(TABLE, rounds));
+    if arguments.selects(TABLE.0) {
+        print!("{}", contest::table(TABLE, arguments.rounds));
     }
-    if is_wanted("memory") {
+    if arguments.selects("memory") {
         memory();
     }
-    if is_wanted("cpu") {
+    if arguments.selects("cpu") {
         cpu();
     }
     Ok(())
