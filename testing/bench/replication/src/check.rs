@@ -1,6 +1,6 @@
 //! Checks that the writes of an entrant reach all its replicas.
 
-use crate::KEYS;
+use crate::{KEYS, crdt::Maps, quorate::Writer};
 
 /// Three replicas of a map.
 pub(crate) trait Replicas {
@@ -11,8 +11,16 @@ pub(crate) trait Replicas {
     fn values(&self, key: u64) -> [Vec<u64>; 3];
 }
 
+/// Checks each way to write that is measured.
+pub(crate) fn check_entrants() {
+    for mut writer in Writer::all() {
+        check("quorate", &mut writer);
+    }
+    check("crdts", &mut Maps::new(KEYS));
+}
+
 /// Panics unless a write replaces the previous one on all replicas.
-pub(crate) fn check(name: &str, replicas: &mut impl Replicas) {
+fn check(name: &str, replicas: &mut impl Replicas) {
     for value in [1, 2] {
         replicas.write_all(value);
         for key in 0..KEYS {
@@ -23,8 +31,7 @@ pub(crate) fn check(name: &str, replicas: &mut impl Replicas) {
 
 #[cfg(test)]
 mod tests {
-    use super::{KEYS, Replicas, check};
-    use crate::{crdt::Maps, quorate::Nodes};
+    use super::{Replicas, check, check_entrants};
 
     /// Writes only to the first replica.
     struct Alone(u64);
@@ -41,8 +48,7 @@ mod tests {
 
     #[test]
     fn both_crates_pass_the_check() {
-        check("quorate", &mut Nodes::new(KEYS));
-        check("crdts", &mut Maps::new(KEYS));
+        check_entrants();
     }
 
     #[test]

@@ -15,7 +15,7 @@ use rustix::time::{ClockId, clock_gettime};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 use crate::{
-    check::check,
+    check::check_entrants,
     quorate::{Nodes, Request},
 };
 
@@ -24,6 +24,7 @@ static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 const KEYS: u64 = 1_000;
 const REQUESTS: u64 = 200_000;
+const BATCHES: [u64; 2] = [1, 64];
 const ROUNDS: usize = 7;
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -35,8 +36,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         return Ok(());
     }
 
-    check("quorate", &mut Nodes::new(KEYS));
-    check("crdts", &mut crdt::Maps::new(KEYS));
+    check_entrants();
 
     println!("| request | one by one | 64 at once | allocations per 1,000 |\n|---|---:|---:|---:|");
     let kinds = [
@@ -47,7 +47,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     ];
     for (name, request) in kinds {
         let mut nodes = Nodes::new(KEYS);
-        let [alone, batched] = [1, 64].map(|batch| measure(REQUESTS, || nodes.run(request, REQUESTS, batch)));
+        let [alone, batched] = BATCHES.map(|batch| measure(REQUESTS, || nodes.run(request, REQUESTS, batch)));
         println!(
             "| {name} | {} ns | {} ns | {} |",
             alone.nanos, batched.nanos, alone.allocations_per_thousand

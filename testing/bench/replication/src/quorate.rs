@@ -9,7 +9,7 @@ use quorate_replication::{
     store::{Command, Config, Copies, Event, Image, Message, Store, Version},
 };
 
-use crate::check::Replicas;
+use crate::{BATCHES, KEYS, check::Replicas};
 
 #[derive(Clone, Copy)]
 pub(crate) enum Request {
@@ -99,6 +99,14 @@ impl Nodes {
         self.network.clear();
     }
 
+    /// Panics unless all nodes have the same versions of each key.
+    fn check_converged(&self) {
+        for (key, _) in &self.keys {
+            let [first, second, third] = [0, 1, 2].map(|node| self.stores[node].0.versions(key));
+            assert!(first == second && first == third, "the replicas have not converged on {key:?}");
+        }
+    }
+
     /// Advances the time by a second, and wakes all nodes.
     fn wake(&mut self) {
         self.now += core::time::Duration::from_secs(1);
@@ -145,16 +153,34 @@ impl Nodes {
     }
 }
 
-impl Replicas for Nodes {
+/// Nodes, and one of the ways to write to them that are measured.
+pub(crate) struct Writer {
+    nodes: Nodes,
+    request: Request,
+    batch: u64,
+}
+
+impl Writer {
+    /// All kinds of writes with all batch sizes.
+    pub(crate) fn all() -> Vec<Self> {
+        let mut writers = Vec::new();
+        for request in [Request::Write, Request::WriteMajority] {
+            writers.extend(BATCHES.map(|batch| Self { nodes: Nodes::new(KEYS), request, batch }));
+        }
+        writers
+    }
+}
+
+impl Replicas for Writer {
     fn write_all(&mut self, value: u64) {
-        self.value = Bytes::copy_from_slice(&value.to_be_bytes());
-        self.run(Request::Write, self.keys.len() as u64, 1);
+        self.nodes.value = Bytes::copy_from_slice(&value.to_be_bytes());
+        self.nodes.run(self.request, KEYS, self.batch);
     }
 
     fn values(&self, key: u64) -> [Vec<u64>; 3] {
         let number = |version: &Version| Some(u64::from_be_bytes(*version.value.as_ref()?.first_chunk()?));
-        [0, 1, 2]
-            .map(|node| self.stores[node].0.versions(&key.to_be_bytes()).iter().filter_map(number).collect())
+        let key = key.to_be_bytes();
+        [0, 1, 2].map(|node| self.nodes.stores[node].0.versions(&key).iter().filter_map(number).collect())
     }
 }
 
@@ -181,5 +207,26 @@ pub(crate) fn repair(keys: u64, differing: u64) -> usize {
             nodes.sync(to);
         }
     }
+
+    nodes.check_converged();
     bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{KEYS, Nodes, Request, repair};
+
+    #[test]
+    fn anti_entropy_passes_the_check() {
+        assert!(repair(KEYS, 10) > 0);
+    }
+
+    #[test]
+    #[should_panic(expected = "the replicas have not converged")]
+    fn anti_entropy_that_repairs_nothing_is_rejected() {
+        let mut nodes = Nodes::new(10);
+        nodes.run(Request::Write, 10, 1);
+        nodes.write_without_replication();
+        nodes.check_converged();
+    }
 }
