@@ -13,6 +13,9 @@ const SYNC: Duration = Duration::from_millis(1);
 /// Each disk writes 200 MB/s.
 const WRITE_BYTE: Duration = Duration::from_nanos(5);
 
+/// The simulated time after which clients give up if none of them gets a reply.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// A state machine that the cluster can run.
 pub(crate) trait Subject: Durable<Message: Serialize, Record: Serialize> {
     fn start(id: NodeId, nodes: &[NodeId], shards: u32) -> Self;
@@ -96,8 +99,10 @@ impl<M: Subject> Cluster<M> {
         self.ready_clients = self.nodes.keys().copied().cycle().take(clients).collect();
 
         let mut finished = 0;
+        let mut deadline = self.now + REPLY_TIMEOUT;
         while finished < clients {
             while let Some(id) = self.ready_clients.pop() {
+                deadline = self.now + REPLY_TIMEOUT;
                 if let Some(key) = keys.next() {
                     let command = M::write(key, value.clone());
                     self.schedule(self.now, id, Input::Submit { tag: Tag(key), command });
@@ -106,6 +111,7 @@ impl<M: Subject> Cluster<M> {
                 }
             }
             if finished < clients {
+                assert!(self.now < deadline, "the writes get no replies");
                 self.step();
             }
         }
@@ -184,9 +190,12 @@ fn encoded_size(value: &impl Serialize) -> u32 {
 
 #[cfg(test)]
 mod tests {
+    use std::{convert::Infallible, hash::Hasher};
+
+    use quorate_machine::Machine;
     use quorate_shards::machine::Node;
 
-    use super::{Bytes, Cluster, Input, NodeId, Subject, Tag};
+    use super::{Bytes, Cluster, Durable, Duration, Input, InputOf, NodeId, OutboxOf, Subject, Tag, Time};
     use crate::subjects::Single;
 
     /// The reply to a write is its key, which is expected to equal its tag.
@@ -214,5 +223,61 @@ mod tests {
     #[should_panic(expected = "a write has a wrong reply")]
     fn a_single_group_with_a_wrong_reply_is_rejected() {
         write::<Single>(7, 8);
+    }
+
+    /// Costs almost nothing when it is idle, because it ignores all inputs.
+    struct Unresponsive {
+        now: Time,
+    }
+
+    impl Machine for Unresponsive {
+        type Message = ();
+        type Command = ();
+        type Record = ();
+        type Event = ();
+
+        fn step(&mut self, now: Time, _: InputOf<Self>, _: &mut OutboxOf<Self>) {
+            self.now = now;
+        }
+
+        fn deadline(&self) -> Option<Time> {
+            Some(self.now + Duration::from_secs(1))
+        }
+
+        fn digest(&self, _: &mut dyn Hasher) {}
+    }
+
+    impl Durable for Unresponsive {
+        type Config = ();
+        type Image = ();
+        type Error = Infallible;
+
+        fn absorb((): &mut (), (): ()) -> Result<(), Infallible> {
+            Ok(())
+        }
+
+        fn recover((): (), (): (), _: u64, now: Time) -> Result<Self, Infallible> {
+            Ok(Self { now })
+        }
+
+        fn checkpoint(&self, _: &mut dyn FnMut(())) {}
+    }
+
+    impl Subject for Unresponsive {
+        fn start(_: NodeId, _: &[NodeId], _: u32) -> Self {
+            Self { now: Time::ZERO }
+        }
+
+        fn write(_: u64, _: Bytes) {}
+
+        fn is_written((): ()) -> bool {
+            true
+        }
+    }
+
+    #[test]
+    #[should_panic(expected = "the writes get no replies")]
+    fn idle_groups_that_ignore_writes_are_rejected() {
+        Cluster::<Unresponsive>::new(3, 1).write(1, 1, 16);
     }
 }
