@@ -63,7 +63,8 @@ pub(crate) struct Outcome {
 
 impl Load {
     /// Runs the clients, and fails unless all replies are right and all nodes have applied all writes.
-    pub(crate) async fn run(self, leader: impl Leader) -> Result<Outcome, Problem> {
+    /// `applied` has the count of each node.
+    pub(crate) async fn run(self, leader: impl Leader, applied: &[AtomicU64; 3]) -> Result<Outcome, Problem> {
         if !self.operations.is_multiple_of(self.clients) {
             return Err("the number of operations must be a multiple of the number of clients".into());
         }
@@ -89,10 +90,21 @@ impl Load {
 
         // One more write carries the last commit index to the followers.
         leader.write(Bytes::new()).await?;
-        timeout(ELECTION_TIMEOUT, all_have_applied(count)).await.map_err(|_| "a follower is behind")??;
+        timeout(ELECTION_TIMEOUT, all_have_applied(applied, count))
+            .await
+            .map_err(|_| "a follower is behind")??;
 
         let snapshots = SNAPSHOTS.load(Relaxed).try_into()?;
-        Ok(Outcome { cpu_time: cpu_time()?.saturating_sub(begun), snapshots })
+        let outcome = Outcome { cpu_time: cpu_time()?.saturating_sub(begun), snapshots };
+
+        // The measured reads all return 1, which a cache could do too.
+        let last = leader.read().await?;
+        if last != count + 1 {
+            return Err(
+                format!("a read after the last write returned {last} instead of {}", count + 1).into()
+            );
+        }
+        Ok(outcome)
     }
 
     /// Returns the sum of its replies.
@@ -115,8 +127,8 @@ impl Load {
 }
 
 /// Waits until each node has applied `count` commands, and perhaps the one after them.
-async fn all_have_applied(count: u64) -> Result<(), Problem> {
-    for applied in &APPLIED {
+async fn all_have_applied(nodes: &[AtomicU64; 3], count: u64) -> Result<(), Problem> {
+    for applied in nodes {
         while applied.load(Relaxed) < count {
             sleep(Duration::from_millis(1)).await;
         }
@@ -143,5 +155,78 @@ impl FromStr for Outcome {
     fn from_str(text: &str) -> Result<Self, Problem> {
         let (nanos, snapshots) = text.trim().split_once(' ').ok_or("a run printed no result")?;
         Ok(Self { cpu_time: Duration::from_nanos(nanos.parse()?), snapshots: snapshots.parse()? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{AtomicU64, Bytes, Leader, Load, Operation, Problem, Relaxed};
+
+    #[derive(Clone, Copy, PartialEq, Eq)]
+    enum Fault {
+        None,
+        WrongReplies,
+        NoReplication,
+        FollowerAppliesTwice,
+        StaleReads,
+    }
+
+    /// Three counters that stand in for a cluster.
+    #[derive(Clone, Copy)]
+    struct Counters {
+        applied: &'static [AtomicU64; 3],
+        fault: Fault,
+    }
+
+    impl Leader for Counters {
+        async fn write(self, _: Bytes) -> Result<u64, Problem> {
+            let [leader, first_follower, second_follower] = self.applied;
+            let count = leader.fetch_add(1, Relaxed) + 1;
+            first_follower.store(count, Relaxed);
+
+            match self.fault {
+                Fault::NoReplication => {}
+                Fault::FollowerAppliesTwice => second_follower.store(2 * count, Relaxed),
+                Fault::None | Fault::WrongReplies | Fault::StaleReads => {
+                    second_follower.store(count, Relaxed);
+                }
+            }
+            Ok(if self.fault == Fault::WrongReplies { count + 1 } else { count })
+        }
+
+        async fn read(self) -> Result<u64, Problem> {
+            Ok(if self.fault == Fault::StaleReads { 1 } else { self.applied[0].load(Relaxed) })
+        }
+    }
+
+    /// Returns the error of the run, if it has one.
+    async fn run(operation: Operation, fault: Fault) -> Option<String> {
+        let applied: &'static [AtomicU64; 3] = Box::leak(Box::default());
+        let load = Load { operation, clients: 2, operations: 10, bytes: 0 };
+        let result = load.run(Counters { applied, fault }, applied).await;
+        result.err().map(|problem| problem.to_string())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_correct_engine_passes() {
+        assert_eq!(run(Operation::Write, Fault::None).await, None);
+        assert_eq!(run(Operation::Read, Fault::None).await, None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_engine_with_wrong_writes_is_rejected() {
+        for (fault, error) in [
+            (Fault::WrongReplies, "the sum of the replies is 75 instead of 65"),
+            (Fault::NoReplication, "a follower is behind"),
+            (Fault::FollowerAppliesTwice, "a node has applied more commands than were written"),
+        ] {
+            assert_eq!(run(Operation::Write, fault).await.as_deref(), Some(error));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_engine_with_stale_reads_is_rejected() {
+        let error = run(Operation::Read, Fault::StaleReads).await;
+        assert_eq!(error.as_deref(), Some("a read after the last write returned 1 instead of 2"));
     }
 }

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand, ValueEnum};
 
-use crate::load::{Load, Outcome};
+use crate::load::{APPLIED, Load, Outcome};
 
 type Problem = Box<dyn core::error::Error + Send + Sync>;
 
@@ -69,9 +69,9 @@ fn main() -> ExitCode {
 fn run_once(engine: Engine, load: Load) -> Result<Outcome, Problem> {
     tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(async {
         match engine {
-            Engine::Replica => load.run(quorate::start(load.bytes).await?).await,
-            Engine::Openraft => load.run(openraft::start(false).await?).await,
-            Engine::OpenraftPipelined => load.run(openraft::start(true).await?).await,
+            Engine::Replica => load.run(quorate::start(load.bytes).await?, &APPLIED).await,
+            Engine::Openraft => load.run(openraft::start(false).await?, &APPLIED).await,
+            Engine::OpenraftPipelined => load.run(openraft::start(true).await?, &APPLIED).await,
         }
     })
 }
