@@ -36,4 +36,18 @@ impl Client {
             Self::Etcd(client) => client.call(work, key).await,
         }
     }
+
+    pub(crate) async fn put(&mut self, key: &str, value: &str) -> Result<(), Problem> {
+        match self {
+            Self::Resp(client) => client.command(&["SET", key, value]).await.map(drop),
+            Self::Etcd(client) => client.put(key, value).await,
+        }
+    }
+
+    pub(crate) async fn get(&mut self, key: &str) -> Result<Vec<u8>, Problem> {
+        match self {
+            Self::Resp(client) => client.command(&["GET", key]).await,
+            Self::Etcd(client) => client.get(key).await,
+        }
+    }
 }

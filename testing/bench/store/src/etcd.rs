@@ -91,6 +91,17 @@ impl Client {
         Ok(())
     }
 
+    pub(crate) async fn put(&mut self, key: &str, value: &str) -> Result<(), Problem> {
+        let _: Empty = self.unary("KV/Put", &PutRequest { key: key.into(), value: value.into() }).await?;
+        Ok(())
+    }
+
+    /// The value of a key, which is empty if the key does not exist.
+    pub(crate) async fn get(&mut self, key: &str) -> Result<Vec<u8>, Problem> {
+        let mut response: RangeResponse = self.unary("KV/Range", &RangeRequest { key: key.into() }).await?;
+        Ok(response.pairs.pop().map_or_else(Vec::new, |pair| pair.value))
+    }
+
     /// Makes a unary gRPC call.
     async fn unary<Response: Message + Default>(
         &mut self,

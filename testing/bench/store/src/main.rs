@@ -6,6 +6,7 @@
 )]
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it prints figures, progress and errors")]
 
+mod check;
 mod client;
 mod engine;
 mod etcd;
@@ -113,7 +114,7 @@ async fn measure(options: Options) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Starts each engine that is installed, and creates all keys in it.
+/// Starts each engine that is installed, checks it, and creates all keys in it.
 async fn start_clusters(options: &Options, directory: &Path) -> Result<Vec<Cluster>, Problem> {
     let mut programs: Vec<_> = options.engines.iter().map(|engine| (*engine, engine.program())).collect();
     if let Some(program) = &options.before {
@@ -133,6 +134,8 @@ async fn start_clusters(options: &Options, directory: &Path) -> Result<Vec<Clust
         eprintln!("starting {engine} ({version})");
         let data = directory.join(engine.to_string());
         let mut cluster = Cluster::start(engine, &program, version, &data).await?;
+        let servers = cluster.servers(true).await?;
+        check::read_back(engine, &servers).await.map_err(|problem| format!("{engine}: {problem}"))?;
         load::fill(&mut cluster).await.map_err(|problem| format!("{engine}: {problem}"))?;
         clusters.push(cluster);
     }

@@ -54,6 +54,19 @@ impl Client {
         Ok(())
     }
 
+    /// Sends one command, and returns its reply.
+    pub(crate) async fn command(&mut self, words: &[&str]) -> Result<Vec<u8>, Problem> {
+        self.request.clear();
+        write!(self.request, "*{}\r\n", words.len())?;
+        for word in words {
+            write!(self.request, "${}\r\n{word}\r\n", word.len())?;
+        }
+
+        self.stream.write_all(&self.request).await?;
+        self.read_reply().await?;
+        Ok(self.reply.clone())
+    }
+
     fn add_command(&mut self, is_put: bool, key: usize) -> Result<(), Problem> {
         let key = key_name(key);
         let (words, name) = if is_put { (3, "SET") } else { (2, "GET") };
