@@ -2,7 +2,7 @@
 //!
 //! The settings are the default ones, except that all sizes are divided by `SCALE`.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use quorate_machine::{NodeId, Rng, Time};
 use quorate_replica::{Command, Config, Failure, persistent::Persistent};
@@ -327,6 +327,39 @@ pub(crate) fn all_nodes_sync_early_at_the_same_entries() {
     let on_follower = cluster.ledger(follower).synced();
     assert!(on_leader > 50, "the leader has synced only {on_leader} writes");
     assert!(on_leader.abs_diff(on_follower) <= 2, "they have synced {on_leader} and {on_follower} writes");
+}
+
+#[test]
+pub(crate) fn an_early_sync_does_not_directly_follow_a_timed_one() {
+    let mut cluster = cluster_with_default_sizes(|ledger| ledger);
+    let leader = cluster.leader().unwrap();
+
+    // A period has 16 entries of this size, so the timer syncs shortly before the first one ends.
+    for _ in 0..12 {
+        cluster.write(leader, 100_000);
+    }
+    cluster.run(2 * SECOND, 0);
+    let by_timer = cluster.ledger(leader).synced();
+
+    for _ in 0..12 {
+        cluster.write(leader, 100_000);
+        cluster.tick();
+    }
+    assert_eq!(cluster.ledger(leader).synced(), by_timer);
+}
+
+#[test]
+fn writes_of_a_megabyte_are_synced_in_pairs() {
+    let mut cluster = cluster_with_default_sizes(|ledger| ledger);
+    let leader = cluster.leader().unwrap();
+
+    let mut synced_totals = BTreeSet::new();
+    for _ in 0..40 {
+        cluster.write(leader, 1_000_000);
+        cluster.tick();
+        synced_totals.insert(cluster.ledger(leader).synced());
+    }
+    assert!((18..=22).contains(&synced_totals.len()), "{synced_totals:?}");
 }
 
 #[test]
