@@ -10,57 +10,72 @@ use std::{
 use quorate_machine::Rng;
 use quorate_replica::persistent::Archive;
 
-/// The last index and the bytes of each record, by its first index.
-type Records = BTreeMap<u64, (u64, Vec<u8>)>;
-
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SharedArchive {
-    /// The records, and their total size.
-    shared: Arc<Mutex<(Records, u64)>>,
+    contents: Arc<Mutex<Contents>>,
     bytes_max: u64,
+}
+
+#[derive(Debug, Default)]
+struct Contents {
+    /// The records by their first index.
+    records: BTreeMap<u64, Record>,
+    total_bytes: u64,
+}
+
+#[derive(Debug)]
+struct Record {
+    last_index: u64,
+    bytes: Vec<u8>,
 }
 
 impl SharedArchive {
     pub(crate) fn open(&self, bytes_max: u64) -> Self {
-        Self { shared: Arc::clone(&self.shared), bytes_max }
+        Self { contents: Arc::clone(&self.contents), bytes_max }
     }
 
     pub(crate) fn bytes(&self) -> u64 {
-        self.shared.lock().unwrap().1
+        self.contents.lock().unwrap().total_bytes
     }
 
     /// Loses a tenth of the records.
     pub(crate) fn lose_power(&self, rng: &mut Rng) {
-        let (records, total) = &mut *self.shared.lock().unwrap();
-        records.retain(|_, _| rng.below(10) > 0);
-        *total = size(records);
+        let mut contents = self.contents.lock().unwrap();
+        contents.records.retain(|_, _| rng.below(10) > 0);
+        contents.total_bytes = size(&contents.records);
     }
 }
 
-fn size(records: &Records) -> u64 {
-    records.values().map(|(_, bytes)| bytes.len() as u64).sum()
+fn size(records: &BTreeMap<u64, Record>) -> u64 {
+    records.values().map(|record| record.bytes.len() as u64).sum()
 }
 
 impl Archive for SharedArchive {
     fn append(&mut self, indexes: RangeInclusive<u64>, bytes: &[u8]) {
-        let (records, total) = &mut *self.shared.lock().unwrap();
-        *total = *total + bytes.len() as u64 - size(&records.split_off(indexes.start()));
-        records.insert(*indexes.start(), (*indexes.end(), bytes.to_vec()));
-        while *total > self.bytes_max {
-            *total -= records.pop_first().unwrap().1.1.len() as u64;
+        let mut contents = self.contents.lock().unwrap();
+        let replaced = contents.records.split_off(indexes.start());
+        contents.total_bytes -= size(&replaced);
+
+        let record = Record { last_index: *indexes.end(), bytes: bytes.to_vec() };
+        contents.records.insert(*indexes.start(), record);
+        contents.total_bytes += bytes.len() as u64;
+
+        while contents.total_bytes > self.bytes_max {
+            let (_, oldest) = contents.records.pop_first().unwrap();
+            contents.total_bytes -= oldest.bytes.len() as u64;
         }
     }
 
     fn read(&mut self, index: u64) -> Option<(u64, Vec<u8>)> {
-        let (records, _) = &*self.shared.lock().unwrap();
-        records
-            .range(..=index)
-            .next_back()
-            .map(|(_, record)| record.clone())
-            .filter(|(last, _)| index <= *last)
+        let contents = self.contents.lock().unwrap();
+        let (_, record) = contents.records.range(..=index).next_back()?;
+        if record.last_index < index {
+            return None;
+        }
+        Some((record.last_index, record.bytes.clone()))
     }
 
     fn clear(&mut self) {
-        *self.shared.lock().unwrap() = Default::default();
+        *self.contents.lock().unwrap() = Contents::default();
     }
 }

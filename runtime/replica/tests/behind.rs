@@ -10,7 +10,7 @@ use quorate_replica::{
     detached::{self, Applier, Command, Detached},
 };
 
-use crate::lab::{Look, config};
+use crate::lab::{ReadNumber, config};
 
 /// Counts the texts that were written. A restore takes two calls, of which the first changes nothing.
 #[derive(Default)]
@@ -39,13 +39,13 @@ impl StateMachine for Count {
     }
 }
 
-type Node = Detached<Count, Look<Count>>;
+type Node = Detached<Count, ReadNumber<Count>>;
 
 /// A node whose applier works only when the test lets it.
 struct LaggingNode {
     node: Node,
-    state: Applier<Count, Look<Count>>,
-    /// How many jobs the state was given.
+    applier: Applier<Count, ReadNumber<Count>>,
+    /// How many jobs the applier was given.
     jobs: usize,
     out: OutboxOf<Node>,
     now: Time,
@@ -56,11 +56,11 @@ struct LaggingNode {
 
 impl LaggingNode {
     fn start(config: Config) -> Self {
-        let state = Applier::new(Count::default(), &config);
+        let applier = Applier::new(Count::default(), &config);
         let node = Node::recover(config, Image::default(), 1, Time::ZERO).unwrap();
         let out = OutboxOf::<Node>::new();
         let now = Time::ZERO;
-        Self { node, state, jobs: 0, out, now, sent: Vec::new(), events: Vec::new() }
+        Self { node, applier, jobs: 0, out, now, sent: Vec::new(), events: Vec::new() }
     }
 
     /// Passes an input to the node, then confirms its writes and fires its timers.
@@ -79,7 +79,7 @@ impl LaggingNode {
             match effect {
                 Effect::Emit(detached::Event::Work(job)) => {
                     self.jobs += 1;
-                    self.state.push(job);
+                    self.applier.push(job);
                 }
                 Effect::Emit(detached::Event::Tell(Event::Role { .. })) | Effect::Persist { .. } => {}
                 Effect::Emit(detached::Event::Tell(event)) => self.events.push(event),
@@ -88,7 +88,7 @@ impl LaggingNode {
         }
     }
 
-    fn submit(&mut self, tag: u64, command: quorate_replica::Command<String, Look<Count>>) {
+    fn submit(&mut self, tag: u64, command: quorate_replica::Command<String, ReadNumber<Count>>) {
         self.step(Input::Submit { tag: Tag(tag), command: Command::Ask(command) });
     }
 
@@ -100,9 +100,9 @@ impl LaggingNode {
     /// Runs the applier until it has no work left.
     fn catch_up(&mut self) {
         loop {
-            if let Some(done) = self.state.work(self.now) {
+            if let Some(done) = self.applier.work(self.now) {
                 self.step(Input::Submit { tag: Tag(0), command: Command::Done(done) });
-            } else if let Some(at) = self.state.deadline() {
+            } else if let Some(at) = self.applier.deadline() {
                 self.now = self.now.max(at);
             } else {
                 return;
@@ -142,12 +142,12 @@ pub(crate) fn a_snapshot_replaces_commands_that_the_state_has_not_applied() {
     let entry = |data| Entry { term: Term(1), payload: Payload::Data(data) };
     node.receive(Body::Forwarded { incarnation, sequence, first: Some(Index(1)) });
     node.receive(append(payloads.iter().cloned().map(entry).collect(), 1));
-    node.submit(2, quorate_replica::Command::Read(Look(|count| count.0)));
+    node.submit(2, quorate_replica::Command::Read(ReadNumber(|count| count.0)));
 
     let Some(Body::AskRead { incarnation, sequence }) = node.sent.pop() else { panic!("no read") };
     node.receive(Body::AnsweredRead { incarnation, sequence, index: Index(1) });
     assert_eq!(node.jobs, 2);
-    assert_eq!(&node.events[..], &[][..]);
+    assert_eq!(node.events, []);
 
     // Before the state has done anything, the leader sends one snapshot after the other.
     for index in [10, 20, 30] {
@@ -155,15 +155,15 @@ pub(crate) fn a_snapshot_replaces_commands_that_the_state_has_not_applied() {
         assert_eq!(node.jobs, 3, "later snapshots replace each other while the first one waits");
     }
 
-    assert!(node.state.state_with(Seen::default()).is_some());
-    assert!(node.state.work(node.now).is_none(), "the first of two pieces was restored");
-    assert!(node.state.state_with(Seen::default()).is_none(), "a state in between can be read");
+    assert!(node.applier.state_with(Seen::default()).is_some());
+    assert!(node.applier.work(node.now).is_none(), "the first of two pieces was restored");
+    assert!(node.applier.state_with(Seen::default()).is_none(), "a half-restored state must not be readable");
 
     node.catch_up();
     let lost = Event::Failed { tag: Tag(1), failure: Failure::Unknown };
     assert_eq!(node.events, [lost, Event::Answered { tag: Tag(2), answer: 30 }]);
     assert_eq!(node.jobs, 4);
-    assert_eq!(node.state.state().0, 30);
+    assert_eq!(node.applier.state().0, 30);
     assert_eq!(node.node.applied(), Index(30));
 }
 
@@ -180,12 +180,15 @@ fn writes_are_rejected_while_the_log_is_full_of_commands_that_the_state_has_not_
     }
 
     let write = || quorate_replica::Command::Write("x".repeat(1_000));
-    let mut rejected = 0;
+    let mut submitted = 0;
     while node.events.is_empty() {
-        rejected += 1;
-        assert!(rejected <= 30, "no write was rejected");
-        node.submit(rejected, write());
+        submitted += 1;
+        assert!(submitted <= 30, "no write was rejected");
+        node.submit(submitted, write());
     }
+
+    // Only the last write was rejected. Its number is its tag.
+    let rejected = submitted;
 
     assert_eq!(mem::take(&mut node.events), [Event::Failed { tag: Tag(rejected), failure: Failure::Busy }]);
     assert!(rejected > 15, "rejected {rejected}");

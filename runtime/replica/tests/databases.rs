@@ -8,7 +8,7 @@ use quorate_quorum::Voters;
 use quorate_replica::{
     Command, Config, Event, Failure, RecoverError, Role,
     detached::{self, Detached},
-    persistent::{Applier, Owner, Persistent, StreamCounters, initialize},
+    persistent::{Applier, Message, Owner, Persistent, StreamCounters, initialize},
 };
 
 use crate::{
@@ -16,8 +16,8 @@ use crate::{
     ledger::{Ledger, Line},
 };
 
-pub(crate) type Look = fn(&Ledger) -> u64;
-pub(crate) type Node = Detached<Persistent<Ledger>, Look>;
+pub(crate) type LedgerQuery = fn(&Ledger) -> u64;
+pub(crate) type Node = Detached<Persistent<Ledger>, LedgerQuery>;
 
 pub(crate) const TICK: Duration = Duration::from_millis(2);
 pub(crate) const LOG_BYTES_MAX: usize = 32 << 10;
@@ -25,12 +25,14 @@ pub(crate) const STREAM_TIMEOUT: Duration = Duration::from_secs(5);
 const DATABASE_CALLS_PER_TICK: u32 = 8;
 /// By default, each link carries 200 kB in a second.
 const TIME_PER_BYTE: Duration = Duration::from_micros(5);
+/// How many times longer a byte takes on a slow link.
+const SLOW_LINK_FACTOR: usize = 60;
 
 pub(crate) struct Cluster {
     pub(crate) lab: Lab<Node>,
     pub(crate) rng: Rng,
     clock: Rc<Cell<Time>>,
-    appliers: BTreeMap<NodeId, Applier<Ledger, Look>>,
+    appliers: BTreeMap<NodeId, Applier<Ledger, LedgerQuery>>,
     /// The result of each database's latest call, until its time has passed.
     results: BTreeMap<NodeId, detached::Done<u64, u64>>,
     config: fn(NodeId) -> Config,
@@ -38,8 +40,8 @@ pub(crate) struct Cluster {
     /// Gives nodes an archive, from their next start on.
     pub(crate) archive_bytes_max: Option<u64>,
     pub(crate) time_per_byte: Rc<Cell<Duration>>,
-    /// A node whose links have more latency.
-    pub(crate) far: Rc<Cell<Option<(NodeId, Duration)>>>,
+    /// A node whose links have a higher latency, and that latency.
+    pub(crate) distant: Rc<Cell<Option<(NodeId, Duration)>>>,
     /// The databases of nodes that are down.
     pub(crate) closed: BTreeMap<NodeId, Ledger>,
     /// A node that never compacts its log, from its next start on.
@@ -51,12 +53,13 @@ pub(crate) struct Cluster {
     /// Until when a node's database does nothing.
     pub(crate) busy_until: BTreeMap<NodeId, Time>,
     /// The commands of callers that have not ended, with their nodes.
-    pub(crate) waiting: BTreeMap<Tag, (NodeId, NodeCommand)>,
-    /// The longest ledger that any node has had, and how many lines of each node were compared with it.
+    pub(crate) waiting: BTreeMap<Tag, (NodeId, PendingCommand)>,
+    /// The longest ledger that any node has had.
     longest: Vec<Line>,
-    compared: BTreeMap<NodeId, (u64, usize)>,
-    /// The ids of acknowledged writes by their log index, and of writes that had no effect.
+    compared: BTreeMap<NodeId, Compared>,
+    /// The ids of acknowledged writes, by their log index.
     pub(crate) acknowledged: BTreeMap<u64, u64>,
+    /// The ids of writes that were reported to have had no effect.
     rejected: Vec<u64>,
     /// How many writes each node has acknowledged.
     pub(crate) acknowledged_on: BTreeMap<NodeId, u64>,
@@ -72,7 +75,7 @@ pub(crate) struct Cluster {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum NodeCommand {
+pub(crate) enum PendingCommand {
     Write {
         id: u64,
     },
@@ -80,6 +83,43 @@ pub(crate) enum NodeCommand {
     Read {
         after: u64,
     },
+}
+
+/// The number of a node's lines that were compared with the longest ledger.
+struct Compared {
+    lines: usize,
+    /// How many snapshots the node had installed then. Another one replaces all of its lines.
+    installed: u64,
+}
+
+/// The network, on which each link transmits one message at a time. It shares its settings with [`Cluster`].
+struct Links {
+    clock: Rc<Cell<Time>>,
+    time_per_byte: Rc<Cell<Duration>>,
+    slow_link_to: Rc<Cell<Option<NodeId>>>,
+    distant: Rc<Cell<Option<(NodeId, Duration)>>>,
+    /// When each link, by sender and receiver, has transmitted all of its messages.
+    free_at: BTreeMap<(NodeId, NodeId), Time>,
+}
+
+impl Links {
+    /// Queues a message, and returns the time until it arrives.
+    fn transmit(&mut self, from: NodeId, to: NodeId, message: &Message) -> Duration {
+        let bytes = if self.slow_link_to.get() == Some(to) {
+            SLOW_LINK_FACTOR * postcard::to_allocvec(message).unwrap().len()
+        } else {
+            message.bytes_bound()
+        };
+        let latency = match self.distant.get() {
+            Some((node, latency)) if node == from || node == to => latency,
+            _ => TICK,
+        };
+
+        let now = self.clock.get();
+        let free_at = self.free_at.entry((from, to)).or_insert(Time::ZERO);
+        *free_at = now.max(*free_at) + self.time_per_byte.get() * u32::try_from(bytes).unwrap();
+        free_at.since(now) + latency
+    }
 }
 
 pub(crate) fn config(id: NodeId) -> Config {
@@ -105,28 +145,19 @@ impl Cluster {
     ) -> Self {
         let mut lab = Lab::<Node>::with_seed(seed);
         let clock = Rc::new(Cell::new(Time::ZERO));
-        let now = Rc::clone(&clock);
-        let mut free_at = BTreeMap::new();
+
         let slow_link_to = Rc::new(Cell::new(None));
         let time_per_byte = Rc::new(Cell::new(TIME_PER_BYTE));
-        let far = Rc::new(Cell::new(None));
-        let slow = Rc::clone(&slow_link_to);
-        let per_byte = Rc::clone(&time_per_byte);
-        let distant = Rc::clone(&far);
+        let distant = Rc::new(Cell::new(None));
 
-        // Each link transmits one message at a time.
-        lab.delay(move |from, to, message| {
-            let free_at: &mut Time = free_at.entry((from, to)).or_insert(Time::ZERO);
-            let is_slow = slow.get() == Some(to);
-            let bytes = if is_slow {
-                60 * postcard::to_allocvec(message).unwrap().len()
-            } else {
-                message.bytes_bound()
-            };
-            *free_at = now.get().max(*free_at) + per_byte.get() * u32::try_from(bytes).unwrap();
-            let far = distant.get().filter(|(node, _)| [from, to].contains(node));
-            free_at.since(now.get()) + far.map_or(TICK, |(_, latency)| latency)
-        });
+        let mut links = Links {
+            clock: Rc::clone(&clock),
+            time_per_byte: Rc::clone(&time_per_byte),
+            slow_link_to: Rc::clone(&slow_link_to),
+            distant: Rc::clone(&distant),
+            free_at: BTreeMap::new(),
+        };
+        lab.delay(move |from, to, message| links.transmit(from, to, message));
 
         let mut cluster = Self {
             lab,
@@ -138,7 +169,7 @@ impl Cluster {
             archives: BTreeMap::new(),
             archive_bytes_max: None,
             time_per_byte,
-            far,
+            distant,
             closed: BTreeMap::new(),
             never_compacts: None,
             settings,
@@ -226,28 +257,34 @@ impl Cluster {
         self.lab.node(id).unwrap().stream_counters().unwrap()
     }
 
-    pub(crate) fn ask(&mut self, node: NodeId, command: Command<(u64, String), Look>) -> Tag {
+    pub(crate) fn ask(&mut self, node: NodeId, command: Command<(u64, String), LedgerQuery>) -> Tag {
         self.lab.submit(node, detached::Command::Ask(command))
     }
 
     pub(crate) fn write(&mut self, node: NodeId, bytes: usize) {
         self.writes += 1;
         let tag = self.ask(node, Command::Write((self.writes, " ".repeat(bytes))));
-        self.waiting.insert(tag, (node, NodeCommand::Write { id: self.writes }));
+        self.waiting.insert(tag, (node, PendingCommand::Write { id: self.writes }));
     }
 
-    pub(crate) fn read(&mut self, node: NodeId, command: Command<(u64, String), Look>) {
+    pub(crate) fn read(&mut self, node: NodeId, command: Command<(u64, String), LedgerQuery>) {
         let after = self.acknowledged.last_key_value().map_or(0, |(index, _)| *index);
         let tag = self.ask(node, command);
-        self.waiting.insert(tag, (node, NodeCommand::Read { after }));
+        self.waiting.insert(tag, (node, PendingCommand::Read { after }));
     }
 
-    /// Runs for this time. If `bytes` is not 0, the leader gets 50 writes of that size in a second.
-    pub(crate) fn run(&mut self, duration: Duration, bytes: usize) {
+    /// Runs without new commands.
+    pub(crate) fn run(&mut self, duration: Duration) {
+        for _ in 0..duration.as_millis() / TICK.as_millis() {
+            self.tick();
+        }
+    }
+
+    /// Runs while the leader, if there is one, gets 50 writes of `write_bytes` per second.
+    pub(crate) fn run_with_writes(&mut self, duration: Duration, write_bytes: usize) {
         for tick in 0..duration.as_millis() / TICK.as_millis() {
-            let is_write_due = bytes > 0 && tick % 10 == 0;
             match self.leader() {
-                Some(leader) if is_write_due => self.write(leader, bytes),
+                Some(leader) if tick % 10 == 0 => self.write(leader, write_bytes),
                 _ => {}
             }
             self.tick();
@@ -270,6 +307,7 @@ impl Cluster {
         }
     }
 
+    /// Lets a node's database work for one tick. A result reaches the node once its call's time has passed.
     fn work(&mut self, id: NodeId) {
         let now = self.lab.now();
         let applier = self.appliers.get_mut(&id).unwrap();
@@ -302,7 +340,7 @@ impl Cluster {
         match event {
             Event::Applied { tag, at, reply } => {
                 assert!(
-                    matches!(take_command(tag), Some(NodeCommand::Write { id }) if id == reply),
+                    matches!(take_command(tag), Some(PendingCommand::Write { id }) if id == reply),
                     "a wrong reply"
                 );
                 assert_eq!(self.acknowledged.insert(at.0, reply), None);
@@ -310,18 +348,18 @@ impl Cluster {
             }
             Event::Answered { tag, answer } => {
                 assert!(
-                    matches!(take_command(tag), Some(NodeCommand::Read { after }) if after <= answer),
+                    matches!(take_command(tag), Some(PendingCommand::Read { after }) if after <= answer),
                     "a stale read"
                 );
             }
             Event::Readable { tag, .. } => {
-                let Some(NodeCommand::Read { after }) = take_command(tag) else {
+                let Some(PendingCommand::Read { after }) = take_command(tag) else {
                     panic!("nobody waits for {tag:?}")
                 };
                 assert!(after <= self.ledger(node).applied, "a stale read after a barrier");
             }
             Event::Failed { tag, failure } => match take_command(tag) {
-                Some(NodeCommand::Write { id }) if failure != Failure::Unknown => self.rejected.push(id),
+                Some(PendingCommand::Write { id }) if failure != Failure::Unknown => self.rejected.push(id),
                 Some(_) => {}
                 None => {
                     self.outcomes.insert(tag, Err(failure));
@@ -344,8 +382,10 @@ impl Cluster {
         assert!(marker <= ledger.synced(), "{id} has a marker at {marker}, but synced {}", ledger.synced());
 
         let installed = self.counters(id).installed;
-        let compared = self.compared.insert(id, (installed, ledger.lines.len()));
-        let from = compared.filter(|(before, _)| *before == installed).map_or(0, |(_, lines)| lines);
+        let from = match self.compared.insert(id, Compared { lines: ledger.lines.len(), installed }) {
+            Some(earlier) if earlier.installed == installed => earlier.lines,
+            _ => 0,
+        };
 
         for (nth, line) in ledger.lines.iter().enumerate().skip(from) {
             match self.longest.get(nth) {
@@ -356,17 +396,17 @@ impl Cluster {
     }
 
     /// Lets the cluster settle, and checks that `members` have each acknowledged write once, and no rejected one.
-    pub(crate) fn check_end(&mut self, members: &[NodeId]) {
-        self.run(Duration::from_secs(8), 0);
+    pub(crate) fn settle_and_check(&mut self, members: &[NodeId]) {
+        self.run(Duration::from_secs(8));
         assert!(self.waiting.is_empty(), "commands without an end: {:?}", self.waiting);
 
         for id in members {
             assert!(self.ledger(*id).lines == self.longest, "{id} lacks lines, or has others");
         }
 
-        let indexes: BTreeMap<u64, u64> = self.longest.iter().map(|(index, id, _)| (*id, *index)).collect();
+        let indexes: BTreeMap<u64, u64> = self.longest.iter().map(|line| (line.id, line.index)).collect();
         assert_eq!(indexes.len(), self.longest.len(), "a command was applied twice");
         assert!(self.acknowledged.iter().all(|(index, id)| indexes.get(id) == Some(index)), "a lost write");
-        assert!(self.rejected.iter().all(|id| !indexes.contains_key(id)), "a refused write was applied");
+        assert!(self.rejected.iter().all(|id| !indexes.contains_key(id)), "a rejected write was applied");
     }
 }

@@ -21,9 +21,8 @@ use crate::{
         self, Counter, Counters, Kind, Late,
         driver::{self, Driven, Recover, Start},
         load::{self, FIRST_UNDER_LOAD, LOG_BYTES_MAX},
-        look,
-        options::{Options, pick},
-        same_states, sweep,
+        options::{self, Options, pick},
+        read_sum, same_states, sweep,
     },
     on_leader::{Settings, Sum},
 };
@@ -34,7 +33,7 @@ const INTERVAL: Duration = Duration::from_millis(50);
 /// A node has caught up if it lacks at most this many entries, which is two seconds of the load.
 const LAG_MAX: u64 = 40;
 
-/// A replica, or a machine on the leader.
+/// The node under test: a replica, or a state machine that runs only on the leader.
 pub(crate) trait Server:
     Durable<
         Image = Image,
@@ -49,7 +48,7 @@ pub(crate) trait Server:
     /// The last of these nodes is down until the endurance phase. It joins then, unless it is among the
     /// initial members.
     const NODES: u8;
-    const INITIAL: u8;
+    const INITIAL_MEMBERS: u8;
     /// The number of commands for each one that reaches the log.
     const COMMANDS_PER_ENTRY: u32;
 
@@ -67,7 +66,7 @@ pub(crate) trait Server:
 
 impl<K: Kind> Server for K {
     const NODES: u8 = 4;
-    const INITIAL: u8 = 3;
+    const INITIAL_MEMBERS: u8 = 3;
     const COMMANDS_PER_ENTRY: u32 = 1;
 
     fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Recover<Self> {
@@ -82,7 +81,7 @@ impl<K: Kind> Server for K {
     fn command(k: u64, rng: &mut Rng) -> cluster::NodeCommand {
         match rng.below(32) {
             0 if k >= FIRST_UNDER_LOAD => load::add_node_4(),
-            1 => Command::Read(look),
+            1 => Command::Read(read_sum),
             _ => Command::Write(Request::Plain(1)),
         }
     }
@@ -111,7 +110,7 @@ impl<K: Kind> Server for K {
 
 impl Server for OnLeader<Sum> {
     const NODES: u8 = 5;
-    const INITIAL: u8 = 5;
+    const INITIAL_MEMBERS: u8 = 5;
     const COMMANDS_PER_ENTRY: u32 = 4;
 
     fn start(raft: quorate_raft::Config, _: Options, _: &mut Rng) -> Recover<Self> {
@@ -158,8 +157,8 @@ impl<S: Server> Subject for Cluster<S> {
 
     fn config(&self, id: NodeId, plan: &Plan, (): &()) -> Start<S> {
         let options = Options::of(plan);
-        let mut rng = Rng::new(plan.seed).fork(0x6c69_6d69);
-        let mut raft = options.raft(id, S::INITIAL);
+        let mut rng = Rng::new(plan.seed).fork(options::LIMITS_STREAM);
+        let mut raft = options.raft(id, S::INITIAL_MEMBERS);
         load::set_limits(&mut raft);
         raft.log_keep_entries = pick(&mut rng, [0, 4_096]);
         raft.snapshot_part_bytes_max = 256;
@@ -208,7 +207,7 @@ impl<S: Server> Subject for Cluster<S> {
         // it may run an earlier version.
         let mut servers = view.nodes().iter().filter_map(Node::machine);
         let must_wait =
-            S::INITIAL < S::NODES && servers.all(|server| server.log().members().at() == Index::ZERO);
+            S::INITIAL_MEMBERS < S::NODES && servers.all(|server| server.log().members().at() == Index::ZERO);
         if must_wait { Ok(()) } else { have_caught_up(view, LAG_MAX) }
     }
 
@@ -300,7 +299,7 @@ fn a_replica_joins_under_load() {
 }
 
 #[test]
-fn a_replica_whose_state_works_late_joins_under_load() {
+fn a_replica_with_a_slow_applier_joins_under_load() {
     endure::<Late>();
 }
 

@@ -14,6 +14,10 @@ use serde::{Serialize, Serializer};
 
 use self::source::{Origin, decode_envelope};
 
+fn number_of_any_length(rng: &mut Rng) -> u64 {
+    rng.draw() >> (rng.draw() % 64)
+}
+
 fn origin_in(entry: &[u8]) -> u64 {
     postcard::from_bytes(entry).expect("an entry begins with its origin")
 }
@@ -32,13 +36,15 @@ fn an_entry_of_an_earlier_release_is_read_whatever_the_length_of_its_origin() {
 fn an_entry_is_a_tuple_in_postcard() {
     let mut rng = Rng::new(1);
     for length in 0..300 {
-        let [id, number] = [(); 2].map(|()| rng.draw() >> (rng.draw() % 64));
+        let id = number_of_any_length(&mut rng);
+        let number = number_of_any_length(&mut rng);
         let origin = Origin::new(id);
         let command = "c".repeat(length);
 
         let entry = origin.encode_envelope(number, &command).unwrap();
         assert_eq!(entry, postcard::to_allocvec(&(origin_in(&entry), number, &command)).unwrap());
 
+        // Only the origin itself learns the number.
         for (reader, own) in [(Some(origin), Some(number)), (Some(Origin::new(id ^ 1)), None), (None, None)] {
             let envelope = decode_envelope::<String>(&entry, reader.as_ref()).unwrap();
             assert_eq!((envelope.number, &envelope.command), (own, &command));

@@ -11,9 +11,9 @@ use quorate_sim::{
     explore::{Breach, Explored, Scope, View, explore},
 };
 
-use crate::cluster::{Counter, Counters, Late, NodeCommand, NodeEvent, look};
+use crate::cluster::{Counter, Counters, Late, NodeCommand, NodeEvent, read_sum};
 
-/// One node whose state works late. Each write adds another power of two, so that a sum shows which writes it
+/// One node with a slow applier. Each write adds another power of two, so that a sum shows which writes it
 /// includes.
 struct SingleNode;
 
@@ -29,7 +29,7 @@ impl Subject for SingleNode {
     fn app(&self, _: NodeId, _: &Plan) {}
 
     fn command(&self, k: u64, _: &mut Rng) -> NodeCommand {
-        if k % 3 == 2 { Command::Read(look) } else { Command::Write(Request::Plain(1 << k)) }
+        if k % 3 == 2 { Command::Read(read_sum) } else { Command::Write(Request::Plain(1 << k)) }
     }
 
     fn tag_of(&self, event: &NodeEvent) -> Option<Tag> {
@@ -64,17 +64,17 @@ impl Explored for SingleNode {
     }
 }
 
-/// Each suffices for a read that sees both writes.
+/// Each of these scopes suffices for a read that sees both writes.
 const SCOPES: [&str; 2] =
     ["nodes 1, commands 3, wakes 6, crashes 1", "nodes 1, commands 3, wakes 4, crashes 2"];
-/// Two writes, of which the second must see the first.
+/// This scope has two writes, of which the second must see the first.
 const QUICK_SCOPE: &str = "nodes 1, commands 2, wakes 3, crashes 1";
 
 /// The writes that were acknowledged or read in any interleaving.
 static SEEN: AtomicI64 = AtomicI64::new(0);
 
 #[test]
-fn a_late_state_loses_nothing_in_any_interleaving_with_crashes() {
+fn a_slow_applier_loses_nothing_in_any_interleaving_with_crashes() {
     for text in if is_full() { &SCOPES[..] } else { &[QUICK_SCOPE] } {
         let report = explore(&SingleNode, &text.parse::<Scope>().unwrap());
         println!("{report}");

@@ -10,13 +10,13 @@ use quorate_replica::{
 };
 use serde::{Serialize, de::DeserializeOwned};
 
-pub(crate) type Node<S> = Replica<S, Look<S>>;
+pub(crate) type Node<S> = Replica<S, ReadNumber<S>>;
 pub(crate) type NodeEvent<S> = Event<<S as StateMachine>::Reply, u64>;
 
 /// The only query of these tests: one number of the state.
-pub(crate) struct Look<S>(pub(crate) fn(&S) -> u64);
+pub(crate) struct ReadNumber<S>(pub(crate) fn(&S) -> u64);
 
-impl<S> Query<S> for Look<S> {
+impl<S> Query<S> for ReadNumber<S> {
     type Answer = u64;
 
     fn answer(self, state: &S) -> u64 {
@@ -24,11 +24,11 @@ impl<S> Query<S> for Look<S> {
     }
 }
 
-/// Counts its commands. Its snapshots are padded with `other` bytes.
+/// Counts its commands. Its snapshots are padded with `padding` bytes.
 #[derive(Debug, Default)]
 pub(crate) struct Texts {
     pub(crate) count: u64,
-    pub(crate) other: usize,
+    pub(crate) padding: usize,
 }
 
 impl StateMachine for Texts {
@@ -42,35 +42,45 @@ impl StateMachine for Texts {
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         to.write(&self.count);
-        to.put(&vec![7; self.other]);
+        to.put(&vec![7; self.padding]);
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
         self.count = from.read()?;
-        from.take(self.other).map(drop)
+        from.take(self.padding).map(drop)
     }
 }
 
 pub(crate) type TextLab = quorate_machine::Lab<Node<Texts>>;
 
-/// A number, and the function that applies a command to it.
-pub(crate) struct Sum<C>(pub(crate) u64, pub(crate) fn(C, u64) -> u64);
+/// A number that commands of any type change.
+pub(crate) struct Sum<C> {
+    pub(crate) value: u64,
+    /// Returns the value after a command, given the value before it.
+    apply: fn(C, u64) -> u64,
+}
+
+impl<C> Sum<C> {
+    pub(crate) const fn new(apply: fn(C, u64) -> u64) -> Self {
+        Self { value: 0, apply }
+    }
+}
 
 impl<C: Serialize + DeserializeOwned> StateMachine for Sum<C> {
     type Command = C;
     type Reply = u64;
 
     fn apply(&mut self, command: C) -> u64 {
-        self.0 = (self.1)(command, self.0);
-        self.0
+        self.value = (self.apply)(command, self.value);
+        self.value
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.0);
+        to.write(&self.value);
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        from.read_into(&mut self.0)
+        from.read_into(&mut self.value)
     }
 }
 
@@ -79,7 +89,7 @@ pub(crate) fn config() -> Config {
 }
 
 pub(crate) struct Lab<S: StateMachine> {
-    net: quorate_machine::Lab<Node<S>>,
+    lab: quorate_machine::Lab<Node<S>>,
     /// The seed must differ after each restart, as for every machine.
     seed: u64,
 }
@@ -91,20 +101,20 @@ impl<S: StateMachine<Reply: Debug>> Lab<S> {
     }
 
     fn recover(config: Config, state: S, image: Image, seed: u64) -> Self {
-        let mut net = quorate_machine::Lab::with_seed(seed);
-        net.replace_disk(NodeId(1), image);
-        net.start(NodeId(1), (config, state)).unwrap();
-        Self { net, seed }
+        let mut lab = quorate_machine::Lab::with_seed(seed);
+        lab.replace_disk(NodeId(1), image);
+        lab.start(NodeId(1), (config, state)).unwrap();
+        Self { lab, seed }
     }
 
     /// Starts the node again with what is on its disk. `state` is the state before the first command.
     pub(crate) fn restart<T: StateMachine<Reply: Debug>>(mut self, config: Config, state: T) -> Lab<T> {
-        self.net.run(Duration::from_secs(1)); // until all is on disk
-        Lab::recover(config, state, self.net.disk(NodeId(1)).unwrap().clone(), self.seed + 1)
+        self.lab.run(Duration::from_secs(1)); // until all is on disk
+        Lab::recover(config, state, self.lab.disk(NodeId(1)).unwrap().clone(), self.seed + 1)
     }
 
     pub(crate) fn replica(&self) -> &Node<S> {
-        self.net.node(NodeId(1)).unwrap()
+        self.lab.node(NodeId(1)).unwrap()
     }
 
     pub(crate) fn write(&mut self, command: S::Command) -> S::Reply {
@@ -116,11 +126,11 @@ impl<S: StateMachine<Reply: Debug>> Lab<S> {
 
     /// Submits a command, runs the node until the command has ended, and returns all events but changes of
     /// the role.
-    pub(crate) fn submit(&mut self, command: Command<S::Command, Look<S>>) -> Vec<NodeEvent<S>> {
-        let tag = self.net.submit(NodeId(1), command);
+    pub(crate) fn submit(&mut self, command: Command<S::Command, ReadNumber<S>>) -> Vec<NodeEvent<S>> {
+        let tag = self.lab.submit(NodeId(1), command);
         let mut events = Vec::new();
         let mut within = Duration::from_secs(10);
-        while let Some((_, event)) = self.net.next_event(within) {
+        while let Some((_, event)) = self.lab.next_event(within) {
             if event.tag() == Some(tag) {
                 within = Duration::ZERO;
             }

@@ -28,7 +28,7 @@ pub(crate) fn small_commands_do_not_fill_the_log_of_a_large_state() {
     for seed in 0..if is_full() { 3 } else { 1 } {
         // Nodes wait for a random part of the limit.
         let mut lab = TextLab::with_seed(seed);
-        lab.start(ID, (config.clone(), Texts { count: 0, other: STATE_BYTES })).unwrap();
+        lab.start(ID, (config.clone(), Texts { count: 0, padding: STATE_BYTES })).unwrap();
         for _ in 0..12_000 {
             lab.submit(ID, Command::Write(String::new()));
             lab.run(Duration::from_millis(1));
@@ -59,11 +59,14 @@ impl Machine for Tape {
     fn step(&mut self, _: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         match input {
             Input::Submit { tag, command } => {
-                let tickets = command.into_iter().map(|record| {
+                let mut last_ticket = None;
+                for record in command {
                     keep(&mut self.kept, record.clone());
-                    out.persist(record)
-                });
-                self.waiting.extend(tickets.last().map(|last| (last, tag)));
+                    last_ticket = Some(out.persist(record));
+                }
+                if let Some(ticket) = last_ticket {
+                    self.waiting.push_back((ticket, tag));
+                }
             }
             Input::Persisted(upto) => {
                 let durable = self.waiting.iter().take_while(|(ticket, _)| *ticket <= upto).count();
@@ -112,35 +115,41 @@ fn keep(kept: &mut VecDeque<Vec<u8>>, record: Vec<u8>) {
     }
 }
 
-/// Writes records of this length in one step after the other. Returns how many steps were answered.
-fn write(raft: quorate_raft::Config, steps: usize, records: usize, bytes: usize) -> usize {
+/// What a test writes to a [`Tape`].
+#[derive(Clone, Copy)]
+struct Load {
+    steps: usize,
+    records_per_step: usize,
+    record_bytes: usize,
+}
+
+/// Submits one step after the other, and asserts that each is answered.
+#[track_caller]
+fn assert_all_written(raft: quorate_raft::Config, load: Load) {
     let config =
         on_leader::Config::<Tape> { raft, machine: (), tag_of: |tag| Some(*tag), records_max: 1_000 };
     let mut lab: Lab<OnLeader<Tape>> = Lab::new();
     lab.start(ID, config).unwrap();
     lab.run(Duration::from_secs(3));
 
-    let mut answered = 0;
-    for _ in 0..steps {
-        while lab.next_event(Duration::ZERO).is_some() {}
-        let tag = lab.submit(ID, vec![vec![7; bytes]; records]);
+    for step in 0..load.steps {
+        lab.run(Duration::ZERO);
+        lab.take_events();
+        let tag = lab.submit(ID, vec![vec![7; load.record_bytes]; load.records_per_step]);
         let event = lab.next_event(Duration::from_secs(1));
-        if matches!(event, Some((_, on_leader::Event::Machine(answered_tag))) if answered_tag == tag) {
-            answered += 1;
-        }
+        assert_eq!(event, Some((ID, on_leader::Event::Machine(tag))), "step {step}");
     }
-
-    answered
 }
 
 #[test]
 pub(crate) fn a_step_may_write_more_than_a_message_holds() {
-    assert_eq!(write(raft(), 3, 1_100, 1_000), 3);
+    assert_all_written(raft(), Load { steps: 3, records_per_step: 1_100, record_bytes: 1_000 });
 }
 
 #[test]
 pub(crate) fn few_long_records_do_not_fill_the_log() {
-    assert_eq!(write(quorate_raft::Config { log_bytes_max: 100_000, ..raft() }, 300, 1, 1_000), 300);
+    let raft = quorate_raft::Config { log_bytes_max: 100_000, ..raft() };
+    assert_all_written(raft, Load { steps: 300, records_per_step: 1, record_bytes: 1_000 });
 }
 
 /// One record is longer than a snapshot chunk.
@@ -150,25 +159,32 @@ pub(crate) fn a_machine_may_have_records_of_any_length() {
     for snapshot_part_bytes_max in [(256 << 10) / divisor, 1_000 / divisor, 1] {
         let raft =
             quorate_raft::Config { log_bytes_max: (1 << 20) / divisor, snapshot_part_bytes_max, ..raft() };
-        assert_eq!(write(raft, 20, 1, 300_000 / divisor), 20, "parts of {snapshot_part_bytes_max} bytes");
+        println!("chunks of {snapshot_part_bytes_max} bytes");
+        assert_all_written(raft, Load { steps: 20, records_per_step: 1, record_bytes: 300_000 / divisor });
     }
 }
 
-/// The records of one step fill the log several times, or more often than Raft takes commands at a time.
+/// The records of one step fill the log several times, or need more commands than Raft accepts at a time.
 #[test]
 pub(crate) fn records_wait_while_the_log_is_full() {
-    let short = quorate_raft::Config { log_bytes_max: 50_000, ..raft() };
-    assert_eq!(write(short, 10, 300, 1_000), 10);
-    let few = quorate_raft::Config { outstanding_max: 1, batch_bytes_max: 3_000, ..raft() };
-    let few = quorate_raft::Config { proposal_bytes_max: 1_500, snapshot_part_bytes_max: 1_500, ..few };
-    assert_eq!(write(few, 10, 30, 1_000), 10);
+    let short_log = quorate_raft::Config { log_bytes_max: 50_000, ..raft() };
+    assert_all_written(short_log, Load { steps: 10, records_per_step: 300, record_bytes: 1_000 });
+
+    let one_command = quorate_raft::Config {
+        outstanding_max: 1,
+        batch_bytes_max: 3_000,
+        proposal_bytes_max: 1_500,
+        snapshot_part_bytes_max: 1_500,
+        ..raft()
+    };
+    assert_all_written(one_command, Load { steps: 10, records_per_step: 30, record_bytes: 1_000 });
 }
 
-/// Writes a text on the first node, again and again while that is busy. Returns whether it was applied.
+/// Writes a text on the first node, and retries while that node is busy. Returns whether it was applied.
 fn write_text(lab: &mut TextLab, bytes: usize) -> bool {
     (0..20).any(|attempt| {
         lab.run(Duration::from_millis(20 * attempt));
-        while lab.next_event(Duration::ZERO).is_some() {}
+        lab.take_events();
         let tag = lab.submit(ID, Command::Write("x".repeat(bytes)));
         loop {
             match lab.next_event(Duration::from_secs(1)) {
@@ -181,52 +197,71 @@ fn write_text(lab: &mut TextLab, bytes: usize) -> bool {
     })
 }
 
-/// Whatever the limits and sizes are, a full log recovers by itself.
-#[test]
-pub(crate) fn a_full_log_is_always_compacted() {
+/// The limits of a node with a short log, and the sizes of its state and commands.
+#[derive(Debug)]
+struct Sizes {
+    log_keep_entries: u64,
+    snapshot_part_bytes_max: usize,
+    snapshot_parts_max: u32,
+    padding: usize,
+    /// The lengths that the commands take in turn.
+    command_bytes: &'static [usize],
+}
+
+impl Sizes {
     const LOG_BYTES_MAX: usize = 10_000;
-    let sizes: [&[usize]; 6] =
-        [&[50], &[40, 5_600], &[2_000, 7_900], &[2_500], &[2_300, 2_300, 6_000], &[9_900]];
-    let mut stuck = Vec::new();
-    let mut combinations = 0;
-    for log_keep_entries in [0, 1, 2, 16, 4096] {
-        for (snapshot_part_bytes_max, snapshot_parts_max) in [(1, 1), (16, 2), (1_000, 65_536)] {
-            let cases = [0, 3_000].into_iter().flat_map(|other| sizes.map(|sizes| (other, sizes)));
-            for (other, sizes) in cases {
-                // The quick tier tries every eleventh combination.
-                let is_chosen = is_full() || combinations % 11 == 0;
-                combinations += 1;
-                if !is_chosen {
-                    continue;
-                }
 
-                let limits = quorate_raft::Config {
-                    log_bytes_max: LOG_BYTES_MAX,
-                    log_keep_entries,
-                    snapshot_part_bytes_max,
-                    snapshot_parts_max,
-                    ..raft()
-                };
+    fn all() -> Vec<Self> {
+        let commands: [&[usize]; 6] =
+            [&[50], &[40, 5_600], &[2_000, 7_900], &[2_500], &[2_300, 2_300, 6_000], &[9_900]];
 
-                let config =
-                    Config { snapshot_log_bytes_min: LOG_BYTES_MAX as u64 / 2, ..Config::new(limits) };
-                let mut lab = TextLab::with_seed(7);
-                lab.start(ID, (config.clone(), Texts { count: 0, other })).unwrap();
-                lab.run(Duration::from_secs(1));
-
-                let count = LOG_BYTES_MAX * 3 / (sizes[0] + 50);
-                let mut lengths = sizes.iter().cycle().take(count);
-                if !lengths.all(|bytes| write_text(&mut lab, *bytes)) {
-                    let parts = (snapshot_part_bytes_max, snapshot_parts_max);
-                    stuck.push(format!(
-                        "{log_keep_entries} kept, parts {parts:?}, state {other}, commands {sizes:?}"
-                    ));
+        let mut all = Vec::new();
+        for log_keep_entries in [0, 1, 2, 16, 4096] {
+            for (snapshot_part_bytes_max, snapshot_parts_max) in [(1, 1), (16, 2), (1_000, 65_536)] {
+                for padding in [0, 3_000] {
+                    for command_bytes in commands {
+                        all.push(Self {
+                            log_keep_entries,
+                            snapshot_part_bytes_max,
+                            snapshot_parts_max,
+                            padding,
+                            command_bytes,
+                        });
+                    }
                 }
             }
         }
+        all
     }
 
-    assert!(stuck.is_empty(), "{} stuck:\n{}", stuck.len(), stuck.join("\n"));
+    /// Whether the node applies enough commands to fill its log about three times or more.
+    fn keeps_writing(&self) -> bool {
+        let limits = quorate_raft::Config {
+            log_bytes_max: Self::LOG_BYTES_MAX,
+            log_keep_entries: self.log_keep_entries,
+            snapshot_part_bytes_max: self.snapshot_part_bytes_max,
+            snapshot_parts_max: self.snapshot_parts_max,
+            ..raft()
+        };
+        let config = Config { snapshot_log_bytes_min: Self::LOG_BYTES_MAX as u64 / 2, ..Config::new(limits) };
+
+        let mut lab = TextLab::with_seed(7);
+        lab.start(ID, (config, Texts { count: 0, padding: self.padding })).unwrap();
+        lab.run(Duration::from_secs(1));
+
+        let entry_overhead = 50;
+        let count = Self::LOG_BYTES_MAX * 3 / (self.command_bytes[0] + entry_overhead);
+        self.command_bytes.iter().cycle().take(count).all(|bytes| write_text(&mut lab, *bytes))
+    }
+}
+
+/// Whatever the limits and sizes are, a full log recovers by itself.
+#[test]
+pub(crate) fn a_full_log_is_always_compacted() {
+    let stride = if is_full() { 1 } else { 11 };
+    let stuck: Vec<_> =
+        Sizes::all().into_iter().step_by(stride).filter(|sizes| !sizes.keeps_writing()).collect();
+    assert!(stuck.is_empty(), "{stuck:#?}");
 }
 
 /// A command that is larger than the whole log can never be written, and is rejected.
@@ -235,9 +270,9 @@ pub(crate) fn a_command_larger_than_the_log_is_rejected_as_too_large() {
     let raft = quorate_raft::Config { log_bytes_max: 10_000, ..raft() };
     let mut lab = TextLab::new();
     let config = Config { snapshot_log_bytes_min: 5_000, ..Config::new(raft) };
-    lab.start(ID, (config, Texts { count: 0, other: 0 })).unwrap();
+    lab.start(ID, (config, Texts { count: 0, padding: 0 })).unwrap();
     lab.run(Duration::from_secs(1));
-    while lab.next_event(Duration::ZERO).is_some() {}
+    lab.take_events();
     lab.submit(ID, Command::Write("x".repeat(11_000)));
 
     let event = lab.next_event(Duration::from_secs(10));
@@ -261,7 +296,7 @@ pub(crate) fn a_node_reports_a_snapshot_that_exceeds_its_limits() {
             ..quorate_raft::Config::new(id, Voters::majority(ids).unwrap())
         };
         let config = Config { snapshot_log_bytes_min: 5_000, ..Config::new(raft) };
-        (config, Texts { count: 0, other: 30_000 })
+        (config, Texts { count: 0, padding: 30_000 })
     };
 
     let mut lab = TextLab::new();
@@ -271,7 +306,7 @@ pub(crate) fn a_node_reports_a_snapshot_that_exceeds_its_limits() {
 
     lab.run(Duration::from_secs(2));
     lab.crash(NodeId(3));
-    lab.run(Duration::from_secs(3)); // it may have led
+    lab.run(Duration::from_secs(3)); // long enough for an election, if it was the leader
     assert!((0..40).all(|_| write_text(&mut lab, 1_000)), "the others go on");
 
     lab.start(NodeId(3), config(NodeId(3), 16)).unwrap();
@@ -311,7 +346,7 @@ pub(crate) fn a_node_catches_up_whichever_limit_is_small() {
                     quorate_raft::Config { log_bytes_max: 10_000, ..quorate_raft::Config::new(id, voters) };
                 let mut config = Config { snapshot_log_bytes_min: 5_000, ..Config::new(raft) };
                 adjust(&mut config, limit);
-                (config, Texts { count: 0, other: 300 })
+                (config, Texts { count: 0, padding: 300 })
             };
 
             let mut lab = TextLab::new();
@@ -321,7 +356,7 @@ pub(crate) fn a_node_catches_up_whichever_limit_is_small() {
 
             lab.run(Duration::from_secs(2));
             lab.crash(NodeId(3));
-            lab.run(Duration::from_secs(3)); // it may have led
+            lab.run(Duration::from_secs(3)); // long enough for an election, if it was the leader
             assert!((0..30).all(|_| write_text(&mut lab, 1_000)), "limit {nth} is {limit}");
 
             lab.start(NodeId(3), config(NodeId(3))).unwrap();
@@ -336,18 +371,19 @@ pub(crate) fn a_node_catches_up_whichever_limit_is_small() {
 /// on, even after a restart.
 #[test]
 pub(crate) fn a_state_that_outgrows_the_log_names_the_limit_that_it_needs() {
-    for (other, wanted) in [(4_000, None), (6_000, Some(2 * (6_000 + 9)))] {
+    // The node wants twice its snapshot, which has 9 bytes besides the padding.
+    for (padding, wanted) in [(4_000, None), (6_000, Some(2 * (6_000 + 9)))] {
         let raft = quorate_raft::Config { log_bytes_max: 10_000, ..raft() };
         let config = Config { snapshot_log_bytes_min: 2_000, ..Config::new(raft) };
         let mut lab = TextLab::new();
-        lab.start(ID, (config.clone(), Texts { count: 0, other })).unwrap();
+        lab.start(ID, (config.clone(), Texts { count: 0, padding })).unwrap();
         lab.run(Duration::from_secs(1));
         assert!((0..10).all(|_| write_text(&mut lab, 1_000)));
 
         lab.run(Duration::from_secs(1));
         assert_eq!(lab.node(ID).unwrap().log_bytes_wanted(), wanted);
 
-        lab.start(ID, (config, Texts { count: 0, other })).unwrap();
+        lab.start(ID, (config, Texts { count: 0, padding })).unwrap();
         assert_eq!(lab.node(ID).unwrap().log_bytes_wanted(), wanted);
     }
 }

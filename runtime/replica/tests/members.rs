@@ -27,8 +27,8 @@ fn start_three_nodes() -> (TextLab, NodeId, NodeId) {
     (lab, leader, follower)
 }
 
-/// The leader is lost before it can answer that it has added a member, and after it has removed that one
-/// again.
+/// The leader adds a member for a follower, but its response is lost. It removes the member again, and then
+/// crashes.
 #[test]
 pub(crate) fn a_change_is_not_retried_after_it_was_undone() {
     let (mut lab, leader, follower) = start_three_nodes();
@@ -50,7 +50,7 @@ pub(crate) fn a_change_is_not_retried_after_it_was_undone() {
     assert_eq!(lab.node(follower).unwrap().raft().members().target(), IDS);
 }
 
-/// A caller that looks at the members when the change has begun finds it there.
+/// When a caller learns that its change has begun, the reported members already include the change.
 #[test]
 fn the_members_are_reported_before_the_caller_of_a_change() {
     let own = NodeId(1);
@@ -61,18 +61,17 @@ fn the_members_are_reported_before_the_caller_of_a_change() {
 
     let added =
         lab.submit(own, Command::Change(Change { add: vec![(NodeId(2), "two".into())], remove: vec![] }));
-    let mut is_reported = false;
-    while let Some((_, event)) = lab.next_event(Duration::from_secs(1)) {
-        if matches!(event, Event::Done { tag } if tag == added) {
-            assert!(is_reported);
-            return;
-        }
-        if let Event::Members { members, are_settled } = event {
-            is_reported = !are_settled && members.target() == [own, NodeId(2)];
-        }
-    }
+    lab.run(Duration::from_secs(1));
 
-    panic!("the change has not begun");
+    let events = lab.take_events();
+    let done = events.iter().position(|(_, event)| matches!(event, Event::Done { tag } if *tag == added));
+    let last_report = events[..done.unwrap()].iter().rev().find_map(|(_, event)| match event {
+        Event::Members { members, are_settled } => Some((members, *are_settled)),
+        _ => None,
+    });
+    let (members, are_settled) = last_report.unwrap();
+    assert_eq!(members.target(), [own, NodeId(2)]);
+    assert!(!are_settled);
 }
 
 /// Accepting the new address would add the node again.

@@ -159,7 +159,8 @@ fn seven_if_missing<'de, D: Deserializer<'de>>(from: D) -> Result<u32, D::Error>
     Ok(u32::deserialize(from).unwrap_or(7))
 }
 
-fn misread() -> Vec<Case> {
+/// Values that decode without an error, but as other values.
+fn misread_cases() -> Vec<Case> {
     vec![
         Case::Payments(vec![None, Some(Payment::Deposit(100))]),
         Case::Payments(vec![Some(Payment::Withdraw(100))]),
@@ -176,7 +177,8 @@ fn misread() -> Vec<Case> {
     ]
 }
 
-fn intact() -> Vec<Case> {
+/// Values that the check must accept, although most of them change in a round trip or omit a field.
+fn intact_cases() -> Vec<Case> {
     vec![
         Case::Payments(vec![Some(Payment::Open)]),
         Case::Order { discount: 1, customer: 0, quantities: vec![1, 4] },
@@ -217,12 +219,12 @@ impl<T: Serialize + DeserializeOwned> StateMachine for Echo<T> {
 
 #[test]
 pub(crate) fn only_a_command_that_would_be_applied_as_another_is_rejected() {
-    let mut node = Lab::start(config(), Sum(0, |_: Case, count| count + 1));
-    for case in intact() {
+    let mut node = Lab::start(config(), Sum::new(|_: Case, count| count + 1));
+    for case in intact_cases() {
         let events = node.submit(Command::Write(case.clone()));
         assert!(matches!(events[..], [.., Event::Applied { .. }]), "{case:?}: {events:?}");
     }
-    for case in misread() {
+    for case in misread_cases() {
         assert!(postcard::from_bytes::<Case>(&postcard::to_allocvec(&case).unwrap()).is_ok(), "{case:?}");
         let events = node.submit(Command::Write(case.clone()));
         let is_rejected = matches!(events[..], [Event::Failed { failure: Failure::NotReadable { .. }, .. }]);
@@ -234,6 +236,7 @@ pub(crate) fn only_a_command_that_would_be_applied_as_another_is_rejected() {
 fn every_small_order_that_is_decoded_as_another_is_detected() {
     let mut misread_count = 0;
     for length in 2..=7 {
+        // Each sequence of this many numbers below 5 is the digits of one number in base 5.
         for digits in 0..5_u32.pow(length) {
             let numbers: Vec<u32> = (0..length).map(|place| digits / 5_u32.pow(place) % 5).collect();
             let discount = numbers[0];
@@ -260,10 +263,10 @@ fn every_small_order_that_is_decoded_as_another_is_detected() {
 
 #[test]
 pub(crate) fn only_a_state_that_would_be_restored_as_another_fails() {
-    for case in intact() {
+    for case in intact_cases() {
         assert_eq!(read_back(&mut Echo(case.clone())), Ok(()), "{case:?}");
     }
-    for case in misread() {
+    for case in misread_cases() {
         let result = read_back(&mut Echo(case.clone()));
         assert!(result.is_err_and(|why| why.to_string().contains("another value")), "{case:?}");
     }
@@ -281,7 +284,7 @@ fn the_check_leaves_the_result_of_one_round_trip() {
 pub(crate) fn a_snapshot_leaves_out_only_the_replies_that_cannot_be_read_back() {
     // The first cannot be decoded at all, and the second would take the bytes of the next session.
     let unreadable = [Case::Tuple(0, Vec::new()), Case::Extended { added: 0 }];
-    for case in unreadable.into_iter().chain(misread()) {
+    for case in unreadable.into_iter().chain(misread_cases()) {
         let mut state = Sessions::new(Echo(5));
         let [lost, kept] = [case, Case::Floats(1.0, 2.0)].map(|command| {
             let Response::Opened(session) = state.apply(Request::Open { sessions_max: 2 }) else { panic!() };

@@ -1,5 +1,5 @@
-//! A state machine that moves with the leader: what it has acknowledged is never lost, and instances that
-//! have ended write nothing.
+//! A state machine that runs only on the leader. Each leader starts a new instance of it. Acknowledged writes
+//! are never lost, and an instance that has ended writes nothing.
 
 use core::{hash::Hasher, time::Duration};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -50,7 +50,7 @@ pub(crate) struct Added {
 impl Machine for Sum {
     type Message = ();
     type Command = u64;
-    /// A number, and the sum before it: a record that follows from another state is a bug.
+    /// A number, and the sum before it, by which `absorb` detects a record that belongs to another state.
     type Record = (u64, u64);
     type Event = Added;
 
@@ -109,7 +109,7 @@ impl Durable for Sum {
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut((u64, u64))) {
-        // Each takes 11 bytes, and is replaced by the next.
+        // Each filler record takes 11 bytes. The sum before it is 0, so each record resets the image.
         for _ in 0..self.settings.ballast / 11 {
             record((u64::MAX, 0));
         }
@@ -136,7 +136,7 @@ impl Subject for Cluster {
 
     fn config(&self, id: NodeId, plan: &Plan, _: &BurstingClient) -> Start<OnLeader<Sum>> {
         let options = Options::of(plan);
-        let mut rng = Rng::new(plan.seed).fork(0x6c69_6d69);
+        let mut rng = Rng::new(plan.seed).fork(options::LIMITS_STREAM);
         let mut config = config(id, plan.nodes);
         options::draw_limits(&mut config.raft, plan, &mut rng);
         config.raft.snapshot_part_bytes_max = pick(&mut rng, [4, 64]);
@@ -289,10 +289,9 @@ impl Invariant<Cluster> for AcknowledgedIsKept {
                     if image < *sum {
                         return Err(format!("{sum} is acknowledged, but the log adds up to {image}"));
                     }
-                    if let Some(other) =
-                        self.acknowledged.range(..sum).next_back().filter(|(_, to)| *to > before)
-                    {
-                        return Err(format!("{:?} is acknowledged, and so was {other:?}", (before, sum)));
+                    let previous = self.acknowledged.range(..sum).next_back();
+                    if previous.is_some_and(|(_, previous_sum)| previous_sum > before) {
+                        return Err(format!("{:?} is acknowledged, and so was {previous:?}", (before, sum)));
                     }
                     self.acknowledged.insert(*before, *sum);
                 }
@@ -339,8 +338,15 @@ pub(crate) fn plan(seed: u64) -> Plan {
 /// An entry of the log, as `OnLeader` writes it.
 #[derive(serde::Serialize)]
 enum LogEntry {
-    Begin { node: NodeId },
-    Record { instance: u64, number: u64, record: (u64, u64) },
+    /// Begins an instance, which is a run of the state machine on one leader. The entry's index is its id.
+    Begin {
+        node: NodeId,
+    },
+    Record {
+        instance: u64,
+        number: u64,
+        record: (u64, u64),
+    },
 }
 
 impl LogEntry {

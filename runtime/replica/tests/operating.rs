@@ -5,17 +5,17 @@ use quorate_raft::{Index, Refusal};
 use quorate_replica::{Change, Command, Failure, MemberProgress, MemberRole};
 
 use crate::{
-    databases::{Cluster, Look, Node},
+    databases::{Cluster, LedgerQuery, Node},
     persistent::{ALL, SECOND, with_absent_follower},
 };
 
-type NodeCommand = Command<(u64, String), Look>;
+type NodeCommand = Command<(u64, String), LedgerQuery>;
 
 /// A healthy cluster with a short log, its leader, and the followers.
-pub(crate) fn three() -> (Cluster, NodeId, [NodeId; 2]) {
+pub(crate) fn healthy_cluster() -> (Cluster, NodeId, [NodeId; 2]) {
     let mut cluster = Cluster::new(1);
-    cluster.run(SECOND, 10);
-    cluster.run(SECOND / 4, 0);
+    cluster.run_with_writes(SECOND, 10);
+    cluster.run(SECOND / 4);
     let leader = cluster.leader().unwrap();
     let followers: Vec<_> = ALL.into_iter().filter(|id| *id != leader).collect();
     (cluster, leader, followers.try_into().unwrap())
@@ -29,6 +29,7 @@ fn progress(cluster: &Cluster, leader: NodeId, id: NodeId) -> MemberProgress {
     node(cluster, leader).members().into_iter().find(|member| member.id == id.0).unwrap().progress.unwrap()
 }
 
+/// Runs the cluster until the command has ended.
 fn outcome(cluster: &mut Cluster, tag: Tag) -> Result<(), Failure> {
     let ended = (0..3_000).find_map(|_| {
         cluster.tick();
@@ -45,17 +46,17 @@ pub(crate) fn execute(cluster: &mut Cluster, id: NodeId, command: NodeCommand) -
 #[test]
 fn every_node_lists_the_members_and_the_leader_their_progress() {
     use MemberRole::{Joining, Learner, Voter};
-    let (mut cluster, leader, [down, up]) = three();
+    let (mut cluster, leader, [down, up]) = healthy_cluster();
     assert_eq!(execute(&mut cluster, leader, Command::AddLearner(NodeId(4), "four:1".into())), Ok(()));
 
-    cluster.run(SECOND / 4, 0);
+    cluster.run(SECOND / 4);
     let add = Change { add: vec![(NodeId(5), "five:1".into())], remove: vec![] };
     assert_eq!(execute(&mut cluster, leader, Command::Change(add)), Ok(()));
 
-    cluster.run(SECOND / 4, 0);
+    cluster.run(SECOND / 4);
     cluster.kill(down);
-    cluster.run(SECOND, 10);
-    cluster.run(SECOND / 4, 0);
+    cluster.run_with_writes(SECOND, 10);
+    cluster.run(SECOND / 4);
 
     let members = node(&cluster, up).members();
     let roles: Vec<_> = members.iter().map(|member| (member.id, member.role)).collect();
@@ -78,7 +79,7 @@ fn a_follower_in_a_snapshot_stream_reports_that_it_is_catching_up() {
     let follower = node(&cluster, absent);
     assert!(follower.applied() <= follower.committed());
 
-    cluster.run(SECOND, 0);
+    cluster.run(SECOND);
 
     assert_eq!(execute(&mut cluster, absent, Command::ReadBarrier), Err(Failure::CatchingUp));
     let follower = node(&cluster, absent);
@@ -88,14 +89,14 @@ fn a_follower_in_a_snapshot_stream_reports_that_it_is_catching_up() {
     assert!(progress(&cluster, leader, absent).is_receiving_snapshot);
 
     cluster.slow_link_to.set(None);
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
     assert!(!node(&cluster, absent).is_catching_up());
     assert!(!progress(&cluster, leader, absent).is_receiving_snapshot);
 }
 
 #[test]
 fn the_leader_transfers_its_leadership_and_other_nodes_name_it() {
-    let (mut cluster, leader, [first, second]) = three();
+    let (mut cluster, leader, [first, second]) = healthy_cluster();
     let mut transfer = |id, to| execute(&mut cluster, id, Command::TransferLeadership(to));
     assert_eq!(transfer(first, Some(first)), Err(Failure::NotLeader { leader: leader.0 }));
     assert_eq!(
@@ -111,7 +112,7 @@ fn the_leader_transfers_its_leadership_and_other_nodes_name_it() {
 
 #[test]
 pub(crate) fn a_transfer_to_a_node_that_has_just_failed_is_a_failure() {
-    let (mut cluster, leader, [down, _]) = three();
+    let (mut cluster, leader, [down, _]) = healthy_cluster();
     cluster.kill(down);
     let tag = cluster.ask(leader, Command::TransferLeadership(Some(down)));
     assert_eq!(outcome(&mut cluster, tag), Err(Failure::TransferTimedOut));
@@ -124,7 +125,7 @@ pub(crate) fn a_transfer_to_a_node_that_has_just_failed_is_a_failure() {
 /// At the time of the second check, the leader's last contact with the stopped node is still recent.
 #[test]
 pub(crate) fn a_node_must_stay_while_another_one_has_just_stopped() {
-    let (mut cluster, leader, [first, second]) = three();
+    let (mut cluster, leader, [first, second]) = healthy_cluster();
     let check = |cluster: &mut Cluster, id| execute(cluster, leader, Command::OkToStop(id));
     assert_eq!(ALL.map(|id| check(&mut cluster, id)), [Ok(()); 3]);
 
@@ -146,19 +147,19 @@ pub(crate) fn a_node_must_stay_while_another_one_is_catching_up() {
     let (mut cluster, leader, absent) = with_absent_follower(1);
     cluster.start(absent).unwrap();
     cluster.busy_until.insert(absent, cluster.lab.now() + 2 * SECOND);
-    cluster.run(SECOND, 0);
+    cluster.run(SECOND);
     assert!(node(&cluster, leader).raft().hears(absent));
 
     let check = |cluster: &mut Cluster| execute(cluster, leader, Command::OkToStop(leader));
     assert_eq!(check(&mut cluster), Err(Failure::NeededForQuorum { node: leader.0 }));
 
-    cluster.run(3 * SECOND, 0);
+    cluster.run(3 * SECOND);
     assert_eq!(check(&mut cluster), Ok(()));
 }
 
 #[test]
 fn a_compaction_empties_the_log_and_can_be_retried() {
-    let (mut cluster, ..) = three();
+    let (mut cluster, ..) = healthy_cluster();
     for id in [ALL, ALL].concat() {
         assert_eq!(execute(&mut cluster, id, Command::Compact), Ok(()));
         let status = node(&cluster, id).raft().status();
@@ -171,7 +172,7 @@ fn a_compaction_empties_the_log_and_can_be_retried() {
         cluster.cut_power(id);
         cluster.start(id).unwrap();
     }
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
 }
 
 #[test]
@@ -181,26 +182,26 @@ fn a_compaction_keeps_nothing_for_a_dead_follower_that_needs_a_snapshot_anyway()
     let before = status(&cluster);
     assert!(progress(&cluster, leader, absent).match_index + 1 < before.first.0);
 
-    cluster.run(SECOND / 4, 0);
+    cluster.run(SECOND / 4);
     assert_eq!(execute(&mut cluster, leader, Command::Compact), Ok(()));
     assert_eq!(status(&cluster).first, status(&cluster).committed.next());
 
     cluster.start(absent).unwrap();
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
 }
 
 #[test]
 pub(crate) fn a_compaction_keeps_the_entries_that_a_follower_lacks() {
-    let (mut cluster, leader, [down, _]) = three();
+    let (mut cluster, leader, [down, _]) = healthy_cluster();
     cluster.kill(down);
-    cluster.run(SECOND / 2, 10);
+    cluster.run_with_writes(SECOND / 2, 10);
     assert_eq!(execute(&mut cluster, leader, Command::Compact), Ok(()));
 
     let first = node(&cluster, leader).raft().status().first;
     assert_eq!(first.0, progress(&cluster, leader, down).match_index + 1);
 
     cluster.start(down).unwrap();
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
     assert_eq!(cluster.counters(leader).opened, 0);
 }
 
@@ -208,12 +209,12 @@ pub(crate) fn a_compaction_keeps_the_entries_that_a_follower_lacks() {
 #[test]
 pub(crate) fn a_node_must_stay_while_another_one_is_being_removed() {
     for phase in 0..5 {
-        let (mut cluster, leader, [needed, removed]) = three();
+        let (mut cluster, leader, [needed, removed]) = healthy_cluster();
         for id in ALL {
             cluster.lab.delay_disk(id, SECOND / 10);
         }
 
-        cluster.run(phase * SECOND / 100, 0);
+        cluster.run(phase * SECOND / 100);
         cluster.ask(leader, Command::Change(Change { add: vec![], remove: vec![removed] }));
         cluster.tick();
 
@@ -224,9 +225,9 @@ pub(crate) fn a_node_must_stay_while_another_one_is_being_removed() {
 
 #[test]
 pub(crate) fn a_node_must_stay_while_the_leaders_disk_hangs() {
-    let (mut cluster, leader, [needed, _]) = three();
+    let (mut cluster, leader, [needed, _]) = healthy_cluster();
     cluster.lab.delay_disk(leader, 600 * SECOND);
-    cluster.run(SECOND / 10, 10);
+    cluster.run_with_writes(SECOND / 10, 10);
 
     let outcome = execute(&mut cluster, leader, Command::OkToStop(needed));
     assert_eq!(outcome, Err(Failure::NeededForQuorum { node: needed.0 }));

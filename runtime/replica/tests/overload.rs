@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_machine::Chance;
-use quorate_machine::Lab;
+use quorate_machine::{Chance, Lab};
 use quorate_replica::{Command, Config, Event, Failure, RaftConfig, Replica, Voters};
 use quorate_sim::depth::is_full;
 use quorate_sim::overload::{
@@ -13,10 +12,11 @@ use quorate_sim::overload::{
 use crate::overload_clients::{InDatabase, InMemory, Sink};
 
 const SECOND: Duration = Duration::from_secs(1);
+const TOTAL_LOSS: Chance = Chance::ppm(1_000_000);
 /// On the slowest links, the backlog that a node may not reject takes longer than 5 s to drain.
 const LIMITS: Limits = Limits { recovery: 7, recovery_after_overload: 7, goodput: 0.8, cost: 2.0 };
 
-/// The quick tier has fewer and larger writes.
+/// Random scenarios. In the quick tier, they have fewer and larger writes.
 fn disturbances<W: Workload>(count: u64) -> impl Iterator<Item = Scenario> {
     scenarios::<W>(count).map(|scenario| {
         if is_full() { scenario } else { Scenario { mbit: 20.0, payload: 100_000, ..scenario } }
@@ -57,7 +57,7 @@ pub(crate) fn the_window_shrinks_to_fit_a_slow_link() {
     assert_recovers::<InMemory>([scenario], LIMITS);
 }
 
-/// Its links carry 125 writes per second.
+/// A cluster whose links carry 125 writes per second.
 fn cluster(clients: Clients) -> Cluster<InMemory> {
     Cluster::start(Scenario { clients, ..Scenario::lan(100.0, 100_000) })
 }
@@ -130,7 +130,7 @@ fn writes_that_wait_for_a_leader_are_not_rejected_as_busy() {
 #[test]
 pub(crate) fn writes_that_have_waited_out_an_outage_are_not_overdue() {
     let mut cluster = cluster(Clients::OnFollower);
-    cluster.loss = Chance::ppm(1_000_000);
+    cluster.loss = TOTAL_LOSS;
     cluster.run(SECOND);
 
     // The links need two seconds for these writes, so the last are committed after `outcome_timeout`.
@@ -146,7 +146,7 @@ pub(crate) fn writes_that_have_waited_out_an_outage_are_not_overdue() {
 #[test]
 fn a_burst_during_an_election_waits_for_admission() {
     let mut cluster = cluster(Clients::OnAll);
-    cluster.loss = Chance::ppm(1_000_000);
+    cluster.loss = TOTAL_LOSS;
     cluster.run(SECOND);
 
     burst(&mut cluster, 1_500);

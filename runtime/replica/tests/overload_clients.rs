@@ -28,7 +28,7 @@ struct Write {
     session: u64,
     number: u64,
     command: Bytes,
-    /// The tag of the first attempt, once there is a second.
+    /// The tag of the first attempt, if this is a retry.
     first: Option<Tag>,
     retries: u32,
 }
@@ -195,13 +195,13 @@ impl Workload for InMemory {
     }
 }
 
-type Look = fn(&Sink);
+type SinkQuery = fn(&Sink);
 
-/// Its databases take no time.
+/// The workload of a persistent state machine. Its databases take no time.
 #[derive(Default)]
 pub(crate) struct InDatabase {
     callers: Callers,
-    appliers: BTreeMap<NodeId, Applier<Sink, Look>>,
+    appliers: BTreeMap<NodeId, Applier<Sink, SinkQuery>>,
 }
 
 impl InDatabase {
@@ -214,7 +214,7 @@ impl InDatabase {
 }
 
 impl Workload for InDatabase {
-    type Node = Detached<Persistent<Sink>, Look>;
+    type Node = Detached<Persistent<Sink>, SinkQuery>;
     const MBIT_MAX: f64 = MBIT_MAX;
 
     fn start(&mut self, lab: &mut Lab<Self::Node>, id: NodeId) {

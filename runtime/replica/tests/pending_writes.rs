@@ -16,8 +16,11 @@ fn writes_equal_a_map_and_gaps_stay_bounded() {
     let mut writes = Writes::default();
     let mut map = BTreeMap::new();
     let mut last = 0;
+
+    // The table maps the number of a write to its caller's tag, which is the inverted number here.
     for _ in 0..5_000 {
         let oldest = map.keys().next().copied().unwrap_or(Tag(0));
+        // One of the last eight numbers.
         let recent = Tag(last - rng.draw() % 8 % (last + 1));
         match rng.draw() % 16 {
             0..7 => {

@@ -20,11 +20,11 @@ pub(crate) const SECOND: Duration = Duration::from_secs(1);
 /// A cluster, its leader, and a follower that has been down during these seconds of writes at 50 kB/s.
 pub(crate) fn with_absent_follower(seconds: u32) -> (Cluster, NodeId, NodeId) {
     let mut cluster = Cluster::new(1);
-    cluster.run(2 * SECOND, 1000);
+    cluster.run_with_writes(2 * SECOND, 1000);
     let leader = cluster.leader().unwrap();
     let absent = ALL.into_iter().find(|id| *id != leader).unwrap();
     cluster.cut_power(absent);
-    cluster.run(seconds * SECOND, 1000);
+    cluster.run_with_writes(seconds * SECOND, 1000);
     (cluster, leader, absent)
 }
 
@@ -39,7 +39,7 @@ pub(crate) fn one_snapshot_is_enough_although_the_log_is_compacted_during_the_tr
     let (mut cluster, leader, absent) = with_absent_follower(30);
     cluster.start(absent).unwrap();
     for _ in 0..16 {
-        cluster.run(SECOND, 1000);
+        cluster.run_with_writes(SECOND, 1000);
         assert!(cluster.lab.node(leader).unwrap().raft().status().log_bytes <= LOG_BYTES_MAX);
     }
 
@@ -47,34 +47,34 @@ pub(crate) fn one_snapshot_is_enough_although_the_log_is_compacted_during_the_tr
     assert_eq!(cluster.counters(leader).opened, 1);
     assert_eq!(cluster.counters(absent).installed, 1);
 
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
 }
 
 #[test]
 pub(crate) fn a_follower_that_lags_a_little_needs_no_snapshot() {
     let mut cluster = Cluster::new(1);
-    cluster.run(2 * SECOND, 100);
+    cluster.run_with_writes(2 * SECOND, 100);
     let leader = cluster.leader().unwrap();
     let absent = ALL.into_iter().find(|id| *id != leader).unwrap();
 
     for _ in 0..20 {
         cluster.cut_power(absent);
-        cluster.run(SECOND / 4, 100);
+        cluster.run_with_writes(SECOND / 4, 100);
         cluster.start(absent).unwrap();
-        cluster.run(SECOND / 2, 100);
+        cluster.run_with_writes(SECOND / 2, 100);
     }
 
     assert!(cluster.lab.node(leader).unwrap().counters().compactions > 5);
     assert_eq!(cluster.counters(leader).opened, 0);
 
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
 }
 
 #[test]
 pub(crate) fn the_log_is_compacted_although_each_run_writes_little() {
     let mut cluster = Cluster::new(1);
     for _ in 0..30 {
-        cluster.run(SECOND, 10);
+        cluster.run_with_writes(SECOND, 10);
         assert!(cluster.lab.node(ALL[0]).unwrap().raft().status().log_bytes < LOG_BYTES_MAX * 3 / 4);
         for id in ALL {
             cluster.cut_power(id);
@@ -90,18 +90,18 @@ pub(crate) fn the_log_is_compacted_although_each_run_writes_little() {
 pub(crate) fn a_stream_continues_under_another_leader() {
     let (mut cluster, leader, absent) = with_absent_follower(20);
     cluster.start(absent).unwrap();
-    cluster.run(2 * SECOND, 1000);
+    cluster.run_with_writes(2 * SECOND, 1000);
     cluster.ask(leader, Command::HandOver);
-    cluster.run(12 * SECOND, 1000);
+    cluster.run_with_writes(12 * SECOND, 1000);
     assert_ne!(cluster.leader(), Some(leader));
     assert_eq!(ALL.map(|id| cluster.counters(id).opened).iter().sum::<u64>(), 1);
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
 }
 
 #[test]
 pub(crate) fn a_snapshot_is_dropped_if_the_log_of_another_leader_was_faster() {
     let mut cluster = Cluster::new(1);
-    cluster.run(SECOND, 0);
+    cluster.run(SECOND);
     let leader = cluster.leader().unwrap();
     let mut followers = ALL.into_iter().filter(|id| *id != leader);
     let absent = followers.next().unwrap();
@@ -110,30 +110,30 @@ pub(crate) fn a_snapshot_is_dropped_if_the_log_of_another_leader_was_faster() {
     cluster.kill(never_compacts);
     cluster.start(never_compacts).unwrap();
     cluster.kill(absent);
-    cluster.run(10 * SECOND, 1);
+    cluster.run_with_writes(10 * SECOND, 1);
 
-    // The chunks are held back, and the follower gets the log of the next leader, but not its end: that would
-    // close the stream.
-    let is_long = |message: &Message| message.bytes_bound() > 256;
-    cluster.lab.lose(move |from, to, message| (from, to) == (leader, absent) && is_long(message));
+    // The snapshot's chunks are lost while the follower gets the next leader's log. The follower does not get
+    // the end of that log, because it would then close the stream.
+    let is_chunk = |message: &Message| message.bytes_bound() > 256;
+    cluster.lab.lose(move |from, to, message| (from, to) == (leader, absent) && is_chunk(message));
     cluster.start(absent).unwrap();
-    cluster.run(SECOND / 2, 1);
+    cluster.run_with_writes(SECOND / 2, 1);
     cluster.lab.lose(move |_, to, _| to == absent);
 
-    let snapshot = cluster.ledger(leader).applied;
+    let snapshot_index = cluster.ledger(leader).applied;
     cluster.ask(leader, Command::HandOver);
-    cluster.run(SECOND, 2000);
-    cluster.lab.lose(move |from, to, message| (from, to) == (leader, absent) && is_long(message));
-    while cluster.ledger(absent).applied <= snapshot {
+    cluster.run_with_writes(SECOND, 2000);
+    cluster.lab.lose(move |from, to, message| (from, to) == (leader, absent) && is_chunk(message));
+    while cluster.ledger(absent).applied <= snapshot_index {
         cluster.tick();
     }
 
     cluster.lab.lose(move |from, to, _| (from, to) == (never_compacts, absent));
-    cluster.run(SECOND, 0);
+    cluster.run(SECOND);
     assert!(cluster.counters(absent).bytes_received > 50_000, "the whole snapshot and the backlog arrive");
 
     cluster.lab.lose(|_, _, _| false);
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
     assert_eq!(cluster.counters(absent).installed, 0);
 }
 
@@ -142,12 +142,12 @@ pub(crate) fn a_stream_outlasts_databases_that_are_busy_for_longer_than_its_time
     let (mut cluster, leader, absent) = with_absent_follower(10);
     cluster.start(absent).unwrap();
     for busy in [leader, absent] {
-        cluster.run(SECOND, 0);
+        cluster.run(SECOND);
         cluster.busy_until.insert(busy, cluster.lab.now() + 2 * STREAM_TIMEOUT);
-        cluster.run(2 * STREAM_TIMEOUT, 0);
+        cluster.run(2 * STREAM_TIMEOUT);
     }
 
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
     assert_eq!(cluster.counters(leader).opened, 1);
 }
 
@@ -155,11 +155,11 @@ pub(crate) fn a_stream_outlasts_databases_that_are_busy_for_longer_than_its_time
 pub(crate) fn a_stream_begins_anew_after_its_sender_has_restarted() {
     let (mut cluster, leader, absent) = with_absent_follower(10);
     cluster.start(absent).unwrap();
-    cluster.run(SECOND, 1000);
+    cluster.run_with_writes(SECOND, 1000);
     cluster.cut_power(leader);
     cluster.start(leader).unwrap();
-    cluster.run(10 * SECOND, 1000);
-    cluster.check_end(&ALL);
+    cluster.run_with_writes(10 * SECOND, 1000);
+    cluster.settle_and_check(&ALL);
 }
 
 #[test]
@@ -173,7 +173,7 @@ pub(crate) fn a_snapshot_that_fails_does_not_stop_the_leader() {
 
     cluster.start(absent).unwrap();
     let before = cluster.acknowledged.len();
-    cluster.run(5 * SECOND, 1000);
+    cluster.run_with_writes(5 * SECOND, 1000);
     assert!(cluster.acknowledged.len() > before + 150);
 
     let is_reported = |(_, event): &(_, _)| matches!(event, Event::StreamFailed { to, .. } if *to == absent);
@@ -188,7 +188,7 @@ pub(crate) fn a_database_that_fails_or_forgets_its_index_stops_its_node_alone() 
         cluster.kill(NodeId(3));
         cluster.closed.get_mut(&NodeId(3)).unwrap().fault = Some(fault);
         cluster.start(NodeId(3)).unwrap();
-        cluster.run(3 * SECOND, 0);
+        cluster.run(3 * SECOND);
 
         let [(NodeId(3), Event::Broken(Broken::Database(why)))] = &cluster.incidents[..] else {
             panic!("{:?}", cluster.incidents);
@@ -196,7 +196,7 @@ pub(crate) fn a_database_that_fails_or_forgets_its_index_stops_its_node_alone() 
         assert!(why.to_string().contains(text), "{why}");
 
         cluster.kill(NodeId(3));
-        cluster.run(SECOND, 100);
+        cluster.run_with_writes(SECOND, 100);
         assert!(!cluster.acknowledged.is_empty());
     }
 }

@@ -1,7 +1,7 @@
 //! A follower that was absent receives only what it lacks.
 
 use quorate_machine::NodeId;
-use quorate_replica::persistent::Message;
+use quorate_replica::persistent::{Message, StreamCounters};
 
 use crate::{
     databases::Cluster,
@@ -13,12 +13,12 @@ fn with_absent_follower(archive_bytes_max: u64) -> (Cluster, NodeId) {
     let mut cluster = Cluster::new(1);
     cluster.archive_bytes_max = Some(archive_bytes_max);
     restart_all(&mut cluster);
-    cluster.run(7 * SECOND, 1000);
+    cluster.run_with_writes(7 * SECOND, 1000);
 
     let absent = ALL.into_iter().find(|id| Some(*id) != cluster.leader()).unwrap();
     cluster.kill(absent);
-    cluster.run(2 * SECOND, 1000);
-    cluster.run(SECOND, 0);
+    cluster.run_with_writes(2 * SECOND, 1000);
+    cluster.run(SECOND);
     (cluster, absent)
 }
 
@@ -29,26 +29,34 @@ fn restart_all(cluster: &mut Cluster) {
     }
 }
 
-/// How many snapshots the follower installs, and how many kilobytes it receives.
-fn catch_up(cluster: &mut Cluster, follower: NodeId) -> (u64, u64) {
+/// Starts the follower, lets it catch up, and returns its counters.
+fn catch_up(cluster: &mut Cluster, follower: NodeId) -> StreamCounters {
     cluster.start(follower).unwrap();
-    cluster.check_end(&ALL);
-    (cluster.counters(follower).installed, cluster.counters(follower).bytes_received / 1000)
+    cluster.settle_and_check(&ALL);
+    cluster.counters(follower)
+}
+
+/// Loses the requests to resume from the archive, which a leader of an older release ignores.
+fn lose_resume_requests(cluster: &mut Cluster) {
+    // The message type is private, so only its debug output shows the variant.
+    cluster.lab.lose(|_, _, message: &Message| {
+        message.bytes_bound() < 100 && format!("{message:?}").contains("Resume")
+    });
 }
 
 #[test]
 pub(crate) fn a_follower_receives_only_what_it_lacks_from_restarted_nodes() {
     let (mut cluster, follower) = with_absent_follower(1 << 20);
     restart_all(&mut cluster);
-    let (installed, kilobytes) = catch_up(&mut cluster, follower);
-    assert_eq!(installed, 0, "{installed} snapshots, {kilobytes} kB");
-    assert!((90..120).contains(&kilobytes), "{installed} snapshots, {kilobytes} kB");
+    let counters = catch_up(&mut cluster, follower);
+    assert_eq!(counters.installed, 0, "{counters:?}");
+    assert!((90_000..120_000).contains(&counters.bytes_received), "{counters:?}");
 }
 
 #[test]
 pub(crate) fn a_follower_that_lacks_more_than_the_archive_has_receives_a_snapshot() {
     let (mut cluster, follower) = with_absent_follower(50_000);
-    assert_eq!(catch_up(&mut cluster, follower).0, 1);
+    assert_eq!(catch_up(&mut cluster, follower).installed, 1);
 }
 
 #[test]
@@ -58,33 +66,29 @@ pub(crate) fn a_stream_continues_with_a_snapshot_at_a_gap_in_the_archive() {
         cluster.cut_power(id);
         cluster.start(id).unwrap();
     }
-    assert_eq!(catch_up(&mut cluster, follower).0, 1);
+    assert_eq!(catch_up(&mut cluster, follower).installed, 1);
     assert_eq!(ALL.map(|id| cluster.counters(id).opened).iter().sum::<u64>(), 1);
 }
 
 #[test]
 pub(crate) fn a_leader_of_an_older_release_sends_a_snapshot() {
     let (mut cluster, follower) = with_absent_follower(1 << 20);
-    cluster.lab.lose(|_, _, message: &Message| {
-        message.bytes_bound() < 100 && format!("{message:?}").contains("Resume")
-    });
-    assert_eq!(catch_up(&mut cluster, follower).0, 1);
+    lose_resume_requests(&mut cluster);
+    assert_eq!(catch_up(&mut cluster, follower).installed, 1);
 }
 
 #[test]
 pub(crate) fn a_follower_that_is_killed_after_an_install_continues_from_its_database() {
     let (mut cluster, follower) = with_absent_follower(1 << 20);
-    cluster.lab.lose(|_, _, message: &Message| {
-        message.bytes_bound() < 100 && format!("{message:?}").contains("Resume")
-    });
+    lose_resume_requests(&mut cluster);
     cluster.start(follower).unwrap();
     while cluster.counters(follower).installed == 0 {
-        cluster.run(SECOND / 50, 1000);
+        cluster.run_with_writes(SECOND / 50, 1000);
     }
 
     cluster.kill(follower);
     cluster.lab.lose(|_, _, _| false);
-    assert_eq!(catch_up(&mut cluster, follower).0, 0);
+    assert_eq!(catch_up(&mut cluster, follower).installed, 0);
     assert!(cluster.counters(follower).bytes_received > 0);
 }
 

@@ -24,7 +24,7 @@ pub(crate) fn no_write_is_lost_and_all_members_catch_up() {
     let seeds = if is_full() { 20 } else { 1 };
     for seed in 0..seeds {
         println!("seed {seed}");
-        Run::new(Cluster::new(seed), &mut reached).run(40);
+        Run::new(Cluster::new(seed), &mut reached).run_with_faults(40);
     }
 
     println!("{reached:?}");
@@ -46,12 +46,15 @@ pub(crate) fn no_write_is_lost_while_databases_sync_early() {
         println!("seed {seed}");
         let cluster = Cluster::with(seed, with_large_log, |ledger| ledger);
         cluster.time_per_byte.set(Duration::from_nanos(10));
-        Run { has_large_writes: true, ..Run::new(cluster, &mut reached) }.run(8);
+        Run { has_large_writes: true, ..Run::new(cluster, &mut reached) }.run_with_faults(8);
     }
 
     println!("{reached:?}");
     assert!(reached.early_syncs > 0, "{reached:?}");
-    assert!(!is_full() || reached.crashes_after_early_sync > 0 && reached.installs > 0, "{reached:?}");
+    if is_full() {
+        assert!(reached.crashes_after_early_sync > 0, "{reached:?}");
+        assert!(reached.installs > 0, "{reached:?}");
+    }
 }
 
 /// A compaction is due when the log exceeds its trailing part by half of `snapshot_log_bytes_min` or more.
@@ -71,7 +74,7 @@ struct Reached {
     installs: u64,
     /// Syncs that neither the interval nor a compaction has caused.
     early_syncs: u64,
-    /// Crashes of a node whose latest sync was such a one.
+    /// Crashes of a node whose latest sync was an early one.
     crashes_after_early_sync: u64,
 }
 
@@ -105,10 +108,10 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn run(mut self, faults: usize) {
+    fn run_with_faults(mut self, faults: usize) {
         self.isolate(None);
         for _ in 0..faults {
-            self.fault();
+            self.inject_fault();
             let duration = self.cluster.rng.span(TICK..Duration::from_millis(1500));
             for _ in 0..duration.as_millis() / TICK.as_millis() {
                 self.tick();
@@ -116,7 +119,7 @@ impl<'a> Run<'a> {
         }
 
         let members = self.heal();
-        self.cluster.check_end(&members);
+        self.cluster.settle_and_check(&members);
         let broken = self.cluster.incidents.iter().find(|(_, event)| matches!(event, Event::Broken(_)));
         assert!(broken.is_none(), "{broken:?}");
 
@@ -179,7 +182,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn fault(&mut self) {
+    fn inject_fault(&mut self) {
         let up = self.cluster.running();
         let down = self.cluster.closed.keys().copied().collect::<Vec<_>>();
         let node = self.pick(&up);
@@ -254,7 +257,7 @@ impl<'a> Run<'a> {
         }
 
         for _ in 0..30 {
-            self.cluster.run(Duration::from_secs(1), 200);
+            self.cluster.run_with_writes(Duration::from_secs(1), 200);
             let Some((leader, members)) = self.settled() else { continue };
             let committed = |id: &NodeId| self.cluster.lab.node(*id).unwrap().raft().status().committed.0;
             if members.iter().all(|id| committed(id) + 10 > committed(&leader)) {

@@ -10,7 +10,7 @@ use quorate_replica::{
 };
 
 use crate::{
-    databases::{Look, Node, TICK, config},
+    databases::{LedgerQuery, Node, TICK, config},
     ledger::Ledger,
 };
 
@@ -19,7 +19,7 @@ const ID: NodeId = NodeId(1);
 /// A node that keeps two sessions.
 struct SingleNode {
     lab: Lab<Node>,
-    applier: Applier<Ledger, Look>,
+    applier: Applier<Ledger, LedgerQuery>,
 }
 
 impl SingleNode {
@@ -38,7 +38,7 @@ impl SingleNode {
     }
 
     /// Submits a command, and returns the id of the new session or the reply.
-    fn submit(&mut self, command: Command<(u64, String), Look>) -> Result<u64, Failure> {
+    fn submit(&mut self, command: Command<(u64, String), LedgerQuery>) -> Result<u64, Failure> {
         self.lab.submit(ID, detached::Command::Ask(command));
         let mut outcome = None;
         for _ in 0..10 {
@@ -67,7 +67,7 @@ impl SingleNode {
     }
 
     fn applied_ids(&self) -> Vec<u64> {
-        self.applier.state().lines.iter().map(|(_, id, _)| *id).collect()
+        self.applier.state().lines.iter().map(|line| line.id).collect()
     }
 }
 

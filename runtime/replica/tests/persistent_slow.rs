@@ -9,7 +9,7 @@ use quorate_replica::{Command, Config, Failure, persistent::Persistent};
 use quorate_sim::depth::is_full;
 
 use crate::{
-    databases::{Cluster, NodeCommand, TICK, config},
+    databases::{Cluster, PendingCommand, TICK, config},
     ledger::{Costs, Ledger},
     persistent::{ALL, SECOND},
 };
@@ -74,8 +74,11 @@ impl Schedule {
             costs = [costs[0]; 3];
         }
 
-        let third = [ThirdNode::Runs, ThirdNode::IsDown, ThirdNode::Returns, ThirdNode::Returns]
-            [usize::try_from(seed % 4).unwrap()];
+        let third = match seed % 4 {
+            0 => ThirdNode::Runs,
+            1 => ThirdNode::IsDown,
+            _ => ThirdNode::Returns,
+        };
         let later_latency = (pick(&[0, 1]) == 1).then_some(Duration::from_millis(50));
         Self { seed, costs, third, later_latency, load: pick(&[1, 5, 20]) * MB }
     }
@@ -87,25 +90,29 @@ impl Schedule {
             ledger.with_stream_bytes_per_second((100 << 20) / SCALE as u64).with_stream_timeout(60 * SECOND)
         });
         cluster.time_per_byte.set(Duration::ZERO);
-        cluster.run(2 * SECOND, 0);
+        cluster.run(2 * SECOND);
+
+        // The leader comes first.
         let mut nodes = ALL;
         nodes.sort_by_key(|id| Some(*id) != cluster.leader());
         if self.third != ThirdNode::Runs {
             cluster.kill(nodes[2]);
         }
         if self.third == ThirdNode::Returns {
-            run_second(&mut cluster, 75 * MB, false);
-            run_second(&mut cluster, 75 * MB, false);
-            cluster.run(SECOND, 0);
+            run_second(&mut cluster, 75 * MB, Readers::None);
+            run_second(&mut cluster, 75 * MB, Readers::None);
+            cluster.run(SECOND);
             cluster.start(nodes[2]).unwrap();
         }
+
         for (id, costs) in nodes.into_iter().zip(self.costs) {
             if cluster.running().contains(&id) {
                 cluster.ledger(id).set_costs(costs);
             }
         }
-        cluster.run(SECOND / 2, 0);
-        cluster.far.set(self.later_latency.map(|latency| (nodes[2], latency)));
+
+        cluster.run(SECOND / 2);
+        cluster.distant.set(self.later_latency.map(|latency| (nodes[2], latency)));
         (cluster, nodes)
     }
 
@@ -122,7 +129,7 @@ impl Schedule {
         let is_responsive = self.keeps_up(0) && self.keeps_up(1) && self.costs[0].sync < SECOND;
 
         for _ in 0..seconds {
-            let (writes, reads) = run_second(&mut cluster, self.load, true);
+            let Completed { writes, reads } = run_second(&mut cluster, self.load, Readers::One);
             idle_seconds = if writes == 0 { idle_seconds + 1 } else { 0 };
             assert!(idle_seconds < 5, "no write is acknowledged: {self:?}");
             assert!(!is_responsive || reads > 20, "only {reads} reads in a second: {self:?}");
@@ -142,8 +149,9 @@ impl Schedule {
 
         if (0..3).all(|node| self.keeps_up(node)) {
             assert_eq!(cluster.failures, [], "{self:?}");
-            // A stream has at most 2 MiB in flight.
-            if self.third != ThirdNode::IsDown && (self.later_latency.is_none() || self.load < 20 * MB) {
+            // A stream has at most 2 MiB in flight, which is too little for the highest load on a long link.
+            let is_stream_fast_enough = self.later_latency.is_none() || self.load < 20 * MB;
+            if self.third != ThirdNode::IsDown && is_stream_fast_enough {
                 let lag =
                     status(&cluster, leader).last.index.distance_from(status(&cluster, third).last.index);
                 assert!(lag <= self.load / WRITE_BYTES, "the third node lacks {lag} entries: {self:?}");
@@ -152,9 +160,20 @@ impl Schedule {
     }
 }
 
-/// Writes these bytes on the leader. Returns how many writes were acknowledged, and how many reads one client
-/// has completed.
-fn run_second(cluster: &mut Cluster, bytes: u64, has_reader: bool) -> (usize, u64) {
+/// How many clients read on the leader. Each waits for one read before it begins the next.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Readers {
+    None,
+    One,
+}
+
+struct Completed {
+    writes: usize,
+    reads: u64,
+}
+
+/// Runs for one second, during which these bytes are written on the leader.
+fn run_second(cluster: &mut Cluster, bytes: u64, readers: Readers) -> Completed {
     let leader = cluster.leader().unwrap();
     let before = cluster.acknowledged.len();
     let ticks = u64::try_from(SECOND.as_millis() / TICK.as_millis()).unwrap();
@@ -166,15 +185,16 @@ fn run_second(cluster: &mut Cluster, bytes: u64, has_reader: bool) -> (usize, u6
             cluster.write(leader, usize::try_from(WRITE_BYTES).unwrap());
         }
 
-        let is_read = |(_, command): &(NodeId, NodeCommand)| matches!(command, NodeCommand::Read { .. });
-        if has_reader && tick % 5 == 0 && !cluster.waiting.values().any(is_read) {
+        let is_read =
+            |(_, command): &(NodeId, PendingCommand)| matches!(command, PendingCommand::Read { .. });
+        if readers == Readers::One && tick % 5 == 0 && !cluster.waiting.values().any(is_read) {
             cluster.read(leader, Command::Read(|ledger| ledger.applied));
             reads += 1;
         }
         cluster.tick();
     }
 
-    (cluster.acknowledged.len() - before, reads)
+    Completed { writes: cluster.acknowledged.len() - before, reads }
 }
 
 #[test]
@@ -268,7 +288,7 @@ fn cluster_with_default_sizes(settings: fn(Persistent<Ledger>) -> Persistent<Led
     let defaults = |id| Config::new(quorate_raft::Config::new(id, config(id).raft.voters));
     let mut cluster = Cluster::with(1, defaults, settings);
     cluster.time_per_byte.set(Duration::ZERO);
-    cluster.run(3 * SECOND, 0);
+    cluster.run(3 * SECOND);
     cluster
 }
 
@@ -315,7 +335,7 @@ pub(crate) fn all_nodes_sync_early_at_the_same_entries() {
     for _ in 0..8 {
         cluster.write(leader, 100_000);
     }
-    cluster.run(2 * SECOND, 0);
+    cluster.run(2 * SECOND);
     cluster.start(follower).unwrap();
 
     for _ in 0..70 {

@@ -11,21 +11,22 @@ use quorate_replica::{
 };
 
 use crate::{
-    databases::{Cluster, Look, config},
-    ledger::Ledger,
+    databases::{Cluster, LedgerQuery, config},
+    ledger::{Ledger, Line},
     persistent::{ALL, SECOND, with_absent_follower},
 };
 
 /// A node, and its database after some writes.
-fn used() -> (NodeId, Ledger) {
+fn used_database() -> (NodeId, Ledger) {
     let (mut cluster, _, absent) = with_absent_follower(0);
     (absent, cluster.closed.remove(&absent).unwrap())
 }
 
 #[test]
 pub(crate) fn a_database_opens_only_for_its_owner() {
-    let (id, ledger) = used();
-    let open = |owner| Applier::<_, Look>::open(Persistent::new(ledger.clone()), config(id), &owner).err();
+    let (id, ledger) = used_database();
+    let open =
+        |owner| Applier::<_, LedgerQuery>::open(Persistent::new(ledger.clone()), config(id), &owner).err();
     assert_eq!(open(Owner::new("test", id, id.0)), None);
     assert!(matches!(open(Owner::new("other", id, id.0)), Some(DatabaseError::OtherNode { .. })));
     assert!(matches!(open(Owner::new("test", NodeId(9), id.0)), Some(DatabaseError::OtherNode { .. })));
@@ -34,7 +35,7 @@ pub(crate) fn a_database_opens_only_for_its_owner() {
 
 #[test]
 pub(crate) fn a_used_database_is_not_initialized_again() {
-    let (id, ledger) = used();
+    let (id, ledger) = used_database();
     let records = initialize(&mut Persistent::new(ledger), &config(id), &Owner::new("test", id, id.0));
     assert_eq!(records, Err(DatabaseError::OtherLog));
 }
@@ -42,7 +43,7 @@ pub(crate) fn a_used_database_is_not_initialized_again() {
 #[test]
 pub(crate) fn only_a_sole_member_begins_with_data() {
     let mut ledger = Ledger::default();
-    ledger.lines.push((0, 1, 1));
+    ledger.lines.push(Line { index: 0, id: 1, padding_bytes: 1 });
     let mut ledger = Persistent::new(ledger);
     let mut config = config(ALL[0]);
     let owner = Owner::new("test", ALL[0], 1);
@@ -56,7 +57,7 @@ pub(crate) fn an_older_database_is_rejected() {
     let (mut cluster, _, absent) = with_absent_follower(0);
     let older = cluster.closed[&absent].clone();
     cluster.start(absent).unwrap();
-    cluster.run(2 * SECOND, 1000);
+    cluster.run_with_writes(2 * SECOND, 1000);
     cluster.kill(absent);
 
     let rescued =
@@ -67,7 +68,7 @@ pub(crate) fn an_older_database_is_rejected() {
     assert!(matches!(cluster.start(absent), Err(RecoverError::Database(DatabaseError::BehindLog { .. }))));
 }
 
-/// A deposed leader has such a log after a snapshot stream, until it gets the marker.
+/// A deposed leader has such a log after a snapshot stream, until it gets the marker of the snapshot.
 #[test]
 pub(crate) fn a_rescue_ignores_a_log_that_has_another_entry_at_the_applied_index() {
     let (cluster, _, id) = with_absent_follower(0);
@@ -88,10 +89,10 @@ pub(crate) fn a_rescue_ignores_a_log_that_has_another_entry_at_the_applied_index
 /// that time.
 fn with_older_logs() -> (Cluster, [Ledger; 3]) {
     let mut cluster = Cluster::new(1);
-    cluster.run(SECOND, 0);
+    cluster.run(SECOND);
     let logs = ALL.map(|id| cluster.lab.disk(id).unwrap().clone());
     let ledgers = ALL.map(|id| cluster.ledger(id).clone());
-    cluster.run(SECOND / 2, 1);
+    cluster.run_with_writes(SECOND / 2, 1);
     for (id, log) in ALL.into_iter().zip(logs) {
         cluster.kill(id);
         cluster.lab.replace_disk(id, log);
@@ -111,7 +112,7 @@ pub(crate) fn a_leader_stops_if_its_log_is_older_than_its_database() {
     for id in ALL {
         cluster.start(id).unwrap();
     }
-    cluster.run(2 * SECOND, 0);
+    cluster.run(2 * SECOND);
     assert!(has_stopped(&cluster, "the cluster's log does not have"), "{:?}", cluster.incidents);
 }
 
@@ -123,8 +124,8 @@ pub(crate) fn a_follower_stops_if_its_database_has_other_entries_than_the_log() 
         cluster.start(id).unwrap();
     }
 
-    cluster.run(2 * SECOND, 0);
+    cluster.run(2 * SECOND);
     cluster.start(ALL[2]).unwrap();
-    cluster.run(SECOND, 0);
+    cluster.run(SECOND);
     assert!(has_stopped(&cluster, "is not the one that it has applied"), "{:?}", cluster.incidents);
 }

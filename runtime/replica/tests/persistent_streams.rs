@@ -23,12 +23,12 @@ fn with_stream(settings: fn(Persistent<Ledger>) -> Persistent<Ledger>) -> (Clust
         cluster.start(id).unwrap();
     }
 
-    cluster.run(2 * SECOND, 0);
+    cluster.run(2 * SECOND);
     cluster.start(absent).unwrap();
     (cluster, absent)
 }
 
-fn opened(cluster: &Cluster) -> u64 {
+fn streams_opened(cluster: &Cluster) -> u64 {
     ALL.into_iter().map(|id| cluster.counters(id).opened).sum()
 }
 
@@ -39,10 +39,10 @@ fn is_chunk(message: &Message) -> bool {
 #[test]
 pub(crate) fn a_stream_keeps_to_its_rate_limit() {
     let (mut cluster, follower) = with_stream(|ledger| ledger.with_stream_bytes_per_second(20_000));
-    cluster.run(4 * SECOND, 0);
+    cluster.run(4 * SECOND);
     let bytes = cluster.counters(follower).bytes_received;
     assert!((70_000..=82_000).contains(&bytes), "{bytes}");
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
 }
 
 #[test]
@@ -52,32 +52,32 @@ pub(crate) fn the_largest_settings_are_no_limits() {
         let ledger = ledger.with_stream_bytes_per_second(u64::MAX).with_backlog_bytes_max(u64::MAX);
         ledger.with_trailing_log_bytes(u64::MAX).with_sessions_max(u32::MAX)
     });
-    cluster.run(2 * SECOND, 1000);
-    cluster.check_end(&ALL);
-    assert_eq!(opened(&cluster), 1);
+    cluster.run_with_writes(2 * SECOND, 1000);
+    cluster.settle_and_check(&ALL);
+    assert_eq!(streams_opened(&cluster), 1);
 }
 
 #[test]
 pub(crate) fn a_stream_fails_if_its_backlog_outgrows_the_limit() {
     let (mut cluster, follower) = with_stream(|ledger| ledger.with_backlog_bytes_max(10_000));
-    cluster.run(2 * SECOND, 1000);
+    cluster.run_with_writes(2 * SECOND, 1000);
     let [(_, Event::StreamFailed { to, why })] = &cluster.incidents[..] else {
         panic!("{:?}", cluster.incidents);
     };
     assert_eq!(*to, follower, "{why}");
     assert!(why.to_string().contains("backlog_bytes_max"), "{why}");
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
 }
 
 #[test]
 pub(crate) fn the_stream_of_a_lost_follower_is_closed() {
     let (mut cluster, follower) = with_stream(|ledger| ledger.with_backlog_bytes_max(10_000));
-    cluster.run(SECOND / 2, 0);
-    assert_eq!(opened(&cluster), 1);
+    cluster.run(SECOND / 2);
+    assert_eq!(streams_opened(&cluster), 1);
 
     cluster.kill(follower);
-    cluster.run(STREAM_TIMEOUT + SECOND, 0);
-    cluster.run(SECOND, 1000);
+    cluster.run(STREAM_TIMEOUT + SECOND);
+    cluster.run_with_writes(SECOND, 1000);
 
     let [(sender, Event::StreamFailed { to, why })] = &cluster.incidents[..] else {
         panic!("{:?}", cluster.incidents);
@@ -90,9 +90,9 @@ pub(crate) fn the_stream_of_a_lost_follower_is_closed() {
 #[test]
 pub(crate) fn the_stream_of_a_follower_that_has_caught_up_is_closed() {
     let (mut cluster, follower) = with_stream(|ledger| ledger.with_backlog_bytes_max(10_000));
-    cluster.run(2 * SECOND, 0);
+    cluster.run(2 * SECOND);
     assert_eq!(cluster.counters(follower).installed, 1);
-    cluster.run(SECOND, 1000);
+    cluster.run_with_writes(SECOND, 1000);
     assert_eq!(cluster.incidents, [], "a backlog has grown");
 }
 
@@ -101,35 +101,35 @@ pub(crate) fn lost_chunks_are_retransmitted() {
     let (mut cluster, _) = with_stream(|ledger| ledger);
     let mut rng = Rng::new(1);
     cluster.lab.lose(move |_, _, message| is_chunk(message) && rng.below(10) == 0);
-    cluster.check_end(&ALL);
-    assert_eq!(opened(&cluster), 1);
+    cluster.settle_and_check(&ALL);
+    assert_eq!(streams_opened(&cluster), 1);
 }
 
 #[test]
 pub(crate) fn late_chunks_of_an_earlier_stream_are_ignored() {
     let (mut cluster, follower) = with_stream(|ledger| ledger);
     cluster.lab.lose(move |_, to, message| to == follower && is_chunk(message));
-    cluster.run(SECOND / 2, 0);
+    cluster.run(SECOND / 2);
     let late = cluster.lab.lost();
     assert!(!late.is_empty());
 
     cluster.kill(follower);
-    cluster.run(SECOND / 2, 1000);
+    cluster.run_with_writes(SECOND / 2, 1000);
     cluster.start(follower).unwrap();
-    cluster.run(SECOND / 2, 0);
+    cluster.run(SECOND / 2);
     cluster.lab.lose(|_, _, _| false);
     for (from, to, chunk) in late {
         cluster.lab.send(from, to, chunk);
     }
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
 }
 
 #[test]
 pub(crate) fn a_stream_survives_a_link_on_which_a_chunk_outlasts_an_election_timeout() {
     let (mut cluster, follower) = with_stream(|ledger| ledger);
     cluster.slow_link_to.set(Some(follower));
-    cluster.run(240 * SECOND, 0);
-    assert_eq!(opened(&cluster), 1);
+    cluster.run(240 * SECOND);
+    assert_eq!(streams_opened(&cluster), 1);
     assert_eq!(cluster.counters(follower).installed, 1);
 }
 
@@ -137,12 +137,12 @@ pub(crate) fn a_stream_survives_a_link_on_which_a_chunk_outlasts_an_election_tim
 pub(crate) fn leaders_whose_databases_hang_transfer_their_leadership() {
     for healthy in ALL {
         let mut cluster = Cluster::new(1);
-        cluster.run(SECOND, 0);
+        cluster.run(SECOND);
         for id in ALL.into_iter().filter(|id| *id != healthy) {
             cluster.busy_until.insert(id, cluster.lab.now() + 60 * SECOND);
         }
         cluster.write(cluster.leader().unwrap(), 10);
-        cluster.run(7 * SECOND, 0);
+        cluster.run(7 * SECOND);
         assert_eq!(cluster.leader(), Some(healthy));
     }
 }
@@ -151,26 +151,26 @@ pub(crate) fn leaders_whose_databases_hang_transfer_their_leadership() {
 pub(crate) fn the_snapshot_of_a_follower_whose_database_hangs_is_released() {
     let (mut cluster, follower) = with_stream(|ledger| ledger);
     cluster.busy_until.insert(follower, cluster.lab.now() + 10 * STREAM_TIMEOUT + 2 * SECOND);
-    cluster.run(10 * STREAM_TIMEOUT + 2 * SECOND, 0);
+    cluster.run(10 * STREAM_TIMEOUT + 2 * SECOND);
     let [(_, Event::StreamFailed { to, why })] = &cluster.incidents[..] else {
         panic!("{:?}", cluster.incidents);
     };
     assert_eq!(*to, follower, "{why}");
     assert!(why.to_string().contains("accepted nothing"), "{why}");
 
-    cluster.check_end(&ALL);
+    cluster.settle_and_check(&ALL);
 }
 
 #[test]
 pub(crate) fn a_node_that_is_removed_during_its_stream_receives_no_more() {
     let (mut cluster, follower) = with_stream(|ledger| ledger);
-    cluster.run(SECOND / 4, 0);
-    assert_eq!(opened(&cluster), 1);
+    cluster.run(SECOND / 4);
+    assert_eq!(streams_opened(&cluster), 1);
 
     cluster
         .ask(cluster.leader().unwrap(), Command::Change(Change { add: Vec::new(), remove: vec![follower] }));
-    cluster.run(SECOND, 100);
+    cluster.run_with_writes(SECOND, 100);
     let received = cluster.counters(follower).bytes_received;
-    cluster.run(SECOND, 100);
+    cluster.run_with_writes(SECOND, 100);
     assert_eq!(cluster.counters(follower).bytes_received, received);
 }

@@ -5,7 +5,7 @@ use quorate_replica::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::lab::{Lab, Look, config};
+use crate::lab::{Lab, ReadNumber, config};
 
 /// Without a note, only the number is encoded, and the decoder mistakes it for the note.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -18,13 +18,20 @@ struct Noted {
 /// The sum of all commands.
 struct Total {
     value: Noted,
-    /// Whether a snapshot has only the number. Otherwise it cannot be decoded.
-    omits_note: bool,
+    snapshots: Snapshots,
+}
+
+#[derive(Clone, Copy)]
+enum Snapshots {
+    /// They have only the number.
+    Decodable,
+    /// They have the whole `Noted`, whose note is missing.
+    Undecodable,
 }
 
 impl Total {
-    const fn new(omits_note: bool) -> Self {
-        Self { value: Noted { note: None, number: 0 }, omits_note }
+    const fn new(snapshots: Snapshots) -> Self {
+        Self { value: Noted { note: None, number: 0 }, snapshots }
     }
 }
 
@@ -37,15 +44,21 @@ impl StateMachine for Total {
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        if self.omits_note { to.write(&self.value.number) } else { to.write(&self.value) }
+        match self.snapshots {
+            Snapshots::Decodable => to.write(&self.value.number),
+            Snapshots::Undecodable => to.write(&self.value),
+        }
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        if self.omits_note { from.read_into(&mut self.value.number) } else { from.read_into(&mut self.value) }
+        match self.snapshots {
+            Snapshots::Decodable => from.read_into(&mut self.value.number),
+            Snapshots::Undecodable => from.read_into(&mut self.value),
+        }
     }
 
     fn empty(&self) -> Option<Self> {
-        Some(Self::new(self.omits_note))
+        Some(Self::new(self.snapshots))
     }
 }
 
@@ -83,7 +96,7 @@ fn a_command_that_cannot_be_read_is_not_written() {
 fn nothing_is_removed_from_the_log_for_a_snapshot_that_cannot_be_read() {
     let mut settings = config();
     settings.snapshot_log_bytes_min = 1_000;
-    let mut node = Lab::start(settings.clone(), Total::new(false));
+    let mut node = Lab::start(settings.clone(), Total::new(Snapshots::Undecodable));
     let mut written = 0;
     let why = loop {
         let events = node.submit(Command::Write(1));
@@ -99,21 +112,21 @@ fn nothing_is_removed_from_the_log_for_a_snapshot_that_cannot_be_read() {
     assert!(matches!(why, Broken::State(_)), "{why}");
     assert!(why.to_string().contains("read back"), "{why}");
 
-    let mut node = node.restart(settings, Total::new(true));
-    let events = node.submit(Command::Read(Look(|state| state.value.number)));
+    let mut node = node.restart(settings, Total::new(Snapshots::Decodable));
+    let events = node.submit(Command::Read(ReadNumber(|state| state.value.number)));
     assert!(matches!(events[..], [Event::Answered { answer, .. }] if answer >= written), "{events:?}");
 }
 
 #[test]
 fn read_back_accepts_only_a_state_that_its_snapshot_restores() {
-    assert!(read_back(&mut Total::new(false)).is_err());
-    let mut state = Total::new(true);
+    assert!(read_back(&mut Total::new(Snapshots::Undecodable)).is_err());
+    let mut state = Total::new(Snapshots::Decodable);
     state.apply(5);
     read_back(&mut state).unwrap();
     assert_eq!(state.value.number, 5);
 }
 
-/// The node has no limit of its own, which would reject commands that are in a log already.
+/// The node does not limit the depth, because a limit would reject commands that are already in a log.
 #[test]
 fn a_deeply_nested_command_is_applied_and_replayed() {
     #[derive(Serialize, Deserialize)]
@@ -135,6 +148,6 @@ fn a_deeply_nested_command_is_applied_and_replayed() {
 
     let mut node = Lab::start(config(), Depth(0));
     node.write((1..300).fold(Nested(None), |inner, _| Nested(Some(Box::new(inner)))));
-    let events = node.restart(config(), Depth(0)).submit(Command::Read(Look(|depth| depth.0)));
+    let events = node.restart(config(), Depth(0)).submit(Command::Read(ReadNumber(|depth| depth.0)));
     assert!(matches!(events[..], [Event::Answered { answer: 300, .. }]), "{events:?}");
 }

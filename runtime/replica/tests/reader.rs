@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, de::Visitor};
 
 use self::cursor::Cursor;
 
-/// A part that counts how often it is looked at.
+/// A snapshot chunk that counts how often it is accessed.
 struct Counted<'a>(&'a Cell<usize>);
 
 impl AsRef<[u8]> for Counted<'_> {
@@ -22,14 +22,14 @@ impl AsRef<[u8]> for Counted<'_> {
 
 #[test]
 fn reading_value_by_value_takes_linear_time() {
-    let looks = Cell::new(0);
-    let parts: Vec<_> = (0..700).map(|_| Counted(&looks)).collect();
+    let accesses = Cell::new(0);
+    let parts: Vec<_> = (0..700).map(|_| Counted(&accesses)).collect();
     let mut cursor = Cursor { parts: &parts, offset: 0 };
     for _ in 0..1_000 {
         assert_eq!(cursor.take(7).unwrap().concat(), [7; 7]);
     }
-    assert!(cursor.parts.is_empty(), "{} looks at a part", looks.get());
-    assert!(looks.get() <= 4 * 1_000, "{} looks at a part", looks.get());
+    assert!(cursor.parts.is_empty(), "{} accesses to chunks", accesses.get());
+    assert!(accesses.get() <= 4 * 1_000, "{} accesses to chunks", accesses.get());
 }
 
 #[test]

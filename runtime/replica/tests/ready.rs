@@ -9,7 +9,7 @@ use quorate_sim::depth::scaled;
 use crate::{
     databases::{Cluster, config},
     ledger,
-    operating::{execute, three},
+    operating::{execute, healthy_cluster},
     persistent::{ALL, SECOND, with_absent_follower},
 };
 
@@ -45,14 +45,18 @@ fn inject(cluster: &mut Cluster, faults: &BTreeMap<NodeId, Fault>) {
             Fault::CannotSend | Fault::CannotReceive => {}
             Fault::HungDisk => cluster.lab.delay_disk(id, 600 * SECOND),
             Fault::SlowDisk => cluster.lab.delay_disk(id, SECOND / 20),
-            Fault::HungState => _ = cluster.busy_until.insert(id, cluster.lab.now() + 600 * SECOND),
+            Fault::HungState => {
+                cluster.busy_until.insert(id, cluster.lab.now() + 600 * SECOND);
+            }
             Fault::Broken => {
                 cluster.kill(id);
                 cluster.closed.get_mut(&id).unwrap().fault = Some(ledger::Fault::FailsToApply);
                 cluster.start(id).unwrap();
             }
-            Fault::Distant => cluster.far.set(Some((id, SECOND / 25))),
-            Fault::Removed => _ = cluster.ask(id, Command::Change(Change { add: vec![], remove: vec![id] })),
+            Fault::Distant => cluster.distant.set(Some((id, SECOND / 25))),
+            Fault::Removed => {
+                cluster.ask(id, Command::Change(Change { add: vec![], remove: vec![id] }));
+            }
         }
     }
 
@@ -68,13 +72,13 @@ fn offer_writes(cluster: &mut Cluster) -> BTreeSet<NodeId> {
     for id in cluster.running() {
         cluster.write(id, 10);
     }
-    cluster.run(SECOND / 2, 0);
+    cluster.run(SECOND / 2);
     cluster.acknowledged_on.keys().copied().collect()
 }
 
-fn check_under(seed: u64, faults: &BTreeMap<NodeId, Fault>) {
+fn assert_readiness_matches_writes(seed: u64, faults: &BTreeMap<NodeId, Fault>) {
     let mut cluster = Cluster::new(seed);
-    cluster.run(SECOND, 10);
+    cluster.run_with_writes(SECOND, 10);
     inject(&mut cluster, faults);
     for _ in 0..2 {
         offer_writes(&mut cluster);
@@ -109,7 +113,7 @@ fn a_node_is_ready_if_it_keeps_up_and_not_if_it_completes_nothing() {
             let fault = FAULTS[usize::try_from(rng.below(FAULTS.len() as u64)).unwrap()];
             faults.insert(NodeId(1 + rng.below(3)), fault);
         }
-        check_under(seed, &faults);
+        assert_readiness_matches_writes(seed, &faults);
     }
 }
 
@@ -119,7 +123,7 @@ fn assert_not_ready(cluster: &mut Cluster, id: NodeId, why: NotReady) {
 
 #[test]
 pub(crate) fn a_follower_names_its_fault() {
-    let (_, NodeId(leader), _) = three();
+    let (_, NodeId(leader), _) = healthy_cluster();
     for (fault, why) in [
         (Fault::CannotSend, NotReady::Unconfirmed { leader }),
         (Fault::CannotReceive, NotReady::NoLeader),
@@ -127,9 +131,9 @@ pub(crate) fn a_follower_names_its_fault() {
         (Fault::HungState, NotReady::StateLagging),
         (Fault::Removed, NotReady::NotAMember),
     ] {
-        let (mut cluster, _, [faulty, healthy]) = three();
+        let (mut cluster, _, [faulty, healthy]) = healthy_cluster();
         inject(&mut cluster, &[(faulty, fault)].into());
-        cluster.run(SECOND, 10);
+        cluster.run_with_writes(SECOND, 10);
 
         assert_not_ready(&mut cluster, faulty, why);
         assert_eq!(execute(&mut cluster, healthy, Command::CheckReady), Ok(()));
@@ -138,7 +142,7 @@ pub(crate) fn a_follower_names_its_fault() {
 
 #[test]
 pub(crate) fn a_leader_that_can_read_but_not_commit_is_not_ready() {
-    let (mut cluster, leader, followers) = three();
+    let (mut cluster, leader, followers) = healthy_cluster();
     inject(&mut cluster, &followers.map(|id| (id, Fault::HungDisk)).into());
     offer_writes(&mut cluster);
     assert_not_ready(&mut cluster, leader, NotReady::CommitStalled);
@@ -146,10 +150,10 @@ pub(crate) fn a_leader_that_can_read_but_not_commit_is_not_ready() {
 
 #[test]
 pub(crate) fn a_node_that_is_stuck_in_a_query_is_not_ready() {
-    let (mut cluster, _, [stuck, _]) = three();
+    let (mut cluster, _, [stuck, _]) = healthy_cluster();
     inject(&mut cluster, &[(stuck, Fault::HungState)].into());
     cluster.read(stuck, Command::Read(|ledger| ledger.applied));
-    cluster.run(SECOND / 10, 0);
+    cluster.run(SECOND / 10);
     assert_not_ready(&mut cluster, stuck, NotReady::StateLagging);
 }
 
@@ -158,10 +162,10 @@ fn a_follower_is_ready_once_it_has_caught_up() {
     let (mut cluster, _, absent) = with_absent_follower(1);
     cluster.start(absent).unwrap();
     cluster.busy_until.insert(absent, cluster.lab.now() + 2 * SECOND);
-    cluster.run(SECOND / 2, 0);
+    cluster.run(SECOND / 2);
     assert_not_ready(&mut cluster, absent, NotReady::CatchingUp);
 
-    cluster.run(4 * SECOND, 0);
+    cluster.run(4 * SECOND);
     assert_eq!(execute(&mut cluster, absent, Command::CheckReady), Ok(()));
 }
 
@@ -185,13 +189,13 @@ fn checks_without_a_leader_leave_no_reads_behind() {
 #[test]
 fn an_overloaded_node_does_not_blame_the_network() {
     let mut cluster = Cluster::with(1, few_outstanding, |ledger| ledger);
-    cluster.run(SECOND, 0);
+    cluster.run(SECOND);
     let leader = cluster.leader().unwrap();
     for _ in 0..OUTSTANDING_MAX {
         cluster.write(leader, 10);
     }
 
     assert_not_ready(&mut cluster, leader, NotReady::Unresponsive);
-    cluster.run(SECOND / 10, 0);
+    cluster.run(SECOND / 10);
     assert_eq!(execute(&mut cluster, leader, Command::CheckReady), Ok(()));
 }

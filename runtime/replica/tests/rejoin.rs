@@ -7,7 +7,7 @@ use quorate_quorum::Voters;
 use quorate_raft::{Body, Image, Role};
 use quorate_replica::{Command, Config, Event, Failure};
 
-use crate::lab::{Look, NodeEvent, TextLab, Texts};
+use crate::lab::{NodeEvent, ReadNumber, TextLab, Texts};
 
 const ALL: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const SECOND: Duration = Duration::from_secs(1);
@@ -22,6 +22,7 @@ fn start_held(lab: &mut TextLab, id: NodeId) {
     lab.node_mut(id).unwrap().hold();
 }
 
+/// Releases a held node. With a stamp it rejoins, and without one it starts as a new node.
 fn release(lab: &mut TextLab, id: NodeId, stamp: Option<u64>) {
     let now = lab.now();
     lab.node_mut(id).unwrap().release(now, stamp);
@@ -39,7 +40,7 @@ pub(crate) fn a_held_node_stores_nothing_and_its_commands_find_no_leader() {
     start(&mut lab, ALL[1]);
     start_held(&mut lab, ALL[2]);
 
-    for command in [Command::Write("a".into()), Command::Read(Look(|texts: &Texts| texts.count))] {
+    for command in [Command::Write("a".into()), Command::Read(ReadNumber(|texts: &Texts| texts.count))] {
         let tag = lab.submit(ALL[2], command);
         assert!(matches!(outcome(&mut lab, tag), Event::Failed { failure: Failure::NoLeader, .. }));
     }
@@ -80,18 +81,18 @@ pub(crate) fn a_rejoining_node_is_shown_and_does_not_count_until_it_has_caught_u
         to == lost && matches!(&message.body, Body::Append { entries, .. } if !entries.is_empty())
     });
 
-    let is_shown = |lab: &TextLab, on: NodeId| {
+    let is_shown_as_rejoining = |lab: &TextLab, on: NodeId| {
         lab.node(on).unwrap().members().iter().any(|member| member.id == lost.0 && member.is_rejoining)
     };
     let tag = lab.submit(leader, Command::OkToStop(leader));
     assert!(matches!(outcome(&mut lab, tag), Event::Failed { failure: Failure::NeededForQuorum { .. }, .. }));
-    assert!(is_shown(&lab, leader));
-    assert!(is_shown(&lab, lost));
+    assert!(is_shown_as_rejoining(&lab, leader));
+    assert!(is_shown_as_rejoining(&lab, lost));
 
     lab.lose(|_, _, _| false);
     lab.run(5 * SECOND);
     let tag = lab.submit(leader, Command::OkToStop(leader));
     assert!(matches!(outcome(&mut lab, tag), Event::Done { .. }));
-    assert!(!is_shown(&lab, leader));
-    assert!(!is_shown(&lab, lost));
+    assert!(!is_shown_as_rejoining(&lab, leader));
+    assert!(!is_shown_as_rejoining(&lab, lost));
 }

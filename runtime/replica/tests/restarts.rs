@@ -10,7 +10,7 @@ use quorate_replica::{
     detached::{self, Applier, Detached},
 };
 
-use crate::lab::{Look, TextLab, Texts, config};
+use crate::lab::{ReadNumber, TextLab, Texts, config};
 
 const ID: NodeId = NodeId(1);
 const SECOND: Duration = Duration::from_secs(1);
@@ -27,7 +27,7 @@ fn write(lab: &mut TextLab, id: NodeId, commands: usize) {
 fn restart_with_state(lab: &mut TextLab, mut config: Config) {
     let node = lab.node(config.raft.id).unwrap();
     config.raft.applied = node.applied();
-    let state = Texts { count: node.state().count, other: 0 };
+    let state = Texts { count: node.state().count, padding: 0 };
     lab.start(config.raft.id, (config, state)).unwrap();
 }
 
@@ -58,7 +58,8 @@ fn cluster(commands: usize, adjust: fn(&mut Config)) -> (TextLab, Config) {
 pub(crate) fn a_state_that_the_application_has_kept_continues_at_its_index() {
     let (mut lab, config) = cluster(3, |_| {});
     let id = config.raft.id;
-    let (applied, seen) = lab.node(id).map(|node| (node.applied(), node.seen())).unwrap();
+    let applied = lab.node(id).unwrap().applied();
+    let seen = lab.node(id).unwrap().seen();
     restart_with_state(&mut lab, config);
 
     let node = lab.node(id).unwrap();
@@ -68,8 +69,11 @@ pub(crate) fn a_state_that_the_application_has_kept_continues_at_its_index() {
 
     let tag = lab.submit(id, Command::Snapshot);
     lab.run(SECOND);
-    let is_snapshot = |event: &_| matches!(event, &Event::Snapshot { tag: answered, upto, .. } if answered == tag && upto == applied);
-    assert!(lab.take_events().iter().any(|(_, event)| is_snapshot(event)));
+    let snapshot_index = lab.take_events().into_iter().find_map(|(_, event)| match event {
+        Event::Snapshot { tag: answered, upto, .. } if answered == tag => Some(upto),
+        _ => None,
+    });
+    assert_eq!(snapshot_index, Some(applied));
 
     write(&mut lab, id, 1);
     assert_eq!(lab.node(id).unwrap().state().count, 4);
@@ -104,7 +108,7 @@ pub(crate) fn a_full_log_is_not_compacted_after_each_batch_of_its_replay() {
     config.snapshot_log_bytes_min = 200_000;
     let id = config.raft.id;
     let mut state = Applier::new(Texts::default(), &config);
-    let mut lab: Lab<Detached<Texts, Look<Texts>>> = Lab::new();
+    let mut lab: Lab<Detached<Texts, ReadNumber<Texts>>> = Lab::new();
     lab.replace_disk(id, cluster.disk(id).unwrap().clone());
     lab.start(id, config).unwrap();
 

@@ -51,7 +51,7 @@ impl StateMachine for Echo {
 
 #[test]
 fn a_command_of_any_length_is_serialized_three_times() {
-    let mut node = Lab::start(config(), Sum(0, |_: Counted, count| count + 1));
+    let mut node = Lab::start(config(), Sum::new(|_: Counted, count| count + 1));
     for length in [1, 1_000, 100_000] {
         ENCODINGS.set(0);
         let events = node.submit(Command::Write(Counted::Text("x".repeat(length))));

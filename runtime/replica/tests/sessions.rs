@@ -7,7 +7,7 @@ use quorate_replica::{
 
 use crate::lab::{Lab, Sum, config};
 
-const COUNTER: Sum<u64> = Sum(0, |number, sum| sum + number);
+const COUNTER: Sum<u64> = Sum::new(|number, sum| sum + number);
 
 fn open(counter: &mut Sessions<Sum<u64>>, sessions_max: u64) -> u64 {
     let Response::Opened(session) = counter.apply(Request::Open { sessions_max }) else {
@@ -27,7 +27,7 @@ pub(crate) fn a_retried_command_gets_its_first_reply() {
     assert_eq!(counter.apply(add(5, session, 1)), Response::Reply(5));
     assert_eq!(counter.apply(Request::Plain(1)), Response::Reply(6));
     assert_eq!(counter.apply(add(5, session, 1)), Response::Reply(5));
-    assert_eq!(counter.state().0, 6);
+    assert_eq!(counter.state().value, 6);
 }
 
 #[test]
@@ -36,7 +36,7 @@ pub(crate) fn a_command_that_was_given_up_is_rejected_after_the_next_one() {
     let session = open(&mut counter, 10);
     assert_eq!(counter.apply(add(2, session, 2)), Response::Reply(2));
     assert_eq!(counter.apply(add(1, session, 1)), Response::Expired);
-    assert_eq!(counter.state().0, 2);
+    assert_eq!(counter.state().value, 2);
 }
 
 #[test]
@@ -71,7 +71,7 @@ pub(crate) fn a_snapshot_has_the_sessions_with_their_last_replies() {
     assert_eq!(node.replica().counters().restores, 1);
 }
 
-/// Uses whole parts, of which the first is empty, and adds one to a backup.
+/// Stores each blob as a snapshot chunk of its own. The first blob is empty, and a backup gets an extra one.
 #[derive(Default)]
 struct Blobs(Vec<Bytes>);
 
@@ -126,6 +126,7 @@ pub(crate) fn a_backup_keeps_the_sessions_and_skips_the_ids_of_later_ones() {
             let mut restored = restore(&mut state, part_bytes_max);
             let later = open(&mut state);
             let fresh = open(&mut restored);
+            // The new ids are far beyond those that the old cluster goes on to issue, but exact in JSON.
             assert!((later + (1 << 40)..1 << 53).contains(&fresh), "{later}, {fresh} in {generation}");
             assert_eq!(restored.apply(once(later, 3)), Response::Expired);
             assert_eq!(restored.apply(once(earlier, 4)), Response::Reply(1));

@@ -1,5 +1,7 @@
 //! Snapshots that are written and restored in pieces, or have large values.
 
+use core::ops::Range;
+
 use quorate_replica::{
     Bytes, Command, Config, Event, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, write_state,
 };
@@ -10,8 +12,8 @@ use crate::lab::{Lab, config};
 #[derive(Clone, Debug, Default)]
 struct List {
     numbers: Vec<u64>,
-    /// The snapshot being written: the numbers written so far, and all that belong to it.
-    writing: Option<(usize, usize)>,
+    /// The positions of the numbers that the current snapshot has yet to write.
+    writing: Option<Range<usize>>,
     /// How many numbers were added while a snapshot was being written.
     added_meanwhile: usize,
     /// How many numbers of a snapshot are still to be restored.
@@ -31,17 +33,17 @@ impl StateMachine for List {
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         if to.is_new() {
             to.write(&self.numbers.len());
-            self.writing = Some((0, self.numbers.len()));
+            self.writing = Some(0..self.numbers.len());
         }
 
-        let (written, all) = self.writing.take().unwrap();
-        let until = all.min(written + to.piece_bytes() / 8);
-        for number in &self.numbers[written..until] {
+        let unwritten = self.writing.take().unwrap();
+        let until = unwritten.end.min(unwritten.start + to.piece_bytes() / 8);
+        for number in &self.numbers[unwritten.start..until] {
             to.put(&number.to_le_bytes());
         }
 
-        if until < all {
-            self.writing = Some((until, all));
+        if until < unwritten.end {
+            self.writing = Some(until..unwritten.end);
             to.to_be_continued();
         }
     }
@@ -52,12 +54,12 @@ impl StateMachine for List {
             self.to_restore = from.read()?;
         }
 
-        let now = self.to_restore.min(from.piece_bytes() / 8);
-        for _ in 0..now {
+        let count = self.to_restore.min(from.piece_bytes() / 8);
+        for _ in 0..count {
             self.numbers.push(u64::from_le_bytes(from.take(8)?.as_slice().try_into()?));
         }
 
-        self.to_restore -= now;
+        self.to_restore -= count;
         if self.to_restore > 0 {
             from.to_be_continued();
         }

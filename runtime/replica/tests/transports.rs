@@ -4,17 +4,25 @@ use quorate_sim::overload::{Limits, Transport, assert_recovers_on, scenarios};
 
 use crate::overload_clients::InMemory;
 
+#[track_caller]
+fn assert_most_recover(transport: Transport, failing_percent_max: usize) {
+    assert_recovers_on::<InMemory>(transport, scenarios::<InMemory>(24), Limits::BASIC, failing_percent_max);
+}
+
 #[test]
 fn most_runs_recover_with_jitter() {
-    assert_recovers_on::<InMemory>(Transport::Jitter, scenarios::<InMemory>(24), Limits::BASIC, 2);
+    let failing_percent_max = 2;
+    assert_most_recover(Transport::Jitter, failing_percent_max);
 }
 
 #[test]
 fn most_runs_recover_with_one_stream_per_message() {
-    assert_recovers_on::<InMemory>(Transport::Streams, scenarios::<InMemory>(24), Limits::BASIC, 15);
+    let failing_percent_max = 15;
+    assert_most_recover(Transport::Streams, failing_percent_max);
 }
 
 #[test]
 fn most_runs_recover_with_loss() {
-    assert_recovers_on::<InMemory>(Transport::Lossy, scenarios::<InMemory>(24), Limits::BASIC, 10);
+    let failing_percent_max = 10;
+    assert_most_recover(Transport::Lossy, failing_percent_max);
 }

@@ -1,5 +1,5 @@
-//! What a driver does in addition to feeding a state machine: it starts it in its own way, and may write
-//! checkpoints.
+//! A wrapper that does what a driver does besides feeding a state machine: it has its own way to start the
+//! state machine, and it may write checkpoints.
 
 use core::{hash::Hasher, ops::Deref};
 
@@ -8,8 +8,8 @@ use quorate_raft::Image;
 
 use super::options::Options;
 
-/// A machine whose configuration has the function that starts it. So a simulated cluster can call what follows
-/// `recover`, such as `use_leases`. The options say whether it expects checkpoints.
+/// A state machine whose configuration contains the function that starts it. This lets a simulated cluster
+/// call methods after `recover`, such as `use_leases`. The options say whether it expects checkpoints.
 #[derive(Clone, Debug)]
 pub(crate) struct Driven<M>(M);
 
@@ -65,15 +65,15 @@ impl<M: Durable<Image = Image>> Durable for Driven<M> {
     }
 }
 
-/// The checkpoint of a node that expects checkpoints may have a later snapshot than its records, instead of
-/// the entries up to there.
+/// Whether a checkpoint describes the same node as the records that it replaces. If the node expects
+/// checkpoints, the checkpoint may have a later snapshot in place of the entries which that snapshot covers.
 pub(crate) fn are_equivalent(checkpoint: &Image, records: &Image) -> bool {
     let covered = checkpoint.base.index.distance_from(records.base.index);
-    let rest = records.entries.iter().skip(usize::try_from(covered).unwrap_or(usize::MAX));
-    let votes = |image: &Image| (image.incarnation, image.term, image.vote);
-    let upto = |image: &Image| image.snapshot.as_ref().map(|snapshot| snapshot.last.index);
-    votes(checkpoint) == votes(records)
+    let later_entries = records.entries.iter().skip(usize::try_from(covered).unwrap_or(usize::MAX));
+    let hard_state = |image: &Image| (image.incarnation, image.term, image.vote);
+    let snapshot_index = |image: &Image| image.snapshot.as_ref().map(|snapshot| snapshot.last.index);
+    hard_state(checkpoint) == hard_state(records)
         && checkpoint.last() == records.last()
-        && checkpoint.entries.iter().eq(rest)
-        && upto(checkpoint) >= upto(records)
+        && checkpoint.entries.iter().eq(later_entries)
+        && snapshot_index(checkpoint) >= snapshot_index(records)
 }

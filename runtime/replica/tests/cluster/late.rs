@@ -10,7 +10,7 @@ use quorate_replica::{
 };
 
 use super::{
-    Counters, Kind, Look, look,
+    Counters, Kind, SumQuery, read_sum,
     slow::{Replay, Slow, Worker},
 };
 
@@ -19,7 +19,7 @@ pub(crate) type Late = Slow<Counters, LateApplier>;
 /// An applier that needs up to a second for each unit of work. The results are delayed further.
 #[derive(Clone, Debug)]
 pub(crate) struct LateApplier {
-    applier: Applier<Counters, Look>,
+    applier: Applier<Counters, SumQuery>,
     /// When it does the next part of its work.
     works_at: Option<Time>,
     rng: Rng,
@@ -44,11 +44,11 @@ impl Worker<Counters> for LateApplier {
         (Self { applier: Applier::new(counters, &config), works_at: None, rng }, config)
     }
 
-    fn replay_long_log(&mut self, node: &mut Detached<Counters, Look>) {
+    fn replay_long_log(&mut self, node: &mut Detached<Counters, SumQuery>) {
         node.replay_long_log(&mut self.applier, &mut |_, _| {}).unwrap();
     }
 
-    fn push(&mut self, now: Time, job: Job<Look>) {
+    fn push(&mut self, now: Time, job: Job<SumQuery>) {
         self.applier.push(job);
         self.works_at.get_or_insert(now.next());
     }
@@ -72,7 +72,7 @@ impl Worker<Counters> for LateApplier {
     }
 
     fn digest(&self, hasher: &mut dyn Hasher) {
-        hasher.write_i64(look(self.applier.state()));
+        hasher.write_i64(read_sum(self.applier.state()));
         hasher.write_u8(u8::from(self.works_at.is_some()));
     }
 }
@@ -107,12 +107,12 @@ impl Kind for Late {
     }
 
     fn sum(&self) -> Option<i64> {
-        // Otherwise the state is ahead of what the node knows.
-        self.done.is_empty().then(|| look(self.worker.applier.state()))
+        // While results are on their way, the state is ahead of the node's applied index.
+        self.done.is_empty().then(|| read_sum(self.worker.applier.state()))
     }
 
     fn sum_with(&self, seen: Seen) -> Option<i64> {
-        self.worker.applier.state_with(seen).map(look)
+        self.worker.applier.state_with(seen).map(read_sum)
     }
 
     fn seen(&self) -> Seen {

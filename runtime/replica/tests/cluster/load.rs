@@ -18,7 +18,7 @@ pub(crate) fn bandwidth() -> Bandwidth {
 }
 
 pub(crate) fn set_limits(raft: &mut quorate_raft::Config) {
-    // Below the second that a slow disk takes at least, also on a slow clock.
+    // A slow disk takes at least a second, so it exceeds this timeout even on a slow clock.
     raft.disk_timeout = Duration::from_millis(750);
     raft.log_bytes_max = LOG_BYTES_MAX;
     raft.proposal_bytes_max = 256;
@@ -50,9 +50,15 @@ pub(crate) fn plan(seed: u64, nodes: u8, interval: Duration) -> Plan {
     options::fit_clocks(&mut plan);
     plan.disk.checkpoint_every = if Options::of(&plan).expects_checkpoints { 300 } else { 0 };
 
-    let times = (0..).map(|nth| Time::ZERO + interval * nth).take_while(|at| *at < Time::ZERO + safety);
-    let commands = times.zip((1..nodes.into()).map(NodeId).cycle()).zip(0..);
-    plan.commands = commands.map(|((at, node), k)| PlannedCommand { at, node, k }).collect();
+    plan.commands.clear();
+    let mut at = Time::ZERO;
+    let mut k = 0;
+    while at < Time::ZERO + safety {
+        let node = NodeId(1 + k % u64::from(nodes - 1));
+        plan.commands.push(PlannedCommand { at, node, k });
+        at += interval;
+        k += 1;
+    }
 
     let down = Fault::Crash { who: Who::Node(NodeId(nodes.into())), down: safety, loss: Loss::All };
     plan.faults.push((Trigger::At(Time::ZERO), down));

@@ -9,14 +9,14 @@ use super::{Clients, Cluster, Kind, NodeEvent, options::Options};
 
 const SNAPSHOT: &str = "wrote a snapshot";
 const RESTORED: &str = "restored a snapshot";
-const RESUBMITTED: &str = "submitted a refused command to Raft again";
-const RETRIED: &str = "repeated a command with an unknown outcome";
+const RESUBMITTED: &str = "submitted a rejected command to Raft again";
+const RETRIED: &str = "retried a command with an unknown outcome";
 const READ_SNAPSHOT: &str = "read the state from a snapshot";
 const SESSION_LOST: &str = "lost a session";
 const REPLACED: &str = "replaced a member";
 const LEARNED: &str = "answered a query without a vote";
-const IN_BATCHES: &str = "recorded a snapshot in several lots";
-const FULL: &str = "refused a command because the log was full";
+const IN_BATCHES: &str = "recorded a snapshot in several batches";
+const FULL: &str = "rejected a command because the log was full";
 const IN_CHECKPOINT: &str = "restarted from a snapshot that only a checkpoint had";
 const ELECTED_IN_REPLAY: &str = "was elected while it replayed its log";
 const OWN_STATE: &str = "restarted with a state of its own";
@@ -71,7 +71,7 @@ pub(super) fn mark<K: Kind>(view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster
         (SNAPSHOT, counters.compactions > 0),
         (RESTORED, counters.restores > 0),
         (RESUBMITTED, counters.retries > 0),
-        (RETRIED, client.open.values().any(|open| open.repeated)),
+        (RETRIED, client.has_pending_retry()),
         (READ_SNAPSHOT, client.read_snapshot),
         (SESSION_LOST, client.lost_session),
         (FULL, raft.needs_snapshot()),
@@ -95,7 +95,8 @@ pub(super) fn mark<K: Kind>(view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster
     }
 }
 
-/// A node that expects checkpoints records only snapshots of its leader, and keeps no entries behind these.
+/// Whether a node that has just started got its snapshot from a checkpoint. A node that expects checkpoints
+/// records only the snapshots of its leader, and keeps no entries that these cover.
 pub(crate) fn is_from_checkpoint(options: Options, status: &quorate_raft::Status) -> bool {
     options.expects_checkpoints && status.first <= status.snapshot.index
 }

@@ -1,5 +1,7 @@
 //! A replicated counter in simulated clusters. The reply to each addition must be the sum right after it.
 
+mod client;
+mod counter;
 pub(crate) mod driver;
 mod late;
 pub(crate) mod load;
@@ -12,96 +14,18 @@ pub(crate) mod slow;
 use core::{marker::PhantomData, ops::Range, time::Duration};
 use std::collections::BTreeMap;
 
-use quorate_consistency::spec::{self, CounterOp, CounterRet};
+use quorate_consistency::spec;
 use quorate_machine::{Durable, NodeId, Rng, Tag, Time};
 use quorate_quorum::Voters;
 use quorate_raft::{Image, Index, Raft, Record};
-use quorate_replica::{
-    Change, Command, Config, Event, Failure, Replica, Request, Response, Seen, Sessions, SnapshotReader,
-    SnapshotWriter, StateMachine, Unreadable, replay,
-};
+use quorate_replica::{Change, Command, Config, Event, Replica, Request, Response, Seen, Sessions, replay};
 use quorate_sim::{
-    Answers, App, Bounds, Call, Fault, Invariant, Linearizable, Loss, Marks, NodeSet, Plan, PlannedCommand,
-    Step, Subject, Trigger, View, Who, depth::is_full, generate, invariant,
+    Bounds, Fault, Invariant, Linearizable, Loss, Marks, NodeSet, Plan, PlannedCommand, Step, Subject,
+    Trigger, View, Who, depth::is_full, generate, invariant,
 };
 
-/// A counter that writes and restores its state in two pieces or more, so that other events come between
-/// them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counter {
-    sum: i64,
-    being_written: i64,
-    /// Whether its snapshots are read back.
-    is_checked: bool,
-    /// How many calls of `tidy` it takes to clean up after the commands.
-    tidy_calls_left: u8,
-    /// How many bytes its snapshot has before the sum, and how many of these are still to be written or read.
-    ballast: usize,
-    unwritten: usize,
-    unread: usize,
-    /// How many bytes follow the sum. They are never read, so any counter can restore the snapshot.
-    padding: usize,
-}
-
-impl Counter {
-    pub(crate) fn large(ballast: usize) -> Self {
-        Self { ballast, ..Self::default() }
-    }
-}
-
-impl StateMachine for Counter {
-    type Command = i64;
-    type Reply = i64;
-
-    fn apply(&mut self, by: i64) -> i64 {
-        self.sum += by;
-        self.tidy_calls_left = 2;
-        self.sum
-    }
-
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        if to.is_new() {
-            self.being_written = self.sum;
-            self.unwritten = self.ballast;
-            to.to_be_continued();
-            return;
-        }
-
-        let piece = self.unwritten.min(to.piece_bytes());
-        to.put(&vec![0; piece]);
-        self.unwritten -= piece;
-        if self.unwritten > 0 {
-            to.to_be_continued();
-            return;
-        }
-
-        to.write(&self.being_written);
-        to.put(&vec![0; self.padding]);
-    }
-
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        if from.is_new() {
-            self.unread = self.ballast;
-        }
-
-        self.unread -= from.take(self.unread.min(from.piece_bytes()))?.len();
-        if self.unread > 0 || from.is_new() && from.piece_bytes() < usize::MAX {
-            from.to_be_continued();
-            return Ok(());
-        }
-        from.read_into(&mut self.sum)
-    }
-
-    fn empty(&self) -> Option<Self> {
-        self.is_checked.then(Self::default)
-    }
-
-    fn tidy(&mut self) -> bool {
-        self.tidy_calls_left = self.tidy_calls_left.saturating_sub(1);
-        self.tidy_calls_left > 0
-    }
-}
-
+use client::Client;
+pub(crate) use counter::Counter;
 use driver::{Driven, Start};
 pub(crate) use late::Late;
 use options::{Options, pick};
@@ -109,12 +33,12 @@ use rescues::Rescues;
 use session_clients::SessionClients;
 
 pub(crate) type Counters = Sessions<Counter>;
-type Look = fn(&Counters) -> i64;
-pub(crate) type NodeCommand = Command<Request<i64>, Look>;
+type SumQuery = fn(&Counters) -> i64;
+pub(crate) type NodeCommand = Command<Request<i64>, SumQuery>;
 pub(crate) type NodeEvent = Event<Response<i64>, i64>;
 
 /// A node with its state.
-pub(crate) type Node = Replica<Counters, Look>;
+pub(crate) type Node = Replica<Counters, SumQuery>;
 
 /// The interface through which the tests start and inspect each kind of node.
 pub(crate) trait Kind:
@@ -142,17 +66,22 @@ pub(crate) trait Kind:
         }
         Ok(node)
     }
+
     /// Only a detached node has leases.
     fn use_leases(&mut self, _: Time) {}
+
     /// Only a detached node can replay its log before its first step.
     fn enable_replay_before_start(&mut self) {}
+
     fn has_replayed_before_start(&self) -> bool {
         false
     }
+
     /// Whether it has served a lease read.
     fn has_read_by_lease(&self) -> bool {
         false
     }
+
     fn raft(&self) -> &Raft;
     fn counters(&self) -> quorate_replica::Counters;
     fn applied(&self) -> Index;
@@ -177,25 +106,26 @@ impl Kind for Node {
     }
 
     fn sum(&self) -> Option<i64> {
-        Some(look(self.state()))
+        Some(read_sum(self.state()))
     }
 
     fn sum_with(&self, seen: Seen) -> Option<i64> {
-        self.state_with(seen).map(look)
+        self.state_with(seen).map(read_sum)
     }
 
     fn seen(&self) -> Seen {
         self.seen()
     }
 }
-type Op = Call<CounterOp, CounterRet>;
 
-/// A limit of sessions that is never reached, since there are fewer commands. The first request of a client
-/// adds its number to it, because an `Open` has no other field for the number that is to be added later.
+/// A session limit that is never reached. A client's first request, `Open`, has no field for the amount that
+/// the client adds afterwards, so the amount travels as the excess of `sessions_max` over this limit.
 const SESSIONS: u64 = 1_000_000;
 const LARGE_STATE_BYTES: usize = 600;
+/// The stream of the plan's random numbers that [`with_long_logs`] draws from.
+const LONG_LOGS_STREAM: u64 = 0x6c6f_6e67;
 
-pub(crate) fn look(counters: &Counters) -> i64 {
+pub(crate) fn read_sum(counters: &Counters) -> i64 {
     counters.state().sum
 }
 
@@ -248,14 +178,14 @@ impl<K: Kind> Subject for Cluster<K> {
 
     fn config(&self, id: NodeId, plan: &Plan, _: &Client) -> Start<K> {
         let mut options = Options::of(plan);
-        let mut rng = Rng::new(plan.seed).fork(0x6c69_6d69);
+        let mut rng = Rng::new(plan.seed).fork(options::LIMITS_STREAM);
         let initial = if self.clients == Clients::Reconfiguring { 3 } else { u64::from(plan.nodes) };
         let contact = 1 + rng.below(initial);
         let known = if id.0 > initial && options.has_one_contact { contact..=contact } else { 1..=initial };
         let mut raft = quorate_raft::Config::new(id, Voters::majority(known.map(NodeId)).unwrap());
         options::draw_limits(&mut raft, plan, &mut rng);
         if self.clients == Clients::Reconfiguring {
-            raft.snapshot_part_bytes_max = 200; // the members must fit into one
+            raft.snapshot_part_bytes_max = 200; // the members must fit into one chunk
         }
 
         let has_large_state = self.has_large_state;
@@ -276,12 +206,12 @@ impl<K: Kind> Subject for Cluster<K> {
         };
 
         let padding = if has_large_state { LARGE_STATE_BYTES } else { 0 };
-        let mut state =
-            Counters::new(Counter { is_checked: rng.below(2) == 0, padding, ..Counter::default() });
+        let is_checked = rng.below(2) == 0;
+        let mut state = Counters::new(Counter::new(is_checked, padding));
 
         let recover = move |image, seed, now| {
             if options.keeps_state {
-                config.raft.applied = load(&mut state, &image, seed);
+                config.raft.applied = load_own_state(&mut state, &image, seed);
             }
 
             let mut node = K::start((config, state), options, image, seed, now)?;
@@ -298,10 +228,11 @@ impl<K: Kind> Subject for Cluster<K> {
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Client {
-        Client { clients: self.clients, open: BTreeMap::new(), lost_session: false, read_snapshot: false }
+        Client::new(self.clients)
     }
 
     fn command(&self, _: u64, rng: &mut Rng) -> NodeCommand {
+        // The amount of an addition. Its remainders also select the rarer commands.
         let by = 1 + rng.below(1_000);
         match (rng.below(3), self.clients) {
             (0, Clients::Reconfiguring) if by % 32 == 0 => Command::HandOver,
@@ -310,16 +241,17 @@ impl<K: Kind> Subject for Cluster<K> {
                 Command::AddLearner(NodeId(1 + rng.below(5)), "".into())
             }
             (0, Clients::Reconfiguring) if by % 32 == 3 => Command::OkToStop(NodeId(1 + rng.below(5))),
-            (0, Clients::Reconfiguring) if by % 32 == 5 => {
-                Command::TransferLeadership(Some(NodeId(rng.below(6))).filter(|to| to.0 > 0))
-            }
+            (0, Clients::Reconfiguring) if by % 32 == 5 => match rng.below(6) {
+                0 => Command::TransferLeadership(None),
+                id => Command::TransferLeadership(Some(NodeId(id))),
+            },
             (0, Clients::Reconfiguring) if by % 32 == 6 => Command::CheckReady,
             (0, Clients::Reconfiguring) if by % 16 == 7 => Command::Compact,
             (0, Clients::Reconfiguring) if by % 4 == 0 => Command::Change(replacement(rng)),
             (0, _) if by % 3 == 0 => Command::Snapshot,
-            (0, _) => Command::Read(look),
+            (0, _) => Command::Read(read_sum),
             (_, Clients::InSession) => Command::Write(Request::Open { sessions_max: SESSIONS + by }),
-            // The number is also the limit here.
+            // Here the amount is also the session limit.
             (_, Clients::InFewSessions) => Command::Write(Request::Open { sessions_max: 1 + by % 4 }),
             (
                 _,
@@ -399,7 +331,7 @@ impl<K: Kind> Subject for Cluster<K> {
 
 /// Brings the state to some committed entry, as an application does that loads it from a disk of its own.
 /// Returns that entry's index.
-fn load(state: &mut Counters, image: &Image, seed: u64) -> Index {
+fn load_own_state(state: &mut Counters, image: &Image, seed: u64) -> Index {
     let first = image.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
     let applied =
         first.plus(Rng::new(seed).below(1 + image.committed.min(image.last()).distance_from(first)));
@@ -413,124 +345,6 @@ fn load(state: &mut Counters, image: &Image, seed: u64) -> Index {
 fn replacement(rng: &mut Rng) -> Change {
     let mut node = || NodeId(1 + rng.below(5));
     Change { add: vec![(node(), "".into())], remove: vec![node()] }
-}
-
-/// The clients of one node, and the operations that they wait for.
-#[derive(Debug)]
-pub(crate) struct Client {
-    clients: Clients,
-    open: BTreeMap<Tag, Open>,
-    lost_session: bool,
-    read_snapshot: bool,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Open {
-    /// The client's name in the history.
-    process: Tag,
-    op: CounterOp,
-    session: Option<u64>,
-    repeated: bool,
-}
-
-impl Open {
-    /// The next request for this operation.
-    fn request(&self, clients: Clients) -> Request<i64> {
-        let CounterOp::Add(command) = self.op else { panic!("reads are not repeated") };
-        match self.session {
-            Some(session) => Request::Once { session, number: 1, command },
-            None if clients == Clients::InSession => Request::Open { sessions_max: SESSIONS },
-            None if clients == Clients::InFewSessions => Request::Open { sessions_max: 2 },
-            None => Request::Plain(command),
-        }
-    }
-}
-
-impl<K: Kind> App<Driven<K>> for Client {
-    type Op = Op;
-
-    fn on_client(
-        &mut self,
-        _: u64,
-        tag: Tag,
-        command: &NodeCommand,
-        answers: &mut Answers<'_, NodeCommand, Op>,
-    ) {
-        let op = match command {
-            Command::Change(_)
-            | Command::Move(_)
-            | Command::HandOver
-            | Command::AddLearner(..)
-            | Command::TransferLeadership(_)
-            | Command::OkToStop(_)
-            | Command::CheckReady
-            | Command::Compact => return,
-            Command::Read(_) | Command::Snapshot => CounterOp::Read,
-            Command::Write(Request::Plain(by)) => CounterOp::Add(*by),
-            Command::Write(Request::Open { sessions_max }) => {
-                CounterOp::Add((sessions_max % SESSIONS) as i64)
-            }
-            other => panic!("{other:?} is never the first request"),
-        };
-
-        answers.invoke(tag, Call::asked(op));
-        self.open.insert(tag, Open { process: tag, op, session: None, repeated: false });
-    }
-
-    fn on_event(&mut self, event: &NodeEvent, answers: &mut Answers<'_, NodeCommand, Op>) {
-        let (tag, value) = match event {
-            Event::Applied { tag, reply: Response::Reply(sum), .. } => (tag, Ok(*sum)),
-            Event::Applied { tag, reply: Response::Opened(session), .. } => {
-                let Some(open) = self.open.remove(tag) else { return };
-                let open = Open { session: Some(*session), ..open };
-                let tag = answers.submit(Command::Write(open.request(self.clients)));
-                self.open.insert(tag, open);
-                return;
-            }
-            Event::Answered { tag, answer } => (tag, Ok(*answer)),
-            Event::Snapshot { tag, parts, .. } => {
-                let mut counters = Counters::new(Counter::default());
-                counters.restore(&mut SnapshotReader::new(parts)).unwrap();
-                self.read_snapshot = true;
-                (tag, Ok(look(&counters)))
-            }
-            Event::Failed { tag, failure } => (tag, Err(*failure)),
-            Event::Applied { tag, reply: Response::Expired, .. } => {
-                assert_eq!(self.clients, Clients::InFewSessions, "a session has ended");
-                self.lost_session = true;
-                let Some(open) = self.open.remove(tag) else { return };
-                // Only an earlier attempt can have been applied.
-                if open.repeated {
-                    answers.info(open.process, Call::asked(open.op));
-                } else {
-                    answers.fail(open.process, Call::asked(open.op));
-                }
-                return;
-            }
-            Event::Broken(why) => panic!("{why}"),
-            _ => return,
-        };
-
-        let Some(open) = self.open.remove(tag) else { return };
-        match value {
-            Ok(value) => answers.ok(open.process, Call::answered(open.op, CounterRet::Value(value))),
-            Err(failure)
-                if failure == Failure::Unknown && !self.clients.give_up() || open.session.is_some() =>
-            {
-                let again = Open { repeated: true, ..open };
-                let request = Command::Write(again.request(self.clients));
-                let tag = answers.submit_after(Duration::from_millis(20), request);
-                self.open.insert(tag, again);
-            }
-            Err(Failure::Unknown) => answers.info(open.process, Call::asked(open.op)),
-            Err(_) if open.repeated => answers.info(open.process, Call::asked(open.op)),
-            Err(_) => answers.fail(open.process, Call::asked(open.op)),
-        }
-    }
-
-    fn on_crash(&mut self) {
-        self.open.clear();
-    }
 }
 
 /// Nodes that have applied the same commands have the same state, also after restarts. `state` returns a
@@ -578,7 +392,7 @@ pub(crate) fn five_nodes(seed: u64) -> Plan {
 pub(crate) fn with_long_logs(mut plan: Plan) -> Plan {
     const COMMANDS: u32 = 120;
 
-    let mut rng = Rng::new(plan.seed).fork(0x6c6f_6e67);
+    let mut rng = Rng::new(plan.seed).fork(LONG_LOGS_STREAM);
     plan.disk.checkpoint_every = pick(&mut rng, [25, 40, 60]);
 
     plan.commands.clear();

@@ -10,12 +10,18 @@ use quorate_sim::{Fault, Loss, NodeSet, Plan, Trigger, Who};
 /// that.
 const LEASE_DRIFT_PPM_MAX: u64 = 140_000;
 
+// Each purpose draws from its own stream of the plan's random numbers. The values are arbitrary.
+pub(crate) const LIMITS_STREAM: u64 = 0x6c69_6d69;
+const OPTIONS_STREAM: u64 = 0x6f70_7473;
+const DRIFT_STREAM: u64 = 0x64_7269;
+const SLOW_REPLAY_STREAM: u64 = 0x66_6974;
+
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is drawn by itself")]
 pub(crate) struct Options {
-    /// `Detached::use_leases`.
+    /// The driver calls `Detached::use_leases`.
     pub(crate) uses_leases: bool,
-    /// `Durable::expect_checkpoints`.
+    /// The driver calls `Durable::expect_checkpoints`.
     pub(crate) expects_checkpoints: bool,
     /// Entries are delivered one by one, and each takes so long that a replay outlasts an election.
     pub(crate) replays_slowly: bool,
@@ -26,12 +32,13 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// A plan that is being reduced may get another seed, so its clocks are checked again.
+    /// The options of a plan. Shrinking a plan may change its seed, so leases are used only if the plan's
+    /// clocks allow that.
     pub(crate) fn of(plan: &Plan) -> Self {
         let options = Self::draw(plan.seed);
         let is_in_bound = u64::from(plan.clocks.drift_ppm) <= LEASE_DRIFT_PPM_MAX;
         Self {
-            uses_leases: options.uses_leases && is_in_bound && !plan.faults.iter().any(is_jump),
+            uses_leases: options.uses_leases && is_in_bound && !plan.faults.iter().any(is_clock_jump),
             ..options
         }
     }
@@ -43,7 +50,7 @@ impl Options {
     }
 
     fn draw(seed: u64) -> Self {
-        let mut rng = Rng::new(seed).fork(0x6f70_7473);
+        let mut rng = Rng::new(seed).fork(OPTIONS_STREAM);
         let mut one_in = |count| rng.below(count) == 0;
         Self {
             uses_leases: one_in(3),
@@ -55,7 +62,7 @@ impl Options {
     }
 }
 
-const fn is_jump((_, fault): &(Trigger, Fault)) -> bool {
+const fn is_clock_jump((_, fault): &(Trigger, Fault)) -> bool {
     matches!(fault, Fault::Jump { .. })
 }
 
@@ -84,8 +91,8 @@ pub(crate) fn draw_limits(raft: &mut quorate_raft::Config, plan: &Plan, rng: &mu
 /// If the plan's seed draws leases, its clocks drift within their bound and never jump.
 pub(crate) fn fit_clocks(plan: &mut Plan) {
     if Options::draw(plan.seed).uses_leases {
-        plan.faults.retain(|fault| !is_jump(fault));
-        let drift_ppm = Rng::new(plan.seed).fork(0x64_7269).below(LEASE_DRIFT_PPM_MAX + 1);
+        plan.faults.retain(|fault| !is_clock_jump(fault));
+        let drift_ppm = Rng::new(plan.seed).fork(DRIFT_STREAM).below(LEASE_DRIFT_PPM_MAX + 1);
         plan.clocks.drift_ppm = u32::try_from(drift_ppm).unwrap();
     }
 }
@@ -94,7 +101,7 @@ pub(crate) fn fit_clocks(plan: &mut Plan) {
 pub(crate) fn fit(mut plan: Plan) -> Plan {
     fit_clocks(&mut plan);
     let options = Options::of(&plan);
-    let mut rng = Rng::new(plan.seed).fork(0x66_6974);
+    let mut rng = Rng::new(plan.seed).fork(SLOW_REPLAY_STREAM);
     if options.replays_slowly {
         let step = Duration::from_millis(40 + rng.below(120));
         plan.clocks.lateness = step;

@@ -1,4 +1,5 @@
-//! Rescues what a crash would leave of a node, and compares the result with the running cluster.
+//! A rescue builds a backup from the disk of one stopped node. This invariant rescues what a crash would
+//! leave of a node, and compares the result with the running cluster.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,7 @@ use quorate_raft::{Image, Index, LogId, Raft, Term};
 use quorate_replica::{StateMachine as _, read_state, replay, write_state};
 use quorate_sim::{Invariant, Step, StepKind, View};
 
-use super::{Cluster, Counter, Counters, Kind, look};
+use super::{Cluster, Counter, Counters, Kind, read_sum};
 
 pub(crate) const NAME: &str = "a rescue has each committed write of its disks once";
 
@@ -35,7 +36,7 @@ impl Rescues {
     pub(crate) fn is_due(&mut self, step: StepKind) -> bool {
         let is_sync = matches!(step, StepKind::Persisted(_));
         self.syncs += u64::from(is_sync);
-        step == StepKind::Started || is_sync && self.syncs % 16 == 0
+        if is_sync { self.syncs % 16 == 0 } else { step == StepKind::Started }
     }
 
     /// Checks a rescue that ends with the entry `last`.
@@ -77,9 +78,10 @@ impl<K: Kind> Invariant<Cluster<K>> for Rescues {
 
 /// The sum with which a new cluster begins.
 fn rescue_and_restore(wal: &Image) -> Result<i64, String> {
-    let [mut rescued, mut restored] = [(); 2].map(|()| Counters::new(Counter::default()));
+    let mut rescued = Counters::new(Counter::default());
+    let mut restored = Counters::new(Counter::default());
     replay(&mut rescued, wal).map_err(|why| why.to_string())?;
     let backup = Counters::snapshot_to_backup(write_state(&mut rescued, 50).unwrap());
     read_state(&mut restored, &backup).map_err(|why| why.to_string())?;
-    Ok(look(&restored))
+    Ok(read_sum(&restored))
 }

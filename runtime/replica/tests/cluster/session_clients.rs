@@ -13,7 +13,7 @@ const CLIENTS: u64 = 6;
 /// A client reads once in so many steps of the cluster.
 const STEPS_PER_READ: u64 = 3;
 
-/// All session guarantees hold for such clients.
+/// Checks that all session guarantees hold for these clients.
 ///
 /// Each client sends some of the plan's commands. In between, it reads on the node of the latest step. Every
 /// addition makes the sum larger, so a sum shows which of them it includes.
@@ -31,7 +31,7 @@ pub(crate) struct SessionClients {
 struct SessionClient {
     seen: Seen,
     /// The command that the client waits for.
-    open: Option<(NodeId, Tag)>,
+    pending: Option<(NodeId, Tag)>,
 }
 
 #[derive(Clone, Copy)]
@@ -47,7 +47,7 @@ impl SessionClients {
         Self { lose_tokens, ..Self::default() }
     }
 
-    /// The client that sends this command.
+    /// The client that sends this command, with its number.
     fn sender(&mut self, tag: Tag) -> (u64, &mut SessionClient) {
         let nth = tag.0 % CLIENTS;
         (nth, self.clients.entry(nth).or_default())
@@ -63,7 +63,8 @@ impl<K: Kind> Invariant<Cluster<K>> for SessionClients {
         let Some(node) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
         if let StepKind::Submit(tag) = step.kind {
             // The client gives up the command before this one, if it still waits.
-            self.sender(tag).1.open = Some((step.node, tag));
+            let (_, client) = self.sender(tag);
+            client.pending = Some((step.node, tag));
         }
 
         for effect in step.effects {
@@ -77,8 +78,8 @@ impl<K: Kind> Invariant<Cluster<K>> for SessionClients {
             };
 
             let (nth, client) = self.sender(tag);
-            if client.open == Some((step.node, tag)) {
-                client.open = None;
+            if client.pending == Some((step.node, tag)) {
+                client.pending = None;
                 client.seen = client.seen.merge(node.seen());
                 if let Some(observation) = observation {
                     self.history.push((nth, observation));
@@ -92,7 +93,7 @@ impl<K: Kind> Invariant<Cluster<K>> for SessionClients {
             let lose_tokens = self.lose_tokens;
             let client = self.clients.entry(nth).or_default();
             let token = if lose_tokens { Seen::default() } else { client.seen };
-            if client.open.is_some() {
+            if client.pending.is_some() {
                 return Ok(());
             }
             if let Some(sum) = node.sum_with(token) {
@@ -110,11 +111,11 @@ impl<K: Kind> Invariant<Cluster<K>> for SessionClients {
         };
         let sums: Vec<i64> =
             self.history.iter().filter_map(|(_, observation)| written_sum(observation)).collect();
-        let covered = |read: i64| sums.iter().copied().filter(|sum| *sum <= read).collect();
+        let writes_included_in = |read: i64| sums.iter().copied().filter(|sum| *sum <= read).collect();
         let op = |(session, observation): &(u64, Observation)| {
             let action = match observation {
                 Observation::Wrote(sum) => SessionAction::Wrote(*sum),
-                Observation::Read(sum) => SessionAction::Saw(covered(*sum)),
+                Observation::Read(sum) => SessionAction::Saw(writes_included_in(*sum)),
             };
             SessionOp { session: *session, key: (), action }
         };

@@ -10,8 +10,8 @@ use quorate_replica::{
     detached::{Command, Detached, Done, Event, Job},
 };
 
-pub(crate) type Look<S> = fn(&<S as Replicated>::State) -> i64;
-type Inner<S> = Detached<S, Look<S>>;
+pub(crate) type SumQuery<S> = fn(&<S as Replicated>::State) -> i64;
+type Inner<S> = Detached<S, SumQuery<S>>;
 
 /// An applier, and the time that its work takes.
 pub(crate) trait Worker<S: Replicated>: Sized {
@@ -20,7 +20,7 @@ pub(crate) trait Worker<S: Replicated>: Sized {
     /// Also returns the configuration of the node.
     fn start(config: Self::Config, rng: Rng) -> (Self, S::Config);
     fn replay_long_log(&mut self, _: &mut Inner<S>) {}
-    fn push(&mut self, now: Time, job: Job<Look<S>>);
+    fn push(&mut self, now: Time, job: Job<SumQuery<S>>);
     /// Does work that is due. Reports each result, and when it may reach the node.
     fn work(&mut self, now: Time, report: impl FnMut(Time, Done<S::Reply, i64>));
     fn deadline(&self) -> Option<Time>;
@@ -74,7 +74,7 @@ impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Slow<S, W> {
 
 impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Machine for Slow<S, W> {
     type Message = S::Message;
-    type Command = quorate_replica::Command<S::Command, Look<S>>;
+    type Command = quorate_replica::Command<S::Command, SumQuery<S>>;
     type Record = Record;
     type Event = quorate_replica::Event<S::Reply, i64>;
 

@@ -11,15 +11,16 @@ use crate::cluster::same_states;
 pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
     let marker = invariant("the database has synced up to the marker", |view: &View<'_, Cluster>, step| {
         let Some(node) = view.node(step.node) else { return Ok(()) };
-        let synced = node.app().database.0.borrow().synced.applied;
-        // Raft's marker is in the WAL, or on its way there.
+        let synced = node.app().database.disk.borrow().synced.applied;
+        // The marker is Raft's snapshot, which holds no data: it says up to which index the database replaces
+        // the log. It is in the WAL, or on its way there.
         match node.machine().map(|machine| machine.inner.raft().status().snapshot.index.0) {
             Some(marker) if synced < marker => Err(format!("{}: {synced} is before {marker}", step.node)),
             _ => Ok(()),
         }
     });
     let states = same_states::<Cluster, _>(|node| {
-        let state = &node.app().database.0.borrow().visible;
+        let state = &node.app().database.disk.borrow().visible;
         Some((state.applied, state.cells))
     });
     let no_stop = invariant("no node stops", |_: &View<'_, Cluster>, step| {
@@ -40,7 +41,7 @@ pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
 
 /// Checks that no member's database is more than `lag_max` entries behind the most advanced one.
 pub(super) fn have_caught_up(view: &View<'_, Cluster>, lag_max: u64) -> Result<(), String> {
-    let applied = |node: &Node<Cluster>| node.app().database.0.borrow().visible.applied;
+    let applied = |node: &Node<Cluster>| node.app().database.disk.borrow().visible.applied;
     let core = || view.core().iter().filter_map(|id| view.node(id));
     let rafts = core().filter_map(|node| Some(node.machine()?.inner.raft()));
     let Some(raft) = rafts.max_by_key(|raft| (raft.status().term, raft.status().committed)) else {
@@ -104,7 +105,7 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, declared:
     let Some(machine) = node.machine() else { return };
     let clients = node.app();
     let raft = machine.inner.raft();
-    let disk = clients.database.0.borrow();
+    let disk = clients.database.disk.borrow();
     let streams = machine.inner.stream_counters().unwrap();
     let is_barrier =
         |effect: &Effect<_, _, NodeEvent>| matches!(effect, Effect::Emit(Event::Readable { .. }));

@@ -24,7 +24,7 @@ const COMMANDS_PER_SESSION: u64 = 3;
 pub(crate) struct Clients {
     pub(crate) database: Database,
     retries_max: u32,
-    open: BTreeMap<Tag, PendingOp>,
+    pending: BTreeMap<Tag, PendingOp>,
     pub(crate) got_stored_reply: bool,
     pub(crate) lost_session: bool,
 }
@@ -41,8 +41,8 @@ struct PendingOp {
 
 impl Clients {
     pub(crate) const fn new(database: Database, retries_max: u32) -> Self {
-        let open = BTreeMap::new();
-        Self { database, retries_max, open, got_stored_reply: false, lost_session: false }
+        let pending = BTreeMap::new();
+        Self { database, retries_max, pending, got_stored_reply: false, lost_session: false }
     }
 
     fn add_once(&mut self, process: Tag, once: (u64, u64), answers: &mut Actions<'_>) {
@@ -51,35 +51,33 @@ impl Clients {
         self.submit(PendingOp { process, op, once: Some(once), retries: 0 }, answers);
     }
 
-    fn submit(&mut self, open: PendingOp, answers: &mut Actions<'_>) {
-        let (CounterOp::Add(command), Some((session, number))) = (open.op, open.once) else { return };
+    fn submit(&mut self, pending: PendingOp, answers: &mut Actions<'_>) {
+        let (CounterOp::Add(command), Some((session, number))) = (pending.op, pending.once) else { return };
         let command = Command::WriteOnce { session, number, command };
-        self.open.insert(answers.submit_after(Duration::from_millis(20), command), open);
+        self.pending.insert(answers.submit_after(Duration::from_millis(20), command), pending);
     }
 
     fn on_value(&mut self, tag: Tag, value: i64, answers: &mut Actions<'_>) {
-        let Some(open) = self.open.remove(&tag) else { return };
-        answers.ok(open.process, Call::answered(open.op, CounterRet::Value(value)));
-        if let Some((session, number)) = open.once.filter(|(_, number)| *number < COMMANDS_PER_SESSION) {
-            self.add_once(open.process, (session, number + 1), answers);
+        let Some(pending) = self.pending.remove(&tag) else { return };
+        answers.ok(pending.process, Call::answered(pending.op, CounterRet::Value(value)));
+        let Some((session, number)) = pending.once else { return };
+        if number < COMMANDS_PER_SESSION {
+            self.add_once(pending.process, (session, number + 1), answers);
         }
     }
 
     fn on_failure(&mut self, tag: Tag, failure: Failure, answers: &mut Actions<'_>) {
-        let Some(open) = self.open.remove(&tag) else { return };
+        let Some(pending) = self.pending.remove(&tag) else { return };
         self.lost_session |= failure == Failure::Expired;
-        let may_have_effect = open.retries > 0 || failure == Failure::Unknown;
+        let may_have_effect = pending.retries > 0 || failure == Failure::Unknown;
 
-        if may_have_effect
-            && open.once.is_some()
-            && failure != Failure::Expired
-            && open.retries < self.retries_max
-        {
-            self.submit(PendingOp { retries: open.retries + 1, ..open }, answers);
+        let has_session = pending.once.is_some() && failure != Failure::Expired;
+        if may_have_effect && has_session && pending.retries < self.retries_max {
+            self.submit(PendingOp { retries: pending.retries + 1, ..pending }, answers);
         } else if may_have_effect {
-            answers.info(open.process, Call::asked(open.op));
+            answers.info(pending.process, Call::asked(pending.op));
         } else {
-            answers.fail(open.process, Call::asked(open.op));
+            answers.fail(pending.process, Call::asked(pending.op));
         }
     }
 }
@@ -88,8 +86,8 @@ impl App<Driven<Node>> for Clients {
     type Op = Op;
 
     fn on_start(&mut self, answers: &mut Actions<'_>) {
-        for open in mem::take(&mut self.open).into_values() {
-            self.submit(PendingOp { retries: open.retries + 1, ..open }, answers);
+        for pending in mem::take(&mut self.pending).into_values() {
+            self.submit(PendingOp { retries: pending.retries + 1, ..pending }, answers);
         }
     }
 
@@ -100,7 +98,7 @@ impl App<Driven<Node>> for Clients {
             _ => return,
         };
         answers.invoke(tag, Call::asked(op));
-        self.open.insert(tag, PendingOp { process: tag, op, once: None, retries: 0 });
+        self.pending.insert(tag, PendingOp { process: tag, op, once: None, retries: 0 });
     }
 
     fn on_event(&mut self, event: &NodeEvent, answers: &mut Actions<'_>) {

@@ -13,7 +13,9 @@ pub(crate) type Cells = [i64; ROWS];
 
 /// The handle that the applier and the readers of a node share.
 #[derive(Clone, Debug)]
-pub(crate) struct Database(pub(crate) Rc<RefCell<Disk>>);
+pub(crate) struct Database {
+    pub(crate) disk: Rc<RefCell<Disk>>,
+}
 
 #[derive(Clone, Debug)]
 pub(crate) struct Disk {
@@ -91,22 +93,23 @@ impl Database {
             rng,
             reached: Reached::default(),
         };
-        Self(Rc::new(RefCell::new(disk)))
+        Self { disk: Rc::new(RefCell::new(disk)) }
     }
 
     /// Another database with the same transactions, whose snapshots are small and never fail.
     pub(crate) fn copy(&self, rng: Rng) -> Self {
-        Self(Rc::new(RefCell::new(Disk { padding: 0, is_flaky: false, rng, ..self.0.borrow().clone() })))
+        let disk = Disk { padding: 0, is_flaky: false, rng, ..self.disk.borrow().clone() };
+        Self { disk: Rc::new(RefCell::new(disk)) }
     }
 
     pub(crate) fn sum(&self) -> i64 {
-        self.0.borrow().visible.cells.iter().sum()
+        self.disk.borrow().visible.cells.iter().sum()
     }
 
     /// The process is killed. Half of the time the power fails too, which loses any number of the latest
     /// unsynced transactions.
     pub(crate) fn crash(&self) {
-        let disk = &mut *self.0.borrow_mut();
+        let disk = &mut *self.disk.borrow_mut();
         disk.reached.crashed_while_staging |= disk.reached.is_staging;
         disk.reached.is_staging = false;
         disk.reached.ends_with_batch = false;
@@ -116,6 +119,8 @@ impl Database {
         }
 
         disk.archive.lose_power(&mut disk.rng);
+
+        // Half of the power failures keep no unsynced transaction.
         let kept = disk.rng.below(2) * disk.rng.below(disk.unsynced.len() as u64 + 1);
         disk.reached.lost_transactions |= kept < disk.unsynced.len() as u64;
         disk.lose_power(usize::try_from(kept).unwrap());
@@ -131,11 +136,11 @@ impl PersistentStateMachine for Database {
     type Error = &'static str;
 
     fn metadata(&self, key: u32) -> Result<Option<Vec<u8>>, Self::Error> {
-        Ok(self.0.borrow().visible.metadata.get(&key).cloned())
+        Ok(self.disk.borrow().visible.metadata.get(&key).cloned())
     }
 
     fn apply(&mut self, batch: Batch<i64>) -> Result<Replies<Self::Reply>, Self::Error> {
-        let disk = &mut *self.0.borrow_mut();
+        let disk = &mut *self.disk.borrow_mut();
         let mut cells = disk.visible.cells;
         let replies = batch.try_map(|index, by| {
             cells[usize::try_from(index).unwrap() % ROWS] += by;
@@ -147,13 +152,15 @@ impl PersistentStateMachine for Database {
     }
 
     fn sync(&mut self) -> Result<(), Self::Error> {
-        self.0.borrow_mut().sync();
+        self.disk.borrow_mut().sync();
         Ok(())
     }
 
     fn snapshot(&self) -> Result<Rows<Self::Row, Self::Error>, Self::Error> {
-        let disk = &mut *self.0.borrow_mut();
+        let disk = &mut *self.disk.borrow_mut();
         let padding = disk.padding;
+
+        // A quarter of a flaky database's snapshots fail at some row.
         let fails_at = disk.rng.below(4 * ROWS as u64);
         let fails_at = disk.is_flaky.then_some(fails_at);
         let row = move |(cell, nth)| {
@@ -167,7 +174,7 @@ impl PersistentStateMachine for Database {
     }
 
     fn begin_install(&mut self) -> Result<Vec<i64>, Self::Error> {
-        self.0.borrow_mut().reached.is_staging = true;
+        self.disk.borrow_mut().reached.is_staging = true;
         Ok(Vec::new())
     }
 
@@ -177,7 +184,7 @@ impl PersistentStateMachine for Database {
     }
 
     fn finish_install(&mut self, staging: Vec<i64>, metadata: &Metadata) -> Result<(), Self::Error> {
-        let disk = &mut *self.0.borrow_mut();
+        let disk = &mut *self.disk.borrow_mut();
         disk.commit(staging.try_into().map_err(|_| "rows are missing, or repeated")?, metadata);
         disk.sync();
         disk.reached.is_staging = false;

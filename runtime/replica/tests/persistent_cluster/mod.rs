@@ -32,6 +32,8 @@ use crate::cluster::{
 /// The time between two commands of a steady load.
 const INTERVAL: Duration = Duration::from_millis(80);
 const MANY_SESSIONS: u32 = 4_096;
+/// The stream of the plan's random numbers that the databases draw from.
+const DATABASE_STREAM: u64 = 0x6462;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cluster {
@@ -57,7 +59,7 @@ impl Cluster {
     }
 
     fn limits(self, id: NodeId, plan: &Plan) -> Config {
-        let mut rng = Rng::new(plan.seed).fork(0x6c69_6d69);
+        let mut rng = Rng::new(plan.seed).fork(options::LIMITS_STREAM);
         let mut raft = Options::of(plan).raft(id, if self == Self::Fixed { plan.nodes } else { 3 });
         if self == Self::Enduring {
             load::set_limits(&mut raft);
@@ -66,7 +68,7 @@ impl Cluster {
         }
 
         if self != Self::Fixed {
-            raft.snapshot_part_bytes_max = 200; // the members must fit into one
+            raft.snapshot_part_bytes_max = 200; // the members must fit into one chunk
         }
 
         let snapshot_log_bytes_min = pick(&mut rng, [100, 300, 1_500]).min(raft.log_bytes_max as u64 / 2);
@@ -77,8 +79,8 @@ impl Cluster {
         self != Self::Enduring && plan.seed % 4 == 0
     }
 
-    /// They differ between nodes, and from one start to the next. Under load, only those are drawn with which
-    /// a follower can catch up.
+    /// Draws a node's settings, which differ between nodes and from one start to the next. Under load, they
+    /// always let a follower catch up.
     fn settings(self, database: Database, plan: &Plan, rng: &mut Rng) -> Persistent<Database> {
         let (rate, backlog) = if self == Self::Enduring {
             (pick(rng, [8 << 10, 100 << 20]), pick(rng, [64 << 10, 4 << 30]))
@@ -112,7 +114,7 @@ impl Subject for Cluster {
         let database = clients.database.clone();
         let recover = move |image, seed, now| {
             let mut rng = Rng::new(seed).fork(2);
-            let archive = database.0.borrow().archive.clone();
+            let archive = database.disk.borrow().archive.clone();
             let state = cluster.settings(database, &plan, &mut rng);
             let mut applier = Applier::open(state, cluster.limits(id, &plan), &owner(id))?;
             if rng.below(4) > 0 {
@@ -130,7 +132,7 @@ impl Subject for Cluster {
     }
 
     fn app(&self, id: NodeId, plan: &Plan) -> Clients {
-        let mut rng = Rng::new(plan.seed).fork(0x6462);
+        let mut rng = Rng::new(plan.seed).fork(DATABASE_STREAM);
         let (bytes, is_flaky) = match self {
             Self::Enduring => (32 << 10, false),
             _ => (pick(&mut rng, [0, 400, 2_000]), rng.below(4) == 0),
@@ -141,7 +143,7 @@ impl Subject for Cluster {
         let records = persistent::initialize(&mut state, &self.limits(id, plan), &owner(id)).unwrap();
         assert!(records.is_empty(), "the WAL beside an empty database begins empty");
 
-        database.0.borrow_mut().lose_power(0);
+        database.disk.borrow_mut().lose_power(0);
         // Retries must end: a removed node never finds a leader, and they can overflow a tiny backlog again
         // and again.
         let retries_max = if *self == Self::Enduring { u32::MAX } else { 8 };

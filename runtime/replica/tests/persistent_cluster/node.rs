@@ -12,10 +12,10 @@ use quorate_replica::{
 use super::database::Database;
 use crate::cluster::slow::{Slow, Worker};
 
-type Look = fn(&Database) -> i64;
+type SumQuery = fn(&Database) -> i64;
 type Reply = (u64, i64);
 pub(crate) type Node = Slow<Persistent<Database>, SlowApplier>;
-pub(crate) type NodeCommand = quorate_replica::Command<i64, Look>;
+pub(crate) type NodeCommand = quorate_replica::Command<i64, SumQuery>;
 pub(crate) type NodeEvent = quorate_replica::Event<Reply, i64>;
 
 /// Each unit of its work takes some time, and the result is delayed further.
@@ -23,7 +23,7 @@ pub(crate) type NodeEvent = quorate_replica::Event<Reply, i64>;
 /// Clones share the applier and its database, so it is for random runs, not for the explorer.
 #[derive(Clone, Debug)]
 pub(crate) struct SlowApplier {
-    applier: Rc<RefCell<Applier<Database, Look>>>,
+    applier: Rc<RefCell<Applier<Database, SumQuery>>>,
     works_at: Option<Time>,
     is_idle: bool,
     /// The longest time for a part of the work. Most take far less.
@@ -44,7 +44,7 @@ impl SlowApplier {
 
 impl Worker<Persistent<Database>> for SlowApplier {
     /// The applier, and the longest time for a unit of its work.
-    type Config = (Applier<Database, Look>, Duration);
+    type Config = (Applier<Database, SumQuery>, Duration);
 
     fn start((applier, pause_max): Self::Config, rng: Rng) -> (Self, Setup) {
         let setup = applier.setup();
@@ -52,7 +52,7 @@ impl Worker<Persistent<Database>> for SlowApplier {
         (Self { applier, works_at: None, is_idle: true, pause_max, rng }, setup)
     }
 
-    fn push(&mut self, now: Time, job: Job<Look>) {
+    fn push(&mut self, now: Time, job: Job<SumQuery>) {
         self.applier.borrow_mut().push(job);
         if self.is_idle {
             self.works_at = Some(now);

@@ -20,7 +20,7 @@ pub(super) fn have_all_writes() -> Box<dyn Invariant<Cluster>> {
         let Some(node) = view.node(step.node) else { return Ok(()) };
         let database = &node.app().database;
         if let Some(machine) = node.machine() {
-            let applied = Index(database.0.borrow().visible.applied);
+            let applied = Index(database.disk.borrow().visible.applied);
             rescues.observe(machine.inner.raft(), applied, database.sum())?;
         }
         if !rescues.is_due(step.kind) {
@@ -38,7 +38,7 @@ pub(super) fn have_all_writes() -> Box<dyn Invariant<Cluster>> {
             if last.index == Index::ZERO {
                 return rescues.check(&wal, last, restored.sum());
             }
-            if last.index.0 < database.0.borrow().visible.applied || new_wal.base != last {
+            if last.index.0 < database.disk.borrow().visible.applied || new_wal.base != last {
                 return Err(format!("it ends with {last:?}, and the new log follows {:?}", new_wal.base));
             }
 
