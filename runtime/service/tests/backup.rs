@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use quorate_service::{Backup, BackupError, Config, Node, StartError, block_on};
 
 use crate::{
-    common::{cluster, start_all, stop_all},
+    common::{RESTORE_MARKER, cluster, start_all, stop_all},
     kinds::Counter,
 };
 
@@ -14,7 +14,7 @@ fn restore_all(configs: &[Config], backup: &Backup) -> Vec<Node<Counter>> {
 }
 
 /// Backs up a running cluster whose sum is 12.
-fn twelve(folder: &Path) -> Backup {
+fn backup_of_twelve(folder: &Path) -> Backup {
     let nodes = start_all(&cluster(folder, 3));
     assert_eq!(block_on(nodes[0].write(5)), Ok(5));
     assert_eq!(block_on(nodes[1].write(7)), Ok(12));
@@ -26,8 +26,9 @@ fn twelve(folder: &Path) -> Backup {
 
 #[test]
 fn a_cluster_continues_from_the_backup_of_another_one() {
-    let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let backup = twelve(old.path());
+    let old = tempfile::tempdir().unwrap();
+    let new = tempfile::tempdir().unwrap();
+    let backup = backup_of_twelve(old.path());
     let configs = cluster(new.path(), 3);
     let nodes = restore_all(&configs, &backup);
     assert_eq!(block_on(nodes[0].write(1)), Ok(13));
@@ -47,16 +48,16 @@ fn a_cluster_continues_from_the_backup_of_another_one() {
 #[test]
 fn a_file_with_a_backup_is_read_whole_or_rejected() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = twelve(folder.path());
+    let backup = backup_of_twelve(folder.path());
     let mut file = Vec::new();
     backup.write_to(&mut file).unwrap();
     assert_eq!(Backup::read_from(&file[..]).unwrap(), backup);
 
     for length in 0..file.len() {
         assert!(Backup::read_from(&file[..length]).is_err(), "{length} of {} bytes", file.len());
-        let mut damaged = file.clone();
-        damaged[length] ^= 1;
-        assert!(Backup::read_from(&damaged[..]).is_err(), "another byte at {length}");
+        let mut corrupt = file.clone();
+        corrupt[length] ^= 1;
+        assert!(Backup::read_from(&corrupt[..]).is_err(), "another byte at {length}");
     }
 
     file.push(0);
@@ -65,9 +66,10 @@ fn a_file_with_a_backup_is_read_whole_or_rejected() {
 
 /// The third node was not given the backup, and would begin with another state than the others.
 #[test]
-fn nodes_that_begin_from_something_else_are_no_members() {
-    let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let backup = twelve(old.path());
+fn a_node_that_starts_without_the_backup_stays_outside_the_cluster() {
+    let old = tempfile::tempdir().unwrap();
+    let new = tempfile::tempdir().unwrap();
+    let backup = backup_of_twelve(old.path());
     let configs = cluster(new.path(), 3);
     let empty = start_all(&configs[2..]);
     let mut nodes = restore_all(&configs[..1], &backup);
@@ -79,15 +81,16 @@ fn nodes_that_begin_from_something_else_are_no_members() {
 
 #[test]
 fn an_interrupted_start_from_a_backup_is_not_treated_as_a_new_node() {
-    let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let backup = twelve(old.path());
+    let old = tempfile::tempdir().unwrap();
+    let new = tempfile::tempdir().unwrap();
+    let backup = backup_of_twelve(old.path());
     let config = cluster(new.path(), 1).remove(0);
     stop_all(&start_all(std::slice::from_ref(&config)));
 
     let data = fs::read_dir(new.path()).unwrap().next().unwrap().unwrap().path();
-    fs::write(data.join("TEMPORARY-BACKUP"), "").unwrap();
-    let refused = Node::start(config.clone(), Counter(0));
-    assert!(matches!(refused, Err(StartError::Backup(BackupError::Interrupted { .. }))));
+    fs::write(data.join(RESTORE_MARKER), "").unwrap();
+    let rejected = Node::start(config.clone(), Counter(0));
+    assert!(matches!(rejected, Err(StartError::Backup(BackupError::Interrupted { .. }))));
 
     let nodes = restore_all(&[config], &backup);
     assert_eq!(block_on(nodes[0].read(|counter| counter.0)), Ok(12));
@@ -95,8 +98,9 @@ fn an_interrupted_start_from_a_backup_is_not_treated_as_a_new_node() {
 
 /// Two of three nodes are lost permanently.
 #[test]
-fn a_new_cluster_begins_with_what_one_node_has_left() {
-    let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+fn a_new_cluster_starts_from_the_rescue_of_one_node() {
+    let old = tempfile::tempdir().unwrap();
+    let new = tempfile::tempdir().unwrap();
     let mut configs = cluster(old.path(), 3);
     for config in &mut configs {
         config.replica.snapshot_log_bytes_min = 500;
@@ -113,7 +117,8 @@ fn a_new_cluster_begins_with_what_one_node_has_left() {
     assert!(matches!(missing, Err(BackupError::NoNode { .. })));
 
     let rescued = Backup::rescue(&configs[2], Counter(0)).unwrap();
-    assert!(rescued.last().1 > 100, "{:?}", rescued.last());
+    let (_, last_index) = rescued.last();
+    assert!(last_index > 100, "{last_index}");
 
     let nodes = restore_all(&cluster(new.path(), 1), &rescued);
     assert_eq!(block_on(nodes[0].write(1)), Ok(101));

@@ -14,8 +14,8 @@ use tokio::{
 use crate::common::name;
 
 /// The time per byte at 100 and at 8 Mbit/s.
-const WIDE: Duration = Duration::from_nanos(80);
-const NARROW: Duration = Duration::from_micros(1);
+const WIDE_LINK: Duration = Duration::from_nanos(80);
+const NARROW_LINK: Duration = Duration::from_micros(1);
 /// On a narrow link, this takes more than the longest election timeout.
 const LARGE_WRITE_BYTES: usize = 800_000;
 /// The steady load takes 40 % of a wide link.
@@ -42,7 +42,8 @@ async fn throttle(
     mut to: impl AsyncWrite + Unpin,
     time_per_byte: Duration,
 ) -> io::Result<()> {
-    // Makes up for timers that fire late, which would lower the rate.
+    // The link may catch up by this much. That makes up for timers that fire late, which would lower the
+    // rate.
     const CREDIT_MAX: Duration = Duration::from_millis(20);
 
     let mut buffer = vec![0; 64 << 10];
@@ -92,8 +93,8 @@ async fn start(folder: &Path, time_per_byte: Duration) -> Vec<Node<Discard>> {
     nodes
 }
 
-/// Does not wait for the outcome.
-fn write(node: &Node<Discard>) -> JoinHandle<bool> {
+/// Starts a write without waiting for it. The task returns whether it has succeeded.
+fn spawn_write(node: &Node<Discard>) -> JoinHandle<bool> {
     let node = node.clone();
     tokio::spawn(async move { node.write("x".repeat(WRITE_BYTES)).await.is_ok() })
 }
@@ -103,7 +104,7 @@ fn write(node: &Node<Discard>) -> JoinHandle<bool> {
 #[tokio::test]
 async fn a_follower_under_steady_load_recovers_from_a_burst() {
     let folder = tempfile::tempdir().unwrap();
-    let nodes = start(folder.path(), WIDE).await;
+    let nodes = start(folder.path(), WIDE_LINK).await;
     for node in &nodes {
         while node.read(|_| ()).await.is_err() {}
     }
@@ -111,25 +112,25 @@ async fn a_follower_under_steady_load_recovers_from_a_burst() {
     let follower = nodes.iter().find(|node| node.watch().borrow().role != Role::Leader).unwrap();
 
     for _ in 0..BURST_WRITES {
-        write(follower);
+        spawn_write(follower);
     }
 
     let mut ticks = interval(Duration::from_secs(1) / WRITES_PER_SECOND);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     for _ in 0..5 * WRITES_PER_SECOND {
         ticks.tick().await;
-        write(follower);
+        spawn_write(follower);
     }
 
-    let wanted = if is_full() { 200 } else { 25 };
+    let successes_in_a_row = if is_full() { 200 } else { 25 };
     let mut pending = VecDeque::new();
     let mut outcomes = Vec::new();
-    while outcomes.iter().rev().take_while(|is_ok| **is_ok).count() < wanted {
+    while outcomes.iter().rev().take_while(|is_ok| **is_ok).count() < successes_in_a_row {
         let successes = outcomes.iter().filter(|is_ok| **is_ok).count();
         assert!(outcomes.len() < 2_000, "{successes} of {} writes succeeded", outcomes.len());
 
         ticks.tick().await;
-        pending.push_back(write(follower));
+        pending.push_back(spawn_write(follower));
         while pending.front().is_some_and(JoinHandle::is_finished) {
             outcomes.push(pending.pop_front().unwrap().await.unwrap());
         }
@@ -163,7 +164,7 @@ async fn assert_large_write_keeps_the_leader(nodes: &[Node<Discard>], role: Role
 #[tokio::test]
 async fn a_large_write_on_a_narrow_link_keeps_the_leader() {
     let folder = tempfile::tempdir().unwrap();
-    let nodes = start(folder.path(), NARROW).await;
+    let nodes = start(folder.path(), NARROW_LINK).await;
     assert_large_write_keeps_the_leader(&nodes, Role::Leader).await;
 
     for node in &nodes {
@@ -174,7 +175,7 @@ async fn a_large_write_on_a_narrow_link_keeps_the_leader() {
 #[tokio::test]
 async fn the_only_responsive_follower_can_forward_a_large_write() {
     let folder = tempfile::tempdir().unwrap();
-    let mut nodes = start(folder.path(), NARROW).await;
+    let mut nodes = start(folder.path(), NARROW_LINK).await;
     nodes.pop().unwrap().stop().await.unwrap();
     assert_large_write_keeps_the_leader(&nodes, Role::Follower).await;
 

@@ -8,6 +8,9 @@ use tempfile::TempDir;
 
 use crate::kinds::Counter;
 
+/// The file that is in a data directory until a restore into it is complete.
+pub(crate) const RESTORE_MARKER: &str = "TEMPORARY-BACKUP";
+
 /// A name for the cluster in this directory. Tests reuse each other's addresses, so their clusters need
 /// different names.
 pub(crate) fn name(folder: &Path) -> String {

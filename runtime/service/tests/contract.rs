@@ -62,11 +62,29 @@ enum Bug {
     PanicsInMidBatch,
 }
 
-/// A number that cannot be decoded if it is `None`.
+/// A number that cannot be decoded if its value is `None`, and that is misread if its sign is `Plus`.
 #[derive(Serialize, Deserialize)]
-struct Number(#[serde(skip_serializing_if = "Option::is_none")] Option<u64>, Sign);
+struct Number {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value: Option<u64>,
+    sign: Sign,
+}
 
-/// `Plus` is decoded as `Minus`.
+impl Number {
+    const fn new(value: u64) -> Self {
+        Self { value: Some(value), sign: Sign::None }
+    }
+
+    const fn undecodable() -> Self {
+        Self { value: None, sign: Sign::None }
+    }
+
+    const fn misread(value: u64) -> Self {
+        Self { value: Some(value), sign: Sign::Plus }
+    }
+}
+
+/// `Plus` is decoded as `Minus`, because serde counts the skipped variant only when it encodes.
 #[derive(Serialize, Deserialize)]
 enum Sign {
     None,
@@ -91,6 +109,9 @@ struct Tables {
 }
 
 type Shared = Arc<Mutex<Tables>>;
+
+/// The metadata key of the first session.
+const FIRST_SESSION_KEY: u32 = 1;
 
 /// Counts names, and buffers its transactions until `sync`.
 struct Db {
@@ -127,16 +148,16 @@ impl Db {
         counts
     }
 
-    fn persist(&self, data: bool, metadata: bool) {
+    fn persist_data(&self) {
         let visible = self.visible.lock().unwrap().clone();
-        let disk = &mut *self.disk.lock().unwrap();
-        if data {
-            disk.counts = visible.counts;
-            disk.staged = visible.staged;
-        }
-        if metadata {
-            disk.metadata = visible.metadata;
-        }
+        let mut disk = self.disk.lock().unwrap();
+        disk.counts = visible.counts;
+        disk.staged = visible.staged;
+    }
+
+    fn persist_metadata(&self) {
+        let metadata = self.visible.lock().unwrap().metadata.clone();
+        self.disk.lock().unwrap().metadata = metadata;
     }
 }
 
@@ -172,12 +193,13 @@ impl PersistentStateMachine for Db {
             self.cached_total = Some(*total);
 
             let reply = match bug {
-                Bug::LocalReply => self.local,
-                Bug::RepliesWithIndex => index,
-                _ => *total,
+                Bug::LocalReply => Number::new(self.local),
+                Bug::RepliesWithIndex => Number::new(index),
+                Bug::BadReply => Number::undecodable(),
+                Bug::MisreadReply => Number::misread(*total),
+                _ => Number::new(*total),
             };
-            let sign = if bug == Bug::MisreadReply { Sign::Plus } else { Sign::None };
-            Ok::<_, Self::Error>(Reply(Number((bug != Bug::BadReply).then_some(reply), sign)))
+            Ok::<_, Self::Error>(Reply(reply))
         })?;
         assert!(bug != Bug::PanicsInCommit || tables.counts.is_empty(), "a bug in the commit");
 
@@ -192,13 +214,22 @@ impl PersistentStateMachine for Db {
         }
 
         *self.visible.lock().unwrap() = tables;
-        let both = bug == Bug::SyncsEachBatch;
-        self.persist(both || bug == Bug::WritesDataThrough, both || bug == Bug::WritesMetadataThrough);
+        if matches!(bug, Bug::SyncsEachBatch | Bug::WritesDataThrough) {
+            self.persist_data();
+        }
+        if matches!(bug, Bug::SyncsEachBatch | Bug::WritesMetadataThrough) {
+            self.persist_metadata();
+        }
         Ok(replies)
     }
 
     fn sync(&mut self) -> Result<(), Self::Error> {
-        self.persist(self.bug != Bug::SyncsNothing, self.bug != Bug::SyncsOnlyData);
+        if self.bug != Bug::SyncsNothing {
+            self.persist_data();
+        }
+        if self.bug != Bug::SyncsOnlyData {
+            self.persist_metadata();
+        }
         Ok(())
     }
 
@@ -224,11 +255,20 @@ impl PersistentStateMachine for Db {
             }
             let (name, count) = source.counts.iter().find(|(name, _)| Some(*name) > previous.as_ref())?;
             previous = Some(name.clone());
-            let sign = if bug == Bug::MisreadRow { Sign::Plus } else { Sign::None };
-            Some(Ok((name.clone(), Number((bug != Bug::BadRow).then_some(*count), sign))))
+            let count = match bug {
+                Bug::BadRow => Number::undecodable(),
+                Bug::MisreadRow => Number::misread(*count),
+                _ => Number::new(*count),
+            };
+            Some(Ok((name.clone(), count)))
         });
-        let omitted = [(Bug::SnapshotLacksRow, "b"), (Bug::SnapshotLacksTotal, "")];
-        Ok(Box::new(rows.filter(move |row| !row.as_ref().is_ok_and(|row| omitted.contains(&(bug, &row.0))))))
+
+        let omitted = match bug {
+            Bug::SnapshotLacksRow => Some("b"),
+            Bug::SnapshotLacksTotal => Some(""),
+            _ => None,
+        };
+        Ok(Box::new(rows.filter(move |row| !matches!(row, Ok((name, _)) if omitted == Some(name.as_str())))))
     }
 
     fn is_empty(&self) -> Result<bool, Self::Error> {
@@ -242,8 +282,14 @@ impl PersistentStateMachine for Db {
     }
 
     fn begin_install(&mut self) -> Result<Self::Staging, Self::Error> {
-        let has_staged = std::mem::replace(&mut self.has_staged, true);
-        if self.bug != Bug::KeepsStaged && (has_staged || self.bug != Bug::KeepsStagedOfEarlierProcess) {
+        let keeps_staged = match self.bug {
+            Bug::KeepsStaged => true,
+            Bug::KeepsStagedOfEarlierProcess => !self.has_staged,
+            _ => false,
+        };
+        self.has_staged = true;
+
+        if !keeps_staged {
             self.visible.lock().unwrap().staged.clear();
         }
         Ok((self.bug, Arc::clone(&self.visible)))
@@ -251,7 +297,7 @@ impl PersistentStateMachine for Db {
 
     fn write_chunk((bug, tables): &mut Self::Staging, chunk: Vec<Self::Row>) -> Result<(), Self::Error> {
         let tables = &mut *tables.lock().unwrap();
-        tables.staged.extend(chunk.into_iter().map(|(name, count)| (name, count.0.unwrap())));
+        tables.staged.extend(chunk.into_iter().map(|(name, count)| (name, count.value.unwrap())));
         if *bug == Bug::StagesInPlace {
             tables.counts.clone_from(&tables.staged);
         }
@@ -261,8 +307,8 @@ impl PersistentStateMachine for Db {
     fn finish_install(&mut self, _: Self::Staging, metadata: &Metadata) -> Result<(), Self::Error> {
         let bug = self.bug;
         let mut tables = self.visible.lock().unwrap();
-        let mut buffer = tables.counts.clone();
-        buffer.retain(|name, count| self.disk.lock().unwrap().counts.get(name) != Some(count));
+        let mut unsynced = tables.counts.clone();
+        unsynced.retain(|name, count| self.disk.lock().unwrap().counts.get(name) != Some(count));
         if bug != Bug::InstallMerges {
             tables.counts.clear();
         }
@@ -270,14 +316,21 @@ impl PersistentStateMachine for Db {
         let staged = std::mem::take(&mut tables.staged);
         tables.counts.extend(staged);
         if bug == Bug::InstallKeepsBuffer {
-            tables.counts.extend(buffer);
+            tables.counts.extend(unsynced);
         }
 
-        let stored = metadata.iter().filter(|(key, _)| bug != Bug::InstallSkipsSession || *key != 1);
+        let stored =
+            metadata.iter().filter(|(key, _)| bug != Bug::InstallSkipsSession || *key != FIRST_SESSION_KEY);
         tables.metadata.extend(stored.map(|(key, value)| (key, value.to_vec())));
         tables.installs += 1;
         drop(tables);
-        self.persist(bug != Bug::InstallIsNotSynced, bug != Bug::InstallSyncsOnlyData);
+
+        if bug != Bug::InstallIsNotSynced {
+            self.persist_data();
+        }
+        if bug != Bug::InstallSyncsOnlyData {
+            self.persist_metadata();
+        }
         Ok(())
     }
 }
@@ -397,7 +450,7 @@ fn a_retry_does_not_get_another_reply() {
     let node = start_alone(directory.path(), Bug::MisreadReply);
     let session = block_on(node.open_session()).unwrap();
     let write = || block_on(node.write_once(session, 1, "a".into()));
-    assert!(matches!(write(), Ok(Reply(Number(_, Sign::Plus)))));
+    assert!(matches!(write(), Ok(Reply(Number { sign: Sign::Plus, .. }))));
     assert!(matches!(write(), Err(Error::Expired)));
     block_on(node.stop()).unwrap();
 }

@@ -48,7 +48,7 @@ fn wait_until_committed<S: Replicated<Command: Send, Reply: Send> + 'static>(nod
     }
 }
 
-/// Stands for a scan of the state.
+/// Stands for slow work, such as a scan of the state. No test relies on it to wait for something.
 fn take_time() {
     thread::sleep(Duration::from_millis(2));
 }

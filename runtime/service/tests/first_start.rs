@@ -36,6 +36,7 @@ impl List {
         self.0.lock().unwrap()
     }
 
+    /// Begins an access that can fail, and counts it towards `fails_after`.
     fn step(&self) -> io::Result<MutexGuard<'_, Tables>> {
         let mut tables = self.tables();
         let left = tables.fails_after;
@@ -67,6 +68,7 @@ impl PersistentStateMachine for List {
     fn metadata(&self, key: u32) -> io::Result<Option<Vec<u8>>> {
         Ok(self.step()?.metadata.get(&key).cloned())
     }
+
     fn apply(&mut self, batch: Batch<u64>) -> io::Result<Replies<()>> {
         let mut rows = self.tables().rows.clone();
         let replies = batch.try_map(|_, number| {
@@ -76,9 +78,11 @@ impl PersistentStateMachine for List {
         self.commit(rows, replies.metadata())?;
         Ok(replies)
     }
+
     fn sync(&mut self) -> io::Result<()> {
         self.step().map(drop)
     }
+
     fn snapshot(&self) -> io::Result<Rows<u64, io::Error>> {
         let before = self.tables().before_snapshot.take();
         if let Some(run) = before {
@@ -86,13 +90,16 @@ impl PersistentStateMachine for List {
         }
         Ok(Box::new(self.step()?.rows.clone().into_iter().map(Ok)))
     }
+
     fn begin_install(&mut self) -> io::Result<Vec<u64>> {
         self.step().map(|_| Vec::new())
     }
+
     fn write_chunk(staging: &mut Vec<u64>, chunk: Vec<u64>) -> io::Result<()> {
         staging.extend(chunk);
         Ok(())
     }
+
     fn finish_install(&mut self, staging: Vec<u64>, metadata: &Metadata) -> io::Result<()> {
         self.commit(staging, metadata)
     }
@@ -174,7 +181,10 @@ fn a_truncated_or_corrupt_backup_leaves_the_database_empty() {
     for at in (0..backup.len()).step_by(11) {
         let mut corrupt = backup.clone();
         corrupt[at] ^= 1;
-        for bytes in [&backup[..at], &corrupt, &[&backup[..], &backup[..=at]].concat()] {
+        let truncated = &backup[..at];
+        let too_long = [&backup[..], &backup[..=at]].concat();
+
+        for bytes in [truncated, &corrupt, &too_long] {
             let error = restore(bytes).map(drop).unwrap_err();
             assert!(
                 matches!(error, StartError::Backup(BackupError::Damaged | BackupError::NotABackup)),

@@ -13,12 +13,17 @@ use crate::tally::{Counts, Tally};
 #[derive(Debug)]
 pub(crate) struct Counter(pub(crate) i64);
 
+impl Counter {
+    /// The command that makes `apply` panic.
+    pub(crate) const POISON: i64 = 666;
+}
+
 impl StateMachine for Counter {
     type Command = i64;
     type Reply = i64;
 
     fn apply(&mut self, number: i64) -> i64 {
-        assert_ne!(number, 666, "a mistake in the state machine");
+        assert_ne!(number, Self::POISON, "a mistake in the state machine");
         self.0 += number;
         self.0
     }
@@ -73,7 +78,8 @@ pub(crate) fn retry<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
 }
 
 pub(crate) struct Rescued {
-    pub(crate) last: (u64, u64),
+    pub(crate) last_term: u64,
+    pub(crate) last_index: u64,
     pub(crate) has_dropped_tail: bool,
     pub(crate) file: Vec<u8>,
 }
@@ -109,7 +115,8 @@ impl Kind for Sessions<InMemory> {
         let backup = Backup::rescue(config, in_memory()).unwrap();
         let mut file = Vec::new();
         backup.write_to(&mut file).unwrap();
-        Rescued { last: backup.last(), has_dropped_tail: backup.dropped_tail().is_some(), file }
+        let (last_term, last_index) = backup.last();
+        Rescued { last_term, last_index, has_dropped_tail: backup.dropped_tail().is_some(), file }
     }
 
     fn counts(state: &Self) -> Counts {
@@ -152,10 +159,10 @@ impl Kind for Persistent<Tally> {
     fn rescue(config: &Config, database: &Tally) -> Rescued {
         let backup = BackupStream::rescue(config, database).unwrap();
         let mut file = Vec::new();
-        let last = backup.last();
+        let (last_term, last_index) = backup.last();
         let has_dropped_tail = backup.dropped_tail().is_some();
         backup.write_to(&mut file).unwrap();
-        Rescued { last, has_dropped_tail, file }
+        Rescued { last_term, last_index, has_dropped_tail, file }
     }
 
     fn counts(state: &Tally) -> Counts {

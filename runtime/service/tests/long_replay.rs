@@ -22,7 +22,7 @@ use crate::{
 struct Lines {
     lines: Vec<String>,
     panics: bool,
-    /// `apply` waits until its sender is dropped.
+    /// `apply` waits until the sender of this channel is dropped.
     gate: Option<Receiver<()>>,
 }
 

@@ -91,7 +91,8 @@ fn a_compaction_shrinks_the_wal_and_keeps_the_state() {
     block_on(node.stop()).unwrap();
 }
 
-/// The second check takes as long as the first promotion would need to fail.
+/// The two cases share a test because the second one serves as a timer: it takes as long as the promotion in
+/// the first would need to fail.
 #[test]
 fn a_promotion_waits_for_a_learner_that_is_down_but_a_reused_id_fails() {
     let folder = tempfile::tempdir().unwrap();
@@ -107,10 +108,10 @@ fn a_promotion_waits_for_a_learner_that_is_down_but_a_reused_id_fails() {
     block_on(learner.stop()).unwrap();
 
     let promoting = leader.clone();
-    let at = address();
-    let promotion = thread::spawn(move || block_on(promoting.add(2, at)));
+    let learner_address = address();
+    let promotion = thread::spawn(move || block_on(promoting.add(2, learner_address)));
     block_on(leader.watch().wait_for(|view| view.members == [1, 2])).unwrap();
-    an_id_can_be_added_again_only_with_its_data_directory();
+    assert_an_id_can_be_added_again_only_with_its_data_directory();
 
     let learner = start(2, "2");
     assert_eq!(promotion.join().unwrap(), Ok(()));
@@ -118,7 +119,7 @@ fn a_promotion_waits_for_a_learner_that_is_down_but_a_reused_id_fails() {
     stop_all(&[learner, leader]);
 }
 
-fn an_id_can_be_added_again_only_with_its_data_directory() {
+fn assert_an_id_can_be_added_again_only_with_its_data_directory() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses();
     let start = |id, data| start(folder.path(), &addresses, id, data);
@@ -136,7 +137,8 @@ fn an_id_can_be_added_again_only_with_its_data_directory() {
     let empty = start(2, "empty");
     assert_eq!(block_on(leader.add(2, address())), Err(Error::ReusedId { node: 2 }));
 
-    drop(block_on(empty.stop())); // an error if it has noticed that it is rejected
+    // The stop fails if the node has already noticed that it is rejected.
+    let _ = block_on(empty.stop());
 
     let old = start(2, "old");
     block_on(old.watch().wait_for(|view| view.members == [1, 2] && !view.are_members_changing)).unwrap();

@@ -26,7 +26,7 @@ fn assert_metrics(node: &Node<Counter>, lines: &[&str]) {
 fn a_broken_node_reports_no_leader() {
     let folder = tempfile::tempdir().unwrap();
     let node = Node::start(cluster(folder.path(), 1).remove(0), Counter(0)).unwrap();
-    assert_eq!(block_on(node.write(666)), Err(Error::Unknown));
+    assert_eq!(block_on(node.write(Counter::POISON)), Err(Error::Unknown));
     assert!(matches!(block_on(node.ended()), Ended::Broken(_)));
 
     assert_eq!(block_on(node.ready()), Err(NotReady::Stopped));
@@ -144,7 +144,9 @@ impl PersistentStateMachine for HangsInSync {
     }
 }
 
-/// A busy computer can fail a check for another reason, so each outcome gets several.
+/// Asserts that the node is not ready until `release` is dropped, and ready afterwards.
+///
+/// A busy computer can fail a check for another reason, so there are several attempts for each outcome.
 fn assert_ready_only_after<S>(node: &Node<S>, release: Sender<()>)
 where
     S: Replicated<Command: Send, Reply: Send> + 'static,

@@ -26,8 +26,11 @@ use crate::{
 
 const RESTORES: u64 = 3;
 const STEPS: u64 = 25;
+/// The byte with which the WAL pads its files beyond the last record.
+const WAL_PADDING: u8 = 0xA5;
 
 type Writes = BTreeSet<String>;
+/// Coverage marks: situations that some run of the full tier must reach.
 type Marks = BTreeSet<&'static str>;
 
 const MARKS: [&str; 8] = [
@@ -69,15 +72,30 @@ struct Run<K: Kind> {
     members: BTreeMap<u64, Member<K>>,
     /// The backup that this cluster starts from.
     origin: Option<SavedBackup>,
-    /// A node of the previous cluster with its id, and the writes that were sent to that cluster.
-    leftover: Option<(u64, Node<K>, Writes)>,
-    is_leftover_corrupt: bool,
-    /// The writes that this cluster may have, and those that it must have.
+    leftover: Option<Leftover<K>>,
+    /// The writes that this cluster may have.
     sent: Writes,
+    /// The writes that this cluster must have.
     acknowledged: Writes,
     clients: Vec<Client>,
     backups: Vec<SavedBackup>,
     marks: Marks,
+}
+
+/// A node of the previous cluster that is still running.
+struct Leftover<K: Kind> {
+    id: u64,
+    node: Node<K>,
+    /// The writes that were sent to its cluster.
+    sent: Writes,
+    is_corrupt: bool,
+}
+
+/// Whether a client waits for the outcome of its write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Awaited,
+    Abandoned,
 }
 
 struct Member<K: Kind> {
@@ -102,6 +120,7 @@ struct SavedBackup {
 
 struct Client {
     session: u64,
+    /// The number before that of its first write.
     number: u64,
     /// How many writes it has begun.
     writes: u64,
@@ -120,7 +139,6 @@ impl<K: Kind> Run<K> {
             members: BTreeMap::new(),
             origin: None,
             leftover: None,
-            is_leftover_corrupt: false,
             sent: Writes::new(),
             acknowledged: Writes::new(),
             clients: Vec::new(),
@@ -147,7 +165,11 @@ impl<K: Kind> Run<K> {
     fn begin_cluster(&mut self, cluster: u64) {
         let size = if self.one_in(4) { 1 } else { 3 };
         let mut ids: Vec<u64> = (1..=size).collect();
-        ids.retain(|id| self.leftover.as_ref().is_none_or(|(taken, ..)| taken != id || size == 1));
+        if size > 1 {
+            // The leftover node keeps its address for now.
+            ids.retain(|id| !self.is_leftover(*id));
+        }
+
         self.members = (1..=size).map(|id| (id, self.new_member(cluster, id, size))).collect();
         for id in &ids {
             self.start(*id);
@@ -156,11 +178,11 @@ impl<K: Kind> Run<K> {
         self.open_session(ids[0]);
         let new = self.clients.len() - 1;
         for client in (0..new).rev() {
-            self.send(client, ids[0], true);
+            self.send(client, ids[0], Outcome::Awaited);
         }
 
         self.clients[new].writes += 1;
-        self.send(new, ids[0], true);
+        self.send(new, ids[0], Outcome::Awaited);
         assert_eq!(self.read(ids[ids.len() - 1]), self.acknowledged);
     }
 
@@ -183,28 +205,34 @@ impl<K: Kind> Run<K> {
     fn step(&mut self) {
         let id = 1 + self.rng.below(self.members.len() as u64);
         let action = self.rng.below(12);
-        let client = self.rng.below(3);
+        let client_age = usize::try_from(self.rng.below(3)).unwrap();
         let is_running = self.members[&id].node.is_some();
 
-        if !is_running && action < 4 {
+        if !is_running {
+            // A stopped node returns in a third of its steps.
+            if action >= 4 {
+                return;
+            }
             self.start(id);
-        } else if !is_running {
-            return;
         }
 
         let running = self.members.values().filter(|member| member.node.is_some()).count();
         let has_quorum = 2 * running > self.members.len();
         match action {
-            // Often on a node that has just returned, and lags.
+            // The backup is often taken on a node that has just returned, and lags.
             0 if has_quorum => self.back_up(id),
             1 if has_quorum => self.open_session(id),
             11 => self.stop(id),
             _ => {
-                let client = self.clients.len().saturating_sub(1 + usize::try_from(client).unwrap());
-                if action != 2 {
+                // One of the three newest clients sends a write.
+                let client = self.clients.len().saturating_sub(1 + client_age);
+                let is_retry = action == 2;
+                if !is_retry {
                     self.clients[client].writes += 1;
                 }
-                self.send(client, id, has_quorum && action != 10);
+
+                let gives_up = action == 10 || !has_quorum;
+                self.send(client, id, if gives_up { Outcome::Abandoned } else { Outcome::Awaited });
             }
         }
     }
@@ -212,17 +240,17 @@ impl<K: Kind> Run<K> {
     fn open_session(&mut self, id: u64) {
         let (session, number) = retry(|| K::open_session(self.node(id)));
         self.clients.push(Client { session, number, writes: 1, is_known: true });
-        self.send(self.clients.len() - 1, id, true);
+        self.send(self.clients.len() - 1, id, Outcome::Awaited);
     }
 
-    /// Sends a client's latest write, which may be a retry. Without `waits`, the outcome stays unknown.
-    fn send(&mut self, nth: usize, id: u64, waits: bool) {
+    /// Sends a client's latest write, which may be a retry.
+    fn send(&mut self, nth: usize, id: u64, outcome: Outcome) {
         let Client { session, number, writes, is_known } = self.clients[nth];
         let name = format!("{nth}/{writes}");
         self.sent.insert(name.clone());
         let write = || K::write(self.node(id), session, number + writes, name.clone());
 
-        if !waits {
+        if outcome == Outcome::Abandoned {
             // Polls the write once, and abandons it.
             block_on(async {
                 tokio::select! { biased; _ = write() => {}, () = ready(()) => {} }
@@ -230,12 +258,12 @@ impl<K: Kind> Run<K> {
             return;
         }
 
-        let outcome = retry(|| match block_on(write()) {
-            outcome @ (Ok(()) | Err(Error::Expired)) => Some(outcome),
+        let result = retry(|| match block_on(write()) {
+            result @ (Ok(()) | Err(Error::Expired)) => Some(result),
             Err(_) => None,
         });
 
-        if outcome.is_err() {
+        if result.is_err() {
             // Two restores of one backup in memory issue the same ids, and the later client keeps the
             // session.
             let is_reissued = self.clients[nth + 1..].iter().any(|later| later.session == session);
@@ -258,7 +286,7 @@ impl<K: Kind> Run<K> {
     }
 
     fn start(&mut self, id: u64) {
-        if self.leftover.as_ref().is_some_and(|(taken, ..)| *taken == id) {
+        if self.is_leftover(id) {
             self.stop_leftover();
         }
 
@@ -291,13 +319,17 @@ impl<K: Kind> Run<K> {
         member.database.lose_power(|| drop(block_on(node.stop())));
     }
 
+    fn is_leftover(&self, id: u64) -> bool {
+        self.leftover.as_ref().is_some_and(|leftover| leftover.id == id)
+    }
+
     fn stop_leftover(&mut self) {
-        let Some((_, node, sent)) = self.leftover.take() else { return };
+        let Some(Leftover { node, sent, is_corrupt, .. }) = self.leftover.take() else { return };
         assert_applied_once(block_on(node.read_stale(K::counts)).unwrap_or_default(), &sent);
 
         // Its database may be ahead of its WAL. If it has become the leader by now, it has noticed that.
         let stopped = block_on(node.stop());
-        assert!(stopped.is_ok() || self.is_leftover_corrupt, "{stopped:?}");
+        assert!(stopped.is_ok() || is_corrupt, "{stopped:?}");
     }
 
     /// Returns the ids of the nodes that have run.
@@ -340,8 +372,9 @@ impl<K: Kind> Run<K> {
         let has_leftover = !self.one_in(3);
         if has_leftover {
             let Member { config, database, is_corrupt, .. } = &self.members[&ids[kept]];
-            self.is_leftover_corrupt = *is_corrupt;
-            self.leftover = Some((ids[kept], K::start(config.clone(), database).unwrap(), self.sent.clone()));
+            let node = K::start(config.clone(), database).unwrap();
+            self.leftover =
+                Some(Leftover { id: ids[kept], node, sent: self.sent.clone(), is_corrupt: *is_corrupt });
         }
 
         self.mark(has_leftover && keeps_name, "a leftover node ran under the same cluster name");
@@ -375,10 +408,10 @@ impl<K: Kind> Run<K> {
             results.push((rescued, writes));
         }
 
-        results.sort_by_key(|(rescued, _)| rescued.last);
+        results.sort_by_key(|(rescued, _)| (rescued.last_term, rescued.last_index));
         let intact = results.iter().filter(|(rescued, _)| !rescued.has_dropped_tail).count();
-        let (Rescued { last, file, .. }, writes) = results.pop().unwrap();
-        for (_, others) in results.iter().filter(|(other, _)| other.last.0 == last.0) {
+        let (Rescued { last_term, file, .. }, writes) = results.pop().unwrap();
+        for (_, others) in results.iter().filter(|(other, _)| other.last_term == last_term) {
             assert_has(&writes, others, "the longest rescue of a term");
         }
 
@@ -470,7 +503,9 @@ fn corrupt_tail(data: &Path) -> bool {
     let latest = fs::read_dir(data).unwrap().filter_map(|file| number(file.unwrap())).max().unwrap();
     let path = data.join(format!("journal-{latest}"));
     let mut bytes = fs::read(&path).unwrap();
-    let Some(last) = bytes[HEADER_BYTES..].iter_mut().rfind(|byte| **byte != 0xA5) else { return false };
+    let Some(last) = bytes[HEADER_BYTES..].iter_mut().rfind(|byte| **byte != WAL_PADDING) else {
+        return false;
+    };
     *last ^= 0x80;
     fs::write(path, bytes).unwrap();
     true

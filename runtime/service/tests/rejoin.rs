@@ -41,7 +41,8 @@ fn wait_until_ready<K: Kind>(node: &Node<K>) {
     eventually("readiness", || block_on(node.ready()).ok());
 }
 
-/// Each node needs both others to rejoin, including the one before it.
+/// Wipes each node in turn, and waits until it has rejoined. A node needs both others for that, including the
+/// one that has rejoined just before it.
 fn lose_each_in_turn<K: Kind>(site: &Site, nodes: &mut [Node<K>; 3]) {
     for (id, nth) in ALL.into_iter().zip(0..) {
         write(&nodes[nth], &id.to_string());
@@ -149,17 +150,17 @@ fn a_node_that_cannot_rejoin_is_not_ready_and_says_why() {
 #[test]
 fn a_database_that_has_outlived_its_directory_is_rejected_unchanged() {
     let site = Site::new();
-    let databases = ALL.map(|id| (id, Tally::default()));
-    let start =
-        |(id, database): &(u64, Tally)| Persistent::<Tally>::start(config(&site, *id, &ALL), database);
-    let nodes = databases.each_ref().map(|database| start(database).unwrap());
+    let database = Tally::default();
+    let start = |id, database: &Tally| Persistent::<Tally>::start(config(&site, id, &ALL), database);
+    let nodes =
+        [start(1, &database), start(2, &Tally::default()), start(3, &Tally::default())].map(Result::unwrap);
     write(&nodes[0], "kept");
     wipe(&site, 1, &nodes[0]);
 
-    let error = start(&databases[0]).unwrap_err();
+    let error = start(1, &database).unwrap_err();
     assert!(matches!(error, StartError::Database(DatabaseError::OtherLog)), "{error}");
     assert!(error.to_string().contains("`rejoin`"), "{error}");
-    assert_eq!(databases[0].1.counts().len(), 1);
+    assert_eq!(database.counts().len(), 1);
     stop_all(&nodes[1..]);
 }
 
@@ -196,7 +197,7 @@ fn a_leftover_that_has_rejoined_does_not_stop_a_second_restore() {
     wipe(&site, 1, &nodes[0]);
     wipe(&site, 2, &nodes[1]);
 
-    // A restart makes the leftover connect at once.
+    // A restart makes the leftover node connect immediately.
     block_on(nodes[2].stop()).unwrap();
     let second = [1, 2].map(restore);
     let leftover = start::<Memory>(&site, 3, &ALL);

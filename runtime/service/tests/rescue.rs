@@ -8,10 +8,13 @@ use std::{
 
 use quorate_service::{Backup, BackupError, Config, Node, block_on};
 
-use crate::{common::cluster, kinds::Counter};
+use crate::{
+    common::{RESTORE_MARKER, cluster},
+    kinds::Counter,
+};
 
-/// A node that has stopped after writes of 5 and 7.
-fn stopped(folder: &Path) -> (Config, PathBuf) {
+/// The configuration and the data directory of a node that has stopped after writes of 5 and 7.
+fn stopped_node(folder: &Path) -> (Config, PathBuf) {
     let config = cluster(folder, 1).remove(0);
     let node = Node::start(config.clone(), Counter(0)).unwrap();
     for number in [5, 7] {
@@ -29,7 +32,7 @@ fn files(data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 #[test]
 fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let (config, data) = stopped(folder.path());
+    let (config, data) = stopped_node(folder.path());
     assert_eq!(Backup::rescue(&config, Counter(0)).unwrap().dropped_tail(), None);
 
     let wal = data.join("journal-0");
@@ -57,9 +60,9 @@ fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
 #[test]
 fn a_rescue_rejects_an_interrupted_restore_and_the_directory_of_another_node() {
     let folder = tempfile::tempdir().unwrap();
-    let (config, data) = stopped(folder.path());
+    let (config, data) = stopped_node(folder.path());
     let other = Config::new("other", 1, &data, [(1, "127.0.0.1:1")]).unwrap();
     assert!(matches!(Backup::rescue(&other, Counter(0)), Err(BackupError::Folder(_))));
-    fs::write(data.join("TEMPORARY-BACKUP"), "").unwrap();
+    fs::write(data.join(RESTORE_MARKER), "").unwrap();
     assert!(matches!(Backup::rescue(&config, Counter(0)), Err(BackupError::Interrupted { .. })));
 }

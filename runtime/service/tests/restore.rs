@@ -1,4 +1,5 @@
-//! Restores that fail, are repeated, or meet the clients and nodes of an earlier cluster.
+//! Restores that fail, are repeated, or meet leftovers, which are the clients and nodes of an earlier
+//! cluster.
 
 use std::{fs, net::TcpListener, path::Path};
 
@@ -7,7 +8,7 @@ use quorate_service::{
 };
 
 use crate::{
-    common::{cluster, stop_all},
+    common::{RESTORE_MARKER, cluster, stop_all},
     kinds::Counter,
 };
 
@@ -25,7 +26,7 @@ fn restore(backup: &Backup, config: &Config) -> Counters {
     Node::start_from(backup, config.clone(), counter()).unwrap()
 }
 
-fn single(folder: &Path, name: &str) -> Config {
+fn single_node_config(folder: &Path, name: &str) -> Config {
     cluster(&folder.join(name), 1).remove(0)
 }
 
@@ -33,13 +34,13 @@ fn sum(node: &Counters) -> Result<i64, Error> {
     block_on(node.read(|counter| counter.state().0))
 }
 
-fn open(node: &Counters) -> Session<Counter> {
+fn open_session(node: &Counters) -> Session<Counter> {
     block_on(Session::open(node, 10)).unwrap()
 }
 
 /// A backup whose sum is 12.
-fn twelve(folder: &Path) -> Backup {
-    let node = Node::start(single(folder, "source"), counter()).unwrap();
+fn backup_of_twelve(folder: &Path) -> Backup {
+    let node = Node::start(single_node_config(folder, "source"), counter()).unwrap();
     block_on(node.write_plain(12)).unwrap();
     let backup = block_on(node.backup()).unwrap();
     block_on(node.stop()).unwrap();
@@ -50,24 +51,28 @@ fn twelve(folder: &Path) -> Backup {
 #[test]
 fn a_session_from_before_a_backup_continues_and_a_later_one_expires() {
     let folder = tempfile::tempdir().unwrap();
-    let config = single(folder.path(), "old");
+    let config = single_node_config(folder.path(), "old");
     let write = |node: &Counters, session, command| {
         block_on(node.write(Request::Once { session, number: 1, command })).unwrap()
     };
+
     let old = Node::start(config.clone(), counter()).unwrap();
-    let earlier = open(&old).id;
+    let earlier = open_session(&old).id;
     assert_eq!(write(&old, earlier, 5), Response::Reply(5));
+
     let online = block_on(old.backup()).unwrap();
     block_on(old.stop()).unwrap();
     let rescued = Backup::rescue(&config, counter()).unwrap();
+
+    // This session is in neither backup.
     let old = Node::start(config, counter()).unwrap();
-    let later = open(&old);
+    let later = open_session(&old);
     assert_eq!(later.number, 0);
     block_on(old.stop()).unwrap();
 
     for (name, backup) in [("online", online), ("rescued", rescued)] {
-        let new = restore(&backup, &single(folder.path(), name));
-        let fresh = open(&new).id;
+        let new = restore(&backup, &single_node_config(folder.path(), name));
+        let fresh = open_session(&new).id;
         assert_eq!(write(&new, later.id, 1), Response::Expired, "{name}");
         assert_eq!(write(&new, earlier, 5), Response::Reply(5), "a retry, {name}");
         assert_eq!(write(&new, fresh, 100), Response::Reply(105), "{name}");
@@ -78,16 +83,16 @@ fn a_session_from_before_a_backup_continues_and_a_later_one_expires() {
 #[test]
 fn a_client_of_a_first_restore_does_not_swallow_a_write_after_a_second_one() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = twelve(folder.path());
-    let first = restore(&backup, &single(folder.path(), "first"));
-    let mut leftover = open(&first);
+    let backup = backup_of_twelve(folder.path());
+    let first = restore(&backup, &single_node_config(folder.path(), "first"));
+    let mut leftover = open_session(&first);
     block_on(first.stop()).unwrap();
 
     // A restart does not make a node forget that it was restored.
-    let config = single(folder.path(), "second");
+    let config = single_node_config(folder.path(), "second");
     block_on(restore(&backup, &config).stop()).unwrap();
     let second = Node::start(config, counter()).unwrap();
-    let mut fresh = open(&second);
+    let mut fresh = open_session(&second);
     leftover.node = second.clone();
     assert_eq!(block_on(fresh.write(100)), Ok(112));
     assert_eq!(block_on(leftover.write(1)), Err(Error::Expired));
@@ -98,28 +103,31 @@ fn a_client_of_a_first_restore_does_not_swallow_a_write_after_a_second_one() {
 #[test]
 fn a_node_that_joins_a_restored_cluster_keeps_its_clients_apart_too() {
     let folder = tempfile::tempdir().unwrap();
-    let config = single(folder.path(), "new");
-    let founder = restore(&twelve(folder.path()), &config);
-    let addresses = [config.listen, single(folder.path(), "free").listen].map(|address| address.to_string());
+    let config = single_node_config(folder.path(), "new");
+    let first = restore(&backup_of_twelve(folder.path()), &config);
+    let addresses =
+        [config.listen, single_node_config(folder.path(), "free").listen].map(|address| address.to_string());
     let nodes = (1..).zip(addresses.iter().map(String::as_str));
     let joined =
         Node::start(Config::joining("new", 2, folder.path().join("2"), nodes).unwrap(), counter()).unwrap();
-    block_on(founder.add(2, addresses[1].parse().unwrap())).unwrap();
+    block_on(first.add(2, addresses[1].parse().unwrap())).unwrap();
 
-    let mut fresh = open(&joined);
-    let mut leftover = Session { node: founder.clone(), id: fresh.id, number: 0, attempts_max: 1 };
+    let mut fresh = open_session(&joined);
+    let mut leftover = Session { node: first.clone(), id: fresh.id, number: 0, attempts_max: 1 };
     assert_eq!(block_on(leftover.write(1)), Ok(13));
     assert_eq!(block_on(fresh.write(100)), Ok(113));
-    stop_all(&[joined, founder]);
+    stop_all(&[joined, first]);
 }
 
 /// Nodes of an earlier release may be restored from the same file, and apply the same log.
 #[test]
 fn a_released_backup_gives_the_released_ids_and_loses_no_write() {
     let folder = tempfile::tempdir().unwrap();
-    let node = restore(&Backup::read_from(RELEASED_BACKUP).unwrap(), &single(folder.path(), "new"));
-    let mut fresh = open(&node);
+    let node =
+        restore(&Backup::read_from(RELEASED_BACKUP).unwrap(), &single_node_config(folder.path(), "new"));
+    let mut fresh = open_session(&node);
     assert_eq!(fresh.id, 2);
+
     let mut leftover = Session { node: node.clone(), id: 2, number: 0, attempts_max: 1 };
     assert_eq!(block_on(leftover.write(1)), Ok(13));
     assert_eq!(block_on(fresh.write(100)), Ok(113));
@@ -130,8 +138,8 @@ fn a_released_backup_gives_the_released_ids_and_loses_no_write() {
 #[test]
 fn a_failed_restore_can_be_retried_with_the_same_backup_and_nodes() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = twelve(folder.path());
-    let config = single(folder.path(), "new");
+    let backup = backup_of_twelve(folder.path());
+    let config = single_node_config(folder.path(), "new");
     let taken = TcpListener::bind(config.listen).unwrap();
     for _ in 0..2 {
         let failed = Node::start_from(&backup, config.clone(), counter());
@@ -150,16 +158,17 @@ fn a_failed_restore_can_be_retried_with_the_same_backup_and_nodes() {
     block_on(node.stop()).unwrap();
 }
 
-/// The marker is there for as long as a process writes the backup.
+/// A running node with the marker file stands for a process that is still writing the backup.
 #[test]
 fn a_retry_does_not_delete_the_files_of_a_process_that_still_runs() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = twelve(folder.path());
-    let node = restore(&backup, &single(folder.path(), "new"));
+    let backup = backup_of_twelve(folder.path());
+    let node = restore(&backup, &single_node_config(folder.path(), "new"));
     let data = folder.path().join("new/1");
-    fs::write(data.join("TEMPORARY-BACKUP"), "").unwrap();
+    fs::write(data.join(RESTORE_MARKER), "").unwrap();
     let id = fs::read(data.join("ID")).unwrap();
-    let second = Node::start_from(&backup, single(folder.path(), "new"), counter());
+
+    let second = Node::start_from(&backup, single_node_config(folder.path(), "new"), counter());
     assert!(second.is_err_and(|error| error.to_string().contains("in use by another process")));
     assert_eq!(fs::read(data.join("ID")).unwrap(), id);
     block_on(node.stop()).unwrap();
@@ -170,7 +179,8 @@ fn a_retry_does_not_delete_the_files_of_a_process_that_still_runs() {
 fn only_the_owner_can_read_the_directories_of_a_restore() {
     use std::os::unix::fs::PermissionsExt as _;
     let folder = tempfile::tempdir().unwrap();
-    block_on(restore(&twelve(folder.path()), &single(folder.path(), "new")).stop()).unwrap();
+    block_on(restore(&backup_of_twelve(folder.path()), &single_node_config(folder.path(), "new")).stop())
+        .unwrap();
     for created in ["new", "new/1"] {
         let mode = fs::metadata(folder.path().join(created)).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o700, "{created}");
@@ -185,24 +195,26 @@ fn has_rejected_a_message(node: &Counters) -> bool {
 #[test]
 fn a_node_of_a_first_restore_does_not_stop_those_of_a_second_one() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = twelve(folder.path());
+    let backup = backup_of_twelve(folder.path());
     let configs = cluster(folder.path(), 3);
     let restore_again = |nth: usize| {
         fs::remove_dir_all(folder.path().join((nth + 1).to_string())).unwrap();
         restore(&backup, &configs[nth])
     };
+
     let first: Vec<_> = configs.iter().map(|config| restore(&backup, config)).collect();
     for node in &first {
-        block_on(open(node).write(1)).unwrap();
+        block_on(open_session(node).write(1)).unwrap();
         block_on(node.read(|_| ())).unwrap();
     }
     stop_all(&first);
-    // After this restart, its incarnation is higher than that of its successor.
+
+    // After this restart, the leftover node's incarnation is higher than that of its successor.
     let leftover = Node::start(configs[2].clone(), counter()).unwrap();
 
     let second = [restore_again(0), restore_again(1)];
     assert!((0..100_000).any(|_| sum(&second[0]) == Ok(12) && second.iter().all(has_rejected_a_message)));
-    assert_eq!(block_on(open(&second[1]).write(100)), Ok(112));
+    assert_eq!(block_on(open_session(&second[1]).write(100)), Ok(112));
     assert_eq!(block_on(leftover.read_stale(|counter| counter.state().0 < 100)), Ok(true));
     block_on(leftover.stop()).unwrap();
 

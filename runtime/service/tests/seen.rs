@@ -17,12 +17,13 @@ fn a_client_finds_what_it_has_seen_on_every_node() {
         }
     }
 
-    // Alone, a node still answers those who have seen no more than it has. The others would have to ask the
-    // leader.
+    // A node without a quorum still serves clients that have seen no more than it has. For other clients, it
+    // needs the leader.
     let (last, others) = nodes.split_first().unwrap();
     stop_all(others);
-    assert_eq!(block_on(last.read_at_least(seen, |counter| counter.0)), Ok(465));
+    assert_eq!(block_on(last.read_at_least(seen, |counter| counter.0)), Ok((1..=30).sum()));
 
+    // This token stands for the index 0xffff.
     let ahead = "sffff".parse().unwrap();
     assert_eq!(block_on(last.read_at_least(ahead, |counter| counter.0)), Err(Error::NoLeader));
 }

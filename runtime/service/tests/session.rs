@@ -14,8 +14,11 @@ use serde::{Deserialize, Serialize};
 use crate::common::{Site, stop_all};
 
 const LOG_BYTES: usize = 100_000;
+/// The most submissions that fit into two attempts if the session pauses after each rejection.
+const SUBMISSIONS_MAX: usize = 13;
 
-/// A command that fits into the log only once. A session clones it for each submission, which it reports.
+/// A command that fits into the log only once. A session clones it for each submission, and each clone is
+/// reported to the test.
 #[derive(Serialize, Deserialize)]
 struct Large {
     text: String,
@@ -37,6 +40,11 @@ impl Clone for Large {
         }
         Self { text: self.text.clone(), submitted: None }
     }
+}
+
+/// Waits until a command was submitted this many times, or its write has ended.
+fn wait_for_submissions(submissions: &Receiver<()>, count: usize) {
+    submissions.iter().nth(count - 1);
 }
 
 struct Count(u64);
@@ -89,7 +97,7 @@ fn a_session_outlasts_more_rejections_than_it_has_attempts() {
 
     let (command, submissions) = Large::new();
     let writing = thread::spawn(move || block_on(session.write(command)));
-    submissions.iter().nth(attempts_max);
+    wait_for_submissions(&submissions, attempts_max + 1);
 
     let follower = start(&site, 2);
     let outcome = writing.join().unwrap();
@@ -109,7 +117,7 @@ fn a_write_that_begins_during_a_stall_outlasts_it() {
     session.attempts_max = 10;
     let (command, submissions) = Large::new();
     let writing = thread::spawn(move || block_on(session.write(command)));
-    submissions.iter().nth(1);
+    wait_for_submissions(&submissions, 2);
 
     let follower = start(&site, 2);
     let outcome = writing.join().unwrap();
@@ -125,13 +133,13 @@ fn a_session_pauses_after_each_rejection_and_gives_up_in_the_end() {
     let (command, submissions) = Large::new();
     assert_eq!(block_on(session.write(command)), Err(Error::Unknown));
     let count = submissions.iter().count();
-    assert!(count <= 13, "{count} submissions");
+    assert!(count <= SUBMISSIONS_MAX, "{count} submissions");
 
     // This command has had no effect, so the caller learns of the overload.
     let (command, submissions) = Large::new();
     assert_eq!(block_on(session.write(command)), Err(Error::Busy));
     let count = submissions.iter().count();
-    assert!((2..=13).contains(&count), "{count} submissions");
+    assert!((2..=SUBMISSIONS_MAX).contains(&count), "{count} submissions");
 
     session.attempts_max = 1;
     let (command, submissions) = Large::new();

@@ -49,13 +49,13 @@ impl StateMachine for Slow {
 }
 
 fn start(config: Config) -> (Node<Slow>, Gate) {
-    let (begun_in, begun) = channel();
+    let (begun_sender, begun) = channel();
     let (release, released) = channel();
-    let node = Node::start(config, Slow { sum: 0, begun: begun_in, released }).unwrap();
+    let node = Node::start(config, Slow { sum: 0, begun: begun_sender, released }).unwrap();
     (node, Gate { begun, _release: release })
 }
 
-fn until(node: &Node<Slow>, holds: impl Fn(Status) -> bool) -> Status {
+fn wait_for_status(node: &Node<Slow>, holds: impl Fn(Status) -> bool) -> Status {
     loop {
         let status = block_on(node.status()).unwrap();
         if holds(status) {
@@ -65,8 +65,8 @@ fn until(node: &Node<Slow>, holds: impl Fn(Status) -> bool) -> Status {
     }
 }
 
-/// Returns after six election timeouts: a node whose only peer does not exist gives up a write.
-fn wait_long(folder: &std::path::Path, election_timeout: Duration) {
+/// Measures the time with a node's own timers: a node whose only peer does not exist gives up a write then.
+fn wait_for_six_election_timeouts(folder: &std::path::Path, election_timeout: Duration) {
     let mut config = cluster(&folder.join("alone"), 2).remove(0);
     config.replica.raft.outcome_timeout = election_timeout * 6;
     config.replica.give_up_after = election_timeout * 6;
@@ -86,7 +86,7 @@ fn a_leader_continues_while_a_command_takes_many_election_timeouts() {
     let (nodes, gates): (Vec<_>, Vec<_>) = configs.map(start).unzip();
     assert_eq!(block_on(nodes[0].write(5)), Ok(5));
 
-    let before = until(&nodes[0], |status| status.leader.is_some());
+    let before = wait_for_status(&nodes[0], |status| status.leader.is_some());
 
     thread::scope(|scope| {
         let slow = scope.spawn(|| block_on(nodes[0].write(0)));
@@ -94,10 +94,10 @@ fn a_leader_continues_while_a_command_takes_many_election_timeouts() {
             gate.begun.recv().unwrap();
         }
         let waiting = scope.spawn(|| block_on(nodes[1].write(2)));
-        wait_long(folder.path(), election_timeout);
+        wait_for_six_election_timeouts(folder.path(), election_timeout);
         for node in &nodes {
             // The next command is committed, but not applied.
-            let status = until(node, |status| status.committed > status.applied + 1);
+            let status = wait_for_status(node, |status| status.committed > status.applied + 1);
             assert_eq!(status.term, before.term, "another leader");
             assert_eq!(status.leader, before.leader, "another leader");
         }
@@ -120,7 +120,7 @@ fn writes_are_rejected_while_too_many_wait_for_a_slow_command() {
         let slow = scope.spawn(|| block_on(node.write(0)));
         gate.begun.recv().unwrap();
         let waiting = scope.spawn(|| block_on(node.write(1)));
-        until(&node, |status| status.waiting == 2);
+        wait_for_status(&node, |status| status.waiting == 2);
         assert_eq!(block_on(node.write(2)), Err(Error::Busy));
         assert!(block_on(node.ready()).is_err());
         drop(gate);

@@ -9,6 +9,7 @@ use std::{
 };
 
 use quorate_service::{Batch, Metadata, PersistentStateMachine, Replies, Rows};
+use serde::{Deserialize, Serialize};
 
 pub(crate) type Counts = BTreeMap<String, u64>;
 
@@ -16,11 +17,18 @@ pub(crate) type Counts = BTreeMap<String, u64>;
 pub(crate) struct Tables {
     pub(crate) counts: Counts,
     metadata: BTreeMap<u32, Vec<u8>>,
-    synced: (Counts, BTreeMap<u32, Vec<u8>>),
+    synced: Synced,
     /// Where the synced tables outlive the process.
     file: Option<PathBuf>,
     /// How many transactions and syncs succeed before the disk is full.
     pub(crate) writes_left: Option<u64>,
+}
+
+/// The tables that survive a power failure.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Synced {
+    counts: Counts,
+    metadata: BTreeMap<u32, Vec<u8>>,
 }
 
 /// Counts how often each name was written. Clones share the database.
@@ -29,7 +37,7 @@ pub(crate) struct Tally(Arc<Mutex<Tables>>);
 
 impl Tally {
     pub(crate) fn with(counts: Counts) -> Self {
-        let synced = (counts.clone(), BTreeMap::new());
+        let synced = Synced { counts: counts.clone(), metadata: BTreeMap::new() };
         Self(Arc::new(Mutex::new(Tables { counts, synced, ..Tables::default() })))
     }
 
@@ -59,7 +67,8 @@ impl Tally {
         self.tables().writes_left = Some(0);
         end();
         let tables = &mut *self.tables();
-        (tables.counts, tables.metadata) = tables.synced.clone();
+        tables.counts = tables.synced.counts.clone();
+        tables.metadata = tables.synced.metadata.clone();
         tables.writes_left = None;
     }
 
@@ -78,7 +87,7 @@ impl Tables {
     }
 
     fn sync(&mut self) {
-        self.synced = (self.counts.clone(), self.metadata.clone());
+        self.synced = Synced { counts: self.counts.clone(), metadata: self.metadata.clone() };
         if let Some(file) = &self.file {
             fs::write(file.with_extension("new"), serde_json::to_vec(&self.synced).unwrap()).unwrap();
             fs::rename(file.with_extension("new"), file).unwrap();

@@ -78,7 +78,7 @@ fn upgrade<V1: FirstVersion, V2: SecondVersion>(assert_rejected: fn(Result<Node<
 
     cluster.stop(3);
     let third = cluster.start::<V2>(3);
-    let reply = cluster.serve_during(|| eventually("version 2", || block_on(V2::enable(&third)).ok()));
+    let reply = cluster.with_load(|| eventually("version 2", || block_on(V2::enable(&third)).ok()));
     assert_eq!(reply, Reply::Done);
 
     // Now a rollback fails, with `EnableV2` in the log or in the snapshot, and harms nothing.
@@ -113,7 +113,7 @@ fn add_a_node<V1: FirstVersion, V2: SecondVersion>(cluster: &mut Cluster, member
     eventually("a learner", || block_on(member.add_learner(4, cluster.site.address(4))).ok());
     assert_breaks(&outdated);
 
-    cluster.serve();
+    cluster.wait_for_deposits();
 
     let node = cluster.start::<V2>(4);
     let version = eventually("its version", || block_on(member.member_versions()).ok()?[&4]);

@@ -14,7 +14,7 @@ use quorate_sim::depth::is_full;
 
 pub(crate) use self::{client::Kind, node::run_node};
 use self::{
-    client::{Client, Outcomes, add_numbers},
+    client::{Addition, Client, Outcomes, add_numbers},
     cluster::{Cluster, NODES},
 };
 
@@ -25,15 +25,15 @@ pub(crate) fn additions_survive_killed_leaders(kind: Kind) {
     // This many additions complete before a leader is killed, and again before it is restarted.
     let (kills, additions) = if is_full() { (4, 300) } else { (2, 60) };
     let mut cluster = Cluster::start();
-    let (ended_in, ended) = mpsc::channel();
+    let (ended_sender, ended) = mpsc::channel();
     let clients: Vec<_> = (0..CLIENTS)
         .map(|nth| {
             let client = Client::new(cluster.folder(), nth % NODES + 1);
-            let ended = ended_in.clone();
+            let ended = ended_sender.clone();
             thread::spawn(move || add_numbers(client, kind, &ended))
         })
         .collect();
-    drop(ended_in);
+    drop(ended_sender);
 
     for _ in 0..kills {
         wait_for_additions(&ended, additions);
@@ -59,7 +59,7 @@ fn wait_for_additions(ended: &Receiver<()>, count: usize) {
 /// The sum that all nodes read. An addition with an unknown outcome may still be applied between two reads,
 /// so this can take a few rounds.
 fn final_sum(cluster: &Cluster) -> i64 {
-    let read = |node| Client::new(cluster.folder(), node).insist("sum");
+    let read = |node| Client::new(cluster.folder(), node).ask_until_known("sum");
     let agreed = (0..100).find_map(|_| {
         let sums: Vec<i64> = (1..=NODES).map(read).collect();
         sums.iter().all(|sum| *sum == sums[0]).then_some(sums[0])
@@ -70,12 +70,9 @@ fn final_sum(cluster: &Cluster) -> i64 {
 /// Compares the sum of the nodes with the replies that the clients got.
 fn check_sum(kind: Kind, outcomes: &[Outcomes], sum: i64) {
     let unknown: i64 = outcomes.iter().map(|outcomes| outcomes.unknown).sum();
-    let mut replies: Vec<(i64, i64)> = outcomes
-        .iter()
-        .flat_map(|outcomes| &outcomes.acknowledged)
-        .map(|(number, sum)| (sum - number, *sum))
-        .collect();
-    let acknowledged: i64 = replies.iter().map(|(before, after)| after - before).sum();
+    let mut replies: Vec<Addition> =
+        outcomes.iter().flat_map(|outcomes| &outcomes.acknowledged).copied().collect();
+    let acknowledged: i64 = replies.iter().map(|addition| addition.after - addition.before).sum();
     println!(
         "{kind:?}: {} additions acknowledged, sum {sum} = {acknowledged} acknowledged + {} of {unknown} unknown",
         replies.len(),
@@ -85,7 +82,7 @@ fn check_sum(kind: Kind, outcomes: &[Outcomes], sum: i64) {
     // Each addition moved the sum from one value to another. No two of these intervals overlap.
     replies.sort_unstable();
     for pair in replies.windows(2) {
-        assert!(pair[0].1 <= pair[1].0, "two replies contradict each other: {pair:?}");
+        assert!(pair[0].after <= pair[1].before, "two replies contradict each other: {pair:?}");
     }
 
     assert!((acknowledged..=acknowledged + unknown).contains(&sum), "an addition was lost or applied twice");

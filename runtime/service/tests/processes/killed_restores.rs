@@ -10,7 +10,8 @@ use crate::{
     tally::{Counts, Tally},
 };
 
-/// The role of the process that is killed is the type of its state. Its argument is a directory.
+/// Runs the restore if this process is the child that is to be killed. The child is named after the type of
+/// its state, and its argument is a directory.
 pub(crate) fn restore_if_child<K: Kind>() {
     run_if_child(type_name::<K>(), |arguments| {
         block_on(restore::<K>(arguments[0].as_ref()).unwrap().stop()).unwrap();
@@ -18,7 +19,7 @@ pub(crate) fn restore_if_child<K: Kind>() {
 }
 
 pub(crate) fn a_restore_can_be_retried_after_each_step<K: Kind>() {
-    let (backup, session, number) = rescue::<K>();
+    let BackupWithWrite { backup, session, number } = rescue::<K>();
     let complete = Counts::from([("kept".into(), 1)]);
     let mut interrupted = 0;
     for call in ["write", "fsync", "fdatasync"] {
@@ -61,8 +62,15 @@ pub(crate) fn a_restore_can_be_retried_after_each_step<K: Kind>() {
     assert!(interrupted > 10, "only {interrupted} kills have interrupted the restore");
 }
 
-/// A backup with one write, and that write's session and number. A database has lost it, and the WAL has it.
-fn rescue<K: Kind>() -> (Vec<u8>, u64, u64) {
+/// A backup with one write, and that write's session and number.
+struct BackupWithWrite {
+    backup: Vec<u8>,
+    session: u64,
+    number: u64,
+}
+
+/// Rescues a node whose write is only in the WAL, because the database has lost it in a power failure.
+fn rescue<K: Kind>() -> BackupWithWrite {
     let directory = tempfile::tempdir().unwrap();
     let database = Tally::default();
     let config = config(directory.path());
@@ -70,7 +78,7 @@ fn rescue<K: Kind>() -> (Vec<u8>, u64, u64) {
     let (session, number) = retry(|| K::open_session(&node));
     retry(|| block_on(K::write(&node, session, number + 1, "kept".into())).ok());
     database.lose_power(|| drop(block_on(node.stop())));
-    (K::rescue(&config, &database).file, session, number + 1)
+    BackupWithWrite { backup: K::rescue(&config, &database).file, session, number: number + 1 }
 }
 
 /// Runs the restore in a process that is killed when one of its threads makes this system call for the `nth`

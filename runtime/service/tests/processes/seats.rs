@@ -18,10 +18,11 @@ use quorate_sim::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use self::client::Client;
+use self::client::{CONFLICT, Client, NO_CONTENT, NOT_FOUND, OK, UNAVAILABLE};
 
 const NODES: usize = 3;
 const CLIENTS: usize = 6;
+const SEATS_PER_CLIENT: usize = 50;
 
 /// The arguments are those of the example.
 #[tokio::main(flavor = "current_thread")]
@@ -38,7 +39,7 @@ fn start_node(id: usize, folder: &Path, http: &str, nodes: &[String]) -> Process
     command.arg("--certificates").arg(folder.join(format!("certificates-{id}")));
     let (process, line) = Process::server(command.arg(&id).arg(folder.join(&id)).arg(http).args(nodes));
     assert!(line.starts_with("Node"), "{line}");
-    assert!(client::ask(http, "GET", "/metrics").1.contains("quorate_certificate_expiry"), "no mTLS");
+    assert!(client::ask(http, "GET", "/metrics").body.contains("quorate_certificate_expiry"), "no mTLS");
     process
 }
 
@@ -64,10 +65,10 @@ impl Service {
         let processes =
             (0..NODES).map(|nth| start_node(nth + 1, folder.path(), &http[nth], &peers)).collect();
 
-        let (changed_in, changed) = mpsc::channel();
+        let (changed_sender, changed) = mpsc::channel();
         let client = |nth| {
             let client = Client::new(&http, nth % NODES);
-            let changed = changed_in.clone();
+            let changed = changed_sender.clone();
             thread::spawn(move || book_and_free(client, nth, &changed))
         };
         Self { processes, clients: (0..CLIENTS).map(client).collect(), changed, peers, http, folder }
@@ -78,7 +79,7 @@ impl Service {
     }
 
     /// Waits until some more changes are acknowledged.
-    fn serve(&self) {
+    fn wait_for_changes(&self) {
         while self.changed.try_recv().is_ok() {}
 
         let count = if is_full() { 150 } else { 15 };
@@ -94,7 +95,9 @@ impl Service {
             self.clients.into_iter().flat_map(|client| client.join().unwrap()).collect();
         let expected = serde_json::to_string(&booked).unwrap();
         for first in 0..NODES {
-            assert_eq!(Client::new(&self.http, first).insist("GET", "/seats", ""), (200, expected.clone()));
+            let response = Client::new(&self.http, first).request("GET", "/seats", "");
+            assert_eq!(response.status, OK);
+            assert_eq!(response.body, expected);
         }
 
         for mut process in self.processes {
@@ -106,9 +109,9 @@ impl Service {
 pub(crate) fn bookings_survive_killed_nodes() {
     let mut service = Service::start();
     for id in (1..=NODES).cycle().take(if is_full() { 6 } else { 3 }) {
-        service.serve();
+        service.wait_for_changes();
         service.processes[id - 1].kill();
-        service.serve();
+        service.wait_for_changes();
         service.restart(id);
     }
     service.finish();
@@ -121,46 +124,52 @@ pub(crate) fn a_node_without_a_leader_is_unavailable() {
     let _node = start_node(1, folder.path(), &http, &peers);
 
     for path in ["/ready", "/status"] {
-        assert_eq!(client::ask(&http, "GET", path).0, 503, "{path}");
+        assert_eq!(client::ask(&http, "GET", path).status, UNAVAILABLE, "{path}");
     }
 }
 
 /// Follows the operating guide, and knows nothing but what the HTTP interface says.
 pub(crate) fn bookings_survive_a_rolling_restart() {
     let mut service = Service::start();
-    // It tries the nodes in turn, so it finds the leader.
+    // The operator's client tries the nodes in turn, so it finds the leader.
     let mut operator = Client::new(&service.http, 0);
     let ok_to_stop =
-        |operator: &mut Client, id| operator.insist("GET", &format!("/members/{id}/ok-to-stop"), "").0;
+        |operator: &mut Client, id| operator.request("GET", &format!("/members/{id}/ok-to-stop"), "").status;
 
     for id in 1..=NODES {
         let address = service.http[id - 1].clone();
         let next = id % NODES + 1;
-        assert!((0..100).any(|_| ok_to_stop(&mut operator, id) == 204), "node {id} can never be stopped");
-        assert_eq!(client::ask(&address, "POST", "/compact").0, 204);
+        assert!(
+            (0..100).any(|_| ok_to_stop(&mut operator, id) == NO_CONTENT),
+            "node {id} can never be stopped"
+        );
+        assert_eq!(client::ask(&address, "POST", "/compact").status, NO_CONTENT);
 
-        let status: Value = serde_json::from_str(&client::ask(&address, "GET", "/status").1).unwrap();
+        let status: Value = serde_json::from_str(&client::ask(&address, "GET", "/status").body).unwrap();
         assert!(status["snapshot_index"].as_u64() > Some(0), "{status}");
 
         if status["leads"] == true {
-            assert!((0..100).any(|_| operator.insist("POST", &format!("/transfer/{next}"), "").0 == 204));
+            assert!(
+                (0..100)
+                    .any(|_| operator.request("POST", &format!("/transfer/{next}"), "").status == NO_CONTENT)
+            );
         }
 
         service.processes[id - 1].stop();
-        service.serve();
-        assert_eq!(ok_to_stop(&mut operator, next), 409, "node {id} is down");
+        service.wait_for_changes();
+        assert_eq!(ok_to_stop(&mut operator, next), CONFLICT, "node {id} is down");
 
-        let members: Value = serde_json::from_str(&operator.insist("GET", "/members", "").1).unwrap();
+        let members: Value = serde_json::from_str(&operator.request("GET", "/members", "").body).unwrap();
         assert_eq!(members[id - 1]["address"], service.peers[id - 1], "{members}");
 
         service.restart(id);
-        while client::ask(&address, "GET", "/ready").0 != 200 {
-            service.serve();
+        while client::ask(&address, "GET", "/ready").status != OK {
+            service.wait_for_changes();
         }
     }
 
     eventually("the version of each member", || {
-        let (_, versions) = operator.insist("GET", "/versions", "");
+        let versions = operator.request("GET", "/versions", "").body;
         (versions == r#"{"1":1,"2":1,"3":1}"#).then_some(())
     });
     service.finish();
@@ -171,18 +180,22 @@ pub(crate) fn bookings_survive_a_rolling_restart() {
 /// No other client touches them, so every change succeeds: a request that was executed twice would get a
 /// conflict.
 fn book_and_free(mut client: Client, nth: usize, changed: &mpsc::Sender<()>) -> BTreeMap<usize, String> {
-    let seats = 1 + nth * 50..51 + nth * 50;
+    let first_seat = 1 + nth * SEATS_PER_CLIENT;
+    let seats = first_seat..first_seat + SEATS_PER_CLIENT;
     let mut booked = BTreeMap::new();
     for turn in 0.. {
         for seat in seats.clone() {
             if booked.remove(&seat).is_some() {
-                assert_eq!(client.change("DELETE", seat, ""), 204, "seat {seat} in turn {turn}");
-                assert_eq!(client.look(seat).0, 404, "seat {seat} in turn {turn}");
+                assert_eq!(client.change("DELETE", seat, ""), NO_CONTENT, "seat {seat} in turn {turn}");
+                assert_eq!(client.read_seat(seat).status, NOT_FOUND, "seat {seat} in turn {turn}");
             } else {
                 let name = format!("guest {turn}");
                 let body = format!("{{\"name\":\"{name}\"}}");
-                assert_eq!(client.change("PUT", seat, &body), 204, "seat {seat} in turn {turn}");
-                assert_eq!(client.look(seat), (200, body), "seat {seat} in turn {turn}");
+                assert_eq!(client.change("PUT", seat, &body), NO_CONTENT, "seat {seat} in turn {turn}");
+
+                let response = client.read_seat(seat);
+                assert_eq!(response.status, OK, "seat {seat} in turn {turn}");
+                assert_eq!(response.body, body, "seat {seat} in turn {turn}");
                 booked.insert(seat, name);
             }
 

@@ -22,7 +22,7 @@ use crate::common::Site;
 /// A node of any program.
 trait Server: Send + Sync {
     fn deposit(&self, deposit: Deposit) -> Option<Reply>;
-    fn log(&self) -> Status;
+    fn log_status(&self) -> Status;
     fn discard_log(&self);
     fn shut_down(&self);
 }
@@ -32,12 +32,12 @@ impl<P: Program> Server for Node<P> {
         P::deposit(self, deposit)
     }
 
-    fn log(&self) -> Status {
+    fn log_status(&self) -> Status {
         block_on(self.status()).unwrap()
     }
 
     fn discard_log(&self) {
-        // A leader would keep the entries that a member lacks.
+        // A leader would keep the entries that a member lacks, so it steps down first.
         let _ = block_on(self.transfer_leadership(None));
         block_on(self.compact()).unwrap();
     }
@@ -57,7 +57,7 @@ pub(super) struct Cluster {
     pub(super) site: Site,
     disks: BTreeMap<u64, Disk>,
     servers: Arc<Servers>,
-    /// Each has an account of its own.
+    /// The clients by the id of their account. Each has an account of its own.
     clients: BTreeMap<u64, Client>,
 }
 
@@ -107,18 +107,18 @@ impl Cluster {
             assert_eq!(node.watch().borrow().broken, None, "node {id}");
             block_on(node.read(|_| ())).ok()
         });
-        self.serve();
+        self.wait_for_deposits();
         node
     }
 
     pub(super) fn stop(&self, id: u64) {
-        self.serve();
+        self.wait_for_deposits();
         let server = self.servers.lock().unwrap().remove(&id).unwrap();
         server.shut_down();
     }
 
     /// Waits for a further deposit of each client. They continue during the next step.
-    pub(super) fn serve(&self) {
+    pub(super) fn wait_for_deposits(&self) {
         for client in self.clients.values() {
             while client.acknowledged.try_recv().is_ok() {}
             client.acknowledged.recv().expect("the client continues");
@@ -126,11 +126,11 @@ impl Cluster {
     }
 
     /// Runs a long step. In the full tier, the clients write throughout.
-    pub(super) fn serve_during<T: Send>(&self, step: impl FnOnce() -> T + Send) -> T {
+    pub(super) fn with_load<T: Send>(&self, step: impl FnOnce() -> T + Send) -> T {
         thread::scope(|scope| {
             let step = scope.spawn(step);
             while is_full() && !step.is_finished() {
-                self.serve();
+                self.wait_for_deposits();
             }
             step.join().unwrap()
         })
@@ -139,12 +139,12 @@ impl Cluster {
     /// Compacts the logs so far that any node that is not running needs a snapshot.
     pub(super) fn discard_logs(&self) {
         let servers = running(&self.servers);
-        let missed = servers.iter().map(|server| server.log().last_index).max().unwrap() + 1;
+        let missed = servers.iter().map(|server| server.log_status().last_index).max().unwrap() + 1;
         for server in servers {
             eventually("a compaction", || {
-                self.serve();
+                self.wait_for_deposits();
                 server.discard_log();
-                (server.log().first_index > missed).then_some(())
+                (server.log_status().first_index > missed).then_some(())
             });
         }
     }

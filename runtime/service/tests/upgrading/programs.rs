@@ -129,7 +129,7 @@ impl SecondVersion for Persistent<DatabaseV2> {
     }
 }
 
-/// A follower that is behind the log then receives rows.
+/// Without an archive, a follower that is behind the log receives a snapshot, and so the rows of its sender.
 fn without_archive<S>(database: S) -> Persistent<S> {
     Persistent::new(database).with_archive_bytes_max(0)
 }

@@ -25,8 +25,8 @@ impl Client {
         Self { folder, node, stream: None }
     }
 
-    /// Sends a request, again if it had no effect, and returns the number that answers it. Returns `None` if
-    /// the outcome is unknown.
+    /// Sends a request, and retries it while it has had no effect. Returns the number in the response, or
+    /// `None` if the outcome is unknown.
     pub(crate) fn ask(&mut self, request: &str) -> Option<i64> {
         for _ in 0..ATTEMPTS_MAX {
             if self.stream.is_none() {
@@ -54,7 +54,7 @@ impl Client {
     }
 
     /// Sends a request until its outcome is known.
-    pub(crate) fn insist(&mut self, request: &str) -> i64 {
+    pub(crate) fn ask_until_known(&mut self, request: &str) -> i64 {
         (0..ATTEMPTS_MAX).find_map(|_| self.ask(request)).expect("a known outcome")
     }
 
@@ -75,17 +75,23 @@ fn exchange(stream: &mut BufReader<TcpStream>, request: &str) -> Option<String> 
 /// How a client adds numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Each number once, even if the outcome is unknown.
+    /// It sends each number once, even if the outcome is unknown.
     Plain,
-    /// In a session. An addition is repeated until its outcome is known, on any node.
+    /// It uses a session, and retries each addition on any node until its outcome is known.
     InSession,
 }
 
-/// What became of the additions of a client.
+/// The sum before and after an acknowledged addition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Addition {
+    pub before: i64,
+    pub after: i64,
+}
+
+/// The outcomes of a client's additions.
 #[derive(Debug, Default)]
 pub(crate) struct Outcomes {
-    /// The acknowledged numbers, each with the sum in its reply.
-    pub acknowledged: Vec<(i64, i64)>,
+    pub acknowledged: Vec<Addition>,
     /// The sum of the numbers whose outcome is unknown.
     pub unknown: i64,
 }
@@ -93,16 +99,16 @@ pub(crate) struct Outcomes {
 /// Adds numbers, and reports the end of each addition, until the receiver is gone.
 pub(crate) fn add_numbers(mut client: Client, kind: Kind, ended: &Sender<()>) -> Outcomes {
     let mut outcomes = Outcomes::default();
-    let session = (kind == Kind::InSession).then(|| client.insist("open"));
+    let session = (kind == Kind::InSession).then(|| client.ask_until_known("open"));
     for nth in 1.. {
         let number = 1 + nth % 10;
         let sum = match session {
-            Some(session) => Some(client.insist(&format!("add {number} in {session} {nth}"))),
+            Some(session) => Some(client.ask_until_known(&format!("add {number} in {session} {nth}"))),
             None => client.ask(&format!("add {number}")),
         };
 
         match sum {
-            Some(sum) => outcomes.acknowledged.push((number, sum)),
+            Some(sum) => outcomes.acknowledged.push(Addition { before: sum - number, after: sum }),
             None => outcomes.unknown += number,
         }
 

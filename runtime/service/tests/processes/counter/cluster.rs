@@ -35,9 +35,10 @@ impl Cluster {
 
     /// Kills the process of the leader, and returns its id.
     pub(crate) fn kill_leader(&mut self) -> u64 {
-        let leader = Client::new(self.folder(), 1).insist("leader");
+        let leader = Client::new(self.folder(), 1).ask_until_known("leader");
         let id = leader.try_into().unwrap();
-        // Another program may get the port.
+
+        // Clients must forget the address, because another program may get the port.
         fs::remove_file(address_file(self.folder.path(), id)).unwrap();
         self.processes[index(id)].kill();
         id

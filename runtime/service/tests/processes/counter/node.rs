@@ -13,7 +13,7 @@ use quorate_service::{Config, Error, Node, Request, Response, Session, Sessions,
 use super::cluster::address_file;
 use crate::kinds::Counter;
 
-/// The arguments are its id, the directory, and the addresses of all nodes.
+/// Runs a node. The arguments are its id, the directory, and the addresses of all nodes.
 pub(crate) fn run_node(arguments: &[&str]) {
     let [id, folder, addresses @ ..] = arguments else { panic!("{arguments:?}") };
     let id: u64 = id.parse().unwrap();
@@ -26,7 +26,7 @@ pub(crate) fn run_node(arguments: &[&str]) {
     let node = Node::start(config, Sessions::new(Counter(0))).unwrap();
     let clients = TcpListener::bind("127.0.0.1:0").unwrap();
 
-    // Renamed, so that no client reads half of it.
+    // The file is renamed into place, so that no client reads half of the address.
     let unfinished = folder.join(format!("{id}.new"));
     fs::write(&unfinished, clients.local_addr().unwrap().to_string()).unwrap();
     fs::rename(unfinished, address_file(folder, id)).unwrap();

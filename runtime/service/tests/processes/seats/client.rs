@@ -8,6 +8,21 @@ use std::{
 /// How many times a client sends the same request before the test fails.
 const ATTEMPTS_MAX: usize = 10_000;
 
+pub(crate) const OK: u16 = 200;
+const CREATED: u16 = 201;
+pub(crate) const NO_CONTENT: u16 = 204;
+pub(crate) const NOT_FOUND: u16 = 404;
+pub(crate) const CONFLICT: u16 = 409;
+pub(crate) const UNAVAILABLE: u16 = 503;
+const GATEWAY_TIMEOUT: u16 = 504;
+
+pub(crate) struct Response {
+    pub status: u16,
+    pub body: String,
+    /// The token of what the client has seen with this response.
+    seen: String,
+}
+
 pub(crate) struct Client {
     /// The addresses of the nodes. The first one is asked next.
     nodes: Vec<String>,
@@ -21,26 +36,26 @@ impl Client {
     pub(crate) fn new(nodes: &[String], first: usize) -> Self {
         let nodes = [&nodes[first..], &nodes[..first]].concat();
         let mut client = Self { nodes, session: String::new(), number: 0, seen: String::new() };
-        let (code, answer) = client.insist("POST", "/sessions", "");
-        assert_eq!(code, 201, "{answer}");
-        client.session = answer.chars().filter(char::is_ascii_digit).collect();
+        let response = client.request("POST", "/sessions", "");
+        assert_eq!(response.status, CREATED, "{}", response.body);
+        client.session = response.body.chars().filter(char::is_ascii_digit).collect();
         client
     }
 
-    /// Carries out a request that changes something. It acts once, however often it is sent.
+    /// Changes a seat, and returns the status. The change takes effect once, however often it is sent.
     pub(crate) fn change(&mut self, method: &str, seat: usize, body: &str) -> u16 {
         self.number += 1;
-        self.insist(method, &format!("/seats/{seat}"), body).0
+        self.request(method, &format!("/seats/{seat}"), body).status
     }
 
     /// Reads a seat on the next node, from its own state.
-    pub(crate) fn look(&mut self, seat: usize) -> (u16, String) {
+    pub(crate) fn read_seat(&mut self, seat: usize) -> Response {
         self.nodes.rotate_left(1);
-        self.insist("GET", &format!("/seats/{seat}"), "")
+        self.request("GET", &format!("/seats/{seat}"), "")
     }
 
     /// Sends a request until it has an outcome.
-    pub(crate) fn insist(&mut self, method: &str, path: &str, body: &str) -> (u16, String) {
+    pub(crate) fn request(&mut self, method: &str, path: &str, body: &str) -> Response {
         for _ in 0..ATTEMPTS_MAX {
             let mut headers = String::new();
             if self.number > 0 {
@@ -48,10 +63,12 @@ impl Client {
             }
 
             match exchange(&self.nodes[0], method, path, &headers, body) {
-                Some(((503 | 504, _), _)) | None => self.nodes.rotate_left(1),
-                Some((answer, seen)) => {
-                    self.seen = seen;
-                    return answer;
+                Some(Response { status: UNAVAILABLE | GATEWAY_TIMEOUT, .. }) | None => {
+                    self.nodes.rotate_left(1);
+                }
+                Some(response) => {
+                    self.seen.clone_from(&response.seen);
+                    return response;
                 }
             }
         }
@@ -61,18 +78,12 @@ impl Client {
 }
 
 /// Sends a request to this node only, which must be running.
-pub(crate) fn ask(node: &str, method: &str, path: &str) -> (u16, String) {
-    exchange(node, method, path, "", "").expect("a response").0
+pub(crate) fn ask(node: &str, method: &str, path: &str) -> Response {
+    exchange(node, method, path, "", "").expect("a response")
 }
 
-/// Returns the answer and its token, or `None` if the node is down or was killed before it answered.
-fn exchange(
-    node: &str,
-    method: &str,
-    path: &str,
-    headers: &str,
-    body: &str,
-) -> Option<((u16, String), String)> {
+/// Returns `None` if the node is down or was killed before it answered.
+fn exchange(node: &str, method: &str, path: &str, headers: &str, body: &str) -> Option<Response> {
     let mut stream = TcpStream::connect(node).ok()?;
     let length = body.len();
     let request = format!(
@@ -85,5 +96,6 @@ fn exchange(
     stream.read_to_string(&mut answer).ok()?;
     let (head, body) = answer.split_once("\r\n\r\n")?;
     let seen = head.lines().find_map(|line| line.strip_prefix("seen: "))?;
-    Some(((head.split(' ').nth(1)?.parse().ok()?, body.to_owned()), seen.to_owned()))
+    let status = head.split(' ').nth(1)?.parse().ok()?;
+    Some(Response { status, body: body.to_owned(), seen: seen.to_owned() })
 }
