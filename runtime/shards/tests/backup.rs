@@ -17,7 +17,8 @@ use crate::{
 const ACCOUNTS: u64 = 24;
 const FUNDS: i64 = 1_000;
 const BACKUP_ID: u64 = 7;
-/// The number of the batch of commands that follows the start of the pause, if there are few shards.
+/// A backup pauses writes, and reads the shards in two rounds, which must agree. If there are few shards, the
+/// second round is this batch of its commands.
 const SECOND_ROUND: usize = 3;
 
 type Balances = BTreeMap<u64, i64>;
@@ -100,6 +101,7 @@ fn backup(cluster: &mut Cluster, on: u64) -> Result<Vec<u8>, BackupError> {
     backup_with(cluster, on, |_, _| {})
 }
 
+/// Rescues the disks of these nodes. Also returns the backup file.
 fn rescue(cluster: &Cluster, nodes: impl IntoIterator<Item = u64>) -> (Rescue, Vec<u8>) {
     let disks = nodes.into_iter().map(|id| (NodeId(id), cluster.lab.disk(NodeId(id)).unwrap().clone()));
     let rescue = Rescue::from_images::<Bank>("bank", disks).unwrap();
@@ -142,7 +144,7 @@ fn restored(file: &[u8], nodes: u64) -> Cluster {
         cluster.lab.replace_disk(NodeId(id), disk);
         cluster.start(id);
     }
-    cluster.run(3_000);
+    cluster.run_millis(3_000);
     cluster
 }
 
@@ -161,7 +163,7 @@ pub(crate) fn backups_during_transfers_splits_and_moves_keep_the_total() {
         schedule_changes(&mut cluster, layout, seed);
         let mut states = Vec::new();
         for on in 1..=3 {
-            cluster.run(300);
+            cluster.run_millis(300);
             unsettled += usize::from(!cluster.status(on).is_settled);
             states.push(assert_consistent(&backup(&mut cluster, on).unwrap()));
         }
@@ -179,7 +181,7 @@ pub(crate) fn a_backup_that_outlasts_its_pause_fails() {
     let result = backup_with(&mut cluster, 1, |cluster, _| {
         batches += 1;
         if batches == SECOND_ROUND {
-            cluster.run(5_000);
+            cluster.run_millis(5_000);
             cluster.call(2, transfer(0, 1, 1)).unwrap();
         }
     });
@@ -197,19 +199,20 @@ pub(crate) fn a_backup_waits_for_a_transaction_that_is_partly_applied() {
             cluster.status(*id).parts.iter().any(|shard| shard.id == part && shard.leader == Some(*id))
         })
     };
-    let to = (1..ACCOUNTS).find(|key| leader(&cluster, key) != leader(&cluster, &0)).unwrap();
+    let account = (1..ACCOUNTS).find(|key| leader(&cluster, key) != leader(&cluster, &0)).unwrap();
     let coordinator = leader(&cluster, &0).unwrap();
-    let participant = leader(&cluster, &to).unwrap();
+    let participant = leader(&cluster, &account).unwrap();
     cluster.lab.lose(move |from, to, message| {
         (from.0, to.0) == (coordinator, participant) && format!("{message:?}").contains("Finish(Commit)")
     });
-    cluster.submit(coordinator, transfer(0, to, 5));
-    cluster.run(500);
+    cluster.submit(coordinator, transfer(0, account, 5));
+    cluster.run_millis(500);
+
     let on = (1..=5).find(|id| ![coordinator, participant].contains(id)).unwrap();
     let result = backup(&mut cluster, on).map(|file| balances(&file));
     assert!(matches!(result, Err(BackupError::Node { source: Error::Unavailable, .. })), "{result:?}");
     cluster.lab.lose(|_, _, _| false);
-    assert_eq!(assert_consistent(&backup(&mut cluster, on).unwrap())[&to], FUNDS + 5);
+    assert_eq!(assert_consistent(&backup(&mut cluster, on).unwrap())[&account], FUNDS + 5);
 }
 
 #[test]
@@ -233,15 +236,20 @@ fn writes_continue_while_a_backup_is_fetched_even_if_leaders_change() {
     let mut cluster = funded_cluster(Layout::Hash(4), 0);
     let mut fetches = 0;
     let file = backup_with(&mut cluster, 1, |cluster, batch| {
-        fetches += usize::from(batch.len() == 1);
-        if batch.len() == 1 && fetches == 1 {
+        // A batch with a single command fetches data.
+        if batch.len() != 1 {
+            return;
+        }
+
+        fetches += 1;
+        if fetches == 1 {
             let start = cluster.lab.now();
             cluster.call(2, Command::transact::<Bank>((0..ACCOUNTS).map(|account| (account, 1)))).unwrap();
             assert!(cluster.lab.now().since(start) < ms(1_000));
             for id in 2..=3 {
                 cluster.lab.node_mut(NodeId(id)).unwrap().hand_over();
             }
-            cluster.run(2_000);
+            cluster.run_millis(2_000);
             assert_eq!(cluster.shards_led_by(2) + cluster.shards_led_by(3), 0);
         }
     });
@@ -299,18 +307,18 @@ fn writes_resume_on_a_node_that_led_only_during_a_part_of_the_backup() {
     let mut cluster = Cluster::new(3, Layout::Hash(3));
     let mut batches = 0;
     cluster.lab.lose(|from, to, _| from.0 == 2 || to.0 == 2);
-    cluster.run(3_000);
+    cluster.run_millis(3_000);
     assert_eq!(cluster.status(1).unreachable, [2]);
 
     let file = backup_with(&mut cluster, 1, |cluster, _| {
         batches += 1;
         if batches == 1 {
             cluster.lab.lose(|_, _, _| false);
-            cluster.run(8_000);
+            cluster.run_millis(8_000);
             assert_eq!(cluster.shards_led_by(2), 1);
         } else if batches == SECOND_ROUND {
             cluster.lab.node_mut(NodeId(2)).unwrap().hand_over();
-            cluster.run(1_500);
+            cluster.run_millis(1_500);
             assert_eq!(cluster.shards_led_by(2), 0);
         }
     });
@@ -352,7 +360,8 @@ fn a_restore_rejects_an_invalid_configuration() {
             Ok(())
         };
         let result = machine::restore::<Bank>(Backup::read_from(&file[..]).unwrap(), &config, count);
-        assert!(result.is_err() && records == 0, "{config:?}");
+        assert!(result.is_err(), "{config:?}");
+        assert_eq!(records, 0, "{config:?}");
     }
 }
 
@@ -377,9 +386,11 @@ pub(crate) fn a_restored_cluster_serves_splits_and_grows() {
         old.call(1, transfer(0, 23, 7)).unwrap();
         let file = backup(&mut old, 2).unwrap();
         let mut new = restored(&file, nodes);
-        assert_eq!((new.status(1).layout, new.status(1).parts.len()), (Some(layout), 4));
+        assert_eq!(new.status(1).layout, Some(layout));
+        assert_eq!(new.status(1).parts.len(), 4);
         assert_eq!(shards_of(&backup(&mut new, 1).unwrap()).unwrap(), shards_of(&file).unwrap());
-        assert_eq!(shards_of(&rescue(&new, 1..=nodes).1).unwrap(), shards_of(&file).unwrap());
+        let (_, rescued_file) = rescue(&new, 1..=nodes);
+        assert_eq!(shards_of(&rescued_file).unwrap(), shards_of(&file).unwrap());
 
         new.add(1, 9);
         if layout == Layout::Ranges {
@@ -404,7 +415,7 @@ pub(crate) fn a_rescue_at_any_moment_keeps_the_total_if_it_reports_no_loss() {
         schedule_transfers(&mut cluster, seed, 2_000);
         schedule_changes(&mut cluster, layout, seed);
         for step in 0..if is_full() { 100 } else { 25 } {
-            cluster.run(if is_full() { 20 } else { 60 });
+            cluster.run_millis(if is_full() { 20 } else { 60 });
             let parts = cluster.status(1).parts;
             steps_with_locks += usize::from(parts.iter().any(|part| part.has_locks));
             steps_with_splits +=
@@ -420,10 +431,9 @@ pub(crate) fn a_rescue_at_any_moment_keeps_the_total_if_it_reports_no_loss() {
             }
         }
     }
-    assert!(
-        steps_with_locks > 0 && steps_with_splits > 0 && complete_rescues_without_a_node > 0,
-        "{steps_with_locks} {steps_with_splits} {complete_rescues_without_a_node}"
-    );
+    assert!(steps_with_locks > 0);
+    assert!(steps_with_splits > 0);
+    assert!(complete_rescues_without_a_node > 0);
 }
 
 #[test]
@@ -432,14 +442,15 @@ pub(crate) fn a_rescue_names_the_shards_that_have_lost_their_majority() {
     let nodes = cluster.status(1).parts[0].nodes.clone();
     let account = (0..ACCOUNTS).find(|key| cluster.node(1).part_of(key) == Some(1)).unwrap();
     let others = || (1..=5).filter(|id| !nodes.contains(id));
-    cluster.run(1_000);
+    cluster.run_millis(1_000);
     cluster.lab.crash(NodeId(nodes[2]));
     assert_eq!(cluster.write(nodes[0], account, 5), Ok(FUNDS + 5));
 
     // The stale replica comes first and last: the newer log must win in either order.
     for survivors in [[nodes[2], nodes[1]], [nodes[1], nodes[2]]] {
         let (two, file) = rescue(&cluster, others().chain(survivors));
-        assert_eq!((two.losses(), balances(&file)[&account]), (&[][..], FUNDS + 5));
+        assert_eq!(two.losses(), []);
+        assert_eq!(balances(&file)[&account], FUNDS + 5);
     }
 
     let (one, file) = rescue(&cluster, others().chain([nodes[2]]));
@@ -457,7 +468,7 @@ pub(crate) fn a_rescue_names_the_shards_that_have_lost_their_majority() {
 pub(crate) fn a_rescue_from_any_two_nodes_has_no_key_twice_and_reports_each_missing_one() {
     let mut cluster = Cluster::with(5, |settings| settings.layout = Layout::Ranges);
     cluster.call(1, Command::transact::<Bank>((0..ACCOUNTS).map(|account| (account, FUNDS)))).unwrap();
-    cluster.run(1_000);
+    cluster.run_millis(1_000);
     let stale = cluster.status(1).parts[0].nodes[2];
     let old_disk = cluster.lab.disk(NodeId(stale)).unwrap().clone();
 
@@ -466,26 +477,26 @@ pub(crate) fn a_rescue_from_any_two_nodes_has_no_key_twice_and_reports_each_miss
     }
 
     cluster.settle(1);
-    cluster.run(1_000);
+    cluster.run_millis(1_000);
     cluster.lab.replace_disk(NodeId(stale), old_disk);
-    let mut stale_parents = 0;
+    let mut rescues_of_only_the_stale_replica = 0;
     let pairs = (1..=5).flat_map(|one| (one..=5).map(move |other| [one, other]));
     for pair in pairs {
         let (rescue, file) = rescue(&cluster, pair);
-        let is_total = rescue.losses().iter().any(|loss| loss.is_total);
+        let has_lost_a_shard = rescue.losses().iter().any(|loss| loss.is_total);
         assert_eq!(
             balances(&file).len() < usize::try_from(ACCOUNTS).unwrap(),
-            is_total,
+            has_lost_a_shard,
             "{pair:?}: {rescue:?}"
         );
 
         // Count the rescues in which the stale replica is the only one of shard 1.
         let has_shard_1 = |id: &u64| cluster.status(stale % 5 + 1).parts[0].nodes.contains(id);
         if pair.contains(&stale) && pair.iter().all(|id| *id == stale || !has_shard_1(id)) {
-            stale_parents += 1;
+            rescues_of_only_the_stale_replica += 1;
         }
     }
-    assert!(stale_parents > 1);
+    assert!(rescues_of_only_the_stale_replica > 1);
 }
 
 #[test]

@@ -18,7 +18,7 @@ fn two_shards(nodes: u64) -> Cluster {
     let mut cluster = Cluster::new(nodes, Layout::Ranges);
     cluster.call(1, Command::split::<Bank>(&100)).unwrap();
     cluster.settle(1);
-    cluster.run(5_000);
+    cluster.run_millis(5_000);
     cluster
 }
 
@@ -61,16 +61,18 @@ fn conflicting_transactions_all_succeed() {
 #[test]
 fn a_transaction_survives_the_loss_of_either_leader_at_any_moment() {
     for nth in (0..60).step_by(if is_full() { 1 } else { 7 }) {
-        let part = usize::from(nth % 2 == 0);
+        let shard = usize::from(nth % 2 == 0);
         let micros = nth * 400;
         let mut cluster = two_shards(3);
         cluster.write(1, 1, 10).unwrap();
-        let leader = cluster.status(1).parts[part].leader.unwrap();
-        let tag = cluster.submit(leader % 3 + 1, transfer(1, 200, 3));
+        let leader = cluster.status(1).parts[shard].leader.unwrap();
+        let survivor = leader % 3 + 1;
+
+        let tag = cluster.submit(survivor, transfer(1, 200, 3));
         cluster.lab.run(Duration::from_micros(micros));
         cluster.lab.crash(NodeId(leader));
         assert_eq!(cluster.result(tag), Ok(vec![7, 3]));
-        assert_eq!(cluster.call(leader % 3 + 1, transfer(1, 200, 0)), Ok(vec![7, 3]));
+        assert_eq!(cluster.call(survivor, transfer(1, 200, 0)), Ok(vec![7, 3]));
     }
 }
 

@@ -1,5 +1,5 @@
 //! A cluster of banks in one thread.
-#![allow(dead_code, reason = "each program of tests uses a part of it")]
+#![allow(dead_code, reason = "each test program uses only some of these helpers")]
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -13,7 +13,7 @@ use crate::bank::Bank;
 pub(crate) struct Cluster {
     pub(crate) lab: Lab<Node>,
     pub(crate) settings: Settings,
-    founders: u64,
+    initial_members: u64,
     results: BTreeMap<Tag, Result<Vec<Reply>, Error>>,
     pub(crate) broken: Vec<String>,
 }
@@ -23,29 +23,29 @@ impl Cluster {
         Self::with(nodes, |settings| settings.layout = layout)
     }
 
-    /// Nodes 1 to `founders`, after their elections.
-    pub(crate) fn with(founders: u64, edit: impl FnOnce(&mut Settings)) -> Self {
-        let mut cluster = Self::unstarted(founders, edit);
-        for id in 1..=founders {
+    /// Starts the nodes 1 to `initial_members`, and runs them until they have elected their leaders.
+    pub(crate) fn with(initial_members: u64, edit: impl FnOnce(&mut Settings)) -> Self {
+        let mut cluster = Self::unstarted(initial_members, edit);
+        for id in 1..=initial_members {
             cluster.start(id);
         }
-        cluster.run(8_000);
+        cluster.run_millis(8_000);
         cluster
     }
 
-    pub(crate) fn unstarted(founders: u64, edit: impl FnOnce(&mut Settings)) -> Self {
+    pub(crate) fn unstarted(initial_members: u64, edit: impl FnOnce(&mut Settings)) -> Self {
         let mut settings = Settings::default();
         edit(&mut settings);
-        Self { lab: Lab::new(), settings, founders, results: BTreeMap::new(), broken: Vec::new() }
+        Self { lab: Lab::new(), settings, initial_members, results: BTreeMap::new(), broken: Vec::new() }
     }
 
     pub(crate) fn start(&mut self, id: u64) {
-        let mut config = Config::new::<Bank>(NodeId(id), (1..=self.founders).map(NodeId));
+        let mut config = Config::new::<Bank>(NodeId(id), (1..=self.initial_members).map(NodeId));
         config.settings = self.settings.clone();
         self.lab.start(NodeId(id), config).unwrap();
     }
 
-    pub(crate) fn run(&mut self, millis: u64) {
+    pub(crate) fn run_millis(&mut self, millis: u64) {
         self.lab.run(Duration::from_millis(millis));
     }
 
@@ -66,6 +66,7 @@ impl Cluster {
         self.lab.submit(NodeId(id), command)
     }
 
+    /// Runs the cluster until this command has ended, and returns its balances.
     pub(crate) fn result(&mut self, tag: Tag) -> Result<Vec<i64>, Error> {
         while !self.results.contains_key(&tag) {
             let (_, event) = self.lab.next_event(self.settings.call_timeout * 2).expect("every call ends");
@@ -97,14 +98,14 @@ impl Cluster {
         self.start(id);
     }
 
-    /// Calls `meanwhile` until this node says that nothing moves any more.
+    /// Calls `meanwhile` until this node reports that no move or split is pending.
     pub(crate) fn settle_with(&mut self, id: u64, mut meanwhile: impl FnMut(&mut Self)) {
         for _ in 0..5_000 {
             if self.status(id).is_settled {
                 return;
             }
             meanwhile(self);
-            self.run(20);
+            self.run_millis(20);
         }
         panic!("not settled: {:#?}", self.status(id));
     }

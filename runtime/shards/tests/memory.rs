@@ -23,7 +23,7 @@ static ALONE: Mutex<()> = Mutex::new(());
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 #[test]
-fn an_idle_group_takes_less_than_10_kb_also_after_a_burst() {
+fn an_idle_group_takes_less_than_10_kb_even_after_a_burst() {
     let _alone = ALONE.lock();
     for (parts, calls) in if is_full() { [(1_000, 0), (20, 5_000)] } else { [(100, 0), (20, 200)] } {
         let mut cluster = Cluster::new(3, Layout::Hash(parts));
@@ -32,14 +32,15 @@ fn an_idle_group_takes_less_than_10_kb_also_after_a_burst() {
             cluster.result(tag).unwrap();
         }
 
-        cluster.run(5_000);
-        // Another node takes its place, so that only the machine is freed, and nothing of its driver.
+        cluster.run_millis(5_000);
+        // Measure node 2 by dropping it. A clone of node 1 takes its place, so that only the state machine is
+        // freed, and nothing of its driver.
         let other = cluster.node(1).clone();
         let region = Region::new(ALLOCATOR);
         *cluster.lab.node_mut(NodeId(2)).unwrap() = other;
-        let each = region.change().bytes_deallocated / parts as usize;
-        println!("{each} bytes for each of {parts} groups after {calls} transactions");
-        assert!((1_000..10_000).contains(&each));
+        let bytes_per_group = region.change().bytes_deallocated / parts as usize;
+        println!("{bytes_per_group} bytes for each of {parts} groups after {calls} transactions");
+        assert!((1_000..10_000).contains(&bytes_per_group));
     }
 }
 
@@ -50,13 +51,13 @@ fn allocated_per_move(parts: u32) -> usize {
     cluster.add(1, 4);
     let arrived = |cluster: &Cluster| (1..=parts).filter_map(|id| cluster.node(4).state::<Bank>(id)).count();
     while arrived(&cluster) == 0 {
-        cluster.run(100);
+        cluster.run_millis(100);
     }
 
     let before = arrived(&cluster);
     let region = Region::new(ALLOCATOR);
     while arrived(&cluster) < before + MOVES {
-        cluster.run(100);
+        cluster.run_millis(100);
     }
     region.change().bytes_allocated / (arrived(&cluster) - before)
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::lab::Cluster;
 
-/// `Deposit` is decoded as `Withdraw`.
+/// `Deposit` is decoded as `Withdraw`, because serde counts the skipped variant only when it encodes.
 #[derive(Serialize, Deserialize)]
 enum Payment {
     Open,
@@ -64,7 +64,7 @@ fn start() -> Cluster {
     let mut config = Config::new::<Till>(NodeId(1), [NodeId(1)]);
     config.settings.layout = Layout::Hash(1);
     cluster.lab.start(NodeId(1), config).unwrap();
-    cluster.run(8_000);
+    cluster.run_millis(8_000);
     cluster
 }
 
@@ -88,6 +88,8 @@ fn a_deposit_is_not_returned_as_a_withdrawal() {
 #[test]
 fn a_change_of_another_version_stops_the_node_with_advice() {
     let mut cluster = start();
+
+    // `write` sends a change of `Bank`, which is no `Payment`.
     assert_eq!(cluster.write(1, 1, 50), Err(Error::Unknown));
     assert_eq!(cluster.write(1, 1, 50), Err(Error::Stopped));
     let why = &cluster.broken[0];

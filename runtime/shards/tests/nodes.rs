@@ -12,16 +12,18 @@ pub(crate) fn quiescent_shards_replace_a_leader_in_a_crash_loop() {
     let mut cluster = Cluster::new(3, Layout::Hash(8));
     cluster.add(1, 4);
     cluster.settle(1);
-    cluster.run(10_000);
+    cluster.run_millis(10_000);
     let led = cluster.status(4).parts.into_iter().find(|shard| shard.leader == Some(4) && shard.is_resting);
     let key =
         (0..1_000).find(|key| cluster.node(4).part_of(key) == led.as_ref().map(|shard| shard.id)).unwrap();
+
+    // The crash loop outlasts the timeout of every write, so its end cannot help any of them.
     let mut writes = Vec::new();
     for round in 0..40 {
         cluster.lab.crash(NodeId(4));
-        cluster.run(20);
+        cluster.run_millis(20);
         cluster.start(4);
-        cluster.run(480);
+        cluster.run_millis(480);
         if round < 18 {
             writes.push(cluster.submit(1, Command::write::<Bank>(key, 1)));
         }
@@ -33,13 +35,13 @@ pub(crate) fn quiescent_shards_replace_a_leader_in_a_crash_loop() {
 }
 
 #[test]
-pub(crate) fn the_first_founder_of_a_shard_stops_winning_elections_in_a_crash_loop() {
+pub(crate) fn the_preferred_leader_of_a_shard_stops_winning_elections_in_a_crash_loop() {
     let mut cluster = Cluster::new(3, Layout::Hash(24));
     for round in 0..16 {
         cluster.lab.crash(NodeId(3));
-        cluster.run(20);
+        cluster.run_millis(20);
         cluster.start(3);
-        cluster.run(780);
+        cluster.run_millis(780);
         assert!(round < 4 || cluster.shards_led_by(3) == 0, "it leads after {round} restarts");
     }
     assert_eq!(cluster.shards_led_by(1) + cluster.shards_led_by(2), 24);
@@ -49,15 +51,17 @@ pub(crate) fn the_first_founder_of_a_shard_stops_winning_elections_in_a_crash_lo
 pub(crate) fn a_new_shard_is_found_although_its_preferred_leader_does_not_know_it() {
     let mut cluster = Cluster::new(5, Layout::Ranges);
     let nodes = cluster.status(1).parts.remove(0).nodes;
-    // As with a hung disk, the node sends heartbeats, but its table stays old.
+    // As with a hung disk, the node sends heartbeats, but its table of shards stays old. Group 0 is the
+    // directory, which replicates that table.
     let lagging = nodes[0];
-    let directory = (1..=5).find(|node| *node != lagging).unwrap();
+    let healthy = (1..=5).find(|node| *node != lagging).unwrap();
     cluster.lab.lose(move |_, to, message| to.0 == lagging && format!("{message:?}").contains("group: 0,"));
-    cluster.run(5_000);
-    cluster.call(directory, Command::split::<Bank>(&100)).unwrap();
-    cluster.run(10_000);
-    let new = cluster.status(directory).parts.remove(1);
-    assert!(new.first.is_some() && cluster.status(lagging).parts.len() == 1, "{new:?}");
+    cluster.run_millis(5_000);
+    cluster.call(healthy, Command::split::<Bank>(&100)).unwrap();
+    cluster.run_millis(10_000);
+    let new = cluster.status(healthy).parts.remove(1);
+    assert!(new.first.is_some(), "the split is incomplete: {new:?}");
+    assert_eq!(cluster.status(lagging).parts.len(), 1);
     assert_eq!(new.nodes[0], lagging, "it is the preferred leader");
 
     for caller in (1..=5).filter(|node| !new.nodes.contains(node)) {
@@ -70,11 +74,11 @@ pub(crate) fn a_new_shard_is_found_although_its_preferred_leader_does_not_know_i
 fn splits_complete_with_a_crash_after(millis: u64) {
     let mut cluster = Cluster::new(5, Layout::Ranges);
     cluster.call(1, Command::split::<Bank>(&500)).unwrap();
-    cluster.run(millis);
+    cluster.run_millis(millis);
     cluster.lab.crash(NodeId(5));
     for at in [250, 750, 100, 600, 900] {
         cluster.call(1, Command::split::<Bank>(&at)).unwrap();
-        cluster.run(8_000);
+        cluster.run_millis(8_000);
         let shards = cluster.status(1).parts;
         let is_split = shards.iter().any(|shard| shard.first.as_deref() == Some(&at.to_be_bytes()));
         assert!(is_split, "no split at {at}, with a crash after {millis} ms: {shards:#?}");
@@ -88,17 +92,19 @@ fn splits_complete_with_a_crash_after(millis: u64) {
 #[test]
 pub(crate) fn splits_complete_while_a_node_is_down() {
     let step = if quorate_sim::depth::is_full() { 250 } else { 1_500 };
-    (0..3_000).step_by(step).for_each(splits_complete_with_a_crash_after);
+    for millis in (0..3_000).step_by(step) {
+        splits_complete_with_a_crash_after(millis);
+    }
 }
 
 #[test]
 fn no_move_starts_to_a_node_that_is_down() {
     let mut cluster = Cluster::new(5, Layout::Ranges);
     cluster.lab.crash(NodeId(5));
-    cluster.run(3_000);
+    cluster.run_millis(3_000);
     for at in [1, 2] {
         cluster.call(1, Command::split::<Bank>(&at)).unwrap();
-        cluster.run(8_000);
+        cluster.run_millis(8_000);
         assert!(cluster.status(1).parts.iter().all(|shard| !shard.is_moving));
     }
 }
@@ -110,6 +116,6 @@ fn a_node_that_was_removed_while_down_learns_of_it() {
     cluster.call(1, Command::remove(NodeId(4))).unwrap();
     cluster.settle(1);
     cluster.start(4);
-    cluster.run(1_000);
+    cluster.run_millis(1_000);
     assert_eq!(cluster.write(4, 1, 1), Err(Error::Removed));
 }

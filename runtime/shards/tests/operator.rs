@@ -54,6 +54,7 @@ fn stop<'a>(nodes: impl IntoIterator<Item = &'a Shards<Bank>>) {
 }
 
 fn backup(node: &Shards<Bank>) -> Vec<u8> {
+    /// Compiles only for futures that `tokio::spawn` can move.
     fn sendable<F: Send>(future: F) -> F {
         future
     }
@@ -62,6 +63,7 @@ fn backup(node: &Shards<Bank>) -> Vec<u8> {
     file
 }
 
+/// Reads all accounts, shard by shard. The accounts are consecutive, so each range ends after its last one.
 fn scan(node: &Shards<Bank>) -> Vec<(u64, i64)> {
     let mut all = Vec::new();
     let mut next = Some(1);
@@ -88,6 +90,8 @@ fn a_busy_cluster_is_scanned_backed_up_and_rescued() {
     let old = configs::<3>(&data.path().join("old")).map(start);
     block_on(old[0].transact((0..40).map(|account| (account, 1_000)))).unwrap();
     block_on(old[0].split(20)).unwrap();
+
+    // Back up and scan during two splits and steady transfers.
     let is_done = AtomicBool::new(false);
     let backups = std::thread::scope(|scope| {
         let splits = scope.spawn(|| [10, 30].map(|at| block_on(old[2].split(at))));
@@ -190,17 +194,22 @@ impl Part for Counted {
     fn read(&self, _: &u64, (): ()) {}
 }
 
-/// The request that frees the clones also ends the pause.
+/// A backup keeps clones of the shards. The request that frees them also ends the pause of writes.
 #[test]
 fn a_backup_ends_when_its_future_is_dropped() {
     let data = tempfile::tempdir().unwrap();
     let [config] = configs(data.path());
     let node = Shards::<Counted>::start(config).unwrap();
     let has_clones = || Arc::strong_count(&CLONES) > 1;
+
+    // Drops a backup once it has cloned the state. Returns `false` if the backup has completed first.
     let drop_midway = || {
         let mut backup = Box::pin(node.backup(std::io::sink()));
         block_on(poll_fn(|cx| {
-            if has_clones() { Poll::Ready(true) } else { backup.as_mut().poll(cx).map(|_| false) }
+            if has_clones() {
+                return Poll::Ready(true);
+            }
+            backup.as_mut().poll(cx).map(|_| false)
         }))
     };
     assert!((0..100).any(|_| drop_midway()), "every backup completed");
@@ -255,6 +264,7 @@ fn a_restore_overwrites_nothing_and_a_failed_one_starts_no_node() {
     let before = files_in(&data.path().join("old/1"));
     assert!(error(start_from(&file, old)).starts_with("only an initial member with an empty data directory"));
     assert_eq!(files_in(&data.path().join("old/1")), before);
+
     let member = TcpListener::bind("127.0.0.1:0").unwrap();
     let member = member.local_addr().unwrap().to_string();
     let nodes = [(1, member.as_str()), (2, "127.0.0.1:0")];
@@ -276,7 +286,7 @@ fn a_restore_overwrites_nothing_and_a_failed_one_starts_no_node() {
     stop([&node]);
 }
 
-/// The same name, ids and addresses, and no data that could differ.
+/// All clusters have the same name, ids and addresses, and no data that could differ.
 #[test]
 fn nodes_of_the_old_cluster_or_of_another_backup_are_rejected() {
     let data = tempfile::tempdir().unwrap();
@@ -315,7 +325,7 @@ fn the_status_names_the_node_that_a_change_waits_for() {
     cluster.lab.crash(NodeId(4));
     cluster.call(1, Command::remove(NodeId(3))).unwrap();
     cluster.call(1, Command::add(NodeId(9), "")).unwrap();
-    cluster.run(10_000);
+    cluster.run_millis(10_000);
     assert_eq!(
         pending(&cluster, Operation::Remove(3)),
         "the removal of node 3 waits for the unreachable nodes [4]"
@@ -344,7 +354,7 @@ fn the_status_names_the_nodes_that_a_split_or_the_bootstrap_waits_for() {
         cluster.start(id);
     }
 
-    cluster.run(2_000);
+    cluster.run_millis(2_000);
     let expected = "the bootstrap of the cluster waits for the unreachable nodes [3, 4, 5]";
     assert_eq!(cluster.status(1).pending[0].to_string(), expected);
     for id in 3..=5 {
@@ -360,10 +370,11 @@ fn the_status_names_the_nodes_that_a_split_or_the_bootstrap_waits_for() {
 
     let on = (1..=5).find(|id| !lost.contains(id)).unwrap();
     cluster.call(on, Command::split::<Bank>(&7)).unwrap();
-    cluster.run(3_000);
+    cluster.run_millis(3_000);
     let split = &cluster.status(on).pending[0];
     assert_eq!(split.operation, Operation::Split(7_u64.to_be_bytes().to_vec()));
-    assert_eq!((split.is_blocked, &split.waits_for), (true, &lost));
+    assert!(split.is_blocked);
+    assert_eq!(split.waits_for, lost);
 }
 
 /// Sends each line that is logged to a channel.
@@ -390,7 +401,8 @@ fn every_node_reports_sizes_leaders_metrics_and_blocked_changes() {
     });
     block_on(nodes[0].transact((0..500).map(|account| (account, 1)))).unwrap();
     let [one, two] = [0, 1].map(|slot| block_on(nodes[slot].part_status(1)).unwrap());
-    assert_eq!((one.leader, two.leader), (Some(one.nodes[0]), Some(one.nodes[0])));
+    assert_eq!(one.leader, Some(one.nodes[0]));
+    assert_eq!(two.leader, one.leader);
     assert!(one.bytes > Some(1_000) && two.bytes > Some(1_000), "{one:?} {two:?}");
     assert_eq!(block_on(nodes[0].part_status(2)), Err(Error::Invalid("there is no shard 2".into())));
 

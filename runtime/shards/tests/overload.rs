@@ -115,7 +115,8 @@ fn large_calls_survive_the_loss_of_their_leader() {
     assert_eq!(cluster.failures(), 0);
 }
 
-/// One shard that is not quiescent, with a call of 1 MB on its way from the leader, which is also returned.
+/// Starts a cluster with one shard that is not quiescent, and submits a call of 1 MB to its leader. Returns
+/// the cluster, its links and the leader.
 fn begin_large_call(bytes_per_second: usize) -> (Lab<Node>, NarrowLinks<Message>, NodeId) {
     let mut lab: Lab<Node> = Lab::new();
     for id in IDS {
@@ -144,7 +145,7 @@ pub(crate) fn a_large_call_keeps_its_leader() {
         for id in IDS {
             let status = lab.node(id).unwrap().status();
             assert_eq!(status.parts[0].leader, Some(leader.0), "on {id}");
-            assert_eq!(status.unreachable, [0; 0], "on {id}");
+            assert!(status.unreachable.is_empty(), "on {id}: {:?}", status.unreachable);
         }
     }
 

@@ -79,7 +79,7 @@ fn wait_for_write(lab: &mut Lab<Node>) {
 
 #[test]
 pub(crate) fn a_node_stays_responsive_while_all_its_shards_take_snapshots() {
-    const SNAPSHOT_TAKES: Duration = Duration::from_millis(100);
+    const SNAPSHOT_DURATION: Duration = Duration::from_millis(100);
     let mut lab = cluster();
     for key in 0..300 {
         put(&mut lab, key, 100);
@@ -87,7 +87,7 @@ pub(crate) fn a_node_stays_responsive_while_all_its_shards_take_snapshots() {
     for _ in 0..300 {
         wait_for_write(&mut lab);
     }
-    SNAPSHOTS.take();
+    SNAPSHOTS.set(0);
 
     // A node does nothing else while it writes the snapshots of a step.
     let mut busy_until = BTreeMap::<NodeId, Time>::new();
@@ -100,7 +100,7 @@ pub(crate) fn a_node_stays_responsive_while_all_its_shards_take_snapshots() {
             total += snapshots;
             if snapshots > 0 {
                 lab.pause(node);
-                busy_until.insert(node, lab.now() + SNAPSHOT_TAKES * snapshots);
+                busy_until.insert(node, lab.now() + SNAPSHOT_DURATION * snapshots);
             }
         }
 
@@ -144,22 +144,27 @@ fn catch_up(lab: &mut Lab<Node>, keys: std::ops::Range<u64>) {
         *free_at = clock.get().max(*free_at) + Duration::from_micros(bytes as u64);
         free_at.since(clock.get())
     });
+
     start(lab, 3);
-    let held = |lab: &Lab<Node>| -> usize {
+    let values_on_node_3 = |lab: &Lab<Node>| -> usize {
         let states = (1..=SHARDS).filter_map(|shard| lab.node(NodeId(3)).unwrap().state::<Blobs>(shard));
         states.map(|state| state.0.len()).sum()
     };
     let began = lab.now();
     let mut queue_max = Duration::ZERO;
-    while (held(lab) as u64) < keys.end {
-        assert!(lab.now().since(began) < Duration::from_secs(15), "it has only {} values", held(lab));
+    while (values_on_node_3(lab) as u64) < keys.end {
+        assert!(
+            lab.now().since(began) < Duration::from_secs(15),
+            "it has only {} values",
+            values_on_node_3(lab)
+        );
         now.set(lab.now());
         lab.run(Duration::from_millis(2));
         queue_max = free_at.borrow().values().map(|at| at.since(lab.now())).fold(queue_max, Duration::max);
     }
 
     let sent = sent.get();
-    let all = held(lab) * VALUE_BYTES;
+    let all = values_on_node_3(lab) * VALUE_BYTES;
     assert!(queue_max < Duration::from_millis(500), "messages were queued for {queue_max:?}");
     assert!(sent < all * 3 / 2, "{sent} bytes were sent for {all}");
     lab.delay(|_, _, _| Duration::from_millis(1));
@@ -173,7 +178,8 @@ pub(crate) fn a_returning_node_catches_up_without_flooding_its_links() {
     catch_up(&mut lab, 2_000..2_700); // from logs
 }
 
-/// Node 3 is so far away that it always lags in a busy shard, which therefore always has a reservation.
+/// Node 3 is so far away that it always lags in a busy shard, which therefore always reserves a part of the
+/// bytes that may be in flight to it.
 #[test]
 pub(crate) fn a_busy_shard_does_not_keep_the_others_from_catching_up() {
     const KEYS: u64 = 200;

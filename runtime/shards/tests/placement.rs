@@ -16,10 +16,10 @@ fn leaders_spread_again_when_a_node_is_lost_and_when_it_returns() {
     let mut cluster = Cluster::new(3, Layout::Hash(60));
     assert_eq!([1, 2, 3].map(|id| cluster.shards_led_by(id)), [20; 3]);
     cluster.lab.crash(NodeId(1));
-    cluster.run(6_000);
+    cluster.run_millis(6_000);
     assert_eq!([2, 3].map(|id| cluster.shards_led_by(id)), [30; 2]);
     cluster.start(1);
-    cluster.run(6_000);
+    cluster.run_millis(6_000);
     assert_eq!([1, 2, 3].map(|id| cluster.shards_led_by(id)), [20; 3]);
 }
 
@@ -28,7 +28,7 @@ fn a_node_that_stops_transfers_leadership_within_an_election_timeout() {
     let mut cluster = Cluster::new(3, Layout::Hash(60));
     cluster.lab.node_mut(NodeId(1)).unwrap().hand_over();
     assert!(!cluster.node(1).has_handed_over());
-    cluster.run(500);
+    cluster.run_millis(500);
     assert!(cluster.node(1).has_handed_over());
     assert_eq!([2, 3].map(|id| cluster.shards_led_by(id)), [30; 2]);
 }
@@ -37,25 +37,27 @@ fn a_node_that_stops_transfers_leadership_within_an_election_timeout() {
 fn a_stopping_node_regains_no_leadership_across_a_broken_link() {
     let mut cluster = Cluster::new(3, Layout::Hash(6));
     cluster.lab.lose(|from, to, _| (from.0, to.0) == (1, 2));
-    cluster.run(3_000);
+    cluster.run_millis(3_000);
     cluster.lab.node_mut(NodeId(1)).unwrap().hand_over();
-    cluster.run(10_000);
+    cluster.run_millis(10_000);
     assert!(cluster.status(1).parts.iter().all(|part| part.is_resting && part.leader != Some(1)));
 }
 
 #[test]
 fn a_shard_works_after_a_restart_although_most_other_nodes_stay_down() {
-    let splits = (0..8).step_by(if is_full() { 1 } else { 5 });
-    for (layout, splits) in
-        [(Layout::Hash(2), 0)].into_iter().chain(splits.map(|count| (Layout::Ranges, count)))
-    {
+    let mut cases = vec![(Layout::Hash(2), 0)];
+    for splits in (0..8).step_by(if is_full() { 1 } else { 5 }) {
+        cases.push((Layout::Ranges, splits));
+    }
+
+    for (layout, splits) in cases {
         let mut cluster = Cluster::new(5, layout);
         for at in 1..=splits {
             cluster.call(1, Command::split::<Bank>(&at)).unwrap();
             cluster.settle(1);
         }
         cluster.write(1, 100, 5).unwrap();
-        cluster.run(5_000);
+        cluster.run_millis(5_000);
         let part = cluster.node(1).part_of(&100_u64).unwrap();
         let nodes = cluster.status(1).parts.remove(part as usize - 1).nodes;
         for id in 1..=5 {
@@ -79,22 +81,25 @@ fn a_new_node_gets_its_share_with_the_fewest_moves_few_at_a_time() {
         assert_eq!(cluster.write(2, written, 1), Ok(1));
         written += 1;
     });
-    cluster.run(5_000);
+    cluster.run_millis(5_000);
     let mut arrivals = Vec::new();
     for (old, new) in before.iter().zip(cluster.status(1).parts) {
         arrivals.extend(new.nodes.into_iter().filter(|node| !old.nodes.contains(node)));
     }
-    assert_eq!((arrivals, moving_max), (vec![5; 24], 4));
+    // The 40 shards have 120 replicas, of which node 5 gets a fifth.
+    assert_eq!(arrivals, [5; 24]);
+    assert_eq!(moving_max, 4);
 
     for id in 1..=5 {
-        let copies = cluster.status(id).parts.iter().filter(|part| part.applied.is_some()).count();
-        assert_eq!((copies, cluster.shards_led_by(id)), (24, 8));
+        let replicas = cluster.status(id).parts.iter().filter(|part| part.applied.is_some()).count();
+        assert_eq!(replicas, 24);
+        assert_eq!(cluster.shards_led_by(id), 8);
     }
     assert!((0..written).all(|account| cluster.read(5, account) == Ok(1)));
 }
 
 #[test]
-fn all_nodes_can_be_replaced_and_stopped_at_once() {
+fn each_node_can_be_replaced_and_stopped_immediately() {
     for nodes in [1, 3] {
         let mut cluster = Cluster::new(nodes, Layout::Hash(8));
         cluster.call(1, Command::transact::<Bank>((0..50).map(|account| (account, 1)))).unwrap();
@@ -115,7 +120,7 @@ fn a_node_that_is_lost_while_shards_move_to_it_can_be_removed() {
         let mut cluster = Cluster::new(3, Layout::Hash(8));
         cluster.call(1, Command::transact::<Bank>((0..30).map(|account| (account, 1)))).unwrap();
         cluster.add(1, 4);
-        cluster.run(millis);
+        cluster.run_millis(millis);
         cluster.lab.crash(NodeId(4));
         cluster.call(1, Command::remove(NodeId(4))).unwrap();
         cluster.settle(1);
@@ -147,7 +152,7 @@ fn ranges_split_under_transfers() {
     });
     assert_eq!(cluster.call(4, all(0)), Ok(expected));
 
-    cluster.run(5_000);
+    cluster.run_millis(5_000);
     assert_eq!([1, 2, 3, 4, 5].map(|id| cluster.shards_led_by(id)), [1; 5]);
     let parts = cluster.status(1).parts;
     let keys = parts.iter().map(|part| cluster.node(part.nodes[0]).state::<Bank>(part.id).unwrap().0.len());
@@ -182,10 +187,11 @@ fn shards_without_a_majority_do_not_hold_up_the_repair_of_others() {
         cluster.submit(1, Command::remove(lost));
     }
 
-    cluster.run(30_000);
+    cluster.run_millis(30_000);
     for (old, new) in before.iter().zip(cluster.status(1).parts) {
         let is_repaired = !new.is_moving && new.nodes.iter().all(|node| *node <= 3);
-        assert_eq!(is_repaired, !(old.nodes.contains(&4) && old.nodes.contains(&5)), "{new:?}");
+        let has_lost_majority = old.nodes.contains(&4) && old.nodes.contains(&5);
+        assert_eq!(is_repaired, !has_lost_majority, "{new:?}");
     }
 }
 
@@ -196,6 +202,6 @@ fn many_splits_of_one_range_run_concurrently() {
     for at in 1..parts {
         cluster.submit(1, Command::split::<Bank>(&at));
     }
-    cluster.run(20_000);
+    cluster.run_millis(20_000);
     assert_eq!(cluster.status(1).parts.iter().filter(|part| part.first.is_some()).count() as u64, parts);
 }

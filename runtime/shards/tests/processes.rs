@@ -58,10 +58,12 @@ fn transfers_stay_durable_and_atomic_when_nodes_are_killed() {
     let addresses = free_addresses::<3>();
     let start = |slot: usize| start_node("one of three", slot as u64 + 1, directory.path(), &addresses);
     let mut nodes = [0, 1, 2].map(start);
-    let mut seen = ask(&nodes[0], FUNDS);
+    let mut seen = add_to_all(&nodes[0], FUNDS);
+
+    // The total stays the same, and the shared account only grows.
     let mut check = |node: &Process| {
         for _ in 0..if is_full() { 20 } else { 1 } {
-            let balances = ask(node, 0);
+            let balances = add_to_all(node, 0);
             assert_eq!(balances.iter().sum::<i64>(), 4 * FUNDS, "half a transfer");
             assert!(balances[0] >= seen[0], "{balances:?} after {seen:?}");
             seen = balances;
@@ -80,10 +82,12 @@ fn transfers_stay_durable_and_atomic_when_nodes_are_killed() {
         for slot in victims {
             nodes[*slot] = start(*slot);
         }
-        nodes.iter().for_each(&mut check);
+        for node in &nodes {
+            check(node);
+        }
     }
 
-    let has_moved = seen[0] > FUNDS || (0..100).any(|_| ask(&nodes[0], 0)[0] > FUNDS);
+    let has_moved = seen[0] > FUNDS || (0..100).any(|_| add_to_all(&nodes[0], 0)[0] > FUNDS);
     assert!(has_moved, "nothing was transferred");
     for node in nodes {
         node.finish();
@@ -91,11 +95,12 @@ fn transfers_stay_durable_and_atomic_when_nodes_are_killed() {
 }
 
 /// Adds an amount to all accounts, and returns their balances.
-fn ask(node: &Process, amount: i64) -> Vec<i64> {
+fn add_to_all(node: &Process, amount: i64) -> Vec<i64> {
     node.ask(&amount.to_string()).split(' ').map(|balance| balance.parse().unwrap()).collect()
 }
 
-/// Exits at the end of its input.
+/// Runs a node that keeps transferring money to account 0. Each line of its input is an amount to add to all
+/// accounts. It exits at the end of its input.
 fn node(arguments: &[&str]) {
     let (id, mut config) = config(arguments, 16);
     config.settings.snapshot_log_bytes_min = 2_000;

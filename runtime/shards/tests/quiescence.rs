@@ -7,17 +7,27 @@ use quorate_sim::depth::is_full;
 
 use crate::lab::{Cluster, transfer};
 
-/// The messages of ten seconds, and their bytes.
-fn traffic(cluster: &mut Cluster) -> (usize, usize) {
-    cluster.run(10_000);
-    let sum = Rc::new(Cell::new((0, 0)));
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+struct Traffic {
+    messages: usize,
+    bytes: usize,
+}
+
+/// Lets the cluster quiesce, and returns its traffic in the next ten seconds.
+fn traffic(cluster: &mut Cluster) -> Traffic {
+    cluster.run_millis(10_000);
+
+    // This filter sees each message, and loses none.
+    let sum = Rc::new(Cell::new(Traffic::default()));
     let counted = Rc::clone(&sum);
     cluster.lab.lose(move |_, _, message| {
-        let (messages, bytes) = counted.get();
-        counted.set((messages + 1, bytes + postcard::to_allocvec(message).unwrap().len()));
+        let mut traffic = counted.get();
+        traffic.messages += 1;
+        traffic.bytes += postcard::to_allocvec(message).unwrap().len();
+        counted.set(traffic);
         false
     });
-    cluster.run(10_000);
+    cluster.run_millis(10_000);
     sum.get()
 }
 
@@ -35,7 +45,7 @@ fn a_thousand_idle_groups_send_as_much_as_ten_groups() {
         [all_up, one_down, traffic(&mut cluster)]
     });
     assert_eq!(thousand, ten);
-    assert_eq!(ten[0].0, 600, "one heartbeat for each pair of nodes, direction and 100 ms");
+    assert_eq!(ten[0].messages, 600, "one heartbeat for each pair of nodes, direction and 100 ms");
 }
 
 #[test]
@@ -43,13 +53,13 @@ fn a_leader_that_restarts_unnoticed_is_elected_again() {
     let mut cluster = Cluster::new(3, Layout::Hash(9));
     cluster.lab.crash(NodeId(2));
     cluster.start(2);
-    cluster.run(5_000);
+    cluster.run_millis(5_000);
     assert_eq!(cluster.shards_led_by(2), 3);
     assert!((1..=3).all(|id| cluster.status(id).parts.iter().all(|part| part.is_resting)));
 }
 
 #[test]
-fn thousands_of_groups_that_cannot_quiesce_send_no_more_than_two_thousand() {
+fn traffic_is_capped_while_thousands_of_groups_cannot_quiesce() {
     let most = if is_full() { 6_000 } else { 4_000 };
     let [few, many] = [2_000, most].map(|parts| {
         let mut cluster = Cluster::unstarted(2, |settings| settings.layout = Layout::Hash(parts));
@@ -61,10 +71,10 @@ fn thousands_of_groups_that_cannot_quiesce_send_no_more_than_two_thousand() {
             if !is_full() && cluster.status(1).parts.len() >= parts as usize {
                 break;
             }
-            cluster.run(10);
+            cluster.run_millis(10);
         }
         cluster.lab.crash(NodeId(2));
-        traffic(&mut cluster).1
+        traffic(&mut cluster).bytes
     });
     assert!(few > 2_000, "only {few} bytes");
     assert!(many < few * 3 / 2, "{many} bytes against {few}");

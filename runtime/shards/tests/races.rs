@@ -14,6 +14,9 @@ use crate::{
     lab::{Cluster, transfer},
 };
 
+/// How a message shows that it is for the directory, the Raft group that replicates the table of shards.
+const DIRECTORY_GROUP: &str = "group: 0,";
+
 #[test]
 pub(crate) fn a_replaced_leader_answers_no_read() {
     let (mut cluster, leader, follower) = one_range();
@@ -29,7 +32,7 @@ pub(crate) fn call_ids_are_not_reused_after_the_disk_loses_a_start_record() {
     let (mut cluster, _, follower) = one_range();
     cluster.lab.delay_disk(NodeId(follower), Duration::MAX);
     cluster.start(follower);
-    let _ = cluster.write(follower, 1, 5);
+    let _ = cluster.write(follower, 1, 5); // it may use a call id, whatever its outcome
     cluster.start(follower);
     cluster.lab.delay_disk(NodeId(follower), Duration::from_millis(1));
     assert_eq!(cluster.write(follower, 2, 7), Ok(7));
@@ -38,9 +41,9 @@ pub(crate) fn call_ids_are_not_reused_after_the_disk_loses_a_start_record() {
 #[test]
 pub(crate) fn a_rejected_write_stays_rejected_when_it_is_retried() {
     let (mut cluster, leader, follower) = one_range();
-    delay(&mut cluster, "Answer(", 1_000);
+    delay_messages_with(&mut cluster, "Answer(", 1_000);
     let tag = cluster.submit(follower, Command::write::<Bank>(1, -5));
-    cluster.run(50);
+    cluster.run_millis(50);
     cluster.write(leader, 1, 5).unwrap();
     assert!(matches!(cluster.result(tag), Err(Error::Rejected { .. })));
     assert_eq!(cluster.read(leader, 1), Ok(5));
@@ -51,8 +54,8 @@ pub(crate) fn no_read_sees_half_of_a_transaction() {
     let (mut cluster, leader, _) = one_range();
     cluster.write(leader, 1, 5).unwrap();
     split(&mut cluster, leader);
-    cluster.run(5_000);
-    delay(&mut cluster, "request: Commit(", 300);
+    cluster.run_millis(5_000);
+    delay_messages_with(&mut cluster, "request: Commit(", 300);
     cluster.submit(leader, transfer(1, 200, 5));
     assert!((0..1_000).any(|_| cluster.read(leader, 1) == Ok(0)));
     assert_eq!(cluster.read(leader, 200), Ok(5));
@@ -79,18 +82,20 @@ pub(crate) fn a_split_continues_from_a_replica_with_a_different_encoding() {
     }
 
     cluster.submit(1, Command::transact::<Lists>((1..50).map(|key| (key, Change::Append(7)))));
-    cluster.run(8_000);
-    let (leader, follower) = roles(&cluster);
+    cluster.run_millis(8_000);
+    let (leader, follower) = leader_and_follower(&cluster);
     cluster.submit(1, Command::read::<Lists>(&1, &())); // changes the leader's bytes
     cluster.submit(1, Command::split::<Lists>(&1));
+
+    // Wait until the new shard has loaded some of its keys.
     assert!((0..5_000).any(|_| {
-        cluster.run(1);
+        cluster.run_millis(1);
         cluster.status(follower).parts.get(1).is_some_and(|new| new.applied > Some(10))
     }));
 
     cluster.lab.crash(NodeId(leader));
     cluster.settle(follower);
-    cluster.run(1_000);
+    cluster.run_millis(1_000);
     let values = &cluster.node(follower).state::<Lists>(2).unwrap().values;
     assert_eq!(*values, (1..50).map(|key| (key, vec![7])).collect());
 }
@@ -103,21 +108,21 @@ pub(crate) fn a_leader_with_an_old_table_does_not_resume_an_abandoned_move() {
     });
     cluster.add(1, 6);
     let has_moving_shard = |cluster: &Cluster, id| cluster.status(id).parts.iter().any(|part| part.is_moving);
-    cluster
-        .lab
-        .lose(|_, to, message| to.0 == 6 && mentions(message, "Group {") && !mentions(message, "group: 0,"));
-    cluster.run(3_000);
+    let is_for_a_shard =
+        |message: &Message| mentions(message, "Group {") && !mentions(message, DIRECTORY_GROUP);
+    cluster.lab.lose(move |_, to, message| to.0 == 6 && is_for_a_shard(message));
+    cluster.run_millis(3_000);
     assert!(has_moving_shard(&cluster, 2) && has_moving_shard(&cluster, 6));
 
     // Nodes 2 and 6 miss that the moves to 6 are given up. Then 2 leads again.
     cluster.lab.lose(|from, to, _| matches!((from.0, to.0), (2 | 6, _) | (_, 2 | 6)));
     cluster.call(1, Command::remove(NodeId(6))).unwrap();
     cluster.settle(1);
-    cluster.lab.lose(|_, to, message| matches!(to.0, 2 | 6) && mentions(message, "group: 0,"));
-    cluster.run(10_000);
+    cluster.lab.lose(|_, to, message| matches!(to.0, 2 | 6) && mentions(message, DIRECTORY_GROUP));
+    cluster.run_millis(10_000);
     cluster.lab.lose(|_, _, _| false);
     cluster.lab.crash(NodeId(6));
-    cluster.run(5_000);
+    cluster.run_millis(5_000);
     cluster.lab.crash(NodeId(2));
     assert!((0..60).all(|account| cluster.write(1, account, 1) == Ok(1)));
 }
@@ -126,7 +131,7 @@ pub(crate) fn a_leader_with_an_old_table_does_not_resume_an_abandoned_move() {
 pub(crate) fn quiescent_replicas_notice_that_they_are_alone() {
     let (mut cluster, ..) = one_range();
     cluster.lab.lose(|_, _, _| true);
-    cluster.run(5_000);
+    cluster.run_millis(5_000);
     assert_eq!([1, 2, 3].map(|id| cluster.status(id).parts[0].leader), [None; 3]);
 }
 
@@ -134,23 +139,23 @@ pub(crate) fn quiescent_replicas_notice_that_they_are_alone() {
 pub(crate) fn a_follower_that_has_missed_a_commit_does_not_quiesce() {
     let (mut cluster, leader, follower) = one_range();
     cluster.submit(leader, Command::write::<Bank>(1, 5));
-    cluster.run(1);
+    cluster.run_millis(1);
     cluster.lab.lose(move |_, to, message| to.0 == follower && mentions(message, "Raft("));
-    cluster.run(800);
+    cluster.run_millis(800);
     cluster.lab.lose(|_, _, _| false);
-    cluster.run(5_000);
+    cluster.run_millis(5_000);
     assert_eq!(cluster.node(follower).state::<Bank>(1).unwrap().0.get(&1), Some(&5));
 }
 
 /// Three nodes with one shard, its leader, and a follower.
 fn one_range() -> (Cluster, u64, u64) {
     let cluster = Cluster::new(3, Layout::Ranges);
-    let (leader, follower) = roles(&cluster);
+    let (leader, follower) = leader_and_follower(&cluster);
     (cluster, leader, follower)
 }
 
 /// The follower is never node 1, which leads the directory.
-fn roles(cluster: &Cluster) -> (u64, u64) {
+fn leader_and_follower(cluster: &Cluster) -> (u64, u64) {
     let leader = cluster.status(1).parts[0].leader.unwrap();
     (leader, if leader == 2 { 3 } else { 2 })
 }
@@ -160,7 +165,7 @@ fn split(cluster: &mut Cluster, on: u64) {
     cluster.settle(on);
 }
 
-fn delay(cluster: &mut Cluster, text: &'static str, millis: u64) {
+fn delay_messages_with(cluster: &mut Cluster, text: &'static str, millis: u64) {
     cluster
         .lab
         .delay(move |_, _, message| Duration::from_millis(if mentions(message, text) { millis } else { 1 }));

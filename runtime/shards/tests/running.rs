@@ -24,13 +24,16 @@ fn a_cluster_grows_from_one_node_and_outlives_it() {
         let first = start(Config::new("bank", 1, data(1), [listed(1)]).unwrap());
         assert_eq!(first.write(1, 10).await, Ok(10));
         first.split(100).await.unwrap();
-        assert_eq!((first.part_of(99).await, first.part_of(100).await), (Ok(1), Ok(2)));
+        assert_eq!(first.part_of(99).await, Ok(1));
+        assert_eq!(first.part_of(100).await, Ok(2));
+
         let others = [2, 3].map(join);
         for (id, address) in [2, 3].map(listed) {
             first.add(id, address.parse().unwrap()).await.unwrap();
         }
         others[1].settled().await.unwrap();
         assert_eq!(others[1].transact([(1, -3), (200, 3)]).await, Ok(vec![7, 3]));
+
         assert!(matches!(first.remove(1).await, Err(Error::Invalid(_))));
         others[0].remove(1).await.unwrap();
         for node in [&first].into_iter().chain(&others) {

@@ -9,8 +9,8 @@ use quorate_sim::{
 
 use crate::cluster::{Cluster, lasting, plan};
 
-/// The first half of the seeds runs without checkpoints, and the second half with them. A single seed runs
-/// with them.
+/// Divides the seeds into two halves, each with whether its nodes expect checkpoints. A single seed falls
+/// into the second half, whose nodes do.
 fn halves(count: u64) -> [(Range<u64>, bool); 2] {
     #[expect(clippy::disallowed_methods, reason = "it only chooses the plans")]
     let seeds = std::env::var("SHARDS_SEEDS").unwrap_or_else(|_| format!("0..{count}"));

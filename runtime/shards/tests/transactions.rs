@@ -17,16 +17,16 @@ use crate::{
 pub(crate) fn transactions_continue_while_one_disk_is_slow() {
     for millis in [1_000, 2_500] {
         let mut cluster = Cluster::new(3, Layout::Hash(3));
-        let [from, to] = [1, 3].map(|node| keys(&cluster, |shard| shard.leader == Some(node))[0]);
+        let [from, to] = [1, 3].map(|node| keys_in_shards(&cluster, |shard| shard.leader == Some(node))[0]);
         cluster.lab.delay_disk(NodeId(3), Duration::from_millis(millis));
         let _ = cluster.call(1, transfer(from, to, 0)); // gives the node time to notice
         assert_eq!(cluster.call(1, transfer(from, to, 0)), Ok(vec![0, 0]), "{millis} ms");
-        cluster.run(20_000);
+        cluster.run_millis(20_000);
         assert_eq!(cluster.shards_led_by(3), 0, "an idle disk does not count as recovered");
 
         cluster.lab.delay_disk(NodeId(3), Duration::from_millis(1));
         cluster.write(1, from, 0).unwrap();
-        cluster.run(8_000);
+        cluster.run_millis(8_000);
         assert_eq!(cluster.shards_led_by(3), 1);
     }
 }
@@ -35,35 +35,36 @@ pub(crate) fn transactions_continue_while_one_disk_is_slow() {
 fn one_slow_sync_moves_no_leader() {
     let mut cluster = Cluster::new(3, Layout::Hash(3));
     cluster.lab.delay_disk(NodeId(3), Duration::from_millis(900));
-    cluster.write(1, keys(&cluster, |shard| shard.leader == Some(1))[0], 1).unwrap();
+    cluster.write(1, keys_in_shards(&cluster, |shard| shard.leader == Some(1))[0], 1).unwrap();
     cluster.lab.delay_disk(NodeId(3), Duration::from_millis(1));
-    cluster.run(3_000);
+    cluster.run_millis(3_000);
     assert_eq!(cluster.shards_led_by(3), 1);
 }
 
 #[test]
 pub(crate) fn ended_transactions_are_forgotten_while_a_participant_is_down() {
     let mut cluster = five_nodes(|settings| settings.snapshot_log_bytes_min = 0);
-    let down = keys(&cluster, |shard| needs_4_and_5(shard) && shard.nodes[0] >= 4)[0];
-    let first = keys(&cluster, |shard| !needs_4_and_5(shard) && shard.nodes[0] == 1)[0];
+    let down = keys_in_shards(&cluster, |shard| needs_4_and_5(shard) && shard.nodes[0] >= 4)[0];
+    let first = keys_in_shards(&cluster, |shard| !needs_4_and_5(shard) && shard.nodes[0] == 1)[0];
     let coordinator = cluster.node(1).part_of(&first).unwrap();
-    let from = keys(&cluster, |shard| shard.id == coordinator);
-    let to =
-        keys(&cluster, |shard| shard.id != coordinator && !needs_4_and_5(shard) && shard.nodes.contains(&1));
+    let from = keys_in_shards(&cluster, |shard| shard.id == coordinator);
+    let to = keys_in_shards(&cluster, |shard| {
+        shard.id != coordinator && !needs_4_and_5(shard) && shard.nodes.contains(&1)
+    });
 
     // The other shard loses its majority just after the decision.
     cluster.submit(1, transfer(first, down, 0));
     step_until(&mut cluster, |cluster| !cluster.node(1).state::<Bank>(coordinator).unwrap().0.is_empty());
     crash_4_and_5(&mut cluster);
     cluster.start(1); // the coordinator recovers the commit from its log
-    cluster.run(12_000);
+    cluster.run_millis(12_000);
 
     let [before, after] = [1, 8].map(|rounds| {
         for _ in 0..rounds {
             call_all(&mut cluster, from.iter().zip(&to).map(|(from, to)| transfer(*from, *to, 0)));
         }
-        cluster.run(2_000);
-        // Only snapshots, since Raft keeps the log for a while for the replicas that are down.
+        cluster.run_millis(2_000);
+        // Count only snapshots, since Raft keeps the log for a while for the replicas that are down.
         bytes_of_records(&cluster, |record| format!("{record:?}").contains("Part {"))
     });
     assert!(after < before + 1_500, "320 transfers have grown the snapshots from {before} to {after} bytes");
@@ -75,13 +76,13 @@ pub(crate) fn calls_for_an_unavailable_shard_leave_capacity_to_the_others() {
         [|settings| settings.calls_max = 10, |settings| settings.calls_bytes_max = 90];
     for limit in limits {
         let mut cluster = five_nodes(limit);
-        let down = keys(&cluster, needs_4_and_5);
-        let healthy = keys(&cluster, |shard| !needs_4_and_5(shard));
+        let down = keys_in_shards(&cluster, needs_4_and_5);
+        let healthy = keys_in_shards(&cluster, |shard| !needs_4_and_5(shard));
         crash_4_and_5(&mut cluster);
         let mut tags = Vec::new();
         for (down, healthy) in down.into_iter().zip(healthy).take(20) {
             tags.push(cluster.submit(1, Command::write::<Bank>(down, 1)));
-            cluster.run(1);
+            cluster.run_millis(1);
             assert_eq!(cluster.write(1, healthy, 1), Ok(1));
         }
 
@@ -98,7 +99,7 @@ pub(crate) fn pending_calls_are_limited_by_their_size() {
         settings.calls_bytes_max = 100;
     });
     for _ in 0..2 {
-        let large = cluster.submit(1, audit(0..20));
+        let large = cluster.submit(1, read_all(0..20));
         assert_eq!(cluster.write(1, 1, 1), Err(Error::Busy));
         assert_eq!(cluster.result(large), Ok(vec![0; 20]));
     }
@@ -107,28 +108,39 @@ pub(crate) fn pending_calls_are_limited_by_their_size() {
 #[test]
 pub(crate) fn a_transaction_with_an_unavailable_shard_locks_nothing() {
     let mut cluster = five_nodes(|_| {});
-    let healthy = keys(&cluster, |shard| !needs_4_and_5(shard) && shard.nodes.contains(&1))[0];
-    let down = keys(&cluster, needs_4_and_5)[0];
+    let healthy = keys_in_shards(&cluster, |shard| !needs_4_and_5(shard) && shard.nodes.contains(&1))[0];
+    let down = keys_in_shards(&cluster, needs_4_and_5)[0];
     crash_4_and_5(&mut cluster);
     let tag = cluster.submit(1, transfer(healthy, down, 0));
 
     for _ in 0..30 {
-        cluster.run(100);
+        cluster.run_millis(100);
         assert!(!shard_of(&cluster, 1, healthy).has_locks);
     }
     cluster.start(4);
     assert_eq!(cluster.result(tag), Ok(vec![0, 0]));
 }
 
-/// A cluster whose ranges start at 0, 1,000 and 5,000. Also returns a node of the second shard, and two nodes
-/// without which only the first shard loses its majority.
-fn three_ranges() -> (Cluster, u64, Vec<u64>) {
+// Two keys of the second of the three ranges.
+const LOCKED_KEY: u64 = 1_900;
+const FREE_KEY: u64 = 1_600;
+
+/// A cluster whose ranges start at 0, 1,000 and 5,000.
+struct ThreeRanges {
+    cluster: Cluster,
+    /// A node of the second shard.
+    node: u64,
+    /// Two nodes without which only the first shard loses its majority.
+    lost: Vec<u64>,
+}
+
+fn three_ranges() -> ThreeRanges {
     let mut cluster = Cluster::with(5, |settings| {
         settings.layout = Layout::Ranges;
         settings.calls_max = 10;
     });
     split(&mut cluster, 1_000);
-    cluster.run(5_000);
+    cluster.run_millis(5_000);
     let lower = shard_of(&cluster, 1, 0).nodes;
     let upper = shard_of(&cluster, 1, 1_000).nodes;
     let lost: Vec<_> = lower.into_iter().filter(|node| !upper.contains(node)).collect();
@@ -136,71 +148,76 @@ fn three_ranges() -> (Cluster, u64, Vec<u64>) {
 
     let node = upper[0];
     split(&mut cluster, 5_000);
-    cluster.run(5_000);
+    cluster.run_millis(5_000);
     let is_spared =
         |key| shard_of(&cluster, 1, key).nodes.iter().filter(|node| lost.contains(node)).count() < 2;
     assert_eq!([0, 1_000, 5_000].map(is_spared), [false, true, true]);
-    (cluster, node, lost)
+    ThreeRanges { cluster, node, lost }
 }
 
-/// Key 1,900 has just been locked, and stays so: its coordinator, the first shard, has lost its majority.
-fn with_a_lost_coordinator() -> (Cluster, u64, Vec<u64>) {
-    let (mut cluster, node, lost) = three_ranges();
-    cluster.submit(node, transfer(0, 1_900, 0));
-    step_until(&mut cluster, |cluster| shard_of(cluster, node, 1_900).has_locks);
+/// `LOCKED_KEY` has just been locked, and stays so: its coordinator, the first shard, has lost its majority.
+fn with_a_lost_coordinator() -> ThreeRanges {
+    let ThreeRanges { mut cluster, node, lost } = three_ranges();
+    cluster.submit(node, transfer(0, LOCKED_KEY, 0));
+    step_until(&mut cluster, |cluster| shard_of(cluster, node, LOCKED_KEY).has_locks);
     for id in &lost {
         cluster.lab.crash(NodeId(*id));
     }
-    (cluster, node, lost)
+    ThreeRanges { cluster, node, lost }
 }
 
-fn with_a_stale_lock() -> (Cluster, u64, Vec<u64>) {
-    let (mut cluster, node, lost) = with_a_lost_coordinator();
-    cluster.run(5_000);
-    (cluster, node, lost)
+/// The lock of `LOCKED_KEY` has been held for so long that it counts as stale. Calls that wait for a stale
+/// lock no longer reserve their other keys.
+fn with_a_stale_lock() -> ThreeRanges {
+    let ThreeRanges { mut cluster, node, lost } = with_a_lost_coordinator();
+    cluster.run_millis(5_000);
+    ThreeRanges { cluster, node, lost }
 }
 
 #[test]
 pub(crate) fn calls_for_a_stale_lock_leave_capacity_to_the_others() {
-    let (mut cluster, node, _) = with_a_stale_lock();
-    let blocked =
-        [Command::read::<Bank>(&1_900, &()), Command::write::<Bank>(1_900, 0), transfer(5_000, 1_900, 0)];
+    let ThreeRanges { mut cluster, node, .. } = with_a_stale_lock();
+    let blocked = [
+        Command::read::<Bank>(&LOCKED_KEY, &()),
+        Command::write::<Bank>(LOCKED_KEY, 0),
+        transfer(5_000, LOCKED_KEY, 0),
+    ];
     for command in blocked.iter().flat_map(|command| [command; 10]) {
         cluster.submit(node, command.clone());
-        cluster.run(250);
-        assert_eq!(cluster.read(node, 1_600), Ok(0));
+        cluster.run_millis(250);
+        assert_eq!(cluster.read(node, FREE_KEY), Ok(0));
     }
 }
 
 #[test]
 pub(crate) fn calls_from_before_a_lock_was_stale_leave_capacity_to_the_others() {
-    for blocked in [Command::read::<Bank>(&1_900, &()), Command::write::<Bank>(1_900, 0)] {
-        let (mut cluster, node, _) = with_a_lost_coordinator();
+    for blocked in [Command::read::<Bank>(&LOCKED_KEY, &()), Command::write::<Bank>(LOCKED_KEY, 0)] {
+        let ThreeRanges { mut cluster, node, .. } = with_a_lost_coordinator();
         for _ in 0..10 {
             cluster.submit(node, blocked.clone());
         }
-        cluster.run(3_000);
-        assert_eq!(cluster.read(node, 1_600), Ok(0));
+        cluster.run_millis(3_000);
+        assert_eq!(cluster.read(node, FREE_KEY), Ok(0));
     }
 }
 
 #[test]
 pub(crate) fn a_call_for_a_stale_lock_delays_no_transaction_on_its_other_keys() {
-    let (mut cluster, node, _) = with_a_stale_lock();
-    cluster.submit(node, transfer(5_000, 1_900, 0));
-    cluster.run(500);
+    let ThreeRanges { mut cluster, node, .. } = with_a_stale_lock();
+    cluster.submit(node, transfer(5_000, LOCKED_KEY, 0));
+    cluster.run_millis(500);
     let waiting = cluster.status(node).waiting;
     // These two conflict, so one is queued for its retry.
-    let tags = [0, 1].map(|_| cluster.submit(node, transfer(5_000, 1_600, 0)));
-    cluster.run(2_000);
+    let tags = [0, 1].map(|_| cluster.submit(node, transfer(5_000, FREE_KEY, 0)));
+    cluster.run_millis(2_000);
     assert_eq!(cluster.status(node).waiting, waiting);
     assert_eq!(tags.map(|tag| cluster.result(tag)), [Ok(vec![0, 0]), Ok(vec![0, 0])]);
 }
 
 #[test]
 fn reads_of_a_stale_lock_add_no_messages_to_other_transactions() {
-    let (mut cluster, node, _) = with_a_stale_lock();
-    let shard = shard_of(&cluster, node, 1_900);
+    let ThreeRanges { mut cluster, node, .. } = with_a_stale_lock();
+    let shard = shard_of(&cluster, node, LOCKED_KEY);
     let follower = shard.nodes.into_iter().find(|node| Some(*node) != shard.leader).unwrap();
     let notices = Rc::new(Cell::new(0));
     let count = Rc::clone(&notices);
@@ -208,20 +225,20 @@ fn reads_of_a_stale_lock_add_no_messages_to_other_transactions() {
         count.set(count.get() + format!("{message:?}").matches("Err(Unavailable)").count());
         Duration::from_millis(1)
     });
-    cluster.submit(follower, Command::read::<Bank>(&1_900, &()));
-    cluster.run(50);
+    cluster.submit(follower, Command::read::<Bank>(&LOCKED_KEY, &()));
+    cluster.run_millis(50);
     for _ in 0..20 {
-        cluster.call(node, transfer(1_600, 5_000, 0)).unwrap();
+        cluster.call(node, transfer(FREE_KEY, 5_000, 0)).unwrap();
     }
     assert!((1..5).contains(&notices.get()), "{} notices for one read", notices.get());
 }
 
 #[test]
 pub(crate) fn a_waiting_transaction_without_a_coordinator_blocks_no_split() {
-    let (mut cluster, node, lost) = three_ranges();
+    let ThreeRanges { mut cluster, node, lost } = three_ranges();
     let other = shard_of(&cluster, node, 1_000).nodes[1];
     for _ in 0..5 {
-        cluster.call(node, transfer(0, 1_900, 0)).unwrap(); // so that the calls of `other` rank higher
+        cluster.call(node, transfer(0, LOCKED_KEY, 0)).unwrap(); // so that the calls of `other` rank higher
     }
 
     // The first shard starts two transactions, and decides neither. The second waits for the first.
@@ -229,39 +246,39 @@ pub(crate) fn a_waiting_transaction_without_a_coordinator_blocks_no_split() {
         cluster.lab.delay_disk(NodeId(*id), Duration::from_secs(60));
     }
 
-    for (on, command) in [(node, transfer(0, 1_900, 0)), (other, audit([1, 1_900, 3_000]))] {
+    for (on, command) in [(node, transfer(0, LOCKED_KEY, 0)), (other, read_all([1, LOCKED_KEY, 3_000]))] {
         cluster.submit(on, command);
-        cluster.run(20);
+        cluster.run_millis(20);
     }
 
     for id in lost {
         cluster.lab.crash(NodeId(id));
     }
-    cluster.run(5_000);
+    cluster.run_millis(5_000);
 
     cluster.call(node, Command::split::<Bank>(&2_500)).unwrap();
-    cluster.run(5_000);
-    assert!(shard_of(&cluster, node, 1_900).has_locks);
+    cluster.run_millis(5_000);
+    assert!(shard_of(&cluster, node, LOCKED_KEY).has_locks);
     assert_eq!(cluster.call(node, transfer(2_600, 5_000, 0)), Ok(vec![0, 0]));
     assert_ne!(cluster.node(node).part_of(&1_900_u64), cluster.node(node).part_of(&2_600_u64));
 }
 
 #[test]
 pub(crate) fn a_stale_lock_blocks_no_other_key() {
-    let (mut cluster, node, lost) = with_a_stale_lock();
+    let ThreeRanges { mut cluster, node, lost } = with_a_stale_lock();
     // Both a split and a write of two keys wait for the lock.
     cluster.call(node, Command::split::<Bank>(&1_500)).unwrap();
-    cluster.submit(node, transfer(1_600, 1_900, 0));
-    cluster.run(5_000);
-    assert!(shard_of(&cluster, node, 1_900).has_locks && !cluster.status(node).is_settled);
-    assert_eq!(cluster.write(node, 1_600, 5), Ok(5));
-    assert_eq!(cluster.call(node, transfer(1_600, 5_000, 2)), Ok(vec![3, 2]));
+    cluster.submit(node, transfer(FREE_KEY, LOCKED_KEY, 0));
+    cluster.run_millis(5_000);
+    assert!(shard_of(&cluster, node, LOCKED_KEY).has_locks && !cluster.status(node).is_settled);
+    assert_eq!(cluster.write(node, FREE_KEY, 5), Ok(5));
+    assert_eq!(cluster.call(node, transfer(FREE_KEY, 5_000, 2)), Ok(vec![3, 2]));
 
     for id in lost {
         cluster.start(id);
     }
     cluster.settle(node);
-    assert_eq!(cluster.read(node, 1_600), Ok(3));
+    assert_eq!(cluster.read(node, FREE_KEY), Ok(3));
 }
 
 #[test]
@@ -282,8 +299,8 @@ pub(crate) fn a_split_completes_under_steady_transfers() {
 pub(crate) fn a_wide_transaction_completes_under_steady_transfers() {
     let mut cluster = Cluster::new(3, Layout::Hash(2));
     let mut load = Transfers::start(&mut cluster);
-    let in_one_shard = audit((0..ACCOUNTS).filter(|key| cluster.node(1).part_of(key) == Some(1)));
-    for command in [audit(0..ACCOUNTS), in_one_shard] {
+    let in_one_shard = read_all((0..ACCOUNTS).filter(|key| cluster.node(1).part_of(key) == Some(1)));
+    for command in [read_all(0..ACCOUNTS), in_one_shard] {
         let tag = cluster.submit(1, command);
         assert!((0..400).any(|_| load.run(&mut cluster, 10).contains(&tag)));
     }
@@ -305,7 +322,7 @@ pub(crate) fn a_delayed_transaction_costs_each_shard_the_same_however_wide_it_is
             Duration::from_millis(1)
         });
         cluster.lab.crash(NodeId(3));
-        cluster.call(1, audit(keys)).unwrap();
+        cluster.call(1, read_all(keys)).unwrap();
         bytes.get() / usize::try_from(shards).unwrap()
     });
     assert!(2 * many < 3 * few, "{few} bytes for each of 8 shards, but {many} for each of 96");
@@ -315,12 +332,12 @@ pub(crate) fn a_delayed_transaction_costs_each_shard_the_same_however_wide_it_is
 pub(crate) fn a_split_shard_drops_the_keys_of_the_new_shard() {
     let mut cluster = Cluster::new(3, Layout::Ranges);
     call_all(&mut cluster, [Command::transact::<Bank>((0..1_000).map(|key| (key, i64::MAX)))]);
-    cluster.run(3_000);
+    cluster.run_millis(3_000);
     let before = stored_bytes(&cluster);
     for nth in 1..6 {
         split(&mut cluster, nth * 100);
     }
-    cluster.run(5_000);
+    cluster.run_millis(5_000);
     let after = stored_bytes(&cluster);
     assert!(after < 2 * before, "five splits have grown a node from {before} to {after} bytes");
 }
@@ -331,16 +348,16 @@ pub(crate) fn the_replies_for_a_removed_node_are_dropped() {
     assert_eq!(cluster.status(1).parts[0].nodes.iter().max(), Some(&3));
     let write = |amount| Command::transact::<Bank>((0..1_000).map(|key| (key, amount)));
     call_all(&mut cluster, [write(i64::MAX)]);
-    cluster.run(3_000);
+    cluster.run_millis(3_000);
     let before = stored_bytes(&cluster);
     cluster.call(4, write(0)).unwrap();
     cluster.lab.crash(NodeId(4));
-    cluster.run(3_000);
+    cluster.run_millis(3_000);
     assert!(stored_bytes(&cluster) > 2 * before, "the node might still retry its call");
 
     cluster.call(1, Command::remove(NodeId(4))).unwrap();
     cluster.settle(1);
-    cluster.run(3_000);
+    cluster.run_millis(3_000);
     let after = stored_bytes(&cluster);
     assert!(after < before + 2_000, "a node has grown from {before} to {after} bytes");
 }
@@ -371,7 +388,7 @@ impl Transfers {
                 let to = (from + 1 + self.rng.below(ACCOUNTS - 1)) % ACCOUNTS;
                 self.open.push(cluster.submit(1 + self.rng.below(3), transfer(from, to, 0)));
             }
-            cluster.run(1);
+            cluster.run_millis(1);
             for (_, event) in cluster.lab.take_events() {
                 let Event::Done { tag, result: Ok(_) } = event else { panic!("{event:?}") };
                 self.open.retain(|open| *open != tag);
@@ -383,7 +400,7 @@ impl Transfers {
 }
 
 /// Reads these accounts consistently.
-fn audit(accounts: impl IntoIterator<Item = u64>) -> Command {
+fn read_all(accounts: impl IntoIterator<Item = u64>) -> Command {
     Command::transact::<Bank>(accounts.into_iter().map(|key| (key, 0)))
 }
 
@@ -401,7 +418,7 @@ fn needs_4_and_5(shard: &PartStatus) -> bool {
 fn crash_4_and_5(cluster: &mut Cluster) {
     cluster.lab.crash(NodeId(4));
     cluster.lab.crash(NodeId(5));
-    cluster.run(4_000);
+    cluster.run_millis(4_000);
 }
 
 fn shard_of(cluster: &Cluster, node: u64, key: u64) -> PartStatus {
@@ -410,7 +427,7 @@ fn shard_of(cluster: &Cluster, node: u64, key: u64) -> PartStatus {
 }
 
 /// Forty keys of the shards that satisfy the condition.
-fn keys(cluster: &Cluster, condition: impl Fn(&PartStatus) -> bool) -> Vec<u64> {
+fn keys_in_shards(cluster: &Cluster, condition: impl Fn(&PartStatus) -> bool) -> Vec<u64> {
     let shards: Vec<_> =
         cluster.status(1).parts.into_iter().filter(condition).map(|shard| shard.id).collect();
     assert!(!shards.is_empty(), "there is no such shard");
@@ -441,10 +458,12 @@ fn stored_bytes(cluster: &Cluster) -> usize {
     bytes_of_records(cluster, |_| true)
 }
 
-fn bytes_of_records(cluster: &Cluster, counts: impl Fn(&Record) -> bool) -> usize {
+fn bytes_of_records(cluster: &Cluster, is_counted: impl Fn(&Record) -> bool) -> usize {
     let mut bytes = 0;
     cluster.node(1).checkpoint(&mut |record| {
-        bytes += if counts(&record) { postcard::to_allocvec(&record).unwrap().len() } else { 0 };
+        if is_counted(&record) {
+            bytes += postcard::to_allocvec(&record).unwrap().len();
+        }
     });
     bytes
 }

@@ -45,12 +45,15 @@ fn replicas_agree() -> BoxedInvariant {
             return Ok(());
         }
         let Some(process) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
-        for part in process.status.parts.iter().filter(|part| !process.before.parts.contains(part)) {
+        for part in process.status.parts.iter().filter(|part| !process.previous_status.parts.contains(part)) {
             let Some(Lists { values, .. }) = process.node.state(part.id) else { continue };
             let state = (values.clone(), part.has_locks);
             let first = first_states.entry((part.id, part.applied)).or_insert_with(|| state.clone());
             if *first != state {
-                return Err(format!("{} has {values:?} in {part:?}, another copy had {first:?}", step.node));
+                return Err(format!(
+                    "{} has {values:?} in {part:?}, another replica had {first:?}",
+                    step.node
+                ));
             }
         }
         Ok(())
@@ -59,17 +62,18 @@ fn replicas_agree() -> BoxedInvariant {
 
 /// A replica that restarts with an empty log could vote twice.
 fn replicas_are_created_once() -> BoxedInvariant {
+    // The records that create a replica, each with its node.
     let mut unsynced = Vec::<(NodeId, String)>::new();
     let mut synced = Vec::new();
-    invariant::<Cluster>("a copy is created once", move |view, step| {
-        let has_started = step.kind == StepKind::Started;
-        if has_started || view.node(step.node).is_some_and(|node| node.unsynced().next().is_none()) {
+    invariant::<Cluster>("a replica is created once", move |view, step| {
+        if step.kind == StepKind::Started {
             // A restart loses the unsynced records.
-            if !has_started {
-                synced.extend(unsynced.iter().filter(|(node, _)| *node == step.node).cloned());
-            }
+            unsynced.retain(|(node, _)| *node != step.node);
+        } else if view.node(step.node).is_some_and(|node| node.unsynced().next().is_none()) {
+            synced.extend(unsynced.iter().filter(|(node, _)| *node == step.node).cloned());
             unsynced.retain(|(node, _)| *node != step.node);
         }
+
         for effect in step.effects {
             let Effect::Persist { record, .. } = effect else { continue };
             if !begins_with(record, b"Record(Created") {
@@ -106,7 +110,10 @@ impl Invariant<Cluster> for StrictlySerializable {
         }
 
         if let Ok(values) = quiescent_values(view) {
-            view.history().entries().iter().try_for_each(|entry| check_atomicity(&entry.op, &values))?;
+            for entry in view.history().entries() {
+                check_atomicity(&entry.op, &values)?;
+            }
+
             let read = |key| ListOp::Read(key, values.get(&key).cloned().unwrap_or_default());
             history.invoke(FINAL_READER, (0..KEYS).map(read).collect()).unwrap();
             history.ok(FINAL_READER, (0..KEYS).map(read).collect()).unwrap();
@@ -123,11 +130,18 @@ impl Invariant<Cluster> for StrictlySerializable {
 /// Either all appends of a transaction are applied, or none. This also holds for requests with an unknown
 /// outcome.
 fn check_atomicity(ops: &Ops, values: &Values) -> Result<(), String> {
-    let has = |key, value| values.get(key).is_some_and(|list| list.contains(value));
-    let any_append = |is_applied| {
-        ops.iter().any(|op| matches!(op, ListOp::Append(key, value) if has(key, value) == is_applied))
-    };
-    if any_append(true) && any_append(false) {
+    let mut has_applied = false;
+    let mut has_missing = false;
+    for op in ops {
+        let ListOp::Append(key, value) = op else { continue };
+        if values.get(key).is_some_and(|list| list.contains(value)) {
+            has_applied = true;
+        } else {
+            has_missing = true;
+        }
+    }
+
+    if has_applied && has_missing {
         return Err(format!("{values:?} has only a part of {ops:?}"));
     }
     Ok(())
@@ -139,7 +153,7 @@ pub(super) fn quiescent_values(view: &View<'_, Cluster>) -> Result<Values, Strin
     let members = settled_members(view)?;
 
     let mut values = Values::new();
-    let first = members[0].1;
+    let (_, first) = members[0];
 
     for part in first.status().parts {
         for (key, list) in quiescent_shard(&part, &members)? {
@@ -188,25 +202,22 @@ fn quiescent_shard<'a>(part: &PartStatus, members: &[(u64, &'a Node)]) -> Result
         node.status().parts.into_iter().find(|shard| shard.id == part.id && shard.applied.is_some())
     };
     let replicas: Vec<_> = members.iter().filter_map(|(id, node)| Some((*id, replica_on(node)?))).collect();
-
-    // Sizes may differ, since replicas take their snapshots at different times.
-    let first_with_size_of = |replica: &PartStatus| {
-        let mut first = replicas[0].1.clone();
-        first.bytes = replica.bytes;
-        first
-    };
-    let is_quiescent = |(id, replica): &(u64, PartStatus)| {
-        part.nodes.contains(id)
-            && replica.is_resting
-            && !replica.has_locks
-            && *replica == first_with_size_of(replica)
-    };
-    let leader =
-        members.iter().find(|(id, _)| replicas.iter().all(|(_, replica)| replica.leader == Some(*id)));
-    match leader.and_then(|(_, node)| node.state::<Lists>(part.id)) {
-        Some(lists) if replicas.len() == part.nodes.len() && replicas.iter().all(is_quiescent) => {
-            Ok(&lists.values)
-        }
-        _ => Err(format!("not at rest: {replicas:?}")),
+    let not_at_rest = || format!("not at rest: {replicas:?}");
+    let Some((_, first)) = replicas.first() else { return Err(not_at_rest()) };
+    if replicas.len() != part.nodes.len() || !first.is_resting || first.has_locks {
+        return Err(not_at_rest());
     }
+
+    for (id, replica) in &replicas {
+        // Sizes may differ, since replicas take their snapshots at different times.
+        let mut expected = first.clone();
+        expected.bytes = replica.bytes;
+        if !part.nodes.contains(id) || *replica != expected {
+            return Err(not_at_rest());
+        }
+    }
+
+    let (_, leader) = members.iter().find(|(id, _)| first.leader == Some(*id)).ok_or_else(not_at_rest)?;
+    let lists = leader.state::<Lists>(part.id).ok_or_else(not_at_rest)?;
+    Ok(&lists.values)
 }

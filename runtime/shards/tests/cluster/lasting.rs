@@ -17,7 +17,7 @@ use quorate_sim::{
 use super::{
     Cluster,
     lists::{Change, Lists},
-    plans::{Parameters, Request, ms, pick},
+    plans::{ARGUMENTS, Parameters, Request, ms, pick},
     process::Failure,
     two_down,
 };
@@ -38,12 +38,16 @@ const LOAD_ENDS: u64 = GRACE_ENDS + 14_000;
 const CALL_TIMEOUT: u64 = 4_000;
 const FAULT_ENDS: u64 = LOAD_ENDS + CALL_TIMEOUT + 500;
 
-// The number of a command is its kind plus a key or the value to append.
+// The number of a command is its kind plus an argument, which is a key or the value to append.
 const CALL: u64 = 0;
 /// A transaction that the fault may interrupt. It uses only even keys, which may then stay locked.
 const EARLY_CALL: u64 = 1_000;
 const SPLIT: u64 = 2_000;
 const FILL: u64 = 3_000;
+
+// Each purpose draws from its own stream of the seed's random numbers.
+const SCENARIO_STREAM: u64 = 102;
+const PLAN_STREAM: u64 = 103;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum LastingFault {
@@ -53,8 +57,9 @@ enum LastingFault {
     CrashLoop,
     /// Two nodes are down, so some shards have no majority.
     TwoDown,
-    /// The node gets no messages of the directory, so its table stays old. Unlike a node with a hung disk, it
-    /// reports no fault, and remains the preferred leader of shards that it does not know.
+    /// The node gets no messages of the directory, the Raft group that replicates the table of shards, so its
+    /// table stays old. Unlike a node with a hung disk, it reports no fault, and remains the preferred leader
+    /// of shards that it does not know.
     OldTable,
 }
 
@@ -68,7 +73,7 @@ struct Scenario {
 impl Scenario {
     fn of(seed: u64) -> Self {
         use LastingFault::{CrashLoop, Down, HungDisk, OldTable, SlowDisk, TwoDown};
-        let rng = &mut Rng::new(seed).fork(102);
+        let rng = &mut Rng::new(seed).fork(SCENARIO_STREAM);
         let faults = [Down, CrashLoop, TwoDown, HungDisk, SlowDisk, OldTable];
         let fault = faults[usize::try_from(seed % 6).unwrap()];
         let mut broken = vec![1 + rng.below(5)];
@@ -111,10 +116,14 @@ impl Scenario {
     fn must_succeed(&self, node: &Node, request: &Request) -> bool {
         let shards = node.status().parts;
         let is_served = |key: &u64| {
+            if self.fault != LastingFault::TwoDown {
+                return true;
+            }
+
             let shard = shards.iter().find(|shard| Some(shard.id) == node.part_of(key)).unwrap();
             let has_majority = !shard.is_moving && !self.broken.iter().all(|node| shard.nodes.contains(node));
             let may_stay_locked = key % 2 == 0; // see `EARLY_CALL`
-            self.fault != LastingFault::TwoDown || (has_majority && !may_stay_locked)
+            has_majority && !may_stay_locked
         };
         match request {
             Request::Read(key) => is_served(key),
@@ -129,14 +138,15 @@ pub(super) fn parameters(seed: u64) -> Parameters {
     settings.layout = if Scenario::of(seed).has_ranges { Layout::Ranges } else { Layout::Hash(10) };
     settings.heartbeat = ms(200);
     settings.call_timeout = ms(CALL_TIMEOUT);
-    // The requests for unavailable shards would exceed this.
+    // The requests for unavailable shards would exceed this limit, unless the node rejects them early.
     settings.calls_max = 12;
     settings.snapshot_log_bytes_min = 2_000;
     settings.piece_bytes = 2_000;
-    Parameters { founders: 5, settings, has_broken_link: false }
+    Parameters { initial_members: 5, settings, has_broken_link: false }
 }
 
-/// When this node gets no messages of the directory. The simulator cannot tell them from others.
+/// When this node gets no messages of the directory. `Process` drops them, because the simulator cannot tell
+/// them from other messages.
 pub(super) fn misses_directory(seed: u64, node: NodeId) -> Option<Range<Time>> {
     let Scenario { fault, broken, .. } = Scenario::of(seed);
     (fault == LastingFault::OldTable && broken.contains(&node.0)).then(|| at(FAULT_BEGINS)..at(FAULT_ENDS))
@@ -144,13 +154,16 @@ pub(super) fn misses_directory(seed: u64, node: NodeId) -> Option<Range<Time>> {
 
 /// The request for a command of the plan.
 pub(super) fn request(number: u64, rng: &mut Rng) -> Request {
-    let argument = number % 1_000;
+    let argument = number % ARGUMENTS;
     let append = Change::Append(argument.try_into().unwrap());
     // A transaction on up to `count` random keys that are multiples of `stride`.
     let transact = |rng: &mut Rng, count, stride| {
-        let mut keys: Vec<_> = (0..count).map(|_| rng.below(KEYS / stride) * stride).collect();
-        while let Some(duplicate) = (1..keys.len()).find(|nth| keys[..*nth].contains(&keys[*nth])) {
-            keys.remove(duplicate);
+        let mut keys = Vec::new();
+        for _ in 0..count {
+            let key = rng.below(KEYS / stride) * stride;
+            if !keys.contains(&key) {
+                keys.push(key);
+            }
         }
         Request::Transact(keys.into_iter().map(|key| (key, append)).collect())
     };
@@ -168,7 +181,7 @@ pub(super) fn request(number: u64, rng: &mut Rng) -> Request {
 
 /// Fills and splits the shards, and then runs a steady load on the healthy nodes during the fault.
 pub(crate) fn plan(seed: u64) -> Plan {
-    let rng = &mut Rng::new(seed).fork(103);
+    let rng = &mut Rng::new(seed).fork(PLAN_STREAM);
     let scenario = Scenario::of(seed);
     let healthy: Vec<_> = (1..=5).filter(|node| !scenario.broken.contains(node)).collect();
     let mut commands = Vec::new();
@@ -183,10 +196,12 @@ pub(crate) fn plan(seed: u64) -> Plan {
         for key in [12, 24, 36] {
             add(rng, 6_000, SPLIT + key);
         }
-        // Each split starts moves, also to the broken node. Those are mostly of the oldest shards, so
-        // these split three times, from the top down.
+        // Each split starts moves, also to the broken node. Mostly the oldest shards move, so each of these
+        // four ranges of 12 keys splits three more times, from the top down.
         for nth in 0..12 {
-            let key = 12 * (nth % 4) + 9 - 4 * (nth / 4) + rng.below(3);
+            let range_start = 12 * (nth % 4);
+            let round = nth / 4;
+            let key = range_start + 9 - 4 * round + rng.below(3);
             add(rng, GRACE_ENDS - 3_000 + 1_200 * nth, SPLIT + key);
         }
     }
@@ -213,12 +228,12 @@ pub(crate) fn plan(seed: u64) -> Plan {
 }
 
 pub(super) fn invariants() -> Vec<Box<dyn Invariant<Cluster>>> {
-    let down = |seed| Scenario::of(seed).broken.try_into().ok();
+    let two_down_nodes = |seed| Scenario::of(seed).broken.try_into().ok();
     vec![
         healthy_shards_serve(),
         splits_complete(),
-        two_down::hopeless_transactions_are_not_sent(down, at(GRACE_ENDS)..at(LOAD_ENDS)),
-        two_down::participants_may_forget(down, at(GRACE_ENDS)..at(LOAD_ENDS)),
+        two_down::hopeless_transactions_are_not_sent(two_down_nodes, at(GRACE_ENDS)..at(LOAD_ENDS)),
+        two_down::participants_may_forget(two_down_nodes, at(GRACE_ENDS)..at(LOAD_ENDS)),
     ]
 }
 

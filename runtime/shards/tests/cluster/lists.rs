@@ -96,6 +96,8 @@ impl Part for Lists {
 }
 
 fn masked(mut values: Values, mask: u8) -> Values {
-    values.values_mut().flatten().for_each(|value| *value ^= u16::from(mask));
+    for value in values.values_mut().flatten() {
+        *value ^= u16::from(mask);
+    }
     values
 }

@@ -16,18 +16,18 @@ marks! {
     COMMITTED = "committed several keys",
     REJECTED = "rejected a later key of a transaction",
     UNKNOWN = "gave up a write",
-    BUSY = "refused a call for lack of room",
-    REMOVED = "refused a call on a removed node",
+    BUSY = "rejected a call as busy",
+    REMOVED = "rejected a call on a removed node",
     LOST = "removed a node that had lost its disk",
     ELECTED_WITH_LOCKS = "elected a leader while keys were locked",
     ELECTED_IN_MOVE = "elected a leader during a move",
-    DEPOSED_IN_SPLIT = "lost the leader of a part that was loading",
+    DEPOSED_IN_SPLIT = "lost the leader of a shard that was loading",
     LOCKED_IN_MOVE = "locked keys during a move",
     LOCKED_IN_SPLIT = "locked keys during a split",
-    MOVED_IN_SPLIT = "moved a part that was loading",
+    MOVED_IN_SPLIT = "moved a shard that was loading",
     REDIRECTED = "redirected a move",
-    RETURNED = "brought a part back to a node that had deleted it",
-    RESUMED = "resumed a resting copy whose leader was silent",
+    RETURNED = "brought a shard back to a node that had deleted it",
+    RESUMED = "resumed a quiescent replica whose leader was unreachable",
 }
 
 pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &mut Marks) {
@@ -48,19 +48,20 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
     }
 
     let process = view.node(step.node).and_then(|node| node.machine());
-    let Some(Process { status, before, deleted, .. }) = process else { return };
+    let Some(Process { status, previous_status, deleted, .. }) = process else { return };
     let mut hit_if = |mark, is_reached: bool| {
         if is_reached {
             marks.hit(mark);
         }
     };
-    let has_left = |id| before.nodes.contains(&id) && !status.nodes.contains(&id);
+    let has_left = |id| previous_status.nodes.contains(&id) && !status.nodes.contains(&id);
     hit_if(LOST, view.nodes().iter().any(|node| node.is_destroyed() && has_left(node.id().0)));
     let has_ranges = status.layout == Some(Layout::Ranges);
 
-    for (old, new) in before.parts.iter().zip(&status.parts) {
+    for (old, new) in previous_status.parts.iter().zip(&status.parts) {
         let is_elected = old.leader != new.leader && new.leader == Some(step.node.0);
         let has_new_locks = !old.has_locks && new.has_locks;
+        // A new shard has no first key until it has loaded its keys from the shard that splits.
         let is_loading = has_ranges && new.first.is_none();
         let has_new_target = new.nodes.iter().any(|node| !old.nodes.contains(node));
         let is_leader_unreachable = old.leader.is_some_and(|leader| status.unreachable.contains(&leader));

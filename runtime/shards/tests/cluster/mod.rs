@@ -31,13 +31,13 @@ impl Subject for Cluster {
     type App = Clients;
 
     fn config(&self, id: NodeId, plan: &Plan, _: &Clients) -> Setup {
-        let Parameters { founders, settings, has_broken_link } =
+        let Parameters { initial_members, settings, has_broken_link } =
             if self.has_lasting_faults { lasting::parameters(plan.seed) } else { Parameters::of(plan.seed) };
-        let founders = u64::from(founders.min(plan.nodes));
+        let initial_members = u64::from(initial_members.min(plan.nodes));
 
         // A joining node knows only one member.
-        let first = if id.0 <= founders { 1 } else { founders };
-        let mut config = Config::new::<Lists>(id, (first..=founders).map(NodeId));
+        let first_known = if id.0 <= initial_members { 1 } else { initial_members };
+        let mut config = Config::new::<Lists>(id, (first_known..=initial_members).map(NodeId));
         config.settings = settings;
         let ignored_sender = (has_broken_link && id.0 == 1).then_some(NodeId(2));
         let misses_directory =

@@ -11,8 +11,9 @@ pub(crate) const KEYS: u64 = 6;
 const SAFETY: Duration = ms(7_000);
 const LONG_CALL_TIMEOUT: Duration = ms(3_000);
 
-// The number of a command in a plan is its kind plus a key, a node, or the value to append.
-const ARGUMENTS: u64 = 1_000;
+// The number of a command in a plan is its kind plus an argument below `ARGUMENTS`: a key, a node, or the
+// value to append.
+pub(super) const ARGUMENTS: u64 = 1_000;
 const CALL: u64 = 0;
 const SPLIT: u64 = 1_000;
 const ADD: u64 = 2_000;
@@ -21,6 +22,10 @@ const HAND_OVER: u64 = 4_000;
 const READ_ALL: u64 = 5_000;
 /// Added to a command that its client retries until it succeeds.
 pub(crate) const RETRY_FOREVER: u64 = 10_000;
+
+// Each purpose draws from its own stream of the seed's random numbers.
+const PARAMETERS_STREAM: u64 = 100;
+const PLAN_STREAM: u64 = 101;
 
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
@@ -61,7 +66,7 @@ impl Request {
 /// The settings that depend only on the seed, so that they stay the same while a failing plan is reduced.
 #[derive(Debug)]
 pub(crate) struct Parameters {
-    pub(crate) founders: u8,
+    pub(crate) initial_members: u8,
     pub(crate) settings: Settings,
     /// Whether node 1 never receives from node 2. Then node 3 is never removed, so that it can relay.
     pub(crate) has_broken_link: bool,
@@ -69,7 +74,7 @@ pub(crate) struct Parameters {
 
 impl Parameters {
     pub(crate) fn of(seed: u64) -> Self {
-        let rng = &mut Rng::new(seed).fork(100);
+        let rng = &mut Rng::new(seed).fork(PARAMETERS_STREAM);
         let mut settings = Settings::default();
         settings.heartbeat = ms(50);
         settings.election_timeout = ms(250);
@@ -81,18 +86,18 @@ impl Parameters {
         settings.snapshot_log_bytes_min = pick(rng, &[0, 1_000, 1 << 20]);
         settings.piece_bytes = pick(rng, &[8, 50, 1 << 20]);
 
-        let founders = pick(rng, &[1, 2, 3, 3, 3, 4]);
-        Self { founders, settings, has_broken_link: founders >= 3 && rng.below(4) == 0 }
+        let initial_members = pick(rng, &[1, 2, 3, 3, 3, 4]);
+        Self { initial_members, settings, has_broken_link: initial_members >= 3 && rng.below(4) == 0 }
     }
 }
 
 /// The simulator's own faults, and bursts of commands with more faults in them. Groups quiesce between the
 /// bursts.
 pub(crate) fn plan(seed: u64) -> Plan {
-    let rng = &mut Rng::new(seed).fork(101);
-    let Parameters { founders, settings, has_broken_link } = Parameters::of(seed);
+    let rng = &mut Rng::new(seed).fork(PLAN_STREAM);
+    let Parameters { initial_members, settings, has_broken_link } = Parameters::of(seed);
     let bounds = Bounds {
-        nodes: founders..=founders + 2,
+        nodes: initial_members..=initial_members + 2,
         commands_max: 0,
         safety: SAFETY,
         liveness: ms(32_000),
@@ -105,7 +110,7 @@ pub(crate) fn plan(seed: u64) -> Plan {
     };
     let mut plan = generate::mix(seed, &bounds);
     for _ in 0..=rng.below(7) {
-        add_burst(&mut plan, founders.into(), rng);
+        add_burst(&mut plan, initial_members.into(), rng);
     }
 
     if has_broken_link {
@@ -119,7 +124,7 @@ pub(crate) fn plan(seed: u64) -> Plan {
     };
     if settings.call_timeout == LONG_CALL_TIMEOUT {
         // If a node is lost, no other is removed, so that all groups keep their majority.
-        if founders >= 3 && settings.copies >= 3 && rng.below(4) == 0 {
+        if initial_members >= 3 && settings.copies >= 3 && rng.below(4) == 0 {
             let lost = 1 + rng.below(2);
             let at = Time::ZERO + ms(rng.below(6_000));
             plan.commands
@@ -131,7 +136,7 @@ pub(crate) fn plan(seed: u64) -> Plan {
         // The plan ends with a read of all keys, on an initial member that is never removed.
         let stays =
             |node: &u64| plan.commands.iter().all(|command| command.k % RETRY_FOREVER != REMOVE + node);
-        if let Some(node) = (1..=founders.into()).find(stays) {
+        if let Some(node) = (1..=initial_members.into()).find(stays) {
             plan.commands.push(after_faults(node, READ_ALL));
         }
     }
@@ -140,7 +145,7 @@ pub(crate) fn plan(seed: u64) -> Plan {
 }
 
 /// Adds commands and faults at random times within one short interval.
-fn add_burst(plan: &mut Plan, founders: u64, rng: &mut Rng) {
+fn add_burst(plan: &mut Plan, initial_members: u64, rng: &mut Rng) {
     let begin = 300 + rng.below(5_500);
     let length = pick(rng, &[50, 400, 1_000]);
     let nodes = plan.nodes.into();
@@ -154,7 +159,7 @@ fn add_burst(plan: &mut Plan, founders: u64, rng: &mut Rng) {
             16 => HAND_OVER,
             _ => CALL + plan.commands.len() as u64,
         };
-        let callers = pick(rng, &[founders, nodes]);
+        let callers = pick(rng, &[initial_members, nodes]);
         plan.commands.push(PlannedCommand { at: random_time(rng), node: NodeId(1 + rng.below(callers)), k });
     }
 

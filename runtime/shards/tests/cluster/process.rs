@@ -15,6 +15,8 @@ use super::{
     plans::{KEYS, RETRY_FOREVER, Request},
 };
 
+const QUIET_AFTER: Duration = Duration::from_millis(600);
+
 #[derive(Clone)]
 pub(crate) struct Setup {
     pub(crate) config: Config,
@@ -25,20 +27,24 @@ pub(crate) struct Setup {
     pub(crate) misses_directory: Option<Range<Time>>,
 }
 
-/// Accepts commands that a trace can show, and calls the methods that the simulator does not know.
+/// Wraps a node. Its commands are [`Request`]s, which are readable in a trace, and it calls the node's
+/// methods that the simulator does not know. It also records what the invariants need.
 #[derive(Clone)]
 pub(crate) struct Process {
     pub(crate) node: Node,
     ignored_sender: Option<NodeId>,
     misses_directory: Option<Range<Time>>,
-    /// The status after the latest wake, and after the one before.
+    /// The status after the latest wake.
     pub(crate) status: Status,
-    pub(crate) before: Status,
+    /// The status after the wake before that.
+    pub(crate) previous_status: Status,
     /// The shards whose replicas the node has deleted.
     pub(crate) deleted: Vec<u32>,
-    /// When the node last sent more than a heartbeat, and whether that is long ago.
+    /// When the node last sent more than a heartbeat.
     last_traffic_at: Time,
+    /// Whether that is more than [`QUIET_AFTER`] ago.
     pub(crate) is_quiet: bool,
+    /// The requests that have not ended, and when they were submitted.
     pending: BTreeMap<Tag, (Request, Time)>,
     /// The requests that have failed in the latest step.
     pub(crate) failures: Vec<Failure>,
@@ -51,6 +57,50 @@ pub(crate) struct Failure {
     pub(crate) error: Error,
 }
 
+impl Process {
+    fn drops(&self, now: Time, from: NodeId, message: &Message) -> bool {
+        if self.ignored_sender == Some(from) {
+            return true;
+        }
+
+        // Group 0 is the directory.
+        let misses_directory = self.misses_directory.as_ref().is_some_and(|period| period.contains(&now));
+        misses_directory && format!("{message:?}").contains("Group { group: 0,")
+    }
+
+    fn observe_status(&mut self) {
+        self.previous_status = mem::replace(&mut self.status, self.node.status());
+        for shard in &self.previous_status.parts {
+            let had_replica = shard.applied.is_some();
+            if had_replica && self.node.state::<Lists>(shard.id).is_none() {
+                self.deleted.push(shard.id);
+            }
+        }
+    }
+
+    fn observe_failures(&mut self, out: &OutboxOf<Self>) {
+        self.failures.clear();
+        for effect in out.effects() {
+            let Effect::Emit(Event::Done { tag, result }) = effect else { continue };
+            let Some((request, submitted_at)) = self.pending.remove(tag) else { continue };
+            if let Err(error) = result {
+                self.failures.push(Failure { request, submitted_at, error: error.clone() });
+            }
+        }
+    }
+
+    fn observe_traffic(&mut self, now: Time, out: &OutboxOf<Self>) {
+        for effect in out.effects() {
+            let Effect::Send { message, .. } = effect else { continue };
+            if !begins_with(message, b"Message(Heartbeat") && !begins_with(message, b"Message(Removed") {
+                self.last_traffic_at = now;
+                break;
+            }
+        }
+        self.is_quiet = now.since(self.last_traffic_at) > QUIET_AFTER;
+    }
+}
+
 impl Machine for Process {
     type Message = Message;
     type Command = Request;
@@ -59,10 +109,7 @@ impl Machine for Process {
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         match input {
-            Input::Receive { from, .. } if self.ignored_sender == Some(from) => {}
-            Input::Receive { message, .. }
-                if self.misses_directory.as_ref().is_some_and(|span| span.contains(&now))
-                    && format!("{message:?}").contains("Group { group: 0,") => {}
+            Input::Receive { from, message } if self.drops(now, from, &message) => {}
             Input::Receive { from, message } => self.node.step(now, Input::Receive { from, message }, out),
             Input::Persisted(ticket) => self.node.step(now, Input::Persisted(ticket), out),
             Input::Submit { tag, command } => {
@@ -82,31 +129,12 @@ impl Machine for Process {
             }
             Input::Wake => {
                 self.node.step(now, Input::Wake, out);
-                self.before = mem::replace(&mut self.status, self.node.status());
-                let had = self.before.parts.iter().filter(|part| part.applied.is_some()).map(|part| part.id);
-                self.deleted.extend(had.filter(|part| self.node.state::<Lists>(*part).is_none()));
+                self.observe_status();
             }
         }
 
-        self.failures.clear();
-        for effect in out.effects() {
-            let Effect::Emit(Event::Done { tag, result }) = effect else { continue };
-            if let (Some((request, submitted_at)), Err(error)) = (self.pending.remove(tag), result) {
-                self.failures.push(Failure { request, submitted_at, error: error.clone() });
-            }
-        }
-
-        let sends_traffic = |message| {
-            !begins_with(message, b"Message(Heartbeat") && !begins_with(message, b"Message(Removed")
-        };
-        if out
-            .effects()
-            .iter()
-            .any(|effect| matches!(effect, Effect::Send { message, .. } if sends_traffic(message)))
-        {
-            self.last_traffic_at = now;
-        }
-        self.is_quiet = now.since(self.last_traffic_at) > Duration::from_millis(600);
+        self.observe_failures(out);
+        self.observe_traffic(now, out);
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -135,7 +163,7 @@ impl Durable for Process {
 
         Ok(Self {
             status: node.status(),
-            before: node.status(),
+            previous_status: node.status(),
             deleted: Vec::new(),
             last_traffic_at: now,
             is_quiet: false,
@@ -161,9 +189,17 @@ pub(crate) fn begins_with<const N: usize>(value: &dyn Debug, text: &[u8; N]) -> 
 
 pub(crate) type Ops = Vec<ListOp<u64, u16>>;
 
-/// The pending requests of one node, each with whether it is retried until it succeeds.
+/// The clients of one node.
 #[derive(Default)]
-pub(crate) struct Clients(BTreeMap<Tag, (Request, bool)>);
+pub(crate) struct Clients {
+    pending: BTreeMap<Tag, PendingRequest>,
+}
+
+struct PendingRequest {
+    request: Request,
+    /// Whether it is retried until it succeeds.
+    retries_forever: bool,
+}
 
 impl App<Process> for Clients {
     type Op = Ops;
@@ -176,12 +212,13 @@ impl App<Process> for Clients {
         answers: &mut Answers<'_, Request, Ops>,
     ) {
         answers.invoke(tag, ops(request, &[]));
-        self.0.insert(tag, (request.clone(), number >= RETRY_FOREVER));
+        let retries_forever = number >= RETRY_FOREVER;
+        self.pending.insert(tag, PendingRequest { request: request.clone(), retries_forever });
     }
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Request, Ops>) {
         let Event::Done { tag, result } = event else { return };
-        let Some((request, retries_forever)) = self.0.remove(tag) else { return };
+        let Some(PendingRequest { request, retries_forever }) = self.pending.remove(tag) else { return };
         match result {
             Ok(replies) => answers.ok(*tag, ops(&request, replies)),
             Err(Error::Unknown) => answers.info(*tag, Ops::new()),
@@ -199,16 +236,17 @@ impl App<Process> for Clients {
     }
 
     fn on_crash(&mut self) {
-        self.0.clear();
+        self.pending.clear();
     }
 }
 
 impl Clients {
     pub(crate) fn waiting(&self) -> Option<&Request> {
-        self.0.values().next().map(|(request, _)| request)
+        self.pending.values().next().map(|pending| &pending.request)
     }
 }
 
+/// The operations of a request in the history. Each reply is the whole list, so each key is also read.
 fn ops(request: &Request, replies: &[Reply]) -> Ops {
     let changes = match request {
         Request::Read(key) => &[(*key, Change::Read)][..],

@@ -32,7 +32,7 @@ pub(crate) fn a_broken_minority_stops_no_healthy_shard() {
     assert_eq!(ask(&healthy[0], "fund"), total);
 
     let mut received = 0;
-    // Each of these fails if any call does.
+    // A node exits if any of its calls fails, which fails the test.
     let mut serve = |request| {
         for node in healthy.iter().take(if is_full() { 3 } else { 1 }) {
             received += ask(node, request);
@@ -61,7 +61,8 @@ pub(crate) fn a_broken_minority_stops_no_healthy_shard() {
     assert_eq!(ask(&crashing, "sum of a backup"), total);
 }
 
-/// Each run of the node lasts until it has exchanged heartbeats, so its peers keep seeing it alive.
+/// Restarts the node again and again while `work` runs. Each run lasts until the node has exchanged
+/// heartbeats, so its peers keep seeing it alive.
 fn during_crash_loop(
     node: Process,
     start: &(impl Fn(u64) -> Process + Sync),
@@ -90,22 +91,27 @@ fn during_crash_loop(
 pub(crate) fn node(arguments: &[&str]) {
     let (id, config) = config(arguments, 10);
     let node = Shards::<Bank>::start(config).unwrap();
-    let sum = |amount| {
+    // Adds an amount to each account, and returns the new total.
+    let add_to_all = |amount| {
         block_on(node.transact((0..ACCOUNTS).map(|account| (account, amount)))).unwrap().iter().sum()
     };
-    let led = |status: &Status| -> Vec<_> {
+    let led_shards = |status: &Status| -> Vec<_> {
         status.parts.iter().filter(|shard| shard.leader == Some(id)).cloned().collect()
     };
 
     for line in std::io::stdin().lines() {
         let answer: i64 = match &*line.unwrap() {
-            "fund" => sum(FUNDS),
-            "sum" => sum(0),
+            "fund" => add_to_all(FUNDS),
+            "sum" => add_to_all(0),
             "sum of a backup" => sum_of_a_backup(&node),
             "read the first account" => block_on(node.read(0, ())).unwrap(),
-            "connect" => wait(&node, |status| status.nodes.len() == 5 && status.unreachable.len() <= 1),
-            "lead shards" => wait(&node, |status| !led(status).is_empty()),
-            "lead quiescent shards" => wait(&node, |status| led(status).iter().any(|part| part.is_resting)),
+            "connect" => {
+                wait_for_status(&node, |status| status.nodes.len() == 5 && status.unreachable.len() <= 1)
+            }
+            "lead shards" => wait_for_status(&node, |status| !led_shards(status).is_empty()),
+            "lead quiescent shards" => {
+                wait_for_status(&node, |status| led_shards(status).iter().any(|part| part.is_resting))
+            }
             "use all shards" => collect(&node, |_| true),
             "use healthy shards" => {
                 collect(&node, |part| ![FROZEN, CRASHING].iter().all(|node| part.nodes.contains(node)))
@@ -117,7 +123,9 @@ pub(crate) fn node(arguments: &[&str]) {
     }
 }
 
-fn wait(node: &Shards<Bank>, holds: impl Fn(&Status) -> bool) -> i64 {
+/// Waits until the status satisfies the condition. It returns 0 because each request needs a number as its
+/// answer.
+fn wait_for_status(node: &Shards<Bank>, holds: impl Fn(&Status) -> bool) -> i64 {
     assert!((0..2_000_000).any(|_| holds(&block_on(node.status()).unwrap())), "this never happened");
     0
 }
