@@ -1,6 +1,8 @@
 //! Up to three hosts in one process, connected over loopback.
 
-use crate::common::{Cluster, soon, until};
+use std::time::Duration;
+
+use crate::common::{Cluster, Event, soon, wait_until};
 use quorate_machine::Tag;
 
 #[tokio::test]
@@ -46,21 +48,21 @@ async fn writes_need_only_a_majority_and_a_lost_peer_is_connected_again() {
     let mut writer = cluster.start(1);
     let second = cluster.start(2);
     writer.write(1).await;
-    until("a failed dial", || writer.metrics.dials_failed() > 1).await;
+    wait_until("a failed dial", || writer.metrics.dials_failed() > 1).await;
     second.stop().await;
 
     // The third node has been down until now, and is needed for a majority.
     let third = cluster.start(3);
     writer.write(2).await;
-    until("a connection lost", || writer.metrics.connections_lost() > 0).await;
+    wait_until("a connection lost", || writer.metrics.connections_lost() > 0).await;
 
-    let records = third.handle.inspect(|_, recorder| recorder.received).await.unwrap();
-    assert_eq!(records, 0, "only the writer hears events");
+    let events = third.handle.inspect(|_, recorder| recorder.events_received).await.unwrap();
+    assert_eq!(events, 0, "only the writer gets events");
 
     // The writer connects again to the node that was stopped.
     let made = writer.metrics.connections_made();
     let second = cluster.start(2);
-    until("a connection made again", || writer.metrics.connections_made() > made).await;
+    wait_until("a connection made again", || writer.metrics.connections_made() > made).await;
     third.stop().await;
     writer.write(3).await;
     writer.stop().await;
@@ -71,14 +73,14 @@ async fn writes_need_only_a_majority_and_a_lost_peer_is_connected_again() {
 async fn messages_for_a_dead_peer_are_limited_and_dropped_ones_are_counted() {
     let mut cluster = Cluster::new(2);
     cluster.limits.peer_queue_messages_max = 1;
-    cluster.limits.backoff_min = std::time::Duration::from_secs(60);
-    cluster.limits.backoff_max = std::time::Duration::from_secs(60);
+    cluster.limits.backoff_min = Duration::from_secs(60);
+    cluster.limits.backoff_max = Duration::from_secs(60);
     drop(cluster.listener(2));
 
     let writer = cluster.start(1);
-    until("a failed dial", || writer.metrics.dials_failed() == 1).await;
+    wait_until("a failed dial", || writer.metrics.dials_failed() == 1).await;
     writer.handle.submit(Tag(1), 1).await.unwrap();
-    until("a full queue", || writer.metrics.dropped_queue_full() >= 3).await;
+    wait_until("a full queue", || writer.metrics.dropped_queue_full() >= 3).await;
     assert_eq!(writer.metrics.messages_sent(), 0);
 
     writer.stop().await;
@@ -90,7 +92,7 @@ async fn a_stopping_host_finishes_submitted_commands_and_accepts_no_more() {
     let mut node = cluster.start(1);
     node.handle
         .enter(|recorder, commands| {
-            recorder.pending = true;
+            recorder.has_pending = true;
             commands.submit(Tag(5), 5);
         })
         .await
@@ -99,7 +101,7 @@ async fn a_stopping_host_finishes_submitted_commands_and_accepts_no_more() {
     let handle = node.handle.clone();
     handle.stop();
     let event = soon("the answer", node.events.recv()).await.unwrap();
-    assert!(matches!(event, crate::common::Event::Written { tag: Tag(5), .. }), "{event:?}");
+    assert!(matches!(event, Event::Written { tag: Tag(5), .. }), "{event:?}");
 
     node.stop().await;
     assert!(handle.submit(Tag(6), 6).await.is_err());
@@ -111,13 +113,13 @@ async fn a_stopping_host_takes_answers_until_nothing_is_pending() {
     let mut cluster = Cluster::new(1);
     let mut node = cluster.start(1);
     let handle = node.handle.clone();
-    handle.enter(|recorder, _| recorder.pending = true).await.unwrap();
+    handle.enter(|recorder, _| recorder.has_pending = true).await.unwrap();
     handle.stop();
-    while handle.enter(|_, _| {}).await.is_ok() {}
+    while handle.enter(|_, _| {}).await.is_ok() {} // until the host has begun to stop
     handle.answer(Tag(5), 5).unwrap();
 
     let event = soon("the answer", node.events.recv()).await.unwrap();
-    assert!(matches!(event, crate::common::Event::Written { tag: Tag(5), .. }), "{event:?}");
+    assert!(matches!(event, Event::Written { tag: Tag(5), .. }), "{event:?}");
 
     node.stop().await;
     assert!(handle.answer(Tag(6), 6).is_err());
@@ -126,23 +128,27 @@ async fn a_stopping_host_takes_answers_until_nothing_is_pending() {
 #[tokio::test]
 async fn a_stopping_host_ends_after_drain_max() {
     let mut cluster = Cluster::new(2);
-    cluster.limits.drain_max = std::time::Duration::from_millis(50);
-    let node = cluster.start(1);
+    cluster.limits.drain_max = Duration::from_millis(50);
+    let mut node = cluster.start(1);
 
-    // This gets no answer, since the second node is down.
+    // This write never completes, since the second node is down.
     node.handle
         .enter(|recorder, commands| {
-            recorder.pending = true;
+            recorder.has_pending = true;
             commands.submit(Tag(5), 5);
         })
         .await
         .unwrap();
+
+    node.handle.stop();
+    let event = soon("the end", node.events.recv()).await;
+    assert!(event.is_none(), "{event:?}");
     node.stop().await;
 }
 
 #[tokio::test]
 async fn time_limits_may_be_infinite() {
-    let forever = std::time::Duration::MAX;
+    let forever = Duration::MAX;
     let mut cluster = Cluster::new(2);
     cluster.limits.turn_max = forever;
     cluster.limits.drain_max = forever;
@@ -155,9 +161,9 @@ async fn time_limits_may_be_infinite() {
 
     // The pending request makes the host wait with its shutdown deadline.
     let handle = writer.handle.clone();
-    handle.enter(|recorder, _| recorder.pending = true).await.unwrap();
+    handle.enter(|recorder, _| recorder.has_pending = true).await.unwrap();
     handle.stop();
-    while handle.enter(|_, _| {}).await.is_ok() {}
+    while handle.enter(|_, _| {}).await.is_ok() {} // until the host has begun to stop
     handle.answer(Tag(5), 5).unwrap();
     writer.stop().await;
     other.stop().await;
@@ -179,7 +185,7 @@ async fn commands_wait_for_a_slow_disk_and_none_is_lost() {
     let mut answered = Vec::new();
     while answered.len() < 500 {
         answered.push(match soon("an answer", node.events.recv()).await.unwrap() {
-            crate::common::Event::Written { tag, .. } | crate::common::Event::Refused { tag, .. } => tag,
+            Event::Written { tag, .. } | Event::Refused { tag, .. } => tag,
         });
     }
 

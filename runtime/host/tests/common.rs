@@ -1,5 +1,5 @@
 //! Hosts that run the replicated register from the examples of `quorate-machine`.
-#![allow(dead_code, unreachable_pub, reason = "each test binary uses its part of this")]
+#![allow(dead_code, unreachable_pub, reason = "each test program uses only some of these helpers")]
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +16,7 @@ use quorate_host::{
     Recovery, RunError, Standing,
 };
 use quorate_machine::{NodeId, Tag, Time};
-use quorate_wire::Codec;
+use quorate_wire::{Codec, frame};
 use tokio::{sync::mpsc, task::JoinHandle, time::timeout};
 
 pub use quorate_machine::register::{Config as RegisterConfig, Event, Message, Register, Version};
@@ -70,8 +70,9 @@ impl Codec<Message> for Plain {
 #[derive(Debug)]
 pub struct Recorder {
     events: mpsc::UnboundedSender<Event>,
-    pub received: usize,
-    pub pending: bool,
+    pub events_received: usize,
+    /// Whether a stopping host must wait. The next event resets it.
+    pub has_pending: bool,
     known_at_start: BTreeMap<NodeId, Address>,
     pub standing: Standing,
     pub start: Start,
@@ -98,13 +99,13 @@ impl Application for Recorder {
     }
 
     fn on_event(&mut self, _: Time, event: Event, _: &mut Commands<u64>) {
-        self.received += 1;
-        self.pending = false;
+        self.events_received += 1;
+        self.has_pending = false;
         let _ = self.events.send(event);
     }
 
     fn has_pending(&self) -> bool {
-        self.pending
+        self.has_pending
     }
 
     fn standing(&self, _: &Register) -> Standing {
@@ -141,6 +142,26 @@ pub const CLUSTER: &str = "test";
 pub fn loopback() -> SocketAddr {
     "127.0.0.1:0".parse().unwrap()
 }
+
+/// Encodes a frame of the hosts' protocol.
+pub fn frame_with(body: &[u8]) -> Vec<u8> {
+    let write_body = |buffer: &mut Vec<u8>| {
+        buffer.extend_from_slice(body);
+        Ok::<_, core::convert::Infallible>(())
+    };
+
+    let mut bytes = Vec::new();
+    frame::encode(u32::MAX, &mut bytes, write_body).unwrap();
+    bytes
+}
+
+/// The frame with which a host accepts an introduction.
+pub fn acceptance() -> Vec<u8> {
+    frame_with(&[0])
+}
+
+/// The first bytes of a notice, which is a frame for the other host instead of its state machine.
+pub const NOTICE_PREFIX: [u8; 20] = [0xFF; 20];
 
 impl Cluster {
     pub fn new(nodes: u64) -> Self {
@@ -211,12 +232,12 @@ impl Cluster {
     }
 
     fn recorder(&self) -> (Recorder, mpsc::UnboundedReceiver<Event>) {
-        let (events_in, events) = mpsc::unbounded_channel();
+        let (event_sender, events) = mpsc::unbounded_channel();
         let known_at_start = self.known_at_start.clone();
         let recorder = Recorder {
-            events: events_in,
-            received: 0,
-            pending: false,
+            events: event_sender,
+            events_received: 0,
+            has_pending: false,
             known_at_start,
             standing: self.standing,
             start: Start::NotHeld,
@@ -264,7 +285,7 @@ pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
 }
 
 /// Lets the hosts run until the condition holds.
-pub async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+pub async fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     soon(what, async {
         while !holds() {
             tokio::task::yield_now().await;
@@ -279,10 +300,11 @@ impl Node {
         self.handle.submit(Tag(value), value).await.unwrap();
         match soon("an event", self.events.recv()).await.unwrap() {
             Event::Written { tag, version } => {
-                assert_eq!((tag, version.value), (Tag(value), value));
+                assert_eq!(tag, Tag(value));
+                assert_eq!(version.value, value);
                 version
             }
-            Event::Refused { .. } => panic!("{value} was refused"),
+            Event::Refused { .. } => panic!("{value} was rejected"),
         }
     }
 

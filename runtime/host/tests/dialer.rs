@@ -20,20 +20,24 @@ use tokio::{
 };
 
 use crate::{
-    common::{Cluster, soon, until},
+    common::{Cluster, soon, wait_until},
     network::capture_introduction,
 };
+
+fn never_connecting() -> Dialer {
+    Dialer::new(|_, _| pending())
+}
 
 #[tokio::test]
 pub(crate) async fn a_peer_must_introduce_itself_as_it_was_authenticated() {
     let cluster = Cluster::new(3);
-    let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
+    let node = cluster.open_with_dialer(1, never_connecting()).unwrap().start();
     let (mut near, far) = duplex(1_024);
     near.write_all(&capture_introduction(&cluster).await).await.unwrap(); // of node 2
     node.handle.accept(Connection::authenticated_as(3, far)).unwrap();
 
     let accepted = || node.metrics.connections_accepted() > 0;
-    until("an answer", || node.metrics.refused_certificate() == 1 || accepted()).await;
+    wait_until("an answer", || node.metrics.refused_certificate() == 1 || accepted()).await;
     assert!(!accepted(), "node 3 has acted as node 2");
 
     node.stop().await;
@@ -59,7 +63,7 @@ pub(crate) async fn nothing_is_sent_to_another_node_than_was_dialed() {
 #[tokio::test]
 async fn a_connection_on_which_nothing_arrives_is_closed() {
     let cluster = Cluster::new(2);
-    let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
+    let node = cluster.open_with_dialer(1, never_connecting()).unwrap().start();
     let (mut near, far) = duplex(1_024);
     near.write_all(&capture_introduction(&cluster).await).await.unwrap();
     node.handle.accept(Connection::authenticated_as(2, far)).unwrap();
@@ -74,13 +78,14 @@ async fn a_connection_that_is_stuck_in_the_handshake_is_closed() {
     let mut cluster = Cluster::new(2);
     let introduction = capture_introduction(&cluster).await; // of node 2
     cluster.limits.handshake_max = Duration::from_millis(50);
-    let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
+    let node = cluster.open_with_dialer(1, never_connecting()).unwrap().start();
 
-    for accepted_or_rejected in [2, 3] {
+    // The host accepts the introduction from node 2, and rejects it from node 3.
+    for peer in [2, 3] {
         let (mut near, far) = duplex(1_024);
         let (_unread, full) = duplex(1);
         near.write_all(&introduction).await.unwrap();
-        node.handle.accept(Connection::authenticated_as(accepted_or_rejected, join(far, full))).unwrap();
+        node.handle.accept(Connection::authenticated_as(peer, join(far, full))).unwrap();
         assert_eq!(soon("the end", near.read(&mut [0])).await.unwrap(), 0);
     }
 
@@ -91,8 +96,11 @@ async fn a_connection_that_is_stuck_in_the_handshake_is_closed() {
 fn waiting_connections_are_limited() {
     let mut cluster = Cluster::new(2);
     cluster.limits.connections_max = 2;
-    let opened = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap();
-    let accept = || opened.host.handle().accept(Connection::authenticated_as(2, duplex(1).0));
+    let opened = cluster.open_with_dialer(1, never_connecting()).unwrap();
+    let accept = || {
+        let (stream, _) = duplex(1);
+        opened.host.handle().accept(Connection::authenticated_as(2, stream))
+    };
     assert_eq!([accept(), accept(), accept()], [Ok(()), Ok(()), Err(AcceptError::Busy)]);
 }
 
@@ -102,17 +110,19 @@ async fn a_rejected_connection_is_shut_down_and_kept_until_the_peer_closes_it() 
     let mut cluster = Cluster::new(2);
     let introduction = capture_introduction(&cluster).await; // of node 2
     cluster.limits.handshake_max = Duration::from_secs(3_600);
-    let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
+    let node = cluster.open_with_dialer(1, never_connecting()).unwrap().start();
     let (mut near, far) = duplex(1_024);
     let probe = Arc::<Probe>::default();
     near.write_all(&introduction).await.unwrap();
-    node.handle.accept(Connection::authenticated_as(3, Probed(far, Arc::clone(&probe)))).unwrap();
+    node.handle
+        .accept(Connection::authenticated_as(3, Probed { stream: far, probe: Arc::clone(&probe) }))
+        .unwrap();
     assert_ne!(soon("the reason", near.read_to_end(&mut Vec::new())).await.unwrap(), 0);
     assert!(probe.is_shut_down.load(Relaxed));
     assert_eq!(Arc::strong_count(&probe), 2, "the stream was dropped");
 
     drop(near);
-    until("the stream is dropped", || Arc::strong_count(&probe) == 1).await;
+    wait_until("the stream is dropped", || Arc::strong_count(&probe) == 1).await;
     node.stop().await;
 }
 
@@ -120,22 +130,22 @@ async fn a_rejected_connection_is_shut_down_and_kept_until_the_peer_closes_it() 
 async fn a_node_reconnects_after_a_panic_in_a_dialed_stream() {
     let cluster = Cluster::new(2);
     let probe = Arc::<Probe>::default();
-    let receiver = cluster.open_with_dialer(2, Dialer::new(|_, _| pending())).unwrap().start();
+    let receiver = cluster.open_with_dialer(2, never_connecting()).unwrap().start();
     let handle = receiver.handle.clone();
     let shared = Arc::clone(&probe);
     let dialer = Dialer::new(move |peer, _| {
         let (near, far) = duplex(1_024);
         handle.accept(Connection::authenticated_as(1, far)).unwrap();
-        ready(Ok(Connection::authenticated_as(peer, Probed(near, Arc::clone(&shared)))))
+        ready(Ok(Connection::authenticated_as(peer, Probed { stream: near, probe: Arc::clone(&shared) })))
     });
     let node = cluster.open_with_dialer(1, dialer).unwrap().start();
     node.handle.submit(Tag(1), 1).await.unwrap(); // it is resent, since no response arrives
     for (made, call) in (1..).zip(["read", "write", "flush"]) {
-        until("a connection", || node.metrics.connections_made() >= made).await;
+        wait_until("a connection", || node.metrics.connections_made() >= made).await;
         *probe.panics_in.lock().unwrap() = vec![call, "drop"];
     }
 
-    until("a connection", || node.metrics.connections_made() >= 4).await;
+    wait_until("a connection", || node.metrics.connections_made() >= 4).await;
     node.stop().await;
     receiver.stop().await;
 }
@@ -147,16 +157,20 @@ struct Probe {
     panics_in: Mutex<Vec<&'static str>>,
 }
 
-struct Probed(DuplexStream, Arc<Probe>);
+/// A stream that its [`Probe`] observes, and makes panic.
+struct Probed {
+    stream: DuplexStream,
+    probe: Arc<Probe>,
+}
 
 impl Probed {
     fn enter(&mut self, call: &str) -> Pin<&mut DuplexStream> {
-        let mut calls = self.1.panics_in.lock().unwrap();
+        let mut calls = self.probe.panics_in.lock().unwrap();
         let panics = calls.contains(&call);
         calls.retain(|other| *other != call);
         drop(calls);
         assert!(!panics, "a bug in the transport's {call}");
-        Pin::new(&mut self.0)
+        Pin::new(&mut self.stream)
     }
 }
 
@@ -170,11 +184,13 @@ impl AsyncWrite for Probed {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.get_mut().enter("write").poll_write(cx, bytes)
     }
+
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.get_mut().enter("flush").poll_flush(cx)
     }
+
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.1.is_shut_down.store(true, Relaxed);
+        self.probe.is_shut_down.store(true, Relaxed);
         self.get_mut().enter("shutdown").poll_shutdown(cx)
     }
 }

@@ -94,7 +94,7 @@ async fn a_request_does_not_overtake_earlier_answers() {
         for _ in 0..1_000 {
             node.handle.answer(Tag(0), 0).unwrap();
         }
-        assert_eq!(node.handle.inspect(|_, recorder| recorder.received).await, Ok(answers));
+        assert_eq!(node.handle.inspect(|_, recorder| recorder.events_received).await, Ok(answers));
     }
 
     node.stop().await;

@@ -6,7 +6,8 @@ use crate::common::Cluster;
 use quorate_host::{ConfigError, FolderError, OpenError};
 use quorate_machine::NodeId;
 
-fn refused(cluster: &mut Cluster, node: u64) -> FolderError {
+/// The error with which a node rejects its data directory.
+fn rejection(cluster: &mut Cluster, node: u64) -> FolderError {
     match cluster.open(node) {
         Err(OpenError::Folder(error)) => error,
         Err(other) => panic!("another error: {other}"),
@@ -19,7 +20,7 @@ async fn a_directory_is_locked_until_its_host_is_dropped() {
     let mut cluster = Cluster::new(1);
     let first = cluster.open(1).unwrap();
     cluster.addresses.insert(NodeId(1), crate::common::loopback());
-    assert!(matches!(refused(&mut cluster, 1), FolderError::Locked { .. }));
+    assert!(matches!(rejection(&mut cluster, 1), FolderError::Locked { .. }));
     drop(first);
     assert!(cluster.open(1).is_ok());
 }
@@ -29,7 +30,7 @@ fn a_directory_of_another_node_or_cluster_is_rejected() {
     let mut cluster = Cluster::new(2);
     drop(cluster.open(1).unwrap());
     fs::rename(cluster.data(1), cluster.data(2)).unwrap();
-    let error = refused(&mut cluster, 2);
+    let error = rejection(&mut cluster, 2);
     assert!(matches!(error, FolderError::Foreign { .. }));
     assert_eq!(
         error.to_string(),
@@ -37,7 +38,7 @@ fn a_directory_of_another_node_or_cluster_is_rejected() {
     );
 
     fs::write(cluster.data(2).join("FORMAT"), "format 1\ncluster other\nnode 2\n").unwrap();
-    assert!(matches!(refused(&mut cluster, 2), FolderError::Foreign { .. }));
+    assert!(matches!(rejection(&mut cluster, 2), FolderError::Foreign { .. }));
 }
 
 #[test]
@@ -46,12 +47,12 @@ fn a_directory_of_other_members_is_rejected_and_not_changed() {
     drop(cluster.open(1).unwrap());
     let incarnation = fs::read(cluster.data(1).join("INCARNATION")).unwrap();
     let third = cluster.addresses.remove(&NodeId(3)).unwrap();
-    let error = refused(&mut cluster, 1);
+    let error = rejection(&mut cluster, 1);
     assert!(matches!(error, FolderError::OtherMembers { .. }));
     assert!(error.to_string().contains("of the nodes 1, 2, 3, not 1, 2: start it with"), "{error}");
 
     cluster.addresses.extend([(NodeId(3), third), (NodeId(4), third)]);
-    assert!(refused(&mut cluster, 1).to_string().contains("1, 2, 3, not 1, 2, 3, 4"));
+    assert!(rejection(&mut cluster, 1).to_string().contains("1, 2, 3, not 1, 2, 3, 4"));
     assert_eq!(fs::read(cluster.data(1).join("INCARNATION")).unwrap(), incarnation);
 
     cluster.addresses.remove(&NodeId(4));
@@ -68,7 +69,7 @@ fn a_directory_without_a_list_of_members_gets_one() {
     drop(cluster.open(1).unwrap());
     assert_eq!(fs::read_to_string(&file).unwrap(), "members 1 2\n");
     fs::write(&file, "members 1 two\n").unwrap();
-    assert!(matches!(refused(&mut cluster, 1), FolderError::Damaged { path } if path == file));
+    assert!(matches!(rejection(&mut cluster, 1), FolderError::Damaged { path } if path == file));
 }
 
 #[test]
@@ -76,9 +77,9 @@ fn a_newer_format_is_rejected() {
     let mut cluster = Cluster::new(1);
     drop(cluster.open(1).unwrap());
     fs::write(cluster.data(1).join("FORMAT"), "format 2\ncluster test\nnode 1\nmore 7\n").unwrap();
-    assert!(matches!(refused(&mut cluster, 1), FolderError::NewerFormat { found: 2, known: 1 }));
+    assert!(matches!(rejection(&mut cluster, 1), FolderError::NewerFormat { found: 2, known: 1 }));
     fs::write(cluster.data(1).join("FORMAT"), "who knows").unwrap();
-    assert!(matches!(refused(&mut cluster, 1), FolderError::Damaged { .. }));
+    assert!(matches!(rejection(&mut cluster, 1), FolderError::Damaged { .. }));
 }
 
 #[test]
@@ -86,7 +87,7 @@ fn a_directory_with_other_files_is_rejected_and_not_changed() {
     let mut cluster = Cluster::new(1);
     fs::create_dir(cluster.data(1)).unwrap();
     fs::write(cluster.data(1).join("thesis.tex"), "chapter 1").unwrap();
-    let error = refused(&mut cluster, 1);
+    let error = rejection(&mut cluster, 1);
     assert!(matches!(&error, FolderError::NotOurs { found, .. } if found == "thesis.tex"), "{error}");
     assert_eq!(fs::read_dir(cluster.data(1)).unwrap().count(), 1, "something was written");
 }
@@ -95,22 +96,16 @@ fn a_directory_with_other_files_is_rejected_and_not_changed() {
 fn a_file_in_place_of_the_directory_is_rejected() {
     let mut cluster = Cluster::new(1);
     fs::write(cluster.data(1), "").unwrap();
-    assert!(matches!(refused(&mut cluster, 1), FolderError::NotAFolder { .. }));
+    assert!(matches!(rejection(&mut cluster, 1), FolderError::NotAFolder { .. }));
 }
 
 #[test]
 fn a_directory_below_a_file_is_unwritable() {
-    let mut cluster = Cluster::new(1);
+    let cluster = Cluster::new(1);
     let file = cluster.folder.path().join("file");
     fs::write(&file, "").unwrap();
-    let mut config = cluster.config(1);
-    config.data = file.join("below");
-
-    let identity = config.identity;
-    let error = quorate_host::Folder::open(&config.data, identity).unwrap_err();
+    let error = quorate_host::Folder::open(&file.join("below"), cluster.config(1).identity).unwrap_err();
     assert!(matches!(error, FolderError::Unwritable { .. }), "{error}");
-
-    drop(cluster.listener(1));
 }
 
 #[test]

@@ -2,7 +2,9 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use crate::common::{Cluster, Node, loopback, soon, until};
+use crate::common::{
+    CLUSTER, Cluster, NOTICE_PREFIX, Node, acceptance, frame_with, loopback, soon, wait_until,
+};
 use bytes::{Bytes, BytesMut};
 use quorate_host::{AddressError, Config, Identity, Listener, OpenError};
 use quorate_machine::{NodeId, Tag};
@@ -12,13 +14,13 @@ use tokio::{
     net::{TcpListener, TcpStream},
 };
 
-/// A host of the cluster `name` that connects to `target`.
-fn start_caller(cluster: &Cluster, name: &str, node: u64, target: (u64, SocketAddr)) -> Node {
+/// Starts a host of the cluster `name`, which connects to the node `target` at `address`.
+fn start_caller(cluster: &Cluster, name: &str, node: u64, target: u64, address: SocketAddr) -> Node {
     let folder = cluster.folder.path().join(format!("caller-{name}-{node}"));
     let config = Config {
         identity: Identity { cluster: name.into(), node: NodeId(node) },
         data: folder,
-        peers: [(NodeId(target.0), target.1)].into(),
+        peers: [(NodeId(target), address)].into(),
         ..cluster.config(1)
     };
     cluster.open_with(config, Listener::bind(loopback()).unwrap()).unwrap().start()
@@ -30,25 +32,25 @@ pub(crate) async fn unknown_nodes_foreign_clusters_and_wrong_targets_are_rejecte
     let node = cluster.start(1);
     let address = cluster.addresses[&NodeId(1)];
 
-    let stranger = start_caller(&cluster, crate::common::CLUSTER, 9, (1, address));
-    until("a stranger refused", || node.metrics.refused_stranger() > 0).await;
-    until("the stranger to notice", || stranger.metrics.dials_failed() > 0).await;
+    let stranger = start_caller(&cluster, CLUSTER, 9, 1, address);
+    wait_until("a stranger to be rejected", || node.metrics.refused_stranger() > 0).await;
+    wait_until("the stranger to notice", || stranger.metrics.dials_failed() > 0).await;
     stranger.stop().await;
 
-    let foreign = start_caller(&cluster, "elsewhere", 2, (1, address));
+    let foreign = start_caller(&cluster, "elsewhere", 2, 1, address);
     let accepted = || node.metrics.connections_accepted() > 0;
-    until("an answer to a foreign cluster", || node.metrics.refused_cluster() > 0 || accepted()).await;
+    wait_until("an answer to a foreign cluster", || node.metrics.refused_cluster() > 0 || accepted()).await;
     assert!(!accepted(), "a foreign cluster was accepted");
 
     foreign.stop().await;
 
-    let misdirected = start_caller(&cluster, crate::common::CLUSTER, 2, (3, address));
-    until("a wrong target refused", || node.metrics.refused_target() > 0).await;
+    let misdirected = start_caller(&cluster, CLUSTER, 2, 3, address);
+    wait_until("a wrong target to be rejected", || node.metrics.refused_target() > 0).await;
     misdirected.stop().await;
 
     let mut garbage = TcpStream::connect(address).await.unwrap();
     garbage.write_all(b"GET / HTTP/1.1\r\nHost: example\r\n\r\n").await.unwrap();
-    until("garbage refused", || node.metrics.refused_malformed() > 0).await;
+    wait_until("garbage to be rejected", || node.metrics.refused_malformed() > 0).await;
 
     assert_eq!(node.metrics.connections_accepted(), 0);
     node.stop().await;
@@ -57,7 +59,7 @@ pub(crate) async fn unknown_nodes_foreign_clusters_and_wrong_targets_are_rejecte
 /// Accepts one connection from a host without answering, and returns the introduction that the host sent.
 pub(crate) async fn capture_introduction(cluster: &Cluster) -> Vec<u8> {
     let listener = TcpListener::bind(loopback()).await.unwrap();
-    let node = start_caller(cluster, crate::common::CLUSTER, 2, (1, listener.local_addr().unwrap()));
+    let node = start_caller(cluster, CLUSTER, 2, 1, listener.local_addr().unwrap());
     let (mut stream, _) = soon("a call", listener.accept()).await.unwrap();
     let mut introduction = vec![0; 1024];
     let length = soon("an introduction", stream.read(&mut introduction)).await.unwrap();
@@ -87,17 +89,18 @@ pub(crate) async fn the_newest_connection_and_the_newest_incarnation_win() {
     let newer = capture_introduction(&cluster).await;
 
     let first = connect(address, &older).await;
-    until("the first connection", || node.metrics.connections_accepted() == 1).await;
+    wait_until("the first connection", || node.metrics.connections_accepted() == 1).await;
     let again = connect(address, &older).await;
-    until("its successor", || node.metrics.connections_accepted() == 2).await;
+    wait_until("its successor", || node.metrics.connections_accepted() == 2).await;
     wait_until_closed(first).await;
 
     let restarted = connect(address, &newer).await;
-    until("the restarted peer", || node.metrics.connections_accepted() == 3).await;
+    wait_until("the restarted peer", || node.metrics.connections_accepted() == 3).await;
     wait_until_closed(again).await;
 
     let _outdated = connect(address, &older).await;
-    until("an answer", || node.metrics.refused_stale() == 1 || node.metrics.connections_accepted() > 3).await;
+    wait_until("an answer", || node.metrics.refused_stale() == 1 || node.metrics.connections_accepted() > 3)
+        .await;
     assert_eq!(node.metrics.refused_stale(), 1);
     assert_eq!(node.metrics.connections_accepted(), 3);
     assert_eq!(node.metrics.connections_closed(), 2, "the newest connection was closed");
@@ -112,7 +115,7 @@ async fn a_bad_frame_ends_its_connection_and_is_counted() {
     let node = cluster.start(1);
     let introduction = capture_introduction(&cluster).await;
     let mut stream = connect(cluster.addresses[&NodeId(1)], &introduction).await;
-    until("the connection", || node.metrics.connections_accepted() == 1).await;
+    wait_until("the connection", || node.metrics.connections_accepted() == 1).await;
     stream.write_all(&[0xEE; 64]).await.unwrap();
     wait_until_closed(stream).await;
     assert_eq!(node.metrics.frames_bad(), 1);
@@ -126,16 +129,9 @@ async fn a_host_of_an_earlier_version_which_sends_no_notice_is_accepted() {
     let node = cluster.start(1);
     let introduction = capture_introduction(&cluster).await;
     let mut stream = connect(cluster.addresses[&NodeId(1)], &introduction).await;
-    let mut message = Vec::new();
-    let stored = 7_u64.to_le_bytes();
-    let body = |body: &mut Vec<u8>| {
-        body.extend_from_slice(&stored);
-        Ok::<_, std::io::Error>(())
-    };
-
-    frame::encode(8, &mut message, body).unwrap();
-    stream.write_all(&message).await.unwrap();
-    until("the message", || node.metrics.messages_received() == 1).await;
+    let acknowledgement = 7_u64.to_le_bytes();
+    stream.write_all(&frame_with(&acknowledgement)).await.unwrap();
+    wait_until("the message", || node.metrics.messages_received() == 1).await;
     assert_eq!(node.metrics.dropped_other_folder(), 0);
 
     node.stop().await;
@@ -151,17 +147,10 @@ async fn a_notice_comes_before_messages_that_wait() {
     let node = cluster.start(1);
     let (mut stream, _) = soon("a call", listener.accept()).await.unwrap();
     node.handle.submit(Tag(1), 1).await.unwrap();
-    until("a full queue", || node.metrics.dropped_queue_full() > 0).await;
+    wait_until("a full queue", || node.metrics.dropped_queue_full() > 0).await;
 
-    let mut accepted = Vec::new();
+    stream.write_all(&acceptance()).await.unwrap();
     let mut received = BytesMut::new();
-    let body = |body: &mut Vec<u8>| {
-        body.push(0);
-        Ok::<_, std::io::Error>(())
-    };
-
-    frame::encode(1, &mut accepted, body).unwrap();
-    stream.write_all(&accepted).await.unwrap();
     let mut frames = Vec::new();
     while frames.len() < 3 {
         soon("a frame", stream.read_buf(&mut received)).await.unwrap();
@@ -170,7 +159,8 @@ async fn a_notice_comes_before_messages_that_wait() {
         }
     }
 
-    let is_notice = |frame: &Bytes| frame.starts_with(&[0xFF; 20]);
+    // The frames are the introduction, the notice, and the message.
+    let is_notice = |frame: &Bytes| frame.starts_with(&NOTICE_PREFIX);
     assert_eq!(frames.iter().map(is_notice).collect::<Vec<_>>()[..3], [false, true, false]);
 
     node.stop().await;
@@ -184,7 +174,7 @@ async fn connections_are_limited() {
     let address = cluster.addresses[&NodeId(1)];
     let idle = TcpStream::connect(address).await.unwrap();
     let excess = TcpStream::connect(address).await.unwrap();
-    until("one too many", || node.metrics.refused_crowded() == 1).await;
+    wait_until("one too many", || node.metrics.refused_crowded() == 1).await;
     wait_until_closed(excess).await;
     drop(idle);
     node.stop().await;
@@ -225,16 +215,16 @@ async fn metrics_are_served_over_http() {
     let pages = quorate_host::serve_metrics_and_health(listener, move || metrics.prometheus(), health);
     let server = tokio::spawn(pages);
 
-    let page = get(address, "GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
+    let page = http_request(address, "GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
     assert!(page.starts_with("HTTP/1.1 200 OK\r\n"), "{page}");
     assert!(page.contains("\nquorate_journal_records_total 1\n"), "{page}");
 
-    let page = get(address, "GET /health HTTP/1.1\r\n\r\n").await;
+    let page = http_request(address, "GET /health HTTP/1.1\r\n\r\n").await;
     assert!(page.starts_with("HTTP/1.1 503"), "{page}");
     assert!(page.ends_with("\r\n\r\nno leader\n"), "{page}");
-    assert!(get(address, "GET /else HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 404"));
-    assert!(get(address, "POST /metrics HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 405"));
-    assert!(get(address, &"x".repeat(4096)).await.starts_with("HTTP/1.1 431"));
+    assert!(http_request(address, "GET /else HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 404"));
+    assert!(http_request(address, "POST /metrics HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 405"));
+    assert!(http_request(address, &"x".repeat(4096)).await.starts_with("HTTP/1.1 431"));
 
     server.abort();
     node.stop().await;
@@ -249,13 +239,15 @@ async fn the_usual_probes_get_the_status_of_the_page() {
         let server = tokio::spawn(pages);
 
         for probe in ["HEAD /health", "OPTIONS /health", "GET /health?from=balancer"] {
-            let page = get(address, &format!("{probe} HTTP/1.0\r\n\r\n")).await;
+            let page = http_request(address, &format!("{probe} HTTP/1.0\r\n\r\n")).await;
             assert!(page.starts_with(status), "{probe}: {page}");
             assert_eq!(page.ends_with("\r\n\r\n"), probe.starts_with("HEAD"), "{probe}: {page}");
         }
 
-        assert!(get(address, "GET /health HTTP/1.0\n\n").await.starts_with(status));
-        assert!(get(address, "GET /metrics?a=b HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 200 "));
+        assert!(http_request(address, "GET /health HTTP/1.0\n\n").await.starts_with(status));
+        assert!(
+            http_request(address, "GET /metrics?a=b HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 200 ")
+        );
 
         server.abort();
     }
@@ -273,11 +265,11 @@ async fn idle_connections_do_not_keep_a_probe_waiting() {
         idle.push(TcpStream::connect(address).await.unwrap());
     }
 
-    assert!(get(address, "GET /metrics HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 200 "));
+    assert!(http_request(address, "GET /metrics HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 200 "));
     server.abort();
 }
 
-async fn get(address: SocketAddr, request: &str) -> String {
+async fn http_request(address: SocketAddr, request: &str) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut page = String::new();

@@ -2,14 +2,14 @@
 
 use std::net::SocketAddr;
 
-use crate::common::{Cluster, Node, Opened, until};
+use crate::common::{Cluster, Node, Opened, wait_until};
 use quorate_host::{Address, Folder, FolderError, Network, OpenError};
 use quorate_machine::{NodeId, Tag};
 
 /// Opens a node that knows no peers, and whose machine keeps the list of members.
-fn open_alone(cluster: &mut Cluster, node: u64, founders: impl IntoIterator<Item = u64>) -> Opened {
+fn open_alone(cluster: &mut Cluster, node: u64, initial_members: impl IntoIterator<Item = u64>) -> Opened {
     let config = quorate_host::Config { peers: [].into(), ..cluster.config(node) };
-    let network = Network::default().with_founders(founders.into_iter().map(NodeId));
+    let network = Network::default().with_founders(initial_members.into_iter().map(NodeId));
     let listener = cluster.listener(node);
     cluster.open_on(&network, config, listener).unwrap()
 }
@@ -26,9 +26,9 @@ async fn a_peer_can_be_added_moved_and_removed_while_the_host_runs() {
     let mut cluster = Cluster::new(2);
     let mut first = open_alone(&mut cluster, 1, [1, 2]).start();
     let second = cluster.start(2);
-    until("a refused stranger", || first.metrics.refused_stranger() > 0).await;
+    wait_until("a rejected stranger", || first.metrics.refused_stranger() > 0).await;
     first.handle.submit(Tag(0), 0).await.unwrap();
-    until("a message to nobody", || first.metrics.dropped_unknown_peer() > 0).await;
+    wait_until("a message to an unknown peer", || first.metrics.dropped_unknown_peer() > 0).await;
 
     connect(&first, 2, cluster.addresses[&NodeId(2)]).await;
     first.events.recv().await.unwrap();
@@ -45,12 +45,12 @@ async fn a_peer_can_be_added_moved_and_removed_while_the_host_runs() {
     connect(&first, 2, address).await;
     assert_eq!(first.write(3).await.number, 4);
 
-    let refused = first.metrics.refused_stranger();
+    let rejected = first.metrics.refused_stranger();
     let closed = first.metrics.connections_closed();
     first.handle.enter(|_, commands| commands.disconnect(NodeId(2))).await.unwrap();
-    until("a closed connection", || first.metrics.connections_closed() > closed).await;
-    until("a refused member", || first.metrics.refused_stranger() > refused).await;
-    until("the second node to notice", || second.metrics.connections_closed() > 0).await;
+    wait_until("a closed connection", || first.metrics.connections_closed() > closed).await;
+    wait_until("a rejected member", || first.metrics.refused_stranger() > rejected).await;
+    wait_until("the second node to notice", || second.metrics.connections_closed() > 0).await;
     first.stop().await;
     second.stop().await;
 }
@@ -66,7 +66,7 @@ async fn a_member_that_a_peer_knows_is_accepted() {
     let third = open_alone(&mut cluster, 3, [1, 2, 3]).start();
     connect(&third, 2, addresses[1]).await;
     connect(&first, 3, addresses[2]).await;
-    until("a refused stranger", || third.metrics.refused_stranger() > 0).await;
+    wait_until("a rejected stranger", || third.metrics.refused_stranger() > 0).await;
     connect(&second, 3, addresses[2]).await;
     assert_eq!(second.metrics.connections_made(), 0);
     assert_eq!(third.metrics.messages_received(), 0);
@@ -75,17 +75,17 @@ async fn a_member_that_a_peer_knows_is_accepted() {
     assert_eq!(first.write(1).await.number, 1);
     assert!(third.metrics.messages_received() > 0);
 
-    // An old list says nothing about a member that is newer.
+    // The application's list of members may be outdated, so node 3 keeps accepting node 1, which it lacks.
     third.handle.enter(|_, commands| commands.disconnect_others([NodeId(2)])).await.unwrap();
     let received = third.metrics.messages_received();
     assert_eq!(first.write(2).await.number, 2);
 
-    until("another message", || third.metrics.messages_received() > received).await;
+    wait_until("another message", || third.metrics.messages_received() > received).await;
 
     // The application's own information takes precedence.
     third.handle.enter(|_, commands| commands.disconnect(NodeId(1))).await.unwrap();
-    let refused = third.metrics.refused_stranger();
-    until("a refused member", || third.metrics.refused_stranger() > refused + 1).await;
+    let rejected = third.metrics.refused_stranger();
+    wait_until("a rejected member", || third.metrics.refused_stranger() > rejected + 1).await;
     for node in [first, second, third] {
         node.stop().await;
     }
@@ -99,12 +99,12 @@ async fn a_member_that_a_removed_peer_has_advertised_stays() {
     let addresses = cluster.addresses.clone();
     let mut first = open_alone(&mut cluster, 1, [1, 2, 3]).start();
     let [second, third] = [2, 3].map(|node| open_alone(&mut cluster, node, [1, 2, 3]).start());
-    let expect = |_: &mut _, commands: &mut quorate_host::Commands<u64>| {
+    let expect_without_address = |_: &mut _, commands: &mut quorate_host::Commands<u64>| {
         commands.connect_any(NodeId(2), []);
     };
-    first.handle.enter(expect).await.unwrap();
+    first.handle.enter(expect_without_address).await.unwrap();
     connect(&second, 1, addresses[&NodeId(1)]).await;
-    until("the second node's connection", || second.metrics.connections_made() > 0).await;
+    wait_until("the second node's connection", || second.metrics.connections_made() > 0).await;
     assert_eq!(first.metrics.connections_made(), 0);
 
     connect(&third, 2, addresses[&NodeId(2)]).await;
@@ -163,16 +163,16 @@ fn the_directory_keeps_the_initial_members_while_the_peers_change() {
     drop(open_alone(&mut cluster, 1, [1, 2]));
     assert_eq!(Folder::founders(&cluster.data(1)).unwrap(), Some([NodeId(1), NodeId(2)].into()));
 
-    let founders = Network::default().with_founders([NodeId(1), NodeId(2)]);
+    let initial_members = Network::default().with_founders([NodeId(1), NodeId(2)]);
     let listener = cluster.listener(1);
-    drop(cluster.open_on(&founders, cluster.config(1), listener).unwrap());
+    drop(cluster.open_on(&initial_members, cluster.config(1), listener).unwrap());
     let listener = cluster.listener(1);
     let Err(OpenError::Folder(error)) = cluster.open_with(cluster.config(1), listener) else {
         panic!("opened")
     };
     assert!(matches!(error, FolderError::OtherMembers { .. }), "{error}");
 
-    // A node that joins later may begin without any.
+    // A node that joins later may begin without initial members.
     drop(open_alone(&mut cluster, 4, []));
     drop(open_alone(&mut cluster, 4, []));
     assert_eq!(Folder::founders(&cluster.data(4)).unwrap(), Some([].into()));

@@ -1,16 +1,15 @@
 //! A peer that returns is dialed again without waiting for a timeout.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use quorate_machine::NodeId;
-use quorate_wire::frame;
 use tokio::{
     io::AsyncWriteExt as _,
     net::{TcpListener, TcpStream},
 };
 
 use crate::{
-    common::{Cluster, Node, soon, until},
+    common::{Cluster, Node, acceptance, soon, wait_until},
     network::{capture_introduction, connect},
 };
 
@@ -33,22 +32,16 @@ impl Pair {
         Self { node: cluster.start(1), listener, cluster }
     }
 
+    /// Waits until node 1 dials node 2. The test fails if it does not.
     async fn next_dial(&self) -> TcpStream {
-        soon("a dial", self.listener.accept()).await.unwrap().0
+        let (stream, _) = soon("a dial", self.listener.accept()).await.unwrap();
+        stream
     }
 
     async fn accept_dial(&self) -> TcpStream {
-        let body = |body: &mut Vec<u8>| {
-            body.push(0);
-            Ok::<_, Infallible>(())
-        };
-
-        let mut accepted = Vec::new();
-        frame::encode(1, &mut accepted, body).unwrap();
-
         let mut stream = self.next_dial().await;
-        stream.write_all(&accepted).await.unwrap();
-        until("a connection", || self.node.handle.unreachable().is_empty()).await;
+        stream.write_all(&acceptance()).await.unwrap();
+        wait_until("a connection", || self.node.handle.unreachable().is_empty()).await;
         stream
     }
 
@@ -63,7 +56,7 @@ async fn a_connection_to_a_vanished_process_is_replaced() {
     let pair = Pair::start(Duration::from_millis(20));
     let _outgoing = pair.accept_dial().await;
     let _incoming = pair.connect_as_new_incarnation().await;
-    until("the peer", || pair.node.metrics.connections_accepted() == 1).await;
+    wait_until("the peer", || pair.node.metrics.connections_accepted() == 1).await;
 
     let _restarted = pair.connect_as_new_incarnation().await;
     pair.next_dial().await;
@@ -79,7 +72,7 @@ async fn a_connection_to_a_former_ip_address_is_replaced() {
     let introduction = capture_introduction(&pair.cluster).await;
     let _outgoing = pair.accept_dial().await;
     let _incoming = connect(address, &introduction).await;
-    until("the peer", || pair.node.metrics.connections_accepted() == 1).await;
+    wait_until("the peer", || pair.node.metrics.connections_accepted() == 1).await;
 
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.2:0".parse().unwrap()).unwrap();
@@ -101,7 +94,7 @@ async fn an_unanswered_dial_starts_over_when_the_peer_connects() {
 async fn the_backoff_ends_when_the_peer_connects() {
     let pair = Pair::start(HOUR);
     drop(pair.next_dial().await);
-    until("a failure", || pair.node.metrics.dials_failed() == 1).await;
+    wait_until("a failure", || pair.node.metrics.dials_failed() == 1).await;
 
     let _incoming = pair.connect_as_new_incarnation().await;
     pair.accept_dial().await;

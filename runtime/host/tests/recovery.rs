@@ -6,7 +6,7 @@ use std::{
     path::PathBuf,
 };
 
-use crate::common::Cluster;
+use crate::common::{Cluster, Recorder, Version};
 use quorate_host::{JournalFolderError, OpenError};
 use quorate_wire::journal::{FRAME_HEADER_BYTES, HEADER_BYTES, JournalError};
 
@@ -135,7 +135,7 @@ fn try_copy(from: &std::path::Path, to: &std::path::Path) -> std::io::Result<()>
     Ok(())
 }
 
-async fn latest_version(host: quorate_host::Host<crate::common::Recorder>) -> u64 {
+async fn latest_version(host: quorate_host::Host<Recorder>) -> u64 {
     let handle = host.handle();
     let running = tokio::spawn(host.run());
     let image = handle
@@ -148,7 +148,7 @@ async fn latest_version(host: quorate_host::Host<crate::common::Recorder>) -> u6
         .unwrap();
     handle.stop();
     running.await.unwrap().unwrap();
-    image.iter().map(|version: &crate::common::Version| version.number).max().unwrap_or(0)
+    image.iter().map(|version: &Version| version.number).max().unwrap_or(0)
 }
 
 /// The file that the next checkpoint writes is a link to a device that is always full.

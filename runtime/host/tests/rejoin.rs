@@ -1,15 +1,18 @@
 //! Whether a node with an empty directory bootstraps, rejoins or waits. The tests say who leads, and the register
 //! only supplies messages.
+//!
+//! Hosts exchange *notices* about their directories. A node that rejoins takes a *stamp*, a number that
+//! exceeds those of its earlier directories. Its peers store that stamp, and reject a directory with a lower
+//! one.
 
 use std::{fs, path::PathBuf, time::Duration};
 
 use quorate_host::{Listener, Network, RunError, Standing};
 use quorate_machine::{NodeId, Tag};
-use quorate_wire::frame;
 use tokio::{io::AsyncWriteExt as _, time::interval};
 
 use crate::{
-    common::{Cluster, Node, Start, loopback, soon},
+    common::{Cluster, NOTICE_PREFIX, Node, Start, frame_with, loopback, soon},
     network::{capture_introduction, connect},
 };
 
@@ -17,56 +20,56 @@ const ALL: [u64; 3] = [1, 2, 3];
 const FIVE: [u64; 5] = [1, 2, 3, 4, 5];
 
 /// How a node is started.
-struct Plan {
+struct Launch {
     node: u64,
     standing: Standing,
     rejoin: bool,
-    founders: Vec<u64>,
+    initial_members: Vec<u64>,
     /// The nodes that it lists in addition to the initial members.
     added: Vec<u64>,
     /// The peers that this node cannot connect to.
-    cut: Vec<u64>,
+    unreachable: Vec<u64>,
     /// A directory and an address of its own, for a process that should have been stopped.
     zombie: Option<PathBuf>,
 }
 
-fn plan(node: u64, standing: Standing) -> Plan {
-    Plan {
+fn launch(node: u64, standing: Standing) -> Launch {
+    Launch {
         node,
         standing,
         rejoin: true,
-        founders: ALL.to_vec(),
+        initial_members: ALL.to_vec(),
         added: Vec::new(),
-        cut: Vec::new(),
+        unreachable: Vec::new(),
         zombie: None,
     }
 }
 
-fn member_of_five(node: u64, standing: Standing) -> Plan {
-    Plan { rejoin: false, founders: FIVE.to_vec(), ..plan(node, standing) }
+fn member_of_five(node: u64, standing: Standing) -> Launch {
+    Launch { rejoin: false, initial_members: FIVE.to_vec(), ..launch(node, standing) }
 }
 
-fn empty_of_five(node: u64) -> Plan {
-    Plan { founders: FIVE.to_vec(), ..plan(node, Standing::Blank) }
+fn empty_of_five(node: u64) -> Launch {
+    Launch { initial_members: FIVE.to_vec(), ..launch(node, Standing::Blank) }
 }
 
 struct Site {
     cluster: Cluster,
     /// Never accepts a connection.
-    silent: Listener,
+    unresponsive: Listener,
 }
 
 impl Site {
     fn new(nodes: u64) -> Self {
-        Self { cluster: Cluster::new(nodes), silent: Listener::bind(loopback()).unwrap() }
+        Self { cluster: Cluster::new(nodes), unresponsive: Listener::bind(loopback()).unwrap() }
     }
 
     /// Three nodes that have bootstrapped and stopped.
     async fn bootstrapped() -> Self {
         let mut site = Self::new(3);
-        let mut nodes = ALL.map(|node| site.start(plan(node, Standing::Blank)));
+        let mut nodes = ALL.map(|node| site.start(launch(node, Standing::Blank)));
         for node in &nodes {
-            assert_eq!(decision(node).await, Start::New);
+            assert_eq!(wait_for_decision(node).await, Start::New);
         }
 
         nodes[0].write(1).await;
@@ -82,14 +85,14 @@ impl Site {
         let mut site = Self::bootstrapped().await;
         for &node in lost {
             let others = [node % 3 + 1, (node + 1) % 3 + 1];
-            let leader = site.start(plan(others[0], Standing::Leading));
-            let follower = site.start(plan(others[1], Standing::Following));
+            let leader = site.start(launch(others[0], Standing::Leading));
+            let follower = site.start(launch(others[1], Standing::Following));
 
             site.set_aside(node);
-            let rejoining = site.start(plan(node, Standing::Blank));
-            let stamp = stamp(&rejoining).await;
+            let rejoining = site.start(launch(node, Standing::Blank));
+            let stamp = wait_for_stamp(&rejoining).await;
             for other in others {
-                site.until_stored(other, stamp).await;
+                site.wait_until_stamp_is_stored(other, stamp).await;
             }
 
             rejoining.handle.checkpoint().await.unwrap();
@@ -98,34 +101,37 @@ impl Site {
         site
     }
 
-    fn start(&mut self, plan: Plan) -> Node {
-        let mut config = self.cluster.config(plan.node);
-        config.peers.retain(|peer, _| plan.founders.contains(&peer.0) || plan.added.contains(&peer.0));
-        for peer in plan.cut {
-            config.peers.insert(NodeId(peer), self.silent.address());
+    fn start(&mut self, launch: Launch) -> Node {
+        let mut config = self.cluster.config(launch.node);
+        config
+            .peers
+            .retain(|peer, _| launch.initial_members.contains(&peer.0) || launch.added.contains(&peer.0));
+        for peer in launch.unreachable {
+            config.peers.insert(NodeId(peer), self.unresponsive.address());
         }
 
-        let mut network = Network::default().with_founders(plan.founders.iter().copied().map(NodeId));
-        if plan.rejoin {
-            network = network.with_rejoin(plan.founders.len()).unwrap();
+        let mut network =
+            Network::default().with_founders(launch.initial_members.iter().copied().map(NodeId));
+        if launch.rejoin {
+            network = network.with_rejoin(launch.initial_members.len()).unwrap();
         }
 
-        let listener = match plan.zombie {
+        let listener = match launch.zombie {
             Some(data) => {
                 config.data = data;
                 Listener::bind(loopback()).unwrap()
             }
-            None => self.cluster.listener(plan.node),
+            None => self.cluster.listener(launch.node),
         };
-        self.cluster.standing = plan.standing;
+        self.cluster.standing = launch.standing;
         self.cluster.open_on(&network, config, listener).unwrap().start()
     }
 
     fn start_leader_and_follower(&mut self) -> [Node; 2] {
-        [self.start(plan(1, Standing::Leading)), self.start(plan(2, Standing::Following))]
+        [self.start(launch(1, Standing::Leading)), self.start(launch(2, Standing::Following))]
     }
 
-    /// Returns where the directory is now.
+    /// Moves a node's data directory away, as if it were lost. Returns its new path.
     fn set_aside(&self, node: u64) -> PathBuf {
         let kept = tempfile::tempdir_in(self.cluster.folder.path()).unwrap().keep().join("data");
         fs::rename(self.cluster.data(node), &kept).unwrap();
@@ -138,27 +144,27 @@ impl Site {
     }
 
     /// Gives a node its directory of another cluster. Returns where its own is now.
-    fn borrow_from(&self, other: &Self, node: u64) -> PathBuf {
+    fn take_directory_from(&self, other: &Self, node: u64) -> PathBuf {
         let own = self.set_aside(node);
         fs::rename(other.cluster.data(node), self.cluster.data(node)).unwrap();
         own
     }
 
     /// The stamps and the directory ids that a node has stored.
-    fn files(&self, node: u64) -> [String; 2] {
+    fn stored_stamps_and_ids(&self, node: u64) -> [String; 2] {
         let data = self.cluster.data(node);
         ["REJOIN", "PEERS"].map(|name| fs::read_to_string(data.join(name)).unwrap_or_default())
     }
 
-    async fn until_stored(&self, by: u64, stamp: u64) {
+    async fn wait_until_stamp_is_stored(&self, by: u64, stamp: u64) {
         let file = self.cluster.data(by).join("REJOIN");
         let has_stamp = || fs::read_to_string(&file).is_ok_and(|text| text.contains(&stamp.to_string()));
-        poll("the stamp", async || has_stamp()).await;
+        poll_until("the stamp", async || has_stamp()).await;
     }
 }
 
 /// Notices come once a second, so this does not spin while it waits for them.
-async fn poll(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+async fn poll_until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
     let mut ticks = interval(Duration::from_millis(5));
     let polling = async {
         while !holds().await {
@@ -172,13 +178,14 @@ async fn start_of(node: &Node) -> Start {
     node.handle.inspect(|_, recorder| recorder.start).await.unwrap()
 }
 
-async fn decision(node: &Node) -> Start {
-    poll("a decision", async || start_of(node).await != Start::Held).await;
+async fn wait_for_decision(node: &Node) -> Start {
+    poll_until("a decision", async || start_of(node).await != Start::Held).await;
     start_of(node).await
 }
 
-async fn stamp(node: &Node) -> u64 {
-    let start = decision(node).await;
+/// Waits until the node has decided to rejoin, and returns its stamp.
+async fn wait_for_stamp(node: &Node) -> u64 {
+    let start = wait_for_decision(node).await;
     let Start::Rejoining(stamp) = start else { panic!("{start:?}") };
     stamp
 }
@@ -186,20 +193,21 @@ async fn stamp(node: &Node) -> u64 {
 /// Waits until the node gives this reason, and checks that it has not decided.
 async fn assert_waits(node: &Node, reason: &str) {
     let is_given = || node.handle.why_rejoining().is_some_and(|why| why.contains(reason));
-    poll(reason, async || is_given() || start_of(node).await != Start::Held).await;
+    poll_until(reason, async || is_given() || start_of(node).await != Start::Held).await;
     assert_eq!(start_of(node).await, Start::Held);
 }
 
 async fn receive_more_notices(node: &Node) {
     for _ in 0..2 {
         let before = node.metrics.bytes_received();
-        poll("a notice", async || node.metrics.bytes_received() > before).await;
+        poll_until("a notice", async || node.metrics.bytes_received() > before).await;
     }
 }
 
+/// Asserts that a node stops because its peers know it by another directory.
 async fn assert_stops(node: Node) {
     let accepted = || node.handle.has_met(NodeId(2)) && node.metrics.bytes_received() > 1_000;
-    poll("the end", async || node.running.is_finished() || accepted()).await;
+    poll_until("the end", async || node.running.is_finished() || accepted()).await;
     assert!(node.running.is_finished());
 
     let error = node.running.await.unwrap().unwrap_err();
@@ -215,14 +223,14 @@ async fn stop_all(nodes: impl IntoIterator<Item = Node>) {
 #[tokio::test]
 pub(crate) async fn a_cluster_bootstraps_only_once_all_initial_members_are_up() {
     let mut site = Site::new(3);
-    let [first, second] = [1, 2].map(|node| site.start(plan(node, Standing::Blank)));
-    poll("the first contact", async || first.handle.has_met(NodeId(2))).await;
+    let [first, second] = [1, 2].map(|node| site.start(launch(node, Standing::Blank)));
+    poll_until("the first contact", async || first.handle.has_met(NodeId(2))).await;
     receive_more_notices(&first).await;
     assert_waits(&first, "all other initial members").await;
 
-    let third = site.start(plan(3, Standing::Blank));
+    let third = site.start(launch(3, Standing::Blank));
     for node in [&first, &second, &third] {
-        assert_eq!(decision(node).await, Start::New);
+        assert_eq!(wait_for_decision(node).await, Start::New);
     }
     stop_all([first, second, third]).await;
 }
@@ -230,18 +238,18 @@ pub(crate) async fn a_cluster_bootstraps_only_once_all_initial_members_are_up() 
 #[tokio::test]
 pub(crate) async fn a_node_that_stops_before_its_decision_decides_at_its_next_start() {
     let mut site = Site::new(3);
-    let first = site.start(plan(1, Standing::Blank));
+    let first = site.start(launch(1, Standing::Blank));
     let handle = first.handle.clone();
     let checkpoint = tokio::spawn(async move { handle.checkpoint().await });
-    let second = site.start(plan(2, Standing::Blank));
-    poll("the first contact", async || first.handle.has_met(NodeId(2))).await;
+    let second = site.start(launch(2, Standing::Blank));
+    poll_until("the first contact", async || first.handle.has_met(NodeId(2))).await;
     first.stop().await;
     assert!(checkpoint.await.unwrap().is_err());
 
-    let first = site.start(plan(1, Standing::Blank));
+    let first = site.start(launch(1, Standing::Blank));
     assert_eq!(start_of(&first).await, Start::Held);
-    let third = site.start(plan(3, Standing::Blank));
-    assert_eq!(decision(&first).await, Start::New);
+    let third = site.start(launch(3, Standing::Blank));
+    assert_eq!(wait_for_decision(&first).await, Start::New);
     stop_all([first, second, third]).await;
 }
 
@@ -250,10 +258,11 @@ pub(crate) async fn a_node_that_stops_before_its_decision_decides_at_its_next_st
 pub(crate) async fn a_node_that_is_known_by_another_directory_does_not_bootstrap() {
     let mut site = Site::bootstrapped().await;
     site.set_aside(3);
-    let [first, second] = [1, 2].map(|node| site.start(plan(node, Standing::Empty)));
-    let third = site.start(plan(3, Standing::Blank));
+    let [first, second] = [1, 2].map(|node| site.start(launch(node, Standing::Empty)));
+    let third = site.start(launch(3, Standing::Blank));
 
-    poll("both peers", async || third.handle.has_met(NodeId(1)) && third.handle.has_met(NodeId(2))).await;
+    poll_until("both peers", async || third.handle.has_met(NodeId(1)) && third.handle.has_met(NodeId(2)))
+        .await;
     assert_waits(&third, "has lost its data directory").await;
     stop_all([first, second, third]).await;
 }
@@ -268,14 +277,14 @@ pub(crate) async fn a_directory_that_has_lost_only_its_log_rejoins() {
         }
     }
 
-    let [first, second] = [1, 2].map(|node| site.start(plan(node, Standing::Following)));
-    let third = site.start(plan(3, Standing::Blank));
-    poll("both peers", async || third.metrics.connections_accepted() >= 2).await;
+    let [first, second] = [1, 2].map(|node| site.start(launch(node, Standing::Following)));
+    let third = site.start(launch(3, Standing::Blank));
+    poll_until("both peers", async || third.metrics.connections_accepted() >= 2).await;
     receive_more_notices(&third).await;
     assert_waits(&third, "has lost its data directory").await;
 
     first.handle.enter(|recorder, _| recorder.standing = Standing::Leading).await.unwrap();
-    stamp(&third).await;
+    wait_for_stamp(&third).await;
     stop_all([first, second, third]).await;
 }
 
@@ -284,12 +293,12 @@ pub(crate) async fn a_node_that_restarts_before_its_barrier_rejoins_again_even_w
     let mut site = Site::bootstrapped().await;
     site.set_aside(3);
     let [leader, second] = site.start_leader_and_follower();
-    let third = site.start(plan(3, Standing::Blank));
-    let earlier = stamp(&third).await;
+    let third = site.start(launch(3, Standing::Blank));
+    let earlier = wait_for_stamp(&third).await;
     third.stop().await;
 
-    let third = site.start(Plan { rejoin: false, ..plan(3, Standing::Blank) });
-    assert!(stamp(&third).await > earlier);
+    let third = site.start(Launch { rejoin: false, ..launch(3, Standing::Blank) });
+    assert!(wait_for_stamp(&third).await > earlier);
     stop_all([leader, second, third]).await;
 }
 
@@ -302,8 +311,8 @@ pub(crate) async fn a_stamp_exceeds_that_of_a_directory_whose_clock_was_ahead() 
     fs::write(site.cluster.data(1).join("REJOIN"), format!("node 3 {AHEAD}\n")).unwrap();
 
     let [leader, second] = site.start_leader_and_follower();
-    let third = site.start(plan(3, Standing::Blank));
-    assert!(stamp(&third).await > AHEAD);
+    let third = site.start(launch(3, Standing::Blank));
+    assert!(wait_for_stamp(&third).await > AHEAD);
     stop_all([leader, second, third]).await;
 }
 
@@ -312,31 +321,27 @@ pub(crate) async fn a_node_with_another_list_of_members_does_not_rejoin() {
     let mut site = Site::new(4);
     let members = [(1, Standing::Leading), (2, Standing::Following), (4, Standing::Following)];
     let [leader, second, fourth] = members.map(|(node, standing)| {
-        site.start(Plan { rejoin: false, founders: vec![1, 2, 3, 4], ..plan(node, standing) })
+        site.start(Launch { rejoin: false, initial_members: vec![1, 2, 3, 4], ..launch(node, standing) })
     });
-    let third = site.start(plan(3, Standing::Blank));
+    let third = site.start(launch(3, Standing::Blank));
 
     assert_waits(&third, "lists other nodes").await;
     stop_all([leader, second, third, fourth]).await;
 }
 
-/// The leader has a quorum, and node 2 has sent it a frame with this body.
+/// Asserts that node 3 does not rejoin, although the leader has a quorum. The test plays node 2 as an earlier
+/// version, which sends the leader a frame with this body.
 async fn assert_waits_beside_an_old_peer(body: &[u8]) {
     let mut site = Site::new(5);
     let leader = site.start(member_of_five(1, Standing::Leading));
 
-    let mut bytes = Vec::new();
-    let fill = |buffer: &mut Vec<u8>| {
-        buffer.extend_from_slice(body);
-        Ok::<_, std::io::Error>(())
-    };
-    frame::encode(1 << 10, &mut bytes, fill).unwrap();
-
     let introduction = capture_introduction(&site.cluster).await;
     let mut old = connect(site.cluster.addresses[&NodeId(1)], &introduction).await;
-    old.write_all(&bytes).await.unwrap();
-    poll("the frame", async || leader.handle.has_met(NodeId(2)) || leader.metrics.messages_received() > 0)
-        .await;
+    old.write_all(&frame_with(body)).await.unwrap();
+    poll_until("the frame", async || {
+        leader.handle.has_met(NodeId(2)) || leader.metrics.messages_received() > 0
+    })
+    .await;
 
     let [fourth, fifth] = [4, 5].map(|node| site.start(member_of_five(node, Standing::Following)));
     let third = site.start(empty_of_five(3));
@@ -347,7 +352,7 @@ async fn assert_waits_beside_an_old_peer(body: &[u8]) {
 #[tokio::test]
 pub(crate) async fn a_node_does_not_rejoin_while_the_leader_has_a_peer_of_an_earlier_version() {
     // The shortest notice of a release: a directory id, no known one, and a clock.
-    let notice = [&[0xff; 20][..], b"host", &[7; 8], &[0; 16]].concat();
+    let notice = [&NOTICE_PREFIX[..], b"host", &[7; 8], &[0; 16]].concat();
     assert_waits_beside_an_old_peer(&notice).await;
 }
 
@@ -357,29 +362,29 @@ pub(crate) async fn a_node_does_not_rejoin_while_the_leader_has_a_peer_that_send
     assert_waits_beside_an_old_peer(&acknowledgement).await;
 }
 
-/// Node 3 joins in the second round.
+/// Node 3 is an initial member in the first round, and a joining node in the second.
 #[tokio::test]
 pub(crate) async fn a_node_takes_no_stamp_until_the_leader_has_a_quorum_without_rejoining_nodes() {
-    for founders in [FIVE.to_vec(), vec![1, 2, 4, 5]] {
+    for initial_members in [FIVE.to_vec(), vec![1, 2, 4, 5]] {
         let mut site = Site::new(5);
         let leader = site.start(member_of_five(1, Standing::Leading));
         let [second, fifth] = [2, 5].map(|node| site.start(member_of_five(node, Standing::Following)));
         let fourth = site.start(empty_of_five(4));
-        site.until_stored(1, stamp(&fourth).await).await;
+        site.wait_until_stamp_is_stored(1, wait_for_stamp(&fourth).await).await;
 
         let closed = leader.metrics.connections_closed();
         fifth.stop().await;
-        poll("the disconnect", async || leader.metrics.connections_closed() > closed).await;
+        poll_until("the disconnect", async || leader.metrics.connections_closed() > closed).await;
 
-        let third = site.start(Plan { founders, ..empty_of_five(3) });
-        poll("all peers", async || third.metrics.connections_accepted() >= 3).await;
-        poll("the empty peer", async || leader.handle.empty_peers() == [NodeId(3)]).await;
+        let third = site.start(Launch { initial_members, ..empty_of_five(3) });
+        poll_until("all peers", async || third.metrics.connections_accepted() >= 3).await;
+        poll_until("the empty peer", async || leader.handle.empty_peers() == [NodeId(3)]).await;
         receive_more_notices(&third).await;
         receive_more_notices(&third).await;
         assert_waits(&third, "has lost its data directory").await;
 
         let fifth = site.start(member_of_five(5, Standing::Following));
-        stamp(&third).await;
+        wait_for_stamp(&third).await;
         stop_all([leader, second, third, fourth, fifth]).await;
     }
 }
@@ -388,14 +393,14 @@ pub(crate) async fn a_node_takes_no_stamp_until_the_leader_has_a_quorum_without_
 #[tokio::test]
 pub(crate) async fn a_member_that_a_node_does_not_list_keeps_it_from_bootstrapping() {
     let mut site = Site::new(4);
-    let fourth = site.start(Plan { rejoin: false, ..plan(4, Standing::Following) });
-    let first = site.start(plan(1, Standing::Blank));
-    let is_refused = || first.metrics.refused_stranger() > 0;
-    poll("the notice", async || first.metrics.bytes_received() > 0 || is_refused()).await;
-    assert!(!is_refused());
+    let fourth = site.start(Launch { rejoin: false, ..launch(4, Standing::Following) });
+    let first = site.start(launch(1, Standing::Blank));
+    let is_rejected = || first.metrics.refused_stranger() > 0;
+    poll_until("the notice", async || first.metrics.bytes_received() > 0 || is_rejected()).await;
+    assert!(!is_rejected());
     fourth.stop().await;
 
-    let [second, third] = [2, 3].map(|node| site.start(plan(node, Standing::Blank)));
+    let [second, third] = [2, 3].map(|node| site.start(launch(node, Standing::Blank)));
     for node in [&first, &second, &third] {
         assert_waits(node, "has lost its data directory").await;
     }
@@ -403,37 +408,40 @@ pub(crate) async fn a_member_that_a_node_does_not_list_keeps_it_from_bootstrappi
 }
 
 #[tokio::test]
-pub(crate) async fn an_unlisted_node_is_refused_once_a_node_has_bootstrapped() {
+pub(crate) async fn an_unlisted_node_is_rejected_once_a_node_has_bootstrapped() {
     let mut site = Site::new(4);
-    let stranger = site.start(Plan { rejoin: false, cut: vec![2, 3], ..plan(4, Standing::Blank) });
-    let first = site.start(plan(1, Standing::Blank));
-    poll("the notice", async || first.metrics.bytes_received() > 0).await;
+    let stranger =
+        site.start(Launch { rejoin: false, unreachable: vec![2, 3], ..launch(4, Standing::Blank) });
+    let first = site.start(launch(1, Standing::Blank));
+    poll_until("the notice", async || first.metrics.bytes_received() > 0).await;
 
-    let [second, third] = [2, 3].map(|node| site.start(plan(node, Standing::Blank)));
-    assert_eq!(decision(&first).await, Start::New);
+    let [second, third] = [2, 3].map(|node| site.start(launch(node, Standing::Blank)));
+    assert_eq!(wait_for_decision(&first).await, Start::New);
     let is_accepted = || first.handle.has_met(NodeId(4));
-    poll("the verdict", async || first.metrics.refused_stranger() > 0 || is_accepted()).await;
+    poll_until("the verdict", async || first.metrics.refused_stranger() > 0 || is_accepted()).await;
     assert!(!is_accepted());
     stop_all([first, second, third, stranger]).await;
 }
 
 #[tokio::test]
-pub(crate) async fn an_unlisted_node_is_refused_once_a_node_has_rejoined() {
+pub(crate) async fn an_unlisted_node_is_rejected_once_a_node_has_rejoined() {
     let mut site = Site::new(4);
-    let stranger = site.start(Plan { rejoin: false, cut: vec![1, 2], ..plan(4, Standing::Blank) });
-    let third = site.start(plan(3, Standing::Blank));
-    poll("the notice", async || third.metrics.bytes_received() > 0).await;
+    let stranger =
+        site.start(Launch { rejoin: false, unreachable: vec![1, 2], ..launch(4, Standing::Blank) });
+    let third = site.start(launch(3, Standing::Blank));
+    poll_until("the notice", async || third.metrics.bytes_received() > 0).await;
 
-    let leader = site.start(Plan { rejoin: false, ..plan(1, Standing::Leading) });
-    let second = site.start(Plan { rejoin: false, ..plan(2, Standing::Following) });
+    let leader = site.start(Launch { rejoin: false, ..launch(1, Standing::Leading) });
+    let second = site.start(Launch { rejoin: false, ..launch(2, Standing::Following) });
     leader.handle.enter(|recorder, _| recorder.voters = 3).await.unwrap();
-    stamp(&third).await;
-    poll("both peers", async || third.handle.has_met(NodeId(1)) && third.handle.has_met(NodeId(2))).await;
+    wait_for_stamp(&third).await;
+    poll_until("both peers", async || third.handle.has_met(NodeId(1)) && third.handle.has_met(NodeId(2)))
+        .await;
     receive_more_notices(&third).await;
     assert_eq!(third.metrics.refused_stranger(), 0);
 
     third.handle.enter(|recorder, _| recorder.standing = Standing::Following).await.unwrap();
-    poll("the refusal", async || third.metrics.refused_stranger() > 0).await;
+    poll_until("the rejection", async || third.metrics.refused_stranger() > 0).await;
     stop_all([leader, second, third, stranger]).await;
 }
 
@@ -441,24 +449,24 @@ pub(crate) async fn an_unlisted_node_is_refused_once_a_node_has_rejoined() {
 pub(crate) async fn a_rejoined_directory_of_another_cluster_is_rejected_and_leaves_no_trace() {
     let earlier = Site::after_losses(&[2, 3]).await;
     let mut site = Site::after_losses(&[1]).await;
-    let own = site.borrow_from(&earlier, 3);
-    let files = ALL.map(|node| site.files(node));
+    let own = site.take_directory_from(&earlier, 3);
+    let files = ALL.map(|node| site.stored_stamps_and_ids(node));
 
-    let [mut first, stray] = [1, 3].map(|node| site.start(plan(node, Standing::Following)));
+    let [mut first, stray] = [1, 3].map(|node| site.start(launch(node, Standing::Following)));
     first.handle.submit(Tag(2), 2).await.unwrap();
     let is_received = || stray.metrics.messages_received() > 0;
-    poll("the messages", async || stray.metrics.dropped_other_folder() > 0 || is_received()).await;
+    poll_until("the messages", async || stray.metrics.dropped_other_folder() > 0 || is_received()).await;
     receive_more_notices(&first).await;
     assert!(!is_received());
     assert!(first.events.try_recv().is_err());
     first.stop().await;
 
-    assert_stops(site.start(plan(2, Standing::Following))).await;
+    assert_stops(site.start(launch(2, Standing::Following))).await;
     stray.stop().await;
-    assert_eq!(ALL.map(|node| site.files(node)), files);
+    assert_eq!(ALL.map(|node| site.stored_stamps_and_ids(node)), files);
 
     site.put_back(3, own);
-    let [mut first, third] = [1, 3].map(|node| site.start(plan(node, Standing::Following)));
+    let [mut first, third] = [1, 3].map(|node| site.start(launch(node, Standing::Following)));
     first.write(3).await;
     stop_all([first, third]).await;
 }
@@ -467,29 +475,29 @@ pub(crate) async fn a_rejoined_directory_of_another_cluster_is_rejected_and_leav
 pub(crate) async fn a_member_takes_no_stamp_from_a_node_of_another_cluster_that_has_never_met_it() {
     let earlier = Site::after_losses(&[3]).await;
     let mut site = Site::bootstrapped().await;
-    site.borrow_from(&earlier, 3);
+    site.take_directory_from(&earlier, 3);
     fs::write(site.cluster.data(3).join("PEERS"), "").unwrap();
-    let files = site.files(2);
+    let files = site.stored_stamps_and_ids(2);
 
-    let [second, stray] = [2, 3].map(|node| site.start(plan(node, Standing::Following)));
+    let [second, stray] = [2, 3].map(|node| site.start(launch(node, Standing::Following)));
     receive_more_notices(&second).await;
-    assert_eq!(site.files(2), files);
+    assert_eq!(site.stored_stamps_and_ids(2), files);
     stop_all([second, stray]).await;
 }
 
 #[tokio::test]
 pub(crate) async fn joining_nodes_that_have_met_each_other_first_accept_a_member_with_stamps() {
-    let grown = |node, standing| Plan { rejoin: false, added: vec![4, 5], ..plan(node, standing) };
+    let grown = |node, standing| Launch { rejoin: false, added: vec![4, 5], ..launch(node, standing) };
     let mut site = Site::new(5);
     site.start(grown(1, Standing::Following)).stop().await;
     fs::write(site.cluster.data(1).join("REJOIN"), "node 3 7\n").unwrap();
 
     let [fourth, fifth] = [4, 5].map(|node| site.start(grown(node, Standing::Blank)));
-    poll("the first contact", async || fourth.handle.has_met(NodeId(5))).await;
+    poll_until("the first contact", async || fourth.handle.has_met(NodeId(5))).await;
     fifth.stop().await;
 
     let member = site.start(grown(1, Standing::Following));
-    poll("the member", async || fourth.metrics.connections_accepted() >= 2).await;
+    poll_until("the member", async || fourth.metrics.connections_accepted() >= 2).await;
     receive_more_notices(&fourth).await;
     receive_more_notices(&fourth).await;
     assert!(fourth.handle.has_met(NodeId(1)));
@@ -498,21 +506,21 @@ pub(crate) async fn joining_nodes_that_have_met_each_other_first_accept_a_member
 
 #[tokio::test]
 pub(crate) async fn a_joining_node_that_has_met_a_member_takes_no_stamp_from_another_cluster() {
-    let grown = |node, standing| Plan { rejoin: false, added: vec![4], ..plan(node, standing) };
+    let grown = |node, standing| Launch { rejoin: false, added: vec![4], ..launch(node, standing) };
     let mut site = Site::new(4);
     site.start(grown(3, Standing::Following)).stop().await;
     fs::write(site.cluster.data(3).join("REJOIN"), "own 7\nnode 3 7\n").unwrap();
 
     let member = site.start(grown(1, Standing::Following));
     let fourth = site.start(grown(4, Standing::Blank));
-    poll("the first contact", async || fourth.handle.has_met(NodeId(1))).await;
+    poll_until("the first contact", async || fourth.handle.has_met(NodeId(1))).await;
     member.stop().await;
-    let files = site.files(4);
+    let files = site.stored_stamps_and_ids(4);
 
     let stray = site.start(grown(3, Standing::Following));
-    poll("the other node", async || fourth.metrics.connections_accepted() >= 2).await;
+    poll_until("the other node", async || fourth.metrics.connections_accepted() >= 2).await;
     receive_more_notices(&fourth).await;
-    assert_eq!(site.files(4), files);
+    assert_eq!(site.stored_stamps_and_ids(4), files);
     stop_all([fourth, stray]).await;
 }
 
@@ -520,23 +528,25 @@ pub(crate) async fn a_joining_node_that_has_met_a_member_takes_no_stamp_from_ano
 pub(crate) async fn a_rejoined_leftover_does_not_stop_a_node_of_a_second_restore() {
     let earlier = Site::after_losses(&ALL).await;
     let mut site = Site::bootstrapped().await;
-    site.borrow_from(&earlier, 3);
+    site.take_directory_from(&earlier, 3);
 
     // Restores from one backup share a cluster id that is not derived from the members alone.
     let cluster = fs::read(site.cluster.data(2).join("ID")).unwrap();
     for node in [1, 3] {
         fs::write(site.cluster.data(node).join("CLUSTER"), &cluster).unwrap();
     }
-    let files = site.files(1);
+    let files = site.stored_stamps_and_ids(1);
 
-    let [first, leftover] = [1, 3].map(|node| site.start(plan(node, Standing::Following)));
+    let [first, leftover] = [1, 3].map(|node| site.start(launch(node, Standing::Following)));
     for _ in 0..2 {
         let before = first.metrics.bytes_received();
-        poll("a notice", async || first.metrics.bytes_received() > before || first.running.is_finished())
-            .await;
+        poll_until("a notice", async || {
+            first.metrics.bytes_received() > before || first.running.is_finished()
+        })
+        .await;
     }
     assert!(!first.running.is_finished());
-    assert_eq!(site.files(1), files);
+    assert_eq!(site.stored_stamps_and_ids(1), files);
     stop_all([first, leftover]).await;
 }
 
@@ -545,38 +555,38 @@ pub(crate) async fn a_node_forgets_the_stamps_of_a_cluster_that_it_has_only_begu
     let mut earlier = Site::after_losses(&[2]).await;
     earlier.set_aside(3);
     let [leader, second] = earlier.start_leader_and_follower();
-    let third = earlier.start(plan(3, Standing::Blank));
-    stamp(&third).await;
+    let third = earlier.start(launch(3, Standing::Blank));
+    wait_for_stamp(&third).await;
     stop_all([leader, second, third]).await;
 
     let mut site = Site::bootstrapped().await;
-    site.borrow_from(&earlier, 3);
+    site.take_directory_from(&earlier, 3);
     let [leader, second] = site.start_leader_and_follower();
-    let third = site.start(plan(3, Standing::Blank));
-    site.until_stored(1, stamp(&third).await).await;
+    let third = site.start(launch(3, Standing::Blank));
+    site.wait_until_stamp_is_stored(1, wait_for_stamp(&third).await).await;
 
-    let [stamps, _] = site.files(1);
+    let [stamps, _] = site.stored_stamps_and_ids(1);
     assert!(!stamps.contains("node 2"), "{stamps}");
     stop_all([leader, second, third]).await;
 }
 
-/// Their disks may only be unmounted.
+/// The directories may be empty only because their disks are not mounted.
 #[tokio::test]
 pub(crate) async fn a_majority_that_has_waited_with_empty_directories_can_return_with_the_old_ones() {
     let mut site = Site::bootstrapped().await;
     let kept = [1, 2].map(|node| (node, site.set_aside(node)));
-    let third = site.start(plan(3, Standing::Leading));
-    let empty = [1, 2].map(|node| site.start(plan(node, Standing::Blank)));
+    let third = site.start(launch(3, Standing::Leading));
+    let empty = [1, 2].map(|node| site.start(launch(node, Standing::Blank)));
     for node in &empty {
         assert_waits(node, "If a majority has lost its data").await;
     }
-    poll("both peers", async || third.handle.empty_peers().len() == 2).await;
+    poll_until("both peers", async || third.handle.empty_peers().len() == 2).await;
     stop_all(empty).await;
 
     for (node, kept) in kept {
         site.put_back(node, kept);
     }
-    let mut writer = site.start(plan(1, Standing::Following));
+    let mut writer = site.start(launch(1, Standing::Following));
     assert_eq!(writer.write(2).await.number, 2);
     stop_all([writer, third]).await;
 }
@@ -588,19 +598,19 @@ pub(crate) async fn lost_directories_stop_at_a_member_that_has_never_met_the_lat
     let mut lost = Vec::new();
     for _ in 0..2 {
         lost.push(site.set_aside(3));
-        let third = site.start(Plan { cut: vec![2], ..plan(3, Standing::Blank) });
-        let stamp = stamp(&third).await;
-        site.until_stored(1, stamp).await;
+        let third = site.start(Launch { unreachable: vec![2], ..launch(3, Standing::Blank) });
+        let stamp = wait_for_stamp(&third).await;
+        site.wait_until_stamp_is_stored(1, stamp).await;
         third.handle.checkpoint().await.unwrap();
         third.stop().await;
         receive_more_notices(&second).await;
     }
     stop_all([leader, second]).await;
 
-    let second = site.start(plan(2, Standing::Following));
+    let second = site.start(launch(2, Standing::Following));
     for kept in lost {
         site.put_back(3, kept);
-        assert_stops(site.start(plan(3, Standing::Following))).await;
+        assert_stops(site.start(launch(3, Standing::Following))).await;
     }
     second.stop().await;
 }
@@ -610,19 +620,20 @@ pub(crate) async fn lost_directories_stop_at_a_member_that_has_never_met_the_lat
 pub(crate) async fn messages_of_a_process_that_still_runs_with_the_lost_directory_are_rejected() {
     let mut site = Site::bootstrapped().await;
     let lost = site.set_aside(1);
-    let second = site.start(plan(2, Standing::Following));
-    let leader = site.start(plan(3, Standing::Leading));
-    let mut zombie = site.start(Plan { cut: vec![3], zombie: Some(lost), ..plan(1, Standing::Following) });
-    poll("the old process", async || second.metrics.connections_accepted() == 2).await;
+    let second = site.start(launch(2, Standing::Following));
+    let leader = site.start(launch(3, Standing::Leading));
+    let mut zombie =
+        site.start(Launch { unreachable: vec![3], zombie: Some(lost), ..launch(1, Standing::Following) });
+    poll_until("the old process", async || second.metrics.connections_accepted() == 2).await;
 
-    let first = site.start(Plan { cut: vec![2], ..plan(1, Standing::Blank) });
-    site.until_stored(2, stamp(&first).await).await;
+    let first = site.start(Launch { unreachable: vec![2], ..launch(1, Standing::Blank) });
+    site.wait_until_stamp_is_stored(2, wait_for_stamp(&first).await).await;
     zombie.handle.submit(Tag(2), 2).await.unwrap();
 
     // Enough for the writer's retransmissions to outlast one of its notices.
     let received = second.metrics.messages_received();
     let is_received = || second.metrics.messages_received() > received;
-    poll("the messages", async || second.metrics.dropped_other_folder() > 60 || is_received()).await;
+    poll_until("the messages", async || second.metrics.dropped_other_folder() > 60 || is_received()).await;
     assert!(!is_received());
     assert!(zombie.events.try_recv().is_err());
     stop_all([first, second, leader, zombie]).await;
@@ -631,5 +642,6 @@ pub(crate) async fn messages_of_a_process_that_still_runs_with_the_lost_director
 #[test]
 fn a_list_of_two_nodes_is_rejected_with_the_reason() {
     let error = Network::default().with_rejoin(2).unwrap_err().to_string();
-    assert!(error.contains("at least three nodes") && error.contains("majority"), "{error}");
+    assert!(error.contains("at least three nodes"), "{error}");
+    assert!(error.contains("majority"), "{error}");
 }

@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::{
-    common::{Cluster, loopback, soon, until},
+    common::{Cluster, loopback, soon, wait_until},
     network::{capture_introduction, connect},
 };
 use quorate_host::{Folder, Listener, RunError, begin_apart, lacks_founders};
@@ -58,14 +58,15 @@ pub(crate) async fn messages_of_a_member_with_an_empty_directory_are_rejected() 
     writer.handle.submit(Tag(2), 2).await.unwrap();
 
     let received = || second.metrics.messages_received() > 0;
-    until("a message", || second.metrics.dropped_other_folder() > 0 || received()).await;
+    wait_until("a message", || second.metrics.dropped_other_folder() > 0 || received()).await;
     assert_eq!(second.metrics.messages_received(), 0);
 
     writer.stop().await;
     second.stop().await;
 }
 
-/// The copy of a directory that has begun a cluster of its own, with the same members.
+/// Node 1 runs on a copy of its directory, from which `begin_apart` has started a separate cluster with the
+/// same members.
 #[tokio::test]
 pub(crate) async fn messages_of_a_copy_that_begins_apart_are_rejected() {
     let mut cluster = Cluster::new(2);
@@ -81,12 +82,12 @@ pub(crate) async fn messages_of_a_copy_that_begins_apart_are_rejected() {
     begin_apart(&folder, &[NodeId(1), NodeId(2)].into(), [&b"data"[..]]).unwrap();
     drop(folder);
     let received = second.metrics.messages_received();
-    let refused = second.metrics.dropped_other_folder();
+    let dropped = second.metrics.dropped_other_folder();
     let copy = cluster.start(1);
     copy.handle.submit(Tag(2), 2).await.unwrap();
 
     let is_received = || second.metrics.messages_received() > received;
-    until("a message", || second.metrics.dropped_other_folder() > refused || is_received()).await;
+    wait_until("a message", || second.metrics.dropped_other_folder() > dropped || is_received()).await;
     assert_eq!(second.metrics.messages_received(), received);
 
     copy.stop().await;
@@ -107,7 +108,7 @@ async fn a_host_remembers_whom_it_has_met() {
 
     let second = cluster.start(2);
     writer.write(1).await;
-    until("the second node to introduce itself", || writer.handle.has_met(NodeId(2))).await;
+    wait_until("the second node to introduce itself", || writer.handle.has_met(NodeId(2))).await;
     second.stop().await;
     writer.stop().await;
 
@@ -123,11 +124,11 @@ pub(crate) async fn a_peer_that_went_back_to_an_earlier_version_is_noticed() {
     let mut cluster = Cluster::new(2);
     let node = cluster.start(1);
     let second = cluster.start(2);
-    until("the second node to introduce itself", || node.handle.has_met(NodeId(2))).await;
+    wait_until("the second node to introduce itself", || node.handle.has_met(NodeId(2))).await;
     second.stop().await;
 
     let introduction = capture_introduction(&cluster).await;
     let _idle_connection = connect(cluster.addresses[&NodeId(1)], &introduction).await;
-    until("the doubt", || !node.handle.has_met(NodeId(2))).await;
+    wait_until("the node to notice the earlier version", || !node.handle.has_met(NodeId(2))).await;
     node.stop().await;
 }

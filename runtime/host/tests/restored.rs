@@ -5,17 +5,17 @@ use std::fs;
 use quorate_host::{Folder, Listener, begin_from};
 use quorate_machine::{NodeId, Tag};
 
-use crate::common::{Cluster, Node, loopback, soon, until};
+use crate::common::{Cluster, Node, loopback, soon, wait_until};
 
 /// Gives a node a new data directory.
 fn restore(cluster: &Cluster, node: u64) {
     let data = cluster.data(node);
-    let founders = cluster.addresses.keys().copied().collect();
+    let initial_members = cluster.addresses.keys().copied().collect();
     if data.exists() {
         fs::remove_dir_all(&data).unwrap();
     }
-    let folder = Folder::open_for(&data, cluster.config(node).identity, &founders).unwrap();
-    begin_from(&folder, &founders, [&b"backup"[..]]).unwrap();
+    let folder = Folder::open_for(&data, cluster.config(node).identity, &initial_members).unwrap();
+    begin_from(&folder, &initial_members, [&b"backup"[..]]).unwrap();
 }
 
 fn start_restored(cluster: &mut Cluster, node: u64) -> Node {
@@ -27,7 +27,7 @@ fn start_restored(cluster: &mut Cluster, node: u64) -> Node {
 /// rejected.
 async fn rejects(node: &Node) -> bool {
     let has_failed = || node.metrics.messages_received() > 0 || node.running.is_finished();
-    until("a message", || node.metrics.dropped_other_folder() > 0 || has_failed()).await;
+    wait_until("a message", || node.metrics.dropped_other_folder() > 0 || has_failed()).await;
     !has_failed()
 }
 
@@ -70,7 +70,7 @@ pub(crate) async fn a_node_is_a_member_of_only_one_of_two_restores() {
     writer.stop().await;
 
     let third = start_restored(&mut cluster, 3);
-    until("the two to meet", || third.handle.has_met(NodeId(2))).await;
+    wait_until("the two to meet", || third.handle.has_met(NodeId(2))).await;
     leftover.stop().await;
     third.stop().await;
 
@@ -93,17 +93,17 @@ pub(crate) async fn a_node_that_was_restored_again_forms_no_majority_with_a_lagg
     writer.stop().await;
 
     let third = start_restored(&mut cluster, 3);
-    until("the two to meet", || second.handle.has_met(NodeId(3))).await;
+    wait_until("the two to meet", || second.handle.has_met(NodeId(3))).await;
     third.stop().await;
     let third = start_restored(&mut cluster, 3);
-    until("a notice of the second node", || third.metrics.bytes_received() > 0).await;
+    wait_until("a notice of the second node", || third.metrics.bytes_received() > 0).await;
     second.stop().await;
 
     let mut writer = cluster.start(1);
     writer.handle.submit(Tag(2), 2).await.unwrap();
     assert!(rejects(&third).await);
 
-    until("a notice of the third node", || writer.metrics.bytes_received() > 0).await;
+    wait_until("a notice of the third node", || writer.metrics.bytes_received() > 0).await;
     third.stop().await;
 
     // Node 1 has not stored the id of node 3's new directory, so nodes 1 and 2 still agree.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use crate::{
-    common::{CLUSTER, Cluster, loopback, soon, until},
+    common::{CLUSTER, Cluster, loopback, soon, wait_until},
     network::capture_introduction,
 };
 use quorate_host::{AddressError, CertificateFiles, Identity, Listener, Network, OpenError, TlsError};
@@ -76,7 +76,7 @@ async fn the_metrics_have_the_expiry_of_the_certificate_in_use() {
     let node = cluster.open_on(&network, cluster.config(1), listener).unwrap().start();
     assert!(node.metrics.prometheus().contains(&sample));
 
-    until("a running host", || node.metrics.dials_failed() > 1).await;
+    wait_until("a running host", || node.metrics.dials_failed() > 1).await;
     let sample = renew_ca(20);
     let renewal = async {
         while !node.metrics.prometheus().contains(&sample) {
@@ -105,15 +105,15 @@ pub(crate) async fn a_node_is_rejected_with_the_certificate_of_another_or_withou
     stream.flush().await.unwrap();
 
     let accepted = || node.metrics.connections_accepted() > 0;
-    until("an answer", || node.metrics.refused_certificate() == 1 || accepted()).await;
-    assert!(!accepted(), "the certificate of node 3 was taken for that of node 2");
+    wait_until("an answer", || node.metrics.refused_certificate() == 1 || accepted()).await;
+    assert!(!accepted(), "the certificate of node 3 was accepted as that of node 2");
 
     let mut rest = Vec::new();
     let _ = soon("the end", stream.read_to_end(&mut rest)).await;
 
     let malformed = node.metrics.refused_malformed();
     let unsecured = cluster.start(2);
-    until("a refused node without TLS", || node.metrics.refused_malformed() > malformed).await;
+    wait_until("a rejected node without TLS", || node.metrics.refused_malformed() > malformed).await;
     assert_eq!(node.metrics.connections_accepted(), 0);
 
     unsecured.stop().await;
