@@ -11,7 +11,7 @@ use std::{
 };
 
 use quorate_group::{Config, Error, Event, GossipBuilder, Member, NodeId, Refusal, Why};
-use tokio::sync::mpsc::Receiver;
+use tokio::{sync::mpsc::Receiver, time::timeout};
 
 const LOOPBACK: &str = "127.0.0.1:0";
 
@@ -47,10 +47,10 @@ async fn members_find_each_other_through_any_of_them() {
     three.join([two.address().to_string()]).await.unwrap();
     assert_eq!(events.recv().await, Some(Event::Up { id: NodeId(3), address: three.address() }));
 
-    let mut addresses = [other_events.recv().await.unwrap(), other_events.recv().await.unwrap()];
-    addresses.sort_by_key(|event| matches!(event, Event::Up { id: NodeId(2), .. }));
+    let mut found = [other_events.recv().await.unwrap(), other_events.recv().await.unwrap()];
+    found.sort_by_key(|event| matches!(event, Event::Up { id: NodeId(2), .. }));
     assert_eq!(
-        addresses,
+        found,
         [(1, &one), (2, &two)].map(|(id, member)| Event::Up { id: NodeId(id), address: member.address() })
     );
 }
@@ -85,7 +85,7 @@ async fn published_keys_and_broadcasts_reach_another_member() {
     assert_eq!(events.recv().await, Some(Event::Gone { id: NodeId(2), why: Why::Left }));
     assert!(matches!(two.tell("too late").await, Err(Error::Refused(Refusal::Gone))));
 
-    one.tell("nobody has to hear this").await.unwrap();
+    one.tell("no member has to receive this").await.unwrap();
 }
 
 #[tokio::test]
@@ -203,9 +203,9 @@ async fn a_join_returns_the_member_count_or_the_cause_of_its_failure() {
     assert!(matches!(error, Err(Error::OtherSecret)), "{error:?}");
 
     let unresponsive = UdpSocket::bind(LOOPBACK).unwrap();
-    let nobody = unresponsive.local_addr().unwrap().to_string();
+    let unresponsive_address = unresponsive.local_addr().unwrap().to_string();
     let (isolated, _) = start(4, "secret").await;
-    let error = isolated.join_within(Duration::from_millis(10), [nobody]).await;
+    let error = isolated.join_within(Duration::from_millis(10), [unresponsive_address]).await;
     assert!(matches!(error, Err(Error::NobodyAnswered)), "{error:?}");
 
     // This holds even if there is no third member to reveal the conflict.
@@ -247,8 +247,9 @@ async fn another_secret_is_reported_at_the_timeout_if_other_addresses_do_not_res
     // On a busy host, the response can miss an attempt.
     let mut joined = Err(Error::NobodyAnswered);
     for _ in 0..100 {
-        if matches!(joined, Err(Error::NobodyAnswered)) {
-            joined = new.join_within(Duration::from_millis(100), &addresses).await;
+        joined = new.join_within(Duration::from_millis(100), &addresses).await;
+        if !matches!(joined, Err(Error::NobodyAnswered)) {
+            break;
         }
     }
     assert!(matches!(joined, Err(Error::OtherSecret)), "{joined:?}");
@@ -256,10 +257,14 @@ async fn another_secret_is_reported_at_the_timeout_if_other_addresses_do_not_res
 
 #[tokio::test]
 async fn each_phase_of_a_secret_rotation_works_with_the_next() {
+    // In each phase, a member has its own secret, and perhaps another one that it accepts.
     let phases = [("old", None), ("old", Some("new")), ("new", Some("old")), ("new", None)];
     let start = |id, phase: usize| {
         let (secret, accepted) = phases[phase];
-        Member::start(accepted.into_iter().fold(config(id, secret), Config::accept_secret))
+        match accepted {
+            Some(accepted) => Member::start(config(id, secret).accept_secret(accepted)),
+            None => Member::start(config(id, secret)),
+        }
     };
 
     for phase in 0..3 {
@@ -302,7 +307,8 @@ async fn unread_events_take_bounded_memory() {
     witness.join([other.address().to_string()]).await.unwrap();
     assert!(matches!(events.recv().await, Some(Event::Up { id: NodeId(3), .. })));
 
-    // The loop ends, because a member that does not read its socket is declared dead.
+    // Member 1 stops reading its socket once its queue of events is full. This loop ends nevertheless,
+    // because that member is then declared dead.
     for nth in 16_000..17_000 {
         other.tell(nth.to_string()).await.unwrap();
     }
@@ -369,7 +375,8 @@ async fn a_flood_of_datagrams_does_not_delay_timers() {
     let contact = tokio::net::UdpSocket::bind(LOOPBACK).await.unwrap();
     member.join([contact.local_addr().unwrap().to_string()]).await.unwrap();
     for _ in 0..4 {
-        contact.recv_from(&mut [0; 1_400]).await.unwrap();
+        let received = timeout(Duration::from_secs(60), contact.recv(&mut [0; 1_400])).await;
+        assert!(matches!(received, Ok(Ok(_))), "the member has stopped retrying: {received:?}");
     }
 }
 

@@ -13,18 +13,18 @@ fn node(id: u64) -> Identity {
 pub(crate) fn a_directory_of_other_members_is_rejected_and_not_changed() {
     let temporary = tempfile::tempdir().unwrap();
     let data = temporary.path().join("data");
-    let founders = |ids: &[u64]| ids.iter().copied().map(NodeId).collect::<BTreeSet<_>>();
-    let open = |ids: &[u64]| Folder::open_for(&data, node(1), &founders(ids));
+    let members = |ids: &[u64]| ids.iter().copied().map(NodeId).collect::<BTreeSet<_>>();
+    let open = |ids: &[u64]| Folder::open_for(&data, node(1), &members(ids));
     drop(open(&[1, 2, 3]).unwrap());
 
     let incarnation = fs::read(data.join("INCARNATION")).unwrap();
     for others in [&[1, 2][..], &[1, 2, 3, 4], &[1, 2, 4]] {
         let error = open(others).unwrap_err();
-        assert!(matches!(&error, FolderError::OtherMembers { found, .. } if *found == founders(&[1, 2, 3])));
+        assert!(matches!(&error, FolderError::OtherMembers { found, .. } if *found == members(&[1, 2, 3])));
     }
 
     assert_eq!(fs::read(data.join("INCARNATION")).unwrap(), incarnation);
-    assert_eq!(Folder::founders(&data).unwrap(), Some(founders(&[1, 2, 3])));
+    assert_eq!(Folder::founders(&data).unwrap(), Some(members(&[1, 2, 3])));
 
     drop(open(&[1, 2, 3]).unwrap());
 }

@@ -20,6 +20,8 @@ use quorate_raft::{Config, Raft, Record, RecoverError, Term};
 const SECTOR_BYTES: usize = 512;
 /// A record's term is its position in the WAL, plus this for each earlier start.
 const TERMS_PER_START: u64 = 1_000;
+/// The lengths that records are padded with, in turn. Their number divides `TERMS_PER_START`.
+const PADDING_BYTES: [usize; 5] = [30, 700, 100, 1_500, 1];
 
 /// Pads a vote to a length that depends only on its position. So a record ends exactly where the one that it
 /// replaces did, and the stale frame after it would be the next in sequence.
@@ -31,7 +33,7 @@ impl Codec<Record> for Padded {
     fn encode(record: &Record, buffer: &mut Vec<u8>) -> Result<(), Infallible> {
         let term = if let Record::Vote { term, .. } = record { term.0 } else { 0 };
         buffer.extend(term.to_le_bytes());
-        buffer.extend(vec![0xAA; [30, 700, 100, 1_500, 1][term as usize % 5]]);
+        buffer.extend(vec![0xAA; PADDING_BYTES[term as usize % PADDING_BYTES.len()]]);
         Ok(())
     }
 
@@ -73,13 +75,22 @@ impl Node {
         Ok(Self { raft, journal, recovery, term, progressed })
     }
 
-    /// Writes a record and waits until it is in the file. If `syncs` is set, also waits for the sync.
-    fn write(&mut self, term: u64, syncs: bool) {
+    /// Writes a record, and waits until it is synced.
+    fn write_synced(&mut self, term: u64) {
+        self.write(term, Some(Ticket(term)));
+    }
+
+    /// Writes a record, and waits until it is in the file.
+    fn write_unsynced(&mut self, term: u64) {
+        self.write(term, None);
+    }
+
+    fn write(&mut self, term: u64, ticket: Option<Ticket>) {
         let record = Record::Vote { term: Term(term), vote: None };
-        self.journal.persist::<_, Padded>(syncs.then_some(Ticket(term)), record).unwrap();
+        self.journal.persist::<_, Padded>(ticket, record).unwrap();
         self.journal.flush();
         self.progressed.recv().unwrap();
-        assert_eq!(self.journal.progress().unwrap().is_some(), syncs);
+        assert_eq!(self.journal.progress().unwrap().is_some(), ticket.is_some());
     }
 }
 
@@ -88,10 +99,10 @@ impl Node {
 fn interrupted(synced: &[u8], written: &[u8], rng: &mut Rng) -> Vec<u8> {
     let mut file = synced.to_vec();
     file.resize(written.len(), 0);
-    let surviving = rng.below(5);
+    let surviving_quarters = rng.below(5);
 
     for (old, new) in file.chunks_mut(SECTOR_BYTES).zip(written.chunks(SECTOR_BYTES)) {
-        if rng.below(4) < surviving {
+        if rng.below(4) < surviving_quarters {
             old.copy_from_slice(new);
         }
     }
@@ -121,13 +132,19 @@ pub(crate) fn any_unsynced_sectors_may_survive() {
             assert_eq!(node.term, terms.last().map_or(0, |term| *term));
             assert_eq!(node.recovery.torn_bytes, torn_bytes);
 
+            // Write a few batches. The power fails during the sync of the last one.
             let mut synced = Vec::new();
             let mut written = fs::read(&wal).unwrap();
             for _ in 0..=rng.below(3) {
                 acknowledged = terms.len();
                 for writes_left in (0..=rng.below(6)).rev() {
-                    terms.push(start * TERMS_PER_START + terms.len() as u64 + 1);
-                    node.write(terms[terms.len() - 1], writes_left == 0);
+                    let term = start * TERMS_PER_START + terms.len() as u64 + 1;
+                    terms.push(term);
+                    if writes_left == 0 {
+                        node.write_synced(term);
+                    } else {
+                        node.write_unsynced(term);
+                    }
                 }
                 synced = std::mem::replace(&mut written, fs::read(&wal).unwrap());
             }
@@ -138,7 +155,9 @@ pub(crate) fn any_unsynced_sectors_may_survive() {
 
             let folder = ReadOnlyFolder::open(data).unwrap().unwrap();
             let (_, dropped) = folder.read_image::<Raft, Padded>().unwrap();
-            assert!(dropped.is_none() || (file != synced && file != written), "seed {seed}: {dropped:?}");
+            if file == synced || file == written {
+                assert!(dropped.is_none(), "seed {seed}: {dropped:?}");
+            }
 
             torn_bytes = dropped.as_ref().map_or(0, |dropped| dropped.bytes);
             frames_after_a_hole += dropped.map_or(0, |dropped| dropped.intact_records);
@@ -156,30 +175,30 @@ pub(crate) fn zeros_in_place_of_synced_records_are_reported() {
 
     let mut node = Node::open(data).unwrap();
     for term in 1..=9 {
-        node.write(term, true);
+        node.write_synced(term);
     }
 
-    let last = node.journal.journal_bytes() as usize;
-    node.write(10, true);
+    let last_frame_offset = node.journal.journal_bytes() as usize;
+    node.write_synced(10);
     let crashed = fs::read(&wal).unwrap();
     drop(node);
 
     let closed = fs::read(&wal).unwrap();
 
-    for sector in 1..last / SECTOR_BYTES {
+    for sector in 1..last_frame_offset / SECTOR_BYTES {
         let mut file = crashed.clone();
         file[sector * SECTOR_BYTES..][..SECTOR_BYTES].fill(0);
         fs::write(&wal, file).unwrap();
         assert!(matches!(Node::open(data), Err(OpenError::Journal(JournalFolderError::Damaged { .. }))));
     }
 
-    // No later frame vouches for the last one.
+    // No later frame proves that the last one was synced, so zeros there count as a torn tail.
     for mut file in [closed.clone(), crashed] {
-        file[last..closed.len()].fill(0);
+        file[last_frame_offset..closed.len()].fill(0);
         fs::write(&wal, file).unwrap();
         let recovery = Node::open(data).unwrap().recovery;
         assert_eq!(recovery.records, 9);
-        assert_eq!(recovery.torn_bytes, (closed.len() - last) as u64);
+        assert_eq!(recovery.torn_bytes, (closed.len() - last_frame_offset) as u64);
     }
 }
 
@@ -189,7 +208,7 @@ pub(crate) fn small_syncs_rarely_change_the_length() {
     let mut node = Node::open(temporary.path()).unwrap();
     let mut lengths = BTreeSet::new();
     for term in 1..=100 {
-        node.write(term, true);
+        node.write_synced(term);
         lengths.insert(fs::metadata(temporary.path().join("journal-0")).unwrap().len());
     }
 
@@ -203,7 +222,7 @@ pub(crate) fn a_finished_segment_has_no_padding() {
     let data = temporary.path().join("data");
     let kept = temporary.path().join("kept");
     let mut node = Node::open(&data).unwrap();
-    node.write(1, true);
+    node.write_synced(1);
 
     let length = node.journal.journal_bytes();
     // The checkpoint deletes the segment. After a crash before that, it would be read.

@@ -37,7 +37,7 @@ fn files(data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     paths.map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
-/// The last term. Also checks that no file changes.
+/// Returns the last term and the tail that was dropped. Also checks that no file changes.
 fn read(data: &Path) -> Result<(u64, Option<DroppedTail>), OpenError<RecoverError>> {
     let before = files(data);
     let read = ReadOnlyFolder::open(data).unwrap().unwrap().read_image::<Raft, Postcard>();
@@ -50,7 +50,7 @@ pub(crate) fn a_corrupt_tail_is_reported_and_stays() {
     let temporary = tempfile::tempdir().unwrap();
     let data = temporary.path();
     let wal = temporary.path().join("journal-0");
-    let first = write(data, &[1]).len();
+    let first_record_end = write(data, &[1]).len();
     let mut bytes = write(data, &[2, 3, 4]);
 
     // A start would delete or create these.
@@ -59,25 +59,26 @@ pub(crate) fn a_corrupt_tail_is_reported_and_stays() {
     assert_eq!(read(data).unwrap(), (4, None));
 
     fs::write(data.join("journal-1"), [0; 100]).unwrap();
-    let dropped = read(data).unwrap().1.unwrap();
+    let (_, dropped) = read(data).unwrap();
+    let dropped = dropped.unwrap();
     assert_eq!(&dropped.path, &data.join("journal-1"));
     assert_eq!(dropped.offset, 0);
     assert_eq!(dropped.bytes, 100);
 
     fs::remove_file(dropped.path).unwrap();
 
-    bytes[first + 5] ^= 1;
+    bytes[first_record_end + 5] ^= 1;
     fs::write(&wal, &bytes).unwrap();
     let (term, dropped) = read(data).unwrap();
     let DroppedTail { path, offset, bytes: length, intact_records, .. } = dropped.unwrap();
     assert_eq!(term, 1);
-    assert_eq!(path, wal.clone());
+    assert_eq!(path, wal);
     assert_eq!(intact_records, 2);
-    assert_eq!(offset, first as u64);
+    assert_eq!(offset, first_record_end as u64);
     assert_eq!(offset + length, bytes.len() as u64);
 
     // Later records prove that the first one was synced.
-    bytes[first - 1] ^= 1;
+    bytes[first_record_end - 1] ^= 1;
     fs::write(&wal, &bytes).unwrap();
     assert!(matches!(read(data), Err(OpenError::Journal(JournalFolderError::Damaged { .. }))));
 }
@@ -93,7 +94,7 @@ pub(crate) fn a_reader_and_a_node_exclude_each_other() {
 }
 
 #[test]
-fn directories_without_a_usable_log() {
+fn a_missing_or_empty_directory_has_no_log_and_an_unusable_one_is_an_error() {
     let temporary = tempfile::tempdir().unwrap();
     let data = temporary.path().join("data");
     assert!(ReadOnlyFolder::open(&data).unwrap().is_none());

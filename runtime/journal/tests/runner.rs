@@ -95,7 +95,8 @@ fn checkpoints_replace_the_journal_and_lose_nothing() {
     let mut copies = 0;
     let mut files_max = 0;
 
-    // No file is begun while a checkpoint is written, so a slow disk takes more writes.
+    // Write until enough copies are consistent, and one has caught a checkpoint in progress. No WAL file is
+    // begun while a checkpoint is written, so a slow disk takes more writes.
     while written < 100 || copies <= 10 || files_max <= 2 {
         assert!(
             written < 5_000,
@@ -129,19 +130,23 @@ fn count_journal_files(folder: &Path) -> usize {
 
 /// Fails if a file was created, deleted or published meanwhile: the copy would mix two moments.
 fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
-    let fingerprint = || -> io::Result<_> {
-        let names = fs::read_dir(from)?.map(|entry| Ok(entry?.file_name()));
-        Ok((names.collect::<io::Result<BTreeSet<_>>>()?, fs::read(from.join("CURRENT"))?))
-    };
+    let names =
+        || -> io::Result<BTreeSet<_>> { fs::read_dir(from)?.map(|entry| Ok(entry?.file_name())).collect() };
+    let current = || fs::read(from.join("CURRENT"));
 
     fs::create_dir(to)?;
-    let before = fingerprint()?;
+    let names_before = names()?;
+    let current_before = current()?;
 
     // Windows does not let others read a locked file.
-    for name in before.0.iter().filter(|name| *name != "LOCK") {
+    for name in names_before.iter().filter(|name| *name != "LOCK") {
         fs::copy(from.join(name), to.join(name))?;
     }
-    if fingerprint()? == before { Ok(()) } else { Err(io::ErrorKind::Interrupted.into()) }
+
+    if names()? != names_before || current()? != current_before {
+        return Err(io::ErrorKind::Interrupted.into());
+    }
+    Ok(())
 }
 
 /// The file that the next checkpoint writes is a link to a device that is always full.
@@ -165,7 +170,7 @@ pub(crate) fn a_full_disk_ends_the_runner_and_loses_nothing_that_was_answered() 
         };
         assert!(error.starts_with("disk full while writing "), "{error}");
         assert!(error.contains(file), "{error}");
-        assert!(node.next_output().unwrap().is_none(), "the machine goes on");
+        assert!(node.next_output().unwrap().is_none(), "the state machine must have stopped");
         assert_eq!(node.inbox().submit(Tag(0), Command::Read), Err(Ended));
 
         drop(node);

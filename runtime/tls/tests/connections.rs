@@ -13,11 +13,13 @@ use crate::authority::{issue, issue_until, new_authority};
 const ONE: &str = "one.internal";
 const TWO: &str = "two.internal";
 
+/// The connecting and the accepting end of a TCP connection.
 async fn sockets() -> (TcpStream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (called, accepted) =
+    let (outgoing, incoming) =
         tokio::join!(TcpStream::connect(listener.local_addr().unwrap()), listener.accept());
-    (called.unwrap(), accepted.unwrap().0)
+    let (incoming, _) = incoming.unwrap();
+    (outgoing.unwrap(), incoming)
 }
 
 async fn send(from: &mut Stream, to: &mut Stream) -> io::Result<()> {
@@ -30,19 +32,19 @@ async fn send(from: &mut Stream, to: &mut Stream) -> io::Result<()> {
 }
 
 /// Sends a word each way, and returns the accepting side.
-async fn greet(called: io::Result<Stream>, accepted: io::Result<Stream>) -> io::Result<Stream> {
-    let mut called = called?;
-    let mut accepted = accepted?;
-    send(&mut called, &mut accepted).await?;
-    send(&mut accepted, &mut called).await?;
-    Ok(accepted)
+async fn greet(outgoing: io::Result<Stream>, incoming: io::Result<Stream>) -> io::Result<Stream> {
+    let mut outgoing = outgoing?;
+    let mut incoming = incoming?;
+    send(&mut outgoing, &mut incoming).await?;
+    send(&mut incoming, &mut outgoing).await?;
+    Ok(incoming)
 }
 
 /// Connects `from` to `to`, which is expected to be `name`.
-async fn meet(from: &Mutual, to: &Mutual, name: &str) -> io::Result<Stream> {
-    let (called, accepted) = sockets().await;
-    let (called, accepted) = tokio::join!(from.connect(name, called), to.accept(accepted));
-    greet(called, accepted).await
+async fn connect_and_greet(from: &Mutual, to: &Mutual, name: &str) -> io::Result<Stream> {
+    let (outgoing, incoming) = sockets().await;
+    let (outgoing, incoming) = tokio::join!(from.connect(name, outgoing), to.accept(incoming));
+    greet(outgoing, incoming).await
 }
 
 #[tokio::test]
@@ -52,10 +54,11 @@ async fn both_sides_know_each_other_by_name() {
     let open = |name| Mutual::open(&issue(&authority, name, &folder.path().join(name)), name).unwrap();
     let one = open(ONE);
     let two = open(TWO);
-    let accepted = meet(&one, &two, TWO).await.unwrap();
-    assert!(accepted.shows(ONE) && !accepted.shows(TWO));
+    let incoming = connect_and_greet(&one, &two, TWO).await.unwrap();
+    assert!(incoming.shows(ONE));
+    assert!(!incoming.shows(TWO));
 
-    let error = meet(&one, &two, ONE).await.unwrap_err().to_string();
+    let error = connect_and_greet(&one, &two, ONE).await.unwrap_err().to_string();
     assert!(error.contains("not valid for name \"one.internal\""), "{error}");
 }
 
@@ -66,18 +69,18 @@ async fn certificates_of_another_authority_are_rejected_on_both_sides() {
     let theirs = new_authority();
     let one = Mutual::open(&issue(&ours, ONE, &folder.path().join(ONE)), ONE).unwrap();
     let two = issue(&theirs, TWO, &folder.path().join(TWO));
-    assert!(meet(&one, &Mutual::open(&two, TWO).unwrap(), TWO).await.is_err());
+    assert!(connect_and_greet(&one, &Mutual::open(&two, TWO).unwrap(), TWO).await.is_err());
 
     // The client alone trusts both authorities.
     let both = folder.path().join("both.crt");
     let authorities = [&two.authority, &Files::in_folder(folder.path().join(ONE)).authority];
     fs::write(&both, authorities.map(|file| fs::read(file).unwrap()).concat()).unwrap();
     let trusting = Mutual::open(&Files { authority: both, ..two }, TWO).unwrap();
-    let (called, accepted) = sockets().await;
-    let (called, accepted) = tokio::join!(trusting.connect(ONE, called), one.accept(accepted));
-    accepted.unwrap_err();
-    let refused = explain(called.unwrap().read_u8().await.unwrap_err()).to_string();
-    assert!(refused.contains("rejected this connection (UnknownCA), and its log says why"), "{refused}");
+    let (outgoing, incoming) = sockets().await;
+    let (outgoing, incoming) = tokio::join!(trusting.connect(ONE, outgoing), one.accept(incoming));
+    incoming.unwrap_err();
+    let rejection = explain(outgoing.unwrap().read_u8().await.unwrap_err()).to_string();
+    assert!(rejection.contains("rejected this connection (UnknownCA), and its log says why"), "{rejection}");
 }
 
 #[tokio::test]
@@ -87,15 +90,15 @@ async fn a_client_without_a_certificate_reaches_a_server_but_no_node() {
     let files = issue(&authority, ONE, folder.path());
     let client = Client::open(&files.authority).unwrap();
 
-    let (called, accepted) = sockets().await;
+    let (outgoing, incoming) = sockets().await;
     let server = Server::open(&files).unwrap();
-    let (called, accepted) = tokio::join!(client.connect(ONE, called), server.accept(accepted));
-    assert!(!greet(called, accepted).await.unwrap().shows(ONE));
+    let (outgoing, incoming) = tokio::join!(client.connect(ONE, outgoing), server.accept(incoming));
+    assert!(!greet(outgoing, incoming).await.unwrap().shows(ONE));
 
-    let (called, accepted) = sockets().await;
+    let (outgoing, incoming) = sockets().await;
     let node = Mutual::open(&files, ONE).unwrap();
-    let (_called, accepted) = tokio::join!(client.connect(ONE, called), node.accept(accepted));
-    accepted.unwrap_err();
+    let (_outgoing, incoming) = tokio::join!(client.connect(ONE, outgoing), node.accept(incoming));
+    incoming.unwrap_err();
 }
 
 #[tokio::test]
@@ -103,9 +106,9 @@ async fn a_side_without_tls_is_named_as_the_cause() {
     let folder = tempfile::tempdir().unwrap();
     let authority = new_authority();
     let node = Mutual::open(&issue(&authority, ONE, folder.path()), ONE).unwrap();
-    let (mut called, accepted) = sockets().await;
-    let (_, accepted) = tokio::join!(called.write_all(b"PING\r\n"), node.accept(accepted));
-    assert_eq!(accepted.unwrap_err().to_string(), "the other side does not use TLS");
+    let (mut outgoing, incoming) = sockets().await;
+    let (_, incoming) = tokio::join!(outgoing.write_all(b"PING\r\n"), node.accept(incoming));
+    assert_eq!(incoming.unwrap_err().to_string(), "the other side does not use TLS");
 }
 
 #[tokio::test]
@@ -117,20 +120,20 @@ async fn new_files_are_used_immediately_and_broken_ones_never() {
     let second = folder.path().join(TWO);
     let one = Mutual::open(&issue(&old, ONE, &first), ONE).unwrap();
     let two = Mutual::open(&issue(&old, TWO, &second), TWO).unwrap();
-    meet(&one, &two, TWO).await.unwrap();
+    connect_and_greet(&one, &two, TWO).await.unwrap();
 
     let certificate = Files::in_folder(&second).certificate;
     for broken in ["", "-----BEGIN CERTIFICATE-----"] {
         fs::write(&certificate, broken).unwrap();
-        meet(&one, &two, TWO).await.unwrap();
+        connect_and_greet(&one, &two, TWO).await.unwrap();
     }
     fs::remove_file(certificate).unwrap();
-    meet(&one, &two, TWO).await.unwrap();
+    connect_and_greet(&one, &two, TWO).await.unwrap();
 
     issue(&new, TWO, &second);
-    meet(&one, &two, TWO).await.unwrap_err();
+    connect_and_greet(&one, &two, TWO).await.unwrap_err();
     issue(&new, ONE, &first);
-    meet(&one, &two, TWO).await.unwrap();
+    connect_and_greet(&one, &two, TWO).await.unwrap();
 }
 
 #[tokio::test]
@@ -143,11 +146,12 @@ async fn an_expired_certificate_does_not_replace_one_that_works() {
     let node = Mutual::open(&files, ONE).unwrap();
     issue_until(&authority, SystemTime::UNIX_EPOCH, ONE, folder.path());
 
-    let (called, accepted) = sockets().await;
-    let (called, accepted) = tokio::join!(client.connect(ONE, called), server.accept(accepted));
-    greet(called, accepted).await.unwrap();
-    meet(&node, &node, ONE).await.unwrap();
-    // Some clients do not check it, so it is better than none.
+    let (outgoing, incoming) = sockets().await;
+    let (outgoing, incoming) = tokio::join!(client.connect(ONE, outgoing), server.accept(incoming));
+    greet(outgoing, incoming).await.unwrap();
+    connect_and_greet(&node, &node, ONE).await.unwrap();
+
+    // A server still starts with an expired certificate, because some clients do not check it.
     Server::open(&files).unwrap();
 }
 
@@ -163,9 +167,9 @@ async fn a_certificate_that_is_not_valid_yet_does_not_replace_one_that_works() {
     early.not_before = rcgen::date_time_ymd(3000, 1, 1);
     fs::write(&files.certificate, early.self_signed(&key).unwrap().pem()).unwrap();
 
-    let (called, accepted) = sockets().await;
-    let (called, accepted) = tokio::join!(client.connect(ONE, called), server.accept(accepted));
-    greet(called, accepted).await.unwrap();
+    let (outgoing, incoming) = sockets().await;
+    let (outgoing, incoming) = tokio::join!(client.connect(ONE, outgoing), server.accept(incoming));
+    greet(outgoing, incoming).await.unwrap();
 }
 
 #[tokio::test]
@@ -179,8 +183,8 @@ async fn a_server_that_presents_a_ca_certificate_is_named_as_the_cause() {
     let client = Client::open(&files.certificate).unwrap();
     let server = Server::open(&files).unwrap();
 
-    let (called, accepted) = sockets().await;
-    let (called, _) = tokio::join!(client.connect(ONE, called), server.accept(accepted));
-    let error = called.unwrap_err().to_string();
+    let (outgoing, incoming) = sockets().await;
+    let (outgoing, _) = tokio::join!(client.connect(ONE, outgoing), server.accept(incoming));
+    let error = outgoing.unwrap_err().to_string();
     assert!(error.contains("presents a CA certificate as its own"), "{error}");
 }

@@ -10,7 +10,10 @@ use x509_parser::pem::parse_x509_pem;
 
 use crate::authority::{issue, issue_until, new_authority};
 
-fn refused(files: &Files, name: &str) -> String {
+const HOUR: Duration = Duration::from_secs(3600);
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+fn rejection(files: &Files, name: &str) -> String {
     Mutual::open(files, name).unwrap_err().to_string()
 }
 
@@ -18,20 +21,25 @@ fn refused(files: &Files, name: &str) -> String {
 fn a_certificate_authority_expires_with_its_certificate() {
     let folder = tempfile::tempdir().unwrap();
     let authority = new_authority();
-    let hours = |count: u32| SystemTime::now() + count * Duration::from_secs(3600);
-    let files = issue_until(&authority, hours(90 * 24), "one.internal", folder.path());
-    let [old, soon, late] = [SystemTime::now() - Duration::from_secs(9), hours(20 * 24), hours(3650 * 24)]
-        .map(|until| authority.certificate(until).unwrap());
+    let now = SystemTime::now();
+    let files = issue_until(&authority, now + 90 * DAY, "one.internal", folder.path());
+    let expired = authority.certificate(now - Duration::from_secs(9)).unwrap();
+    let for_20_days = authority.certificate(now + 20 * DAY).unwrap();
+    let for_10_years = authority.certificate(now + 3650 * DAY).unwrap();
 
-    fs::write(&files.authority, &late).unwrap();
+    fs::write(&files.authority, &for_10_years).unwrap();
     let node = Mutual::open(&files, "one.internal").unwrap();
-    assert!(!node.is_ending() && node.remaining() > Duration::from_secs(89 * 24 * 3600));
-    fs::write(&files.authority, format!("{old}{soon}")).unwrap();
-    assert!(!node.is_ending() && node.remaining() <= Duration::from_secs(20 * 24 * 3600));
-    assert!(!node.outlasts(Duration::from_secs(21 * 24 * 3600)));
+    assert!(!node.is_ending());
+    assert!(node.remaining() > 89 * DAY);
 
-    fs::write(&files.authority, &old).unwrap();
-    for error in [refused(&files, "one.internal"), Client::open(&files.authority).unwrap_err().to_string()] {
+    fs::write(&files.authority, format!("{expired}{for_20_days}")).unwrap();
+    assert!(!node.is_ending());
+    assert!(node.remaining() <= 20 * DAY);
+    assert!(!node.outlasts(21 * DAY));
+
+    fs::write(&files.authority, &expired).unwrap();
+    for error in [rejection(&files, "one.internal"), Client::open(&files.authority).unwrap_err().to_string()]
+    {
         assert!(error.ends_with("ca.crt: the CA certificate has expired"), "{error}");
     }
 }
@@ -40,7 +48,7 @@ fn a_certificate_authority_expires_with_its_certificate() {
 fn a_new_one_day_certificate_needs_no_renewal() {
     let folder = tempfile::tempdir().unwrap();
     let authority = new_authority();
-    let tomorrow = SystemTime::now() + Duration::from_secs(24 * 3600);
+    let tomorrow = SystemTime::now() + DAY;
     let files = issue_until(&authority, tomorrow, "one.internal", folder.path());
     fs::write(&files.authority, authority.certificate(tomorrow).unwrap()).unwrap();
     assert!(!Mutual::open(&files, "one.internal").unwrap().is_ending());
@@ -59,7 +67,9 @@ fn each_certificate_has_a_unique_serial_number() {
     });
     numbers.sort();
     assert!(numbers.windows(2).all(|pair| pair[0] != pair[1]), "{numbers:?}");
-    assert_eq!((authority.end_of(&own()), new_authority().end_of(&own())), (Some(until), None));
+
+    assert_eq!(authority.end_of(&own()), Some(until));
+    assert_eq!(new_authority().end_of(&own()), None);
 }
 
 #[test]
@@ -71,9 +81,10 @@ fn each_mistake_in_the_files_has_an_error_that_names_the_file() {
     let other = new_authority();
     let files = issue(&authority, "one.internal", &first);
     let good = Mutual::open(&files, "one.internal").unwrap(); // for an hour
-    assert!(good.outlasts(Duration::from_secs(1800)) && !good.outlasts(Duration::from_secs(7200)));
+    assert!(good.outlasts(HOUR / 2));
+    assert!(!good.outlasts(2 * HOUR));
 
-    let error = refused(&files, "two.internal");
+    let error = rejection(&files, "two.internal");
     assert!(error.contains("tls.crt") && error.contains("not valid for name \"two.internal\""), "{error}");
     assert!(matches!(Mutual::open(&files, "no name"), Err(TlsError::Name { .. })));
 
@@ -86,24 +97,24 @@ fn each_mistake_in_the_files_has_an_error_that_names_the_file() {
         "one.internal",
         &second,
     );
-    let error = refused(&expired, "one.internal");
+    let error = rejection(&expired, "one.internal");
     assert!(error.contains("tls.crt") && error.contains("expired"), "{error}");
 
     let foreign = Files { authority: issue(&other, "one.internal", &second).authority, ..files.clone() };
-    let error = refused(&foreign, "one.internal");
+    let error = rejection(&foreign, "one.internal");
     let expected =
         format!("first{}tls.crt is not signed by a certificate authority in", std::path::MAIN_SEPARATOR);
     assert!(error.contains(&expected), "{error}");
 
     let mixed = Files { key: second.join("tls.key"), ..files.clone() };
-    let error = refused(&mixed, "one.internal");
+    let error = rejection(&mixed, "one.internal");
     assert!(error.contains("tls.key"), "{error}");
     assert!(Server::open(&mixed).is_err());
 
     let swapped = Files { key: files.certificate.clone(), ..files.clone() };
-    assert!(refused(&swapped, "one.internal").contains("tls.crt has no private key"));
+    assert!(rejection(&swapped, "one.internal").contains("tls.crt has no private key"));
     fs::write(&files.authority, "nothing").unwrap();
-    assert!(refused(&files, "one.internal").contains("ca.crt has no certificate in PEM format"));
+    assert!(rejection(&files, "one.internal").contains("ca.crt has no certificate in PEM format"));
     assert!(Client::open(&files.authority).is_err());
     fs::remove_file(&files.authority).unwrap();
     assert!(
@@ -116,16 +127,16 @@ fn an_appended_certificate_is_used_however_the_files_were_joined() {
     let directory = tempfile::tempdir().unwrap();
     let files = issue(&new_authority(), "one.internal", directory.path());
     let new = fs::read_to_string(&files.authority).unwrap();
-    let old = new_authority().certificate(SystemTime::now() + Duration::from_secs(3600)).unwrap();
-    let bare = old.trim_end();
-    let wide: Vec<u8> = format!("\u{feff}{new}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let old = new_authority().certificate(SystemTime::now() + HOUR).unwrap();
+    let without_newline = old.trim_end();
+    let utf16: Vec<u8> = format!("\u{feff}{new}").encode_utf16().flat_map(u16::to_le_bytes).collect();
 
     let joined = [
-        ("no final newline", format!("{bare}{new}").into_bytes()),
-        ("a space", format!("{bare} {new}").into_bytes()),
+        ("no final newline", format!("{without_newline}{new}").into_bytes()),
+        ("a space", format!("{without_newline} {new}").into_bytes()),
         ("a byte order mark", format!("{old}\u{feff}{new}").into_bytes()),
         ("indentation", format!("{old}  {}", new.replace('\n', "\n  ")).into_bytes()),
-        ("UTF-16 after UTF-8", [bare.as_bytes(), &wide].concat()),
+        ("UTF-16 after UTF-8", [without_newline.as_bytes(), &utf16].concat()),
     ];
 
     for (case, bytes) in joined {
@@ -140,7 +151,7 @@ fn a_certificate_that_is_commented_out_is_not_trusted() {
     let directory = tempfile::tempdir().unwrap();
     let files = issue(&new_authority(), "one.internal", directory.path());
     let own = fs::read_to_string(&files.authority).unwrap();
-    let other = new_authority().certificate(SystemTime::now() + Duration::from_secs(3600)).unwrap();
+    let other = new_authority().certificate(SystemTime::now() + HOUR).unwrap();
 
     fs::write(&files.authority, format!("{other}# {own}")).unwrap();
     assert!(matches!(Mutual::open(&files, "one.internal"), Err(TlsError::Foreign { .. })));
@@ -155,18 +166,17 @@ fn the_error_for_a_reversed_chain_says_which_certificate_comes_first() {
     let own = fs::read_to_string(&files.certificate).unwrap();
 
     fs::write(&files.certificate, format!("{authority}{own}")).unwrap();
-    for error in [refused(&files, "one.internal"), Server::open(&files).unwrap_err().to_string()] {
+    for error in [rejection(&files, "one.internal"), Server::open(&files).unwrap_err().to_string()] {
         assert!(error.contains(ADVICE), "{error}");
     }
 
     fs::write(&files.certificate, authority).unwrap();
-    let error = refused(&files, "one.internal");
+    let error = rejection(&files, "one.internal");
     assert!(error.contains(ADVICE), "{error}");
 }
 
 #[test]
 fn a_server_expires_with_the_earliest_certificate_of_its_current_chain() {
-    const DAY: Duration = Duration::from_secs(24 * 3600);
     let directory = tempfile::tempdir().unwrap();
     let authority = new_authority();
     let files = issue_until(&authority, SystemTime::now() + 90 * DAY, "one.internal", directory.path());

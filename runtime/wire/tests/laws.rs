@@ -44,7 +44,7 @@ fn drain(buffer: &mut BytesMut) -> (Vec<Bytes>, Result<(), FrameError>) {
 
 #[test]
 fn any_chunks_give_the_same_frames() {
-    fn law(bodies: Vec<Vec<u8>>, cuts: Vec<u8>) -> bool {
+    fn property(bodies: Vec<Vec<u8>>, cuts: Vec<u8>) -> bool {
         let stream = stream(&bodies);
         let mut cuts = cuts.into_iter().map(|cut| usize::from(cut) % 31).cycle();
         let mut rest = &stream[..];
@@ -53,45 +53,45 @@ fn any_chunks_give_the_same_frames() {
         while !rest.is_empty() {
             let (chunk, later) = rest.split_at(cuts.next().unwrap_or(1).clamp(1, rest.len()));
             buffer.extend_from_slice(chunk);
-            let (some, stopped) = drain(&mut buffer);
-            assert_eq!(stopped, Ok(()));
-            found.extend(some);
+            let (frames, result) = drain(&mut buffer);
+            assert_eq!(result, Ok(()));
+            found.extend(frames);
             rest = later;
         }
         found == bodies && buffer.is_empty()
     }
-    check(1).quickcheck(law as fn(_, _) -> _);
+    check(1).quickcheck(property as fn(_, _) -> _);
 }
 
 #[test]
 fn a_cut_stream_gives_the_whole_frames_and_waits() {
-    fn law(bodies: Vec<Vec<u8>>) -> bool {
+    fn property(bodies: Vec<Vec<u8>>) -> bool {
         let stream = stream(&bodies);
         (0..=stream.len()).all(|cut| {
-            let mut ends = bodies.iter().scan(0, |end, body| {
+            let ends = bodies.iter().scan(0, |end, body| {
                 *end += HEADER_BYTES + body.len();
                 Some(*end)
             });
-            let whole = ends.by_ref().take_while(|&end| end <= cut).count();
-            let (found, stopped) = drain(&mut BytesMut::from(&stream[..cut]));
-            found == bodies[..whole] && stopped == Ok(())
+            let whole = ends.take_while(|&end| end <= cut).count();
+            let (found, result) = drain(&mut BytesMut::from(&stream[..cut]));
+            found == bodies[..whole] && result == Ok(())
         })
     }
-    check(2).tests(50).quickcheck(law as fn(_) -> _);
+    check(2).tests(50).quickcheck(property as fn(_) -> _);
 }
 
 #[test]
 fn every_flipped_bit_is_an_error_and_no_body_is_wrong() {
-    fn law(bodies: Vec<Vec<u8>>) -> bool {
+    fn property(bodies: Vec<Vec<u8>>) -> bool {
         let stream = stream(&bodies);
         (0..stream.len() * 8).all(|bit| {
             let mut flipped = BytesMut::from(&stream[..]);
             flipped[bit / 8] ^= 1 << (bit % 8);
-            let (found, stopped) = drain(&mut flipped);
-            stopped.is_err() && found.len() < bodies.len() && bodies.starts_with(&as_vecs(&found))
+            let (found, result) = drain(&mut flipped);
+            result.is_err() && found.len() < bodies.len() && bodies.starts_with(&as_vecs(&found))
         })
     }
-    QuickCheck::new().rng(Gen::from_size_and_seed(12, 3)).tests(30).quickcheck(law as fn(_) -> _);
+    QuickCheck::new().rng(Gen::from_size_and_seed(12, 3)).tests(30).quickcheck(property as fn(_) -> _);
 }
 
 fn as_vecs(bodies: &[Bytes]) -> Vec<Vec<u8>> {
@@ -100,13 +100,13 @@ fn as_vecs(bodies: &[Bytes]) -> Vec<Vec<u8>> {
 
 #[test]
 fn garbage_neither_panics_nor_allocates() {
-    fn law(garbage: Vec<u8>) -> bool {
+    fn property(garbage: Vec<u8>) -> bool {
         let mut buffer = BytesMut::from(&garbage[..]);
         let capacity = buffer.capacity();
         let (found, _) = drain(&mut buffer);
         found.is_empty() && buffer.capacity() == capacity && buffer == garbage
     }
-    check(4).tests(2_000).quickcheck(law as fn(_) -> _);
+    check(4).tests(2_000).quickcheck(property as fn(_) -> _);
 }
 
 #[test]
@@ -165,7 +165,13 @@ enum Message {
 
 #[test]
 fn postcard_appends_and_reads_back() {
-    fn law(before: Vec<u8>, term: u64, entries: Vec<Vec<u8>>, name: String, number: Option<i32>) -> bool {
+    fn property(
+        before: Vec<u8>,
+        term: u64,
+        entries: Vec<Vec<u8>>,
+        name: String,
+        number: Option<i32>,
+    ) -> bool {
         [Message::Ping, Message::Entries { term, entries }, Message::Name(name, number)].iter().all(
             |message| {
                 let mut buffer = before.clone();
@@ -175,7 +181,7 @@ fn postcard_appends_and_reads_back() {
             },
         )
     }
-    check(5).quickcheck(law as fn(_, _, _, _, _) -> _);
+    check(5).quickcheck(property as fn(_, _, _, _, _) -> _);
 }
 
 #[test]

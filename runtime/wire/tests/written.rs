@@ -16,8 +16,12 @@ pub(crate) struct Step {
 }
 
 impl Step {
-    pub(crate) fn of(body: &[u8], sync: bool) -> Self {
-        Self { body: body.to_vec(), sync }
+    pub(crate) fn synced(body: &[u8]) -> Self {
+        Self { body: body.to_vec(), sync: true }
+    }
+
+    pub(crate) fn unsynced(body: &[u8]) -> Self {
+        Self { body: body.to_vec(), sync: false }
     }
 }
 

@@ -16,7 +16,7 @@ pub(crate) struct Group {
     addresses: BTreeMap<u64, String>,
     suspicion_multiplier: u32,
     processes: BTreeMap<u64, Process>,
-    seen: BTreeMap<u64, Reported>,
+    reports: BTreeMap<u64, Reported>,
 }
 
 /// What a member has reported.
@@ -31,11 +31,11 @@ pub(crate) struct Reported {
     /// How many others are gone and not forgotten.
     pub(crate) remembered: usize,
     /// A checksum of the members that are up.
-    sum: u64,
+    checksum: u64,
 }
 
 impl Group {
-    /// Starts up to eight members, without encryption.
+    /// Starts up to eight members, without encryption, and waits until they know each other.
     pub(crate) fn start(size: u64, suspicion_multiplier: u32) -> Self {
         // The others keep sending to the port of a killed member, so no other test may get it.
         let addresses = (1..).zip(free_udp_addresses::<8>()).collect();
@@ -47,7 +47,8 @@ impl Group {
         group
     }
 
-    /// Starts a member with the settings of a round. It joins the running member with the lowest id.
+    /// Starts a member with the settings of one of the `ROUNDS`. It joins the running member with the lowest
+    /// id.
     pub(crate) fn start_member(&mut self, id: u64, round: usize) {
         let seed_address = self.processes.keys().next().map(|other| &self.addresses[other]);
         let mut command = child("member");
@@ -58,7 +59,7 @@ impl Group {
         assert_eq!(process.line(), "ready");
 
         self.processes.insert(id, process);
-        self.seen.insert(id, Reported::default());
+        self.reports.insert(id, Reported::default());
     }
 
     /// Kills a member with SIGKILL.
@@ -75,30 +76,30 @@ impl Group {
         }
     }
 
-    pub(crate) const fn seen(&self) -> &BTreeMap<u64, Reported> {
-        &self.seen
+    pub(crate) const fn reports(&self) -> &BTreeMap<u64, Reported> {
+        &self.reports
     }
 
     /// Waits until all members know all others.
     pub(crate) fn wait_for_agreement(&mut self) {
         self.wait("all members agree", |all| {
-            let sum = all[&1].sum;
-            all.values().all(|seen| seen.live + 1 == all.len() && seen.sum == sum)
+            let checksum = all[&1].checksum;
+            all.values().all(|report| report.live + 1 == all.len() && report.checksum == checksum)
         });
     }
 
     /// Waits until something is true of every member.
     pub(crate) fn wait_for(&mut self, what: &str, is_true: impl Fn(u64, &Reported) -> bool) {
-        self.wait(what, |all| all.iter().all(|(id, seen)| is_true(*id, seen)));
+        self.wait(what, |all| all.iter().all(|(id, report)| is_true(*id, report)));
     }
 
     fn wait(&mut self, what: &str, is_true: impl Fn(&BTreeMap<u64, Reported>) -> bool) {
         let start = Instant::now();
-        while !is_true(&self.seen) {
-            assert!(start.elapsed() < TIMEOUT, "{what}: not yet, but {:#?}", self.seen);
+        while !is_true(&self.reports) {
+            assert!(start.elapsed() < TIMEOUT, "{what}: not yet, but {:#?}", self.reports);
             for (id, process) in &self.processes {
                 while let Some(line) = process.line_within(Duration::from_millis(5)) {
-                    self.seen.get_mut(id).unwrap().update(&line);
+                    self.reports.get_mut(id).unwrap().update(&line);
                 }
             }
         }
@@ -110,11 +111,11 @@ impl Reported {
         let words: Vec<&str> = report.split(' ').collect();
         match words[..] {
             ["dead", id] => self.dead.push(id.parse().unwrap()),
-            ["view", live, remembered, sum, rejected] => {
+            ["view", live, remembered, checksum, rejected] => {
                 self.rejected = rejected.parse().unwrap();
                 self.live = live.parse().unwrap();
                 self.remembered = remembered.parse().unwrap();
-                self.sum = sum.parse().unwrap();
+                self.checksum = checksum.parse().unwrap();
             }
             _ => panic!("unknown report: {report}"),
         }
