@@ -358,7 +358,7 @@ pub(crate) fn an_early_sync_does_not_directly_follow_a_timed_one() {
     for _ in 0..12 {
         cluster.write(leader, 100_000);
     }
-    cluster.run(2 * SECOND, 0);
+    cluster.run(2 * SECOND);
     let by_timer = cluster.ledger(leader).synced();
 
     for _ in 0..12 {
