@@ -153,6 +153,7 @@ where
 {
     let mut checks = (0..10).map(|_| block_on(node.ready()));
     let outcome = checks.find(|outcome| matches!(outcome, Ok(()) | Err(NotReady::StateLagging)));
+    // Release the gate first, so that a failed assertion leaves no thread blocked.
     drop(release);
     assert_eq!(outcome, Some(Err(NotReady::StateLagging)));
 

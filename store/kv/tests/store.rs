@@ -10,6 +10,8 @@ use quorate_kv::{
 };
 use quorate_sim::depth::scaled;
 
+/// The number of distinct keys that `key` returns.
+const KEYS: u8 = 6;
 const NO_MEMORY_LIMIT: u64 = u64::MAX;
 const TTL_OF_MISSING_KEY: i64 = -2;
 const TTL_WITHOUT_EXPIRY: i64 = -1;
@@ -35,9 +37,10 @@ fn apply(store: &mut Store, at_ms: u64, memory_bytes_max: u64, operation: Operat
 }
 
 fn key(number: u8) -> Bytes {
-    format!("k{}", number % 6).into()
+    format!("k{}", number % KEYS).into()
 }
 
+/// A `SET` without a condition or an expiry.
 fn plain(key: Bytes, value: Bytes) -> Set {
     Set { key, value, condition: Condition::Always, expiry: Expiry::Never, answer: SetAnswer::Status }
 }
@@ -206,7 +209,7 @@ fn canonical_integer(text: &[u8]) -> Option<i64> {
 /// Compares everything that a client can see, and the counts of memory and of a snapshot's bytes.
 fn assert_agreement(store: &Store, model: &Model) {
     let shape = TtlShape { absolute: true, milliseconds: true };
-    for key in (0..6).map(key) {
+    for key in (0..KEYS).map(key) {
         let expected = model.keys.get(&key);
         let expiry = match expected {
             None => TTL_OF_MISSING_KEY,

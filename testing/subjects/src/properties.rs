@@ -28,6 +28,7 @@ impl<'a> SettingsGenerator<'a> {
     }
 
     pub(crate) fn number(&mut self, sensible: u64) -> u64 {
+        // Each numbered case below has a probability of one in `choices`.
         let choices = if self.is_log { 40 } else { 16 };
         match below(self.g, choices) {
             0 => 0,
@@ -56,11 +57,11 @@ pub(crate) fn bytes(g: &mut Gen, max: u64) -> Bytes {
 }
 
 /// Returns a function that applies a change to a copy of this configuration.
-pub(crate) fn variants_of<C: Clone>(good: C) -> impl Fn(fn(&mut C)) -> C {
+pub(crate) fn variants_of<C: Clone>(original: C) -> impl Fn(fn(&mut C)) -> C {
     move |change| {
-        let mut bad = good.clone();
-        change(&mut bad);
-        bad
+        let mut variant = original.clone();
+        change(&mut variant);
+        variant
     }
 }
 

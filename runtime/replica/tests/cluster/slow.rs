@@ -1,4 +1,4 @@
-//! A detached node and its slow applier as one machine.
+//! Combines a detached node and its slow applier into one state machine, which the simulator can run.
 
 use core::{fmt::Debug, hash::Hasher, mem};
 use std::collections::VecDeque;
@@ -27,8 +27,8 @@ pub(crate) trait Worker<S: Replicated>: Sized {
     fn digest(&self, _: &mut dyn Hasher) {}
 }
 
-/// The replay of a long log before the first step. It is no part of `recover`, after which the simulator
-/// expects the image unchanged.
+/// The progress of replaying a long log after a restart. The replay happens in the first step and not in
+/// `recover`, because the simulator expects `recover` to leave the image unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Replay {
     Skipped,
@@ -45,16 +45,18 @@ pub(crate) struct Slow<S: Replicated<Message: Clone + Debug>, W> {
     pub(super) done: VecDeque<(Time, Done<S::Reply, i64>)>,
     /// Whether a read waits for the next wake, in which the node submits it to Raft.
     has_new_read: bool,
+    /// Whether the node has served a read under its lease, without a quorum round trip.
     pub(super) has_read_by_lease: bool,
     pub(super) replay: Replay,
-    out: Aside<OutboxOf<Inner<S>>>,
+    inner_outbox: Aside<OutboxOf<Inner<S>>>,
 }
 
 impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Slow<S, W> {
-    fn feed(&mut self, now: Time, input: InputOf<Inner<S>>, out: &mut OutboxOf<Self>) {
+    /// Steps the node. Its jobs go to the applier, and its other effects go to `out`.
+    fn step_node(&mut self, now: Time, input: InputOf<Inner<S>>, out: &mut OutboxOf<Self>) {
         out.embed(
-            &mut self.out,
-            |out| self.inner.step(now, input, out),
+            &mut self.inner_outbox,
+            |inner_outbox| self.inner.step(now, input, inner_outbox),
             |effect, out| match effect {
                 Effect::Send { to, message } => out.send(to, message),
                 Effect::Persist { ticket, record } => out.place_record(ticket, record),
@@ -85,10 +87,11 @@ impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Machine for Slow<S, W>
             self.replay = if was_long { Replay::Done } else { Replay::Skipped };
         }
 
+        // Deliver the applier's results that are due.
         let now = self.clock.advance(now);
         while self.done.front().is_some_and(|(at, _)| *at <= now) {
             let Some((_, done)) = self.done.pop_front() else { break };
-            self.feed(now, Input::Submit { tag: Tag(0), command: Command::Done(done) }, out);
+            self.step_node(now, Input::Submit { tag: Tag(0), command: Command::Done(done) }, out);
         }
 
         let is_read = matches!(input, Input::Submit { command: quorate_replica::Command::Read(_), .. });
@@ -99,15 +102,17 @@ impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Machine for Slow<S, W>
             Input::Wake => Input::Wake,
         };
 
-        // A read that ends in the wake that submits it has needed no quorum, so it has used the lease.
         let submits_read = matches!(input, Input::Wake) && mem::take(&mut self.has_new_read);
-        let outstanding = self.inner.outstanding();
-        self.feed(now, input, out);
-        self.has_new_read |= is_read && self.inner.outstanding() > outstanding;
-        self.has_read_by_lease |=
-            submits_read && self.inner.outstanding() == outstanding && self.is_idle_leader();
+        let outstanding_before = self.inner.outstanding();
+        self.step_node(now, input, out);
+        self.has_new_read |= is_read && self.inner.outstanding() > outstanding_before;
 
-        // Results reach the node in the order in which they were produced.
+        // If Raft has completed a read in the same wake that submitted it, the read has needed no quorum, so
+        // it has used the lease. The node still counts it as outstanding until the applier has executed it.
+        self.has_read_by_lease |=
+            submits_read && self.inner.outstanding() == outstanding_before && self.is_idle_leader();
+
+        // Let the applier work. Its results reach the node in the order in which they were produced.
         self.worker.work(now, |at, done| {
             let at = self.done.back().map_or(at, |(last, _)| at.max(*last));
             self.done.push_back((at, done));
@@ -145,7 +150,7 @@ impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Durable for Slow<S, W>
             has_new_read: false,
             has_read_by_lease: false,
             replay: Replay::Skipped,
-            out: Aside::default(),
+            inner_outbox: Aside::default(),
         })
     }
 

@@ -80,6 +80,7 @@ impl Service {
 
     /// Waits until some more changes are acknowledged.
     fn wait_for_changes(&self) {
+        // Earlier changes do not count.
         while self.changed.try_recv().is_ok() {}
 
         let count = if is_full() { 150 } else { 15 };

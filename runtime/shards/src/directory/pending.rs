@@ -55,7 +55,7 @@ struct PendingMove {
 
 impl Table {
     /// The changes that are not complete. `configured` are the nodes of the configuration, which count until
-    /// the cluster is bootstrapped.
+    /// the cluster is bootstrapped. `reaches` returns whether a node is reachable.
     pub(crate) fn pending(&self, configured: &[NodeId], reaches: &dyn Fn(NodeId) -> bool) -> Vec<Pending> {
         if self.layout.is_none() {
             return vec![Needs::for_quorum(configured, reaches).into_pending(Operation::Bootstrap)];
@@ -67,8 +67,8 @@ impl Table {
         let directory = Needs::for_quorum(&voters, reaches);
 
         let moves = self.pending_moves(reaches);
-        let mut all = Vec::new();
-        let mut add = |operation, needs: Needs| all.push(needs.union(&directory).into_pending(operation));
+        let mut changes = Vec::new();
+        let mut add = |operation, needs: Needs| changes.push(needs.union(&directory).into_pending(operation));
         for node in self.nodes_in(Stage::Joining) {
             add(Operation::Add(node.0), Needs::for_receivers([node], reaches));
         }
@@ -83,10 +83,10 @@ impl Table {
             add(Operation::Remove(node.0), needs);
         }
 
-        for at in &self.splits {
-            let source = self.part_of(at).and_then(|id| self.parts.get(&id));
+        for split_key in &self.splits {
+            let source = self.part_of(split_key).and_then(|id| self.parts.get(&id));
             let needs = source.map(|placement| Needs::for_move(placement, reaches));
-            add(Operation::Split(at.to_vec()), needs.unwrap_or_default());
+            add(Operation::Split(split_key.to_vec()), needs.unwrap_or_default());
         }
 
         if self.needs_plan {
@@ -96,7 +96,7 @@ impl Table {
         for PendingMove { shard, needs, .. } in moves {
             add(Operation::Move(shard), needs);
         }
-        all
+        changes
     }
 
     fn pending_moves(&self, reaches: &dyn Fn(NodeId) -> bool) -> Vec<PendingMove> {

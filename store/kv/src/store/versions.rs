@@ -1,23 +1,25 @@
 //! Key versions, for optimistic transactions.
 //!
-//! The store numbers its batches from the first [`Transaction`](crate::Transaction) on. Before that, its
-//! snapshots have to be readable for nodes of an earlier version, and those know no such numbers.
+//! The version of an existing key is the number of the batch that last changed it. The store starts to count
+//! batches at its first [`Transaction`](crate::Transaction). Until then its snapshots contain no batch
+//! numbers, so that nodes of an earlier release can read them.
 
 use bytes::Bytes;
 
 use super::{Slot, Store};
 use crate::transaction::Version;
 
-/// The groups of keys whose removals are counted together.
+/// The number of groups into which keys are hashed. The keys of a group share one version while they are
+/// missing.
 pub(super) const GROUPS: usize = 1_024;
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Versions {
-    /// The number of the current batch; 0 as long as they are not counted.
+    /// The number of the current batch, or 0 until the store starts to count batches.
     pub(super) batch: u64,
     /// The last batch that removed a key of each group. A transaction uses it to detect that a missing key
     /// has existed in the meantime, without a record of every removed key. Rarely, the removal of another key
-    /// causes a false conflict.
+    /// causes a false conflict. The vector is empty until batches are counted.
     pub(super) removed: Vec<u64>,
 }
 
@@ -26,10 +28,12 @@ impl Versions {
         Self { batch: 0, removed: Vec::new() }
     }
 
+    /// Whether the store has started to count batches.
     pub(super) const fn are_counted(&self) -> bool {
         self.batch > 0
     }
 
+    /// Starts to count batches, unless the store does so already.
     pub(super) fn begin(&mut self) {
         if !self.are_counted() {
             *self = Self { batch: 1, removed: vec![0; GROUPS] };
@@ -42,6 +46,7 @@ impl Versions {
         }
     }
 
+    /// Records that the current batch has removed this key. Does nothing until batches are counted.
     pub(super) fn on_removed(&mut self, slot: &Slot) {
         if let Some(batch) = self.removed.get_mut(group(slot)) {
             *batch = self.batch;
@@ -53,6 +58,7 @@ impl Versions {
     }
 }
 
+/// The index of the key's group in [`Versions::removed`].
 fn group(slot: &Slot) -> usize {
     usize::try_from(slot.position % GROUPS as u64).unwrap_or_default()
 }
@@ -65,6 +71,7 @@ impl Store {
         if let Some(item) = self.get(&slot) {
             return Version { exists: true, batch: item.batch };
         }
+
         let batch = self.versions.removed.get(group(&slot)).copied().unwrap_or_default();
         Version { exists: false, batch }
     }

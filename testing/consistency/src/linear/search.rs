@@ -1,8 +1,8 @@
 //! The depth-first search for a linearization of one key's calls (Wing and Gong, JPDC 1993).
 //!
 //! The search goes from return to return, and linearizes calls as late as possible (Lowe, *Testing for
-//! linearizability*, 2017). If a returning call is already linearized, it goes on. Otherwise it must choose
-//! an open call to linearize next, and again, until it has chosen the returning one. If no choice is legal,
+//! linearizability*, 2017). If a returning call is already linearized, the search moves on. Otherwise it
+//! linearizes open calls, one choice at a time, until it has chosen the returning one. If no choice is legal,
 //! it backtracks.
 //!
 //! All calls that have returned are linearized. So the position and the set of linearized *open* calls
@@ -54,6 +54,7 @@ pub(crate) struct Search<'a, S: Nondeterministic, const N: usize> {
     subhistory: Subhistory<'a, S::Op, S::Ret>,
     options: Options,
     initial_state: S::State,
+    /// The limits of this pass over the history. Locating a violation can take several: see [`bisection`].
     round: Round,
     /// The current configuration while the search advances, and `None` while it chooses or backtracks.
     current: Option<SearchState<S::State, N>>,
@@ -61,6 +62,7 @@ pub(crate) struct Search<'a, S: Nondeterministic, const N: usize> {
     order: Vec<CallId>,
     choice_points: Vec<ChoicePoint<S::State, N>>,
     memo: Memo<S::State, N>,
+    /// The furthest return that this round has reached, for the counterexample.
     furthest: Furthest<S::State, N>,
     /// A buffer for the states to which a call may lead.
     next_states: Vec<S::State>,
@@ -130,6 +132,7 @@ impl<'a, S: Nondeterministic, const N: usize> Search<'a, S, N> {
             steps -= 1;
             let status = if self.current.is_some() { self.advance(spec) } else { self.choose(spec) };
 
+            // A round of the bisection covers only a prefix, so even a success may need another round.
             let next_round = match status {
                 Status::Searching => continue,
                 Status::Found => self.round.after_success(self.subhistory.layout.end()),
@@ -178,9 +181,12 @@ impl<'a, S: Nondeterministic, const N: usize> Search<'a, S, N> {
             }
         }
 
+        // The returning call may have been one of those reads.
         if !current.linearized.contains(returning.slot) {
             return self.push_choice_point(spec);
         }
+
+        // The call is no longer open, so its slot becomes free.
         current.linearized.remove(returning.slot);
         current.position.0 += 1;
         Status::Searching
@@ -229,6 +235,8 @@ impl<'a, S: Nondeterministic, const N: usize> Search<'a, S, N> {
             self.next_states.clear();
             self.subhistory.step_all(spec, &from.state, call, &mut self.next_states);
             let outcome_count = self.next_states.len();
+
+            // Take the next outcome of this call. After its last one, continue with the next call.
             let outcome = point.next_outcome;
             point.next_outcome += 1;
             if point.next_outcome >= outcome_count {
@@ -242,6 +250,7 @@ impl<'a, S: Nondeterministic, const N: usize> Search<'a, S, N> {
             let state = self.next_states.swap_remove(outcome);
             let is_unseen = layout.calls[call].is_unseen;
             if layout.calls[call].is_pending {
+                // Skip redundant choices: see `Reduction::IdlePending` and `Reduction::UnseenPending`.
                 let is_idle = self.options.reductions.has(Reduction::IdlePending) && state == from.state;
                 if is_idle || (is_unseen && from.follows_unseen) {
                     continue;

@@ -52,6 +52,7 @@ impl<K: Clone + Ord + Hash, V: Clone + Eq + Hash> Spec for MultiRegister<K, V> {
 
     fn step(&self, state: &Self::State, op: &Self::Op, ret: Option<&Self::Ret>) -> Option<Self::State> {
         let mut next = state.clone();
+        // The results of the reads that are still to come, or `None` if the call's result is unknown.
         let mut observed = ret.map(|ret| ret.iter());
         for access in op {
             match access {
@@ -60,6 +61,7 @@ impl<K: Clone + Ord + Hash, V: Clone + Eq + Hash> Spec for MultiRegister<K, V> {
                 }
                 Access::Read(key) => {
                     let Some(results) = &mut observed else { continue };
+                    // A missing result is as illegal as a wrong one.
                     if results.next()?.as_ref() != next.get(key) {
                         return None;
                     }
@@ -88,7 +90,7 @@ impl Recorded for MultiRegister<Value, Value> {
     fn op(&self, entry: &Entry) -> Result<Vec<Access<Value, Value>>, Mistake> {
         match (entry.f.as_str(), &entry.value) {
             ("txn", _) => {
-                list(entry)?.iter().map(|part| access(entry, part).map(|(access, _)| access)).collect()
+                list(entry)?.iter().map(|part| parse_access(entry, part).map(|(access, _)| access)).collect()
             }
             ("read", Value::Map(map)) => Ok(map.iter().map(|(key, _)| Access::Read(key.clone())).collect()),
             ("write", Value::Map(map)) => {
@@ -102,19 +104,22 @@ impl Recorded for MultiRegister<Value, Value> {
     fn ret(&self, op: &Vec<Access<Value, Value>>, entry: &Entry) -> Result<Vec<Option<Value>>, Mistake> {
         // Each access of the completion, with the value that it read.
         let parts: Vec<(Access<Value, Value>, Option<Value>)> = match (entry.f.as_str(), &entry.value) {
-            ("txn", _) => list(entry)?.iter().map(|part| access(entry, part)).collect::<Result<_, _>>()?,
+            ("txn", _) => {
+                list(entry)?.iter().map(|part| parse_access(entry, part)).collect::<Result<_, _>>()?
+            }
             ("read", Value::Map(map)) => {
                 map.iter().map(|(key, value)| (Access::Read(key.clone()), optional(value))).collect()
             }
             _ => op.iter().map(|access| (access.clone(), None)).collect(),
         };
 
+        // The completion must list the same accesses as the invocation.
         let is_same =
             parts.len() == op.len() && parts.iter().zip(op).all(|((part, _), access)| part == access);
         need(entry, "what it was invoked with", is_same.then_some(()))?;
 
-        let observed = |(access, observed)| matches!(access, Access::Read(_)).then_some(observed);
-        Ok(parts.into_iter().filter_map(observed).collect())
+        let reads = parts.into_iter().filter(|(access, _)| matches!(access, Access::Read(_)));
+        Ok(reads.map(|(_, value)| value).collect())
     }
 
     fn shown(&self, state: &Self::State) -> Value {
@@ -128,16 +133,17 @@ impl Recorded for MultiRegister<Value, Value> {
 
 /// Parses `[:r K V]` or `[:w K V]`. Also returns the value that was read, if there is one.
 #[cfg(feature = "formats")]
-fn access(entry: &Entry, part: &Value) -> Result<(Access<Value, Value>, Option<Value>), Mistake> {
-    let needs = "a list of [:r KEY VALUE] and [:w KEY VALUE]";
+fn parse_access(entry: &Entry, part: &Value) -> Result<(Access<Value, Value>, Option<Value>), Mistake> {
+    let expected = "a list of [:r KEY VALUE] and [:w KEY VALUE]";
     let (f, key, value) = match part.list() {
         Some([f, key, value]) => (f, key, value),
         Some([f, key]) if matches!(f.name(), Some("r" | "read")) => (f, key, &Value::Nil),
-        _ => return need(entry, needs, None),
+        _ => return need(entry, expected, None),
     };
+
     match f.name() {
         Some("r" | "read") => Ok((Access::Read(key.clone()), optional(value))),
         Some("w" | "write") => Ok((Access::Write(key.clone(), value.clone()), None)),
-        _ => need(entry, needs, None),
+        _ => need(entry, expected, None),
     }
 }

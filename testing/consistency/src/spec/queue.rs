@@ -146,7 +146,7 @@ impl<V: Clone + Ord> UnorderedQueue<V> {
 impl<V: Clone + Ord + Hash> Nondeterministic for UnorderedQueue<V> {
     type Op = QueueOp<V>;
     type Ret = QueueRet<V>;
-    /// The number of each value.
+    /// How many times each value is in the queue.
     type State = BTreeMap<V, usize>;
     type Key = ();
 
@@ -221,7 +221,7 @@ fn read_ret(op: &QueueOp<Value>, entry: &Entry) -> QueueRet<Value> {
     }
 }
 
-/// `enqueue V`, `dequeue` that returns a value, or `nil` if it found nothing.
+/// The operations are `enqueue V` and `dequeue`. A dequeue returns a value, or `nil` if the queue was empty.
 #[cfg(feature = "formats")]
 impl Recorded for FifoQueue<Value> {
     fn op(&self, entry: &Entry) -> Result<QueueOp<Value>, Mistake> {

@@ -162,18 +162,18 @@ impl<O> History<O> {
         &self.transactions
     }
 
-    /// The numbers of all transactions, ordered by invocation.
+    /// The ids of all transactions, ordered by invocation.
     pub fn ids(&self) -> impl Iterator<Item = TxnId> + use<O> {
         (0..).map(TxnId).take(self.transactions.len())
     }
 
-    /// The transaction with this number.
+    /// The transaction with this id.
     pub fn get(&self, id: TxnId) -> Option<&Transaction<O>> {
         self.transactions.get(id.index())
     }
 
-    /// The same transactions without their operations. Checks that do not need operations are compiled only
-    /// once.
+    /// The same transactions without their operations. A check that takes this outline is not generic over
+    /// the operation type, so it is compiled only once.
     pub(super) fn outline(&self) -> History<()> {
         let outline = |txn: &Transaction<O>| Transaction {
             process: txn.process,

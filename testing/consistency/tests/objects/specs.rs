@@ -19,6 +19,9 @@ use quorate_consistency::{
 };
 use quorate_sim::depth;
 
+/// The exploration adds no more states to a key that has this many.
+const STATES_PER_KEY: usize = 200;
+
 /// The reachable states of each key.
 type ReachableStates<D> = BTreeMap<<<D as Domain>::Spec as Nondeterministic>::Key, Vec<StateOf<D>>>;
 
@@ -34,7 +37,7 @@ fn reachable_states<D: Domain>(domain: &D, seed: u64) -> ReachableStates<D> {
         let mut next = Vec::new();
         spec.step_all(&states[from], &op, None, &mut next);
         next.retain(|state| !states.contains(state));
-        if states.len() < 200 {
+        if states.len() < STATES_PER_KEY {
             states.append(&mut next);
         }
     }
@@ -48,25 +51,30 @@ fn read_only_operations_change_no_state() {
         let mut rng = Rng(1);
         let reachable = reachable_states(domain, 1);
         let mut claims = 0;
-        let mut legal = 0;
+        let mut legal_steps = 0;
+
         for nth in 0..depth::scaled(300).max(30) {
             let op = domain.op(&mut rng, nth);
             let Some(states) = reachable.get(&spec.key(&op)) else { continue };
             let rets = domain.rets(&op, nth);
-            for ret in rets.iter().map(Some).chain([None]).filter(|ret| spec.is_read_only(&op, *ret)) {
+            for ret in rets.iter().map(Some).chain([None]) {
+                if !spec.is_read_only(&op, ret) {
+                    continue;
+                }
+
                 claims += 1;
                 for state in states {
                     let mut next = Vec::new();
                     spec.step_all(state, &op, ret, &mut next);
                     assert!(next.iter().all(|next| next == state), "{name}: {op:?} {ret:?} in {state:?}");
-                    legal += next.len();
+                    legal_steps += next.len();
                 }
             }
         }
 
-        println!("{name}: {claims} claims, legal in {legal} states");
+        println!("{name}: {claims} claims, legal in {legal_steps} states");
         // A mutex has no read-only operations.
-        assert!(!depth::is_full() || name == "mutex" || legal > 100, "{name}: {claims} {legal}");
+        assert!(!depth::is_full() || name == "mutex" || legal_steps > 100, "{name}: {claims} {legal_steps}");
     }
     for_every_domain!(check_domain);
 }
@@ -86,9 +94,11 @@ fn same_is_an_equivalence_of_operations_with_equal_effects() {
                 if !spec.same(one, other) {
                     continue;
                 }
+
                 pairs += 1;
                 assert!(spec.key(one) == spec.key(other), "{name}: {one:?} {other:?}");
                 assert!(ops.iter().all(|third| spec.same(one, third) == spec.same(other, third)));
+
                 for state in reachable.get(&spec.key(one)).into_iter().flatten() {
                     for ret in domain.rets(one, 0).iter().map(Some).chain([None]) {
                         let mut after_one = Vec::new();
@@ -191,8 +201,10 @@ fn specifications_accept_legal_steps_and_reject_illegal_ones() {
     assert_eq!(set.step(&one, &SetOp::Add(2), Some(&SetRet::Done)), Some([1, 2].into()));
 }
 
-/// An operation that shows the state (`Growth::Shows`) must be possible, according to the hints, after every
-/// state since the last operation that did more than grow it (`Growth::Other`), and after that operation.
+/// Takes short random walks through the states of a key. A *reset* is an operation that changes the state in
+/// another way than by adding to it (`Growth::Other`). If a result that reveals the state (`Growth::Shows`)
+/// is legal, `may_show` must accept it in every state since the last reset, and `may_show_after` must accept
+/// it after that reset.
 #[test]
 fn lookahead_hints_never_rule_out_a_legal_result() {
     fn check_domain<D: Domain>(name: &str, domain: &D) {
@@ -202,6 +214,7 @@ fn lookahead_hints_never_rule_out_a_legal_result() {
         let mut ruled_out = 0;
         for nth in 0..400 {
             let key = spec.key(&domain.op(&mut rng, nth));
+            // The states since the last reset.
             let mut states = vec![spec.init(&key)];
             let mut last_reset = None;
             for _ in 0..8 {
@@ -213,25 +226,31 @@ fn lookahead_hints_never_rule_out_a_legal_result() {
                 let last = &states[states.len() - 1];
                 let rets: Vec<_> =
                     domain.answer(last, &op).into_iter().chain(domain.rets(&op, nth)).collect();
-                let legal = rets.iter().filter_map(|ret| {
-                    let mut next = Vec::new();
-                    spec.step_all(last, &op, Some(ret), &mut next);
-                    Some((ret, next.pop()?))
-                });
-                let legal: Vec<_> = legal.collect();
+                let legal: Vec<_> = rets
+                    .iter()
+                    .filter_map(|ret| {
+                        let mut next = Vec::new();
+                        spec.step_all(last, &op, Some(ret), &mut next);
+                        Some((ret, next.pop()?))
+                    })
+                    .collect();
 
+                // The hints must accept each legal result.
                 for (ret, _) in &legal {
                     if spec.growth(&op, Some(ret)) == Growth::Shows {
-                        let is_possible = |state| spec.may_show(state, &op, ret);
-                        assert!(states.iter().all(is_possible), "{name}: {op:?} {ret:?} after {states:?}");
+                        let may_show = |state| spec.may_show(state, &op, ret);
+                        assert!(states.iter().all(may_show), "{name}: {op:?} {ret:?} after {states:?}");
                         accepted_states += states.len();
-                        let is_possible = |reset| spec.may_show_after(reset, &op, ret);
+
+                        let may_show_after = |reset| spec.may_show_after(reset, &op, ret);
                         assert!(
-                            last_reset.as_ref().is_none_or(is_possible),
+                            last_reset.as_ref().is_none_or(may_show_after),
                             "{name}: {op:?} {ret:?} after {last_reset:?}"
                         );
                     }
                 }
+
+                // Count the rejections, to check below that the hints do not simply accept everything.
                 for ret in rets.iter().filter(|ret| spec.growth(&op, Some(ret)) == Growth::Shows) {
                     ruled_out += states.iter().filter(|state| !spec.may_show(state, &op, ret)).count();
                 }

@@ -1,4 +1,4 @@
-//! Single situations in which a protocol must repair a loss, or must not take reordering for one.
+//! Scenarios in which a protocol must retransmit a lost message, or must not treat reordering as loss.
 
 use std::time::Duration;
 
@@ -10,14 +10,15 @@ const MILLI: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
 
 /// A cluster whose clients write 100 kB at a time on the leader. A link carries 125 such writes per second.
-fn cluster<W: Workload>(transport: Transport) -> Cluster<W> {
+fn start_cluster<W: Workload>(transport: Transport) -> Cluster<W> {
     let lan = Scenario::lan(100.0, 100_000);
     Cluster::start(Scenario { transport, jitter: 5 * MILLI, clients: Clients::OnLeader, ..lan })
 }
 
-/// Submits 8 MB at once, and then 40 % of a link. Asserts that all succeeds, and returns the [`Cluster::cost`].
+/// Submits 80 writes (8 MB) concurrently, and then 50 per second, which use 40 % of a link's bandwidth.
+/// Asserts that all writes succeed, and returns the [`Cluster::cost`].
 #[track_caller]
-fn burst<W: Workload>(mut cluster: Cluster<W>) -> f64 {
+fn run_burst<W: Workload>(mut cluster: Cluster<W>) -> f64 {
     for _ in 0..80 {
         cluster.submit();
     }
@@ -32,20 +33,20 @@ fn burst<W: Workload>(mut cluster: Cluster<W>) -> f64 {
 /// The cost of a burst on this transport. Asserts that all calls succeed.
 #[track_caller]
 pub fn cost_of_burst<W: Workload>(transport: Transport) -> f64 {
-    burst(cluster::<W>(transport))
+    run_burst(start_cluster::<W>(transport))
 }
 
 /// The cost of a burst on ordered links that lose its first payload. Asserts that all calls succeed.
 #[track_caller]
 pub fn cost_of_burst_with_one_loss<W: Workload>() -> f64 {
-    let mut cluster = cluster::<W>(Transport::Ordered);
+    let mut cluster = start_cluster::<W>(Transport::Ordered);
     cluster.loses_next_payload = true;
-    burst(cluster)
+    run_burst(cluster)
 }
 
-/// How long a write on the leader takes, while it and one follower are up, if its payload is lost once.
+/// The latency of a write on the leader whose payload is lost once, while only one follower is up.
 pub fn latency_with_one_loss<W: Workload>() -> Duration {
-    let mut cluster = cluster::<W>(Transport::Ordered);
+    let mut cluster = start_cluster::<W>(Transport::Ordered);
     cluster.lab.crash(IDS[(cluster.leader() + 1) % IDS.len()]);
     cluster.loses_next_payload = true;
     cluster.submit();
@@ -80,8 +81,8 @@ pub fn latency_with_one_loss_after_trouble<W: Workload>() -> Duration {
     cluster.calls[0].latency().unwrap_or(Duration::MAX)
 }
 
-/// The 99th percentile of 1,000 writes of 10 kB per second, with a round trip of 80 ms and a loss of 5 %. Each
-/// follower has several gaps per round trip.
+/// The 99th percentile of the write latency, at 1,000 writes of 10 kB per second, with a round trip of 80 ms
+/// and 5 % message loss. Each follower's log gets several gaps per round trip.
 pub fn latency_with_frequent_loss<W: Workload>() -> Duration {
     let lan = Scenario::lan(1_000.0, 10_000);
     let mut cluster =
@@ -97,19 +98,19 @@ pub fn latency_with_frequent_loss<W: Workload>() -> Duration {
     latencies[latencies.len() * 99 / 100]
 }
 
-/// How long a follower takes for the 8 MB that it has missed while it was down for this long. A round trip takes
-/// 150 ms, and a link takes 64 ms for that much.
+/// How long a follower takes to catch up after it was down for `duration` and has missed 8 MB. A round trip
+/// takes 150 ms, and a link transmits 8 MB in 64 ms.
 pub fn catch_up_after_outage<W: Workload>(duration: Duration) -> Duration {
     let lan = Scenario::lan(1_000.0, 50_000);
     let scenario = Scenario { round_trip: 150 * MILLI, clients: Clients::OnLeader, ..lan };
     let mut cluster = Cluster::<W>::start(scenario);
-    let late = IDS[(cluster.leader() + 1) % IDS.len()];
-    cluster.lab.crash(late);
+    let follower = IDS[(cluster.leader() + 1) % IDS.len()];
+    cluster.lab.crash(follower);
 
     // 160 writes of 50 kB are 8 MB.
     cluster.offer(160.0 / duration.as_secs_f64(), duration);
 
-    cluster.start_node(late);
+    cluster.start_node(follower);
     let start = cluster.lab.now();
     while cluster.progress().min() < cluster.progress().max() && cluster.lab.now() < start + 10 * SECOND {
         cluster.run(MILLI);

@@ -1,5 +1,5 @@
-//! Inputs for the property tests, and the optional properties that both protocols have. The parent module
-//! supplies the constants and functions that differ between them.
+//! Inputs for the property tests, and the optional properties that Raft and Multi-Paxos share. The parent
+//! module supplies the constants and functions that differ between them.
 
 use core::time::Duration;
 
@@ -42,10 +42,10 @@ impl Scripted for Cluster {
 
     fn bad_configs(&self, id: NodeId) -> Vec<Config> {
         let voters = Voters::majority([1, 2, 3].map(NodeId)).expect("distinct ids");
-        let others = Voters::majority([id.0 + 1, id.0 + 2].map(NodeId)).expect("distinct ids");
+        let other_voters = Voters::majority([id.0 + 1, id.0 + 2].map(NodeId)).expect("distinct ids");
         let with = variants_of(Config::new(id, voters));
         let common = [
-            Config::new(id, others),
+            Config::new(id, other_voters),
             with(|config| config.heartbeat = Duration::ZERO),
             with(|config| config.heartbeat = config.election_timeout),
             with(|config| config.batch_bytes_max = config.proposal_bytes_max),

@@ -7,10 +7,10 @@
 //! means that it has not read the key, and no other writer has read the initial value: then the blind writer
 //! comes first.
 //!
-//! In addition, each version must be read before the next one is written. The history satisfies the level if
-//! and only if the graph with these anti-dependencies has no cycle. In a topological order, nothing can come
-//! between a version and the next one, because each writer of a key follows the writer from which it has
-//! read, and all other readers of that version.
+//! A known order gives the anti-dependencies: every read of a version must precede the commit of the next
+//! version. The history satisfies the level if and only if the graph with these edges has no cycle. That is
+//! sufficient because, in a topological order, each writer of a key follows both the writer of the version
+//! that it has read and all other readers of that version. So every read returns the latest version.
 
 use alloc::{vec, vec::Vec};
 
@@ -34,7 +34,7 @@ type Overwriters = IndexVec<VersionId, Option<TxnIndex>>;
 
 enum VersionOrder {
     Known(Overwriters),
-    /// Two transactions have the same read of a key, and both write that key.
+    /// Two transactions read the same version of a key, and both write that key.
     LostUpdate {
         read: Read,
         one: TxnIndex,
@@ -59,6 +59,7 @@ pub(super) fn decide(polygraph: &Polygraph) -> Option<Result<Vec<MomentId>, Proo
     }
 }
 
+/// Derives the order of each key's versions from what its writers have read.
 fn version_order(polygraph: &Polygraph) -> VersionOrder {
     let mut overwriters = Overwriters::filled(None, polygraph.versions.len());
     let mut initial_overwriters = IndexVec::filled(None, polygraph.key_count);
@@ -86,6 +87,7 @@ fn version_order(polygraph: &Polygraph) -> VersionOrder {
         }
     }
 
+    // If one sequence starts at a blind write and another at the initial value, their order is unknown.
     let has_two_sequences = |key: KeyId| has_blind_writer[key] && initial_overwriters[key].is_some();
     if has_blind_writer.indexes().any(has_two_sequences) {
         return VersionOrder::Unknown;
@@ -93,6 +95,7 @@ fn version_order(polygraph: &Polygraph) -> VersionOrder {
     VersionOrder::Known(overwriters)
 }
 
+/// Adds the anti-dependencies to the graph, and sorts it topologically. A cycle becomes the proof.
 fn sort_with_anti_dependencies(
     polygraph: &Polygraph,
     overwriters: &Overwriters,
@@ -148,6 +151,8 @@ fn prove_lost_update(polygraph: &Polygraph, read: Read, one: TxnIndex, other: Tx
         lemmas.extend(anti_dependency_lemma(polygraph, read_first));
 
         if polygraph.isolation.is_exclusive() {
+            // Under snapshot isolation, two writers of a key cannot overlap. The reader starts before the
+            // overwriter commits, so it must also commit before the overwriter starts.
             let conflict = polygraph.write_order_edge(reader, overwriter, Cause::WriteConflict { key });
             let since = vec![proof_step(polygraph, read_first)];
             lemmas.push(Lemma { step: proof_step(polygraph, conflict), since });
