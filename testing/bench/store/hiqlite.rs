@@ -82,4 +82,9 @@ impl Server for Hiqlite {
             [metrics.last_applied, *metrics.membership_config.log_id()].map(|id| id.map_or(0, |id| id.index));
         Ok(applied.saturating_sub(joined))
     }
+
+    fn value(&mut self, key: u64) -> Result<Option<String>, Problem> {
+        let bytes = self.runtime.block_on(self.client.get_bytes(Map, key.to_string()))?;
+        Ok(bytes.map(String::from_utf8).transpose()?)
+    }
 }

@@ -138,14 +138,24 @@ impl Driver {
         let snapshot_log_bytes_min = WRITES_PER_SNAPSHOT * (ENTRY_BYTES + u64::from(command_bytes)) * 4 / 3;
         let config = Config { snapshot_log_bytes_min, ..Config::new(raft) };
         let node = Node::recover((config, Counter(0)), Image::default(), id.0 + 1, Time::ZERO)?;
-        let (out, clients) = (Outbox::new(), VecDeque::new());
-        Ok(Self { id, node, out, network, clients, next_tag: 0, unsynced: None })
+        Ok(Self {
+            id,
+            node,
+            out: Outbox::new(),
+            network,
+            clients: VecDeque::new(),
+            next_tag: 0,
+            unsynced: None,
+        })
     }
 
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Request>) -> Result<(), Problem> {
         let applied = &APPLIED[usize::try_from(self.id.0)?];
-        let (epoch, mut advanced, mut requests) = (Instant::now(), Duration::ZERO, Vec::new());
+        let epoch = Instant::now();
+        let mut advanced = Duration::ZERO;
+        let mut requests = Vec::new();
         let mut timer = Box::pin(sleep(Duration::ZERO));
+
         loop {
             let mut now = Time::ZERO + epoch.elapsed() + advanced;
             for request in requests.drain(..) {
@@ -153,13 +163,16 @@ impl Driver {
                     Request::Message(from, message) => self.step(now, Input::Receive { from, message })?,
                     Request::Client(command, client) => self.submit(now, command, client)?,
                     Request::Advance(duration, role) => {
-                        (now, advanced) = (now + duration, advanced + duration);
+                        now += duration;
+                        advanced += duration;
                         let _ = role.send(self.node.role()); // not every sender waits for it
                     }
                 }
             }
+
             let deadline = self.finish_batch(now)?;
             applied.store(self.node.state().0, Relaxed);
+
             // A timer that fires early does no harm, so it is reset only if it is late or has fired.
             let at = epoch + Duration::from_nanos(deadline.as_nanos()).saturating_sub(advanced);
             if timer.is_elapsed() || at < timer.deadline() {

@@ -15,6 +15,7 @@ use tempfile::TempDir;
 
 use crate::{
     Callers, Engine, Problem,
+    check::{self, Entrant},
     process::Process,
     protocol::{Load, Request, Timing},
 };
@@ -35,8 +36,8 @@ pub(crate) struct Cluster {
     writes: u64,
 }
 
-/// Starts a cluster of each engine, and writes each key of the load once. `wrapper` is a program with its
-/// arguments that runs each node in the node's directory, or empty.
+/// Starts and checks a cluster of each engine, and writes each key of the load once. `wrapper` is a program with
+/// its arguments that runs each node in the node's directory, or empty.
 pub(crate) fn start_all(
     engines: &[Engine],
     parent: &Path,
@@ -45,9 +46,14 @@ pub(crate) fn start_all(
 ) -> Result<Vec<Cluster>, Problem> {
     let clusters = engines.iter().map(|engine| Cluster::start(*engine, parent, wrapper));
     let mut clusters = clusters.collect::<Result<Vec<_>, _>>()?;
-    clusters.iter_mut().try_for_each(Cluster::wait_for_leader)?;
+    for cluster in &mut clusters {
+        cluster.wait_for_leader()?;
+    }
+
     let elected = Instant::now();
     for cluster in &mut clusters {
+        let name = cluster.engine.name();
+        check::read_back(cluster).map_err(|problem| format!("{name}: {problem}"))?;
         cluster.write(Load { callers: 100, writes: load.keys.next_multiple_of(100), ..load })?;
     }
     sleep(AFTER_ELECTION.saturating_sub(elected.elapsed()));
@@ -137,7 +143,8 @@ impl Cluster {
     /// Waits until each node has applied all writes, so that the work of a follower that is behind is counted.
     /// The followers learn the last commit index from a heartbeat.
     fn wait_for_followers(&mut self) -> Result<(), Problem> {
-        let (begun, writes) = (Instant::now(), self.writes);
+        let begun = Instant::now();
+        let writes = self.writes;
         loop {
             let applied: Vec<u64> = self.call_all(Request::Writes)?;
             if applied == [writes; 3] {
@@ -162,5 +169,16 @@ impl Cluster {
 
     pub(crate) fn folders(&self) -> [PathBuf; 3] {
         ["1", "2", "3"].map(|id| self.folder.path().join(id))
+    }
+}
+
+impl Entrant for Cluster {
+    fn run(&mut self, load: Load) -> Result<(), Problem> {
+        self.write(load)?;
+        Ok(())
+    }
+
+    fn values(&mut self, key: u64) -> Result<Vec<Option<String>>, Problem> {
+        self.call_all(Request::Value { key })
     }
 }

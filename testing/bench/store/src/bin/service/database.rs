@@ -46,6 +46,11 @@ impl Store for Persistent<Redb> {
     fn writes(state: &Redb) -> Result<u64, Problem> {
         writes(&state.0.begin_read()?.open_table(DATA)?)
     }
+
+    fn value(state: &Redb, key: u64) -> Result<Option<String>, Problem> {
+        let data = state.0.begin_read()?.open_table(DATA)?;
+        Ok(data.get(key)?.map(|value| value.value().into()))
+    }
 }
 
 impl PersistentStateMachine for Redb {

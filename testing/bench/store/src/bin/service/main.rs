@@ -7,6 +7,7 @@
 )]
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it prints figures and errors")]
 
+mod check;
 mod cluster;
 mod counts;
 mod database;
@@ -114,7 +115,10 @@ fn main() -> ExitCode {
             Engine::Hiqlite => Err("hiqlite is a program of its own".into()),
         },
     };
-    result
-        .inspect_err(|problem| eprintln!("error: {problem}"))
-        .map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+
+    if let Err(problem) = result {
+        eprintln!("error: {problem}");
+        return ExitCode::FAILURE;
+    }
+    ExitCode::SUCCESS
 }

@@ -24,6 +24,10 @@ impl Store for Map {
     fn writes(map: &Self) -> Result<u64, Problem> {
         Ok(map.writes)
     }
+
+    fn value(map: &Self, key: u64) -> Result<Option<String>, Problem> {
+        Ok(map.values.get(&key).cloned())
+    }
 }
 
 impl StateMachine for Map {

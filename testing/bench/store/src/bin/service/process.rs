@@ -42,7 +42,8 @@ impl Process {
     }
 
     pub(crate) fn call<T: DeserializeOwned>(&mut self, request: impl Serialize) -> Result<T, Problem> {
-        let (request, mut response) = (serde_json::to_string(&request)? + "\n", String::new());
+        let request = serde_json::to_string(&request)? + "\n";
+        let mut response = String::new();
         let input = self.child.stdin.as_mut().ok_or("a process has no input")?;
         let received =
             input.write_all(request.as_bytes()).and_then(|()| self.output.read_line(&mut response));

@@ -15,6 +15,7 @@ pub(crate) enum Request {
     IsLeader,
     Write(Load),
     Writes,
+    Value { key: u64 },
     CpuTime,
     DumpInstructionCount,
 }
@@ -27,6 +28,18 @@ pub(crate) struct Load {
     pub(crate) writes: u32,
     pub(crate) keys: u32,
     pub(crate) value_bytes: u32,
+}
+
+impl Load {
+    /// The key of the write with this number. The prime scatters consecutive writes over the keys.
+    pub(crate) fn key(self, number: u32) -> u64 {
+        u64::from(number) * 7_919 % u64::from(self.keys)
+    }
+
+    /// The value of every write.
+    pub(crate) fn value(self) -> String {
+        "v".repeat(self.value_bytes as usize)
+    }
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -42,6 +55,8 @@ pub(crate) trait Server {
     fn write(&mut self, load: Load) -> Result<Vec<Duration>, Problem>;
     /// How many writes this node has applied.
     fn writes(&mut self) -> Result<u64, Problem>;
+    /// The value of a key in this node's own state.
+    fn value(&mut self, key: u64) -> Result<Option<String>, Problem>;
 }
 
 /// Serves requests until the input ends, so a node does not outlive the benchmark.
@@ -51,6 +66,7 @@ pub(crate) fn serve(mut server: impl Server) -> Result<(), Problem> {
             Request::IsLeader => to_string(&server.is_leader()?),
             Request::Write(load) => to_string(&time(&mut server, load)?),
             Request::Writes => to_string(&server.writes()?),
+            Request::Value { key } => to_string(&server.value(key)?),
             Request::CpuTime => to_string(&Duration::try_from(clock_gettime(ClockId::ProcessCPUTime))?),
             Request::DumpInstructionCount => {
                 dump_instruction_count();
@@ -73,12 +89,11 @@ pub(crate) fn run_callers<
     write: impl Fn(N, u64, String) -> W + Copy + Send + 'static,
 ) -> Result<Vec<Duration>, Problem> {
     let caller = |first, node: N| async move {
-        let value = "v".repeat(load.value_bytes as usize);
+        let value = load.value();
         let mut latencies = Vec::with_capacity((load.writes / load.callers) as usize);
         let mut last = Instant::now();
         for number in (first..load.writes).step_by(load.callers as usize) {
-            // The prime scatters consecutive writes over the keys.
-            write(node.clone(), u64::from(number) * 7_919 % u64::from(load.keys), value.clone()).await?;
+            write(node.clone(), load.key(number), value.clone()).await?;
             let now = Instant::now();
             latencies.push(now - last);
             last = now;
@@ -98,7 +113,9 @@ pub(crate) fn run_callers<
 fn time(server: &mut impl Server, load: Load) -> Result<Timing, Problem> {
     let begun = Instant::now();
     let mut latencies = server.write(load)?;
-    let (elapsed, count) = (begun.elapsed(), latencies.len());
+    let elapsed = begun.elapsed();
+
+    let count = latencies.len();
     if count == 0 {
         return Err("the load has no writes".into());
     }

@@ -15,6 +15,7 @@ use crate::{
 pub(crate) trait Store: Replicated<Command = (u64, String), Reply = u64> + 'static {
     /// How many commands it has applied.
     fn writes(state: &Self::State) -> Result<u64, Problem>;
+    fn value(state: &Self::State, key: u64) -> Result<Option<String>, Problem>;
 }
 
 struct Service<S: Store> {
@@ -54,5 +55,9 @@ impl<S: Store> Server for Service<S> {
     fn writes(&mut self) -> Result<u64, Problem> {
         // After a linearizable read on a follower, the leader would notify it of each commit immediately.
         self.runtime.block_on(self.node.read_stale(S::writes))?
+    }
+
+    fn value(&mut self, key: u64) -> Result<Option<String>, Problem> {
+        self.runtime.block_on(self.node.read_stale(move |state| S::value(state, key)))?
     }
 }

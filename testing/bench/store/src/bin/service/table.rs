@@ -96,7 +96,8 @@ fn measure(rows: &mut [Row], options: &Options) -> Result<(), Problem> {
     drop(clusters);
     if options.instructions {
         // Under callgrind, the timer that syncs redb would fire more often per write, and hiqlite would time out.
-        let engines: Vec<_> = options.engines.iter().copied().filter(|it| *it == Engine::Memory).collect();
+        let engines: Vec<_> =
+            options.engines.iter().copied().filter(|engine| *engine == Engine::Memory).collect();
         let mut clusters = start(&engines, &counts::CALLGRIND, rows[0].load, options)?;
         for row in rows.iter_mut().filter(|row| engines.contains(&row.engine)) {
             // callgrind is slow. Large values keep their number, which is enough for a log compaction.
