@@ -255,7 +255,7 @@ impl Sizes {
     }
 }
 
-/// Whatever the limits and sizes are, a full log recovers by itself.
+/// A full log is compacted without outside help, for every combination of limits and command sizes.
 #[test]
 pub(crate) fn a_full_log_is_always_compacted() {
     let stride = if is_full() { 1 } else { 11 };
