@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    hash::{BuildHasher as _, Hasher as _, RandomState},
     io,
     panic::resume_unwind,
     sync::{Arc, mpsc},
@@ -133,9 +132,7 @@ fn recover<S: Replicated<Command: Send, Reply: Send> + 'static>(
         identity: Identity { cluster: config.cluster, node: NodeId(config.id) },
         data: config.data.clone(),
         peers: BTreeMap::new(), // they are in `network`
-        // Random at every start: the replica's `origin` comes from it, and must differ from that of earlier
-        // runs, even if the data directory was restored from a copy.
-        seed: RandomState::new().build_hasher().finish(),
+        seed: 0,                // the host mixes it with a random number
         limits: config.host,
     };
     let mut host = match transport {
