@@ -8,7 +8,7 @@ use std::{
     io,
     path::Path,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
 };
@@ -18,7 +18,11 @@ use quorate_machine::NodeId;
 use siphasher::sip::SipHasher24;
 use tokio::sync::watch;
 
-use crate::{Folder, FolderError, peer_folders, rejoin};
+use crate::{
+    Folder, FolderError,
+    admission::{Environment, Settings},
+    peer_folders, rejoin,
+};
 
 const CLUSTER: &str = "CLUSTER";
 /// The file with the directory's own id.
@@ -30,7 +34,7 @@ pub(crate) type ClusterId = FolderId;
 /// The cluster that this node belongs to.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    folder: Weak<Folder>,
+    environment: Arc<dyn Environment>,
     /// `None` for a joining node that has not contacted a member yet, and for clusters that predate cluster
     /// ids.
     id: Mutex<Option<ClusterId>>,
@@ -49,18 +53,18 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// The initial members of a cluster compute the same id from their list.
-    pub(crate) fn open(folder: &Arc<Folder>, founders: &BTreeSet<NodeId>) -> Result<Self, FolderError> {
-        let is_joining = !founders.contains(&folder.identity().node);
-        let id = match folder.read_text(CLUSTER)? {
+    pub(crate) fn open(environment: Arc<dyn Environment>, settings: &Settings) -> Result<Self, FolderError> {
+        let Settings { node, founders, starts, .. } = settings;
+        let is_joining = !founders.contains(node);
+        let id = match environment.read(CLUSTER)? {
             Some(text) => {
-                let damaged = || FolderError::Damaged { path: folder.path().join(CLUSTER) };
+                let damaged = || FolderError::Damaged { path: environment.path(CLUSTER) };
                 Some(ClusterId::parse(text.trim()).ok_or_else(damaged)?)
             }
-            None if folder.incarnation() == 1 && !is_joining => {
+            None if *starts == 1 && !is_joining => {
                 let id = derive_id(founders, []);
-                let unwritable =
-                    |source| FolderError::Unwritable { path: folder.path().join(CLUSTER), source };
-                store(folder, id).map_err(unwritable)?;
+                let unwritable = |source| FolderError::Unwritable { path: environment.path(CLUSTER), source };
+                environment.write(CLUSTER, &text_of(id)).map_err(unwritable)?;
                 Some(id)
             }
             None => None,
@@ -69,13 +73,13 @@ impl Cluster {
         let plain_id = derive_id(founders, []);
         let is_restored = !is_joining && id.is_some_and(|id| id != plain_id);
         Ok(Self {
-            folder: Arc::downgrade(folder),
+            environment,
             id: Mutex::new(id),
             is_joining,
             is_restored: AtomicBool::new(is_restored),
             plain_id,
             foreign: watch::Sender::default(),
-            node: folder.identity().node,
+            node: *node,
             reported: Mutex::default(),
         })
     }
@@ -91,8 +95,7 @@ impl Cluster {
             return Ok(());
         }
 
-        let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
-        store(&folder, adopted)?;
+        self.environment.write(CLUSTER, &text_of(adopted))?;
         *id = Some(adopted);
         self.is_restored.store(!self.is_joining && adopted != self.plain_id, Ordering::SeqCst);
         Ok(())
@@ -110,8 +113,7 @@ impl Cluster {
         let mut id = self.lock_id();
         if self.is_joining && id.is_none() {
             if let Some(peer_id) = peer_id {
-                let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
-                store(&folder, peer_id)?;
+                self.environment.write(CLUSTER, &text_of(peer_id))?;
                 *id = Some(peer_id);
             }
         }
@@ -183,7 +185,7 @@ pub fn begin_from<'a>(
     founders: &BTreeSet<NodeId>,
     data: impl IntoIterator<Item = &'a [u8]>,
 ) -> io::Result<()> {
-    store(folder, derive_id(founders, data))
+    folder.write_text(CLUSTER, &text_of(derive_id(founders, data)))
 }
 
 /// Whether the list of initial members (`MEMBERS`) is missing from a data directory that has been used. A
@@ -229,6 +231,6 @@ pub(crate) fn derive_id<'a>(
     ClusterId::from_bytes(hash.max(1).to_le_bytes()).unwrap_or_else(|| unreachable!("it is at least 1"))
 }
 
-fn store(folder: &Folder, id: ClusterId) -> io::Result<()> {
-    folder.write_text(CLUSTER, &format!("{id}\n"))
+fn text_of(id: ClusterId) -> String {
+    format!("{id}\n")
 }

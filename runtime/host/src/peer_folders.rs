@@ -15,7 +15,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt, io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
@@ -23,7 +23,11 @@ use quorate_journal::FolderId;
 use quorate_machine::NodeId;
 use tokio::time::Instant;
 
-use crate::{Folder, FolderError, transport::Notice};
+use crate::{
+    FolderError,
+    admission::{Environment, Settings},
+    transport::Notice,
+};
 
 pub(crate) const PEERS: &str = "PEERS";
 
@@ -41,8 +45,7 @@ pub(crate) enum Verdict {
 pub(crate) struct PeerFolders {
     node: NodeId,
     own: FolderId,
-    /// Upgraded to write the file. The WAL thread keeps the directory open and locked while the host runs.
-    folder: Weak<Folder>,
+    environment: Arc<dyn Environment>,
     known: Mutex<FolderIds>,
     /// The initial members. A restored cluster shares their ids.
     shared: BTreeSet<NodeId>,
@@ -56,15 +59,15 @@ pub(crate) struct PeerFolders {
 }
 
 impl PeerFolders {
-    pub(crate) fn open(folder: &Arc<Folder>, shared: BTreeSet<NodeId>) -> Result<Self, FolderError> {
-        let text = folder.read_text(PEERS)?.unwrap_or_default();
-        let known = parse(&text).ok_or_else(|| FolderError::Damaged { path: folder.path().join(PEERS) })?;
+    pub(crate) fn open(environment: Arc<dyn Environment>, settings: &Settings) -> Result<Self, FolderError> {
+        let text = environment.read(PEERS)?.unwrap_or_default();
+        let known = parse(&text).ok_or_else(|| FolderError::Damaged { path: environment.path(PEERS) })?;
         Ok(Self {
-            node: folder.identity().node,
-            own: folder.id(),
-            folder: Arc::downgrade(folder),
+            node: settings.node,
+            own: settings.folder,
+            environment,
             known: Mutex::new(known),
-            shared,
+            shared: settings.founders.clone(),
             rejected: Mutex::default(),
             unreported: Mutex::default(),
             confirmed_at: Mutex::default(),
@@ -88,6 +91,11 @@ impl PeerFolders {
     pub(crate) fn of_all<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> FolderIds {
         let with_id = |node: &NodeId| self.of(*node).map(|id| (*node, id));
         nodes.into_iter().filter_map(with_id).collect()
+    }
+
+    /// The number of peers whose directories this node knows.
+    pub(crate) fn len(&self) -> usize {
+        lock(&self.known).len()
     }
 
     /// Whether this node knows no peer's directory.
@@ -232,9 +240,8 @@ impl PeerFolders {
     }
 
     fn store(&self, ids: &FolderIds) -> io::Result<()> {
-        let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
         let lines: Vec<String> = ids.iter().map(|(peer, id)| format!("{} {id}\n", peer.0)).collect();
-        folder.write_text(PEERS, &lines.concat())
+        self.environment.write(PEERS, &lines.concat())
     }
 }
 

@@ -1,224 +1,23 @@
-//! Whether a node with an empty directory bootstraps, rejoins or waits. The tests say who leads, and the register
-//! only supplies messages.
+//! Whether a node with an empty directory bootstraps, rejoins or waits.
 //!
 //! Hosts exchange *notices* about their directories. A node that rejoins takes a *stamp*, a number that
 //! exceeds those of its earlier directories. Its peers store that stamp, and reject a directory with a lower
 //! one.
 
-use std::{fs, path::PathBuf, time::Duration};
+use std::fs;
 
-use quorate_host::{Listener, Network, RunError, Standing};
+use quorate_host::{Network, Standing};
 use quorate_machine::{NodeId, Tag};
-use tokio::{io::AsyncWriteExt as _, time::interval};
+use tokio::io::AsyncWriteExt as _;
 
 use crate::{
-    common::{Cluster, NOTICE_PREFIX, Node, Start, frame_with, loopback, soon},
+    common::{NOTICE_PREFIX, Start, frame_with},
     network::{capture_introduction, connect},
+    site::{
+        ALL, FIVE, Launch, Site, assert_stops, assert_waits, empty_of_five, launch, member_of_five,
+        poll_until, receive_more_notices, start_of, stop_all, wait_for_decision, wait_for_stamp,
+    },
 };
-
-const ALL: [u64; 3] = [1, 2, 3];
-const FIVE: [u64; 5] = [1, 2, 3, 4, 5];
-
-/// How a node is started.
-struct Launch {
-    node: u64,
-    standing: Standing,
-    rejoin: bool,
-    initial_members: Vec<u64>,
-    /// The nodes that it lists in addition to the initial members.
-    added: Vec<u64>,
-    /// The peers that this node cannot connect to.
-    unreachable: Vec<u64>,
-    /// A directory and an address of its own, for a process that should have been stopped.
-    zombie: Option<PathBuf>,
-}
-
-fn launch(node: u64, standing: Standing) -> Launch {
-    Launch {
-        node,
-        standing,
-        rejoin: true,
-        initial_members: ALL.to_vec(),
-        added: Vec::new(),
-        unreachable: Vec::new(),
-        zombie: None,
-    }
-}
-
-fn member_of_five(node: u64, standing: Standing) -> Launch {
-    Launch { rejoin: false, initial_members: FIVE.to_vec(), ..launch(node, standing) }
-}
-
-fn empty_of_five(node: u64) -> Launch {
-    Launch { initial_members: FIVE.to_vec(), ..launch(node, Standing::Blank) }
-}
-
-struct Site {
-    cluster: Cluster,
-    /// Never accepts a connection.
-    unresponsive: Listener,
-}
-
-impl Site {
-    fn new(nodes: u64) -> Self {
-        Self { cluster: Cluster::new(nodes), unresponsive: Listener::bind(loopback()).unwrap() }
-    }
-
-    /// Three nodes that have bootstrapped and stopped.
-    async fn bootstrapped() -> Self {
-        let mut site = Self::new(3);
-        let mut nodes = ALL.map(|node| site.start(launch(node, Standing::Blank)));
-        for node in &nodes {
-            assert_eq!(wait_for_decision(node).await, Start::New);
-        }
-
-        nodes[0].write(1).await;
-        for node in nodes {
-            node.handle.checkpoint().await.unwrap(); // so that each has a record
-            node.stop().await;
-        }
-        site
-    }
-
-    /// Three stopped nodes, of which these have rejoined.
-    async fn after_losses(lost: &[u64]) -> Self {
-        let mut site = Self::bootstrapped().await;
-        for &node in lost {
-            let others = [node % 3 + 1, (node + 1) % 3 + 1];
-            let leader = site.start(launch(others[0], Standing::Leading));
-            let follower = site.start(launch(others[1], Standing::Following));
-
-            site.set_aside(node);
-            let rejoining = site.start(launch(node, Standing::Blank));
-            let stamp = wait_for_stamp(&rejoining).await;
-            for other in others {
-                site.wait_until_stamp_is_stored(other, stamp).await;
-            }
-
-            rejoining.handle.checkpoint().await.unwrap();
-            stop_all([leader, follower, rejoining]).await;
-        }
-        site
-    }
-
-    fn start(&mut self, launch: Launch) -> Node {
-        let mut config = self.cluster.config(launch.node);
-        config
-            .peers
-            .retain(|peer, _| launch.initial_members.contains(&peer.0) || launch.added.contains(&peer.0));
-        for peer in launch.unreachable {
-            config.peers.insert(NodeId(peer), self.unresponsive.address());
-        }
-
-        let mut network =
-            Network::default().with_founders(launch.initial_members.iter().copied().map(NodeId));
-        if launch.rejoin {
-            network = network.with_rejoin(launch.initial_members.len()).unwrap();
-        }
-
-        let listener = match launch.zombie {
-            Some(data) => {
-                config.data = data;
-                Listener::bind(loopback()).unwrap()
-            }
-            None => self.cluster.listener(launch.node),
-        };
-        self.cluster.standing = launch.standing;
-        self.cluster.open_on(&network, config, listener).unwrap().start()
-    }
-
-    fn start_leader_and_follower(&mut self) -> [Node; 2] {
-        [self.start(launch(1, Standing::Leading)), self.start(launch(2, Standing::Following))]
-    }
-
-    /// Moves a node's data directory away, as if it were lost. Returns its new path.
-    fn set_aside(&self, node: u64) -> PathBuf {
-        let kept = tempfile::tempdir_in(self.cluster.folder.path()).unwrap().keep().join("data");
-        fs::rename(self.cluster.data(node), &kept).unwrap();
-        kept
-    }
-
-    fn put_back(&self, node: u64, kept: PathBuf) {
-        fs::remove_dir_all(self.cluster.data(node)).unwrap();
-        fs::rename(kept, self.cluster.data(node)).unwrap();
-    }
-
-    /// Gives a node its directory of another cluster. Returns where its own is now.
-    fn take_directory_from(&self, other: &Self, node: u64) -> PathBuf {
-        let own = self.set_aside(node);
-        fs::rename(other.cluster.data(node), self.cluster.data(node)).unwrap();
-        own
-    }
-
-    /// The stamps and the directory ids that a node has stored.
-    fn stored_stamps_and_ids(&self, node: u64) -> [String; 2] {
-        let data = self.cluster.data(node);
-        ["REJOIN", "PEERS"].map(|name| fs::read_to_string(data.join(name)).unwrap_or_default())
-    }
-
-    async fn wait_until_stamp_is_stored(&self, by: u64, stamp: u64) {
-        let file = self.cluster.data(by).join("REJOIN");
-        let has_stamp = || fs::read_to_string(&file).is_ok_and(|text| text.contains(&stamp.to_string()));
-        poll_until("the stamp", async || has_stamp()).await;
-    }
-}
-
-/// Notices come once a second, so this does not spin while it waits for them.
-async fn poll_until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let mut ticks = interval(Duration::from_millis(5));
-    let polling = async {
-        while !holds().await {
-            ticks.tick().await;
-        }
-    };
-    soon(what, polling).await;
-}
-
-async fn start_of(node: &Node) -> Start {
-    node.handle.inspect(|_, recorder| recorder.start).await.unwrap()
-}
-
-async fn wait_for_decision(node: &Node) -> Start {
-    poll_until("a decision", async || start_of(node).await != Start::Held).await;
-    start_of(node).await
-}
-
-/// Waits until the node has decided to rejoin, and returns its stamp.
-async fn wait_for_stamp(node: &Node) -> u64 {
-    let start = wait_for_decision(node).await;
-    let Start::Rejoining(stamp) = start else { panic!("{start:?}") };
-    stamp
-}
-
-/// Waits until the node gives this reason, and checks that it has not decided.
-async fn assert_waits(node: &Node, reason: &str) {
-    let is_given = || node.handle.why_rejoining().is_some_and(|why| why.contains(reason));
-    poll_until(reason, async || is_given() || start_of(node).await != Start::Held).await;
-    assert_eq!(start_of(node).await, Start::Held);
-}
-
-async fn receive_more_notices(node: &Node) {
-    for _ in 0..2 {
-        let before = node.metrics.bytes_received();
-        poll_until("a notice", async || node.metrics.bytes_received() > before).await;
-    }
-}
-
-/// Asserts that a node stops because its peers know it by another directory.
-async fn assert_stops(node: Node) {
-    let accepted = || node.handle.has_met(NodeId(2)) && node.metrics.bytes_received() > 1_000;
-    poll_until("the end", async || node.running.is_finished() || accepted()).await;
-    assert!(node.running.is_finished());
-
-    let error = node.running.await.unwrap().unwrap_err();
-    assert!(matches!(error, RunError::OtherFolder { .. }), "{error}");
-}
-
-async fn stop_all(nodes: impl IntoIterator<Item = Node>) {
-    for node in nodes {
-        node.stop().await;
-    }
-}
 
 #[tokio::test]
 pub(crate) async fn a_cluster_bootstraps_only_once_all_initial_members_are_up() {
@@ -253,6 +52,46 @@ pub(crate) async fn a_node_that_stops_before_its_decision_decides_at_its_next_st
     stop_all([first, second, third]).await;
 }
 
+/// The others could otherwise start a cluster with its confirmation, which it would then rejoin.
+#[tokio::test]
+pub(crate) async fn one_node_with_no_bootstrap_keeps_all_from_bootstrapping() {
+    let mut site = Site::new(3);
+    let [first, second] = [1, 2].map(|node| site.start(launch(node, Standing::Blank)));
+    let third = site.start(Launch { no_bootstrap: true, ..launch(3, Standing::Blank) });
+    poll_until("all peers", async || [&first, &second].iter().all(|node| node.handle.has_met(NodeId(3))))
+        .await;
+    for node in [&third, &first, &first] {
+        receive_more_notices(node).await;
+    }
+    assert_waits(&third, "because `no_bootstrap`").await;
+    assert_waits(&first, "all other initial members").await;
+    third.stop().await;
+
+    let third = site.start(launch(3, Standing::Blank));
+    assert_eq!(wait_for_decision(&third).await, Start::New);
+    stop_all([first, second, third]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_node_with_no_bootstrap_rejoins_only_if_it_may() {
+    let mut site = Site::bootstrapped().await;
+    site.set_aside(3);
+    let [leader, second] = site.start_leader_and_follower();
+    let existing = |rejoin| Launch { rejoin, no_bootstrap: true, ..launch(3, Standing::Blank) };
+
+    let third = site.start(existing(false));
+    poll_until("the empty peer", async || leader.handle.empty_peers() == [NodeId(3)]).await;
+    for _ in 0..3 {
+        receive_more_notices(&third).await;
+    }
+    assert_waits(&third, "`rejoin` (--rejoin) is not").await;
+    third.stop().await;
+
+    let third = site.start(existing(true));
+    wait_for_stamp(&third).await;
+    stop_all([leader, second, third]).await;
+}
+
 /// The lost directory may have voted in the first election.
 #[tokio::test]
 pub(crate) async fn a_node_that_is_known_by_another_directory_does_not_bootstrap() {
@@ -263,7 +102,7 @@ pub(crate) async fn a_node_that_is_known_by_another_directory_does_not_bootstrap
 
     poll_until("both peers", async || third.handle.has_met(NodeId(1)) && third.handle.has_met(NodeId(2)))
         .await;
-    assert_waits(&third, "has lost its data directory").await;
+    assert_waits(&third, "knows it by an earlier one").await;
     stop_all([first, second, third]).await;
 }
 
@@ -281,7 +120,7 @@ pub(crate) async fn a_directory_that_has_lost_only_its_log_rejoins() {
     let third = site.start(launch(3, Standing::Blank));
     poll_until("both peers", async || third.metrics.connections_accepted() >= 2).await;
     receive_more_notices(&third).await;
-    assert_waits(&third, "has lost its data directory").await;
+    assert_waits(&third, "its cluster has already started").await;
 
     first.handle.enter(|recorder, _| recorder.standing = Standing::Leading).await.unwrap();
     wait_for_stamp(&third).await;
@@ -381,7 +220,7 @@ pub(crate) async fn a_node_takes_no_stamp_until_the_leader_has_a_quorum_without_
         poll_until("the empty peer", async || leader.handle.empty_peers() == [NodeId(3)]).await;
         receive_more_notices(&third).await;
         receive_more_notices(&third).await;
-        assert_waits(&third, "has lost its data directory").await;
+        assert_waits(&third, "its cluster has already started").await;
 
         let fifth = site.start(member_of_five(5, Standing::Following));
         wait_for_stamp(&third).await;
@@ -402,7 +241,7 @@ pub(crate) async fn a_member_that_a_node_does_not_list_keeps_it_from_bootstrappi
 
     let [second, third] = [2, 3].map(|node| site.start(launch(node, Standing::Blank)));
     for node in [&first, &second, &third] {
-        assert_waits(node, "has lost its data directory").await;
+        assert_waits(node, "its cluster has already started").await;
     }
     stop_all([first, second, third]).await;
 }
@@ -461,8 +300,9 @@ pub(crate) async fn a_rejoined_directory_of_another_cluster_is_rejected_and_leav
     assert!(first.events.try_recv().is_err());
     first.stop().await;
 
-    assert_stops(site.start(launch(2, Standing::Following))).await;
-    stray.stop().await;
+    let second = site.start(launch(2, Standing::Following));
+    receive_more_notices(&second).await;
+    stop_all([second, stray]).await;
     assert_eq!(ALL.map(|node| site.stored_stamps_and_ids(node)), files);
 
     site.put_back(3, own);

@@ -13,11 +13,15 @@ extern crate quorate_host_mutants as quorate_host;
 mod tests {
     pub(crate) mod common;
     pub(crate) mod dialer;
+    pub(crate) mod leftover;
     pub(crate) mod network;
     pub(crate) mod rejoin;
     pub(crate) mod replaced;
     pub(crate) mod restored;
     pub(crate) mod secured;
+    pub(crate) mod seed;
+    pub(crate) mod simulation;
+    pub(crate) mod site;
 }
 
 use quorate_host::mutants;

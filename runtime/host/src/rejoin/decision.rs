@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_journal::FolderId;
 use quorate_machine::NodeId;
 
-use super::Stamps;
+use super::{Stamps, reason::Reason};
 use crate::{cluster::ClusterId, peer_folders::FolderIds};
 
 /// The part of a notice that is about lost directories.
@@ -19,8 +19,8 @@ pub(crate) struct Status {
     /// Whether the sender has a stamp, and does not vote yet.
     pub(crate) is_rejoining: bool,
     pub(crate) is_leader: bool,
-    /// Whether the sender is a leader, and connected to a quorum of voters that are neither undecided nor
-    /// rejoining. It checks that only while a peer is undecided.
+    /// Whether the sender is a leader, knows that the receiver is undecided, and is connected to a quorum of
+    /// voters that are neither undecided nor rejoining.
     pub(crate) has_quorum: bool,
     /// Whether the sender is connected to a peer that sends no status.
     pub(crate) has_old_peer: bool,
@@ -30,7 +30,7 @@ pub(crate) struct Status {
     pub(crate) stamp: Option<u64>,
     /// The highest stamp that the sender knows of each node, including itself.
     pub(crate) stamps: Stamps,
-    /// With `has_quorum`, the directories by which the sender knows the members.
+    /// The directories by which the sender knows the members. Version 0.1.4 sends them only with `has_quorum`.
     pub(crate) directories: FolderIds,
 }
 
@@ -54,6 +54,11 @@ impl Report {
     pub(super) fn is_leader(&self) -> bool {
         self.status.as_ref().is_some_and(|status| status.is_leader)
     }
+
+    /// Whether the peer knows this node by another directory than `own`.
+    pub(super) fn knows_other_than(&self, own: FolderId) -> bool {
+        self.known.is_some_and(|known| known != own)
+    }
 }
 
 /// The node that decides.
@@ -64,6 +69,8 @@ pub(super) struct Observer {
     pub(super) founders: BTreeSet<NodeId>,
     /// The hash of `founders`, which is the cluster id unless the cluster began from data.
     pub(super) founders_id: ClusterId,
+    pub(super) may_rejoin: bool,
+    pub(super) may_bootstrap: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,54 +85,19 @@ pub(super) enum Decision {
     },
 }
 
-/// Why a node does not take part in its cluster yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reason {
-    MissingMembers,
-    NotAdded,
-    NoLeader,
-    OldRelease,
-    OtherList,
-    Unwritable,
-    Rejoining,
-    RejoiningWithoutLeader,
-}
-
-impl Reason {
-    pub(crate) const fn text(self) -> &'static str {
-        match self {
-            Self::MissingMembers => {
-                "this node has an empty data directory, and waits for a leader, or for all other initial members to confirm that the \
-                 cluster is new"
-            }
-            Self::NotAdded => "this node has an empty data directory, and waits to be added to the cluster",
-            Self::NoLeader => {
-                "this node has lost its data directory, and cannot rejoin until the other members have elected a leader without it. \
-                 If a majority has lost its data, the cluster stays down: put the lost directories back, or restore it as a new cluster"
-            }
-            Self::OldRelease => {
-                "this node has an empty data directory, and cannot rejoin until all members run quorate 0.1.4 or later"
-            }
-            Self::OtherList => {
-                "this node has an empty data directory, and lists other nodes than the members of its cluster: correct the list, and \
-                 empty the directory again"
-            }
-            Self::Unwritable => "this node has an empty data directory, and cannot write to it",
-            Self::Rejoining => {
-                "this node is rejoining with a new data directory: it counts as down until the other members have committed an entry \
-                 without it, and it has caught up"
-            }
-            Self::RejoiningWithoutLeader => {
-                "this node is rejoining with a new data directory, and waits until the other members have elected a leader without it. \
-                 If a majority has lost its data, the cluster stays down: restore it as a new cluster"
-            }
-        }
-    }
-}
-
 impl Observer {
+    /// Whether the node is undecided if its directory is empty. Otherwise it starts without asking its peers,
+    /// which bootstraps a cluster unless it is a joining node.
+    pub(super) fn asks_if_empty(&self) -> bool {
+        self.may_rejoin || (!self.may_bootstrap && !self.is_joining())
+    }
+
     /// `is_lost` says whether any report so far has [shown a start](Self::shows_start).
     pub(super) fn decide(&self, is_lost: bool, reports: &BTreeMap<NodeId, Report>) -> Decision {
+        if !self.may_rejoin && !is_lost {
+            return Decision::Wait(Reason::NoRejoin);
+        }
+
         // Such a peer stores no stamps, so it would accept the lost directory if that came back.
         let is_old = |report: &Report| report.status.as_ref().is_none_or(|status| status.has_old_peer);
         if reports.values().any(is_old) {
@@ -148,7 +120,7 @@ impl Observer {
             }
         }
 
-        if !is_lost && self.is_confirmed_as_new(reports) {
+        if self.may_bootstrap && !is_lost && self.is_confirmed_as_new(reports) {
             return Decision::Bootstrap;
         }
         Decision::Wait(self.reason_to_wait(is_lost, reports))
@@ -189,14 +161,20 @@ impl Observer {
     }
 
     fn reason_to_wait(&self, is_lost: bool, reports: &BTreeMap<NodeId, Report>) -> Reason {
-        let knows_other = |report: &Report| report.known.is_some_and(|known| known != self.folder);
+        let has_had_directory = reports.values().any(|report| report.knows_other_than(self.folder));
 
         if !reports.values().all(|report| self.has_same_list(report)) {
             Reason::OtherList
-        } else if is_lost || reports.values().any(knows_other) {
+        } else if is_lost && has_had_directory {
             Reason::NoLeader
+        } else if is_lost {
+            Reason::NotAdmitted
         } else if self.is_joining() {
             Reason::NotAdded
+        } else if !self.may_bootstrap {
+            Reason::NoBootstrap
+        } else if has_had_directory {
+            Reason::ReplacedBeforeStart
         } else {
             Reason::MissingMembers
         }

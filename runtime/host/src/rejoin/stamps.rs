@@ -1,17 +1,11 @@
 //! The file `REJOIN`, with the stamps that order the data directories of a node. A node's first directory has no
 //! stamp, and is the oldest.
 
-use std::{
-    collections::BTreeMap,
-    fmt::Write as _,
-    hash::{BuildHasher as _, RandomState},
-    io,
-    time::UNIX_EPOCH,
-};
+use std::{collections::BTreeMap, fmt::Write as _, io};
 
 use quorate_machine::NodeId;
 
-use crate::{Folder, FolderError};
+use crate::{Folder, FolderError, admission::Environment};
 
 const REJOIN: &str = "REJOIN";
 
@@ -35,12 +29,12 @@ pub(super) struct Stored {
 }
 
 impl Stored {
-    pub(super) fn read(folder: &Folder) -> Result<Self, FolderError> {
-        let text = folder.read_text(REJOIN)?.unwrap_or_default();
-        Self::parse(&text).ok_or_else(|| FolderError::Damaged { path: folder.path().join(REJOIN) })
+    pub(super) fn read(environment: &dyn Environment) -> Result<Self, FolderError> {
+        let text = environment.read(REJOIN)?.unwrap_or_default();
+        Self::parse(&text).ok_or_else(|| FolderError::Damaged { path: environment.path(REJOIN) })
     }
 
-    pub(super) fn write(&self, folder: &Folder) -> io::Result<()> {
+    pub(super) fn write(&self, environment: &dyn Environment) -> io::Result<()> {
         let mut text = String::new();
         if self.is_lost {
             text.push_str("lost\n");
@@ -53,7 +47,7 @@ impl Stored {
         for (node, stamp) in &self.highest {
             let _ = writeln!(text, "node {} {stamp}", node.0);
         }
-        folder.write_text(REJOIN, &text)
+        environment.write(REJOIN, &text)
     }
 
     fn parse(text: &str) -> Option<Self> {
@@ -84,10 +78,16 @@ impl Stored {
     ///
     /// The random part makes it unique. The clock only helps it to exceed the stamp of a directory that was lost
     /// before any leader learned of it.
-    pub(super) fn with_new_stamp(&self, node: NodeId, reported: Stamps) -> Self {
+    pub(super) fn with_new_stamp(
+        &self,
+        node: NodeId,
+        reported: Stamps,
+        environment: &dyn Environment,
+    ) -> Self {
         let highest = reported.get(&node).max(self.highest.get(&node)).copied().unwrap_or(0);
-        let random = RandomState::new().hash_one(node) % GAP;
-        let stamp = highest.saturating_add(GAP).max(clock()).saturating_add(random);
+        let clock = u64::try_from(environment.clock().as_nanos()).unwrap_or(u64::MAX).min(CLOCK_MAX);
+        let random = environment.random() % GAP;
+        let stamp = highest.saturating_add(GAP).max(clock).saturating_add(random);
 
         let mut stamped = Self { is_lost: true, own: Some(stamp), highest: reported };
         stamped.raise(node, stamp);
@@ -97,11 +97,5 @@ impl Stored {
 
 /// Removes all stamps from a directory that begins a new cluster.
 pub(crate) fn forget(folder: &Folder) -> io::Result<()> {
-    Stored::default().write(folder)
-}
-
-/// The Unix time in nanoseconds.
-fn clock() -> u64 {
-    let nanos = UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos();
-    u64::try_from(nanos).unwrap_or(u64::MAX).min(CLOCK_MAX)
+    folder.write_text(REJOIN, "")
 }

@@ -1,0 +1,78 @@
+//! The result of checking a peer's notice, and what the log says about it.
+
+use quorate_machine::NodeId;
+
+/// What happens to the messages of a connection, as of its latest notice. Only those of an accepted peer are
+/// delivered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trust {
+    /// The peer is accepted, until another directory replaces its own.
+    Accepted {
+        /// The stamp of the peer's directory, if that has replaced a lost one.
+        stamp: Option<u64>,
+    },
+    /// One of the two nodes is undecided.
+    Deferred,
+    /// Nothing shows yet that the peer belongs to this cluster.
+    Unrelated,
+    /// The peer runs another protocol.
+    OtherProtocol,
+    /// The peer's cluster was bootstrapped with other members or other data.
+    OtherCluster,
+    /// The peer belongs to another restore from the same backup. This is final for its connection.
+    OtherRestore,
+    /// The peer belongs to another bootstrap with the same members.
+    OtherBootstrap,
+    /// The peer's directory has been replaced, or has replaced the known one without rejoining.
+    PeerIsOutdated,
+    /// The same holds for this node's directory, so this node must stop.
+    OwnIsOutdated,
+}
+
+impl Trust {
+    /// Whether the peer may have the id of a member, although it belongs to another cluster. Its incarnation must
+    /// then not keep that member out.
+    pub fn is_foreign(self) -> bool {
+        matches!(self, Self::Unrelated | Self::OtherRestore | Self::OtherBootstrap)
+    }
+
+    /// Logs why the messages of `peer` are dropped, if an operator can act on that.
+    pub(crate) fn log(self, node: NodeId, peer: NodeId) {
+        let node = node.0;
+        match self {
+            // The last two are logged with their details elsewhere.
+            Self::Accepted { .. } | Self::Deferred | Self::OtherProtocol | Self::OwnIsOutdated => {}
+            Self::Unrelated => tracing::warn!(
+                node,
+                %peer,
+                "dropping the messages of a peer until it is known to belong to this cluster. If that lasts, one of the two nodes has the \
+                 data directory of another cluster with the same name, or one that is long outdated"
+            ),
+            Self::OtherCluster => tracing::error!(
+                node,
+                %peer,
+                "rejecting all messages of a peer that belongs to another cluster of the same name: one of the two was bootstrapped with another list of \
+                 nodes. Check the addresses. To add a node, start it as a joining node with a new data directory"
+            ),
+            Self::OtherRestore => tracing::error!(
+                node,
+                %peer,
+                "rejecting all messages of a peer that belongs to another restore from the same backup: stop the nodes of the earlier restore. \
+                 A node that has lost its data directory must not be restored again: replace it by one with a new id"
+            ),
+            Self::OtherBootstrap => tracing::error!(
+                node,
+                %peer,
+                "rejecting all messages of a peer whose data directory belongs to another cluster with the same name and initial members. If \
+                 that directory is left over from an earlier installation, set it aside, and start the peer with an empty one"
+            ),
+            Self::PeerIsOutdated => tracing::error!(
+                node,
+                %peer,
+                "rejecting all messages of a peer that has another data directory than the one that this node knows: votes and writes that \
+                 it has acknowledged may be missing. If that holds for all peers, this node's own directory may be left over from an \
+                 earlier cluster"
+            ),
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Whether to believe a peer that knows this node by another data directory.
+//!
+//! Usually this node has lost its directory, and must stop. But a directory that is left over from an earlier
+//! cluster with the same name and members says the same about every node of the current one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_machine::NodeId;
+
+use super::decision::Report;
+use crate::{peer_folders::PeerFolders, transport::Notice};
+
+/// What a node with log entries knows about its cluster.
+pub(super) struct History<'a> {
+    pub(super) node: NodeId,
+    pub(super) founders: &'a BTreeSet<NodeId>,
+    pub(super) folders: &'a PeerFolders,
+    pub(super) reports: &'a BTreeMap<NodeId, Report>,
+}
+
+impl History<'_> {
+    /// Whether the peer belongs to another cluster, so that it is rejected and this node continues.
+    pub(super) fn excludes(&self, peer: NodeId, notice: &Notice) -> bool {
+        if self.has_common_peer(notice) {
+            return false;
+        }
+
+        match self.folders.of(peer) {
+            Some(known) => known != notice.folder && !self.is_outvoted(),
+            None => self.has_cluster() && !self.is_fellow_founder(peer),
+        }
+    }
+
+    /// Such a peer may have the only data of a cluster whose other initial members have started afresh.
+    fn is_fellow_founder(&self, peer: NodeId) -> bool {
+        self.founders.contains(&peer) && self.founders.contains(&self.node)
+    }
+
+    /// Whether the sender knows a third node by the same directory as this node does.
+    fn has_common_peer(&self, notice: &Notice) -> bool {
+        let Some(status) = &notice.status else { return false };
+        status.directories.iter().any(|(node, id)| self.folders.of(*node) == Some(*id))
+    }
+
+    /// Whether this node and most of the peers that it has met know each other by other directories. Then it is
+    /// the leftover.
+    fn is_outvoted(&self) -> bool {
+        let mut conflicts = 0;
+        for (peer, report) in self.reports {
+            let is_other = self.folders.of(*peer).is_some_and(|known| known != report.folder);
+            if is_other && report.knows_other_than(self.folders.own()) {
+                conflicts += 1;
+            }
+        }
+        conflicts > self.folders.len() / 2
+    }
+
+    /// Whether this node has met a member, or has bootstrapped a cluster by itself.
+    fn has_cluster(&self) -> bool {
+        !self.folders.is_empty() || self.founders.iter().eq([&self.node])
+    }
+}
