@@ -8,7 +8,7 @@
 
 use std::{
     collections::BTreeMap,
-    process::Output,
+    process::{Command, Output},
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
@@ -21,8 +21,8 @@ use tempfile::TempDir;
 
 use crate::{
     common::{
-        Client, Nodes, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, output, quorate,
-        stderr, stdout, wait_for_a_leader_among,
+        Client, Nodes, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, output, output_of,
+        quorate, stderr, stdout, wait_for_a_leader_among,
     },
     exit_code::FAILURE,
 };
@@ -66,6 +66,12 @@ impl Cluster {
     }
 
     fn start_node(&mut self, id: u16, members: &[u16], flags: &[&str]) {
+        let running = Process::start(self.serve(id, members, flags));
+        running.wait_for("ready node=");
+        self.running.insert(id, running);
+    }
+
+    fn serve(&self, id: u16, members: &[u16], flags: &[&str]) -> Command {
         let data = self.folder.path().join(format!("n{id}"));
         let mut command = quorate(&["serve", "--log", "info", "--data", data.to_str().unwrap()]);
         command.args(["--id", &id.to_string(), "--client", &self.client(id).to_string()]);
@@ -74,10 +80,7 @@ impl Cluster {
         for peer in members.iter().filter(|peer| **peer != id).chain([&id]) {
             command.args(["--peer".to_owned(), format!("{peer}={}", self.peer(*peer))]);
         }
-
-        let running = Process::start(command);
-        running.wait_for("ready node=");
-        self.running.insert(id, running);
+        command
     }
 
     const fn client(&self, id: u16) -> u16 {
@@ -373,6 +376,46 @@ fn a_change_continues_after_ctrl_c() {
     assert!(!stdout(&undone).contains("joining"));
 }
 
+/// A `StatefulSet` keeps the volumes of pods that were scaled away, so they outlive a new installation.
+#[test]
+fn an_added_node_with_a_directory_of_an_earlier_cluster_is_rejected_until_that_is_set_aside() {
+    let mut cluster = Cluster::start(3, 4);
+    cluster.start_joining(4, &[1, 2, 3]);
+    let add = format!("add 4 {}", cluster.peer(4));
+    assert!(cluster.member(&add).status.success());
+    let met = || std::fs::read_to_string(cluster.folder.path().join("n4").join("PEERS")).ok();
+    eventually("all peers", || (met()?.lines().count() == 3).then_some(()));
+
+    cluster.running.clear();
+    for id in 1..=3 {
+        std::fs::remove_dir_all(cluster.folder.path().join(format!("n{id}"))).unwrap();
+    }
+    for id in 1..=3 {
+        cluster.start_member(id, &[1, 2, 3]);
+    }
+    for id in 1..=3 {
+        eventually("a write", || {
+            (Client::open(cluster.client(id))?.call(&["SET", "a", "new"])? == "OK").then_some(())
+        });
+    }
+
+    cluster.start_joining(4, &[1, 2, 3]);
+    let mut adding = Process::start(quorate(&cluster.arguments(&add)));
+    for id in 1..=3 {
+        cluster.wait_for_log(id, "left over from an earlier installation");
+    }
+
+    cluster.kill(4);
+    std::fs::remove_dir_all(cluster.folder.path().join("n4")).unwrap();
+    cluster.start_joining(4, &[1, 2, 3]);
+    assert!(adding.wait().success());
+    for id in 1..=4 {
+        eventually("a read", || {
+            (Client::open(cluster.client(id))?.call(&["GET", "a"])? == "new").then_some(())
+        });
+    }
+}
+
 /// The last node of a cluster whose membership has changed continues without the list of initial members, and
 /// the old members reject it.
 #[test]
@@ -386,6 +429,12 @@ fn the_last_node_bootstraps_a_new_cluster() {
 
     let initial_members = cluster.folder.path().join("n1").join("MEMBERS");
     std::fs::remove_file(&initial_members).unwrap();
+    let rejected = output_of(cluster.serve(1, &[1], &["--no-bootstrap"]));
+    assert_contains(
+        &stderr(&rejected),
+        "would start a new cluster, but `no_bootstrap` (--no-bootstrap) is set",
+    );
+
     for _ in 0..2 {
         cluster.kill(1);
         cluster.start_member(1, &[1]);

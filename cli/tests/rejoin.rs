@@ -21,7 +21,8 @@ use quorate_consistency::{
 };
 
 use crate::common::{
-    Client, Nodes, assert_contains, eventually, free_ports, output, output_of, serve_single, stderr,
+    Client, Nodes, Process, assert_contains, eventually, free_ports, output, output_of, quorate,
+    serve_single, stderr,
 };
 
 /// Clients that write and read one register, and set keys that nothing overwrites.
@@ -187,7 +188,7 @@ fn with_two_of_three_directories_lost_the_cluster_stays_down_and_logs_the_reason
         nodes.running(id).wait_for("If a majority has lost its data, the cluster stays down");
         assert_eq!(nodes.info(id, "raft_term").as_deref(), Some("0"));
     }
-    nodes.running(3).wait_for("peer has an empty data directory");
+    nodes.running(3).wait_for("peer waits with an empty data directory");
     for id in [1, 3] {
         let reply = nodes.client(id).call(&["GET", "before"]).unwrap();
         assert!(reply.starts_with("-CLUSTERDOWN"), "{reply}");
@@ -243,6 +244,51 @@ fn a_wiped_node_that_was_started_without_the_flag_rejoins_as_its_hint_says() {
     nodes.restart(3);
     nodes.running(3).wait_for("this node has rejoined the cluster");
     assert_kept(&mut nodes.client(3), "before");
+}
+
+fn restart_with_no_bootstrap(nodes: &mut Nodes, id: u16) {
+    nodes.restart_with(id, |arguments| quorate(&[arguments, &["--no-bootstrap"]].concat()));
+}
+
+#[test]
+fn a_bootstrap_is_logged_and_does_not_happen_again_with_no_bootstrap() {
+    let mut nodes = start();
+    set(&nodes, 1, "before");
+    let leader = nodes.leader();
+    nodes.running(leader).wait_for("bootstraps a new, empty cluster");
+
+    let folder = nodes.folder.path().to_owned();
+    let aside = |id: u16| folder.join(format!("aside-{id}"));
+    for id in nodes.ids() {
+        nodes.kill(id);
+        fs::rename(nodes.data(id), aside(id)).unwrap();
+    }
+    for id in nodes.ids() {
+        restart_with_no_bootstrap(&mut nodes, id);
+    }
+    for id in nodes.ids() {
+        nodes.running(id).wait_for("because `no_bootstrap` (--no-bootstrap) is set");
+        assert_eq!(nodes.info(id, "raft_term").as_deref(), Some("0"));
+    }
+
+    for id in [1, 2] {
+        wipe(&mut nodes, id);
+        fs::rename(aside(id), nodes.data(id)).unwrap();
+        restart_with_no_bootstrap(&mut nodes, id);
+    }
+    nodes.running(3).wait_for("this node has rejoined the cluster");
+    assert_kept(&mut nodes.client(3), "before");
+}
+
+#[test]
+fn a_single_node_with_no_bootstrap_waits_and_says_why() {
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(1);
+    let node = Process::start(serve_single(folder.path().join("data"), port, &["--no-bootstrap"]));
+    node.wait_for("waits because `no_bootstrap` (--no-bootstrap) is set");
+
+    let reply = Client::open(port).unwrap().call(&["SET", "key", "lost"]).unwrap();
+    assert!(reply.starts_with("-CLUSTERDOWN"), "{reply}");
 }
 
 #[test]

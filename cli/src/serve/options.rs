@@ -33,6 +33,7 @@ A fourth node for the first cluster. The second command adds it, and waits until
 /// Run one node in this process
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
+#[expect(clippy::struct_excessive_bools, reason = "these are independent flags of the command")]
 pub(crate) struct Options {
     /// Node id
     #[arg(long, value_name = "ID")]
@@ -52,9 +53,14 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) join: bool,
     /// Return under the same id if the data directory is lost; needs at least three --peer, all of which must be
-    /// up to bootstrap a cluster. If all lose their directories together, they start a new, empty cluster
+    /// up to bootstrap a cluster. If all lose their directories together, they start a new, empty cluster, unless
+    /// --no-bootstrap is set
     #[arg(long)]
     pub(crate) rejoin: bool,
+    /// Never start a new cluster: with an empty data directory, rejoin or join a running one, or else wait. Add it
+    /// on all nodes once the cluster runs
+    #[arg(long)]
+    pub(crate) no_bootstrap: bool,
     /// Address for Prometheus metrics (/metrics) and health checks (/ready, /health)
     #[arg(long, value_name = "ADDRESS", value_parser = units::listen_address)]
     pub(crate) metrics: Option<SocketAddr>,
@@ -141,6 +147,7 @@ impl Options {
 
         let mut network = self.network.network(self.id, peers)?;
         network.rejoin = self.rejoin;
+        network.no_bootstrap = self.no_bootstrap;
         Ok((network, config))
     }
 

@@ -156,7 +156,10 @@ fn recover<S: Replicated<Command: Send, Reply: Send> + 'static>(
     if config.leases {
         host.machine_mut().use_leases(Time::ZERO);
     }
-    host.machine_mut().campaign_if_sole_voter(Time::ZERO);
+    let is_waiting = host.handle().why_rejoining().is_some();
+    if !is_waiting {
+        host.machine_mut().campaign_if_sole_voter(Time::ZERO);
+    }
     Ok(host)
 }
 

@@ -147,6 +147,66 @@ fn a_node_that_cannot_rejoin_is_not_ready_and_says_why() {
     stop_all([&first, &third]);
 }
 
+fn no_bootstrap_starts_no_cluster<K: Kind>() {
+    let site = Site::new();
+    let config = |no_bootstrap| {
+        let mut config = site.config(1, &[1]);
+        config.no_bootstrap = no_bootstrap;
+        config
+    };
+    let database = Tally::default();
+
+    let waiting = K::start(config(true), &database).unwrap();
+    let why = block_on(waiting.ready()).unwrap_err().to_string();
+    assert!(why.contains("`no_bootstrap`"), "{why}");
+    block_on(waiting.stop()).unwrap();
+
+    let installed = K::start(config(false), &database).unwrap();
+    write(&installed, "kept");
+    block_on(installed.stop()).unwrap();
+
+    let restarted = K::start(config(true), &database).unwrap();
+    assert_eq!(names(&restarted), ["kept"]);
+    let backup = retry(|| K::backup(&restarted));
+    wipe(&site, 1, &restarted);
+
+    let error = K::restore(&backup, config(true), &Tally::default()).unwrap_err();
+    assert!(matches!(error, StartError::NoBootstrap), "{error}");
+    assert!(!site.directory.path().join("1").exists());
+}
+
+#[test]
+fn with_no_bootstrap_a_node_restarts_but_starts_no_cluster() {
+    no_bootstrap_starts_no_cluster::<Sessions<InMemory>>();
+    no_bootstrap_starts_no_cluster::<Persistent<Tally>>();
+}
+
+#[test]
+fn with_no_bootstrap_an_existing_database_starts_no_cluster() {
+    let site = Site::new();
+    let mut config = site.config(1, &[1]);
+    config.no_bootstrap = true;
+
+    let database = Tally::with([("existing".to_owned(), 1)].into());
+    let error = Persistent::<Tally>::start(config, &database).unwrap_err();
+    assert!(matches!(error, StartError::NoBootstrap), "{error}");
+    assert!(!site.directory.path().join("1").exists());
+}
+
+#[test]
+fn with_no_bootstrap_a_node_joins_a_running_cluster() {
+    let site = Site::new();
+    let first = Sessions::<InMemory>::start(site.config(1, &[1]), &Tally::default()).unwrap();
+    write(&first, "before");
+
+    let mut config = site.config(2, &[1]);
+    config.no_bootstrap = true;
+    let second = Sessions::<InMemory>::start(config, &Tally::default()).unwrap();
+    retry(|| block_on(first.add(2, site.address(2))).ok());
+    assert_eq!(names(&second), ["before"]);
+    stop_all([&first, &second]);
+}
+
 #[test]
 fn a_database_that_has_outlived_its_directory_is_rejected_unchanged() {
     let site = Site::new();

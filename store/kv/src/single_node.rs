@@ -6,7 +6,7 @@ use std::{io, sync::Arc};
 
 use quorate_host::{begin_apart, lacks_founders};
 use quorate_journal::{Folder, FolderError, Journal, Limits};
-use quorate_machine::{NodeId, Ticket, Time};
+use quorate_machine::{Ticket, Time};
 use quorate_raft::{Image, Index, Raft};
 use quorate_replica::snapshot_records;
 use quorate_wire::Postcard;
@@ -16,26 +16,24 @@ use crate::{
     rescue::{RescueError, last_log_id, replay_to_snapshot},
 };
 
-/// If the node is to continue alone, makes its data the initial state of a new cluster. The log is replaced
-/// by a snapshot, because its membership could prevent the election of a leader.
-pub(crate) fn bootstrap_if_alone(config: &NodeConfig) -> Result<(), RescueError> {
-    let own_id = config.identity.node;
+/// Whether the operator has prepared the directory and the list of nodes for that.
+pub(crate) fn is_to_continue_alone(config: &NodeConfig) -> bool {
     // If the directory cannot be read, the host says why when it opens it.
-    let is_alone = config.core.raft.voters.ids() == [own_id] && lacks_founders(&config.data).unwrap_or(false);
-    if !is_alone {
-        return Ok(());
-    }
+    config.core.raft.voters.ids() == [config.identity.node] && lacks_founders(&config.data).unwrap_or(false)
+}
 
+/// Makes the node's data the initial state of a new cluster. The log is replaced by a snapshot, because its
+/// membership could prevent the election of a leader.
+///
+/// The list of initial members is written last, when the node starts. After a crash, all of this is done
+/// again.
+pub(crate) fn bootstrap(config: &NodeConfig) -> Result<(), RescueError> {
     tracing::warn!(
         "the data directory has no list of members, so this node bootstraps a new cluster with its data, without the others; \
          `quorate rescue` can dump such a directory without starting a node"
     );
-    bootstrap(config, own_id)
-}
 
-/// The list of initial members is written last, when the node starts. After a crash, all of this is done
-/// again.
-fn bootstrap(config: &NodeConfig, own_id: NodeId) -> Result<(), RescueError> {
+    let own_id = config.identity.node;
     let folder = Arc::new(Folder::open(&config.data, config.identity.clone())?);
     let raft = &config.core.raft;
 

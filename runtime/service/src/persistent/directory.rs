@@ -14,7 +14,7 @@ use std::{
 use quorate_host::{OpenError, begin_from};
 use quorate_journal::{Folder, FolderError, ReadOnlyFolder};
 use quorate_machine::NodeId;
-use quorate_raft::{Image, Raft, Record, Term};
+use quorate_raft::{Image, Index, Raft, Record, Term};
 use quorate_replica::persistent::{
     DatabaseError, Owner, Persistent, PersistentStateMachine, initialize,
     offline::{check_new, check_replaceable},
@@ -73,6 +73,11 @@ pub(super) fn open<S: PersistentStateMachine>(
     }
 
     let first = first.claim(|owner| check_new(state, &config.replica, owner).map(drop))?;
+    let has_data = check_new(state, &config.replica, &first.owner())?.index > Index::ZERO;
+    if has_data {
+        config.check_may_bootstrap()?;
+    }
+
     let folder = first.lock()?;
     first.write(&folder, NEW)?;
     let records = initialize(state, &config.replica, &first.owner())?;
