@@ -162,8 +162,10 @@ impl Observer {
 
     fn reason_to_wait(&self, is_lost: bool, reports: &BTreeMap<NodeId, Report>) -> Reason {
         let has_had_directory = reports.values().any(|report| report.knows_other_than(self.folder));
+        // A new node that waits to be added lists itself, which says nothing about this node's list.
+        let is_new = |peer: &NodeId, report: &Report| report.is_undecided() && !self.founders.contains(peer);
 
-        if !reports.values().all(|report| self.has_same_list(report)) {
+        if !reports.iter().all(|(peer, report)| self.has_same_list(report) || is_new(peer, report)) {
             Reason::OtherList
         } else if is_lost && has_had_directory {
             Reason::NoLeader

@@ -21,13 +21,9 @@ pub(super) struct History<'a> {
 impl History<'_> {
     /// Whether the peer belongs to another cluster, so that it is rejected and this node continues.
     pub(super) fn excludes(&self, peer: NodeId, notice: &Notice) -> bool {
-        if self.has_common_peer(notice) {
-            return false;
-        }
-
         match self.folders.of(peer) {
             Some(known) => known != notice.folder && !self.is_outvoted(),
-            None => self.has_cluster() && !self.is_fellow_founder(peer),
+            None => self.has_cluster() && !self.is_fellow_founder(peer) && !self.has_common_peer(notice),
         }
     }
 

@@ -55,17 +55,18 @@ impl World {
         let process = &self.processes[&node];
         assert!(!process.settings.no_bootstrap, "{node} bootstraps although it must not");
 
-        let is_other = |index: usize, directory: &Directory| {
-            index != process.directory && directory.origin != Origin::Undecided
-        };
-        if self.directories_of(node).any(|(index, directory)| is_other(index, directory)) {
-            let have_all_lost = self.founders.iter().all(|founder| self.directories_of(*founder).count() > 1);
-            assert!(
-                have_all_lost,
-                "{node} bootstraps a second time, although an initial member has lost nothing"
-            );
+        let has_started =
+            |directory: &Directory| matches!(directory.origin, Origin::Initial | Origin::Stamped(_));
+        let have_all_lost = self.founders.iter().all(|founder| self.directories_of(*founder).count() > 1);
+        if have_all_lost && self.directories.iter().any(has_started) {
             self.marks.insert(Mark::SecondCluster);
+            return;
         }
+
+        let is_other =
+            |index: usize, directory: &Directory| index != process.directory && has_started(directory);
+        let is_second = self.directories_of(node).any(|(index, directory)| is_other(index, directory));
+        assert!(!is_second, "{node} bootstraps a second time, although an initial member has lost nothing");
     }
 
     /// A stamp makes the earlier directories of its node useless, so a quorum must keep theirs.
@@ -76,9 +77,13 @@ impl World {
             return;
         }
 
+        // A stamp that no running node knows may be forgotten.
         let is_replaced = |voter: &&NodeId| {
-            let latest = self.latest(**voter).map(|index| &self.directories[index]);
-            latest.is_some_and(|directory| directory.stamp().is_some() && !directory.is_complete())
+            let stamp =
+                self.processes.keys().filter_map(|node| self.directory_of(*node).stored_stamp(**voter)).max();
+            let mut stamped =
+                self.directories_of(**voter).filter(|(_, directory)| directory.stamp() == stamp);
+            stamp.is_some() && stamped.any(|(_, directory)| !directory.is_complete())
         };
         let replaced = self.founders.iter().filter(is_replaced).count();
         assert!(
@@ -130,6 +135,10 @@ impl World {
             self.marks.insert(Mark::BootstrapPrevented);
         }
 
+        if reason.contains("correct the list") {
+            let has_right_list = self.directory_of(node).list == self.founders;
+            assert!(!has_right_list || self.has_had_leader, "{node} has the right list, and says: {reason}");
+        }
         if reason.contains("has lost its data directory") {
             let has_had_other =
                 self.directories.iter().filter(|directory| directory.node == node).count() > 1;

@@ -266,6 +266,16 @@ impl Operator {
         intact.len() * 2 > self.world.voters().len() && intact.iter().all(sees_quorum)
     }
 
+    /// Follows the advice of an initial member that lists all nodes, after the cluster has shrunk again.
+    fn correct_list(&mut self, node: NodeId) {
+        let Some(process) = self.world.processes.get(&node) else { return };
+        let reason = process.admission.rejoin.why_waiting().unwrap_or_default();
+        if self.world.founders.contains(&node) && reason.contains("correct the list") {
+            self.world.crash(node);
+            self.mounted.remove(&node);
+        }
+    }
+
     /// Ends all faults, and restarts each node with its latest directory.
     fn expect_recovery(&mut self) {
         self.world.note("the faults end");
@@ -273,7 +283,11 @@ impl Operator {
         for node in self.nodes.clone() {
             self.world.crash(node);
         }
-        if self.world.is_over() || !self.has_intact_quorum() {
+
+        // Directories that are lost before the first election can keep the cluster from ever starting.
+        let has_lost = self.nodes.iter().any(|node| self.world.directories_of(*node).count() > 1);
+        let may_recover = if self.world.has_had_leader { self.has_intact_quorum() } else { !has_lost };
+        if self.world.is_over() || !may_recover {
             return;
         }
 
@@ -282,6 +296,7 @@ impl Operator {
         self.forbidding = 0;
         self.run_until("the recovery", |operator| {
             for node in operator.nodes.clone() {
+                operator.correct_list(node);
                 operator.start(node);
             }
             operator.all_serve()
