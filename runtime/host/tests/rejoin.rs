@@ -375,6 +375,7 @@ pub(crate) async fn a_rejoined_leftover_does_not_stop_a_node_of_a_second_restore
     for node in [1, 3] {
         fs::write(site.cluster.data(node).join("CLUSTER"), &cluster).unwrap();
     }
+    fs::write(site.cluster.data(1).join("PEERS"), "").unwrap(); // as at the first start after its restore
     let files = site.stored_stamps_and_ids(1);
 
     let [first, leftover] = [1, 3].map(|node| site.start(launch(node, Standing::Following)));
