@@ -249,7 +249,8 @@ impl Folder {
         self.id
     }
 
-    /// How many times the directory has been opened, this time included.
+    /// How many times the directory has been opened, this time included. The number repeats in an empty
+    /// directory and in a restored copy, so it is not enough for a seed.
     pub const fn incarnation(&self) -> u64 {
         self.incarnation
     }

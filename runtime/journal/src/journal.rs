@@ -27,6 +27,7 @@ const BATCH_BYTES_ENCODED: usize = 1 << 20;
 /// everything that was flushed is on disk, and then unlocks the directory.
 ///
 /// ```
+/// use std::hash::{BuildHasher as _, RandomState};
 /// use std::sync::mpsc;
 ///
 /// use quorate_journal::{Folder, Identity, Journal, Limits, Report};
@@ -39,7 +40,7 @@ const BATCH_BYTES_ENCODED: usize = 1 << 20;
 /// # let path = holder.path().join("data");
 /// let node = NodeId(1);
 /// let folder = Folder::open(&path, Identity { cluster: "example".into(), node })?;
-/// let seed = folder.incarnation(); // mix the node's id into it if there are others
+/// let seed = RandomState::new().hash_one(()); // must differ at every start
 /// let config = Config::new(node, Voters::majority([node])?);
 /// let recover = |image| Raft::recover(config, image, seed, Time::ZERO);
 ///

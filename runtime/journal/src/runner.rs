@@ -3,12 +3,13 @@
 use std::{
     collections::VecDeque,
     fmt,
+    hash::{BuildHasher as _, RandomState},
     marker::PhantomData,
     sync::mpsc::{Receiver, sync_channel},
     time::Instant,
 };
 
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Tag, Time};
 use quorate_wire::{Codec, Postcard};
 
 use crate::{
@@ -80,9 +81,8 @@ where
         limits: Limits,
         recover: impl FnOnce(M::Image, u64, Time) -> Result<M, M::Error>,
     ) -> Result<Self, OpenError<M::Error>> {
-        // The directory's id is random, so the seeds of two nodes differ.
-        let id = u64::from_le_bytes(folder.id().to_bytes());
-        let seed = Rng::new(id).fork(folder.incarnation()).draw();
+        // Nothing in the directory can make the seed unique, since it may have been restored from a copy.
+        let seed = RandomState::new().hash_one(());
 
         let (inbox, requests) = inbox(limits.inputs_max);
         let notifier = inbox.clone();

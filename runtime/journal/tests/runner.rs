@@ -10,7 +10,7 @@ use std::{
 use quorate_journal::{
     Ended, Folder, Identity, JournalFolderError, Limits, OpenError, Output, RunError, Runner,
 };
-use quorate_machine::{NodeId, Tag};
+use quorate_machine::{Durable as _, NodeId, Tag};
 use quorate_quorum::Voters;
 use quorate_raft::{Command, Config, Event, Raft};
 
@@ -83,6 +83,36 @@ fn a_copy_of_the_directory_after_any_output_has_all_that_was_answered() {
             (1..=answered).collect::<Vec<_>>()
         );
     }
+}
+
+#[test]
+pub(crate) fn the_seed_is_new_after_a_restart_a_wipe_and_a_restore_from_a_copy() {
+    let temporary = tempfile::tempdir().unwrap();
+    let data = temporary.path().join("data");
+    let copy = temporary.path().join("copy");
+
+    let first = seed_of_a_start(&data);
+    copy_all(&data, &copy).unwrap();
+    let restarted = seed_of_a_start(&data);
+    let restored = seed_of_a_start(&copy);
+    fs::remove_dir_all(&data).unwrap();
+    let wiped = seed_of_a_start(&data);
+
+    let seeds = [first, restarted, restored, wiped];
+    assert_eq!(BTreeSet::from(seeds).len(), seeds.len(), "{seeds:?}");
+}
+
+fn seed_of_a_start(data: &Path) -> u64 {
+    let folder = Folder::open(data, identity()).unwrap();
+    let config = Config::new(NODE, Voters::majority([NODE]).unwrap());
+    let mut given = None;
+    let recover = |image, seed, now| {
+        given = Some(seed);
+        Raft::recover(config, image, seed, now)
+    };
+
+    Runner::<Raft>::open_with(folder, Limits::default(), recover).unwrap();
+    given.unwrap()
 }
 
 #[test]
