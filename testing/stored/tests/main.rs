@@ -7,6 +7,7 @@ mod hall;
 mod list;
 mod persistent;
 mod primitives;
+mod rejoin;
 mod runner;
 mod running;
 mod seats;

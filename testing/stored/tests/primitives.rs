@@ -16,7 +16,7 @@ const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const SECOND: Duration = Duration::from_secs(1);
 
 /// A lab whose disks have the stored data of these nodes.
-fn stored<M>(name: &str, nodes: &[NodeId]) -> Lab<M>
+pub(crate) fn stored<M>(name: &str, nodes: &[NodeId]) -> Lab<M>
 where
     M: Durable<Record: Serialize + DeserializeOwned, Error: std::fmt::Debug>,
 {

@@ -31,7 +31,7 @@ async fn start(data: &Path, id: u64) -> Node {
 }
 
 /// Sends these requests to a node, and expects these replies.
-async fn assert_replies(node: &Node, calls: &[(&str, &str)]) {
+pub(crate) async fn assert_replies(node: &Node, calls: &[(&str, &str)]) {
     let mut client = TcpStream::connect(node.client_address()).await.unwrap();
     for (request, reply) in calls {
         client.write_all(format!("{request}\r\n").as_bytes()).await.unwrap();
