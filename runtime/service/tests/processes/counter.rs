@@ -4,6 +4,7 @@
 mod client;
 mod cluster;
 mod node;
+mod wipes;
 
 use std::{
     sync::mpsc::{self, Receiver},
@@ -12,7 +13,7 @@ use std::{
 
 use quorate_sim::depth::is_full;
 
-pub(crate) use self::{client::Kind, node::run_node};
+pub(crate) use self::{client::Kind, node::run_node, wipes::each_client_gets_its_own_replies};
 use self::{
     client::{Addition, Client, Outcomes, add_numbers},
     cluster::{Cluster, NODES},
@@ -24,7 +25,7 @@ const CLIENTS: u64 = 9;
 pub(crate) fn additions_survive_killed_leaders(kind: Kind) {
     // This many additions complete before a leader is killed, and again before it is restarted.
     let (kills, additions) = if is_full() { (4, 300) } else { (2, 60) };
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start("compact");
     let (ended_sender, ended) = mpsc::channel();
     let clients: Vec<_> = (0..CLIENTS)
         .map(|nth| {

@@ -18,13 +18,16 @@ pub(crate) const NODES: u64 = 3;
 pub(crate) struct Cluster {
     processes: Vec<Process>,
     addresses: Vec<String>,
+    setting: &'static str,
     folder: tempfile::TempDir,
 }
 
 impl Cluster {
-    pub(crate) fn start() -> Self {
+    /// Starts the nodes with a setting that [`run_node`](super::run_node) knows.
+    pub(crate) fn start(setting: &'static str) -> Self {
         let addresses = free_addresses::<3>().into();
-        let mut cluster = Self { processes: Vec::new(), addresses, folder: tempfile::tempdir().unwrap() };
+        let folder = tempfile::tempdir().unwrap();
+        let mut cluster = Self { processes: Vec::new(), addresses, setting, folder };
         cluster.processes = (1..=NODES).map(|id| cluster.start_process(id)).collect();
         cluster
     }
@@ -37,11 +40,20 @@ impl Cluster {
     pub(crate) fn kill_leader(&mut self) -> u64 {
         let leader = Client::new(self.folder(), 1).ask_until_known("leader");
         let id = leader.try_into().unwrap();
+        self.kill(id);
+        id
+    }
 
+    pub(crate) fn kill(&mut self, id: u64) {
         // Clients must forget the address, because another program may get the port.
         fs::remove_file(address_file(self.folder.path(), id)).unwrap();
         self.processes[index(id)].kill();
-        id
+    }
+
+    /// Kills a node and deletes its data directory.
+    pub(crate) fn wipe(&mut self, id: u64) {
+        self.kill(id);
+        fs::remove_dir_all(self.folder.path().join(id.to_string())).unwrap();
     }
 
     pub(crate) fn restart(&mut self, id: u64) {
@@ -50,8 +62,9 @@ impl Cluster {
 
     /// Starts a node and waits until it accepts clients.
     fn start_process(&self, id: u64) -> Process {
-        let (process, line) =
-            Process::server(child("counter").arg(id.to_string()).arg(self.folder()).args(&self.addresses));
+        let mut command = child("counter");
+        command.arg(self.setting).arg(id.to_string()).arg(self.folder()).args(&self.addresses);
+        let (process, line) = Process::server(&mut command);
         assert_eq!(line, "ready");
         process
     }

@@ -1,4 +1,4 @@
-//! The program of a node: a replicated counter that answers clients over TCP.
+//! The program of a node: a replicated counter and a register, which it serves to clients over TCP.
 
 use std::{
     fs,
@@ -8,22 +8,73 @@ use std::{
     thread,
 };
 
-use quorate_service::{Config, Error, Node, Request, Response, Session, Sessions, block_on};
+use quorate_service::{
+    Config, Error, Node, Session, Sessions, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    block_on,
+};
+use serde::{Deserialize, Serialize};
 
 use super::cluster::address_file;
-use crate::kinds::Counter;
 
-/// Runs a node. The arguments are its id, the directory, and the addresses of all nodes.
+#[derive(Default, Serialize, Deserialize)]
+struct Numbers {
+    sum: i64,
+    register: i64,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+enum Change {
+    /// Returns the new sum.
+    Add(i64),
+    /// Sets the register to `to` if it is `from`. Returns its previous value.
+    Swap { from: i64, to: i64 },
+}
+
+impl StateMachine for Numbers {
+    type Command = Change;
+    type Reply = i64;
+
+    fn apply(&mut self, change: Change) -> i64 {
+        match change {
+            Change::Add(number) => {
+                self.sum += number;
+                self.sum
+            }
+            Change::Swap { from, to } => {
+                let previous = self.register;
+                if previous == from {
+                    self.register = to;
+                }
+                previous
+            }
+        }
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&*self);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(self)
+    }
+}
+
+/// Runs a node. The arguments are a setting, its id, the directory, and the addresses of all nodes.
 pub(crate) fn run_node(arguments: &[&str]) {
-    let [id, folder, addresses @ ..] = arguments else { panic!("{arguments:?}") };
+    let [setting, id, folder, addresses @ ..] = arguments else { panic!("{arguments:?}") };
     let id: u64 = id.parse().unwrap();
     let folder = Path::new(folder);
     let nodes = (1..).zip(addresses.iter().copied());
     let mut config = Config::new("processes", id, folder.join(id.to_string()), nodes).unwrap();
 
-    // Small enough that restarted nodes find snapshots.
-    config.replica.snapshot_log_bytes_min = 5_000;
-    let node = Node::start(config, Sessions::new(Counter(0))).unwrap();
+    match *setting {
+        // Small enough that restarted nodes find snapshots.
+        "compact" => config.replica.snapshot_log_bytes_min = 5_000,
+        "rejoin" => config.rejoin = true,
+        _ => panic!("unknown setting: {setting}"),
+    }
+
+    let node = Node::start(config, Sessions::new(Numbers::default())).unwrap();
     let clients = TcpListener::bind("127.0.0.1:0").unwrap();
 
     // The file is renamed into place, so that no client reads half of the address.
@@ -38,7 +89,7 @@ pub(crate) fn run_node(arguments: &[&str]) {
 }
 
 /// Answers each line of a client with the number that it asks for, or with the name of the error.
-fn serve(node: &Node<Sessions<Counter>>, mut stream: TcpStream) {
+fn serve(node: &Node<Sessions<Numbers>>, mut stream: TcpStream) {
     for line in BufReader::new(stream.try_clone().unwrap()).lines().map_while(Result::ok) {
         let text = match answer(node, &line) {
             Ok(number) => number.to_string(),
@@ -50,21 +101,22 @@ fn serve(node: &Node<Sessions<Counter>>, mut stream: TcpStream) {
     }
 }
 
-fn answer(node: &Node<Sessions<Counter>>, line: &str) -> Result<i64, Error> {
+fn answer(node: &Node<Sessions<Numbers>>, line: &str) -> Result<i64, Error> {
     let words: Vec<&str> = line.split(' ').collect();
     match words[..] {
-        ["add", number] => match block_on(node.write(Request::Plain(number.parse().unwrap())))? {
-            Response::Reply(sum) => Ok(sum),
-            other @ (Response::Opened(_) | Response::Expired) => panic!("{other:?}"),
-        },
+        ["add", number] => block_on(node.write_plain(Change::Add(number.parse().unwrap()))),
+        ["swap", from, to] => {
+            block_on(node.write_plain(Change::Swap { from: from.parse().unwrap(), to: to.parse().unwrap() }))
+        }
         ["open"] => Ok(block_on(Session::open(node, 1_000))?.id.try_into().unwrap()),
         ["add", number, "in", id, nth] => {
             let id = id.parse().unwrap();
             let nth = nth.parse().unwrap();
             let session = Session { node: node.clone(), id, number: nth, attempts_max: 10 };
-            block_on(session.retry(number.parse().unwrap()))
+            block_on(session.retry(Change::Add(number.parse().unwrap())))
         }
-        ["sum"] => block_on(node.read(|counter| counter.state().0)),
+        ["sum"] => block_on(node.read(|numbers| numbers.state().sum)),
+        ["register"] => block_on(node.read(|numbers| numbers.state().register)),
         ["leader"] => {
             let mut view = node.watch();
             let view = block_on(view.wait_for(|view| view.leader.is_some())).unwrap();
