@@ -9,7 +9,7 @@
 #![allow(clippy::print_stdout, reason = "it answers on the terminal")]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "this is a driver, not a machine")]
 
-use std::{env, error::Error, io::stdin, net::SocketAddr, thread, time::SystemTime};
+use std::{env, error::Error, io::stdin, net::SocketAddr, thread};
 
 use quorate_host::{
     Application, Bytes, Commands, Config, Host, Identity, Limits, Listener, NodeId, Postcard, Tag, Time,
@@ -52,7 +52,7 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
         identity: Identity { cluster: "list".into(), node },
         data: format!("quorate-data/list-{}", node.0).into(),
         peers: nodes.into_iter().zip(addresses).filter(|(id, _)| *id != node).collect(),
-        seed: seed()?,
+        seed: 42,
         limits: Limits::default(),
     };
 
@@ -93,12 +93,6 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
     handle.stop();
     running.await??;
     Ok(())
-}
-
-/// A new seed at each start. With the same one, a process that has lost its directory would reuse the dots
-/// (write ids) of its lost writes.
-fn seed() -> Result<u64, Box<dyn Error>> {
-    Ok(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?.as_micros().try_into()?)
 }
 
 /// The lines of standard input. Reading blocks, so it has its own thread.

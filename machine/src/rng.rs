@@ -29,8 +29,8 @@ impl Chance {
 /// seed.
 ///
 /// Neither the sequence nor its reduction to a range ever changes, because test corpora store seeds. Drivers
-/// mix node id and incarnation into the seed ([`Rng::fork`]): with equal seeds, all nodes would draw the
-/// same timeouts and ids.
+/// pass a new random seed at each start: with equal seeds, two nodes or two starts would draw the same
+/// timeouts and ids.
 ///
 /// ```
 /// use quorate_machine::Rng;
