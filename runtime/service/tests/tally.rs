@@ -42,7 +42,6 @@ impl Tally {
     }
 
     /// A database that syncs to this file.
-    #[allow(dead_code, reason = "for the tests with processes")]
     pub(crate) fn open(file: PathBuf) -> Self {
         let synced = fs::read(&file).map(|bytes| serde_json::from_slice(&bytes).unwrap()).unwrap_or_default();
         let tally = Self(Arc::new(Mutex::new(Tables { synced, file: Some(file), ..Tables::default() })));
