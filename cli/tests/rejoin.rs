@@ -6,97 +6,16 @@
     reason = "clients of their own threads, against real processes"
 )]
 
-use std::{
-    fs,
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, AtomicU32, Ordering},
-    },
-    thread,
-};
+mod load;
+mod replies;
 
-use quorate_consistency::{
-    HistoryBuilder, check,
-    spec::{CasOp, CasRegister, CasRet},
-};
+use std::fs;
 
+use self::load::check_under_load;
 use crate::common::{
     Client, Nodes, Process, assert_contains, eventually, free_ports, output, output_of, quorate,
     serve_single, stderr,
 };
-
-/// Clients that write and read one register, and set keys that nothing overwrites.
-#[derive(Default)]
-struct Load {
-    history: Mutex<HistoryBuilder<CasOp<u32>, CasRet<u32>>>,
-    /// The source of values, and of process numbers for the history.
-    next: AtomicU32,
-    /// The keys whose writes were acknowledged.
-    acknowledged: Mutex<Vec<u32>>,
-    is_over: AtomicBool,
-}
-
-impl Load {
-    /// Acts as a client of the node at this port, until the test is over.
-    fn run(&self, port: u16) {
-        while !self.is_over.load(Ordering::Relaxed) {
-            let is_over = || self.is_over.load(Ordering::Relaxed);
-            // The inner `None` ends the wait for a connection when the test is over.
-            let connect = || if is_over() { Some(None) } else { Client::open(port).map(Some) };
-            let Some(mut client) = eventually("a connection", connect) else { return };
-
-            let process = self.next.fetch_add(1, Ordering::Relaxed);
-            while !is_over() && self.round(&mut client, process).is_some() {}
-        }
-    }
-
-    /// Reads and writes the register, and sets a new key. Returns `None` after an unknown outcome, after
-    /// which the history needs a new process number.
-    fn round(&self, client: &mut Client, process: u32) -> Option<()> {
-        let value = self.next.fetch_add(1, Ordering::Relaxed) + 1;
-        self.call(client, process, CasOp::Read, &["GET", "register"])?;
-        self.call(client, process, CasOp::Write(value), &["SET", "register", &value.to_string()])?;
-
-        if client.call(&["SET", &value.to_string(), "kept"])? == "OK" {
-            self.acknowledged.lock().unwrap().push(value);
-        }
-        Some(())
-    }
-
-    /// Sends a command, and records it in the history. Returns `None` if its outcome is unknown.
-    fn call(&self, client: &mut Client, process: u32, op: CasOp<u32>, words: &[&str]) -> Option<()> {
-        let process = process.into();
-        self.history.lock().unwrap().invoke(process, op).unwrap();
-        let returned = match client.call(words).as_deref() {
-            Some("OK") => Some(CasRet::Written),
-            Some("(nil)") => Some(CasRet::Value(0)),
-            Some(reply) => reply.parse().ok().map(CasRet::Value),
-            None => None,
-        };
-
-        let mut history = self.history.lock().unwrap();
-        let Some(returned) = returned else {
-            history.info(process).unwrap();
-            return None;
-        };
-        history.ok(process, returned).unwrap();
-        Some(())
-    }
-
-    fn wait_for_more_writes(&self) {
-        let before = self.acknowledged.lock().unwrap().len();
-        eventually("more writes", || (self.acknowledged.lock().unwrap().len() >= before + 20).then_some(()));
-    }
-}
-
-/// Ends the clients even if the test fails.
-struct StopGuard<'a>(&'a Load);
-
-impl Drop for StopGuard<'_> {
-    fn drop(&mut self) {
-        self.0.is_over.store(true, Ordering::Relaxed);
-    }
-}
 
 fn start() -> Nodes {
     Nodes::start_with(3, &["--rejoin", "--snapshot-log-bytes-min=4K", "--checkpoint-bytes-min=16K"])
@@ -129,21 +48,12 @@ fn assert_kept(client: &mut Client, key: &str) {
 
 #[test]
 fn each_node_is_wiped_in_turn_under_load_and_the_history_is_linearizable() {
-    let mut nodes = start();
-    let load = Load::default();
-
-    thread::scope(|scope| {
-        let _stop_guard = StopGuard(&load);
-        for port in nodes.ids().map(|id| nodes.client_port(id)) {
-            let load = &load;
-            scope.spawn(move || load.run(port));
-        }
-
+    check_under_load(&mut start(), |nodes, load| {
         // Node 1 is wiped as a follower and then as the leader, node 2 as a follower, and node 3 as the leader.
         for (id, leader) in [(1, 2), (1, 1), (2, 3), (3, 3)] {
-            make_leader(&mut nodes, leader);
+            make_leader(nodes, leader);
             load.wait_for_more_writes();
-            wipe(&mut nodes, id);
+            wipe(nodes, id);
             load.wait_for_more_writes();
 
             nodes.restart(id);
@@ -152,20 +62,13 @@ fn each_node_is_wiped_in_turn_under_load_and_the_history_is_linearizable() {
 
         // Each election and each commit needs both remaining nodes.
         for id in nodes.ids() {
-            make_leader(&mut nodes, id);
+            make_leader(nodes, id);
             nodes.kill(id);
             nodes.leader();
             load.wait_for_more_writes();
             nodes.restart(id);
         }
     });
-
-    let mut client = nodes.client(1);
-    for key in load.acknowledged.into_inner().unwrap() {
-        assert_kept(&mut client, &key.to_string());
-    }
-    let verdict = check(&CasRegister { initial: 0 }, &load.history.into_inner().unwrap().finish());
-    assert!(verdict.is_ok(), "{verdict:?}");
 }
 
 #[test]

@@ -1,0 +1,190 @@
+//! Clients that record their histories. Their replies differ from command to command, so a reply to another
+//! command makes a history non-linearizable.
+
+use std::{
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, AtomicU32, Ordering},
+    },
+    thread,
+};
+
+use quorate_consistency::{
+    HistoryBuilder, check,
+    spec::{CasOp, CasRegister, CasRet, Counter, CounterOp, CounterRet},
+};
+
+use super::assert_kept;
+use crate::common::{Client, Nodes, eventually};
+
+/// Clients that use one counter and one register, and set keys that nothing overwrites.
+#[derive(Default)]
+pub(super) struct Load {
+    counter: Mutex<HistoryBuilder<CounterOp, CounterRet>>,
+    register: Mutex<HistoryBuilder<CasOp<i64>, CasRet<i64>>>,
+    /// The source of values, and of process numbers for the histories.
+    next: AtomicU32,
+    acknowledged: Mutex<Vec<Acknowledged>>,
+    /// Commands with replies that they can have in no state.
+    impossible: Mutex<Vec<String>>,
+    is_over: AtomicBool,
+}
+
+/// A key whose write was acknowledged by the node at this port.
+struct Acknowledged {
+    port: u16,
+    key: String,
+}
+
+/// Runs `faults` while each node has a client. Then checks the histories and the acknowledged keys.
+pub(super) fn check_under_load(nodes: &mut Nodes, faults: impl FnOnce(&mut Nodes, &Load)) {
+    let load = Load::default();
+    thread::scope(|scope| {
+        let _stop_guard = StopGuard(&load);
+        for port in nodes.ids().map(|id| nodes.client_port(id)) {
+            let load = &load;
+            scope.spawn(move || load.run(port));
+        }
+
+        faults(nodes, &load);
+    });
+
+    let verdict = check(&Counter { initial: 0 }, &load.counter.into_inner().unwrap().finish());
+    assert!(verdict.is_ok(), "the counter: {verdict:?}");
+    let verdict = check(&CasRegister { initial: 0 }, &load.register.into_inner().unwrap().finish());
+    assert!(verdict.is_ok(), "the register: {verdict:?}");
+    let impossible = load.impossible.into_inner().unwrap();
+    assert!(impossible.is_empty(), "{impossible:?}");
+
+    let mut client = nodes.client(1);
+    for Acknowledged { key, .. } in load.acknowledged.into_inner().unwrap() {
+        assert_kept(&mut client, &key);
+    }
+}
+
+impl Load {
+    /// Waits until the clients of any nodes have completed some more rounds.
+    pub(super) fn wait_for_more_writes(&self) {
+        self.wait_for_rounds(10, |_| true);
+    }
+
+    /// Waits until the client of each node has completed some more rounds.
+    pub(super) fn wait_for_writes_on_each(&self, nodes: &Nodes) {
+        for id in nodes.ids() {
+            self.wait_for_rounds(3, |port| port == nodes.client_port(id));
+        }
+    }
+
+    fn wait_for_rounds(&self, rounds: usize, is_counted: impl Fn(u16) -> bool) {
+        let count = || self.acknowledged.lock().unwrap().iter().filter(|key| is_counted(key.port)).count();
+        let before = count();
+        eventually("more writes", || (count() >= before + rounds).then_some(()));
+    }
+
+    /// Runs one round on this connection to the node at this port.
+    pub(super) fn visit(&self, client: Client, port: u16) {
+        self.connection(client, port).round();
+    }
+
+    fn connection(&self, client: Client, port: u16) -> Connection<'_> {
+        let process = self.next.fetch_add(1, Ordering::Relaxed).into();
+        Connection { load: self, client, port, process }
+    }
+
+    /// Acts as a client of the node at this port, until the test is over.
+    fn run(&self, port: u16) {
+        let is_over = || self.is_over.load(Ordering::Relaxed);
+        while !is_over() {
+            // The inner `None` ends the wait for a connection when the test is over.
+            let connect = || if is_over() { Some(None) } else { Client::open(port).map(Some) };
+            let Some(client) = eventually("a connection", connect) else { return };
+
+            let mut connection = self.connection(client, port);
+            while !is_over() && connection.round().is_some() {}
+        }
+    }
+}
+
+/// One process of the histories. It ends with the first command that fails or has an unknown outcome.
+struct Connection<'a> {
+    load: &'a Load,
+    client: Client,
+    port: u16,
+    process: u64,
+}
+
+impl Connection<'_> {
+    /// Begins with `INCR`, so that a client of a node that is not ready waits for a reply that never repeats.
+    fn round(&mut self) -> Option<()> {
+        let Load { counter, register, next, acknowledged, .. } = self.load;
+        let new_value = || i64::from(next.fetch_add(1, Ordering::Relaxed)) + 1;
+
+        let count = |reply: &str| number(reply).map(CounterRet::Value);
+        self.call(counter, CounterOp::Add(1), &["INCR", "counter"], count)?;
+        self.call(counter, CounterOp::Read, &["GET", "counter"], count)?;
+
+        let value = new_value();
+        let written = |reply: &str| (reply == "OK").then_some(CasRet::Written);
+        self.call(register, CasOp::Write(value), &["SET", "register", &value.to_string()], written)?;
+        self.call(register, CasOp::Read, &["GET", "register"], |reply| number(reply).map(CasRet::Value))?;
+
+        // This fails if another client has written meanwhile.
+        let to = new_value();
+        let words = ["SET", "register", &to.to_string(), "IFEQ", &value.to_string()];
+        self.call(register, CasOp::Cas { from: value, to }, &words, |reply| match reply {
+            "OK" => Some(CasRet::Swapped(true)),
+            "(nil)" => Some(CasRet::Swapped(false)),
+            _ => None,
+        })?;
+
+        let key = value.to_string();
+        if self.client.call(&["SET", &key, "kept"])? == "OK" {
+            acknowledged.lock().unwrap().push(Acknowledged { port: self.port, key });
+        }
+        Some(())
+    }
+
+    /// Sends a command, and records it in a history. Returns `None` unless it has succeeded.
+    fn call<O: std::fmt::Debug, R: std::fmt::Debug>(
+        &mut self,
+        history: &Mutex<HistoryBuilder<O, R>>,
+        op: O,
+        words: &[&str],
+        parse: impl FnOnce(&str) -> Option<R>,
+    ) -> Option<()> {
+        history.lock().unwrap().invoke(self.process, op).unwrap();
+        let reply = self.client.call(words);
+        let mut history = history.lock().unwrap();
+
+        let Some(reply) = reply.filter(|reply| !reply.starts_with("-UNKNOWN")) else {
+            history.info(self.process).unwrap();
+            return None;
+        };
+        if reply.starts_with('-') {
+            history.fail(self.process).unwrap();
+            return None;
+        }
+        let Some(returned) = parse(&reply) else {
+            self.load.impossible.lock().unwrap().push(format!("{words:?} returned {reply}"));
+            history.info(self.process).unwrap();
+            return None;
+        };
+
+        history.ok(self.process, returned).unwrap();
+        Some(())
+    }
+}
+
+/// A missing key counts as 0.
+fn number(reply: &str) -> Option<i64> {
+    if reply == "(nil)" { Some(0) } else { reply.parse().ok() }
+}
+
+/// Ends the clients even if the test fails.
+struct StopGuard<'a>(&'a Load);
+
+impl Drop for StopGuard<'_> {
+    fn drop(&mut self) {
+        self.0.is_over.store(true, Ordering::Relaxed);
+    }
+}
