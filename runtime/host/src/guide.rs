@@ -4,6 +4,9 @@
 #[doc = include_str!("../docs/how-it-works.md")]
 pub mod design {}
 
+#[doc = include_str!("../docs/identifiers.md")]
+pub mod identifiers {}
+
 /// [the guide of `quorate-raft`]: #
 #[doc = include_str!("../docs/replaced-folders.md")]
 pub mod lost_data {}
