@@ -17,6 +17,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
     sync::atomic::{AtomicU32, Ordering},
+    time::Duration,
 };
 
 use quorate_sim::harness;
@@ -337,6 +338,11 @@ impl Client {
         stream.set_read_timeout(Some(TIMEOUT)).ok()?;
         stream.set_nodelay(true).ok()?;
         Some(Self { stream: BufReader::new(stream) })
+    }
+
+    /// Treats the connection as broken if a reply takes this long.
+    pub fn set_timeout(&self, timeout: Duration) {
+        self.stream.get_ref().set_read_timeout(Some(timeout)).unwrap();
     }
 
     /// Sends a command, and returns the reply as text: a string or number as it is, nil as `(nil)`, and an

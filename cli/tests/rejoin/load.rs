@@ -7,6 +7,7 @@ use std::{
         atomic::{AtomicBool, AtomicU32, Ordering},
     },
     thread,
+    time::Duration,
 };
 
 use quorate_consistency::{
@@ -16,6 +17,9 @@ use quorate_consistency::{
 
 use super::assert_kept;
 use crate::common::{Client, Nodes, eventually};
+
+/// After this time without a reply, a client records the outcome as unknown.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Clients that use one counter and one register, and set keys that nothing overwrites.
 #[derive(Default)]
@@ -87,6 +91,7 @@ impl Load {
     }
 
     fn connection(&self, client: Client, port: u16) -> Connection<'_> {
+        client.set_timeout(REPLY_TIMEOUT);
         let process = self.next.fetch_add(1, Ordering::Relaxed).into();
         Connection { load: self, client, port, process }
     }
