@@ -124,6 +124,26 @@ pub(crate) fn late_chunks_of_an_earlier_stream_are_ignored() {
     cluster.settle_and_check(&ALL);
 }
 
+/// The counters behind these ids are not stored, so a restart resets them as a wipe or a restore does.
+#[test]
+fn requests_and_streams_get_new_ids_after_a_restart() {
+    let (mut cluster, _) = with_stream(|ledger| ledger);
+    cluster.lab.lose(|_, _, message| format!("{message:?}").contains("Opened"));
+    let [before, after] = [(); 2].map(|()| {
+        for id in ALL {
+            cluster.kill(id);
+            cluster.start(id).unwrap();
+        }
+        cluster.run(3 * SECOND);
+        format!("{:?}", cluster.lab.lost().last().unwrap().2)
+    });
+
+    for field in ["request: ", "stream: "] {
+        let id = |text: &str| text.split(field).nth(1)?.split([',', ' ']).next()?.parse::<u64>().ok();
+        assert_ne!(id(&before).unwrap(), id(&after).unwrap(), "{field}");
+    }
+}
+
 #[test]
 pub(crate) fn a_stream_survives_a_link_on_which_a_chunk_outlasts_an_election_timeout() {
     let (mut cluster, follower) = with_stream(|ledger| ledger);
