@@ -3,20 +3,34 @@
 //!
 //! # How it works
 //! - A peer's *silence* is the time since its last heartbeat, or since [`Command::Watch`], so a peer that
-//!   never comes up is suspected too. An unresponsive peer reaches every level once, exactly when φ does.
+//!   never comes up is suspected too. An unresponsive peer reaches every level once, exactly when φ does,
+//!   unless a [local pause](#local-pauses) postpones that.
 //! - There is no polling. The single [deadline](quorate_machine::Machine::deadline) is the instant at which
-//!   any peer reaches its next level or the next heartbeats are due. A heartbeat only stores the new deadline
-//!   of its peer; the timer queue is corrected when the old deadline reaches its front.
+//!   any peer becomes overdue or reaches its next level, or the next heartbeats are due. A heartbeat only
+//!   stores the new deadline of its peer; the timer queue is corrected when the old one reaches its front.
 //! - Heartbeats are sent in batches ([`Config::batch`]) at fixed offsets in each interval. This avoids
-//!   bursts, and adding a peer does not shift the heartbeats of others.
+//!   bursts, and adding a peer does not shift the heartbeats of others. A late wake sends all batches that
+//!   are due, so a driver may poll on a fixed tick.
 //! - Each start of a node has a new, greater generation number. A monitor that was started with
 //!   `Durable::recover` persists it before sending any heartbeat. When a peer restarts, its statistics are
 //!   discarded ([`Event::Restarted`]), and late heartbeats of the old generation are ignored.
-//! - If a step is more than [`Config::stall`] past the deadline, the monitor concludes that this node was
-//!   paused (by a suspend or swapping, for example) and could not receive heartbeats. It measures silences on
-//!   its own clock, and sets that back by the pause plus `stall`. This leaves time to read the backlog before
-//!   any peer is suspected, and takes no work per peer. Intervals that include the pause are not learned. A
-//!   caller that knows of a pause can report it with [`Command::Paused`] instead.
+//!
+//! # Local pauses
+//! A node that is paused (by a suspend, swapping or a busy event loop) receives no heartbeats. Unless
+//! [`Config::stall`] is `None`, the monitor does not blame its peers for that:
+//!
+//! - A step more than `stall` past the deadline shows a pause ([`Event::Stalled`]). The monitor measures
+//!   silences on its own clock, which omits that delay. It then reports no level for another `stall`, so that
+//!   the backlog can be read. These grace periods do not add up. A caller that knows of a pause can report it
+//!   with [`Command::Paused`] instead.
+//! - When a heartbeat is overdue, the monitor wakes to check that it is still running. That is halfway between
+//!   the expected heartbeat and the first level, or a quarter of `stall` after that heartbeat if this is
+//!   sooner. A quarter of the same margin, at most `stall`, always remains between the check and the level. So
+//!   a pause of any length causes no suspicion of a peer whose heartbeat arrived before its check. For a
+//!   [`Timeout`](crate::model::Timeout) with a first level of at most 1, the heartbeat is expected after half
+//!   of the time to that level.
+//! - Intervals that include a pause are not learned. If `stall` is at least twice the interval, that holds for
+//!   every pause longer than `stall`.
 //!
 //! # Limits
 //! - The list of watched peers is not persisted; submit it again after a restart. A node that has lost its
@@ -25,13 +39,15 @@
 //! - A clock that jumps forward by more than `stall` looks like a pause. One that jumps back delays all
 //!   deadlines until it has caught up. Use a monotonic clock.
 //! - A pause counts from the instant at which the monitor should have been woken; the silence before that
-//!   instant still counts. A pause that ends before anything is due goes unnoticed, and the intervals of its
-//!   backlog are learned.
+//!   instant still counts. A pause shorter than `stall` may be learned as jitter, which slows down detection
+//!   until it has left the model's memory. Heartbeats that are lost during it count like any other losses.
+//! - While every step shows a pause, the grace period never ends and no peer is suspected.
+//! - A peer that has not sent a heartbeat yet gets no check if its first level is due within `stall`.
 //! - Stamps are trusted. If [`Command::Heard`] passes on a stamp that the peer has not sent yet, its real
 //!   heartbeats are ignored until they pass that stamp.
 //! - Levels are reported only when the driver wakes the monitor, so it must do so at each deadline. A level
 //!   that is due but not yet reported is dropped if a heartbeat of that peer arrives first.
-//! - One step sends at most [`Config::batch`] heartbeats, reports [`Config::fires_max`] levels, and corrects
+//! - One step sends at most one heartbeat to each peer, reports [`Config::fires_max`] levels, and corrects
 //!   sixteen times as many timers. If more deadlines have moved within the same few milliseconds, the monitor
 //!   asks to be woken again immediately, without an event to report.
 //! - The memory of forgotten peers is kept for new ones, and each batch of heartbeats also scans it.
@@ -69,6 +85,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod check;
 mod config;
 mod durable;
 mod event;

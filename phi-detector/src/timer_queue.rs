@@ -86,6 +86,7 @@ impl TimerQueue {
     }
 
     /// Sets the only entry of a number. Requires that its memory is reserved.
+    #[inline]
     pub(crate) fn set(&mut self, number: u32, at: u64) {
         self.remove(number);
         if self.heap.is_empty() && self.wheel_start == u64::MAX {
@@ -102,6 +103,7 @@ impl TimerQueue {
     }
 
     /// Removes the entry of a number.
+    #[inline]
     pub(crate) fn remove(&mut self, number: u32) {
         let Some(entry) = self.entries.get_mut(number as usize) else { return };
         match core::mem::replace(&mut entry.location, Location::Nowhere) {
@@ -112,6 +114,7 @@ impl TimerQueue {
     }
 
     /// A lower bound for all entries. After [`TimerQueue::settle`] it is the exact first instant.
+    #[inline]
     pub(crate) fn earliest(&self) -> Option<u64> {
         let heap = self.heap.first().map_or(u64::MAX, |(at, _)| *at);
         let earliest = heap.min(self.wheel_start);
@@ -158,6 +161,7 @@ impl TimerQueue {
     }
 
     /// An entry of the first bucket of the wheel. Moves the wheel there.
+    #[inline]
     fn first_in_wheel(&mut self) -> Option<u32> {
         if self.wheel_start == u64::MAX {
             return None;
@@ -187,6 +191,7 @@ impl TimerQueue {
     }
 
     /// The start of a bucket, or the position of the wheel if it is inside of the bucket.
+    #[inline]
     fn start(&self, bucket: u16) -> u64 {
         let level = usize::from(bucket >> DIGIT_BITS);
         let slot = u64::from(bucket) & SLOT_MASK;
@@ -196,6 +201,7 @@ impl TimerQueue {
     }
 
     /// Inserts an entry into the finest bucket that the wheel reaches in less than a round.
+    #[inline]
     fn link(&mut self, number: u32, at: u64) {
         let ahead = |level: usize| (at >> shift(level)).saturating_sub(self.cursor >> shift(level));
         let level = (0..Self::LEVELS).find(|level| ahead(*level) <= SLOT_MASK).unwrap_or(Self::LEVELS - 1);
@@ -224,6 +230,7 @@ impl TimerQueue {
     }
 
     /// Removes an entry from the list of its bucket.
+    #[inline]
     fn unlink(&mut self, number: u32, bucket: u16) {
         let Some(&Entry { next, previous, .. }) = self.entries.get(number as usize) else { return };
         if let Some(next) = self.entries.get_mut(next as usize) {
@@ -250,11 +257,13 @@ impl TimerQueue {
         }
     }
 
+    #[inline]
     fn push_heap(&mut self, number: u32, at: u64) {
         self.heap.push((at, number));
         self.sift_up(self.heap.len() - 1);
     }
 
+    #[inline]
     fn take_from_heap(&mut self, position: usize) {
         if position >= self.heap.len() {
             return;
@@ -267,6 +276,7 @@ impl TimerQueue {
     }
 
     /// Moves an entry towards the front of the heap until the order is right.
+    #[inline]
     fn sift_up(&mut self, mut position: usize) -> usize {
         while position > 0 {
             let parent = (position - 1) / 2;

@@ -6,6 +6,7 @@ mod poller;
 mod rounds;
 mod rules;
 mod script;
+mod stalls;
 mod timer_queue_model;
 
 use cluster::Cluster;

@@ -30,6 +30,7 @@ mod monitor {
     pub(crate) mod poller;
     pub(crate) mod rounds;
     pub(crate) mod rules;
+    pub(crate) mod stalls;
 }
 
 #[path = "../../tests/statistics"]
@@ -52,6 +53,8 @@ const TESTS: &[(&str, fn())] = quorate_phi_detector::named_tests!();
 /// Mutants of the monitor, and the invariants that catch each in simulated clusters.
 const MACHINE: &[(&str, &[&str])] = &[
     ("PauseIgnored", &["pauses are no silence"]),
+    ("GraceSetsTheClockBack", &["pauses are no silence"]),
+    ("GracesAddUp", &["detection is prompt", "reached when due"]),
     ("ForgottenIsTold", &["events alternate", "reached when due"]),
     ("WatchedAnew", &["events alternate"]),
     ("EarlierIgnored", &["the deadline is first"]),

@@ -41,11 +41,13 @@ pub struct Config<M> {
     /// The interval between heartbeats to each peer. `None` if this node only listens.
     #[doc(alias = "heartbeat_interval")]
     pub beat: Option<Duration>,
-    /// The number of heartbeats that one step sends. Further batches are spread over the interval.
+    /// The number of heartbeats that are due at the same instant. Further batches are spread over the
+    /// interval. A late wake sends all batches that are due.
     pub batch: usize,
-    /// How late a step may be before the monitor assumes a local pause. Its clock is then set back by the
-    /// delay plus this time, which allows it to read the backlog. `None` disables pause detection. Choose it
-    /// well above the delays of a busy scheduler, and below the time in which the levels are reached.
+    /// How late a step may be before the monitor assumes a [local pause](super#local-pauses). Its clock
+    /// then omits the delay, and it reports no level for this time, which allows it to read the backlog. `None`
+    /// disables pause detection. Choose it well above the delays of a busy scheduler; twice the interval
+    /// between heartbeats is usual.
     #[doc(alias = "max_local_pause")]
     pub stall: Option<Duration>,
     /// Treats an interval during which this level (counted from 0) was reached as an outage, and does not

@@ -7,7 +7,7 @@ use quorate_machine::{Clock, Time};
 
 use crate::nanos::nanos;
 
-/// A clock that each pause sets back. It starts at [`EPOCH`] nanoseconds, so that a pause longer than its
+/// A clock that omits pauses. It starts at [`EPOCH`] nanoseconds, so that a pause longer than its
 /// running time does not make it negative.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PausableClock {
@@ -17,17 +17,29 @@ pub(super) struct PausableClock {
     latest: u64,
     /// The total time by which the clock has been set back.
     paused: u64,
-    /// The end of the latest pause, including the time to read its backlog. Intervals that began earlier are
-    /// not learned.
-    pause_end: u64,
+    /// The instant at which the latest pause ended.
+    resumed: u64,
+    /// The end of the grace period after the latest pause, in which the backlog is read and no timer expires.
+    grace_end: u64,
+    /// Intervals that began before this instant are not learned.
+    learned_from: u64,
 }
 
 impl PausableClock {
     pub(super) const fn starting(now: Time) -> Self {
-        Self { clock: Clock::starting(now), started: now, latest: EPOCH, paused: 0, pause_end: 0 }
+        Self {
+            clock: Clock::starting(now),
+            started: now,
+            latest: EPOCH,
+            paused: 0,
+            resumed: 0,
+            grace_end: 0,
+            learned_from: 0,
+        }
     }
 
     /// Advances to `now`, or to the latest instant so far if that is later.
+    #[inline]
     pub(super) fn advance(&mut self, now: Time) -> Time {
         let now = self.clock.advance(now);
         self.latest = self.at(now);
@@ -64,18 +76,43 @@ impl PausableClock {
         Duration::from_nanos(self.at(now).saturating_sub(EPOCH))
     }
 
-    /// Records a pause of `span` that has just ended, followed by `grace` to read the backlog.
+    /// Records a pause of `span` that has just ended, followed by `grace` to read the backlog. The grace period
+    /// does not set the clock back, so those of repeated pauses do not add up.
     pub(super) fn pause(&mut self, now: Time, span: Duration, grace: Duration) {
-        self.paused = self.paused.saturating_add(nanos(span)).saturating_add(nanos(grace));
-        // Heartbeats that were received before this call may have a later time than the clock has now.
-        let end = self.at(now + grace).max(self.latest.saturating_add(1));
-        self.pause_end = self.pause_end.max(end);
-        self.latest = self.at(now);
+        let grace_left = self.grace_end.saturating_sub(self.at(now));
+        self.paused = self.paused.saturating_add(nanos(span));
+        self.resume(now, grace);
+
+        self.latest = self.resumed;
+        self.grace_end = self.resumed.saturating_add(nanos(grace).max(grace_left));
+    }
+
+    /// Records that a pause has just ended, without omitting it. Its backlog is read within `reading`.
+    pub(super) fn resume(&mut self, now: Time, reading: Duration) {
+        self.resumed = self.at(now);
+        // Heartbeats that were received before a reported pause may have a later time than the clock has now.
+        let backlog_end = self.at(now + reading).max(self.latest.saturating_add(1));
+        self.learned_from = self.learned_from.max(backlog_end);
+    }
+
+    /// The instant at which the latest pause ended.
+    pub(super) const fn resumed(&self) -> u64 {
+        self.resumed
+    }
+
+    /// Whether the latest step was within a grace period.
+    pub(super) const fn is_in_grace(&self) -> bool {
+        self.latest < self.grace_end
+    }
+
+    /// This instant, or the end of the grace period if that is later.
+    pub(super) fn after_grace(&self, own: u64) -> u64 {
+        own.max(self.grace_end)
     }
 
     /// Whether there was no pause since this instant.
     pub(super) fn no_pause_since(&self, own: u64) -> bool {
-        own >= self.pause_end
+        own >= self.learned_from
     }
 }
 

@@ -7,7 +7,7 @@ use core::hash::{BuildHasher, Hasher};
 use hashbrown::HashMap;
 use quorate_machine::NodeId;
 
-use super::event::Duty;
+use super::{check::Check, config::Config, event::Duty};
 use crate::{
     Beat, Model, Stamp,
     memory::{DecayStats, WindowStats},
@@ -16,6 +16,7 @@ use crate::{
 
 /// The deadline of a peer that has no next level.
 pub(super) const NEVER: u64 = u64::MAX;
+const MICROSECOND: u64 = 1_000;
 
 /// The data that every heartbeat needs. Fits into a cache line with the statistics of a window or a decaying
 /// memory.
@@ -27,6 +28,9 @@ pub(super) struct Peer<S> {
     /// The instant of the next level on the monitor's clock, unless there is a heartbeat; [`NEVER`] if there
     /// is none.
     pub(super) due: u64,
+    /// How many microseconds before `due` its [check](super::check) is; 0 if it awaits none. The coarse unit
+    /// keeps the peer within a cache line.
+    pub(super) check_lead: u32,
     pub(super) stats: S,
     /// The number of levels that it has reached.
     pub(super) level: u8,
@@ -47,6 +51,7 @@ impl<S> Peer<S> {
             last: own,
             stamp,
             due: NEVER,
+            check_lead: 0,
             stats,
             level: 0,
             received: Received::Never,
@@ -67,9 +72,42 @@ impl<S> Peer<S> {
         received
     }
 
-    /// The instant at which to check the peer, on the monitor's clock.
-    pub(super) fn due(&self) -> Option<u64> {
-        (self.due != NEVER).then_some(self.due)
+    /// Sets the instant of its next level, and of the check before the first one. `stall` is in nanoseconds.
+    #[inline]
+    pub(super) fn schedule<M: Model<Stats = S>>(&mut self, config: &Config<M>, stall: u64) {
+        self.due = NEVER;
+        self.check_lead = 0;
+        if !self.expects_heartbeats() {
+            return;
+        }
+
+        let Some(level) = config.levels.get(usize::from(self.level)) else { return };
+        let horizon = config.model.horizon(&self.stats, level);
+        self.due = self.last.saturating_add(horizon);
+        if self.level > 0 || self.due == NEVER || config.stall.is_none() {
+            return;
+        }
+        // Without a heartbeat nothing says that the peer is punctual, and a wait within `stall` hides no pause.
+        if !self.was_heard() && horizon <= stall {
+            return;
+        }
+
+        let check = Check::new(&config.model, &self.stats, horizon, stall);
+        self.check_lead = u32::try_from((horizon - check.overdue) / MICROSECOND).unwrap_or(u32::MAX);
+    }
+
+    pub(super) const fn awaits_check(&self) -> bool {
+        self.check_lead > 0
+    }
+
+    /// The instant of its check or else of its next level, on the monitor's clock; [`NEVER`] if there is none.
+    pub(super) fn timer_at(&self) -> u64 {
+        self.due - u64::from(self.check_lead) * MICROSECOND
+    }
+
+    /// Its entry for the timer queue.
+    pub(super) fn timer(&self) -> Option<u64> {
+        (self.due != NEVER).then(|| self.timer_at())
     }
 
     pub(super) fn stamp(&self) -> Option<Stamp> {

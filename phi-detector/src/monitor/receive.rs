@@ -9,7 +9,7 @@ use super::{
     state::Monitor,
     status::Counts,
 };
-use crate::{Beat, Learned, Model, Sample, Stamp, Threshold, timer_queue::TimerQueue};
+use crate::{Beat, Learned, Model, Sample, Stamp, timer_queue::TimerQueue};
 
 impl<M: Model> Monitor<M> {
     /// Records a heartbeat, learns its interval, ends a suspicion of the peer, and moves its deadline.
@@ -52,24 +52,22 @@ impl<M: Model> Monitor<M> {
         }
 
         let old_due = peer.due;
-        peer.due = next_level_at(&self.config.model, &self.config.levels, peer);
+        let old_timer = peer.timer_at();
+        peer.schedule(&self.config, self.stall);
         if peer.due < old_due && old_due != NEVER {
             self.counts.advanced += 1;
         }
-        self.reschedule(number, old_due);
+        self.reschedule(number, old_timer);
         Ok(())
     }
 
-    /// Call this after the deadline of a peer has changed. Usually it is later, and the timer queue is not
+    /// Call this after the timer of a peer has changed. Usually it is later, and the timer queue is not
     /// updated unless this peer is its first entry.
-    pub(super) fn reschedule(&mut self, number: u32, old_due: u64) {
+    pub(super) fn reschedule(&mut self, number: u32, old_timer: u64) {
         let Some(peer) = self.peers.get(number) else { return };
-        if peer.due < old_due || old_due == NEVER {
-            if let Some(due) = peer.due() {
-                if !self.timers.is_checked_by(number, due) {
-                    self.timers.set(number, due);
-                }
-            }
+        let timer = peer.timer_at();
+        if timer < old_timer && !self.timers.is_checked_by(number, timer) {
+            self.timers.set(number, timer);
         }
 
         if self.timers.is_unsettled_by(number) {
@@ -87,7 +85,7 @@ impl<M: Model> Monitor<M> {
     pub(super) fn settle(&mut self) {
         let mut budget = self.moves_max();
         let peers = &self.peers;
-        self.timers.settle(&mut budget, |number| peers.get(number).and_then(Peer::due));
+        self.timers.settle(&mut budget, |number| peers.get(number).and_then(Peer::timer));
     }
 }
 
@@ -136,13 +134,4 @@ fn restore_trust<M: Model>(config: &Config<M>, peer: &mut Peer<M::Stats>) -> Opt
 
     peer.level = 0;
     Some(highest)
-}
-
-/// The instant of the peer's next level on the monitor's clock; [`NEVER`] if there is none.
-pub(super) fn next_level_at<M: Model>(model: &M, levels: &[Threshold], peer: &Peer<M::Stats>) -> u64 {
-    if !peer.expects_heartbeats() {
-        return NEVER;
-    }
-    let Some(level) = levels.get(usize::from(peer.level)) else { return NEVER };
-    peer.last.saturating_add(model.horizon(&peer.stats, level))
 }

@@ -151,15 +151,13 @@ impl Schedule {
         Time::from_nanos(round_start.saturating_add(u64::try_from(offset).unwrap_or(u64::MAX)))
     }
 
-    /// Takes the slot that is due. Rounds that were missed completely are skipped, because their heartbeats
-    /// would be redundant.
+    /// Takes the slot that is due.
     fn take(&mut self, now: Time) -> Option<u32> {
         let at = self.deadline().filter(|at| *at <= now)?;
         let Next { is_of_next_round, phase } = self.next?;
 
         let late = now.as_nanos().saturating_sub(at.as_nanos());
-        let missed = late.checked_div(self.interval).unwrap_or(0);
-        let round_start = self.round_start.as_nanos().saturating_add(missed.saturating_mul(self.interval));
+        let round_start = self.round_start.as_nanos().saturating_add(self.skipped(late));
         self.round_start = Time::from_nanos(round_start);
         if is_of_next_round {
             self.round_start = Time::from_nanos(round_start.saturating_add(self.interval));
@@ -171,13 +169,28 @@ impl Schedule {
         Some(phase.reverse_bits())
     }
 
+    /// The time by which the schedule moves if its next slot is this late. Rounds that were missed completely
+    /// are skipped, because their heartbeats would be redundant. Every slot is then due exactly once.
+    fn skipped(&self, late: u64) -> u64 {
+        if late < self.interval {
+            return 0;
+        }
+
+        let first_to_last_slot = self.interval - (self.interval >> self.phase_bits());
+        late - (late % self.interval).max(first_to_last_slot)
+    }
+
+    /// The phases of all slots differ only in this number of their highest bits.
+    fn phase_bits(&self) -> u32 {
+        self.slots.len().next_power_of_two().trailing_zeros()
+    }
+
     /// The next slot after `done` that has any peers.
     fn next_slot(&self) -> Option<Next> {
         let is_used =
             |phase: &u32| self.slots.get(phase.reverse_bits() as usize).is_some_and(|peers| *peers > 0);
 
-        // The phases of 2^bits slots differ only in their highest `bits` bits.
-        let bits = self.slots.len().next_power_of_two().trailing_zeros();
+        let bits = self.phase_bits();
         let shift = u32::BITS - bits;
         let phases = |from: u32| (from..1 << bits).map(move |nth| nth.checked_shl(shift).unwrap_or(0));
         let slots_over = self.done.map_or(0, |done| done.checked_shr(shift).unwrap_or(0) + 1);
@@ -197,24 +210,26 @@ impl<M: Model> Monitor<M> {
         }
     }
 
-    /// Sends the heartbeats that are due, at most one batch.
+    /// Sends the heartbeats that are due, at most one to each peer. That is one batch, unless the wake is late.
     pub(super) fn beat(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if !self.may_send() {
             return;
         }
         let Some(beats) = &mut self.beats else { return };
-        let Some(slot) = beats.take(now) else { return };
 
-        let heartbeat = Message::Heartbeat(Stamp { generation: self.generation, sequence: beats.round() });
-        let first = slot.saturating_mul(beats.batch);
-        for number in first..first.saturating_add(beats.batch) {
-            let Some(peer) = self.peers.get(number) else { break };
-            if !peer.beats() {
-                continue;
+        for _ in 0..beats.slots.len() {
+            let Some(slot) = beats.take(now) else { return };
+            let stamp = Stamp { generation: self.generation, sequence: beats.round() };
+            let first = slot.saturating_mul(beats.batch);
+            for number in first..first.saturating_add(beats.batch) {
+                let Some(peer) = self.peers.get(number) else { break };
+                if !peer.beats() {
+                    continue;
+                }
+                let Some(to) = self.peers.id(number) else { continue };
+                out.send(to, Message::Heartbeat(stamp));
+                self.counts.sent += 1;
             }
-            let Some(to) = self.peers.id(number) else { continue };
-            out.send(to, heartbeat);
-            self.counts.sent += 1;
         }
     }
 }

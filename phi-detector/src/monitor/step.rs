@@ -36,9 +36,10 @@ impl<M: Model> Machine for Monitor<M> {
             GenerationState::Issued(_) | GenerationState::Durable => None,
         };
         let beat = if self.may_send() { self.beats.as_ref().and_then(Schedule::deadline) } else { None };
-        let level = self.timers.earliest().and_then(|own| self.clock.driver_time(own));
+        let timer =
+            self.timers.earliest().and_then(|own| self.clock.driver_time(self.clock.after_grace(own)));
 
-        let first = [generation_state, beat, level].into_iter().flatten().min();
+        let first = [generation_state, beat, timer].into_iter().flatten().min();
         first.map(|at| at.max(self.not_before))
     }
 
@@ -47,7 +48,7 @@ impl<M: Model> Machine for Monitor<M> {
         for (id, peer, ring) in self.peers.iter() {
             (id, peer.stamp(), peer.was_heard(), peer.level, peer.skipped_outage, peer.duty)
                 .hash(&mut hasher);
-            (&peer.stats, ring).hash(&mut hasher);
+            (peer.awaits_check(), &peer.stats, ring).hash(&mut hasher);
         }
         if let Some(beats) = &self.beats {
             beats.digest(hasher);
@@ -56,26 +57,46 @@ impl<M: Model> Machine for Monitor<M> {
 }
 
 impl<M: Model> Monitor<M> {
-    /// Advances the clocks. A step far past its deadline means that this node was paused.
+    /// Advances the clocks.
     fn advance(&mut self, now: Time, out: &mut OutboxOf<Self>) -> Time {
         if now < self.clock.seen() {
             self.counts.backwards += 1;
         }
 
-        if let (Some(due), GenerationState::Issued(_) | GenerationState::Durable) =
-            (self.deadline(), &self.generation_state)
-        {
-            // A deadline before the latest step counts from that step.
-            let late = now.as_nanos().saturating_sub(due.max(self.clock.seen()).as_nanos());
-            if late > self.stall {
-                let late = Duration::from_nanos(late);
-                self.clock.pause(now, late, Duration::from_nanos(self.stall));
-                self.counts.stalls += 1;
-                out.emit(Event::Stalled { late });
-            }
+        let since_last_step = now.as_nanos().saturating_sub(self.clock.seen().as_nanos());
+        if since_last_step > self.stall / 2 {
+            self.detect_pause(now, out);
         }
 
         self.clock.advance(now)
+    }
+
+    /// Decides whether this node was idle or paused since its last step.
+    fn detect_pause(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        if matches!(self.generation_state, GenerationState::Unrecorded { .. }) {
+            return;
+        }
+        let Some(due) = self.deadline() else { return };
+        if now <= due {
+            return;
+        }
+
+        // A deadline before the latest step counts from that step.
+        let late = now.since(due.max(self.clock.seen()));
+        let stall = Duration::from_nanos(self.stall);
+        if late > stall {
+            self.clock.pause(now, late, stall);
+            self.counts.stalls += 1;
+            out.emit(Event::Stalled { late });
+            return;
+        }
+
+        // A pause begins at some time between the last step and the deadline, so a smaller delay may hide one.
+        let is_long_gap = now.since(self.clock.seen()) > stall;
+        let may_hide_pause = is_long_gap && (late > stall / 4 || self.clock.is_in_grace());
+        if may_hide_pause || late > stall / 2 {
+            self.clock.resume(now, stall / 4);
+        }
     }
 
     fn on_message(&mut self, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
@@ -96,10 +117,10 @@ impl<M: Model> Monitor<M> {
         let before = out.len();
         let is_born = self.begin(now, out);
         self.beat(now, out);
-        self.fire(now, out);
+        let has_checked = self.fire(now, out);
 
         self.counts.wakes += 1;
-        if out.len() == before && !is_born {
+        if out.len() == before && !is_born && !has_checked {
             self.counts.idle += 1;
         }
     }

@@ -6,7 +6,6 @@ use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 
 use super::{
     event::{Command, Duty, Event, Refusal},
-    receive::next_level_at,
     state::Monitor,
 };
 use crate::Model;
@@ -54,12 +53,12 @@ impl<M: Model> Monitor<M> {
         let before = core::mem::replace(&mut peer.duty, duty);
         if peer.expects_heartbeats() != before.is_some_and(Duty::expects_heartbeats) {
             // The monitor starts or stops expecting heartbeats.
-            let old_due = peer.due;
+            let old_timer = peer.timer_at();
             self.peers.renew(number, &self.config.model, self.clock.latest());
             if let Some((peer, _)) = self.peers.get_mut(number) {
-                peer.due = next_level_at(&self.config.model, &self.config.levels, peer);
+                peer.schedule(&self.config, self.stall);
             }
-            self.reschedule(number, old_due);
+            self.reschedule(number, old_timer);
         }
 
         let sends = duty.is_some_and(Duty::beats);

@@ -2,23 +2,41 @@ use core::time::Duration;
 
 use quorate_machine::{OutboxOf, Time};
 
-use super::{event::Event, peers::Peer, receive::next_level_at, state::Monitor};
+use super::{event::Event, peers::Peer, state::Monitor};
 use crate::Model;
 
 impl<M: Model> Monitor<M> {
-    /// Reports all levels that have been reached, in the order in which they were.
-    pub(super) fn fire(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    /// Checks the overdue peers, and reports all levels that have been reached, in the order in which they were.
+    /// Returns whether it has checked a peer.
+    pub(super) fn fire(&mut self, now: Time, out: &mut OutboxOf<Self>) -> bool {
         let mut budget = self.moves_max();
-        for _ in 0..self.config.fires_max {
-            let peers = &self.peers;
-            let deadline_of = |number| peers.get(number).and_then(Peer::due);
-            let Some((at, number)) = self.timers.settle(&mut budget, deadline_of) else { return };
-            if self.clock.driver_time(at).is_none_or(|at| at > now) {
-                return;
+        let mut reported = 0;
+        let mut has_checked = false;
+        while reported < self.config.fires_max {
+            let Some(number) = self.expired(now, &mut budget) else { return has_checked };
+            if !self.peers.get(number).is_some_and(Peer::awaits_check) {
+                self.reach(number, out);
+                reported += 1;
+                continue;
             }
-            self.reach(number, out);
+
+            // A check moves a timer.
+            let Some(left) = budget.checked_sub(1) else { return has_checked };
+            budget = left;
+            self.check(number);
+            has_checked = true;
         }
+
         self.settle();
+        has_checked
+    }
+
+    /// The peer with the first timer, if that has expired.
+    fn expired(&mut self, now: Time, budget: &mut usize) -> Option<u32> {
+        let peers = &self.peers;
+        let (at, number) = self.timers.settle(budget, |number| peers.get(number).and_then(Peer::timer))?;
+        let at = self.clock.driver_time(self.clock.after_grace(at))?;
+        (at <= now).then_some(number)
     }
 
     /// Moves a peer to its next level.
@@ -30,9 +48,9 @@ impl<M: Model> Monitor<M> {
         self.counts.reached += 1;
 
         peer.level += 1;
-        peer.due = next_level_at(&self.config.model, &self.config.levels, peer);
-        match peer.due() {
-            Some(due) => self.timers.set(number, due),
+        peer.schedule(&self.config, self.stall);
+        match peer.timer() {
+            Some(at) => self.timers.set(number, at),
             None => self.timers.remove(number),
         }
     }

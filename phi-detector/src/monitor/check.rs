@@ -1,0 +1,57 @@
+//! The check of an overdue peer, which keeps a local pause from causing its suspicion.
+//!
+//! A monitor that slept until a peer's first level could not tell whether it had been running meanwhile, or
+//! whether that peer's heartbeats wait in a backlog. So it also wakes as soon as a heartbeat is overdue. If
+//! that wake is on time, nothing changes. If it is too late, the level is postponed to read the backlog.
+
+use super::{peers::Peer, state::Monitor};
+use crate::{Model, grain::grain};
+
+/// The timing of a check, in nanoseconds.
+pub(super) struct Check {
+    /// The silence at which the heartbeat is overdue.
+    pub(super) overdue: u64,
+    /// The least time between the check and the first level.
+    reading: u64,
+}
+
+impl Check {
+    /// Divides the margin between the expected heartbeat and the first level, which is at `horizon`. At most
+    /// half of it passes before the check, and at least a quarter remains for a driver that wakes late.
+    #[inline]
+    pub(super) fn new<M: Model>(model: &M, stats: &M::Stats, horizon: u64, stall: u64) -> Self {
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "saturation is intended")]
+        let mut expected = model.expected(stats) as u64;
+        // A fixed timeout knows no interval and has no margin. Assume that it tolerates a lost heartbeat.
+        if horizon.saturating_sub(expected) < grain(horizon) {
+            expected = horizon / 2;
+        }
+
+        let margin = horizon - expected;
+        Self { overdue: expected + (margin / 2).min(stall / 4), reading: (margin / 4).min(stall) }
+    }
+}
+
+impl<M: Model> Monitor<M> {
+    /// Checks a peer whose heartbeat is overdue. Its timer then waits for the first level.
+    pub(super) fn check(&mut self, number: u32) {
+        let Some(peer) = self.peers.get(number) else { return };
+        let due = self.due_after_check(peer);
+
+        let Some((peer, _)) = self.peers.get_mut(number) else { return };
+        peer.due = due;
+        peer.check_lead = 0;
+        self.timers.set(number, due);
+    }
+
+    /// The instant of the first level of a peer that awaits its check, if no further step is late.
+    pub(super) fn due_after_check(&self, peer: &Peer<M::Stats>) -> u64 {
+        let horizon = peer.due.saturating_sub(peer.last);
+        let check = Check::new(&self.config.model, &peer.stats, horizon, self.stall);
+
+        // Heartbeats may have been lost during a pause, so the next one has a whole interval to arrive.
+        let overdue_after_pause = self.clock.resumed().saturating_add(check.overdue);
+        let reading_from = self.clock.after_grace(self.clock.latest()).max(overdue_after_pause);
+        peer.due.max(reading_from.saturating_add(check.reading))
+    }
+}
