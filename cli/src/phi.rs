@@ -3,6 +3,7 @@
 mod answer;
 mod arrivals;
 mod chart;
+mod clock;
 mod compare;
 mod curve;
 mod make;

@@ -163,6 +163,42 @@ fn ping_suspects_a_killed_process() {
     }
 }
 
+/// Ping sends no probes while it is stopped, and does not blame the server for that silence. Without the
+/// pause the whole run is shorter than the timeout, however slow the server is.
+#[cfg(unix)]
+#[test]
+fn ping_does_not_count_its_own_pause() {
+    let server = UdpSocket::bind("127.0.0.1:0").unwrap();
+    server.set_read_timeout(Some(crate::common::TIMEOUT)).unwrap();
+    let address = format!("udp:{}", server.local_addr().unwrap());
+    let timing = ["--interval", "50ms", "--count", "6"];
+    let model = ["--model", "timeout", "--timeout", "400ms", "--levels", "1"];
+    let ping = Process::start(quorate(&[&["phi", "ping", "--json", &address], &timing[..], &model].concat()));
+
+    let mut probe = [0; 64];
+    for number in 1..=6 {
+        let (len, from) = server.recv_from(&mut probe).unwrap();
+        if number == 3 {
+            ping.signal("STOP");
+        }
+        server.send_to(&probe[..len], from).unwrap();
+        if number == 3 {
+            // Another ping waits in vain for longer than the timeout.
+            let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
+            let silent_address = format!("udp:{}", silent.local_addr().unwrap());
+            output(&["phi", "ping", &silent_address, "--interval", "450ms", "--count", "1"]);
+            ping.signal("CONT");
+        }
+    }
+
+    let lines: Vec<String> = ping.lines().collect();
+    assert!(lines.len() <= 1, "more than the summary is printed: {lines:?}");
+    // There is no summary if the server was too slow to answer at all.
+    for summary in json_lines(&lines.concat()) {
+        assert!(summary["seconds"].as_f64().unwrap() < 0.4, "the pause is counted: {summary}");
+    }
+}
+
 #[test]
 fn invalid_traces_and_options_are_reported() {
     let folder = TempDir::new().unwrap();

@@ -15,10 +15,11 @@ use tokio::{
     net::{TcpStream, UdpSocket},
     signal,
     sync::mpsc::{self, Receiver, Sender},
-    time::{self, Instant},
+    task, time,
 };
 
 use super::{
+    clock::RunningClock,
     read::DetectorOptions,
     watch::{Event, Observer},
 };
@@ -52,8 +53,8 @@ pub(super) fn target(text: &str) -> Result<Target, String> {
     }
 }
 
-/// A timer that is this late shows that this process was paused.
-const STALL_THRESHOLD: Duration = Duration::from_millis(500);
+/// A timer that is later than this shows that this process was paused.
+const LATENESS_MAX: Duration = Duration::from_millis(20);
 /// The longest queue of replies. Further ones are dropped, as if the network had lost them.
 const REPLIES_MAX: usize = 1024;
 
@@ -84,47 +85,63 @@ async fn observe(
     prober: &Prober,
     replies: &mut Receiver<u64>,
 ) {
-    let started_at = Instant::now();
-    let now = || Time::ZERO + started_at.elapsed();
-    let mut probe_timer = time::interval(interval);
+    let mut clock = RunningClock::start();
+    let mut next_probe = Time::ZERO;
     let mut probes_sent = 0;
-    let mut print_event = |event: Event| options.detector.print_event(&event);
     let interrupted = signal::ctrl_c();
     tokio::pin!(interrupted);
 
     loop {
-        let next_report = observer.deadline().map(|deadline| started_at + deadline.since(Time::ZERO));
+        let due = observer.deadline().map_or(next_probe, |next_report| next_report.min(next_probe));
+        let mut reply = None;
+        let mut is_interrupted = false;
         tokio::select! {
             biased;
-            _ = &mut interrupted => break,
-            Some(sequence) = replies.recv() => {
-                let at = now();
-                observer.advance_to(at, &mut print_event);
-                observer.heartbeat(at, Some(Stamp { generation: 0, sequence }), &mut print_event);
+            _ = &mut interrupted => is_interrupted = true,
+            Some(sequence) = replies.recv() => reply = Some(sequence),
+            () = time::sleep_until(clock.instant(due)) => {}
+        }
+
+        let mut now = clock.now();
+        if now.since(due) > LATENESS_MAX {
+            if reply.is_none() {
+                reply = reply_after_pause(replies).await;
             }
-            probe_due = probe_timer.tick() => {
-                if probe_due.elapsed() > STALL_THRESHOLD {
-                    // The silence was caused by this process, and not by the target.
-                    observer.excuse(now());
-                }
-                if options.count == Some(probes_sent) {
-                    break;
-                }
-                probes_sent += 1;
-                prober.probe(probes_sent, interval).await;
+            clock.set_back(due);
+            now = due;
+            if reply.is_some() {
+                // The delay of this reply is unknown.
+                observer.excuse(now);
             }
-            () = sleep_until(next_report) => observer.advance_to(now(), &mut print_event),
+        }
+
+        let mut print_event = |event: Event| {
+            options.detector.print_event(&Event { at: event.at + clock.paused(), ..event });
+        };
+        observer.advance_to(now, &mut print_event);
+        if is_interrupted {
+            return;
+        }
+
+        if let Some(sequence) = reply {
+            observer.heartbeat(now, Some(Stamp { generation: 0, sequence }), &mut print_event);
+        } else if next_probe <= now {
+            if options.count == Some(probes_sent) {
+                return;
+            }
+            probes_sent += 1;
+            next_probe += interval;
+            prober.probe(probes_sent, interval).await;
         }
     }
-
-    observer.advance_to(now(), &mut print_event);
 }
 
-async fn sleep_until(due: Option<Instant>) {
-    match due {
-        Some(due) => time::sleep_until(due).await,
-        None => std::future::pending().await,
-    }
+/// The first reply that arrived while this process was paused.
+async fn reply_after_pause(replies: &mut Receiver<u64>) -> Option<u64> {
+    // The runtime first polls the sockets, and then runs the tasks that read them.
+    task::yield_now().await;
+    task::yield_now().await;
+    replies.try_recv().ok()
 }
 
 /// Sends probes, and reports each reply by the sequence number of its probe.

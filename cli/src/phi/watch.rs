@@ -251,7 +251,10 @@ impl Observer {
     /// Restarts the measurement of the silence at `at`, because this process was paused until then.
     pub(super) fn excuse(&mut self, at: Time) {
         self.now = self.now.max(at);
-        self.detector.excuse(self.now);
+        // An excuse would make the first heartbeat look like a later one.
+        if self.started_at.is_some() {
+            self.detector.excuse(self.now);
+        }
     }
 
     /// Adds the rise of φ during the silence to the curve.
