@@ -23,14 +23,14 @@
 //!   silences on its own clock, which omits that delay. It then reports no level for another `stall`, so that
 //!   the backlog can be read. These grace periods do not add up. A caller that knows of a pause can report it
 //!   with [`Command::Paused`] instead.
-//! - When a heartbeat is overdue, the monitor wakes to check that it is still running. That is halfway between
-//!   the expected heartbeat and the first level, or a quarter of `stall` after that heartbeat if this is
-//!   sooner. A quarter of the same margin, at most `stall`, always remains between the check and the level. So
-//!   a pause of any length causes no suspicion of a peer whose heartbeat arrived before its check. For a
-//!   [`Timeout`](crate::model::Timeout) with a first level of at most 1, the heartbeat is expected after half
-//!   of the time to that level.
-//! - Intervals that include a pause are not learned. If `stall` is at least twice the interval, that holds for
-//!   every pause longer than `stall`.
+//! - When a heartbeat is overdue, the monitor wakes to check that it is still running. That is halfway
+//!   between the expected heartbeat and the first level, or a quarter of `stall` after that heartbeat if this
+//!   is sooner. A quarter of the same margin, at most `stall`, always remains between the check and the
+//!   level. So a pause of any length causes no suspicion of a peer whose heartbeat arrived before its check.
+//!   For a [`Timeout`](crate::model::Timeout) with a first level of at most 1, the heartbeat is expected
+//!   after half of the time to that level.
+//! - Intervals that include a pause are not learned. If `stall` is at least twice the interval, that holds
+//!   for every pause longer than `stall`.
 //!
 //! # Limits
 //! - The list of watched peers is not persisted; submit it again after a restart. A node that has lost its

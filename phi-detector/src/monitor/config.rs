@@ -45,9 +45,9 @@ pub struct Config<M> {
     /// interval. A late wake sends all batches that are due.
     pub batch: usize,
     /// How late a step may be before the monitor assumes a [local pause](super#local-pauses). Its clock
-    /// then omits the delay, and it reports no level for this time, which allows it to read the backlog. `None`
-    /// disables pause detection. Choose it well above the delays of a busy scheduler; twice the interval
-    /// between heartbeats is usual.
+    /// then omits the delay, and it reports no level for this time, which allows it to read the backlog.
+    /// `None` disables pause detection. Choose it well above the delays of a busy scheduler; twice the
+    /// interval between heartbeats is usual.
     #[doc(alias = "max_local_pause")]
     pub stall: Option<Duration>,
     /// Treats an interval during which this level (counted from 0) was reached as an outage, and does not

@@ -76,8 +76,8 @@ impl PausableClock {
         Duration::from_nanos(self.at(now).saturating_sub(EPOCH))
     }
 
-    /// Records a pause of `span` that has just ended, followed by `grace` to read the backlog. The grace period
-    /// does not set the clock back, so those of repeated pauses do not add up.
+    /// Records a pause of `span` that has just ended, followed by `grace` to read the backlog. The grace
+    /// period does not set the clock back, so those of repeated pauses do not add up.
     pub(super) fn pause(&mut self, now: Time, span: Duration, grace: Duration) {
         let grace_left = self.grace_end.saturating_sub(self.at(now));
         self.paused = self.paused.saturating_add(nanos(span));

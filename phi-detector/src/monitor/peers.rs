@@ -87,7 +87,8 @@ impl<S> Peer<S> {
         if self.level > 0 || self.due == NEVER || config.stall.is_none() {
             return;
         }
-        // Without a heartbeat nothing says that the peer is punctual, and a wait within `stall` hides no pause.
+        // Without a heartbeat nothing says that the peer is punctual, and a wait within `stall` hides no
+        // pause.
         if !self.was_heard() && horizon <= stall {
             return;
         }
@@ -100,7 +101,8 @@ impl<S> Peer<S> {
         self.check_lead > 0
     }
 
-    /// The instant of its check or else of its next level, on the monitor's clock; [`NEVER`] if there is none.
+    /// The instant of its check or else of its next level, on the monitor's clock; [`NEVER`] if there is
+    /// none.
     pub(super) fn timer_at(&self) -> u64 {
         self.due - u64::from(self.check_lead) * MICROSECOND
     }

@@ -210,7 +210,8 @@ impl<M: Model> Monitor<M> {
         }
     }
 
-    /// Sends the heartbeats that are due, at most one to each peer. That is one batch, unless the wake is late.
+    /// Sends the heartbeats that are due, at most one to each peer. That is one batch, unless the wake is
+    /// late.
     pub(super) fn beat(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if !self.may_send() {
             return;

@@ -91,7 +91,8 @@ impl<M: Model> Monitor<M> {
             return;
         }
 
-        // A pause begins at some time between the last step and the deadline, so a smaller delay may hide one.
+        // A pause begins at some time between the last step and the deadline, so a smaller delay may hide
+        // one.
         let is_long_gap = now.since(self.clock.seen()) > stall;
         let may_hide_pause = is_long_gap && (late > stall / 4 || self.clock.is_in_grace());
         if may_hide_pause || late > stall / 2 {

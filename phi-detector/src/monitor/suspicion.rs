@@ -6,8 +6,8 @@ use super::{event::Event, peers::Peer, state::Monitor};
 use crate::Model;
 
 impl<M: Model> Monitor<M> {
-    /// Checks the overdue peers, and reports all levels that have been reached, in the order in which they were.
-    /// Returns whether it has checked a peer.
+    /// Checks the overdue peers, and reports all levels that have been reached, in the order in which they
+    /// were. Returns whether it has checked a peer.
     pub(super) fn fire(&mut self, now: Time, out: &mut OutboxOf<Self>) -> bool {
         let mut budget = self.moves_max();
         let mut reported = 0;

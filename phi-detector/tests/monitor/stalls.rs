@@ -201,7 +201,8 @@ pub(crate) fn no_stall_causes_the_suspicion_of_a_punctual_peer() {
     }
 }
 
-/// The grace periods of many stalls do not add up, whether the monitor detects them or the caller reports them.
+/// The grace periods of many stalls do not add up, whether the monitor detects them or the caller reports
+/// them.
 #[test]
 pub(crate) fn a_busy_loop_does_not_delay_later_detections() {
     let turn = BEAT * 7 / 2;
