@@ -70,7 +70,7 @@ pub enum Event {
         peer: NodeId,
         /// The level, counted from 0.
         level: u8,
-        /// The length of the silence when the level was reached, without pauses of this node.
+        /// The length of the silence when φ reached the level, without pauses of this node.
         silence: Duration,
     },
     /// A peer that had reached a level has sent a heartbeat, and is no longer suspected. If the heartbeat is

@@ -43,7 +43,8 @@ impl<M: Model> Monitor<M> {
     fn reach(&mut self, number: u32, out: &mut OutboxOf<Self>) {
         let Some(id) = self.peers.id(number) else { return };
         let Some((peer, _)) = self.peers.get_mut(number) else { return };
-        let silence = Duration::from_nanos(peer.due.saturating_sub(peer.last));
+        let Some(threshold) = self.config.levels.get(usize::from(peer.level)) else { return };
+        let silence = Duration::from_nanos(self.config.model.horizon(&peer.stats, threshold));
         out.emit(Event::Reached { peer: id, level: peer.level, silence });
         self.counts.reached += 1;
 
