@@ -3,6 +3,7 @@
 //! A monitor that slept until a peer's first level could not tell whether it had been running meanwhile, or
 //! whether that peer's heartbeats wait in a backlog. So it also wakes as soon as a heartbeat is overdue. If
 //! that wake is on time, nothing changes. If it is too late, the level is postponed to read the backlog.
+//! Any timer that expires during the grace period after a pause is postponed in the same way.
 
 use super::{peers::Peer, state::Monitor};
 use crate::{Model, grain::grain};
@@ -33,7 +34,7 @@ impl Check {
 }
 
 impl<M: Model> Monitor<M> {
-    /// Checks a peer whose heartbeat is overdue. Its timer then waits for the first level.
+    /// Checks a peer whose timer has expired. The timer then waits for its next level.
     pub(super) fn check(&mut self, number: u32) {
         let Some(peer) = self.peers.get(number) else { return };
         let due = self.due_after_check(peer);
@@ -44,8 +45,12 @@ impl<M: Model> Monitor<M> {
         self.timers.set(number, due);
     }
 
-    /// The instant of the first level of a peer that awaits its check, if no further step is late.
+    /// The instant of a peer's next level, if no further step is late.
     pub(super) fn due_after_check(&self, peer: &Peer<M::Stats>) -> u64 {
+        if !peer.awaits_check() {
+            return self.clock.after_grace(peer.due);
+        }
+
         let horizon = peer.due.saturating_sub(peer.last);
         let check = Check::new(&self.config.model, &peer.stats, horizon, self.stall);
 

@@ -19,7 +19,7 @@ pub(super) struct PausableClock {
     paused: u64,
     /// The instant at which the latest pause ended.
     resumed: u64,
-    /// The end of the grace period after the latest pause, in which the backlog is read and no timer expires.
+    /// The end of the grace period after the latest pause, in which no level is reported.
     grace_end: u64,
     /// Intervals that began before this instant are not learned.
     learned_from: u64,

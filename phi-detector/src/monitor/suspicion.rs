@@ -14,7 +14,8 @@ impl<M: Model> Monitor<M> {
         let mut has_checked = false;
         while reported < self.config.fires_max {
             let Some(number) = self.expired(now, &mut budget) else { return has_checked };
-            if !self.peers.get(number).is_some_and(Peer::awaits_check) {
+            let awaits_check = self.peers.get(number).is_some_and(Peer::awaits_check);
+            if !awaits_check && !self.clock.is_in_grace() {
                 self.reach(number, out);
                 reported += 1;
                 continue;
@@ -35,7 +36,7 @@ impl<M: Model> Monitor<M> {
     fn expired(&mut self, now: Time, budget: &mut usize) -> Option<u32> {
         let peers = &self.peers;
         let (at, number) = self.timers.settle(budget, |number| peers.get(number).and_then(Peer::timer))?;
-        let at = self.clock.driver_time(self.clock.after_grace(at))?;
+        let at = self.clock.driver_time(at)?;
         (at <= now).then_some(number)
     }
 
