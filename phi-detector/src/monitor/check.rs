@@ -5,7 +5,9 @@
 //! that wake is on time, nothing changes. If it is too late, the level is postponed to read the backlog.
 //! Any timer that expires during the grace period after a pause is postponed in the same way.
 
-use super::{peers::Peer, state::Monitor};
+use alloc::vec;
+
+use super::{config::Config, peers::Peer, state::Monitor};
 use crate::{Model, grain::grain};
 
 /// The timing of a check, in nanoseconds.
@@ -21,16 +23,26 @@ impl Check {
     /// half of it passes before the check, and at least a quarter remains for a driver that wakes late.
     #[inline]
     pub(super) fn new<M: Model>(model: &M, stats: &M::Stats, horizon: u64, stall: u64) -> Self {
-        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "saturation is intended")]
-        let mut expected = model.expected(stats) as u64;
-        // A fixed timeout knows no interval and has no margin. Assume that it tolerates a lost heartbeat.
-        if horizon.saturating_sub(expected) < grain(horizon) {
-            expected = horizon / 2;
-        }
-
+        let expected = expected_interval(model, stats, horizon);
         let margin = horizon - expected;
         Self { overdue: expected + (margin / 2).min(stall / 4), reading: (margin / 4).min(stall) }
     }
+}
+
+/// The silence at which the next heartbeat is expected. It is at most `horizon`, that of the first level.
+#[inline]
+fn expected_interval<M: Model>(model: &M, stats: &M::Stats, horizon: u64) -> u64 {
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "saturation is intended")]
+    let expected = model.expected(stats) as u64;
+    // A fixed timeout knows no interval and has no margin. Assume that it tolerates a lost heartbeat.
+    if horizon.saturating_sub(expected) < grain(horizon) { horizon / 2 } else { expected }
+}
+
+/// The interval that the model expects before it has learned any.
+pub(super) fn initial_interval<M: Model>(config: &Config<M>) -> u64 {
+    let stats = config.model.start(&mut vec![0; config.model.slots()]);
+    let horizon = config.levels.first().map_or(0, |level| config.model.horizon(&stats, level));
+    expected_interval(&config.model, &stats, horizon)
 }
 
 impl<M: Model> Monitor<M> {

@@ -21,8 +21,10 @@ pub(super) struct PausableClock {
     resumed: u64,
     /// The end of the grace period after the latest pause, in which no level is reported.
     grace_end: u64,
-    /// Intervals that began before this instant are not learned.
+    /// Intervals that began before this instant include a pause that the clock omits, or its backlog.
     learned_from: u64,
+    /// The same for a shorter delay, which the clock does not omit.
+    undelayed_from: u64,
 }
 
 impl PausableClock {
@@ -35,6 +37,7 @@ impl PausableClock {
             resumed: 0,
             grace_end: 0,
             learned_from: 0,
+            undelayed_from: 0,
         }
     }
 
@@ -81,18 +84,19 @@ impl PausableClock {
     pub(super) fn pause(&mut self, now: Time, span: Duration, grace: Duration) {
         let grace_left = self.grace_end.saturating_sub(self.at(now));
         self.paused = self.paused.saturating_add(nanos(span));
-        self.resume(now, grace);
-
-        self.latest = self.resumed;
+        self.resumed = self.at(now);
         self.grace_end = self.resumed.saturating_add(nanos(grace).max(grace_left));
+
+        // Heartbeats that were received before a reported pause may have a later time than the clock has now.
+        let backlog_end = self.at(now + grace).max(self.latest.saturating_add(1));
+        self.learned_from = self.learned_from.max(backlog_end);
+        self.latest = self.resumed;
     }
 
-    /// Records that a pause has just ended, without omitting it. Its backlog is read within `reading`.
+    /// Records that a delay has just ended, without omitting it. Its backlog is read within `reading`.
     pub(super) fn resume(&mut self, now: Time, reading: Duration) {
         self.resumed = self.at(now);
-        // Heartbeats that were received before a reported pause may have a later time than the clock has now.
-        let backlog_end = self.at(now + reading).max(self.latest.saturating_add(1));
-        self.learned_from = self.learned_from.max(backlog_end);
+        self.undelayed_from = self.at(now + reading);
     }
 
     /// The instant at which the latest pause ended.
@@ -113,6 +117,11 @@ impl PausableClock {
     /// Whether there was no pause since this instant.
     pub(super) fn no_pause_since(&self, own: u64) -> bool {
         own >= self.learned_from
+    }
+
+    /// Whether there was no shorter delay since this instant.
+    pub(super) fn no_delay_since(&self, own: u64) -> bool {
+        own >= self.undelayed_from
     }
 }
 

@@ -42,7 +42,9 @@ impl<M: Model> Monitor<M> {
             Beat::Next { missed } => {
                 let sample = Sample { interval: silence, missed };
                 let was_paused = !self.clock.no_pause_since(silence_began);
-                learn(&self.config, peer, ring, sample, was_paused, &mut self.counts);
+                // A short delay causes no suspicion, so a suspected peer was really slow.
+                let was_delayed = peer.level == 0 && !self.clock.no_delay_since(silence_began);
+                learn(&self.config, peer, ring, sample, was_paused || was_delayed, &mut self.counts);
             }
         }
         self.counts.heard += 1;

@@ -90,10 +90,15 @@ impl<M: Model> Monitor<M> {
             return;
         }
 
+        // A gap within one interval only adds jitter. A driver with a fixed tick has such gaps all the time.
+        let gap = now.since(self.clock.seen());
+        if gap <= Duration::from_nanos(self.interval) {
+            return;
+        }
+
         // A pause begins at some time between the last step and the deadline, so a smaller delay may hide
         // one.
-        let is_long_gap = now.since(self.clock.seen()) > stall;
-        let may_hide_pause = is_long_gap && late > stall / 4;
+        let may_hide_pause = gap > stall && late > stall / 4;
         if may_hide_pause || late > stall / 2 {
             self.clock.resume(now, stall / 4);
         }

@@ -7,7 +7,7 @@ use quorate_phi_detector::{
     Stamp,
     memory::Window,
     model::{AnyModel, Chen, Normal, Timeout},
-    monitor::{Command, Config, Duty, Event, Message, Monitor},
+    monitor::{Command, Config, Counts, Duty, Event, Message, Monitor},
 };
 use quorate_sim::depth;
 
@@ -277,4 +277,45 @@ fn frequent_pauses_do_not_hide_a_crash() {
         paused.run(BEAT * 5);
     }
     assert_eq!(paused.suspected, [VICTIM]);
+}
+
+/// Polls a monitor of 16 peers on a fixed tick, until each has sent 40 heartbeats at this interval.
+fn counts_on_tick(config: Config<AnyModel>, tick: Duration, interval: Duration) -> Counts {
+    let peers = || (1..=16).map(NodeId);
+    let mut node = Stepper::new(Monitor::new(config, 1, Time::ZERO).unwrap());
+    for peer in peers() {
+        node.submit(Time::ZERO, Command::Watch { peer, duty: Duty::Both });
+    }
+
+    let mut now = Time::ZERO;
+    for sequence in 0..40 {
+        while now < Time::ZERO + interval * sequence {
+            while node.poll(now).is_some() {}
+            now += tick;
+        }
+        let heartbeat = Message::Heartbeat(Stamp { generation: 1, sequence: sequence.into() });
+        for peer in peers() {
+            node.receive(now, peer, heartbeat);
+        }
+    }
+    node.machine().counts()
+}
+
+/// Every wake is late by most of a tick, but the heartbeats form no backlog.
+#[test]
+pub(crate) fn a_fixed_tick_does_not_stop_learning() {
+    for (stall, tick) in [(BEAT, BEAT * 6 / 10), (BEAT / 10, BEAT * 8 / 100)] {
+        let config = Config { stall: Some(stall), batch: 1, ..usual_config() };
+        let counts = counts_on_tick(config, tick, BEAT);
+        assert_eq!(counts.unlearned, 0, "stall {stall:?}");
+    }
+}
+
+/// A listener checks a slower peer in each interval, and on a tick that check is late each time.
+#[test]
+pub(crate) fn a_fixed_tick_does_not_hide_a_slower_peer() {
+    let model = Normal::new(Window::new(10, BEAT * 20).unwrap(), BEAT / 20, BEAT).unwrap().into();
+    let config = Config { model, beat: None, stall: Some(BEAT), ..usual_config() };
+    let counts = counts_on_tick(config, BEAT * 8 / 10, BEAT * 8);
+    assert_eq!(counts.reached, 16, "each peer is suspected only in its first interval");
 }
