@@ -23,14 +23,14 @@
 //!   silences on its own clock, which omits that delay. It then reports no level for another `stall`, so that
 //!   the backlog can be read. These grace periods do not add up. A caller that knows of a pause can report it
 //!   with [`Command::Paused`] instead.
-//! - When a heartbeat is overdue, the monitor wakes to check that it is still running. That is halfway
-//!   between the expected heartbeat and the first level, or a quarter of `stall` after that heartbeat if this
-//!   is sooner. A quarter of the same margin, at most `stall`, always remains between the check and the
-//!   level. So a pause of any length causes no suspicion of a peer whose heartbeat arrived before its check.
-//!   For a [`Timeout`](crate::model::Timeout) with a first level of at most 1, the heartbeat is expected
-//!   after half of the time to that level.
-//! - Intervals that include a pause are not learned. If `stall` is at least twice the interval, that holds
-//!   for every pause longer than `stall`.
+//! - When a heartbeat is overdue, the monitor wakes to check that it is still running. If that wake is late,
+//!   it postpones the first level, so that the backlog can be read. So a pause of any length causes no
+//!   suspicion of a peer whose heartbeat arrived before its check.
+//! - The check is halfway between the expected heartbeat and the first level, or a quarter of `stall` after
+//!   that heartbeat if this is sooner. For a [`Timeout`](crate::model::Timeout) with a first level of at most
+//!   1, the heartbeat is expected after half of the time to that level.
+//! - Intervals that include a pause are not learned. If `stall` is at least twice the interval and no peer is
+//!   overdue yet, that holds for every pause longer than `stall`.
 //!
 //! # Limits
 //! - The list of watched peers is not persisted; submit it again after a restart. A node that has lost its
@@ -41,7 +41,12 @@
 //! - A pause counts from the instant at which the monitor should have been woken; the silence before that
 //!   instant still counts. A pause shorter than `stall` may be learned as jitter, which slows down detection
 //!   until it has left the model's memory. Heartbeats that are lost during it count like any other losses.
-//! - While every step shows a pause, the grace period never ends and no peer is suspected.
+//! - A peer that crashes during a grace period is not suspected before its end. While each pause begins
+//!   within `stall` of the previous one, the grace period never ends.
+//! - A check postpones a level once. A peer may be suspected if a second pause begins before its heartbeat is
+//!   read.
+//! - If `stall` is more than twice the interval, [`Chen`](crate::model::Chen) may find the backlog of a
+//!   shorter pause overdue. Pass in all waiting heartbeats before the next wake.
 //! - A peer that has not sent a heartbeat yet gets no check if its first level is due within `stall`.
 //! - Stamps are trusted. If [`Command::Heard`] passes on a stamp that the peer has not sent yet, its real
 //!   heartbeats are ignored until they pass that stamp.

@@ -47,7 +47,8 @@ pub struct Config<M> {
     /// How late a step may be before the monitor assumes a [local pause](super#local-pauses). Its clock
     /// then omits the delay, and it reports no level for this time, which allows it to read the backlog.
     /// `None` disables pause detection. Choose it well above the delays of a busy scheduler; twice the
-    /// interval between heartbeats is usual.
+    /// interval between heartbeats is usual. If it is longer than the time to the first level, a crash
+    /// directly after a pause is detected later than usual.
     #[doc(alias = "max_local_pause")]
     pub stall: Option<Duration>,
     /// Treats an interval during which this level (counted from 0) was reached as an outage, and does not
