@@ -3,7 +3,7 @@
 //! A monitor that slept until a peer's first level could not tell whether it had been running meanwhile, or
 //! whether that peer's heartbeats wait in a backlog. So it also wakes as soon as a heartbeat is overdue. If
 //! that wake is on time, nothing changes. If it is too late, the level is postponed to read the backlog.
-//! Any timer that expires during the grace period after a pause is postponed in the same way.
+//! A level that became due during a pause is postponed in the same way.
 
 use alloc::vec;
 

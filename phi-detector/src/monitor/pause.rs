@@ -114,6 +114,13 @@ impl PausableClock {
         own.max(self.grace_end)
     }
 
+    /// When a timer expires on the driver's clock. One that would expire during the grace period waits for
+    /// its end, so that a loop which is just late enough to miss each check is not always in a grace period.
+    pub(super) fn expiry(&self, timer: u64) -> Option<Time> {
+        let own = if timer <= self.resumed { timer } else { self.after_grace(timer) };
+        self.driver_time(own)
+    }
+
     /// Whether there was no pause since this instant.
     pub(super) fn no_pause_since(&self, own: u64) -> bool {
         own >= self.learned_from

@@ -36,7 +36,7 @@ impl<M: Model> Machine for Monitor<M> {
             GenerationState::Issued(_) | GenerationState::Durable => None,
         };
         let beat = if self.may_send() { self.beats.as_ref().and_then(Schedule::deadline) } else { None };
-        let timer = self.timers.earliest().and_then(|own| self.clock.driver_time(own));
+        let timer = self.timers.earliest().and_then(|own| self.clock.expiry(own));
 
         let first = [generation_state, beat, timer].into_iter().flatten().min();
         first.map(|at| at.max(self.not_before))
@@ -98,7 +98,7 @@ impl<M: Model> Monitor<M> {
 
         // A pause begins at some time between the last step and the deadline, so a smaller delay may hide
         // one.
-        let may_hide_pause = gap > stall && late > stall / 4;
+        let may_hide_pause = gap > stall && (late > stall / 4 || self.clock.is_in_grace());
         if may_hide_pause || late > stall / 2 {
             self.clock.resume(now, stall / 4);
         }

@@ -36,7 +36,7 @@ impl<M: Model> Monitor<M> {
     fn expired(&mut self, now: Time, budget: &mut usize) -> Option<u32> {
         let peers = &self.peers;
         let (at, number) = self.timers.settle(budget, |number| peers.get(number).and_then(Peer::timer))?;
-        let at = self.clock.driver_time(at)?;
+        let at = self.clock.expiry(at)?;
         (at <= now).then_some(number)
     }
 

@@ -265,6 +265,18 @@ pub(crate) fn a_suspended_monitor_waits_for_the_next_heartbeats() {
     }
 }
 
+/// Each turn misses the checks of the live peers by more than `stall`.
+#[test]
+fn a_slow_listener_still_detects_a_crash() {
+    let mut listener = EventLoop::warmed_up(usual_config(), 3, Duty::Hear);
+    listener.arrivals.retain(|arrival| arrival.from != VICTIM);
+    for _ in 0..10 {
+        listener.stall(BEAT * 39 / 10);
+        listener.run(Duration::ZERO);
+    }
+    assert_eq!(listener.suspected, [VICTIM]);
+}
+
 /// A crashed peer is suspected even if pauses come more often than its timeout.
 #[test]
 fn frequent_pauses_do_not_hide_a_crash() {
