@@ -242,4 +242,15 @@ pub enum Refusal {
         /// The node that was to lead.
         node: NodeId,
     },
+    /// This node has stopped, because its committed entries conflict with its leader's log: see
+    /// [`IgnoreReason::Conflict`](crate::IgnoreReason::Conflict). Keep its write-ahead log.
+    #[error(
+        "this node has stopped, because its log conflicts with its leader's at index {index}; keep its data, which may \
+         be the only copy of acknowledged writes"
+    )]
+    #[non_exhaustive]
+    Conflict {
+        /// An index at which the logs differ.
+        index: Index,
+    },
 }

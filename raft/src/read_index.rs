@@ -10,7 +10,7 @@ use quorate_machine::{Aside, NodeId, Tag, Time};
 use crate::{
     effects::Effects,
     event::{Command, Event, Refusal},
-    id::Index,
+    id::{Index, LogId},
     message::{Body, Message},
     shared::timeout::{Retry, oldest, pop_front_if},
     state::{Raft, State},
@@ -155,9 +155,9 @@ impl Raft {
     /// the leader. A leader queues them for its own next round.
     pub(crate) fn request_read_index(&mut self, now: Time, out: &mut impl Effects) {
         if !self.reads.pending.is_empty() {
-            if self.knows_own_removal() {
+            if let Some(refusal) = self.lasting_refusal() {
                 let tags = core::mem::take(&mut self.reads.pending);
-                self.reject_reads(tags, Refusal::NotAMember { node: self.config.id }, out);
+                self.reject_reads(tags, refusal, out);
                 return;
             }
 
@@ -305,13 +305,24 @@ impl Raft {
         }
     }
 
-    pub(crate) fn on_answered_read(
+    /// The leader's entry at a read index is of its own term. If this node has committed another one there, its
+    /// state is not the leader's, although it has reached the index. The append that shows this may come later.
+    pub(crate) fn on_leaders_read_index(
         &mut self,
+        from: NodeId,
         incarnation: u64,
         sequence: u64,
         index: Index,
         out: &mut impl Effects,
     ) {
+        if !self.contradicts_committed(LogId { term: self.term(), index }) {
+            self.on_answered_read(incarnation, sequence, index, out);
+        } else if incarnation == self.incarnation && self.leader() == Some(from) {
+            self.on_conflict(from, index, index, out);
+        }
+    }
+
+    fn on_answered_read(&mut self, incarnation: u64, sequence: u64, index: Index, out: &mut impl Effects) {
         if incarnation != self.incarnation {
             return;
         }
@@ -349,6 +360,13 @@ impl Raft {
         let is_due = |request: &Request| request.since + timeout <= now;
         while let Some(request) = pop_front_if(&mut self.reads.requests, is_due) {
             self.reject_reads(request.tags, self.timeout_reason(Refusal::Unconfirmed), out);
+        }
+    }
+
+    /// Rejects the reads of all requests, even of those that have their read index.
+    pub(crate) fn reject_all_reads(&mut self, refusal: Refusal, out: &mut impl Effects) {
+        while let Some(request) = self.reads.requests.pop_front() {
+            self.reject_reads(request.tags, refusal, out);
         }
     }
 

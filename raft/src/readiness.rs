@@ -65,7 +65,7 @@ impl Raft {
         let Some(peer) = self.progress_of(member) else { return false };
 
         let needed = self.members().at().max(leading.recent_commits.earlier).max(self.barrier_index(member));
-        self.hears(member) && matches!(peer.flow, Flow::Replicate) && peer.matched >= needed
+        self.hears(member) && matches!(peer.flow, Flow::Replicate) && peer.held() >= needed
     }
 
     fn progress_of(&self, member: NodeId) -> Option<&Progress> {

@@ -16,6 +16,7 @@ use crate::{
     effects::Effects,
     entry::{Entry, Payload},
     id::{Index, LogId},
+    ignored::IgnoreReason,
     message::{Body, Message},
     notice::Notice,
     state::{Raft, State},
@@ -80,6 +81,11 @@ impl Raft {
         message: &Message,
         out: &mut impl Effects,
     ) {
+        let notice = Notice::of(&message.body);
+        if !matches!(notice, Some(Notice::BarrierCommitted { .. })) {
+            self.ignore(from, IgnoreReason::Rejoining);
+        }
+
         // The WAL must say that the node is rejoining before it holds anything else.
         if !self.disk.incarnation {
             return;
@@ -91,7 +97,7 @@ impl Raft {
             out.send(from, Message { term: *term, body: request.into_body() });
         }
 
-        let Some(Notice::BarrierCommitted { nonce, index }) = Notice::of(body) else { return };
+        let Some(Notice::BarrierCommitted { nonce, index }) = notice else { return };
         if nonce == self.incarnation {
             self.admit(now, LogId { term: *term, index }, out);
         }

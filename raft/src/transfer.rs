@@ -153,7 +153,7 @@ impl Raft {
         for (peer, &id) in leading.peers.iter().zip(self.membership.voters().ids()) {
             let is_eligible = id != self.config.id && requested.is_none_or(|requested| requested == id);
             let is_responsive = now.since(peer.contact_at) <= self.config.heartbeat.saturating_mul(2);
-            if is_eligible && peer.matched == last && is_responsive {
+            if is_eligible && peer.held() == last && is_responsive {
                 return Some(id);
             }
         }

@@ -30,6 +30,7 @@ mod paper {
     pub(crate) mod lab;
     pub(crate) mod long_replay;
     pub(crate) mod rejoin;
+    pub(crate) mod restored;
     pub(crate) mod scenarios;
     pub(crate) mod transfer;
 }
