@@ -43,6 +43,7 @@ pub enum MemberRole {
 #[non_exhaustive]
 pub struct MemberProgress {
     /// The member has the log on disk up to this index. Zero until it has accepted entries from this leader.
+    /// It decreases if the member turns out to have lost entries.
     #[doc(alias = "matched")]
     pub match_index: u64,
     /// How many committed entries come after `match_index`.

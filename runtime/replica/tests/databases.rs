@@ -57,6 +57,8 @@ pub(crate) struct Cluster {
     /// The longest ledger that any node has had.
     longest: Vec<Line>,
     compared: BTreeMap<NodeId, Compared>,
+    /// A node whose ledger belongs to an earlier history.
+    diverged: Option<NodeId>,
     /// The ids of acknowledged writes, by their log index.
     pub(crate) acknowledged: BTreeMap<u64, u64>,
     /// The ids of writes that were reported to have had no effect.
@@ -178,6 +180,7 @@ impl Cluster {
             waiting: BTreeMap::new(),
             longest: Vec::new(),
             compared: BTreeMap::new(),
+            diverged: None,
             acknowledged: BTreeMap::new(),
             rejected: Vec::new(),
             acknowledged_on: BTreeMap::new(),
@@ -235,6 +238,13 @@ impl Cluster {
         self.kill(id);
         self.closed.get_mut(&id).unwrap().lose_power(&mut self.rng);
         self.archives.entry(id).or_default().lose_power(&mut self.rng);
+    }
+
+    /// Forgets all writes, because the nodes are restored from older copies. Only `diverged` keeps them.
+    pub(crate) fn begin_other_history(&mut self, diverged: NodeId) {
+        self.longest.clear();
+        self.acknowledged.clear();
+        self.diverged = Some(diverged);
     }
 
     pub(crate) fn running(&self) -> Vec<NodeId> {
@@ -380,6 +390,10 @@ impl Cluster {
         let ledger = self.appliers[&id].state();
         let marker = node.raft().status().snapshot.index.0;
         assert!(marker <= ledger.synced(), "{id} has a marker at {marker}, but synced {}", ledger.synced());
+
+        if self.diverged == Some(id) {
+            return;
+        }
 
         let installed = self.counters(id).installed;
         let from = match self.compared.insert(id, Compared { lines: ledger.lines.len(), installed }) {

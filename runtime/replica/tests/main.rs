@@ -42,6 +42,7 @@ mod reader;
 mod ready;
 mod rejoin;
 mod restarts;
+mod restored;
 mod seeds;
 mod serde_passes;
 mod sessions;

@@ -127,5 +127,6 @@ pub(crate) fn a_follower_stops_if_its_database_has_other_entries_than_the_log() 
     cluster.run(2 * SECOND);
     cluster.start(ALL[2]).unwrap();
     cluster.run(SECOND);
-    assert!(has_stopped(&cluster, "is not the one that it has applied"), "{:?}", cluster.incidents);
+    let incidents = &cluster.incidents;
+    assert!(matches!(incidents[..], [(NodeId(3), Event::Broken(Broken::Conflict { .. }))]), "{incidents:?}");
 }

@@ -57,6 +57,9 @@ pub enum Event<C, E> {
     },
     /// This node cannot read an entry or snapshot, usually because a newer version wrote it. It has stopped,
     /// so that its state does not diverge from the others'. Upgrade and restart it.
+    ///
+    /// A node also stops if its committed entries conflict with its leader's log, which
+    /// [`Raft::last_ignored`](quorate_raft::Raft::last_ignored) then reports. Keep its write-ahead log.
     Broken,
 }
 

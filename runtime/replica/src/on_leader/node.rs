@@ -228,7 +228,7 @@ where
         for event in events {
             self.on_raft_event(now, event, out);
         }
-        if self.raft.refuses_snapshot().is_some() {
+        if self.raft.refuses_snapshot().is_some() || self.raft.conflict().is_some() {
             self.halt(out);
         }
     }

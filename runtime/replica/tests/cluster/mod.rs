@@ -306,6 +306,7 @@ impl<K: Kind> Subject for Cluster<K> {
                 node.machine().and_then(|machine| Some((machine.applied().0, machine.sum()?)))
             }),
             Box::new(Rescues::default()),
+            no_warnings::<Self>(|machine| machine.raft()),
             invariant("reads ask a quorum unless leases are on", |view: &View<'_, Self>, step| {
                 let node = view.node(step.node).and_then(|node| node.machine());
                 if node.is_some_and(|node| node.has_read_by_lease()) && !Options::of(view.plan()).uses_leases
@@ -345,6 +346,17 @@ fn load_own_state(state: &mut Counters, image: &Image, seed: u64) -> Index {
 fn replacement(rng: &mut Rng) -> Change {
     let mut node = || NodeId(1 + rng.below(5));
     Change { add: vec![(node(), "".into())], remove: vec![node()] }
+}
+
+/// No fault of the simulator makes a node log a warning for its operator.
+pub(crate) fn no_warnings<S: Subject + 'static>(raft: fn(&S::Machine) -> &Raft) -> Box<dyn Invariant<S>> {
+    invariant("a healthy node needs no operator", move |view: &View<'_, S>, step| {
+        let machine = view.node(step.node).and_then(quorate_sim::Node::machine);
+        match machine.and_then(|machine| raft(machine).last_ignored()) {
+            Some(ignored) if ignored.reason.needs_operator() => Err(format!("{}: {ignored}", step.node)),
+            _ => Ok(()),
+        }
+    })
 }
 
 /// Nodes that have applied the same commands have the same state, also after restarts. `state` returns a

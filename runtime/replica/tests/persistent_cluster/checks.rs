@@ -6,7 +6,7 @@ use quorate_replica::Event;
 use quorate_sim::{Invariant, Linearizable, Marks, Node, Step, StepKind, View, invariant};
 
 use super::{Cluster, node::NodeEvent, rescues};
-use crate::cluster::same_states;
+use crate::cluster::{no_warnings, same_states};
 
 pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
     let marker = invariant("the database has synced up to the marker", |view: &View<'_, Cluster>, step| {
@@ -36,7 +36,8 @@ pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
         if has_lost && !cluster.sessions_expire(view.plan()) { Err(step.node.to_string()) } else { Ok(()) }
     });
     let linearizable = Box::new(Linearizable::new(spec::Counter { initial: 0 }));
-    vec![marker, no_stop, sessions, states, rescues::have_all_writes(), linearizable]
+    let no_warnings = no_warnings::<Cluster>(|machine| machine.inner.raft());
+    vec![marker, no_stop, no_warnings, sessions, states, rescues::have_all_writes(), linearizable]
 }
 
 /// Checks that no member's database is more than `lag_max` entries behind the most advanced one.

@@ -36,7 +36,8 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
         match task {
             Task::Sync => self.sync()?,
             Task::Open { stream, after: Some(after) } if self.archive.is_some() => {
-                let outgoing = Outgoing::Archived { rest: BytesMut::new(), next: after.next() };
+                let outgoing =
+                    Outgoing::Archived { rest: BytesMut::new(), next: self.first_to_resend(after) };
                 self.outgoing.insert(stream, outgoing);
             }
             Task::Open { stream, .. } => {
@@ -56,6 +57,13 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
             Task::Discard => self.sink = Sink::new(),
         }
         Ok(())
+    }
+
+    /// Where a stream begins for a follower that has applied the entry `after`. If the archive has that entry,
+    /// it is sent too, so that the follower can check that the later ones continue its own history.
+    fn first_to_resend(&mut self, after: Index) -> Index {
+        let record = self.archive.as_mut().and_then(|archive| archive.read(after.0));
+        if record.is_some() { after } else { after.next() }
     }
 
     fn take_snapshot(&mut self, stream: u64) -> Result<(), Unreadable> {
