@@ -1,0 +1,167 @@
+//! Nodes of both kinds whose data is restored from older copies, such as volume snapshots.
+
+use std::{fs, path::PathBuf};
+
+use quorate_service::{Broken, Ended, Error, MemberProgress, Node, Persistent, Seen, Sessions, block_on};
+use quorate_sim::harness::eventually;
+
+use crate::{
+    common::{Site, copy_directory, stop_all},
+    kinds::{InMemory, Kind, retry},
+    logged::{logged, wait_for_line},
+    tally::Tally,
+};
+
+const ALL: [u64; 3] = [1, 2, 3];
+
+/// A node's id, and its database if it has one.
+struct Member<'a> {
+    site: &'a Site,
+    id: u64,
+    database: Tally,
+}
+
+impl<'a> Member<'a> {
+    fn new(site: &'a Site, id: u64) -> Self {
+        Self { site, id, database: Tally::default() }
+    }
+
+    fn start<K: Kind>(&self) -> Node<K> {
+        K::start(self.site.config(self.id, &ALL), &self.database).unwrap()
+    }
+
+    fn path(&self, prefix: &str) -> PathBuf {
+        self.site.directory.path().join(format!("{prefix}{}", self.id))
+    }
+
+    /// Copies the directory of a stopped node, and returns a copy of its database.
+    fn copy(&self) -> Tally {
+        copy_directory(&self.path(""), &self.path("copy-"));
+        let database = Tally::default();
+        *database.tables() = self.database.tables().clone();
+        database
+    }
+
+    fn restore(&mut self, database: Tally) {
+        fs::remove_dir_all(self.path("")).unwrap();
+        fs::rename(self.path("copy-"), self.path("")).unwrap();
+        self.database = database;
+    }
+}
+
+fn write<K: Kind>(node: &Node<K>, name: &str) {
+    let (session, number) = retry(|| K::open_session(node));
+    retry(|| block_on(K::write(node, session, number + 1, name.to_owned())).ok());
+}
+
+fn names<K: Kind>(node: &Node<K>) -> Vec<String> {
+    retry(|| block_on(node.read(K::counts)).ok()).into_keys().collect()
+}
+
+fn the_newest_copy_stops<K: Kind>() {
+    let site = Site::new();
+    let [mut first, mut second, newest] = ALL.map(|id| Member::new(&site, id));
+    let nodes = [&first, &second, &newest].map(Member::start::<K>);
+    write(&nodes[2], "kept");
+    stop_all(&nodes);
+    let [first_copy, second_copy] = [&first, &second].map(Member::copy);
+
+    let nodes = [&first, &second, &newest].map(Member::start::<K>);
+    for _ in 0..5 {
+        write(&nodes[2], "lost");
+    }
+    stop_all(nodes.iter().rev());
+
+    first.restore(first_copy);
+    second.restore(second_copy);
+    let nodes = [&first, &second].map(Member::start::<K>);
+    write(&nodes[0], "new");
+
+    // The newest node would depose a leader of a lower term, and the other two would stop instead.
+    let newest_term = K::rescue(&site.config(3, &ALL), &newest.database).last_term;
+    eventually("a later term", || {
+        let status = block_on(nodes[0].status()).unwrap();
+        let leader = nodes.iter().zip(ALL).find(|(_, id)| Some(*id) == status.leader)?.0;
+        let _ = block_on(leader.transfer_leadership(None));
+        (status.term > newest_term + 3).then_some(())
+    });
+
+    let node = newest.start::<K>();
+    let ended = block_on(node.ended());
+    assert!(matches!(ended, Ended::Broken(Broken::Conflict { .. })), "{ended}");
+    assert!(ended.to_string().contains("Keep this node's data directory"), "{ended}");
+    assert_eq!(block_on(node.read(K::counts)), Err(Error::Stopped));
+    assert_eq!(block_on(node.read_stale(K::counts)), Err(Error::Stopped));
+    assert_eq!(block_on(node.read_at_least(Seen::default(), K::counts)), Err(Error::Stopped));
+    assert!(block_on(node.stop()).is_err());
+
+    assert_eq!(names(&nodes[1]), ["kept", "new"]);
+    stop_all(&nodes);
+}
+
+#[test]
+fn the_node_with_the_newest_copy_of_a_state_in_memory_stops() {
+    the_newest_copy_stops::<Sessions<InMemory>>();
+}
+
+#[test]
+fn the_node_with_the_newest_copy_of_a_database_stops() {
+    the_newest_copy_stops::<Persistent<Tally>>();
+}
+
+fn a_restored_follower_is_reported<K: Kind>() {
+    logged();
+    let site = Site::new();
+    let [first, second, mut third] = ALL.map(|id| Member::new(&site, id));
+    let nodes = [&first, &second].map(Member::start::<K>);
+    let follower = third.start::<K>();
+    write(&follower, "kept");
+    block_on(follower.stop()).unwrap();
+    let copy = third.copy();
+
+    // An election lets the follower catch up, so each attempt restores the copy again.
+    let (leader, progress) = eventually("a loss under one leader", || {
+        let follower = third.start::<K>();
+        write(&follower, "lost");
+        block_on(follower.stop()).unwrap();
+
+        third.restore(Tally::default());
+        *third.database.tables() = copy.tables().clone();
+        third.copy();
+        wait_for_loss(&nodes, &third)
+    });
+
+    let held = format!("only up to {}", progress.match_index);
+    wait_for_line(&["WARN", "node 3 has lost entries", &held, &format!("node={leader}")]);
+    stop_all(&nodes);
+}
+
+/// Starts the third node, and returns the leader and what it reports once that has fallen. `None` if a new
+/// leader is elected first.
+fn wait_for_loss<K: Kind>(nodes: &[Node<K>; 2], third: &Member<'_>) -> Option<(u64, MemberProgress)> {
+    let progress = |node: &Node<K>| block_on(node.members()).unwrap()[2].progress;
+    let (leader, id) = nodes.iter().zip(ALL).find(|(node, _)| progress(node).is_some())?;
+    let term = block_on(leader.status()).unwrap().term;
+    let acknowledged = progress(leader)?.match_index;
+
+    let follower = third.start::<K>();
+    let fallen = eventually("a report, an election or a catch-up", || {
+        let now = progress(leader);
+        if block_on(leader.status()).unwrap().term != term || acknowledged == 0 {
+            return Some(None);
+        }
+        now.filter(|now| now.match_index < acknowledged).map(Some)
+    });
+    block_on(follower.stop()).unwrap();
+    Some((id, fallen?))
+}
+
+#[test]
+fn a_follower_with_an_older_state_in_memory_is_logged_and_lags() {
+    a_restored_follower_is_reported::<Sessions<InMemory>>();
+}
+
+#[test]
+fn a_follower_with_an_older_database_is_logged_and_lags() {
+    a_restored_follower_is_reported::<Persistent<Tally>>();
+}
