@@ -33,7 +33,8 @@ impl Health {
         if *self.stopped.borrow() {
             Err("this node is stopping".to_owned())
         } else if broken {
-            Err("this node cannot read a snapshot, and has to be replaced".to_owned())
+            Err("this node has stopped: it cannot read a snapshot, or its log conflicts with its leader's"
+                .to_owned())
         } else if let Some(reason) = self.handle.why_rejoining() {
             Err(reason.to_owned())
         } else if leader.is_none() {
