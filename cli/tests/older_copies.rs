@@ -1,0 +1,108 @@
+//! Nodes whose data directories are restored from older copies, such as volume snapshots.
+
+use std::{fs, path::PathBuf};
+
+use crate::common::{Nodes, assert_contains, content, eventually, output, stderr, stdout};
+
+fn copy_path(nodes: &Nodes, id: u16) -> PathBuf {
+    nodes.folder.path().join(format!("copy-{id}"))
+}
+
+/// Kills a node, and copies its directory.
+fn copy(nodes: &mut Nodes, id: u16) {
+    nodes.kill(id);
+    let to = copy_path(nodes, id);
+    fs::create_dir(&to).unwrap();
+    for (path, bytes) in content(&nodes.data(id)) {
+        fs::write(to.join(path.file_name().unwrap()), bytes).unwrap();
+    }
+}
+
+/// Kills a node, and replaces its directory by the copy.
+fn restore(nodes: &mut Nodes, id: u16) {
+    nodes.kill(id);
+    fs::remove_dir_all(nodes.data(id)).unwrap();
+    fs::rename(copy_path(nodes, id), nodes.data(id)).unwrap();
+}
+
+fn set(nodes: &Nodes, id: u16, value: &str) {
+    eventually("a write", || nodes.client(id).call(&["SET", "key", value]).filter(|reply| reply == "OK"));
+}
+
+fn term(nodes: &Nodes, id: u16) -> u64 {
+    nodes.info(id, "raft_term").unwrap().parse().unwrap()
+}
+
+#[test]
+fn the_node_with_the_newest_copy_exits_and_its_writes_can_be_rescued() {
+    let mut nodes = Nodes::start(3);
+    set(&nodes, 3, "before");
+    for id in [1, 2] {
+        copy(&mut nodes, id);
+        nodes.restart(id);
+    }
+    for _ in 0..10 {
+        set(&nodes, 3, "only on node 3");
+    }
+    let newest_term = term(&nodes, 3);
+
+    nodes.kill(3);
+    for id in [1, 2] {
+        restore(&mut nodes, id);
+    }
+    for id in [1, 2] {
+        nodes.restart(id);
+    }
+
+    // Node 3 would depose a leader of a lower term, and the other two would stop instead.
+    eventually("a later term", || {
+        let leader = nodes.leader();
+        nodes.client(leader).call(&["QUORATE", "TRANSFER"]);
+        (term(&nodes, leader) > newest_term + 3).then_some(())
+    });
+    set(&nodes, 1, "after");
+
+    let stopped = output(&nodes.arguments(3));
+    assert!(!stopped.status.success());
+    assert_contains(&stderr(&stopped), "committed entries conflict with its leader's log");
+    assert_contains(&stderr(&stopped), "Keep this node's data directory");
+    assert_contains(&stderr(&stopped), "quorate rescue");
+    set(&nodes, 2, "later");
+
+    let dump = nodes.folder.path().join("dump");
+    let rescued = output(&["rescue", nodes.data(3).to_str().unwrap(), dump.to_str().unwrap()]);
+    assert!(rescued.status.success(), "{}", stderr(&rescued));
+    assert!(String::from_utf8_lossy(&fs::read(dump).unwrap()).contains("only on node 3"));
+}
+
+#[test]
+fn a_follower_from_an_older_copy_is_logged_and_counts_as_behind_until_it_has_rejoined() {
+    // A new leader would let the follower catch up, so no election may begin by accident.
+    let mut nodes = Nodes::start_with(3, &["--rejoin", "--election-timeout=2s"]);
+    let leader = nodes.leader();
+    let restored = leader % 3 + 1;
+    let other = restored % 3 + 1;
+    let address = nodes.address(leader);
+    let member = |arguments: &[&str]| output(&[&["member"], arguments, &["--client", &address]].concat());
+    let may_stop_other = || member(&["ok-to-stop", &other.to_string()]).status.success();
+
+    set(&nodes, restored, "before");
+    copy(&mut nodes, restored);
+    nodes.restart(restored);
+    set(&nodes, restored, "lost");
+    eventually("an acknowledgement of all entries", || may_stop_other().then_some(()));
+    assert!(!nodes.running(leader).output().contains("has lost entries"));
+
+    restore(&mut nodes, restored);
+    nodes.restart(restored);
+    nodes.running(leader).wait_for(&format!("node {restored} has lost entries"));
+    let list: serde_json::Value = serde_json::from_str(&stdout(&member(&["list", "--json"]))).unwrap();
+    assert!(list["members"][usize::from(restored) - 1]["lag"].as_u64() > Some(0), "{list}");
+    assert!(!may_stop_other());
+
+    nodes.kill(restored);
+    fs::remove_dir_all(nodes.data(restored)).unwrap();
+    nodes.restart(restored);
+    eventually("a rejoin", || may_stop_other().then_some(()));
+    assert_eq!(nodes.running(leader).output().matches("has lost entries").count(), 1);
+}
