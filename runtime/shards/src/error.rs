@@ -1,3 +1,5 @@
+use std::fmt;
+
 use quorate_replica::Unreadable;
 use serde::{Deserialize, Serialize};
 
@@ -50,19 +52,30 @@ pub enum Error {
     OtherCluster(u64),
 }
 
-/// Why a node stopped: its replica of a shard would have diverged from the other replicas. No data is lost.
-/// Restart the node with a version of the program that can apply the shard's log.
+/// Why a node stopped: its replica of a shard would have diverged from the other replicas. Keep its data
+/// directory. Unless the replica's committed entries conflict with its leader's log, no data is lost: restart the
+/// node with a version of the program that can apply the shard's log.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error(
-    "shard {part} cannot continue: {why}. Restart this node with a version of the program that can read and apply \
-     its data, and keep its data directory"
-)]
 #[non_exhaustive]
 pub struct Broken {
     /// The id of the shard.
     pub part: u32,
     /// The cause, such as a panic of the state machine, or a change that it cannot decode.
     pub why: Unreadable,
+}
+
+impl fmt::Display for Broken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "shard {} cannot continue: {}", self.part, self.why)?;
+        // A conflict has advice of its own.
+        if matches!(self.why.source(), Some(quorate_replica::Broken::Conflict { .. })) {
+            return Ok(());
+        }
+        f.write_str(
+            ". Restart this node with a version of the program that can read and apply its data, and keep its data \
+             directory",
+        )
+    }
 }
 
 impl PartialEq for Broken {

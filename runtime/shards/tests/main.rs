@@ -14,6 +14,7 @@ mod pacing;
 mod placement;
 mod quiescence;
 mod races;
+mod restored;
 mod running;
 mod sim;
 mod transactions;
