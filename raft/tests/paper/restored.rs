@@ -230,11 +230,12 @@ pub(crate) fn a_follower_that_has_lost_entries_is_reported_after_an_election_tim
     let mut lab = with_restored_follower();
     for _ in 0..4 {
         lab.read(id(1)); // it begins a round
+        lab.run();
         lab.run_heartbeats(id(1), 1);
     }
     assert_eq!((reports_loss(&lab), lag(&lab)), (false, 0));
 
-    lab.run_heartbeats(id(1), 6);
+    lab.run_heartbeats(id(1), 10);
     let ignored = lab.raft(id(1)).last_ignored().expect("a reason");
     assert!(matches!(ignored.reason, IgnoreReason::LostEntries { .. }), "{ignored:?}");
     assert_eq!((ignored.peer, lag(&lab)), (id(2), 2));
@@ -273,6 +274,9 @@ pub(crate) fn a_loss_is_forgotten_when_the_follower_has_the_entries_again() {
 pub(crate) fn a_follower_that_rejoins_is_not_reported() {
     let mut lab = with_restored_follower();
     lab.run_heartbeats(id(1), 3);
+    lab.crash(id(2), 0);
+    lab.run_heartbeats(id(1), 10);
+
     lab.wipe(id(2), 7);
     lab.lose(|packet| packet.to == id(2) && carries_entries(packet));
     lab.run_heartbeats(id(1), 20);
