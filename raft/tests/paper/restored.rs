@@ -303,3 +303,32 @@ pub(crate) fn old_rejections_prove_no_loss() {
     }
     assert_eq!((reports_loss(&lab), lag(&lab)), (false, 0));
 }
+
+/// Node 2 has forwarded a write, and is restored to before its last start. So it numbers its batches as it did
+/// then.
+fn with_reused_batch_number(mut lab: Lab) -> Lab {
+    let copy = lab.disk(id(2)).clone();
+    lab.restart_from(id(2), copy.clone());
+    lab.run_heartbeats(id(1), 2);
+    lab.propose(id(2), "old");
+    lab.run();
+
+    lab.restart_from(id(2), copy);
+    lab.run_heartbeats(id(1), 2);
+    lab
+}
+
+/// The leader cannot tell the two batches apart, since their payloads are equal.
+#[test]
+pub(crate) fn a_restored_follower_takes_no_committed_entry_for_its_new_write() {
+    let mut lab = Lab::changing(3, 3);
+    lab.elect(id(1));
+    let mut lab = with_reused_batch_number(lab);
+
+    let write = lab.propose(id(2), "old");
+    lab.run();
+    lab.hand_over_to(id(1), id(3));
+    lab.run();
+    lab.run_heartbeats(id(3), 2);
+    assert!(matches!(lab.outcome(write), Some(Event::Unknown { .. })), "{:?}", lab.outcome(write));
+}
