@@ -332,3 +332,21 @@ pub(crate) fn a_restored_follower_takes_no_committed_entry_for_its_new_write() {
     lab.run_heartbeats(id(3), 2);
     assert!(matches!(lab.outcome(write), Some(Event::Unknown { .. })), "{:?}", lab.outcome(write));
 }
+
+#[test]
+pub(crate) fn a_leader_takes_no_other_batch_with_the_same_number_for_a_duplicate() {
+    let mut lab = Lab::changing(3, 3);
+    lab.elect(id(1));
+    lab.lose(carries_entries); // the old write stays uncommitted
+    let mut lab = with_reused_batch_number(lab);
+
+    let write = lab.propose(id(2), "new");
+    lab.run();
+    lab.heal();
+    lab.run_heartbeats(id(1), 10);
+    assert_eq!(lab.status(id(2)).committed, lab.status(id(1)).last.index);
+
+    lab.hand_over_to(id(1), id(3));
+    lab.run();
+    assert!(matches!(lab.outcome(write), Some(Event::Unknown { .. })), "{:?}", lab.outcome(write));
+}
