@@ -1,0 +1,221 @@
+//! The scenarios that both libraries run.
+
+use std::time::Duration;
+
+use crate::network::{Counts, Host, Member, Network, SEEDS, Settings};
+
+pub(crate) const SECOND: Duration = Duration::from_secs(1);
+/// The duration of loss, of slowness and of an idle run.
+const DISTURBANCE: Duration = Duration::from_secs(120);
+/// How long the views may take to become right.
+pub(crate) const LIMIT: Duration = Duration::from_secs(900);
+
+/// The result of one run.
+pub(crate) struct Outcome {
+    /// `None` if it exceeds [`LIMIT`].
+    pub(crate) time: Option<Duration>,
+    pub(crate) counts: Counts,
+}
+
+/// Runs a scenario, or returns `None` if there is none with this name.
+pub(crate) fn run<M: Member>(name: &str, number: u32, settings: Settings) -> Option<Outcome> {
+    let mut network: Network<M> =
+        if name == "start" { Network::new(settings) } else { quiet_group(settings) };
+    // The number as a percentage of the members; 0 stands for one member.
+    let share = (settings.members * number as usize / 100).max(1);
+
+    match name {
+        "start" => start_all(&mut network),
+        "idle" => network.run(DISTURBANCE),
+        "join" => network.start(network.unused_host()),
+        "join-after" => return Some(join_after_departures(&mut network, number as usize)),
+        "crash" => crash(&mut network, share),
+        "leave" => leave(&mut network, share, SECOND),
+        "leave-together" => leave(&mut network, share, Duration::ZERO),
+        "loss" => lose(&mut network, number),
+        "lossy-crash" => {
+            network.loss_per_mille = 10 * u64::from(number);
+            crash(&mut network, 1);
+        }
+        "slow" => stutter(&mut network, number * SECOND, Stutter::HeldMessages),
+        "freeze" => stutter(&mut network, number * SECOND, Stutter::Frozen),
+        "cut" => partition(&mut network, number * SECOND),
+        "deploy" => deploy(&mut network, Hosts::New),
+        "deploy-in-place" => deploy(&mut network, Hosts::Same),
+        "absence" => absence(&mut network),
+        _ => return None,
+    }
+    Some(recover(&mut network))
+}
+
+/// A group in which all views are right, and nothing is being gossiped.
+pub(crate) fn quiet_group<M: Member>(settings: Settings) -> Network<M> {
+    let mut network = Network::new(settings);
+    let hosts: Vec<Host> = (0..settings.members).collect();
+    for &host in &hosts {
+        network.start(host);
+        network.call(host, |member: &mut M, now, out| member.introduce(now, &hosts, out));
+        network.run(divide(SECOND, hosts.len()));
+    }
+
+    network.settle(LIMIT).expect("the group forms");
+    network.run(SECOND * if settings.is_wan { 90 } else { 30 });
+    network.counts = Counts::default();
+    network
+}
+
+/// Measures the time until all views are right and stay so. Bytes are counted until then.
+fn recover<M: Member>(network: &mut Network<M>) -> Outcome {
+    let began = network.now;
+    loop {
+        if network.settle(LIMIT.saturating_sub(network.now - began)).is_none() {
+            return Outcome { time: None, counts: network.counts.clone() };
+        }
+
+        // Suspicions may still be pending.
+        let time = Some(network.now - began);
+        let before = network.counts.clone();
+        network.run(SECOND * if network.settings.is_wan { 75 } else { 15 });
+
+        let after = network.counts.clone();
+        let has_new_deaths =
+            after.false_deaths > before.false_deaths || after.sick_deaths > before.sick_deaths;
+        if !has_new_deaths && network.are_views_right() {
+            return Outcome { time, counts: Counts { bytes: before.bytes, ..after } };
+        }
+    }
+}
+
+pub(crate) fn divide(duration: Duration, parts: usize) -> Duration {
+    duration / u32::try_from(parts).expect("a small number")
+}
+
+/// All members start within two seconds, the seeds first.
+fn start_all<M: Member>(network: &mut Network<M>) {
+    let members = network.settings.members;
+    for host in 0..members {
+        network.start(host);
+        network.run(divide(2 * SECOND, members));
+    }
+}
+
+/// Ten members join one after the other. The time is the longest until one of them knows all others.
+fn join_after_departures<M: Member>(network: &mut Network<M>, departures: usize) -> Outcome {
+    const FIRST_DEPARTED: Host = 1 << 20;
+    for host in network.live.clone() {
+        network.call(host, |member, now, _| {
+            member.remember_departed(now, FIRST_DEPARTED..FIRST_DEPARTED + departures)
+        });
+    }
+
+    let mut slowest = Duration::ZERO;
+    for _ in 0..10 {
+        let host = network.unused_host();
+        let began = network.now;
+        network.start(host);
+        while network.processes[&host].view != network.live {
+            if network.now - began >= LIMIT {
+                return Outcome { time: None, counts: network.counts.clone() };
+            }
+            network.run(Duration::from_millis(1));
+        }
+
+        slowest = slowest.max(network.now - began);
+        network.run(5 * SECOND);
+    }
+    Outcome { time: Some(slowest), counts: network.counts.clone() }
+}
+
+pub(crate) fn crash<M: Member>(network: &mut Network<M>, count: usize) {
+    for host in network.pick(count) {
+        network.crash(host);
+    }
+}
+
+fn leave<M: Member>(network: &mut Network<M>, count: usize, within: Duration) {
+    for host in network.pick(count) {
+        network.leave(host);
+        network.run(divide(within, count));
+    }
+}
+
+fn lose<M: Member>(network: &mut Network<M>, percent: u32) {
+    let usual = network.loss_per_mille;
+    network.loss_per_mille = 10 * u64::from(percent);
+    network.run(DISTURBANCE);
+    network.loss_per_mille = usual;
+}
+
+#[derive(Clone, Copy)]
+enum Stutter {
+    /// The experiment of the Lifeguard paper: timers keep running.
+    HeldMessages,
+    Frozen,
+}
+
+/// A tenth of the members are out of action for `length` at a time, with half a second in between.
+fn stutter<M: Member>(network: &mut Network<M>, length: Duration, kind: Stutter) {
+    let sick = network.pick(network.settings.members / 10);
+    let end = network.now + DISTURBANCE;
+    while network.now < end {
+        let until = network.now + length;
+        for &host in &sick {
+            let process = network.process(host);
+            process.is_sick = true;
+            match kind {
+                Stutter::HeldMessages => process.held_until = until,
+                Stutter::Frozen => process.frozen_until = until,
+            }
+        }
+        network.run(length + SECOND / 2);
+    }
+}
+
+/// A third of the members are cut off from the others. The time counts from a second after the partition.
+fn partition<M: Member>(network: &mut Network<M>, length: Duration) {
+    for host in network.pick(network.settings.members / 3) {
+        network.process(host).side = 1;
+    }
+
+    network.is_partitioned = true;
+    network.run(length);
+    network.is_partitioned = false;
+    network.run(SECOND);
+}
+
+/// Where the replacements of a deployment run.
+#[derive(Clone, Copy, PartialEq)]
+enum Hosts {
+    Same,
+    New,
+}
+
+/// Every five seconds, a twentieth of the members leave. Their replacements start two seconds later.
+fn deploy<M: Member>(network: &mut Network<M>, hosts: Hosts) {
+    let old = network.pick(network.live.len() - SEEDS);
+    for wave in old.chunks(network.settings.members.div_ceil(20)) {
+        network.run(3 * SECOND);
+        for &host in wave {
+            network.leave(host);
+        }
+
+        network.run(2 * SECOND);
+        for &host in wave {
+            network.start(if hosts == Hosts::Same { host } else { network.unused_host() });
+        }
+    }
+}
+
+/// One member is cut off during a deployment, and for another minute.
+fn absence<M: Member>(network: &mut Network<M>) {
+    let absent = network.pick(1)[0];
+    network.process(absent).side = 1;
+    network.is_partitioned = true;
+
+    network.live.remove(&absent); // so that it is not replaced
+    deploy(network, Hosts::New);
+    network.live.insert(absent);
+
+    network.run(60 * SECOND);
+    network.is_partitioned = false;
+}
