@@ -5,10 +5,16 @@
 //! they never do, and it compares once per `heal_every`.
 
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
-use crate::{member_table::BUCKETS, message::Body, node::Gossip};
+use crate::{
+    claim::Status,
+    member_table::{BUCKETS, Row},
+    message::Body,
+    node::Gossip,
+};
 
 /// The maximum number of messages in the response to one comparison.
 const PAGES: usize = 16;
@@ -41,6 +47,7 @@ impl Gossip {
         let is_quiet = is_quiet && self.updates.is_empty();
         if sum == self.table.sum() {
             self.finish_joining(now);
+            self.trust_table(now);
             // Under load, the other node may just have missed the same update.
             if is_quiet {
                 self.differs_since = None;
@@ -84,10 +91,11 @@ impl Gossip {
     fn request_comparison(&mut self, now: Time, with: NodeId, out: &mut OutboxOf<Self>) {
         self.compare_at = now + self.config.probe_every;
         self.counters.comparisons += 1;
-        self.send(with, Body::Compare(self.table.sums().to_vec()), out);
+        self.send_without_updates(with, Body::Compare(self.table.sums().to_vec()), out);
     }
 
-    /// Responds with the rows of all buckets that differ, in at most `PAGES` messages.
+    /// Responds with the rows of all buckets that differ, in at most `PAGES` messages. Live members come
+    /// first, since an old group has far more departed ones.
     pub(crate) fn on_compare(&mut self, from: NodeId, sums: &[u64], out: &mut OutboxOf<Self>) {
         if sums.len() != BUCKETS {
             self.counters.nonsense += 1;
@@ -98,18 +106,28 @@ impl Gossip {
         let differs = |bucket: usize| sums.get(bucket) != own.get(bucket);
         // Large tables take several rounds, so each round starts at a random row.
         let begin = usize::try_from(self.rng.below(self.table.len() as u64)).unwrap_or(0);
+        let (live, mut gone): (Vec<&Row>, Vec<&Row>) = self
+            .table
+            .rows_of_buckets(begin, differs)
+            .filter(|row| self.can_vouch_for(row))
+            .partition(|row| row.status.is_live());
+        // The requester lists no member of an empty bucket, but it keeps the addresses of the dead.
+        gone.retain(|row| row.status == Status::Down || sums[row.bucket()] != 0);
+        gone.sort_by_cached_key(|row| Reverse(self.gone.get(&row.id).map(|gone| gone.since)));
 
         let capacity = self.capacity_for_claims(&Body::Compared { more: true });
+        let mut more = false;
         let mut pages = Vec::new();
         let mut page = Vec::new();
         let mut left = capacity;
-        for row in self.table.rows_of_buckets(begin, differs) {
+        for row in live.into_iter().chain(gone) {
             let claim = row.claim(self.config.id);
             let bytes = claim.bytes();
             if bytes > left {
                 pages.push(core::mem::take(&mut page));
                 left = capacity;
                 if pages.len() == PAGES {
+                    more = row.status.is_live();
                     break;
                 }
             }
@@ -117,7 +135,6 @@ impl Gossip {
             page.push(claim);
         }
 
-        let more = pages.len() == PAGES;
         if !page.is_empty() {
             pages.push(page);
         }

@@ -3,9 +3,13 @@
 //! is delegated again, unless the message seems to be still queued on its link.
 //!
 //! A node can forward a message only to members that it knows. So the most recently joined members, which
-//! know few others and are known to few, each get a subrange of their own.
+//! know few others and are known to few, each get a subrange of their own. So do suspects.
+//!
+//! A receiver treats a broadcast as a duplicate if it has received one that is more than 64 numbers ahead. So
+//! the origin holds a broadcast back from the subranges that have not acknowledged one so far behind.
 
 use alloc::{vec, vec::Vec};
+use core::ops::Range;
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, OutboxOf, Tag, Time};
@@ -24,6 +28,10 @@ use crate::{
 const NEWEST_MAX: usize = 64;
 /// The maximum number of broadcasts in flight through this node.
 const FORWARDED_MAX: usize = 4_096;
+/// The maximum number of an origin's broadcasts in flight while they wait for an unresponsive member.
+const BACKLOG_MAX: u64 = 1_024;
+/// If no broadcast completes for this many probe intervals, a member is unresponsive rather than overloaded.
+const STALL_INTERVALS: u32 = 2;
 /// How often a node tries to forward a subrange for another node. After that, the other node delegates it
 /// elsewhere.
 const ATTEMPTS_MAX: u32 = 3;
@@ -50,6 +58,10 @@ pub struct Errand {
 impl Errand {
     fn contains(&self, position: u64) -> bool {
         (self.first..=self.last).contains(&position)
+    }
+
+    fn overlaps(&self, other: &Self) -> bool {
+        self.first <= other.last && other.first <= self.last
     }
 
     /// The same broadcast for another range; `None` if that is empty.
@@ -105,6 +117,16 @@ pub(crate) struct Progress {
     last_ack: Time,
 }
 
+/// The flow control of this node's own broadcasts.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Window {
+    /// When one last completed, or began while no other was in flight.
+    moved_at: Time,
+    /// The numbers up to this one have waited for an unresponsive member, and count only towards
+    /// [`BACKLOG_MAX`].
+    pub(crate) exempt: u64,
+}
+
 /// The member that is to deliver a broadcast to a subrange.
 struct Delegation {
     subrange: Errand,
@@ -123,7 +145,7 @@ pub(crate) struct Received {
 }
 
 impl Received {
-    /// The maximum number of broadcasts in flight per origin: the width of the bitmap.
+    /// The maximum number of broadcasts in flight from an origin to one member: the width of the bitmap.
     const WINDOW: u64 = 64;
 
     /// Records a broadcast, and returns whether it is not a duplicate.
@@ -174,8 +196,8 @@ impl Gossip {
         let number = self.broadcast_number + 1;
         let errand = Errand { origin, life, number, first: 0, last: u64::MAX };
 
-        let oldest = self.broadcasts.keys().find(|errand| (errand.origin, errand.life) == (origin, life));
-        if oldest.is_some_and(|oldest| number - oldest.number >= Received::WINDOW) {
+        self.update_window(now, errand);
+        if self.is_window_full(errand) {
             return Err(Refusal::Busy);
         }
 
@@ -191,10 +213,47 @@ impl Gossip {
         Ok(())
     }
 
+    /// The broadcasts in flight from the origin of `errand` whose numbers are in a range, oldest first.
+    fn in_flight(&self, errand: Errand, numbers: Range<u64>) -> impl Iterator<Item = (&Errand, &Broadcast)> {
+        let first_with = |number| Errand { number, first: 0, last: 0, ..errand };
+        self.broadcasts.range(first_with(numbers.start)..first_with(numbers.end))
+    }
+
+    fn update_window(&mut self, now: Time, next: Errand) {
+        if self.in_flight(next, 0..next.number).next().is_none() {
+            self.window.moved_at = now;
+        }
+        if now.since(self.window.moved_at) >= self.config.probe_every.saturating_mul(STALL_INTERVALS) {
+            self.window.exempt = next.number - 1;
+        }
+    }
+
+    fn is_window_full(&self, next: Errand) -> bool {
+        let distance_to_oldest = |first: u64| {
+            let oldest = self.in_flight(next, first..next.number).next();
+            oldest.map_or(0, |(oldest, _)| next.number - oldest.number)
+        };
+        distance_to_oldest(self.window.exempt + 1) >= Received::WINDOW || distance_to_oldest(0) >= BACKLOG_MAX
+    }
+
+    /// The subranges that must not get this broadcast yet, because they would then discard an earlier one.
+    fn lagging_subranges(&self, errand: Errand) -> Vec<Errand> {
+        let end = (errand.number + 1).saturating_sub(Received::WINDOW);
+        self.in_flight(errand, 0..end).flat_map(|(_, broadcast)| broadcast.unacked.iter().copied()).collect()
+    }
+
+    /// Whether this node knows the members that a sender with this checksum does. Two nodes that have just
+    /// started may have finished joining although they know only each other.
+    fn knows_group(&self, now: Time, sum: u64) -> bool {
+        let is_young = now.since(self.started_at) < self.config.heal_every;
+        sum == self.table.sum() || !(self.is_joining || is_young)
+    }
+
     pub(crate) fn on_tell(
         &mut self,
         now: Time,
         from: NodeId,
+        sum: u64,
         errand: Errand,
         message: Bytes,
         out: &mut OutboxOf<Self>,
@@ -224,7 +283,11 @@ impl Gossip {
                 out.emit(Event::Told { from: origin, message: message.clone() });
             }
         }
-        self.forward(now, errand, message, parent, out);
+
+        // Otherwise this node would acknowledge for members that it does not know. The sender retries.
+        if errand.first == errand.last || self.knows_group(now, sum) {
+            self.forward(now, errand, message, parent, out);
+        }
     }
 
     fn forward(
@@ -243,7 +306,8 @@ impl Gossip {
     /// message back to it.
     fn subranges(&self, errand: Errand) -> Vec<Errand> {
         let mut subranges: Vec<Errand> = errand.halves().flat_map(Errand::halves).collect();
-        for id in self.newest.iter().chain([&self.config.id]) {
+        let suspects = self.suspicions.keys().take(NEWEST_MAX);
+        for id in self.newest.iter().chain(suspects).chain([&self.config.id]) {
             subranges = subranges.into_iter().flat_map(|subrange| subrange.cut_out(position(*id))).collect();
         }
         subranges
@@ -262,9 +326,16 @@ impl Gossip {
         let is_own = matches!(broadcast.parent, Parent::Caller(_));
         let is_own_retry = is_own && broadcast.attempts > 0;
         let is_uplink_full = is_own_retry && self.is_still_queued(now, errand, self.group_progress());
+        let lagging = if is_own { self.lagging_subranges(errand) } else { Vec::new() };
 
+        let mut is_attempt = false;
         for &Delegation { subrange, delegate, .. } in &delegations {
             broadcast.unacked.push(subrange);
+            if lagging.iter().any(|other| other.overlaps(&subrange)) {
+                continue;
+            }
+
+            is_attempt = true;
             if is_own_retry {
                 let progress = self.broadcast_progress.get(&delegate).copied();
                 if is_uplink_full || self.is_still_queued(now, errand, progress) {
@@ -282,7 +353,11 @@ impl Gossip {
                 vec![delegate]
             };
             for to in receivers {
-                self.send(to, Body::Tell { errand: subrange, message: broadcast.message.clone() }, out);
+                self.send_without_updates(
+                    to,
+                    Body::Tell { errand: subrange, message: broadcast.message.clone() },
+                    out,
+                );
             }
         }
 
@@ -291,16 +366,18 @@ impl Gossip {
             // node does not.
             let is_for_other = errand.first == errand.last && errand.first != position(self.config.id);
             if !is_for_other {
-                self.acknowledge_broadcast(errand, broadcast.parent, out);
+                self.acknowledge_broadcast(now, errand, broadcast.parent, out);
             }
             return;
         }
 
-        broadcast.attempts += 1;
+        if is_attempt {
+            broadcast.attempts += 1;
+        }
         // The deeper the subtree, the longer the acknowledgement takes.
         let fullest = delegations.iter().map(|delegation| delegation.members).max().unwrap_or(1);
         let depth = 2 + fullest.ilog2() / 2;
-        let wait = self.config.probe_timeout.saturating_mul(depth * broadcast.attempts.min(4));
+        let wait = self.config.probe_timeout.saturating_mul(depth * broadcast.attempts.clamp(1, 4));
         self.timers.add(now + wait, Timer::Tell(errand));
         self.broadcasts.insert(errand, broadcast);
     }
@@ -356,10 +433,13 @@ impl Gossip {
         delegations
     }
 
-    fn acknowledge_broadcast(&mut self, errand: Errand, parent: Parent, out: &mut OutboxOf<Self>) {
+    fn acknowledge_broadcast(&mut self, now: Time, errand: Errand, parent: Parent, out: &mut OutboxOf<Self>) {
         match parent {
-            Parent::Caller(tag) => out.emit(Event::Done { tag }),
-            Parent::Node(node) => self.send(node, Body::Told(errand), out),
+            Parent::Caller(tag) => {
+                self.window.moved_at = now;
+                out.emit(Event::Done { tag });
+            }
+            Parent::Node(node) => self.send_without_updates(node, Body::Told(errand), out),
         }
     }
 
@@ -386,7 +466,7 @@ impl Gossip {
 
         for (errand, parent) in done {
             self.broadcasts.remove(&errand);
-            self.acknowledge_broadcast(errand, parent, out);
+            self.acknowledge_broadcast(now, errand, parent, out);
         }
     }
 

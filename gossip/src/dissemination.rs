@@ -1,4 +1,7 @@
 //! Dissemination of updates: every node piggybacks and gossips each update a limited number of times.
+//!
+//! Random gossip misses a member now and then, which then waits for anti-entropy. So one copy of each update
+//! goes to the node's successor on the hash ring. A member is only missed if that copy is lost too.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -8,7 +11,16 @@ use core::hash::{Hash, Hasher};
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
-use crate::{claim::Claim, message::Body, node::Gossip, timer::Timer};
+use crate::{
+    claim::{Claim, Status},
+    message::Body,
+    node::Gossip,
+    timer::Timer,
+};
+
+/// How often a node sends a suspicion to random members. That suffices because each confirmation is sent as
+/// often again, and no harm is done if a member misses the suspicion of a node that refutes it.
+const SUSPICION_RETRANSMITS: u32 = 3;
 
 /// The queue of updates to disseminate. It holds only ids, because the latest claim is always the one to
 /// send.
@@ -18,11 +30,13 @@ pub(crate) struct Updates {
     sent: BTreeMap<NodeId, u32>,
     /// The same entries, least often sent first.
     order: BTreeSet<(u32, NodeId)>,
+    /// The updates that the successor has not been sent yet.
+    for_successor: BTreeSet<NodeId>,
 }
 
 impl Updates {
     pub(crate) fn is_empty(&self) -> bool {
-        self.order.is_empty()
+        self.order.is_empty() && self.for_successor.is_empty()
     }
 
     fn set(&mut self, id: NodeId, sent: u32) {
@@ -33,13 +47,18 @@ impl Updates {
     }
 
     pub(crate) fn remove(&mut self, id: NodeId) {
+        self.for_successor.remove(&id);
+        self.end_random_gossip(id);
+    }
+
+    fn end_random_gossip(&mut self, id: NodeId) {
         if let Some(sent) = self.sent.remove(&id) {
             self.order.remove(&(sent, id));
         }
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        self.sent.hash(&mut hasher);
+        (&self.sent, &self.for_successor).hash(&mut hasher);
     }
 }
 
@@ -47,6 +66,7 @@ impl Gossip {
     /// Spreads the latest claim about a node.
     pub(crate) fn disseminate(&mut self, now: Time, id: NodeId) {
         self.updates.set(id, 0);
+        self.updates.for_successor.insert(id);
         self.schedule_gossip(now);
     }
 
@@ -63,45 +83,91 @@ impl Gossip {
             return;
         }
 
-        for peer in self.table.sample(&mut self.rng, self.tuning.fanout, None) {
-            self.send(peer, Body::News, out);
+        let successor = self.gossip_to_successor(out);
+        let others = self.tuning.fanout - usize::from(successor.is_some());
+        for peer in self.pick_peers(others.max(1), successor) {
+            if !self.updates.order.is_empty() {
+                self.send(peer, Body::News, out);
+            }
         }
+
         if !self.updates.is_empty() {
             self.schedule_gossip(now);
         }
     }
 
-    /// The retransmission limit of an update, chosen so that it reaches all members with high probability. It
-    /// covers at least one round of gossip.
-    fn retransmit_limit(&self) -> u32 {
+    /// Sends the successor as many of its updates as fit into a message. Returns it if there were any.
+    fn gossip_to_successor(&mut self, out: &mut OutboxOf<Self>) -> Option<NodeId> {
+        let Some(successor) = self.table.successor() else {
+            self.updates.for_successor.clear();
+            return None;
+        };
+
+        let mut left = self.capacity_for_claims(&Body::News);
+        let mut claims = Vec::new();
+        while let Some(&id) = self.updates.for_successor.first() {
+            if let Some(claim) = self.update_about(id) {
+                if claim.bytes() > left {
+                    break;
+                }
+                left -= claim.bytes();
+                claims.push(claim);
+            }
+            self.updates.for_successor.remove(&id);
+        }
+
+        if claims.is_empty() {
+            return None;
+        }
+        self.send_claims(successor, Body::News, claims, out);
+        Some(successor)
+    }
+
+    /// The claim to disseminate about a node, unless it may be outdated.
+    fn update_about(&self, id: NodeId) -> Option<Claim> {
+        let row = self.table.get(id)?;
+        if self.can_vouch_for(row) { self.claim_about(id) } else { None }
+    }
+
+    /// How often an update is sent to random members, chosen so that it reaches nearly all of them. It covers
+    /// at least one round of gossip.
+    fn retransmit_limit(&self, status: Status) -> u32 {
         let round = u32::try_from(self.tuning.fanout).unwrap_or(u32::MAX);
         let nodes = self.table.live() as u64 + 1;
-        round.max(4 + 5 * nodes.ilog2() / 4)
+        let limit = if status == Status::Suspect { SUSPICION_RETRANSMITS } else { 2 + 5 * nodes.ilog2() / 4 };
+        round.max(limit)
     }
 
     /// Adds as many updates as fit into `capacity` bytes to `claims`, least often sent first.
     pub(crate) fn take_updates(&mut self, capacity: usize, claims: &mut Vec<Claim>) {
         let mut left = capacity.saturating_sub(claims.iter().map(Claim::bytes).sum());
-        let mut taken = Vec::new();
-        for (sent, id) in &self.updates.order {
-            let Some(claim) = self.claim_about(*id) else { continue };
+        let mut repeated = Vec::new();
+        let mut finished = Vec::new();
+        for &(sent, id) in &self.updates.order {
+            let Some(claim) = self.update_about(id) else {
+                finished.push(id);
+                continue;
+            };
             if claim.bytes() > left {
                 break;
             }
+
             left -= claim.bytes();
-            taken.push((*sent, *id));
-            if claims.iter().all(|other| other.node != *id) {
+            if sent + 1 < self.retransmit_limit(claim.status) {
+                repeated.push((id, sent + 1));
+            } else {
+                finished.push(id);
+            }
+            if claims.iter().all(|other| other.node != id) {
                 claims.push(claim);
             }
         }
 
-        let max = self.retransmit_limit();
-        for (sent, id) in taken {
-            if sent + 1 < max {
-                self.updates.set(id, sent + 1);
-            } else {
-                self.updates.remove(id);
-            }
+        for (id, sent) in repeated {
+            self.updates.set(id, sent);
+        }
+        for id in finished {
+            self.updates.end_random_gossip(id);
         }
     }
 }

@@ -113,7 +113,7 @@ impl Gossip {
         let due = now + self.config.probe_timeout;
         self.key_requests.insert(node, due);
         self.timers.add(due, Timer::Want(node));
-        self.send(source, Body::Want { node, after }, out);
+        self.send_without_updates(source, Body::Want { node, after }, out);
     }
 
     /// Ends the pending request. If its timer stayed, it would retry the next request and set another timer.
@@ -166,7 +166,7 @@ impl Gossip {
         let body = Body::Keys { node, life, after: page.after, upto: page.upto, entries: page.encode() };
         match claim {
             Some(claim) => self.send_claims(from, body, alloc::vec![claim], out),
-            None => self.send(from, body, out),
+            None => self.send_without_updates(from, body, out),
         }
     }
 

@@ -43,22 +43,32 @@ impl Gossip {
             }
         }
 
-        let mut unacked = Vec::with_capacity(receivers.len());
-        for to in receivers {
-            let number = self.next_number();
-            unacked.push(number);
-            self.send(to, Body::Ping(number), out);
-        }
-
-        self.presence = Presence::Leaving(Leaving { tag, unacked });
+        self.presence = Presence::Leaving(Leaving { tag, unacked: Vec::new() });
+        self.announce_leave(receivers, out);
         self.timers.add(now + self.config.probe_every, Timer::Leave);
         self.end_leaving(false, out);
     }
 
-    pub(crate) fn on_leave_ack(&mut self, number: u64, out: &mut OutboxOf<Self>) {
-        if let Presence::Leaving(leaving) = &mut self.presence {
-            leaving.unacked.retain(|unacked| *unacked != number);
-            self.end_leaving(false, out);
+    /// A member that is leaving too will not pass the update on, so another one is notified in its place.
+    pub(crate) fn on_leave_ack(&mut self, from: NodeId, number: u64, out: &mut OutboxOf<Self>) {
+        let Presence::Leaving(leaving) = &mut self.presence else { return };
+        let Some(index) = leaving.unacked.iter().position(|unacked| *unacked == number) else { return };
+        leaving.unacked.remove(index);
+
+        if self.table.get(from).is_some_and(|row| row.status == Status::Left) {
+            let receivers = self.table.sample(&mut self.rng, 1, None);
+            self.announce_leave(receivers, out);
+        }
+        self.end_leaving(false, out);
+    }
+
+    fn announce_leave(&mut self, receivers: Vec<NodeId>, out: &mut OutboxOf<Self>) {
+        for to in receivers {
+            let number = self.next_number();
+            self.send(to, Body::Ping(number), out);
+            if let Presence::Leaving(leaving) = &mut self.presence {
+                leaving.unacked.push(number);
+            }
         }
     }
 

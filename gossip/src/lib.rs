@@ -7,6 +7,8 @@
 
 extern crate alloc;
 
+mod absence;
+mod admission;
 mod anti_entropy;
 mod broadcast;
 mod builder;
@@ -23,6 +25,7 @@ mod id_conflict;
 mod keys;
 mod leave;
 mod local_health;
+mod mass_failure;
 mod member_table;
 mod membership;
 pub mod message;

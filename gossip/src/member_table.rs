@@ -39,6 +39,8 @@ pub(crate) struct Table {
     /// The rows of all live nodes but this one. The first `probed` were probed in this round.
     live: Vec<u32>,
     probed: usize,
+    /// The next node on the hash ring that is up.
+    successor: Option<NodeId>,
     /// A checksum of the live nodes and their versions for each bucket.
     sums: [u64; BUCKETS],
 }
@@ -75,6 +77,16 @@ impl Row {
         Claim { node: id, version, status, by, keys, address: address.clone() }
     }
 
+    /// Whether a claim is about the same process. A process never changes its address, so another address
+    /// means another process even if it has reused the seed.
+    pub(crate) fn is_process_of(&self, claim: &Claim) -> bool {
+        self.version.life == claim.version.life && self.address == claim.address
+    }
+
+    pub(crate) const fn bucket(&self) -> usize {
+        bucket_at(position(self.id))
+    }
+
     pub(crate) fn member(&self) -> Member {
         Member { id: self.id, address: self.address.clone(), life: self.version.life }
     }
@@ -100,6 +112,7 @@ impl Table {
             index: HashTable::new(),
             live: Vec::new(),
             probed: 0,
+            successor: None,
             sums: [0; BUCKETS],
         };
         table.insert(own);
@@ -114,6 +127,10 @@ impl Table {
     /// The number of other live nodes.
     pub(crate) fn live(&self) -> usize {
         self.live.len()
+    }
+
+    pub(crate) const fn successor(&self) -> Option<NodeId> {
+        self.successor
     }
 
     pub(crate) fn rows(&self) -> &[Row] {
@@ -145,7 +162,7 @@ impl Table {
         is_wanted: impl Fn(usize) -> bool,
     ) -> impl Iterator<Item = &Row> {
         let (before, from_begin) = self.rows.split_at(begin.min(self.rows.len()));
-        from_begin.iter().chain(before).filter(move |row| is_wanted(bucket_at(position(row.id))))
+        from_begin.iter().chain(before).filter(move |row| is_wanted(row.bucket()))
     }
 
     /// Adds a node that is not in the table.
@@ -192,7 +209,7 @@ impl Table {
         }
     }
 
-    /// Brings the checksum and the list of live nodes up to date with a row.
+    /// Brings the checksum, the list of live nodes and the successor up to date with a row.
     fn reindex(&mut self, row: usize, old_sum: u64) {
         let node = &self.rows[row];
         let sum = &mut self.sums[bucket_at(position(node.id))];
@@ -207,6 +224,23 @@ impl Table {
         } else if !is_live && is_listed {
             self.unlist(node.place as usize);
             self.rows[row].place = UNLISTED;
+        }
+
+        self.update_successor(row);
+    }
+
+    /// It searches the table only if the successor itself is no longer up.
+    fn update_successor(&mut self, changed: usize) {
+        let own = self.own;
+        let distance = |id: &NodeId| position(*id).wrapping_sub(position(own));
+        let is_eligible = |row: &Row| row.status == Status::Up && row.id != own;
+
+        let row = &self.rows[changed];
+        if is_eligible(row) {
+            self.successor = self.successor.into_iter().chain([row.id]).min_by_key(distance);
+        } else if self.successor == Some(row.id) {
+            self.successor =
+                self.rows.iter().filter(|row| is_eligible(row)).map(|row| row.id).min_by_key(distance);
         }
     }
 

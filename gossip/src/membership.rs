@@ -38,6 +38,17 @@ pub(crate) struct Gone {
     pub(crate) by: NodeId,
 }
 
+/// How a claim has reached this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Channel {
+    /// An update, or a conclusion of this node. It is disseminated further.
+    Gossip,
+    /// A row of another member's table. It is not disseminated, since every node runs its own anti-entropy.
+    AntiEntropy,
+    /// Such a row, after its process has responded to an indirect probe.
+    Verified,
+}
+
 /// What the table said about a node before a claim changed it.
 #[derive(Clone, Copy)]
 struct Before {
@@ -62,14 +73,13 @@ impl Gossip {
         Ok(())
     }
 
-    /// Applies a claim received from `source`. Gossiped updates (`is_update`) are disseminated further.
-    /// Claims from anti-entropy are not, since every node runs its own.
+    /// Applies a claim received from `source`.
     pub(crate) fn apply_claim(
         &mut self,
         now: Time,
         source: NodeId,
-        mut claim: Claim,
-        is_update: bool,
+        claim: Claim,
+        channel: Channel,
         out: &mut OutboxOf<Self>,
     ) {
         let is_invalid = claim.node >= FIRST_PLACEHOLDER
@@ -85,14 +95,12 @@ impl Gossip {
             return;
         }
         let Some(row) = self.table.get(claim.node) else {
-            self.add_node(now, source, &claim, is_update, out);
+            self.add_node(now, source, claim, channel, out);
             return;
         };
 
         let Row { version, status, .. } = *row;
-        // A process never changes its address, so another address means another process even if it has reused
-        // the seed.
-        let is_same = version.life == claim.version.life && row.address == claim.address;
+        let is_member = status.is_live() && row.is_process_of(&claim);
         if !claim.replaces(version, status) {
             if claim.version == version && claim.status == Status::Suspect && status == Status::Suspect {
                 self.confirm(now, &claim);
@@ -100,18 +108,29 @@ impl Gossip {
             return;
         }
 
-        if !is_update && claim.status == Status::Down && status.is_live() {
-            // After a partition, each side considers the other dead. Give live nodes time to refute that.
-            claim.status = Status::Suspect;
-            claim.by = source;
-            if !claim.replaces(version, status) {
-                return;
-            }
+        if is_member && claim.status == Status::Down {
+            self.on_verdict(now, source, claim, channel, out);
+        } else if is_member || !claim.status.is_live() || self.is_credible(&claim, channel) {
+            self.replace_row(now, source, &claim, channel, out);
+        } else if channel == Channel::AntiEntropy {
+            self.verify(source, claim, out);
         }
+    }
 
-        self.table.update(&claim);
-        self.on_changed(now, &claim, Before { was_live: status.is_live(), is_same }, out);
-        self.propagate(now, source, &claim, is_update || claim.status == Status::Suspect, out);
+    /// Applies a claim that is newer than the row of its node.
+    pub(crate) fn replace_row(
+        &mut self,
+        now: Time,
+        source: NodeId,
+        claim: &Claim,
+        channel: Channel,
+        out: &mut OutboxOf<Self>,
+    ) {
+        let Some(row) = self.table.get(claim.node) else { return };
+        let before = Before { was_live: row.status.is_live(), is_same: row.is_process_of(claim) };
+        self.table.update(claim);
+        self.on_changed(now, claim, before, out);
+        self.propagate(now, source, claim, channel, out);
     }
 
     /// Handles the first claim about a node. If the node is already gone, only a gossiped update adds it.
@@ -122,11 +141,11 @@ impl Gossip {
         &mut self,
         now: Time,
         source: NodeId,
-        claim: &Claim,
-        is_update: bool,
+        claim: Claim,
+        channel: Channel,
         out: &mut OutboxOf<Self>,
     ) {
-        if !is_update && !claim.status.is_live() {
+        if channel == Channel::AntiEntropy && !claim.status.is_live() {
             self.remember_address(claim.status, &claim.address);
             return;
         }
@@ -134,21 +153,29 @@ impl Gossip {
             return; // a ping for the dead previous owner of this address
         }
 
-        if self.table.len() >= self.config.members_max {
-            let Some(oldest) = self.longest_gone() else {
-                if !self.is_full {
-                    self.is_full = true;
-                    out.emit(Event::Full);
-                }
-                return;
-            };
-            self.forget(oldest);
+        let is_at_limit = self.table.len() >= self.config.members_max;
+        if is_at_limit && self.gone.is_empty() {
+            if !self.is_full {
+                self.is_full = true;
+                out.emit(Event::Full);
+            }
+            return;
         }
 
+        if claim.status.is_live() && !self.is_credible(&claim, channel) {
+            if channel == Channel::AntiEntropy {
+                self.verify(source, claim, out);
+            }
+            return;
+        }
+
+        if is_at_limit {
+            self.forget_longest_gone();
+        }
         self.is_full = false;
-        self.table.insert(claim);
-        self.on_changed(now, claim, Before { was_live: false, is_same: false }, out);
-        self.propagate(now, source, claim, is_update, out);
+        self.table.insert(&claim);
+        self.on_changed(now, &claim, Before { was_live: false, is_same: false }, out);
+        self.propagate(now, source, &claim, channel, out);
     }
 
     fn propagate(
@@ -156,10 +183,12 @@ impl Gossip {
         now: Time,
         source: NodeId,
         claim: &Claim,
-        is_update: bool,
+        channel: Channel,
         out: &mut OutboxOf<Self>,
     ) {
-        if is_update {
+        self.note_evidence(now, claim.node);
+        // A suspicion must reach the suspect, wherever it comes from.
+        if channel == Channel::Gossip || claim.status == Status::Suspect {
             self.disseminate(now, claim.node);
         }
         self.want_keys(now, source, claim.node, out);
@@ -223,14 +252,17 @@ impl Gossip {
         }
     }
 
-    fn longest_gone(&self) -> Option<NodeId> {
-        self.gone.iter().min_by_key(|(_, gone)| gone.since).map(|(id, _)| *id)
+    fn forget_longest_gone(&mut self) {
+        if let Some((&id, _)) = self.gone.iter().min_by_key(|(_, gone)| gone.since) {
+            self.forget(id);
+        }
     }
 
     /// Removes a node that is gone. Its address is kept, since it may only be partitioned away.
     fn forget(&mut self, id: NodeId) {
         self.gone.remove(&id);
         self.updates.remove(id);
+        self.stale.members.remove(&id);
         self.broadcast_progress.remove(&id);
         self.received.remove(&id);
         self.published.remove(&id);

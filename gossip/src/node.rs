@@ -4,8 +4,9 @@ use bytes::Bytes;
 use quorate_machine::{Agenda, Aside, Clock, Durable, NodeId, OutboxOf, Rng, Time};
 
 use crate::{
+    absence::Stale,
     anti_entropy::Comparison,
-    broadcast::{Broadcast, Errand, Progress, Received},
+    broadcast::{Broadcast, Errand, Progress, Received, Window},
     builder::{Builder, Tuning},
     claim::{Claim, Status, Version},
     config::{Config, ConfigError},
@@ -13,6 +14,7 @@ use crate::{
     event::Event,
     id_conflict::Predecessor,
     leave::Leaving,
+    mass_failure::Outage,
     member_table::Table,
     membership::Gone,
     message::{Body, Message},
@@ -47,6 +49,7 @@ pub struct Gossip {
     pub(crate) config: Config,
     pub(crate) tuning: Tuning,
     pub(crate) clock: Clock,
+    pub(crate) started_at: Time,
     pub(crate) rng: Rng,
     pub(crate) timers: Agenda<Timer>,
     /// The member table, including this node.
@@ -65,7 +68,11 @@ pub struct Gossip {
     pub(crate) local_health: u32,
     /// Whether no message has arrived since a probe began that then failed, or that had only seed addresses.
     pub(crate) is_isolated: bool,
+    pub(crate) outage: Outage,
     pub(crate) suspicions: BTreeMap<NodeId, Suspicion>,
+    pub(crate) stale: Stale,
+    /// The claims that wait for an indirect probe before they are applied, by the number of its request.
+    pub(crate) candidates: BTreeMap<u64, Claim>,
 
     /// The seed addresses, kept for rejoining the group.
     pub(crate) seed_addresses: Vec<Bytes>,
@@ -102,6 +109,7 @@ pub struct Gossip {
     pub(crate) tombstones: BTreeMap<u64, Time>,
     /// The number of broadcasts that this node has started.
     pub(crate) broadcast_number: u64,
+    pub(crate) window: Window,
     pub(crate) broadcasts: BTreeMap<Errand, Broadcast>,
     pub(crate) broadcast_progress: BTreeMap<NodeId, Progress>,
     pub(crate) received: BTreeMap<NodeId, Received>,
@@ -178,6 +186,7 @@ impl Gossip {
             config,
             tuning,
             clock: Clock::starting(now),
+            started_at: now,
             rng,
             timers,
             table: Table::new(&own),
@@ -188,7 +197,10 @@ impl Gossip {
             indirect_probes: BTreeMap::new(),
             local_health: 0,
             is_isolated: false,
+            outage: Outage::default(),
             suspicions: BTreeMap::new(),
+            stale: Stale::default(),
+            candidates: BTreeMap::new(),
             seed_addresses: Vec::new(),
             forgotten: Vec::new(),
             gone: BTreeMap::new(),
@@ -206,6 +218,7 @@ impl Gossip {
             key_requests: BTreeMap::new(),
             tombstones: BTreeMap::new(),
             broadcast_number: 0,
+            window: Window::default(),
             broadcasts: BTreeMap::new(),
             broadcast_progress: BTreeMap::new(),
             received: BTreeMap::new(),
@@ -243,15 +256,26 @@ impl Gossip {
     /// Sends a message with as many piggybacked updates as fit.
     pub(crate) fn send(&mut self, to: NodeId, body: Body, out: &mut OutboxOf<Self>) {
         let capacity = self.capacity_for_claims(&body);
+        let mut claims = self.claim_to_refute(to, capacity);
+        self.take_updates(capacity, &mut claims);
+        self.send_claims(to, body, claims, out);
+    }
+
+    /// Sends a message whose receiver was not chosen at random. Each update is sent only a few times, and
+    /// would miss members if many of its copies went to the same ones.
+    pub(crate) fn send_without_updates(&self, to: NodeId, body: Body, out: &mut OutboxOf<Self>) {
+        let claims = self.claim_to_refute(to, self.capacity_for_claims(&body));
+        self.send_claims(to, body, claims, out);
+    }
+
+    /// A node that is wrongly considered suspect or gone, or confused with its predecessor, must learn of
+    /// that to refute it.
+    fn claim_to_refute(&self, to: NodeId, capacity: usize) -> Vec<Claim> {
         let mut claims = Vec::new();
-        // A node that is wrongly considered suspect or gone, or confused with its predecessor, must learn of
-        // that to refute it.
         if self.contact == Some(to) || self.table.get(to).is_some_and(|row| row.status != Status::Up) {
             claims.extend(self.claim_about(to).filter(|claim| claim.bytes() <= capacity));
         }
-
-        self.take_updates(capacity, &mut claims);
-        self.send_claims(to, body, claims, out);
+        claims
     }
 
     /// Sends a message, if the driver has an address for it.

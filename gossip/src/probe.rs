@@ -4,6 +4,7 @@ use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{
     claim::{Claim, Status, Version},
+    membership::Channel,
     message::Body,
     node::Gossip,
     timer::Timer,
@@ -29,6 +30,7 @@ pub(crate) struct Probe {
     is_displaced: bool,
     /// The number of indirect probes that have not been nacked.
     missing_nacks: u32,
+    has_nack: bool,
 }
 
 /// A probe on behalf of another node.
@@ -65,6 +67,7 @@ impl Gossip {
             has_received: false,
             is_displaced: false,
             missing_nacks: 0,
+            has_nack: false,
         });
 
         let timeout = self.scaled_by_health(self.config.probe_timeout);
@@ -72,9 +75,10 @@ impl Gossip {
         self.send(target, Body::Ping(number), out);
     }
 
-    /// An isolated node skips its suspects: no refutation can reach it, and its probes are far apart.
+    /// If most members seem unreachable, finding the others is more urgent than confirming a suspicion.
     fn next_target(&mut self) -> Option<NodeId> {
-        let skips_suspects = self.is_isolated && self.suspicions.len() < self.table.live();
+        let skips_suspects =
+            (self.is_isolated || self.outage.is_widespread()) && self.suspicions.len() < self.table.live();
         loop {
             let target = self.table.next_to_probe(&mut self.rng)?;
             if !skips_suspects || !self.suspicions.contains_key(&target) {
@@ -91,23 +95,33 @@ impl Gossip {
         if self.is_isolated {
             self.is_isolated = false;
             self.announce_keys(now);
+            if !self.is_joining {
+                self.distrust_table(now);
+            }
         }
     }
 
     fn evaluate_probe(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let Some(probe) = self.probe.take() else { return };
+        self.outage.note_probe(probe.is_acked);
         if probe.is_acked {
             return;
         }
 
         self.is_isolated = !probe.has_received;
-        // Missing nacks suggest that the problem is local.
-        self.worsen_health(probe.missing_nacks);
+        if probe.has_nack && self.outage.is_widespread() {
+            self.local_health = 0; // the members that sent no nack are probably dead too
+        } else {
+            // Missing nacks suggest that the problem is local.
+            self.worsen_health(probe.missing_nacks);
+        }
 
         let Some(row) = self.table.get(probe.target) else { return };
         if row.status.is_live() && row.version == probe.version {
             let suspicion = Claim { status: Status::Suspect, ..row.claim(self.config.id) };
-            self.apply_claim(now, self.config.id, suspicion, true, out);
+            self.apply_claim(now, self.config.id, suspicion, Channel::Gossip, out);
+            // A live target may refute the suspicion before it has spread.
+            self.send_without_updates(probe.target, Body::Ping(probe.number), out);
         }
     }
 
@@ -117,20 +131,22 @@ impl Gossip {
     /// acknowledge them.
     pub(crate) fn on_probe_timeout(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let indirect = self.next_number();
-        let Some(probe) = &mut self.probe else { return };
+        let Some(probe) = &self.probe else { return };
         if probe.number != number || probe.is_acked || probe.is_displaced {
             return;
         }
 
         let target = probe.target;
-        let relays = self.table.sample(&mut self.rng, self.tuning.indirect_probes, Some(target));
-        probe.missing_nacks = u32::try_from(relays.len()).unwrap_or(0);
-        probe.indirect = Some(indirect);
+        let relays = self.pick_peers(self.tuning.indirect_probes, Some(target));
+        if let Some(probe) = &mut self.probe {
+            probe.missing_nacks = u32::try_from(relays.len()).unwrap_or(0);
+            probe.indirect = Some(indirect);
+        }
 
         for relay in relays {
             self.send(relay, Body::Relay { number: indirect, target }, out);
         }
-        self.send(target, Body::Ping(number), out); // the first one may be lost
+        self.send_without_updates(target, Body::Ping(number), out); // the first one may be lost
     }
 
     /// Handles SWIM's ping-req: pings the target on behalf of the sender.
@@ -153,7 +169,7 @@ impl Gossip {
         self.indirect_probes.insert(own, IndirectProbe { requester, target, number });
         // The requester waits for at least another `probe_timeout`.
         self.timers.add(now + self.config.probe_timeout / 5 * 4, Timer::Silent { number: own });
-        self.send(target, Body::Ping(own), out);
+        self.send_without_updates(target, Body::Ping(own), out);
     }
 
     pub(crate) fn on_silent_due(&mut self, number: u64, out: &mut OutboxOf<Self>) {
@@ -162,11 +178,11 @@ impl Gossip {
         }
     }
 
-    pub(crate) fn on_pong(&mut self, from: NodeId, number: u64, out: &mut OutboxOf<Self>) {
+    pub(crate) fn on_pong(&mut self, now: Time, from: NodeId, number: u64, out: &mut OutboxOf<Self>) {
         let is_for_other = self.indirect_probes.get(&number).is_some_and(|probe| probe.target == from);
         if is_for_other {
             if let Some(probe) = self.indirect_probes.remove(&number) {
-                self.send(probe.requester, Body::Pong(probe.number), out);
+                self.send_without_updates(probe.requester, Body::Pong(probe.number), out);
             }
             return;
         }
@@ -177,14 +193,18 @@ impl Gossip {
             probe.is_displaced = true;
         } else if is_direct || probe.indirect == Some(number) {
             probe.is_acked = true;
+            let target = probe.target;
+            self.note_evidence(now, target);
             self.local_health = self.local_health.saturating_sub(1);
             self.probation = self.probation.saturating_sub(1);
         }
     }
 
     pub(crate) fn on_silent(&mut self, number: u64) {
+        self.candidates.remove(&number);
         if let Some(probe) = self.probe.as_mut().filter(|probe| probe.indirect == Some(number)) {
             probe.missing_nacks = probe.missing_nacks.saturating_sub(1);
+            probe.has_nack = true;
         }
     }
 }

@@ -5,6 +5,7 @@ use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
 use crate::{
     event::{Command, Event, Refusal},
     member_table::Row,
+    membership::Channel,
     message::{Body, Message},
     node::{Gossip, Presence},
     published::Page,
@@ -21,10 +22,8 @@ impl Machine for Gossip {
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         let now = self.clock.advance(now);
         // Queued messages can be delivered before the overdue wake.
-        let is_overdue =
-            self.timers.deadline().is_some_and(|due| now.since(due) >= self.suspicion_timeout_min());
-        if is_overdue && matches!(input, Input::Receive { .. } | Input::Wake) {
-            self.note_absence(); // the process was frozen
+        if matches!(input, Input::Receive { .. } | Input::Wake) {
+            self.detect_freeze(now);
         }
 
         match input {
@@ -53,6 +52,7 @@ impl Machine for Gossip {
         (self.is_isolated, self.is_gossip_scheduled, self.comparison).hash(&mut hasher);
         (self.differs_since.is_some(), self.fruitless_comparisons).hash(&mut hasher);
         (&self.seed_addresses, &self.forgotten).hash(&mut hasher);
+        (&self.outage, &self.stale.members, &self.candidates, self.window.exempt).hash(&mut hasher);
         for node in self.key_requests.keys() {
             node.hash(&mut hasher);
         }
@@ -62,7 +62,7 @@ impl Machine for Gossip {
             .hash(&mut hasher);
 
         for (node, suspicion) in &self.suspicions {
-            (node, suspicion.suspected_by()).hash(&mut hasher);
+            (node, suspicion.suspected_by(), suspicion.declared_by()).hash(&mut hasher);
         }
         for (node, progress) in &self.broadcast_progress {
             (node, progress.number).hash(&mut hasher);
@@ -71,6 +71,16 @@ impl Machine for Gossip {
 }
 
 impl Gossip {
+    fn detect_freeze(&mut self, now: Time) {
+        let Some(due) = self.timers.deadline() else { return };
+        if now.since(due) >= self.config.probe_every {
+            self.distrust_table(now);
+        }
+        if now.since(due) >= self.suspicion_timeout_min() {
+            self.note_absence();
+        }
+    }
+
     fn on_message(&mut self, now: Time, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
         let Message { sender, sum, body, claims } = message;
         if sender.node != from {
@@ -89,7 +99,7 @@ impl Gossip {
         let is_quiet = claims.is_empty();
         let version = sender.version;
         let address = sender.address.clone();
-        self.apply_claim(now, from, sender, true, out);
+        self.apply_claim(now, from, sender, Channel::Gossip, out);
 
         let is_known = |row: &Row| row.version == version && row.status.is_live();
         if !self.table.get(from).is_none_or(is_known) {
@@ -98,25 +108,29 @@ impl Gossip {
             self.reach(from, address.clone(), out);
         }
 
-        let is_update = !matches!(body, Body::Compared { .. });
+        let channel =
+            if matches!(body, Body::Compared { .. }) { Channel::AntiEntropy } else { Channel::Gossip };
         for claim in claims {
-            self.apply_claim(now, from, claim, is_update, out);
+            self.apply_claim(now, from, claim, channel, out);
         }
 
         if self.table.get(from).is_some() {
-            self.on_body(now, from, body, out);
+            self.note_evidence(now, from);
+            self.outage.note_sender(from);
+            self.on_body(now, from, sum, body, out);
             self.compare(now, from, sum, is_quiet, out);
         }
         self.restore_route(&address, out);
     }
 
-    fn on_body(&mut self, now: Time, from: NodeId, body: Body, out: &mut OutboxOf<Self>) {
+    fn on_body(&mut self, now: Time, from: NodeId, sum: u64, body: Body, out: &mut OutboxOf<Self>) {
         match body {
             Body::News => {}
             Body::Ping(number) => self.send(from, Body::Pong(number), out),
             Body::Pong(number) => {
-                self.on_leave_ack(number, out);
-                self.on_pong(from, number, out);
+                self.on_leave_ack(from, number, out);
+                self.on_verified(now, from, number, out);
+                self.on_pong(now, from, number, out);
             }
             Body::Relay { number, target } => self.on_relay(now, from, number, target, out),
             Body::Silent(number) => self.on_silent(number),
@@ -126,7 +140,7 @@ impl Gossip {
             Body::Keys { node, life, after, upto, entries } => {
                 self.on_keys(now, from, node, life, Page::decode(after, upto, entries), out);
             }
-            Body::Tell { errand, message } => self.on_tell(now, from, errand, message, out),
+            Body::Tell { errand, message } => self.on_tell(now, from, sum, errand, message, out),
             Body::Told(subrange) => self.on_told(now, from, subrange, out),
         }
     }

@@ -1,5 +1,8 @@
 //! Suspicion timeouts. A suspect has time to refute the suspicion before it is declared dead; the more nodes
 //! confirm it, the less time (Lifeguard).
+//!
+//! Each node reaches its own verdict, and pings the suspect first. The verdict of another member only shortens
+//! the timeout, because that member may have been on the other side of a partition.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -8,6 +11,7 @@ use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{
     claim::{Claim, Status},
+    membership::Channel,
     message::Body,
     node::Gossip,
     timer::Timer,
@@ -25,6 +29,8 @@ const EXTENSION_MAX: u32 = 3;
 
 /// How often a suspect is pinged directly before it is declared dead.
 const FINAL_PINGS: u32 = 2;
+/// The suspicion timeout once another member has declared the suspect dead, in rounds of gossip.
+const ROUNDS_AFTER_VERDICT: u32 = 10;
 
 /// The state of one suspicion.
 #[derive(Clone, Debug)]
@@ -35,6 +41,8 @@ pub(crate) struct Suspicion {
     /// How many final pings it was sent.
     final_pings: u32,
     suspected_by: Vec<NodeId>,
+    /// The first other member that is known to have declared the suspect dead.
+    declared_by: Option<NodeId>,
 }
 
 impl Suspicion {
@@ -45,13 +53,22 @@ impl Suspicion {
     pub(crate) fn suspected_by(&self) -> &[NodeId] {
         &self.suspected_by
     }
+
+    pub(crate) const fn declared_by(&self) -> Option<NodeId> {
+        self.declared_by
+    }
 }
 
 impl Gossip {
     /// Begins to suspect the node that `claim` is about.
     pub(crate) fn suspect(&mut self, now: Time, claim: &Claim) {
-        let suspicion =
-            Suspicion { since: now, due: Time::MAX, final_pings: 0, suspected_by: alloc::vec![claim.by] };
+        let suspicion = Suspicion {
+            since: now,
+            due: Time::MAX,
+            final_pings: 0,
+            suspected_by: alloc::vec![claim.by],
+            declared_by: None,
+        };
         self.suspicions.insert(claim.node, suspicion);
         self.schedule_verdict(now, claim.node);
     }
@@ -72,7 +89,37 @@ impl Gossip {
         }
     }
 
+    /// Handles the claim of another node that a member is dead.
+    pub(crate) fn on_verdict(
+        &mut self,
+        now: Time,
+        source: NodeId,
+        verdict: Claim,
+        channel: Channel,
+        out: &mut OutboxOf<Self>,
+    ) {
+        let Claim { node, by, .. } = verdict;
+        let suspicion = Claim { status: Status::Suspect, ..verdict };
+        let is_new = self.table.get(node).is_some_and(|row| suspicion.replaces(row.version, row.status));
+        if is_new {
+            self.replace_row(now, source, &suspicion, channel, out);
+        }
+
+        // After a partition, the table of the other side lists all of this side as dead. So many refutations
+        // need the full timeout.
+        if is_new && channel == Channel::AntiEntropy {
+            return;
+        }
+        if let Some(suspicion) = self.suspicions.get_mut(&node) {
+            suspicion.declared_by.get_or_insert(by);
+            self.schedule_verdict(now, node);
+        }
+    }
+
     fn schedule_verdict(&mut self, now: Time, node: NodeId) {
+        if self.suspicions.get(&node).is_some_and(|suspicion| suspicion.final_pings > 0) {
+            return; // the suspect needs time to respond
+        }
         if let Some(due) = self.verdict_at(node) {
             self.set_verdict_timer(node, due.max(now.next()));
         }
@@ -89,7 +136,11 @@ impl Gossip {
     /// When the suspicion timeout expires.
     fn verdict_at(&self, node: NodeId) -> Option<Time> {
         let suspicion = self.suspicions.get(&node)?;
-        Some(suspicion.since + suspicion.timeout(self.suspicion_timeout_min(), self.table.live()))
+        let mut timeout = suspicion.timeout(self.suspicion_timeout_min(), self.table.live());
+        if suspicion.declared_by.is_some() {
+            timeout = timeout.min(self.config.gossip_every.saturating_mul(ROUNDS_AFTER_VERDICT));
+        }
+        Some(suspicion.since + timeout)
     }
 
     /// The minimum suspicion timeout. It grows with the size of the group, as the time to disseminate a
@@ -124,14 +175,14 @@ impl Gossip {
             suspicion.final_pings += 1;
             self.set_verdict_timer(node, now + self.config.probe_timeout);
             let number = self.next_number();
-            self.send(node, Body::Ping(number), out);
+            self.send_without_updates(node, Body::Ping(number), out);
             return;
         }
 
-        let by = self.config.id;
+        let by = suspicion.declared_by.unwrap_or(self.config.id);
         if let Some(row) = self.table.get(node) {
             let verdict = Claim { status: Status::Down, ..row.claim(by) };
-            self.apply_claim(now, by, verdict, true, out);
+            self.replace_row(now, self.config.id, &verdict, Channel::Gossip, out);
         }
         // The fault may well be this node's, so the others must reach their own verdicts.
         if local_health >= EXTENSION_MAX || self.is_isolated {

@@ -11,32 +11,32 @@ use quorate_machine::Rng;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-fn claim(id: u64, number: u64, address: &str) -> Claim {
+pub(crate) fn claim(id: u64, number: u64, address: &str) -> Claim {
     let version = Version { number, life: 1 };
     let address = address.to_owned().into();
     Claim { node: NodeId(id), version, status: Status::Up, by: NodeId(0), keys: 0, address }
 }
 
-fn receive(node: &mut Stepper<Gossip>, sender: Claim, body: Body, claims: Vec<Claim>) {
+pub(crate) fn receive(node: &mut Stepper<Gossip>, sender: Claim, body: Body, claims: Vec<Claim>) {
     node.receive(Time::ZERO, sender.node, Message { sender, sum: 0, body, claims });
 }
 
 /// A node that knows `others` members, none of which ever responds. It has no updates to gossip.
-fn node_among(builder: Builder, others: u64) -> Stepper<Gossip> {
+pub(crate) fn node_among(builder: Builder, others: u64) -> Stepper<Gossip> {
     let mut node = Stepper::new(builder.start(1, Time::ZERO).expect("valid settings"));
     let claims = (2..2 + others).map(|id| claim(id, 0, "address")).collect();
     receive(&mut node, claim(2, 0, "address"), Body::Compared { more: false }, claims);
     node
 }
 
-fn sent_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Message> {
+pub(crate) fn sent_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Message> {
     let effects = core::iter::from_fn(|| node.poll(Time::ZERO + Duration::from_millis(millis)));
     effects
         .filter_map(|effect| if let Effect::Send { message, .. } = effect { Some(message) } else { None })
         .collect()
 }
 
-fn lan() -> Builder {
+pub(crate) fn lan() -> Builder {
     Builder::lan(NodeId(1), "1")
 }
 
@@ -78,9 +78,10 @@ pub(crate) fn all_members_get_their_share_of_gossip_and_indirect_probes() {
         }
     }
 
-    for counts in [updates, relays] {
-        let share = counts.values().sum::<u32>() / 6;
-        assert_eq!(counts.len(), 6, "{counts:?}");
+    updates.retain(|_, count| *count < 400); // the successor gets every update
+    assert_eq!([updates.len(), relays.len()], [5, 6]);
+    for (counts, members) in [(updates, 5), (relays, 6)] {
+        let share = counts.values().sum::<u32>() / members;
         assert!(counts.values().all(|count| count.abs_diff(share) < share / 5), "{counts:?}");
     }
 }
@@ -96,7 +97,7 @@ pub(crate) fn a_failed_probe_is_repeated_by_the_configured_number_of_members() {
 }
 
 /// A lab whose addresses are the ids. All nodes have submitted a `Join` of node 1.
-fn lab(nodes: u64, builder: impl Fn(NodeId, String) -> Builder) -> Lab<Gossip> {
+pub(crate) fn lab(nodes: u64, builder: impl Fn(NodeId, String) -> Builder) -> Lab<Gossip> {
     let mut lab = Lab::new();
     lab.resolve(|event| {
         let Event::Contact { id, address } = event else { return None };

@@ -122,9 +122,9 @@ impl Peer {
         }
     }
 
-    /// Receives a third member's verdict that the publisher is dead.
+    /// Receives a third member's claim that the publisher is gone. A verdict would take effect only later.
     fn lose(&mut self, publisher: Claim, third: &mut Self) {
-        self.receive(Message { claims: vec![Claim { status: Status::Down, ..publisher }], ..third.ping() });
+        self.receive(Message { claims: vec![Claim { status: Status::Left, ..publisher }], ..third.ping() });
         assert!(self.gossip.members().all(|member| member.id != PUBLISHER));
     }
 

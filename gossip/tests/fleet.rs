@@ -27,6 +27,8 @@ pub(crate) struct Network {
     pub(crate) relays: BTreeSet<(usize, NodeId)>,
     /// How many messages went to an address without a listener, and how many claims they carried.
     pub(crate) undelivered: (usize, usize),
+    /// Each `Event::Up` and `Event::Gone`, with its time and process.
+    pub(crate) changes: Vec<(Time, usize, Event)>,
     refusal: Option<Refusal>,
 }
 
@@ -42,11 +44,13 @@ impl Around<Driven> for Network {
         (self.cut_off.contains(&from) == self.cut_off.contains(&to)).then_some((to, self.delay))
     }
 
-    fn on_event(&mut self, _: Time, process: usize, event: Event) {
+    fn on_event(&mut self, now: Time, process: usize, event: Event) {
         if let Event::Refused { refusal, .. } = event {
             self.refusal = Some(refusal);
         } else if matches!(event, Event::Replaced { .. }) {
             self.replaced.push(process);
+        } else if matches!(event, Event::Up(_) | Event::Gone { .. }) {
+            self.changes.push((now, process, event));
         }
     }
 }

@@ -14,6 +14,8 @@ mod tests {
     pub(crate) mod embedding;
     pub(crate) mod expiry;
     pub(crate) mod fleet;
+    pub(crate) mod incidents;
+    pub(crate) mod promises;
     pub(crate) mod scenarios;
 }
 

@@ -21,7 +21,7 @@ pub(crate) fn cells(outcomes: &[Outcome], members: usize) -> String {
     };
 
     let cells = [
-        spread(seconds.collect(), 2),
+        spread(seconds.collect(), 3),
         mean(|counts| counts.false_deaths),
         mean(|counts| counts.sick_deaths),
         mean(|counts| counts.revivals),

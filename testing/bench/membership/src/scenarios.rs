@@ -28,7 +28,6 @@ pub(crate) fn run<M: Member>(name: &str, number: u32, settings: Settings) -> Opt
         "start" => start_all(&mut network),
         "idle" => network.run(DISTURBANCE),
         "join" => network.start(network.unused_host()),
-        "join-after" => return Some(join_after_departures(&mut network, number as usize)),
         "crash" => crash(&mut network, share),
         "leave" => leave(&mut network, share, SECOND),
         "leave-together" => leave(&mut network, share, Duration::ZERO),
@@ -97,33 +96,6 @@ fn start_all<M: Member>(network: &mut Network<M>) {
         network.start(host);
         network.run(divide(2 * SECOND, members));
     }
-}
-
-/// Ten members join one after the other. The time is the longest until one of them knows all others.
-fn join_after_departures<M: Member>(network: &mut Network<M>, departures: usize) -> Outcome {
-    const FIRST_DEPARTED: Host = 1 << 20;
-    for host in network.live.clone() {
-        network.call(host, |member, now, _| {
-            member.remember_departed(now, FIRST_DEPARTED..FIRST_DEPARTED + departures)
-        });
-    }
-
-    let mut slowest = Duration::ZERO;
-    for _ in 0..10 {
-        let host = network.unused_host();
-        let began = network.now;
-        network.start(host);
-        while network.processes[&host].view != network.live {
-            if network.now - began >= LIMIT {
-                return Outcome { time: None, counts: network.counts.clone() };
-            }
-            network.run(Duration::from_millis(1));
-        }
-
-        slowest = slowest.max(network.now - began);
-        network.run(5 * SECOND);
-    }
-    Outcome { time: Some(slowest), counts: network.counts.clone() }
 }
 
 pub(crate) fn crash<M: Member>(network: &mut Network<M>, count: usize) {

@@ -1,4 +1,5 @@
-//! The scenarios with keys and acknowledged broadcasts, which foca does not have.
+//! The scenarios that only quorate runs. foca has neither keys nor acknowledged broadcasts, and takes minutes to
+//! build tables with many departed members.
 
 use std::{collections::BTreeMap, mem, time::Duration};
 
@@ -7,12 +8,13 @@ use quorate_gossip::{Command, Event};
 use crate::{
     network::{Host, Network, Settings},
     quorate_member::Quorate,
-    scenarios::{Outcome, SECOND, crash, divide, quiet_group},
+    scenarios::{LIMIT, Outcome, SECOND, crash, divide, quiet_group},
 };
 
 /// Runs a scenario, or returns `None` if there is none with this name.
 pub(crate) fn run(name: &str, number: u32, settings: Settings) -> Option<Outcome> {
     let scenario = match name {
+        "join-after" => join_after_departures,
         "keys" => write_keys,
         "tell-crash" => broadcast_during_crash,
         "tell-restart" => broadcast_during_restarts,
@@ -31,6 +33,32 @@ fn submit(network: &mut Network<Quorate>, host: Host, tag: u64, command: Command
 fn take_events(network: &mut Network<Quorate>, host: Host) -> Vec<(Duration, Event)> {
     let member = network.process(host).member.as_mut().expect("it runs");
     mem::take(&mut member.events)
+}
+
+/// Ten members join one after the other. Returns the longest time until one of them knows all others.
+fn join_after_departures(network: &mut Network<Quorate>, departures: u32) -> Option<Duration> {
+    const FIRST_DEPARTED: Host = 1 << 20;
+    for host in network.live.clone() {
+        let departed = FIRST_DEPARTED..FIRST_DEPARTED + departures as usize;
+        network.call(host, |member, now, _| member.remember_departed(now, departed));
+    }
+
+    let mut slowest = Duration::ZERO;
+    for _ in 0..10 {
+        let host = network.unused_host();
+        let began = network.now;
+        network.start(host);
+        while network.processes[&host].view != network.live {
+            if network.now - began >= LIMIT {
+                return None;
+            }
+            network.run(Duration::from_millis(1));
+        }
+
+        slowest = slowest.max(network.now - began);
+        network.run(5 * SECOND);
+    }
+    Some(slowest)
 }
 
 /// For a minute, each member writes once in `seconds`. Returns the longest time until a write has reached

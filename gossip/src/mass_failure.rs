@@ -1,0 +1,64 @@
+//! Mass failure. If most members have crashed, so have most of those that a node picks at random for gossip
+//! and indirect probes. The survivors would not share their suspicions, and each would conclude from the
+//! missing nacks that it is slow itself.
+//!
+//! So a node whose probes keep failing also turns to the members that it has last received from. A nack then
+//! shows that the problem is not local.
+
+use alloc::vec::Vec;
+
+use quorate_machine::NodeId;
+
+use crate::node::Gossip;
+
+/// How many of the latest senders are remembered.
+const SENDERS_MAX: usize = 3;
+/// From this score on, most members seem to be unreachable.
+const SCORE_THRESHOLD: u32 = 2;
+const SCORE_MAX: u32 = 6;
+
+/// The evidence that most members are unreachable, and which ones are not.
+#[derive(Clone, Debug, Default, Hash)]
+pub(crate) struct Outage {
+    /// It rises with each failed probe, and falls with each successful one.
+    score: u32,
+    /// The most recent first.
+    senders: Vec<NodeId>,
+}
+
+impl Outage {
+    pub(crate) const fn is_widespread(&self) -> bool {
+        self.score >= SCORE_THRESHOLD
+    }
+
+    pub(crate) fn note_probe(&mut self, is_acked: bool) {
+        self.score = if is_acked { self.score.saturating_sub(1) } else { SCORE_MAX.min(self.score + 1) };
+    }
+
+    pub(crate) fn note_sender(&mut self, id: NodeId) {
+        self.senders.retain(|sender| *sender != id);
+        self.senders.insert(0, id);
+        self.senders.truncate(SENDERS_MAX);
+    }
+}
+
+impl Gossip {
+    /// Up to `count` live members other than `except`, for gossip or indirect probes. At least one is random,
+    /// so that the survivors find each other.
+    pub(crate) fn pick_peers(&mut self, count: usize, except: Option<NodeId>) -> Vec<NodeId> {
+        if !self.outage.is_widespread() {
+            return self.table.sample(&mut self.rng, count, except);
+        }
+
+        let is_usable =
+            |id: &NodeId| Some(*id) != except && self.table.get(*id).is_some_and(|row| row.status.is_live());
+        let senders = self.outage.senders.iter().copied().filter(is_usable);
+        let mut peers: Vec<NodeId> = senders.take(count.saturating_sub(1)).collect();
+        for id in self.table.sample(&mut self.rng, count - peers.len(), except) {
+            if !peers.contains(&id) {
+                peers.push(id);
+            }
+        }
+        peers
+    }
+}
