@@ -80,7 +80,7 @@ impl Builder {
         })
     }
 
-    /// The fan-out: the number of random members to which a node sends its updates every
+    /// The fan-out: the number of members to which a node sends its updates every
     /// [`Config::gossip_every`]. From 1 to 64; the default is 3, or 4 for a WAN.
     ///
     /// A higher fan-out spreads an update in fewer rounds, with larger bursts of messages. It costs nothing

@@ -56,9 +56,9 @@ pub enum Command {
     /// ```
     #[doc(alias = "broadcast", alias = "add_broadcast", alias = "QueueBroadcast")]
     Tell(Bytes),
-    /// Leaves the group gracefully. The command completes when up to three members have acknowledged that, or
-    /// after [`Config::probe_every`](crate::Config::probe_every); then the process may exit. If no member has
-    /// received it by then, the others detect a failure instead.
+    /// Leaves the group gracefully. The command completes when up to three members have acknowledged that, at
+    /// least one of which stays, or after [`Config::probe_every`](crate::Config::probe_every); then the
+    /// process may exit. If no member has received it by then, the others detect a failure instead.
     #[doc(alias = "leave_cluster", alias = "shutdown")]
     Leave,
 }
@@ -248,7 +248,8 @@ pub enum Refusal {
     /// replaces, is never rejected.
     #[error("the published keys would exceed state_bytes_max")]
     Full,
-    /// Too many broadcasts of this node are in flight. Retry when the oldest has completed.
+    /// Too many broadcasts of this node are in flight: 64, or 1,024 while they wait for an unresponsive
+    /// member. Retry when the oldest has completed.
     #[error("too many broadcasts are in flight")]
     Busy,
     /// An address in the list is too long, or there are more than 32.

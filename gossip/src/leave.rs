@@ -22,11 +22,13 @@ pub(crate) struct Leaving {
     tag: Tag,
     /// The numbers of the unacknowledged pings that announce it.
     unacked: Vec<u64>,
+    /// Whether a member that is not leaving itself has acknowledged it.
+    has_witness: bool,
 }
 
 impl core::hash::Hash for Leaving {
     fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
-        self.unacked.hash(state);
+        (&self.unacked, self.has_witness).hash(state);
     }
 }
 
@@ -43,19 +45,21 @@ impl Gossip {
             }
         }
 
-        self.presence = Presence::Leaving(Leaving { tag, unacked: Vec::new() });
+        self.presence = Presence::Leaving(Leaving { tag, unacked: Vec::new(), has_witness: false });
         self.announce_leave(receivers, out);
         self.timers.add(now + self.config.probe_every, Timer::Leave);
         self.end_leaving(false, out);
     }
 
-    /// A member that is leaving too will not pass the update on, so another one is notified in its place.
+    /// Members that are leaving too will not pass the update on. If only such members have acknowledged it,
+    /// this node notifies others, one at a time.
     pub(crate) fn on_leave_ack(&mut self, from: NodeId, number: u64, out: &mut OutboxOf<Self>) {
         let Presence::Leaving(leaving) = &mut self.presence else { return };
         let Some(index) = leaving.unacked.iter().position(|unacked| *unacked == number) else { return };
         leaving.unacked.remove(index);
+        leaving.has_witness |= self.table.get(from).is_some_and(|row| row.status != Status::Left);
 
-        if self.table.get(from).is_some_and(|row| row.status == Status::Left) {
+        if leaving.unacked.is_empty() && !leaving.has_witness {
             let receivers = self.table.sample(&mut self.rng, 1, None);
             self.announce_leave(receivers, out);
         }
@@ -74,7 +78,7 @@ impl Gossip {
 
     /// Completes the leave once all notified members have acknowledged it, or unconditionally if `is_late`.
     pub(crate) fn end_leaving(&mut self, is_late: bool, out: &mut OutboxOf<Self>) {
-        let Presence::Leaving(Leaving { tag, unacked }) = &self.presence else { return };
+        let Presence::Leaving(Leaving { tag, unacked, .. }) = &self.presence else { return };
         if is_late || unacked.is_empty() {
             out.emit(Event::Done { tag: *tag });
             self.shut_down(out);

@@ -95,7 +95,7 @@ impl Gossip {
         if self.is_isolated {
             self.is_isolated = false;
             self.announce_keys(now);
-            if !self.is_joining {
+            if self.table.len() > 1 {
                 self.distrust_table(now);
             }
         }

@@ -6,5 +6,6 @@
     reason = "these are tests, in which a flood needs a thread of its own"
 )]
 
+mod incidents;
 mod members;
 mod readme;
