@@ -60,8 +60,8 @@ impl Errand {
         (self.first..=self.last).contains(&position)
     }
 
-    fn overlaps(&self, other: &Self) -> bool {
-        self.first <= other.last && other.first <= self.last
+    fn overlaps_any(&self, others: &[Self]) -> bool {
+        others.iter().any(|other| self.first <= other.last && other.first <= self.last)
     }
 
     /// The same broadcast for another range; `None` if that is empty.
@@ -92,6 +92,8 @@ pub(crate) struct Broadcast {
     parent: Parent,
     /// The subranges that are not acknowledged yet.
     unacked: Vec<Errand>,
+    /// Those of them that are held back, because they lag too far behind.
+    held: Vec<Errand>,
     attempts: u32,
 }
 
@@ -298,7 +300,8 @@ impl Gossip {
         parent: Parent,
         out: &mut OutboxOf<Self>,
     ) {
-        let broadcast = Broadcast { message, parent, unacked: self.subranges(errand), attempts: 0 };
+        let broadcast =
+            Broadcast { message, parent, unacked: self.subranges(errand), held: Vec::new(), attempts: 0 };
         self.delegate_subranges(now, errand, broadcast, out);
     }
 
@@ -323,19 +326,18 @@ impl Gossip {
     ) {
         let delegations = self.pick_delegates(&broadcast.unacked);
         broadcast.unacked.clear();
+        broadcast.held.clear();
         let is_own = matches!(broadcast.parent, Parent::Caller(_));
         let is_own_retry = is_own && broadcast.attempts > 0;
         let is_uplink_full = is_own_retry && self.is_still_queued(now, errand, self.group_progress());
         let lagging = if is_own { self.lagging_subranges(errand) } else { Vec::new() };
 
-        let mut is_attempt = false;
         for &Delegation { subrange, delegate, .. } in &delegations {
             broadcast.unacked.push(subrange);
-            if lagging.iter().any(|other| other.overlaps(&subrange)) {
+            if subrange.overlaps_any(&lagging) {
+                broadcast.held.push(subrange);
                 continue;
             }
-
-            is_attempt = true;
             if is_own_retry {
                 let progress = self.broadcast_progress.get(&delegate).copied();
                 if is_uplink_full || self.is_still_queued(now, errand, progress) {
@@ -353,11 +355,8 @@ impl Gossip {
                 vec![delegate]
             };
             for to in receivers {
-                self.send_without_updates(
-                    to,
-                    Body::Tell { errand: subrange, message: broadcast.message.clone() },
-                    out,
-                );
+                let body = Body::Tell { errand: subrange, message: broadcast.message.clone() };
+                self.send_without_updates(to, body, out);
             }
         }
 
@@ -371,7 +370,7 @@ impl Gossip {
             return;
         }
 
-        if is_attempt {
+        if broadcast.held.len() < broadcast.unacked.len() {
             broadcast.attempts += 1;
         }
         // The deeper the subtree, the longer the acknowledgement takes.
@@ -467,6 +466,40 @@ impl Gossip {
         for (errand, parent) in done {
             self.broadcasts.remove(&errand);
             self.acknowledge_broadcast(now, errand, parent, out);
+        }
+        // Only a stall can make a subrange lag by a whole window.
+        if subrange.origin == self.config.id && self.window.exempt > 0 {
+            self.release_held(subrange, out);
+        }
+    }
+
+    /// Sends the broadcasts that an acknowledgement has brought into the window of its subrange.
+    fn release_held(&mut self, acked: Errand, out: &mut OutboxOf<Self>) {
+        let end = self.broadcast_number + 1;
+        let oldest =
+            self.in_flight(acked, 0..end).find(|(_, broadcast)| acked.overlaps_any(&broadcast.unacked));
+        let Some((&Errand { number, .. }, _)) = oldest else { return };
+        let window = self.in_flight(acked, number..number + Received::WINDOW);
+        let ready: Vec<Errand> = window
+            .filter(|(_, broadcast)| acked.overlaps_any(&broadcast.held))
+            .map(|(errand, _)| *errand)
+            .collect();
+
+        for errand in ready {
+            let lagging = self.lagging_subranges(errand);
+            let Some(broadcast) = self.broadcasts.get_mut(&errand) else { continue };
+            let (held, released): (Vec<_>, Vec<_>) =
+                broadcast.held.iter().partition(|subrange| subrange.overlaps_any(&lagging));
+            broadcast.held = held;
+
+            let message = broadcast.message.clone();
+            for Delegation { subrange, delegate, .. } in self.pick_delegates(&released) {
+                self.send_without_updates(
+                    delegate,
+                    Body::Tell { errand: subrange, message: message.clone() },
+                    out,
+                );
+            }
         }
     }
 

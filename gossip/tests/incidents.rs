@@ -198,14 +198,14 @@ pub(crate) fn messages_about_keys_and_broadcasts_carry_no_updates() {
     assert!(sent.iter().all(|message| message.claims.is_empty()), "{sent:?}");
 }
 
-/// Node 1 broadcasts ten times a second. Returns the events of that time and the next minute.
+/// Node 1 broadcasts 30 times a second. Then all links work. Returns the events up to 4 s later.
 fn broadcast_for(lab: &mut Lab<Gossip>, seconds: u32) -> Vec<(NodeId, Event)> {
-    for nth in 0..10 * seconds {
+    for nth in 0..30 * seconds {
         lab.submit(NodeId(1), Command::Tell(nth.to_string().into()));
-        lab.run(SECOND / 10);
+        lab.run(SECOND / 30);
     }
     lab.lose(|_, _, _| false);
-    lab.run(60 * SECOND);
+    lab.run(4 * SECOND);
     lab.take_events()
 }
 
@@ -219,7 +219,7 @@ pub(crate) fn broadcasts_are_accepted_while_a_crash_is_being_detected() {
     lab.run(10 * SECOND);
     lab.crash(NodeId(3));
 
-    assert_eq!(count_deliveries(&broadcast_for(&mut lab, 20), 2), 200);
+    assert_eq!(count_deliveries(&broadcast_for(&mut lab, 20), 2), 600);
 }
 
 /// It would treat the early ones as duplicates if later ones arrived first.
@@ -229,7 +229,7 @@ pub(crate) fn a_member_that_was_unreachable_for_many_broadcasts_receives_them_al
     lab.run(10 * SECOND);
     lab.lose(|_, to, _| to == NodeId(3));
 
-    assert_eq!(count_deliveries(&broadcast_for(&mut lab, 20), 3), 200);
+    assert_eq!(count_deliveries(&broadcast_for(&mut lab, 20), 3), 600);
 }
 
 #[test]
