@@ -92,7 +92,7 @@ pub(crate) fn repeated_verdicts_do_not_shorten_the_final_pings() {
     let mut node = member_among(8);
     for now in (0..2_600).step_by(50) {
         receive_at(&mut node, now, Body::News, vec![with_status(3, Status::Down)]);
-        assert_eq!(first_departure(&mut node, now..now + 1), None);
+        assert_eq!(first_departure(&mut node, now + 1..now + 2), None);
     }
 }
 
@@ -105,6 +105,24 @@ pub(crate) fn the_target_of_a_failed_probe_is_the_first_to_learn_of_the_suspicio
     let mut effects = core::iter::from_fn(|| node.poll(at(1_000)));
     let Some(Effect::Send { to, message }) = effects.next() else { unreachable!("it sends a message") };
     assert!(message.claims.iter().any(|claim| claim.node == to && claim.status == Status::Suspect));
+}
+
+/// Members before 0.1.5 would accept them without a ping of their own.
+#[test]
+pub(crate) fn an_isolated_node_gossips_none_of_its_verdicts() {
+    let mut node = member_among(8);
+    for now in (0..120_000).step_by(100) {
+        let gossip = sent_at(&mut node, now).into_iter().filter(|message| message.body == Body::News);
+        assert!(gossip.flat_map(|message| message.claims).all(|claim| claim.status != Status::Down));
+    }
+    assert_eq!(node.machine().summary().gone, 8);
+}
+
+#[test]
+pub(crate) fn a_restarted_node_stays_above_late_claims_about_its_predecessor() {
+    let mut node = member_among(1);
+    receive_at(&mut node, 0, Body::News, vec![claim(1, 50, "address")]);
+    assert!(node.machine().summary().version.number > 1_050);
 }
 
 /// The process is either unknown, or known as dead in an earlier version.
