@@ -15,6 +15,7 @@ const INDIRECT_PROBES_MAX: usize = 1_024;
 
 /// The probe of this period.
 #[derive(Clone, Debug, Hash)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Probe {
     target: NodeId,
     version: Version,

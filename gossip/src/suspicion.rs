@@ -1,8 +1,8 @@
 //! Suspicion timeouts. A suspect has time to refute the suspicion before it is declared dead; the more nodes
 //! confirm it, the less time (Lifeguard).
 //!
-//! Each node reaches its own verdict, and pings the suspect first. The verdict of another member only shortens
-//! the timeout, because that member may have been on the other side of a partition.
+//! Another member's verdict may come from the other side of a partition. So a node accepts it only if the
+//! suspect has not responded to its own ping either. Otherwise the verdict only shortens the timeout.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -40,6 +40,8 @@ pub(crate) struct Suspicion {
     due: Time,
     /// How many final pings it was sent.
     final_pings: u32,
+    /// When it was pinged because the minimum timeout had passed, although the suspicion lasts longer.
+    pinged_at: Option<Time>,
     suspected_by: Vec<NodeId>,
     /// The first other member that is known to have declared the suspect dead.
     declared_by: Option<NodeId>,
@@ -66,6 +68,7 @@ impl Gossip {
             since: now,
             due: Time::MAX,
             final_pings: 0,
+            pinged_at: None,
             suspected_by: alloc::vec![claim.by],
             declared_by: None,
         };
@@ -99,6 +102,13 @@ impl Gossip {
         out: &mut OutboxOf<Self>,
     ) {
         let Claim { node, by, .. } = verdict;
+        let pinged_at = self.suspicions.get(&node).and_then(|suspicion| suspicion.pinged_at);
+        let has_ignored_ping = pinged_at.is_some_and(|at| now.since(at) >= self.config.probe_timeout);
+        if has_ignored_ping && self.table.get(node).is_some_and(|row| row.version == verdict.version) {
+            self.replace_row(now, source, &verdict, channel, out);
+            return;
+        }
+
         let suspicion = Claim { status: Status::Suspect, ..verdict };
         let is_new = self.table.get(node).is_some_and(|row| suspicion.replaces(row.version, row.status));
         if is_new {
@@ -117,12 +127,16 @@ impl Gossip {
     }
 
     fn schedule_verdict(&mut self, now: Time, node: NodeId) {
-        if self.suspicions.get(&node).is_some_and(|suspicion| suspicion.final_pings > 0) {
+        let Some(suspicion) = self.suspicions.get(&node) else { return };
+        if suspicion.final_pings > 0 {
             return; // the suspect needs time to respond
         }
-        if let Some(due) = self.verdict_at(node) {
-            self.set_verdict_timer(node, due.max(now.next()));
+
+        let Some(mut due) = self.verdict_at(node) else { return };
+        if suspicion.pinged_at.is_none() {
+            due = due.min(suspicion.since + self.suspicion_timeout_min());
         }
+        self.set_verdict_timer(node, due.max(now.next()));
     }
 
     fn set_verdict_timer(&mut self, node: NodeId, due: Time) {
@@ -167,15 +181,19 @@ impl Gossip {
         let timeout = due.map_or(Duration::ZERO, |due| due.since(suspicion.since));
         let extended = timeout.saturating_mul(1 + local_health).min(limit);
         if now.since(suspicion.since) < extended {
-            self.set_verdict_timer(node, now + self.config.probe_every);
+            if suspicion.pinged_at.is_none() {
+                suspicion.pinged_at = Some(now);
+                self.ping_suspect(node, out);
+            }
+            let next = due.filter(|due| *due > now).unwrap_or(now + self.config.probe_every);
+            self.set_verdict_timer(node, next);
             return;
         }
 
         if suspicion.final_pings < FINAL_PINGS {
             suspicion.final_pings += 1;
             self.set_verdict_timer(node, now + self.config.probe_timeout);
-            let number = self.next_number();
-            self.send_without_updates(node, Body::Ping(number), out);
+            self.ping_suspect(node, out);
             return;
         }
 
@@ -188,6 +206,12 @@ impl Gossip {
         if local_health >= EXTENSION_MAX || self.is_isolated {
             self.updates.remove(node);
         }
+    }
+
+    /// The ping carries the suspicion, so that the response carries the refutation.
+    fn ping_suspect(&mut self, node: NodeId, out: &mut OutboxOf<Self>) {
+        let number = self.next_number();
+        self.send_without_updates(node, Body::Ping(number), out);
     }
 }
 

@@ -77,6 +77,17 @@ pub(crate) fn a_member_has_time_to_refute_the_verdict_of_another_one() {
     assert_eq!(first_departure(&mut node, 0..60_000), Some((2_600, gone)));
 }
 
+/// The suspicion is not confirmed, so this node would wait six times as long for a verdict of its own.
+#[test]
+pub(crate) fn a_verdict_is_accepted_immediately_if_the_suspect_has_ignored_a_ping() {
+    let mut node = member_among(8);
+    receive_at(&mut node, 0, Body::News, vec![with_status(3, Status::Suspect)]);
+    assert_eq!(first_departure(&mut node, 0..4_600), None);
+
+    receive_at(&mut node, 4_600, Body::News, vec![with_status(3, Status::Down)]);
+    assert!(!lists(&node, 3));
+}
+
 /// After a partition, a whole side has to refute such verdicts at the same time.
 #[test]
 pub(crate) fn a_verdict_in_the_table_of_another_member_is_an_ordinary_suspicion() {

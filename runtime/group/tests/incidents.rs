@@ -1,6 +1,7 @@
 //! A group on loopback survives a partition and a deployment without a false event.
 //!
 //! Each member advertises the address of a proxy, which drops the datagrams from the other side of a partition.
+#![expect(clippy::disallowed_types, reason = "the tasks of the proxies share the partition")]
 
 use std::{
     collections::{BTreeMap, BTreeSet},

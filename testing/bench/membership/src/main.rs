@@ -3,6 +3,7 @@
 //! Arguments: `quorate|foca|both lan|wan MEMBERS RUNS SCENARIO...`. `testing/bench/docs/gossip.md` explains
 //! the scenarios and the columns.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it prints figures")]
+#![expect(clippy::unchecked_time_subtraction, reason = "simulated time never goes back")]
 
 mod foca_member;
 mod network;
