@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable, Effect, NodeId, Stepper, Ticket, Time};
+use quorate_machine::{Durable, Effect, Lab, NodeId, Stepper, Ticket, Time};
 use quorate_txn::saga::{
     Config, Image, Key, Plan, Record, RecoverError, Refusal, Report, Saga,
     executor::{Command, Event, Executor, Outcome, Run},
@@ -147,4 +147,53 @@ impl Driver {
 /// Succeeds, with the step's name and index as the result.
 pub(crate) fn succeed(run: &Run) -> Command {
     Command::Report { key: run.key, report: Report::Done(format!("{}{}", run.step, run.index).into()) }
+}
+
+/// Runs a lab for a while, and submits the answer to each call, if there is one. Returns the events with their
+/// times.
+pub(crate) fn serve(
+    lab: &mut Lab<Executor>,
+    duration: Duration,
+    mut answer: impl FnMut(&Run) -> Option<Command>,
+) -> Vec<(Time, Event)> {
+    let end = lab.now() + duration;
+    let mut events = Vec::new();
+    while let Some((node, event)) = lab.next_event(end.since(lab.now())) {
+        if let Event::Run(run) = &event {
+            if let Some(command) = answer(run) {
+                lab.submit(node, command);
+            }
+        }
+        events.push((lab.now(), event));
+    }
+    events
+}
+
+/// The calls among these events.
+pub(crate) fn runs(events: &[(Time, Event)]) -> impl Iterator<Item = (Time, &Run)> {
+    events.iter().filter_map(|(at, event)| if let Event::Run(run) = event { Some((*at, run)) } else { None })
+}
+
+/// The first outcome among these events.
+pub(crate) fn ended(events: &[(Time, Event)]) -> Option<(Time, &Outcome)> {
+    events.iter().find_map(
+        |(at, event)| {
+            if let Event::Ended { outcome, .. } = event { Some((*at, outcome)) } else { None }
+        },
+    )
+}
+
+/// A service that is down.
+pub(crate) fn time_out(run: &Run) -> Command {
+    Command::Report { key: run.key, report: Report::Unknown }
+}
+
+/// A lab with one node, which has been asked to start this many sagas of its first plan.
+pub(crate) fn lab_with_sagas(config: &Config, sagas: usize) -> Lab<Executor> {
+    let mut lab = Lab::new();
+    lab.start(config.id, config.clone()).expect("a valid configuration");
+    for _ in 0..sagas {
+        lab.submit(config.id, Command::Start { plan: config.plans[0].name(), input: "".into() });
+    }
+    lab
 }

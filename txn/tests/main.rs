@@ -1,9 +1,12 @@
 //! All tests of transactions in one program.
 
+mod attempts;
 mod baseline;
 mod cancel;
+mod commit_restarts;
 mod compensations;
 mod costs;
+mod deployments;
 mod driver;
 mod generated;
 mod late;
@@ -12,6 +15,8 @@ mod lost_participant;
 mod outcomes;
 mod overload;
 mod participant_down;
+mod policies;
+mod saga_restarts;
 mod scripts;
 mod stuck;
 mod termination;

@@ -1,4 +1,4 @@
-//! Runs `examples/durable_saga.rs` as a process, and kills it.
+//! Runs `examples/durable_saga.rs` and a program with several versions as processes, and kills them.
 #![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
 
 use std::{fs, io::Write, path::Path, process::ExitCode};
@@ -7,13 +7,18 @@ use quorate_sim::harness::{Process, child, run_if_child, run_tests, test};
 
 #[path = "../examples/durable_saga.rs"]
 mod example;
+#[path = "process/upgrades.rs"]
+mod upgrades;
 
 fn main() -> ExitCode {
     run_if_child("example", |_| example::main());
+    run_if_child("orders", upgrades::serve);
     run_tests!([
         test("a_cancellation_survives_a_kill", || with_wal(a_cancellation_survives_a_kill)),
         test("a_saga_completes_despite_torn_writes_and_bad_input", || with_wal(a_saga_completes)),
         test("a_locked_or_corrupt_wal_is_left_alone", || with_wal(a_locked_or_corrupt_wal_is_left_alone)),
+        test("sagas_survive_a_compatible_upgrade", || with_wal(upgrades::sagas_survive_a_compatible_upgrade)),
+        test("sagas_survive_a_rejected_upgrade", || with_wal(upgrades::sagas_survive_a_rejected_upgrade)),
     ])
 }
 
@@ -56,7 +61,7 @@ fn a_cancellation_survives_a_kill(wal: &Path) {
 
     let process = Example::start(wal);
     process.expect(&["n1-1-1-undo: compensate flight for ann"]);
-    process.ask("list", &["Status { saga: Saga { node: n1, number: 1 }"]);
+    process.ask("list", &["n1-1-1-undo: compensate flight, attempt 1"]);
     process.ask("done n1-1-1-undo", &["n1-1-0-undo: compensate hotel for ann"]);
     process.ask("done n1-1-0-undo", &["n1-1 is compensated"]);
     process.ask("start bob", &["n1-2 started"]);

@@ -9,8 +9,10 @@ mod hunt;
 
 #[path = "../../tests"]
 mod tests {
+    pub(crate) mod attempts;
     pub(crate) mod cancel;
     pub(crate) mod compensations;
+    pub(crate) mod deployments;
     pub(crate) mod driver;
     pub(crate) mod generated;
     pub(crate) mod late;
@@ -18,6 +20,8 @@ mod tests {
     pub(crate) mod outcomes;
     pub(crate) mod overload;
     pub(crate) mod participant_down;
+    pub(crate) mod policies;
+    pub(crate) mod saga_restarts;
     pub(crate) mod scripts;
     pub(crate) mod stuck;
     pub(crate) mod termination;

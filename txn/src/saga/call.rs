@@ -12,42 +12,73 @@ use bytes::Bytes;
 use quorate_machine::{OutboxOf, Tag, Time};
 
 use super::{
-    event::{Key, Report},
-    executor::{Event, Executor, Run},
+    attempts::Attempts,
+    event::{Key, Refusal, Report},
+    executor::{Event, Executor, OpenCall, Run},
     open::{AfterSync, Open, Shared, number},
     plan::Kind,
+    policy::Policy,
     record::End,
 };
 
-/// A pending call.
+/// A call that has not ended.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     pub(super) undo: bool,
     pub(super) is_stuck: bool,
+    /// It was due before a restart, so it may have had attempts that the records do not show.
+    pub(super) is_resumed: bool,
     /// The number of attempts so far.
     pub(super) attempt: u32,
-    state: State,
+    pub(super) state: State,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+pub(super) enum State {
     /// It waits for a free slot.
     Queued,
-    /// It times out at this time.
+    /// It occupies a slot until this time.
     Running(Time),
+    /// It has outlasted the node's timeout, and runs without a slot until its step's timeout at this time.
+    Slow(Time),
+    /// The service will report it later. It times out at this time.
+    Pending(Time),
     /// It is retried at this time.
     Backoff(Time),
 }
 
 impl Hash for Call {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (self.undo, self.is_stuck, self.attempt, mem::discriminant(&self.state)).hash(hasher);
+        (self.undo, self.is_stuck, self.is_resumed, self.attempt).hash(hasher);
+        mem::discriminant(&self.state).hash(hasher);
     }
 }
 
 impl Call {
-    const fn is_running(&self) -> bool {
+    const fn new(undo: bool) -> Self {
+        Self { undo, is_stuck: false, is_resumed: false, attempt: 0, state: State::Queued }
+    }
+
+    /// A call after a restart. An attempt that the restart has interrupted is not counted.
+    pub(super) const fn resumed(undo: bool, attempts: Option<&Attempts>) -> Self {
+        let call = Self { is_resumed: true, ..Self::new(undo) };
+        match attempts {
+            Some(attempts) => Self { attempt: attempts.failed, is_stuck: attempts.is_stuck, ..call },
+            None => call,
+        }
+    }
+
+    /// Whether it was made, or may have been before a restart.
+    pub(super) const fn may_have_run(&self) -> bool {
+        self.attempt > 0 || self.is_resumed
+    }
+
+    pub(super) const fn has_slot(&self) -> bool {
         matches!(self.state, State::Running(_))
+    }
+
+    const fn is_running(&self) -> bool {
+        matches!(self.state, State::Running(_) | State::Slow(_))
     }
 }
 
@@ -56,20 +87,41 @@ impl Open {
         Key { saga: self.name, step: number(step), undo }
     }
 
-    /// The pending call with this key, if any.
-    pub(super) fn call_of(&self, key: Key) -> Option<&Call> {
+    /// The open call with this key, if any.
+    fn call_of(&self, key: Key) -> Option<&Call> {
         let call = self.steps.get(key.step as usize)?.call.as_ref();
         call.filter(|call| call.undo == key.undo && key.saga == self.name)
     }
 
-    pub(super) fn stuck(&self) -> impl Iterator<Item = Key> {
+    /// The open call with this key, if a report can be due for it.
+    pub(super) fn reportable_call(&self, key: Key) -> Result<&Call, Refusal> {
+        self.call_of(key).filter(|call| call.may_have_run()).ok_or(Refusal::NotRunning)
+    }
+
+    /// Whether this result of an open call has the type of its step. That of a compensation is not stored.
+    pub(super) fn decodes_result(&self, key: Key, result: &[u8]) -> bool {
+        key.undo || self.compiled.plan.steps()[key.step as usize].decoder.accepts(result)
+    }
+
+    pub(super) fn open_calls(&self) -> impl Iterator<Item = OpenCall> {
         self.steps.iter().enumerate().filter_map(|(step, progress)| {
-            let call = progress.call.as_ref().filter(|call| call.is_stuck)?;
-            Some(self.key(step, call.undo))
+            let call = progress.call.as_ref()?;
+            Some(OpenCall {
+                key: self.key(step, call.undo),
+                step: self.name_of(step),
+                index: self.compiled.plan.steps()[step].index,
+                attempts: call.attempt,
+                is_stuck: call.is_stuck,
+            })
         })
     }
 
-    /// Makes a call, or queues it if no slot is free.
+    /// A compensation has the settings of the node.
+    pub(super) fn policy(&self, step: usize, undo: bool) -> &Policy {
+        if undo { &Policy::DEFAULT } else { &self.compiled.plan.steps()[step].policy }
+    }
+
+    /// Begins a call.
     pub(super) fn call(
         &mut self,
         step: usize,
@@ -77,7 +129,12 @@ impl Open {
         shared: &mut Shared,
         out: &mut OutboxOf<Executor>,
     ) {
-        self.steps[step].call = Some(Call { undo, is_stuck: false, attempt: 0, state: State::Queued });
+        self.steps[step].call = Some(Call::new(undo));
+        self.run_or_enqueue(step, shared, out);
+    }
+
+    /// Makes a call, or queues it if no slot is free.
+    pub(super) fn run_or_enqueue(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         if shared.slots.taken() < shared.config.running_max {
             self.run(step, shared, out);
         } else {
@@ -92,10 +149,10 @@ impl Open {
             return;
         }
 
-        let until = shared.clock.latest() + shared.config.call_timeout;
         call.attempt = call.attempt.saturating_add(1);
-        call.state = State::Running(until);
         let Call { undo, attempt, .. } = *call;
+        let until = shared.clock.latest() + self.policy(step, undo).time_in_slot(&shared.config);
+        self.set_state(step, State::Running(until));
 
         let name = self.name_of(step);
         shared.slots.take(name);
@@ -117,8 +174,14 @@ impl Open {
         }));
     }
 
+    pub(super) fn set_state(&mut self, step: usize, state: State) {
+        if let Some(call) = &mut self.steps[step].call {
+            call.state = state;
+        }
+    }
+
     /// Sets this saga's timer to `at`, unless it fires earlier anyway.
-    fn set_timer(&mut self, at: Time, shared: &mut Shared) {
+    pub(super) fn set_timer(&mut self, at: Time, shared: &mut Shared) {
         if self.due.is_none_or(|due| at < due) {
             self.cancel_timer(shared);
             shared.agenda.add(at, self.name.number);
@@ -135,25 +198,66 @@ impl Open {
     /// Times out overdue calls, and retries those whose backoff has passed.
     pub(super) fn on_timer(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         *self.due = None;
+        let now = shared.clock.latest();
         for step in 0..self.steps.len() {
-            let Some(call) = &mut self.steps[step].call else { continue };
+            let Some(call) = &self.steps[step].call else { continue };
             match call.state {
-                State::Running(until) if until <= shared.clock.latest() => {
-                    self.end_attempt(step, &Report::Unknown, shared, out);
+                State::Queued => {}
+                State::Running(at) | State::Slow(at) | State::Pending(at) | State::Backoff(at)
+                    if at > now =>
+                {
+                    self.set_timer(at, shared);
                 }
-                State::Backoff(until) if until <= shared.clock.latest() => {
-                    call.state = State::Queued;
+                State::Running(_) | State::Slow(_) | State::Pending(_) => {
+                    match self.times_out_at(step, shared) {
+                        Some(at) if at > now => {
+                            self.free_slot(step, shared);
+                            self.set_state(step, State::Slow(at));
+                            self.set_timer(at, shared);
+                        }
+                        _ => self.end_attempt(step, &Report::Unknown, shared, out),
+                    }
+                }
+                State::Backoff(_) => {
+                    self.set_state(step, State::Queued);
                     shared.slots.enqueue(self.name_of(step), self.name.number, step);
                 }
-                State::Running(until) | State::Backoff(until) => self.set_timer(until, shared),
-                State::Queued => {}
             }
         }
     }
 
-    /// Frees the slot of a step's call, if it is running.
+    /// When the current attempt of a call times out. `None` between attempts.
+    fn times_out_at(&self, step: usize, shared: &Shared) -> Option<Time> {
+        let call = self.steps[step].call.as_ref()?;
+        match call.state {
+            State::Running(until) => {
+                Some(until + self.policy(step, call.undo).time_after_slot(&shared.config))
+            }
+            State::Slow(at) | State::Pending(at) => Some(at),
+            State::Queued | State::Backoff(_) => None,
+        }
+    }
+
+    /// Lets a call wait for its report without a slot. If its attempt has already timed out, it is retried
+    /// as planned.
+    pub(super) fn set_pending(&mut self, key: Key, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
+        let step = key.step as usize;
+        let Some(at) = self.times_out_at(step, shared) else { return };
+
+        // Compensation does not wait for a pending action.
+        let is_abandoned = self.is_compensating || self.recorded_unknown == Some(step);
+        if is_abandoned && !key.undo {
+            self.end_attempt(step, &Report::Unknown, shared, out);
+            return;
+        }
+
+        self.free_slot(step, shared);
+        self.set_state(step, State::Pending(at));
+    }
+
+    /// Frees the slot of a step's call, if it has one.
     fn free_slot(&self, step: usize, shared: &mut Shared) {
-        if self.steps[step].call.as_ref().is_some_and(Call::is_running) {
+        if self.steps[step].call.as_ref().is_some_and(Call::has_slot) {
             shared.slots.release(self.name_of(step));
         }
     }
@@ -175,7 +279,7 @@ impl Open {
         }
 
         let kind = self.compiled.plan.steps()[step].kind;
-        let is_last_attempt = self.is_compensating || call.attempt >= shared.config.attempts_max;
+        let is_last_attempt = self.is_compensating || self.is_exhausted(step, call, shared);
         let end = match (call.undo, kind, report) {
             (true, _, Report::Done(_)) => End::Undone,
             (false, _, Report::Done(result)) => End::Done(result.clone()),
@@ -195,26 +299,12 @@ impl Open {
         self.end_step(step, end, shared, out);
     }
 
-    /// Retries a call after a backoff. A call that must succeed but keeps failing is reported once.
-    fn retry(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
-        let Some(call) = &mut self.steps[step].call else { return };
-        let doublings = (call.attempt - 1).min(6);
-        let at = shared.clock.latest() + shared.config.retry_after.saturating_mul(1 << doublings);
-        call.state = State::Backoff(at);
-
-        let undo = call.undo;
-        let is_newly_stuck = !call.is_stuck && call.attempt >= shared.config.attempts_max;
-        if is_newly_stuck {
-            call.is_stuck = true;
-        }
-        self.set_timer(at, shared);
-
-        if is_newly_stuck {
-            out.emit(Event::Stuck { key: self.key(step, undo) });
-            if undo {
-                self.compensate_next(shared, out);
-            }
-        }
+    /// Whether an operator may settle this call. After a restart, that is any call that must succeed: the
+    /// record that it is stuck may have been lost in the crash, and 0.1.4 writes none.
+    pub(super) fn can_settle(&self, key: Key) -> bool {
+        let Some(call) = self.call_of(key) else { return false };
+        let must_succeed = key.undo || self.compiled.plan.steps()[key.step as usize].kind != Kind::Undoable;
+        call.is_stuck || (call.is_resumed && must_succeed)
     }
 
     /// Settles a stuck call. That is confirmed only once it is durable, since an earlier crash would repeat
@@ -228,12 +318,12 @@ impl Open {
 
     /// Whether this step of the current stage was called, or may have been before a restart.
     pub(super) fn may_have_run(&self, step: usize) -> bool {
-        self.steps[step].call.as_ref().is_none_or(|call| call.attempt > 0 || self.is_resumed)
+        self.steps[step].call.as_ref().is_none_or(Call::may_have_run)
     }
 
-    /// Ends the steps of this stage that wait for a slot or a retry, and returns their number. Those that
-    /// were never called need no compensation. They are recorded as undone, so that [`End::Failed`] always
-    /// identifies a step that has failed.
+    /// Ends the steps of this stage that are pending or wait for a slot or a retry, and returns their number.
+    /// Those that were never called need no compensation. They are recorded as undone, so that
+    /// [`End::Failed`] always identifies a step that has failed.
     pub(super) fn abandon_waiting(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> usize {
         let mut ended = 0;
         for step in self.compiled.plan.stage_of(self.stage) {

@@ -16,6 +16,16 @@ use super::{
 impl Open {
     /// Calls the compensations that are due next. Returns whether all steps are compensated.
     pub(super) fn compensate_next(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
+        let Some(steps) = self.next_compensations() else { return true };
+        for step in steps {
+            self.call(step, true, shared, out);
+        }
+        false
+    }
+
+    /// Moves to the last stage that is not compensated, and returns the steps whose compensations are due but
+    /// have no call. Returns `None` if all steps are compensated.
+    pub(super) fn next_compensations(&mut self) -> Option<Vec<usize>> {
         let plan = &self.compiled.plan;
         // The steps that a stuck compensation holds back. By name: a step can take hundreds that have one name.
         let mut held = BTreeSet::<&str>::new();
@@ -44,11 +54,7 @@ impl Open {
             }
         }
 
-        let Some(stage) = last_unfinished else { return true };
-        self.stage = stage;
-        for step in next {
-            self.call(step, true, shared, out);
-        }
-        false
+        self.stage = last_unfinished?;
+        Some(next)
     }
 }

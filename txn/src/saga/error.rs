@@ -20,7 +20,8 @@ pub enum RecoverError {
     #[error(transparent)]
     Record(#[from] RecordError),
     /// An open saga has a plan that the configuration lacks, that has changed, or that is now generated
-    /// differently from the saga's input. Keep the old plan under its name until its sagas have ended.
+    /// differently from the saga's input. Or the types of a script can no longer decode the saga's input or one
+    /// of its results. Keep the old plan under its name until its sagas have ended.
     #[error("saga {saga} follows plan {plan}, which has changed or is gone")]
     PlanChanged {
         /// The saga.

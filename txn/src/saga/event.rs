@@ -20,7 +20,7 @@ use crate::id::{self, ParseIdError};
 pub struct Saga {
     /// The node that runs it.
     pub node: NodeId,
-    /// That node's sequence number.
+    /// That node's sequence number. Numbers ascend, but have gaps after calls have failed.
     pub number: u64,
 }
 
@@ -132,6 +132,9 @@ pub enum Refusal {
     /// The saga cannot be cancelled: its pivot may have been called, or its last step is done.
     #[error("it is too late to cancel the saga")]
     TooLate,
+    /// The result is encoded for another type than its step of a script returns.
+    #[error("the result does not have the type of its step")]
+    InvalidResult,
 }
 
 impl From<PlanError> for Refusal {
@@ -145,6 +148,7 @@ impl From<PlanError> for Refusal {
             }
             PlanError::TypeMismatch { step, .. } => ("a step takes a result of another type", Some(step)),
             PlanError::MissingTakes { step, .. } => ("a step lacks a `takes`", Some(step)),
+            PlanError::Zero { step, .. } => ("a setting of a step is zero", Some(step)),
             PlanError::TooManySteps { .. } => ("there are too many steps", None),
             PlanError::InvalidInput { .. } => ("the input is invalid", None),
         };

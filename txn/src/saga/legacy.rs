@@ -138,7 +138,7 @@ pub struct Run {
     /// The results that the step takes, in that order. A compensation gets the result of its own step, or
     /// none if it is unknown whether the step has taken effect or, after a crash, whether it was called.
     pub takes: Vec<Bytes>,
-    /// The number of this attempt, from 1. It starts again after a restart.
+    /// The number of this attempt, from 1. After a restart, it follows the recorded failures.
     pub attempt: u32,
 }
 
@@ -206,7 +206,7 @@ impl From<Command> for executor::Command {
     }
 }
 
-/// `None` for the answers to a cancellation, which no [`Command`] can ask for.
+/// `None` for the answers to commands that [`Command`] lacks.
 fn old_event(event: executor::Event) -> Option<Event> {
     Some(match event {
         executor::Event::Started { tag, saga } => Event::Started { tag, saga },
@@ -225,7 +225,7 @@ fn old_event(event: executor::Event) -> Option<Event> {
                 executor::Command::Start { plan, input } => Command::Start { plan, input },
                 executor::Command::Report { key, report } => Command::Report { key, report },
                 executor::Command::Settle { key } => Command::Settle { key },
-                executor::Command::Cancel { .. } => return None,
+                executor::Command::Pending { .. } | executor::Command::Cancel { .. } => return None,
             };
             Event::Refused { tag, command, refusal: reason }
         }

@@ -1,19 +1,23 @@
 //! The state of one open saga, and its forward execution.
 
-use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    vec::Vec,
+};
 use core::ops::Range;
 
 use bytes::Bytes;
-use quorate_machine::{Agenda, Aside, Clock, OutboxOf, Tag, Ticket, Time};
+use quorate_machine::{Agenda, Aside, Clock, OutboxOf, Rng, Tag, Ticket, Time};
 
 use super::{
+    attempts::Attempts,
     call::Call,
     compiled_plan::CompiledPlan,
     config::Config,
     event::{Refusal, Saga},
     executor::{Entry, Executor, Failure, Outcome, Results, Status},
-    plan::Plan,
-    record::{End, Kept, Record},
+    record::{End, Record},
     slots::Slots,
 };
 
@@ -29,8 +33,8 @@ pub(super) struct Open {
     /// What the stage still waits for: steps that have not ended on disk, and cancellations. Zero while
     /// compensations run.
     pub(super) outstanding: usize,
-    /// The stage had begun before a restart, so its steps may have been called then.
-    pub(super) is_resumed: bool,
+    /// The latest attempts that were recorded for each step, even if its call has ended.
+    pub(super) attempts: BTreeMap<usize, Attempts>,
     /// Why the saga will be compensated. Set when the record that causes it is issued.
     pub(super) failure: Option<Failure>,
     /// That record is durable.
@@ -45,7 +49,7 @@ pub(super) struct Open {
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Progress {
     pub(super) end: End,
-    /// The call that is still pending.
+    /// The call that is still open.
     pub(super) call: Option<Call>,
 }
 
@@ -54,6 +58,10 @@ pub(super) struct Progress {
 pub(super) struct Shared {
     pub(super) config: Config,
     pub(super) clock: Clock,
+    /// The source of jitter.
+    pub(super) rng: Rng,
+    /// The latest number that a saga or a record of attempts has used.
+    pub(super) begun: u64,
     /// Oldest first.
     pub(super) after_sync: VecDeque<Unsynced>,
     pub(super) slots: Slots,
@@ -103,33 +111,12 @@ impl Open {
             steps: Vec::new(),
             stage: 0,
             outstanding: 0,
-            is_resumed: false,
+            attempts: BTreeMap::new(),
             failure: None,
             is_compensating: false,
             recorded_unknown: None,
             due: Aside::new(None),
         }
-    }
-
-    /// Rebuilds a saga from its records.
-    pub(super) fn recovered(name: Saga, compiled: Arc<CompiledPlan>, kept: Kept) -> Self {
-        let failed = kept.steps.iter().position(|end| *end == End::Failed);
-        let is_compensating =
-            kept.steps.iter().any(|end| matches!(end, End::Failed | End::Unknown | End::Undone));
-        let mut steps: Vec<_> = kept.steps.into_iter().map(|end| Progress { end, call: None }).collect();
-
-        let stage = current_stage(&compiled.plan, &steps, is_compensating);
-        let range = compiled.plan.stage_of(stage);
-        steps.resize_with(range.end.max(steps.len()), Progress::default);
-        let outstanding = steps[range].iter().filter(|step| step.end == End::Open).count();
-
-        let saga = Self::new(name, compiled, kept.input);
-        let failure = match failed {
-            Some(step) => Some(saga.failure_of(step)),
-            None if is_compensating => Some(Failure::Unrecorded),
-            None => None,
-        };
-        Self { steps, stage, outstanding, is_resumed: true, failure, is_compensating, ..saga }
     }
 
     pub(super) fn name_of(&self, step: usize) -> &'static str {
@@ -145,26 +132,6 @@ impl Open {
         !self.steps.is_empty()
     }
 
-    /// Resumes the steps whose end is unknown after a restart. They may have taken effect, so they are
-    /// retried or compensated. Like [`Self::advance`], it returns whether the saga has ended.
-    pub(super) fn resume(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
-        if self.outstanding == 0 {
-            if self.is_compensating {
-                return self.compensate_next(shared, out);
-            }
-            return true;
-        }
-
-        for step in self.compiled.plan.stage_of(self.stage) {
-            match self.steps[step].end {
-                End::Open if self.is_compensating => self.end_step(step, End::Unknown, shared, out),
-                End::Open => self.call(step, false, shared, out),
-                End::Done(_) | End::Failed | End::Unknown | End::Undone => {}
-            }
-        }
-        false
-    }
-
     pub(super) fn begin_stage(&mut self, stage: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         for step in self.enter_stage(stage) {
             self.call(step, false, shared, out);
@@ -175,7 +142,6 @@ impl Open {
     pub(super) fn enter_stage(&mut self, stage: usize) -> Range<usize> {
         let steps = self.compiled.plan.stage_of(stage);
         self.stage = stage;
-        self.is_resumed = false;
         self.outstanding += steps.len();
         self.steps.resize_with(steps.end, Progress::default);
         steps
@@ -261,6 +227,7 @@ impl Open {
             input: self.input.clone(),
             stage: self.stage,
             is_compensating: self.is_compensating,
+            calls: self.open_calls().collect(),
         }
     }
 
@@ -270,7 +237,7 @@ impl Open {
         Record::Begun { number: self.name.number, plan, fingerprint: self.compiled.fingerprint, input }
     }
 
-    /// Calls `record` with records that rebuild this saga.
+    /// Calls `record` with records that rebuild this saga, apart from its attempts.
     pub(super) fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
         record(self.begun());
         for (step, Progress { end, .. }) in self.steps.iter().enumerate() {
@@ -281,20 +248,6 @@ impl Open {
             }
         }
     }
-}
-
-/// The stage of a recovered saga: the last one that has a recorded step, or the next one if all steps so far
-/// are done. Once compensation has begun, no further stage starts.
-fn current_stage(plan: &Plan, steps: &[Progress], is_compensating: bool) -> usize {
-    let is_done = |step: usize| steps.get(step).is_some_and(|step| matches!(step.end, End::Done(_)));
-    let is_over = |stage: usize| {
-        let mut range = plan.stage_of(stage);
-        let has_later_steps = steps.len() > range.end;
-        has_later_steps || (!is_compensating && range.all(is_done))
-    };
-
-    let last = plan.stages() - 1;
-    (0..last).find(|stage| !is_over(*stage)).unwrap_or(last)
 }
 
 /// The number by which keys and records name a step.

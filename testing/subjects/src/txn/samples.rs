@@ -200,6 +200,9 @@ impl Scripted for Trips {
             plan(&[&[pivot.clone()], &[undoable.clone()]]),
             plan(&[&[undoable.clone()], &[undoable.clone()]]),
             plan(&[&[undoable.clone().takes("b")], &[pivot]]),
+            plan(&[&[undoable.clone().call_timeout(Duration::ZERO)]]),
+            plan(&[&[undoable.clone().retry_after(Duration::ZERO)]]),
+            plan(&[&[undoable.clone().attempts_max(0)]]),
             plan(&[&[undoable.takes("a")]]),
             with(&|config| config.plans.push(config.plans[0].clone())),
             with(&|config| config.call_timeout = Duration::ZERO),
@@ -281,7 +284,8 @@ impl Scripted for Vms {
             3 | 4 => executor::Command::Cancel { saga: key.saga },
             5 => executor::Command::Settle { key: near.stuck().next().unwrap_or(key) },
             6 => executor::Command::Report { key, report: Report::Failed },
-            7 => executor::Command::Report { key, report: Report::Unknown },
+            7 | 8 => executor::Command::Report { key, report: Report::Unknown },
+            9 => executor::Command::Pending { key },
             _ => executor::Command::Report { key, report: Report::Done(Bytes::from_static(b"done")) },
         }
     }
@@ -295,7 +299,8 @@ impl Scripted for Vms {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<saga::Config> {
-        Some(saga::Config { plans: super::vms::plans(), ..Trips.some_config(g, id, plan)? })
+        let plans = super::vms::plans(&mut Rng::new(u64::arbitrary(g)));
+        Some(saga::Config { plans, ..Trips.some_config(g, id, plan)? })
     }
 
     fn state_bytes_max(&self, config: &saga::Config) -> Option<usize> {

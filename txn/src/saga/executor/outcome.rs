@@ -56,8 +56,9 @@ impl Results {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum Failure {
-    /// A step reported [`Failed`](crate::saga::Report::Failed), or used up
-    /// [`attempts_max`](crate::saga::Config::attempts_max). If several did, this is the first.
+    /// A step reported [`Failed`](crate::saga::Report::Failed), used up
+    /// [`attempts_max`](crate::saga::Config::attempts_max), or timed out while it was
+    /// [pending](super::Command::Pending). If several did, this is the first.
     #[error("step {step}{} failed", suffix(*.index))]
     #[non_exhaustive]
     Step {

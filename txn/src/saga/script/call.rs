@@ -14,7 +14,10 @@ use super::{
     act::{BoxFuture, Job, NotDone},
     codec::{NONE, decode},
 };
-use crate::saga::event::{Key, Report};
+use crate::saga::{
+    event::{Key, Report},
+    executor::Command,
+};
 
 impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     /// Calls the act at `position`. The job has the key of the call, the stored input, and no results if one is
@@ -51,18 +54,20 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         undo(context, job)
     }
 
-    pub(super) fn report(
+    /// Awaits the function, and passes its result to `answer`.
+    pub(super) fn answer_with<T>(
         &self,
         key: Key,
         called: Result<BoxFuture, NotDone>,
-    ) -> impl Future<Output = Report> + Send + use<C, I> {
+        answer: fn(Key, Result<Bytes, NotDone>, &OnError) -> T,
+    ) -> impl Future<Output = T> + Send + use<C, I, T> {
         let on_error = Arc::clone(&self.on_error);
         async move {
             let result = match called {
                 Ok(later) => later.await,
                 Err(error) => Err(error),
             };
-            report(key, result, &*on_error)
+            answer(key, result, &*on_error)
         }
     }
 
@@ -82,9 +87,17 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     }
 }
 
+/// Converts a function's result to the command for the executor.
+pub(super) fn command(key: Key, result: Result<Bytes, NotDone>, on_error: &OnError) -> Command {
+    if result.as_ref().is_err_and(NotDone::is_pending) {
+        return Command::Pending { key };
+    }
+    Command::Report { key, report: report(key, result, on_error) }
+}
+
 /// Converts a function's result to a report. Only an explicit rejection proves that the service has not
 /// acted.
-fn report(key: Key, result: Result<Bytes, NotDone>, on_error: &OnError) -> Report {
+pub(super) fn report(key: Key, result: Result<Bytes, NotDone>, on_error: &OnError) -> Report {
     match result {
         Ok(result) => Report::Done(result),
         Err(NotDone::Refused) => Report::Failed,

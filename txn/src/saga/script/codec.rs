@@ -49,6 +49,21 @@ pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes
     if is_intact { Ok(bytes.into()) } else { Err(DataError(None, HINT)) }
 }
 
+/// How an encoded value is stored as a result.
+pub(super) fn stored_result(encoded: &[u8]) -> Bytes {
+    [&[SOME], encoded].concat().into()
+}
+
+/// Whether these bytes are exactly one `T`.
+pub(super) fn decodes<T: DeserializeOwned>(bytes: &[u8]) -> bool {
+    decode::<T>(bytes).is_ok()
+}
+
+/// Whether a stored result is an `R`, or has no value, like that of a settled step.
+pub(super) fn decodes_result<R: DeserializeOwned>(result: &[u8]) -> bool {
+    result.strip_prefix(&[SOME]).is_none_or(decodes::<R>)
+}
+
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DataError> {
     match postcard::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),

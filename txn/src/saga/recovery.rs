@@ -1,0 +1,117 @@
+//! Rebuilds an open saga from its records, and resumes it.
+
+use alloc::{sync::Arc, vec::Vec};
+
+use quorate_machine::OutboxOf;
+
+use super::{
+    call::Call,
+    compiled_plan::CompiledPlan,
+    event::Saga,
+    executor::{Executor, Failure},
+    open::{Open, Progress, Shared},
+    plan::Plan,
+    record::{End, Kept},
+};
+
+impl Open {
+    /// Rebuilds a saga from its records. Returns `None` if they do not fit the steps or the types of the plan.
+    pub(super) fn recovered(name: Saga, compiled: Arc<CompiledPlan>, mut kept: Kept) -> Option<Self> {
+        let plan = &compiled.plan;
+        if compiled.fingerprint != kept.fingerprint {
+            return None;
+        }
+        let attempts = kept.take_attempts(plan.steps().len())?;
+        if !plan.decodes_input(&kept.input) || !decodes_results(plan, &kept.steps) {
+            return None;
+        }
+
+        let failed = kept.steps.iter().position(|end| *end == End::Failed);
+        let is_compensating =
+            kept.steps.iter().any(|end| matches!(end, End::Failed | End::Unknown | End::Undone));
+        let mut steps: Vec<_> = kept.steps.into_iter().map(|end| Progress { end, call: None }).collect();
+
+        let stage = current_stage(plan, &steps, is_compensating);
+        let range = plan.stage_of(stage);
+        steps.resize_with(range.end.max(steps.len()), Progress::default);
+        let outstanding = steps[range].iter().filter(|step| step.end == End::Open).count();
+
+        let saga = Self::new(name, compiled, kept.input);
+        let failure = match failed {
+            Some(step) => Some(saga.failure_of(step)),
+            None if is_compensating => Some(Failure::Unrecorded),
+            None => None,
+        };
+        let mut saga = Self { steps, stage, outstanding, failure, is_compensating, attempts, ..saga };
+        saga.restore_calls();
+        Some(saga)
+    }
+
+    /// Restores the calls that may have been open, so that queries show them even before the first step.
+    fn restore_calls(&mut self) {
+        if !self.is_compensating {
+            for step in self.compiled.plan.stage_of(self.stage) {
+                if self.steps[step].end == End::Open {
+                    let attempts = self.attempts.get(&step).filter(|attempts| !attempts.undo);
+                    self.steps[step].call = Some(Call::resumed(false, attempts));
+                }
+            }
+            return;
+        }
+        if self.outstanding > 0 {
+            return;
+        }
+
+        // The compensations that have failed come first, because the stuck ones decide which others are due.
+        for (step, progress) in self.steps.iter_mut().enumerate() {
+            let attempts = self.attempts.get(&step).filter(|attempts| attempts.undo);
+            if attempts.is_some() && matches!(progress.end, End::Done(_) | End::Unknown) {
+                progress.call = Some(Call::resumed(true, attempts));
+            }
+        }
+        for step in self.next_compensations().unwrap_or_default() {
+            self.steps[step].call = Some(Call::resumed(true, None));
+        }
+    }
+
+    /// Resumes the steps whose end is unknown after a restart. They may have taken effect, so they are
+    /// retried or compensated. Like [`Self::advance`], it returns whether the saga has ended.
+    pub(super) fn resume(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
+        for step in 0..self.steps.len() {
+            self.resume_call(step, shared, out);
+        }
+
+        if !self.is_compensating {
+            return self.outstanding == 0;
+        }
+        if self.outstanding == 0 {
+            return self.compensate_next(shared, out);
+        }
+
+        for step in self.compiled.plan.stage_of(self.stage) {
+            if self.steps[step].end == End::Open {
+                self.end_step(step, End::Unknown, shared, out);
+            }
+        }
+        false
+    }
+}
+
+fn decodes_results(plan: &Plan, ends: &[End]) -> bool {
+    let mut steps = plan.steps().iter().zip(ends);
+    steps.all(|(step, end)| end.result().is_none_or(|result| step.decoder.accepts(result)))
+}
+
+/// The stage of a recovered saga: the last one that has a recorded step, or the next one if all steps so far
+/// are done. Once compensation has begun, no further stage starts.
+fn current_stage(plan: &Plan, steps: &[Progress], is_compensating: bool) -> usize {
+    let is_done = |step: usize| steps.get(step).is_some_and(|step| matches!(step.end, End::Done(_)));
+    let is_over = |stage: usize| {
+        let mut range = plan.stage_of(stage);
+        let has_later_steps = steps.len() > range.end;
+        has_later_steps || (!is_compensating && range.all(is_done))
+    };
+
+    let last = plan.stages() - 1;
+    (0..last).find(|stage| !is_over(*stage)).unwrap_or(last)
+}
