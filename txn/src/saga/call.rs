@@ -1,4 +1,4 @@
-//! Runs calls with limited concurrency, and retries them until their outcome is known.
+//! Runs calls with limited concurrency, and handles the end of each attempt.
 //!
 //! Each saga has at most one timer, which may fire too early, because a call that is reported in time does
 //! not update it. When it fires, the saga checks which of its calls are due.
@@ -208,22 +208,26 @@ impl Open {
                 {
                     self.set_timer(at, shared);
                 }
-                State::Running(_) | State::Slow(_) | State::Pending(_) => {
-                    match self.times_out_at(step, shared) {
-                        Some(at) if at > now => {
-                            self.free_slot(step, shared);
-                            self.set_state(step, State::Slow(at));
-                            self.set_timer(at, shared);
-                        }
-                        _ => self.end_attempt(step, &Report::Unknown, shared, out),
-                    }
-                }
+                State::Running(_) | State::Slow(_) | State::Pending(_) => self.on_overdue(step, shared, out),
                 State::Backoff(_) => {
                     self.set_state(step, State::Queued);
                     shared.slots.enqueue(self.name_of(step), self.name.number, step);
                 }
             }
         }
+    }
+
+    /// Times out a call. If its step has a longer timeout than the node, it only gives up its slot for now.
+    fn on_overdue(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
+        let Some(at) = self.times_out_at(step, shared) else { return };
+        if at <= shared.clock.latest() {
+            self.end_attempt(step, &Report::Unknown, shared, out);
+            return;
+        }
+
+        self.free_slot(step, shared);
+        self.set_state(step, State::Slow(at));
+        self.set_timer(at, shared);
     }
 
     /// When the current attempt of a call times out. `None` between attempts.
