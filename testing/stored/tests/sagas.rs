@@ -1,0 +1,71 @@
+//! Two sagas of a script whose calls were stuck, written by `18ace622/write_sagas.rs`.
+
+use std::time::Duration;
+
+use quorate_journal::ReadOnlyFolder;
+use quorate_txn::saga::executor::{
+    Act, Command, Config, Event, Executor, Job, Lab, NodeId, NotDone, RecoverError, Script,
+};
+use quorate_wire::Postcard;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::running::path_of;
+
+const NODE: NodeId = NodeId(1);
+
+#[derive(Serialize, Deserialize)]
+struct Order {
+    cents: u64,
+    items: Vec<String>,
+}
+
+fn stored() -> Lab<Executor> {
+    let folder = ReadOnlyFolder::open(&path_of("18ace622/sagas/1")).unwrap().unwrap();
+    let (image, dropped) = folder.read_image::<Executor, Postcard>().unwrap();
+    assert_eq!(dropped, None);
+
+    let mut lab = Lab::new();
+    lab.replace_disk(NODE, image);
+    lab
+}
+
+/// The stored plan, with a policy that it did not have. `R` is the result of a reservation.
+fn script<R: Serialize + DeserializeOwned + Send + 'static>() -> Script<(), Order> {
+    let reserve = |(), _: Job<Order>| async { Err::<R, _>(NotDone::Refused) };
+    let release = |(), _| async { Err("no response".into()) };
+    let pay = |(), job: Job<Order, Vec<R>>| async move { Ok((job.input.cents, job.takes)) };
+
+    Script::new("order")
+        .stage([Act::undoable("stock", reserve, release).indexed(|order| order.items.len())])
+        .stage([Act::pivot("pay", pay).takes("stock").attempts_max(3).call_timeout(Duration::from_secs(600))])
+}
+
+#[test]
+fn stuck_calls_are_listed_and_can_be_settled_after_the_upgrade() {
+    let script = script::<String>();
+    let mut lab = stored();
+    lab.start(NODE, Config::new(NODE, vec![script.plan()])).unwrap();
+
+    let calls: Vec<_> = lab.node(NODE).unwrap().list().flat_map(|saga| saga.calls).collect();
+    let listed: Vec<_> = calls.iter().map(|call| format!("{} {}", call.key, call.step)).collect();
+    assert_eq!(listed, ["n1-1-2 pay", "n1-2-0-undo stock"]);
+    lab.submit(NODE, Command::Settle { key: calls[1].key });
+
+    let mut payments = Vec::new();
+    while let Some((_, event)) = lab.next_event(Duration::from_secs(1)) {
+        if let Event::Run(run) = event {
+            lab.submit(NODE, script.execute_now((), &run));
+        } else if let Event::Ended { outcome: Ok(results), .. } = event {
+            payments.push(script.result::<(u64, Vec<String>)>(&results, "pay").unwrap());
+        }
+    }
+
+    assert_eq!(payments, [(250, vec!["bolt reserved".to_owned(), "nut reserved".to_owned()])]);
+    assert_eq!(lab.node(NODE).unwrap().open(), 0);
+}
+
+#[test]
+fn a_script_with_another_type_of_result_does_not_start() {
+    let started = stored().start(NODE, Config::new(NODE, vec![script::<u64>().plan()]));
+    assert!(matches!(started, Err(RecoverError::PlanChanged { .. })), "{started:?}");
+}
