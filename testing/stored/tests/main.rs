@@ -10,6 +10,7 @@ mod primitives;
 mod rejoin;
 mod runner;
 mod running;
+mod sagas;
 mod seats;
 mod service;
 mod setting;
