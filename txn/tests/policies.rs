@@ -185,7 +185,7 @@ fn two_approvals() -> Script<(), ()> {
     Script::new("order")
         .stage([Act::undoable("approval", ask, |(), _| async { Ok(()) }).indexed(|()| 2)])
         .stage([Act::pivot("pay", pay).takes("approval")])
-        .on_error(|_, error| panic!("{error}"))
+        .on_error(|_, error| unreachable!("a pending call is no error: {error}"))
 }
 
 fn with_pending_approvals(script: &Script<(), ()>) -> Driver {

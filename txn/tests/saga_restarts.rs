@@ -1,5 +1,6 @@
 //! After a restart at any step, an executor gives the same answers and accepts the same commands. Each
 //! exception here is a row of the guide's table of restarts.
+#![allow(clippy::panic, reason = "a test fails by panicking")]
 
 use core::time::Duration;
 

@@ -42,7 +42,7 @@ impl Open {
             None if is_compensating => Some(Failure::Unrecorded),
             None => None,
         };
-        let mut saga = Self { steps, stage, outstanding, failure, is_compensating, attempts, ..saga };
+        let mut saga = Self { steps, stage, outstanding, attempts, failure, is_compensating, ..saga };
         saga.restore_calls();
         Some(saga)
     }

@@ -87,7 +87,7 @@ pub(crate) fn serve(arguments: &[&str]) -> Result<(), Box<dyn Error>> {
                 }
                 Effect::Emit(Event::Stuck { key }) => println!("{key} is stuck"),
                 Effect::Emit(Event::Ended { saga, outcome, .. }) => {
-                    println!("{saga} ended: {}", outcome.is_ok())
+                    println!("{saga} ended: {}", outcome.is_ok());
                 }
                 Effect::Emit(Event::Rejected { error, .. }) => return Err(error.to_string().into()),
                 Effect::Emit(_) | Effect::Send { .. } => {}
