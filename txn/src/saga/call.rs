@@ -60,7 +60,7 @@ impl Call {
     }
 
     /// A call after a restart. An attempt that the restart has interrupted is not counted.
-    pub(super) const fn resumed(undo: bool, attempts: Option<&Attempts>) -> Self {
+    pub(super) fn resumed(undo: bool, attempts: Option<&Attempts>) -> Self {
         let call = Self { is_resumed: true, ..Self::new(undo) };
         match attempts {
             Some(attempts) => Self { attempt: attempts.failed, is_stuck: attempts.is_stuck, ..call },
@@ -69,7 +69,7 @@ impl Call {
     }
 
     /// Whether it was made, or may have been before a restart.
-    pub(super) const fn may_have_run(&self) -> bool {
+    pub(super) fn may_have_run(&self) -> bool {
         self.attempt > 0 || self.is_resumed
     }
 
@@ -77,7 +77,7 @@ impl Call {
         matches!(self.state, State::Running(_))
     }
 
-    const fn is_running(&self) -> bool {
+    fn is_running(&self) -> bool {
         matches!(self.state, State::Running(_) | State::Slow(_))
     }
 }
