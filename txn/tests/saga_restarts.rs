@@ -8,7 +8,7 @@ use quorate_machine::{Durable, Effect, Rng, Stepper, Time};
 use quorate_sim::depth;
 use quorate_txn::saga::{
     Config, Image, Key, Plan, Refusal, Report, Step,
-    executor::{Command, Event, Executor, OpenCall, Status},
+    executor::{Command, Event, Executor, Status},
 };
 
 use crate::driver::{Driver, config};
@@ -61,14 +61,6 @@ fn is_accepted(node: &Executor, command: &Command) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn assert_same_call(before: &OpenCall, after: &OpenCall) {
-    assert_eq!((before.step, before.index, before.is_stuck), (after.step, after.index, after.is_stuck));
-
-    // The running attempt is repeated, and those of a stuck call are no longer recorded.
-    assert!(after.attempts <= before.attempts);
-    assert!(after.attempts + 1 >= before.attempts || before.is_stuck, "{before:?} became {after:?}");
-}
-
 fn assert_same_saga(old: &Executor, new: &Executor, before: &Status, after: &Status) {
     assert_eq!((before.saga, before.plan, &before.input), (after.saga, after.plan, &after.input));
     assert_eq!((before.stage, before.is_compensating), (after.stage, after.is_compensating));
@@ -89,12 +81,13 @@ fn assert_same_saga(old: &Executor, new: &Executor, before: &Status, after: &Sta
         let find = |status: &Status| status.calls.iter().find(|call| call.key == key).cloned();
         let is_open = match (find(before), find(after)) {
             (Some(before), Some(after)) => {
-                assert_same_call(&before, &after);
+                assert_eq!((before.step, before.index), (after.step, after.index));
+                assert_eq!((after.attempts, after.is_stuck), (0, false));
                 true
             }
             (None, None) => false,
             // It had overtaken a stuck compensation, and now waits for its turn again.
-            (Some(call), None) if undo && call.attempts <= 1 && step < after.calls[0].key.step => continue,
+            (Some(_), None) if undo && step < after.calls[0].key.step => continue,
             (before, after) => panic!("{before:?} became {after:?}"),
         };
 
@@ -112,7 +105,7 @@ fn assert_same_saga(old: &Executor, new: &Executor, before: &Status, after: &Sta
 }
 
 #[test]
-pub(crate) fn a_restart_changes_no_answer_and_rejects_no_command() {
+pub(crate) fn a_restart_loses_no_call_and_rejects_no_command() {
     let mut stuck = 0;
     for seed in 0..depth::scaled(300) {
         let mut rng = Rng::new(seed);
@@ -131,7 +124,6 @@ pub(crate) fn a_restart_changes_no_answer_and_rejects_no_command() {
             let old = driver.node.machine();
             let new = Executor::recover(driver.config.clone(), image.clone(), seed, Time::ZERO).unwrap();
             assert_eq!(new.open(), old.open(), "seed {seed}");
-            assert!(new.stuck().eq(old.stuck()), "seed {seed}");
             for (before, after) in old.list().zip(new.list()) {
                 assert_same_saga(old, &new, &before, &after);
             }

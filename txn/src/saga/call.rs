@@ -12,7 +12,6 @@ use bytes::Bytes;
 use quorate_machine::{OutboxOf, Tag, Time};
 
 use super::{
-    attempts::Attempts,
     event::{Key, Refusal, Report},
     executor::{Event, Executor, OpenCall, Run},
     open::{AfterSync, Open, Shared, number},
@@ -26,9 +25,9 @@ use super::{
 pub(super) struct Call {
     pub(super) undo: bool,
     pub(super) is_stuck: bool,
-    /// It was due before a restart, so it may have had attempts that the records do not show.
+    /// It may have been made before a restart. Attempts are not recorded.
     pub(super) is_resumed: bool,
-    /// The number of attempts so far.
+    /// The number of attempts since the node started.
     pub(super) attempt: u32,
     pub(super) state: State,
 }
@@ -59,13 +58,8 @@ impl Call {
         Self { undo, is_stuck: false, is_resumed: false, attempt: 0, state: State::Queued }
     }
 
-    /// A call after a restart. An attempt that the restart has interrupted is not counted.
-    pub(super) fn resumed(undo: bool, attempts: Option<&Attempts>) -> Self {
-        let call = Self { is_resumed: true, ..Self::new(undo) };
-        match attempts {
-            Some(attempts) => Self { attempt: attempts.failed, is_stuck: attempts.is_stuck, ..call },
-            None => call,
-        }
+    pub(super) const fn resumed(undo: bool) -> Self {
+        Self { is_resumed: true, ..Self::new(undo) }
     }
 
     /// Whether it was made, or may have been before a restart.
@@ -174,7 +168,7 @@ impl Open {
         }));
     }
 
-    pub(super) fn set_state(&mut self, step: usize, state: State) {
+    fn set_state(&mut self, step: usize, state: State) {
         if let Some(call) = &mut self.steps[step].call {
             call.state = state;
         }
@@ -303,8 +297,8 @@ impl Open {
         self.end_step(step, end, shared, out);
     }
 
-    /// Whether an operator may settle this call. After a restart, that is any call that must succeed: the
-    /// record that it is stuck may have been lost in the crash, and 0.1.4 writes none.
+    /// Whether an operator may settle this call. After a restart, that is any call that must succeed,
+    /// because the records do not show which ones were stuck.
     pub(super) fn can_settle(&self, key: Key) -> bool {
         let Some(call) = self.call_of(key) else { return false };
         let must_succeed = key.undo || self.compiled.plan.steps()[key.step as usize].kind != Kind::Undoable;

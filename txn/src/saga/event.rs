@@ -20,7 +20,7 @@ use crate::id::{self, ParseIdError};
 pub struct Saga {
     /// The node that runs it.
     pub node: NodeId,
-    /// That node's sequence number. Numbers ascend, but have gaps after calls have failed.
+    /// That node's sequence number.
     pub number: u64,
 }
 

@@ -138,7 +138,7 @@ pub struct Run {
     /// The results that the step takes, in that order. A compensation gets the result of its own step, or
     /// none if it is unknown whether the step has taken effect or, after a crash, whether it was called.
     pub takes: Vec<Bytes>,
-    /// The number of this attempt, from 1. After a restart, it follows the recorded failures.
+    /// The number of this attempt, from 1. It starts again after a restart.
     pub attempt: u32,
 }
 

@@ -1,17 +1,12 @@
 //! The state of one open saga, and its forward execution.
 
-use alloc::{
-    collections::{BTreeMap, VecDeque},
-    sync::Arc,
-    vec::Vec,
-};
+use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use core::ops::Range;
 
 use bytes::Bytes;
 use quorate_machine::{Agenda, Aside, Clock, OutboxOf, Rng, Tag, Ticket, Time};
 
 use super::{
-    attempts::Attempts,
     call::Call,
     compiled_plan::CompiledPlan,
     config::Config,
@@ -33,8 +28,6 @@ pub(super) struct Open {
     /// What the stage still waits for: steps that have not ended on disk, and cancellations. Zero while
     /// compensations run.
     pub(super) outstanding: usize,
-    /// The latest attempts that were recorded for each step, even if its call has ended.
-    pub(super) attempts: BTreeMap<usize, Attempts>,
     /// Why the saga will be compensated. Set when the record that causes it is issued.
     pub(super) failure: Option<Failure>,
     /// That record is durable.
@@ -60,8 +53,6 @@ pub(super) struct Shared {
     pub(super) clock: Clock,
     /// The source of jitter.
     pub(super) rng: Rng,
-    /// The latest number that a saga or a record of attempts has used.
-    pub(super) begun: u64,
     /// Oldest first.
     pub(super) after_sync: VecDeque<Unsynced>,
     pub(super) slots: Slots,
@@ -111,7 +102,6 @@ impl Open {
             steps: Vec::new(),
             stage: 0,
             outstanding: 0,
-            attempts: BTreeMap::new(),
             failure: None,
             is_compensating: false,
             recorded_unknown: None,
@@ -237,7 +227,7 @@ impl Open {
         Record::Begun { number: self.name.number, plan, fingerprint: self.compiled.fingerprint, input }
     }
 
-    /// Calls `record` with records that rebuild this saga, apart from its attempts.
+    /// Calls `record` with records that rebuild this saga.
     pub(super) fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
         record(self.begun());
         for (step, Progress { end, .. }) in self.steps.iter().enumerate() {

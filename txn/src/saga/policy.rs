@@ -48,16 +48,12 @@ impl Policy {
         self.call_timeout.unwrap_or_default().saturating_sub(config.call_timeout)
     }
 
-    /// The exponential backoff after this many failed attempts.
-    pub(super) fn backoff(&self, config: &Config, failed: u32) -> Duration {
+    /// The exponential backoff after this many failed attempts. Jitter spreads the retries of calls that have
+    /// failed together. It only lengthens a backoff, so that the attempts outlast an outage as long as the sum
+    /// of the backoffs.
+    pub(super) fn backoff(&self, config: &Config, failed: u32, rng: &mut Rng) -> Duration {
         let doublings = failed.saturating_sub(1).min(6);
-        self.retry_after.unwrap_or(config.retry_after).saturating_mul(1 << doublings)
-    }
-
-    /// The backoff with jitter, which spreads the retries of calls that have failed together. Jitter only
-    /// lengthens it, so that the attempts outlast an outage as long as the sum of the backoffs.
-    pub(super) fn jittered_backoff(&self, config: &Config, failed: u32, rng: &mut Rng) -> Duration {
-        let backoff = self.backoff(config, failed);
+        let backoff = self.retry_after.unwrap_or(config.retry_after).saturating_mul(1 << doublings);
         if failed <= 1 {
             return backoff;
         }

@@ -3,16 +3,11 @@ use alloc::{borrow::Cow, collections::BTreeMap, vec::Vec};
 use bytes::Bytes;
 use thiserror::Error;
 
-use super::attempts;
-
 /// A record for the node's write-ahead log (WAL), also known as the saga log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
     /// A saga begins.
-    ///
-    /// With the reserved plan name `quorate:attempts`, it is no saga: it holds the failed attempts of a call,
-    /// and [`Record::Ended`] follows immediately.
     Begun {
         /// Its number, which is above all previous ones.
         number: u64,
@@ -65,7 +60,7 @@ impl End {
 /// The state from which a node recovers, built from the records of its write-ahead log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Image {
-    /// The number of the latest [`Record::Begun`].
+    /// How many sagas have begun.
     pub begun: u64,
     /// The open sagas, by number.
     pub sagas: BTreeMap<u64, Kept>,
@@ -80,8 +75,7 @@ pub struct Kept {
     pub fingerprint: u64,
     /// Its input.
     pub input: Bytes,
-    /// The states of its steps, up to the last one that has ended. If a call has been retried, entries beyond
-    /// the last step of the plan hold the failed attempts.
+    /// The states of its steps, up to the last one that has ended.
     pub steps: Vec<End>,
 }
 
@@ -112,13 +106,6 @@ pub enum RecordError {
         /// The step.
         step: u32,
     },
-    /// A record of failed attempts cannot be decoded.
-    #[error("saga {number}: a record of failed attempts is corrupt")]
-    #[non_exhaustive]
-    Attempts {
-        /// The saga.
-        number: u64,
-    },
 }
 
 /// The maximum number of steps in any plan.
@@ -130,9 +117,6 @@ impl Image {
             Record::Begun { number, plan, fingerprint, input } => {
                 if number <= self.begun {
                     return Err(RecordError::Gap { number, before: self.begun });
-                }
-                if plan == attempts::PLAN {
-                    self.absorb_attempts(number, fingerprint, &input)?;
                 }
                 self.begun = number;
                 self.sagas.insert(number, Kept { plan, fingerprint, input, steps: Vec::new() });
@@ -150,26 +134,15 @@ impl Image {
                     return Err(RecordError::Contradiction { number, step });
                 }
 
-                saga.set_step(position, end);
+                if position >= saga.steps.len() {
+                    saga.steps.resize(position + 1, End::Open);
+                }
+                saga.steps[position] = end;
             }
             Record::Ended { number } => {
                 self.sagas.remove(&number).ok_or(RecordError::NotOpen { number })?;
             }
         }
         Ok(())
-    }
-
-    fn absorb_attempts(&mut self, number: u64, saga: u64, input: &Bytes) -> Result<(), RecordError> {
-        let kept = self.sagas.get_mut(&saga).ok_or(RecordError::NotOpen { number: saga })?;
-        kept.put_attempts(number, input).ok_or(RecordError::Attempts { number: saga })
-    }
-}
-
-impl Kept {
-    pub(super) fn set_step(&mut self, position: usize, end: End) {
-        if position >= self.steps.len() {
-            self.steps.resize(position + 1, End::Open);
-        }
-        self.steps[position] = end;
     }
 }

@@ -16,12 +16,11 @@ use super::{
 
 impl Open {
     /// Rebuilds a saga from its records. Returns `None` if they do not fit the steps or the types of the plan.
-    pub(super) fn recovered(name: Saga, compiled: Arc<CompiledPlan>, mut kept: Kept) -> Option<Self> {
+    pub(super) fn recovered(name: Saga, compiled: Arc<CompiledPlan>, kept: Kept) -> Option<Self> {
         let plan = &compiled.plan;
-        if compiled.fingerprint != kept.fingerprint {
+        if compiled.fingerprint != kept.fingerprint || kept.steps.len() > plan.steps().len() {
             return None;
         }
-        let attempts = kept.take_attempts(plan.steps().len())?;
         if !plan.decodes_input(&kept.input) || !decodes_results(plan, &kept.steps) {
             return None;
         }
@@ -42,7 +41,7 @@ impl Open {
             None if is_compensating => Some(Failure::Unrecorded),
             None => None,
         };
-        let mut saga = Self { steps, stage, outstanding, attempts, failure, is_compensating, ..saga };
+        let mut saga = Self { steps, stage, outstanding, failure, is_compensating, ..saga };
         saga.restore_calls();
         Some(saga)
     }
@@ -52,8 +51,7 @@ impl Open {
         if !self.is_compensating {
             for step in self.compiled.plan.stage_of(self.stage) {
                 if self.steps[step].end == End::Open {
-                    let attempts = self.attempts.get(&step).filter(|attempts| !attempts.undo);
-                    self.steps[step].call = Some(Call::resumed(false, attempts));
+                    self.steps[step].call = Some(Call::resumed(false));
                 }
             }
             return;
@@ -62,15 +60,8 @@ impl Open {
             return;
         }
 
-        // The compensations that have failed come first, because the stuck ones decide which others are due.
-        for (step, progress) in self.steps.iter_mut().enumerate() {
-            let attempts = self.attempts.get(&step).filter(|attempts| attempts.undo);
-            if attempts.is_some() && matches!(progress.end, End::Done(_) | End::Unknown) {
-                progress.call = Some(Call::resumed(true, attempts));
-            }
-        }
         for step in self.next_compensations().unwrap_or_default() {
-            self.steps[step].call = Some(Call::resumed(true, None));
+            self.steps[step].call = Some(Call::resumed(true));
         }
     }
 
@@ -78,7 +69,9 @@ impl Open {
     /// retried or compensated. Like [`Self::advance`], it returns whether the saga has ended.
     pub(super) fn resume(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
         for step in 0..self.steps.len() {
-            self.resume_call(step, shared, out);
+            if self.steps[step].call.is_some() {
+                self.run_or_enqueue(step, shared, out);
+            }
         }
 
         if !self.is_compensating {

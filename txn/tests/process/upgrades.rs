@@ -144,9 +144,9 @@ pub(crate) fn sagas_survive_a_compatible_upgrade(wal: &Path) {
     kill_first_version(wal);
     let process = finish_sagas("compatible", wal);
 
-    ask(&process, "order-2 400", &["n1-5-1 waits", "1 open"]);
+    ask(&process, "order-2 400", &["n1-4-1 waits", "1 open"]);
     let charged = "charged OrderWithCoupon { cents: 400, coupon: None } for ann";
-    ask(&process, "approve n1-5-1", &[charged, "n1-5 ended: true", "0 open"]);
+    ask(&process, "approve n1-4-1", &[charged, "n1-4 ended: true", "0 open"]);
 }
 
 pub(crate) fn sagas_survive_a_rejected_upgrade(wal: &Path) {

@@ -140,12 +140,10 @@ const MARKS: &[&str] =
 
 /// Whether the node has an open saga with nothing left to compensate.
 fn has_compensated_all(node: &Sagas) -> bool {
-    image(node).sagas.values().any(|saga| {
-        // The entries after the steps of the plan hold failed attempts.
-        let steps = saga.steps.iter().take(STEPS_PER_SAGA);
-        let recorded: Vec<_> = steps.rev().skip_while(|end| **end == End::Open).collect();
-        !recorded.is_empty() && recorded.iter().all(|end| **end == End::Undone)
-    })
+    image(node)
+        .sagas
+        .values()
+        .any(|saga| !saga.steps.is_empty() && saga.steps.iter().all(|end| *end == End::Undone))
 }
 
 /// What a service knows about one call.
