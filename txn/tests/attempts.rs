@@ -52,6 +52,56 @@ pub(crate) fn a_stuck_call_is_listed_and_can_be_settled_immediately_after_a_rest
     assert_eq!(lab.node(NODE).unwrap().open(), 0);
 }
 
+/// All compensations fail. Those of the bus and the guide were stuck before the restart, and that of the hotel
+/// must wait for the bus.
+fn restarted_with_two_stuck_compensations() -> Driver {
+    let plan = Plan::new("tour")
+        .stage([Step::undoable("guide"), Step::undoable("hotel")])
+        .stage([Step::undoable("bus").takes("hotel")])
+        .stage([Step::pivot("pay")]);
+    let mut driver = Driver::started(Config { attempts_max: 1, ..config(plan) }, "");
+    for step in ["guide", "hotel", "bus"] {
+        driver.complete(step);
+    }
+    for step in ["pay", "bus", "guide"] {
+        driver.report(step, Report::Failed);
+        driver.sync();
+    }
+    assert_eq!(driver.node.machine().stuck().count(), 2);
+
+    driver.restart();
+    driver
+}
+
+#[test]
+pub(crate) fn a_stuck_compensation_behind_another_one_can_be_settled_after_a_restart() {
+    let [guide, hotel, bus] = [0, 1, 2].map(|step| Key { step, ..RELEASE });
+    for keys in [[guide, bus], [bus, guide]] {
+        let mut driver = restarted_with_two_stuck_compensations();
+        let calls = driver.node.machine().list().next().unwrap().calls;
+        assert_eq!(calls.iter().map(|call| call.key).collect::<Vec<_>>(), [guide, bus]);
+        assert_eq!(driver.submit(Command::Settle { key: hotel }), Some(Refusal::NotStuck));
+
+        for key in keys {
+            assert_eq!(driver.submit(Command::Settle { key }), None);
+            driver.sync();
+        }
+        driver.complete("hotel");
+        assert!(driver.outcome().is_some());
+    }
+}
+
+#[test]
+pub(crate) fn a_resumed_compensation_waits_for_later_steps_despite_a_late_report() {
+    let mut driver = restarted_with_two_stuck_compensations();
+    assert_eq!(driver.submit(Command::Report { key: RELEASE, report: Report::Unknown }), None);
+    driver.wait(Duration::from_secs(10));
+    assert_eq!(driver.calls(), "-bus");
+
+    driver.complete("bus");
+    assert_eq!(driver.calls(), "-bus -guide -hotel");
+}
+
 #[test]
 fn a_stuck_pivot_can_be_settled_after_a_restart() {
     let mut driver = Driver::started(Config { attempts_max: 1, ..order() }, "");

@@ -86,8 +86,8 @@ fn assert_same_saga(old: &Executor, new: &Executor, before: &Status, after: &Sta
                 true
             }
             (None, None) => false,
-            // It had overtaken a stuck compensation, and now waits for its turn again.
-            (Some(_), None) if undo && step < after.calls[0].key.step => continue,
+            // It may have overtaken a stuck compensation.
+            (None, Some(_)) if undo && before.calls.iter().any(|call| call.key.step > step) => true,
             (before, after) => panic!("{before:?} became {after:?}"),
         };
 

@@ -34,6 +34,8 @@ pub(super) struct Call {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
+    /// A compensation that may have overtaken stuck ones before a restart. It waits for them again.
+    Blocked,
     /// It waits for a free slot.
     Queued,
     /// It occupies a slot until this time.
@@ -65,6 +67,10 @@ impl Call {
     /// Whether it was made, or may have been before a restart.
     pub(super) fn may_have_run(&self) -> bool {
         self.attempt > 0 || self.is_resumed
+    }
+
+    pub(super) const fn is_blocked(&self) -> bool {
+        matches!(self.state, State::Blocked)
     }
 
     pub(super) const fn has_slot(&self) -> bool {
@@ -115,7 +121,7 @@ impl Open {
         if undo { &Policy::DEFAULT } else { &self.compiled.plan.steps()[step].policy }
     }
 
-    /// Begins a call.
+    /// Begins a call, or continues one that was blocked.
     pub(super) fn call(
         &mut self,
         step: usize,
@@ -123,7 +129,8 @@ impl Open {
         shared: &mut Shared,
         out: &mut OutboxOf<Executor>,
     ) {
-        self.steps[step].call = Some(Call::new(undo));
+        let call = self.steps[step].call.get_or_insert(Call::new(undo));
+        call.state = State::Queued;
         self.run_or_enqueue(step, shared, out);
     }
 
@@ -196,7 +203,7 @@ impl Open {
         for step in 0..self.steps.len() {
             let Some(call) = &self.steps[step].call else { continue };
             match call.state {
-                State::Queued => {}
+                State::Blocked | State::Queued => {}
                 State::Running(at) | State::Slow(at) | State::Pending(at) | State::Backoff(at)
                     if at > now =>
                 {
@@ -232,7 +239,7 @@ impl Open {
                 Some(until + self.policy(step, call.undo).time_after_slot(&shared.config))
             }
             State::Slow(at) | State::Pending(at) => Some(at),
-            State::Queued | State::Backoff(_) => None,
+            State::Blocked | State::Queued | State::Backoff(_) => None,
         }
     }
 
@@ -280,6 +287,7 @@ impl Open {
         let is_last_attempt = self.is_compensating || self.is_exhausted(step, call, shared);
         let end = match (call.undo, kind, report) {
             (true, _, Report::Done(_)) => End::Undone,
+            (true, _, _) if call.is_blocked() => return,
             (false, _, Report::Done(result)) => End::Done(result.clone()),
             // Recovery treats `End::Failed` as the reason for the compensation, and the saga already has one.
             (false, Kind::Undoable, Report::Failed) if self.failure.is_some() => End::Undone,

@@ -7,6 +7,7 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use quorate_machine::OutboxOf;
 
 use super::{
+    call::Call,
     executor::Executor,
     open::{Open, Progress, Shared},
     plan::Step,
@@ -24,7 +25,7 @@ impl Open {
     }
 
     /// Moves to the last stage that is not compensated, and returns the steps whose compensations are due but
-    /// have no call. Returns `None` if all steps are compensated.
+    /// have not begun. Returns `None` if all steps are compensated.
     pub(super) fn next_compensations(&mut self) -> Option<Vec<usize>> {
         let plan = &self.compiled.plan;
         // The steps that a stuck compensation holds back. By name: a step can take hundreds that have one name.
@@ -45,7 +46,7 @@ impl Open {
                 }
 
                 blocks_earlier_stages = true;
-                if call.is_none() {
+                if call.as_ref().is_none_or(Call::is_blocked) {
                     next.push(step);
                 }
             }

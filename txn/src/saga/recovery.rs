@@ -1,16 +1,16 @@
 //! Rebuilds an open saga from its records, and resumes it.
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
 use quorate_machine::OutboxOf;
 
 use super::{
-    call::Call,
+    call::{Call, State},
     compiled_plan::CompiledPlan,
     event::Saga,
     executor::{Executor, Failure},
     open::{Open, Progress, Shared},
-    plan::Plan,
+    plan::{Plan, Step},
     record::{End, Kept},
 };
 
@@ -60,8 +60,31 @@ impl Open {
             return;
         }
 
+        self.restore_blocked_compensations();
         for step in self.next_compensations().unwrap_or_default() {
             self.steps[step].call = Some(Call::resumed(true));
+        }
+    }
+
+    /// Any compensation may have been stuck, so any other may have overtaken it, unless a step that is not
+    /// compensated has taken its result. An operator must be able to settle all of those.
+    fn restore_blocked_compensations(&mut self) {
+        let plan = &self.compiled.plan;
+        let mut held = BTreeSet::<&str>::new();
+        for stage in (0..=self.stage).rev() {
+            let mut taken = Vec::new();
+            for step in plan.stage_of(stage) {
+                if !matches!(self.steps[step].end, End::Done(_) | End::Unknown) {
+                    continue;
+                }
+
+                let Step { name, takes, .. } = &plan.steps()[step];
+                taken.extend(takes.iter().copied());
+                if !held.contains(name) {
+                    self.steps[step].call = Some(Call { state: State::Blocked, ..Call::resumed(true) });
+                }
+            }
+            held.extend(taken);
         }
     }
 
@@ -69,7 +92,7 @@ impl Open {
     /// retried or compensated. Like [`Self::advance`], it returns whether the saga has ended.
     pub(super) fn resume(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
         for step in 0..self.steps.len() {
-            if self.steps[step].call.is_some() {
+            if self.steps[step].call.as_ref().is_some_and(|call| call.state == State::Queued) {
                 self.run_or_enqueue(step, shared, out);
             }
         }
