@@ -1,7 +1,7 @@
 //! A new version of a script recovers the sagas of the old one.
 
 use quorate_txn::saga::{
-    Act, Job, NotDone, Plan, Record, RecoverError, Report, Script, Step, executor::Command,
+    Act, Job, NotDone, Plan, Record, RecoverError, Refusal, Report, Script, Step, executor::Command,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -120,4 +120,19 @@ fn a_handwritten_plan_with_the_same_steps_opens_any_values() {
     let plan = Plan::new("order").stage([Step::undoable("stock")]).stage([Step::pivot("pay")]);
     assert_eq!(plan, script::<Order, Order>(false).plan());
     assert_eq!(Driver::recover(config(plan), wal(false)).unwrap().calls(), "pay");
+}
+
+/// The node could not start again with such a result, even in the same version.
+#[test]
+pub(crate) fn a_running_call_rejects_a_result_of_another_type() {
+    let script = script::<Order, Order>(false);
+    let mut driver = Driver::new(config(script.plan()));
+    driver.submit(script.begin(&Order::default()).unwrap());
+    driver.sync();
+
+    let stock = driver.runs().next().unwrap().key;
+    let refusal = driver.submit(script.complete(stock, "pay", &()).unwrap());
+    driver.sync();
+    driver.restart();
+    assert_eq!(refusal, Some(Refusal::InvalidResult));
 }

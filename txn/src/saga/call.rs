@@ -73,7 +73,7 @@ impl Call {
         matches!(self.state, State::Blocked)
     }
 
-    pub(super) const fn has_slot(&self) -> bool {
+    const fn has_slot(&self) -> bool {
         matches!(self.state, State::Running(_))
     }
 
@@ -93,9 +93,9 @@ impl Open {
         call.filter(|call| call.undo == key.undo && key.saga == self.name)
     }
 
-    /// The open call with this key, if a report can be due for it.
-    pub(super) fn reportable_call(&self, key: Key) -> Result<&Call, Refusal> {
-        self.call_of(key).filter(|call| call.may_have_run()).ok_or(Refusal::NotRunning)
+    /// Checks that a report can be due for this key.
+    pub(super) fn check_reportable(&self, key: Key) -> Result<(), Refusal> {
+        if self.call_of(key).is_some_and(Call::may_have_run) { Ok(()) } else { Err(Refusal::NotRunning) }
     }
 
     /// Whether this result of an open call has the type of its step. That of a compensation is not stored.
