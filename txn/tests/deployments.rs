@@ -136,3 +136,16 @@ pub(crate) fn a_running_call_rejects_a_result_of_another_type() {
     driver.restart();
     assert_eq!(refusal, Some(Refusal::InvalidResult));
 }
+
+/// Another version has encoded it, and the node could not start again with it.
+#[test]
+pub(crate) fn an_input_of_another_type_starts_no_saga() {
+    for is_indexed in [false, true] {
+        let mut driver = Driver::new(config(script::<Order, Order>(is_indexed).plan()));
+        let start = script::<WithCoupon, Order>(is_indexed).begin(&WithCoupon::default()).unwrap();
+        let refusal = driver.submit(start);
+        driver.sync();
+        driver.restart();
+        assert_eq!(refusal.unwrap().to_string(), "invalid plan: the input is invalid");
+    }
+}

@@ -117,7 +117,7 @@ pub enum Refusal {
     /// The call can still succeed by itself, has ended, or was never made.
     #[error("this call is not stuck")]
     NotStuck,
-    /// The plan that was built from the input is invalid.
+    /// The plan that was built from the input is invalid, or the script cannot decode the input.
     #[error("invalid plan: {problem}{}", .step.map(|name| alloc::format!(" (step {name})")).unwrap_or_default())]
     #[non_exhaustive]
     InvalidPlan {

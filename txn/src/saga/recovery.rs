@@ -21,7 +21,7 @@ impl Open {
         if compiled.fingerprint != kept.fingerprint || kept.steps.len() > plan.steps().len() {
             return None;
         }
-        if !plan.decodes_input(&kept.input) || !decodes_results(plan, &kept.steps) {
+        if !decodes_results(plan, &kept.steps) {
             return None;
         }
 
