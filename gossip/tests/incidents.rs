@@ -57,11 +57,16 @@ fn first_departure(node: &mut Stepper<Gossip>, millis: core::ops::Range<u64>) ->
             }
 
             let Effect::Send { to, message } = effect else { continue };
-            let body = match message.body {
-                Body::Ping(number) if to != NodeId(3) => Body::Pong(number),
-                Body::Relay { number, .. } => Body::Silent(number),
-                _ => continue,
+            let body = if let Body::Ping(number) = message.body {
+                Body::Pong(number)
+            } else if let Body::Relay { number, .. } = message.body {
+                Body::Silent(number)
+            } else {
+                continue;
             };
+            if to == NodeId(3) {
+                continue;
+            }
             node.receive(at(now), to, Message { sender: up(to.0), sum: 0, body, claims: Vec::new() });
         }
     }
