@@ -8,7 +8,7 @@
 //! A receiver treats a broadcast as a duplicate if it has received one that is more than 64 numbers ahead. So
 //! the origin holds a broadcast back from the subranges that have not acknowledged one so far behind.
 
-use alloc::{vec, vec::Vec};
+use alloc::vec::Vec;
 use core::ops::Range;
 
 use bytes::Bytes;
@@ -349,11 +349,14 @@ impl Gossip {
             // that node takes more tries.
             let is_detour = is_own && broadcast.attempts % 2 == 1 && self.table.live() > 1;
             let count = if broadcast.attempts < ATTEMPTS_MAX { 1 } else { DETOURS };
-            let receivers = if is_detour {
-                self.table.sample(&mut self.rng, count, Some(delegate))
-            } else {
-                vec![delegate]
-            };
+            let mut receivers =
+                if is_detour { self.table.sample(&mut self.rng, count, Some(delegate)) } else { Vec::new() };
+            // A relay delivers the broadcast itself, so it must not lag either.
+            receivers.retain(|id| !lagging.iter().any(|range| range.contains(position(*id))));
+            if receivers.is_empty() {
+                receivers.push(delegate);
+            }
+
             for to in receivers {
                 let body = Body::Tell { errand: subrange, message: broadcast.message.clone() };
                 self.send_without_updates(to, body, out);

@@ -266,6 +266,22 @@ pub(crate) fn a_member_that_was_unreachable_for_many_broadcasts_receives_them_al
     assert_eq!(count_deliveries(&broadcast_for(&mut lab, 20), 3), 600);
 }
 
+/// Node 3 returns just when node 2 can be reached only through it.
+#[test]
+pub(crate) fn a_detour_does_not_make_a_lagging_member_discard_broadcasts() {
+    let mut lab = lab(3, |id, address| Builder::lan(id, address).suspicion_multiplier(64));
+    lab.run(10 * SECOND);
+    lab.lose(|_, to, _| to == NodeId(3));
+    for _ in 0..300 {
+        lab.submit(NodeId(1), Command::Tell("message".into()));
+        lab.run(SECOND / 30);
+    }
+
+    lab.lose(|from, to, _| (from, to) == (NodeId(1), NodeId(2)));
+    let events = broadcast_for(&mut lab, 1);
+    assert_eq!([2, 3].map(|id| count_deliveries(&events, id)), [330, 330]);
+}
+
 #[test]
 pub(crate) fn the_broadcasts_that_wait_for_an_unresponsive_member_are_bounded() {
     let mut node = node_among(lan().suspicion_multiplier(64), 1);
