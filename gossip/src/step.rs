@@ -12,6 +12,9 @@ use crate::{
     timer::Timer,
 };
 
+/// A node that is late by this many probe intervals was frozen, rather than polled on a coarse tick.
+const FREEZE_INTERVALS: u32 = 3;
+
 impl Machine for Gossip {
     type Message = Message;
     type Command = Command;
@@ -73,7 +76,7 @@ impl Machine for Gossip {
 impl Gossip {
     fn detect_freeze(&mut self, now: Time) {
         let Some(due) = self.timers.deadline() else { return };
-        if now.since(due) >= self.config.probe_every {
+        if now.since(due) >= self.config.probe_every.saturating_mul(FREEZE_INTERVALS) {
             self.distrust_table(now);
         }
         if now.since(due) >= self.suspicion_timeout_min() {

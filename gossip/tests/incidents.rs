@@ -188,6 +188,13 @@ pub(crate) fn a_node_that_was_frozen_passes_on_only_members_of_which_it_has_new_
     assert!(vouches_for(&mut node, 60_400).is_superset(&[3, 20].into()));
 }
 
+/// Otherwise the nodes that join through it would never learn of each other.
+#[test]
+pub(crate) fn a_node_that_is_polled_every_two_seconds_passes_on_members() {
+    let mut node = member_among(3);
+    assert_eq!(vouches_for(&mut node, 2_000), [1, 2, 3, 4].into());
+}
+
 #[test]
 pub(crate) fn a_node_that_was_isolated_passes_on_no_member() {
     let mut node = member_among(8);
