@@ -245,10 +245,12 @@ impl Gossip {
     }
 
     /// Whether this node knows the members that a sender with this checksum does. Two nodes that have just
-    /// started may have finished joining although they know only each other.
+    /// started may have finished joining although they know only each other. But then their table is too
+    /// small for a group that needs relays.
     fn knows_group(&self, now: Time, sum: u64) -> bool {
         let is_young = now.since(self.started_at) < self.config.heal_every;
-        sum == self.table.sum() || !(self.is_joining || is_young)
+        let is_doubtful = is_young && self.table.live() <= NEWEST_MAX;
+        sum == self.table.sum() || !(self.is_joining || is_doubtful)
     }
 
     pub(crate) fn on_tell(

@@ -316,6 +316,16 @@ pub(crate) fn a_relay_that_has_just_restarted_acknowledges_for_no_other_member()
     }
 }
 
+/// Under steady writes, its checksum is hardly ever that of the sender.
+#[test]
+pub(crate) fn a_young_relay_that_knows_a_large_group_acknowledges_despite_recent_writes() {
+    let mut node = member_among(65);
+    let errand = Errand { origin: NodeId(2), life: 1, number: 1, first: 0, last: 1_000 };
+    receive_at(&mut node, 0, Body::Tell { errand, message: "message".into() }, Vec::new());
+
+    assert!(sent_at(&mut node, 0).iter().any(|sent| sent.body == Body::Told(errand)));
+}
+
 #[test]
 pub(crate) fn a_joining_node_gets_all_members_in_one_response_after_many_departures() {
     for status in [Status::Left, Status::Down] {
