@@ -10,14 +10,16 @@ use core::cmp::Reverse;
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{
-    claim::Status,
+    claim::{Claim, Status},
     member_table::{BUCKETS, Row},
     message::Body,
     node::Gossip,
 };
 
-/// The maximum number of messages in the response to one comparison.
+/// The number of messages at which the response to a comparison is truncated.
 const PAGES: usize = 16;
+/// Departed members may take this many messages even if the live ones leave fewer.
+const DEPARTED_PAGES_MIN: usize = 4;
 /// Responses start at random rows, so some bring nothing new. One such round is allowed per this many rows.
 const ROWS_PER_ROUND: usize = 256;
 /// Under steady writes checksums may never match. Then joining ends once this many comparisons have found no
@@ -94,8 +96,8 @@ impl Gossip {
         self.send_without_updates(with, Body::Compare(self.table.sums().to_vec()), out);
     }
 
-    /// Responds with the rows of all buckets that differ, in at most `PAGES` messages. Live members come
-    /// first, since an old group has far more departed ones.
+    /// Responds with the rows of all buckets that differ, as far as they fit. Live members come first, since
+    /// an old group has far more departed ones.
     pub(crate) fn on_compare(&mut self, from: NodeId, sums: &[u64], out: &mut OutboxOf<Self>) {
         if sums.len() != BUCKETS {
             self.counters.nonsense += 1;
@@ -113,36 +115,40 @@ impl Gossip {
             .partition(|row| row.status.is_live());
         // The requester lists no member of an empty bucket, but it keeps the addresses of the dead.
         gone.retain(|row| row.status == Status::Down || sums[row.bucket()] != 0);
-        gone.sort_by_cached_key(|row| Reverse(self.gone.get(&row.id).map(|gone| gone.since)));
+        // The latest departures are the likeliest to be missed, but the others need their turn too.
+        if begin % 2 == 0 {
+            gone.sort_by_cached_key(|row| Reverse(self.gone.get(&row.id).map(|gone| gone.since)));
+        }
 
-        let capacity = self.capacity_for_claims(&Body::Compared { more: true });
-        let mut more = false;
         let mut pages = Vec::new();
-        let mut page = Vec::new();
-        let mut left = capacity;
-        for row in live.into_iter().chain(gone) {
-            let claim = row.claim(self.config.id);
-            let bytes = claim.bytes();
-            if bytes > left {
-                pages.push(core::mem::take(&mut page));
-                left = capacity;
-                if pages.len() == PAGES {
-                    more = row.status.is_live();
-                    break;
-                }
-            }
-            left -= bytes.min(left);
-            page.push(claim);
-        }
-
-        if !page.is_empty() {
-            pages.push(page);
-        }
+        let more = !self.fill_pages(&mut pages, &live, PAGES);
+        let pages_max = PAGES.max(pages.len() + DEPARTED_PAGES_MIN);
+        self.fill_pages(&mut pages, &gone, pages_max);
 
         let last = pages.len();
         for (nth, page) in (1..).zip(pages) {
             self.send_claims(from, Body::Compared { more: more && nth == last }, page, out);
         }
+    }
+
+    /// Appends rows to a response of at most `pages_max` messages, and returns whether all have fitted.
+    fn fill_pages(&self, pages: &mut Vec<Vec<Claim>>, rows: &[&Row], pages_max: usize) -> bool {
+        let capacity = self.capacity_for_claims(&Body::Compared { more: true });
+        let mut used: usize = pages.last().into_iter().flatten().map(Claim::bytes).sum();
+        for row in rows {
+            let claim = row.claim(self.config.id);
+            let bytes = claim.bytes();
+            if let Some(page) = pages.last_mut().filter(|_| used + bytes <= capacity) {
+                page.push(claim);
+                used += bytes;
+            } else if pages.len() < pages_max {
+                pages.push(alloc::vec![claim]);
+                used = bytes;
+            } else {
+                return false;
+            }
+        }
+        true
     }
 
     /// Continues a truncated comparison while it finds members. Under steady writes, or if this table is

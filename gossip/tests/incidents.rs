@@ -339,6 +339,27 @@ pub(crate) fn a_joining_node_gets_all_members_in_one_response_after_many_departu
     }
 }
 
+/// A member that has missed them would have to detect each one by a probe.
+#[test]
+pub(crate) fn comparisons_report_every_departure_however_large_the_table_is() {
+    for (live, departed) in [(20, 2_000), (1_500, 100)] {
+        let mut node = member_among(live);
+        let departures = (10_000..10_000 + departed).map(|id| with_status(id, Status::Left));
+        for (now, claim) in (0..).zip(departures) {
+            receive_at(&mut node, now / 100, Body::News, vec![claim]);
+        }
+        sent_at(&mut node, 20);
+
+        let mut reported = BTreeSet::new();
+        for _ in 0..40 {
+            receive_at(&mut node, 20, Body::Compare(vec![1; 64]), Vec::new());
+            let claims = sent_at(&mut node, 20).into_iter().flat_map(|message| message.claims);
+            reported.extend(claims.filter(|claim| claim.status == Status::Left).map(|claim| claim.node));
+        }
+        assert_eq!(reported.len() as u64, departed);
+    }
+}
+
 fn views_are_right(lab: &Lab<Gossip>, survivors: usize) -> bool {
     let live = |id: usize| lab.node(NodeId(id as u64)).expect("it runs").summary().live;
     (1..=survivors).all(|id| live(id) == survivors - 1)
