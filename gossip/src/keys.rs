@@ -14,6 +14,15 @@ use crate::{
     timer::Timer,
 };
 
+/// A pending request for the changes of a publisher.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KeyRequest {
+    /// The member that was asked.
+    pub(crate) source: NodeId,
+    /// When the request is retried.
+    due: Time,
+}
+
 impl Gossip {
     pub(crate) fn set(&mut self, now: Time, key: &Bytes, value: Option<&Bytes>) -> Result<(), Refusal> {
         let result = self.write(now, key.clone(), value.cloned());
@@ -111,21 +120,27 @@ impl Gossip {
 
         let after = self.published.entry(node).or_default().upto();
         let due = now + self.config.probe_timeout;
-        self.key_requests.insert(node, due);
+        self.key_requests.insert(node, KeyRequest { source, due });
         self.timers.add(due, Timer::Want(node));
         self.send_without_updates(source, Body::Want { node, after }, out);
     }
 
     /// Ends the pending request. If its timer stayed, it would retry the next request and set another timer.
     pub(crate) fn cancel_key_request(&mut self, node: NodeId) {
-        if let Some(due) = self.key_requests.remove(&node) {
+        if let Some(KeyRequest { due, .. }) = self.key_requests.remove(&node) {
             self.timers.cancel(due, Timer::Want(node));
         }
     }
 
-    /// The response is overdue, so retry with the publisher or a random member.
+    /// The response is overdue, so retry. Another member may know only the version, whereas the publisher has
+    /// the changes. If the publisher itself has not responded, the link to it may be broken.
     pub(crate) fn on_want_due(&mut self, now: Time, node: NodeId, out: &mut OutboxOf<Self>) {
-        self.key_requests.remove(&node);
+        let request = self.key_requests.remove(&node);
+        if request.is_some_and(|request| request.source != node) {
+            self.want_keys(now, node, node, out);
+            return;
+        }
+
         let source = match self.table.sample(&mut self.rng, 1, Some(node)).first() {
             Some(&other) => {
                 let asks_other = self.rng.below(2) == 0;

@@ -13,6 +13,7 @@ use crate::{
     dissemination::Updates,
     event::Event,
     id_conflict::Predecessor,
+    keys::KeyRequest,
     leave::Leaving,
     mass_failure::Outage,
     member_table::Table,
@@ -103,8 +104,8 @@ pub struct Gossip {
     /// The keys of each live node, including this one. For a node that is gone, only the versions that were
     /// known.
     pub(crate) published: BTreeMap<NodeId, Published>,
-    /// When the pending request for each publisher's keys is retried. Each has exactly one [`Timer::Want`].
-    pub(crate) key_requests: BTreeMap<NodeId, Time>,
+    /// The pending request for each publisher's keys. Each has exactly one [`Timer::Want`].
+    pub(crate) key_requests: BTreeMap<NodeId, KeyRequest>,
     /// When each of this node's tombstones was written, by version. Empty if they never expire.
     pub(crate) tombstones: BTreeMap<u64, Time>,
     /// The number of broadcasts that this node has started.

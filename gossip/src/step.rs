@@ -56,8 +56,8 @@ impl Machine for Gossip {
         (self.differs_since.is_some(), self.fruitless_comparisons).hash(&mut hasher);
         (&self.seed_addresses, &self.forgotten).hash(&mut hasher);
         (&self.outage, &self.stale.members, &self.candidates, self.window.exempt).hash(&mut hasher);
-        for node in self.key_requests.keys() {
-            node.hash(&mut hasher);
+        for (node, request) in &self.key_requests {
+            (node, request.source).hash(&mut hasher);
         }
         (self.is_joining, self.probation, self.predecessor, self.joined_by).hash(&mut hasher);
         (&self.presence, self.is_full).hash(&mut hasher);

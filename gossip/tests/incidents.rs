@@ -239,6 +239,23 @@ pub(crate) fn messages_about_keys_and_broadcasts_carry_no_updates() {
     assert!(sent.iter().all(|message| message.claims.is_empty()), "{sent:?}");
 }
 
+#[test]
+pub(crate) fn the_publisher_is_asked_for_keys_that_another_member_has_not_sent() {
+    for seed in 0..10 {
+        let mut node = Stepper::new(lan().start(seed, Time::ZERO).expect("valid settings"));
+        receive(&mut node, up(2), Body::News, vec![Claim { keys: 1, ..claim(3, 1, "address") }]);
+        sent_at(&mut node, 0);
+
+        let mut asked = Vec::new();
+        while let Some(effect) = node.poll(at(300)) {
+            if let Effect::Send { to, message: Message { body: Body::Want { .. }, .. } } = effect {
+                asked.push(to);
+            }
+        }
+        assert_eq!(asked, [NodeId(3)]);
+    }
+}
+
 /// Node 1 broadcasts 30 times a second. Then all links work. Returns the events up to 4 s later.
 fn broadcast_for(lab: &mut Lab<Gossip>, seconds: u32) -> Vec<(NodeId, Event)> {
     for nth in 0..30 * seconds {
