@@ -13,6 +13,9 @@ use super::fleet::{Fleet, Process, SECOND};
 
 /// A member may still report a process as up while the news of its leave spreads.
 const DISSEMINATION: Duration = Duration::from_secs(3);
+/// A process that joins later may get the table of a member that gossip has missed. Anti-entropy corrects
+/// that member within `heal_every`.
+const ANTI_ENTROPY: Duration = Duration::from_secs(10);
 
 /// The situations that some schedule must reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,6 +34,8 @@ struct Schedule {
     separated: BTreeSet<usize>,
     /// When each process has left. Ids are not reused.
     left_at: BTreeMap<NodeId, Time>,
+    /// The newest process at the time of each leave.
+    newest_at_leave: BTreeMap<NodeId, usize>,
     marks: BTreeSet<Mark>,
 }
 
@@ -42,6 +47,7 @@ impl Schedule {
             seed,
             separated: BTreeSet::new(),
             left_at: BTreeMap::new(),
+            newest_at_leave: BTreeMap::new(),
             marks: BTreeSet::new(),
         };
 
@@ -69,7 +75,9 @@ impl Schedule {
                     running.is_some_and(|other| self.separated.contains(&other.number) == is_separated);
                 assert!(!is_false, "seed {seed}: process {observer} reports {event:?} on its own side");
             } else if let Event::Up(member) = &event {
-                let has_left = self.left_at.get(&member.id).is_some_and(|left| *left + DISSEMINATION < at);
+                let is_later = self.newest_at_leave.get(&member.id).is_some_and(|newest| observer > *newest);
+                let delay = if is_later { DISSEMINATION + ANTI_ENTROPY } else { DISSEMINATION };
+                let has_left = self.left_at.get(&member.id).is_some_and(|left| *left + delay < at);
                 assert!(!has_left || is_separated, "seed {seed}: process {observer} revives {}", member.id);
             }
         }
@@ -178,6 +186,8 @@ impl Schedule {
 
     fn leave(&mut self, process: Process) {
         self.left_at.insert(NodeId(process.id), self.fleet.crowd.now());
+        let newest = self.fleet.members.iter().map(|member| member.number).max().unwrap_or(0);
+        self.newest_at_leave.insert(NodeId(process.id), newest);
         self.fleet.stop(&[process], true);
     }
 }
