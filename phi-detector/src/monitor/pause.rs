@@ -62,7 +62,11 @@ impl PausableClock {
     /// The time at a future instant of the driver's clock, if there is no pause until then.
     pub(super) fn at(&self, now: Time) -> u64 {
         let run = now.as_nanos().saturating_sub(self.started.as_nanos());
-        EPOCH.saturating_add(run).saturating_sub(self.paused)
+        // Only the result may saturate. Otherwise `driver_time` would not be the inverse of this function.
+        match run.checked_sub(self.paused) {
+            Some(awake) => EPOCH.saturating_add(awake),
+            None => EPOCH.saturating_sub(self.paused - run),
+        }
     }
 
     /// Converts an instant to the driver's clock.
