@@ -60,6 +60,11 @@ impl<S: Subject> World<'_, S> {
         if effects > 0 {
             self.emit(index)?;
         }
+        self.with_app_and_machine(index, |app, machine, answers| {
+            if let Some(machine) = machine {
+                app.after_step(machine, answers);
+            }
+        });
 
         self.check_step(index, local, kind)?;
         let cut_short = if effects > 0 { self.perform_effects(index) } else { CutShort::No };
@@ -215,6 +220,14 @@ impl<S: Subject> World<'_, S> {
         index: usize,
         call: impl FnOnce(&mut S::App, &mut Answers<'_, CommandOf<S>, OpOf<S>>),
     ) {
+        self.with_app_and_machine(index, |app, _, answers| call(app, answers));
+    }
+
+    fn with_app_and_machine(
+        &mut self,
+        index: usize,
+        call: impl FnOnce(&mut S::App, Option<&S::Machine>, &mut Answers<'_, CommandOf<S>, OpOf<S>>),
+    ) {
         let node = &mut self.nodes[index];
         let mut answers = Answers {
             node: node.id,
@@ -226,7 +239,7 @@ impl<S: Subject> World<'_, S> {
             history: &mut self.history,
         };
 
-        call(&mut node.app, &mut answers);
+        call(&mut node.app, node.machine.as_ref(), &mut answers);
     }
 
     pub(crate) fn schedule_app_requests(&mut self, node: usize) {

@@ -228,6 +228,11 @@ pub trait App<M: Machine> {
     /// Called when the state machine emits an event.
     fn on_event(&mut self, event: &M::Event, answers: &mut Answers<'_, M::Command, Self::Op>);
 
+    /// Called after the events of each step in a simulation, but not in an exploration. For
+    /// `quorate-subjects`; not part of the public API.
+    #[doc(hidden)]
+    fn after_step(&mut self, _machine: &M, _answers: &mut Answers<'_, M::Command, Self::Op>) {}
+
     /// Called when a timer set with [`Answers::later`] fires.
     fn on_timer(&mut self, _note: u64, _answers: &mut Answers<'_, M::Command, Self::Op>) {}
 

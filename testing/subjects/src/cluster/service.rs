@@ -11,7 +11,7 @@ use super::{
     Cluster, Protocol,
     api::{Command, Entry, Event, Index, Log, Refusal, names_voters, number, term_of},
 };
-use crate::observe::extend_hash;
+use crate::{observe::extend_hash, plans::ELECTION_TIMEOUT};
 
 /// The operations on the register, with their results. No value is written twice, and the initial value 0 is
 /// never written.
@@ -76,6 +76,8 @@ pub struct Service {
     chunk_bytes: usize,
     /// The last index in the latest snapshot.
     snapshot_at: Index,
+    /// Whether it has noticed that the log is full, and will take a snapshot.
+    is_snapshot_scheduled: bool,
     /// Whether the register survives a crash. Otherwise it is rebuilt from the log.
     has_disk: bool,
     /// Whether the node's own disk says who votes.
@@ -113,6 +115,7 @@ impl Service {
             snapshot_every,
             chunk_bytes,
             snapshot_at: Index::ZERO,
+            is_snapshot_scheduled: false,
             has_disk,
             knows_voters: false,
             reactions: 0,
@@ -238,9 +241,24 @@ impl App<Log> for Service {
         self.react(event, answers);
     }
 
+    /// Compacts a full log, but slowly, so that the protocol must also work while its log is full.
+    fn after_step(&mut self, log: &Log, answers: &mut Answers<'_, Command, Op>) {
+        if log.needs_snapshot() && log.should_compact() && !self.is_snapshot_scheduled {
+            self.is_snapshot_scheduled = true;
+            answers.later(2 * ELECTION_TIMEOUT, 0);
+        }
+    }
+
+    fn on_timer(&mut self, _: u64, answers: &mut Answers<'_, Command, Op>) {
+        self.is_snapshot_scheduled = false;
+        let command = self.snapshot();
+        answers.submit(command);
+    }
+
     fn on_crash(&mut self) {
         if self.has_disk {
             self.pending.clear();
+            self.is_snapshot_scheduled = false;
         } else {
             let Self { knows_voters, reactions, disks_lost, .. } = *self;
             *self = Self {
