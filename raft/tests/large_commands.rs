@@ -134,7 +134,8 @@ pub(crate) fn a_leader_that_receives_only_a_trickle_steps_down() {
     cluster.propose_large(up);
     cluster.links.set_rate(up, cluster.leader, TRICKLE);
 
-    cluster.run(OUTCOME_TIMEOUT + 2 * ELECTION_TIMEOUT);
+    // An acknowledgement that was already queued trickles in first, and counts as contact.
+    cluster.run(OUTCOME_TIMEOUT + 5 * ELECTION_TIMEOUT);
     assert!(!cluster.leads(cluster.leader));
 }
 
