@@ -2,6 +2,8 @@
 //! log. It then adopts the log of the quorum's highest vote, as
 //! [`Proposer::propose`](crate::synod::Proposer::propose) adopts a value.
 
+use core::time::Duration;
+
 use quorate_machine::{NodeId, OutboxOf, Time};
 use quorate_quorum::{Outcome, Tally};
 
@@ -252,9 +254,16 @@ impl Log {
 
     /// Restarts the election timer with a new random timeout, which makes competing candidates rare.
     pub(crate) fn randomize_election_timer(&mut self, now: Time) {
-        let timeout = self.config.election_timeout;
-        self.randomized_timeout = self.rng.span(timeout..timeout.saturating_mul(2));
+        self.randomized_timeout = self.rng.span(self.timeout_range.clone());
         self.reset_election_timer(now);
+    }
+
+    /// Replaces the random election timeout with this one, and restarts the timer. For the lessons of
+    /// `quorate-play`; not part of the public API.
+    #[doc(hidden)]
+    pub fn fix_election_timeout(&mut self, now: Time, timeout: Duration) {
+        self.timeout_range = timeout..timeout;
+        self.randomize_election_timer(now);
     }
 
     #[inline]

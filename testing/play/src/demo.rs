@@ -11,6 +11,9 @@ use crate::{
     },
 };
 
+/// The shortest election timeout of Raft and Paxos. The longest is twice as long.
+pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_millis(250);
+
 /// A protocol in the playground: its state machine, and the application and clients around it.
 ///
 /// The state machine is cloned at each step, so that captions can describe what the step changed.
@@ -28,6 +31,9 @@ pub(crate) trait Demo: Default + 'static {
 
     /// A node has started, for the first time or again.
     fn on_start(&mut self, _context: &mut Context<'_, Self::Machine>) {}
+
+    /// Replaces the node's random election timeout, if the protocol has elections.
+    fn fix_election_timeout(_machine: &mut Self::Machine, _now: Time, _timeout: Duration) {}
 
     /// A client sends one of the [`REQUESTS`](Self::REQUESTS) to this node.
     fn on_request(&mut self, request: &str, context: &mut Context<'_, Self::Machine>);

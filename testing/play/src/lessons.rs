@@ -22,7 +22,7 @@ pub struct Lesson {
 }
 
 /// A moment at which the page pauses. It is the first event after the previous key moment whose caption
-/// contains `caption`. Events depend on random timeouts: if one is missing, try another seed.
+/// contains `caption`. It must happen with any seed, so a scene with an election sets the timeouts.
 #[derive(Debug, Serialize)]
 struct KeyMoment {
     /// The position of the protocol in the scene: [`FIRST`] or [`SECOND`].
@@ -58,7 +58,7 @@ pub const LESSONS: &[Lesson] = &[
         title: "Leader election",
         about: "Five followers start without a leader. The first whose random election timeout (the orange arc) expires holds a pre-vote, and then the election.",
         page: "raft-elections.md",
-        scene: "show=raft;nodes=5;seed=174;until=700",
+        scene: "show=raft;nodes=5;until=700;0:timeouts=250.440.470.340.500",
         key_moments: &[
             moment(
                 FIRST,
@@ -82,16 +82,16 @@ pub const LESSONS: &[Lesson] = &[
         title: "Split vote",
         about: "Three of four nodes become candidates at nearly the same time and vote for themselves, so none wins. After new random timeouts, term 2 has a leader.",
         page: "raft-elections.md",
-        scene: "show=raft;nodes=4;seed=2238;until=900;at=230",
+        scene: "show=raft;nodes=4;until=900;at=230;0:timeouts=500.260.260.260;270:timeouts=500.470.440.250",
         key_moments: &[
             moment(
                 FIRST,
-                "n3 wins the pre-vote",
-                "Three candidates have voted for themselves in term 1. Only n1's vote is left, and a majority needs three.",
+                "wins the pre-vote",
+                "Three nodes become candidates in term 1, and each votes for itself. Only n1's vote is left, and a majority needs three.",
             ),
             moment(
                 FIRST,
-                "n3 did not win a majority",
+                "did not win a majority",
                 "Term 1 ends without a leader. New random timeouts make another tie unlikely.",
             ),
             moment(
@@ -106,7 +106,7 @@ pub const LESSONS: &[Lesson] = &[
         title: "Leader failure",
         about: "The leader’s heartbeats ♥ reset the followers’ election timers. When it crashes, a follower times out and is elected. No committed entry is lost.",
         page: "raft-elections.md",
-        scene: "show=raft;nodes=5;seed=174;until=2200;at=420;450:write=2;600:crash=1;1300:write=2;1500:restart=1",
+        scene: "show=raft;nodes=5;until=2200;at=420;0:timeouts=250.440.470.340.500;450:write=2;600:crash=1;1300:write=2;1500:restart=1",
         key_moments: &[
             moment(
                 FIRST,
@@ -132,7 +132,7 @@ pub const LESSONS: &[Lesson] = &[
         title: "Network partition (CAP)",
         about: "During a partition, Raft stays consistent and the leaderless store stays available. No protocol can be both: that is the CAP theorem.",
         page: "cap-and-pacelc.md",
-        scene: "show=raft,store;nodes=5;seed=174;until=2500;at=420;450:write=2;600:cut=1.2-3.4.5;680:write=1;1200:write=4;1300:read=2;1750:heal=1.2-3.4.5;2300:read=2",
+        scene: "show=raft,store;nodes=5;until=2500;at=420;0:timeouts=250.440.470.340.500;450:write=2;600:cut=1.2-3.4.5;680:write=1;1200:write=4;1300:read=2;1750:heal=1.2-3.4.5;2300:read=2",
         key_moments: &[
             moment(
                 FIRST,
@@ -176,7 +176,7 @@ pub const LESSONS: &[Lesson] = &[
         title: "Strong or eventual consistency",
         about: "n4 is briefly cut off and misses the write of B. After B is acknowledged, a client reads at n4. Raft makes it wait for B; the store returns the stale A.",
         page: "consistency.md",
-        scene: "show=raft,store;nodes=5;seed=174;until=1400;at=420;450:write=2;640:cut=4-1.2.3.5;650:write=2;760:read=4;790:heal=4-1.2.3.5;1250:read=4",
+        scene: "show=raft,store;nodes=5;until=1400;at=420;0:timeouts=250.440.470.340.500;450:write=2;640:cut=4-1.2.3.5;650:write=2;760:read=4;790:heal=4-1.2.3.5;1250:read=4",
         key_moments: &[
             moment(
                 FIRST,
@@ -205,7 +205,7 @@ pub const LESSONS: &[Lesson] = &[
         title: "Paxos and Raft in a partial partition",
         about: "n1 crashes, and only n4 still reaches a majority. Its log lacks B, so Raft cannot elect it. Paxos can, because a new leader fetches the missing entries.",
         page: "paxos.md",
-        scene: "show=raft,paxos;nodes=5;seed=174;until=3200;at=420;500:write=2;600:cut=4.5-1.2.3;700:write=2;900:crash=1;950:heal=4-2.3;950:cut=2.3.5-2.3.5;2000:write=4;2600:read=4",
+        scene: "show=raft,paxos;nodes=5;until=3200;at=420;0:timeouts=250.440.470.340.500;500:write=2;600:cut=4.5-1.2.3;700:write=2;900:crash=1;950:heal=4-2.3;950:cut=2.3.5-2.3.5;2000:write=4;2600:read=4",
         key_moments: &[
             moment(
                 FIRST,

@@ -90,7 +90,7 @@ fn action_lines(scene: &Scene, index: usize) -> Vec<String> {
             }
             lines
         }
-        Action::Restart(_) | Action::Heal(..) => Vec::new(),
+        Action::Restart(_) | Action::Heal(..) | Action::Timeouts(_) => Vec::new(),
     }
 }
 

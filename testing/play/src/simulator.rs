@@ -31,6 +31,8 @@ struct Simulator<S: Demo> {
     previous: BTreeMap<NodeId, S::Machine>,
     timelines: BTreeMap<NodeId, NodeTimeline>,
     seed: u64,
+    /// The election timeouts that the scene has set.
+    timeouts: BTreeMap<NodeId, Duration>,
     /// Passes the messages of the latest step from the network to `after_step`. Their times are relative to
     /// that step.
     message_sender: mpsc::Sender<InFlightMessage>,
@@ -71,6 +73,7 @@ impl<S: Demo> Simulator<S> {
             previous: BTreeMap::new(),
             timelines: ids.iter().map(|id| (*id, NodeTimeline::default())).collect(),
             seed,
+            timeouts: BTreeMap::new(),
             message_sender,
             message_receiver,
         };
@@ -161,6 +164,24 @@ impl<S: Demo> Simulator<S> {
             Action::Freeze(id) => self.freeze(*id),
             Action::Cut(left, right) => self.cut(left, right),
             Action::Heal(left, right) => self.heal(left, right),
+            Action::Timeouts(timeouts) => self.set_timeouts(timeouts),
+        }
+    }
+
+    fn set_timeouts(&mut self, timeouts: &[Duration]) {
+        for (id, timeout) in (1..).map(NodeId).zip(timeouts) {
+            self.timeouts.insert(id, *timeout);
+            self.apply_timeout(id);
+            self.record_view(id);
+        }
+    }
+
+    /// Gives a running node the election timeout that the scene has set, if any.
+    fn apply_timeout(&mut self, id: NodeId) {
+        let now = self.world.lab.now();
+        let Some(timeout) = self.timeouts.get(&id) else { return };
+        if let Some(machine) = self.world.lab.node_mut(id) {
+            S::fix_election_timeout(machine, now, *timeout);
         }
     }
 
@@ -214,6 +235,7 @@ impl<S: Demo> Simulator<S> {
     fn start(&mut self, id: NodeId) {
         let Some(config) = S::config(id, &self.world.ids) else { return };
         if self.world.lab.start(id, config).is_ok() {
+            self.apply_timeout(id);
             self.demo.on_start(&mut self.world.context(id));
             if let Some(machine) = self.world.lab.node(id) {
                 self.previous.insert(id, machine.clone());

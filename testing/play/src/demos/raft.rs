@@ -9,7 +9,7 @@ use quorate_raft::{Body, Command, Config, Entry, Event, Index, Message, Raft, Ro
 
 use crate::{
     clients::{ClientRequest, Clients, REQUESTS},
-    demo::{Context, Demo, utf8},
+    demo::{Context, Demo, ELECTION_TIMEOUT, utf8},
     figure::{CELLS_MAX, Figure},
     recording::{Cell, Durability, Importance, Label, MessageKind, NodeView},
 };
@@ -34,10 +34,14 @@ impl Demo for RaftDemo {
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
         let voters = Voters::majority(nodes.iter().copied()).ok()?;
         Some(Config {
-            election_timeout: Duration::from_millis(250),
+            election_timeout: ELECTION_TIMEOUT,
             outcome_timeout: Duration::from_millis(400),
             ..Config::new(id, voters)
         })
+    }
+
+    fn fix_election_timeout(raft: &mut Raft, now: Time, timeout: Duration) {
+        raft.fix_election_timeout(now, timeout);
     }
 
     fn on_request(&mut self, request: &str, context: &mut Context<'_, Raft>) {
