@@ -28,9 +28,9 @@ use self::tests::*;
 /// The tests that `mutants.toml` names.
 const TESTS: &[(&str, fn())] = quorate_gossip::named_tests!();
 
-const SIMULATIONS: &[hunt::Simulation] = &[("plans", plan, |mutant| Seeded::in_plans(mutant, Group))];
+const SIMULATIONS: &[hunt::Simulation] = &[("plans", 2_000, plan, |mutant| Seeded::in_plans(mutant, Group))];
 
 #[test]
 fn every_mutant_is_caught() {
-    hunt::assert_caught(TESTS, SIMULATIONS, 2_000);
+    hunt::assert_caught(TESTS, SIMULATIONS);
 }

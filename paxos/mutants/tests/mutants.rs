@@ -40,15 +40,17 @@ const FIXED: log::Cluster = log::Cluster { changes_voters: false };
 const CHANGING: log::Cluster = log::Cluster { changes_voters: true };
 
 const SIMULATIONS: &[hunt::Simulation] = &[
-    ("plans", registers::plan, |mutant| Seeded::in_plans(mutant, registers::Cluster)),
-    ("log plans", log::plans::plan, |mutant| Seeded::in_plans(mutant, FIXED)),
-    ("plans with other voters", log::joins::plan, |mutant| Seeded::in_plans(mutant, CHANGING)),
-    ("aimed plans", |seed| CHANGING.aimed_plan(seed), |mutant| Seeded::in_plans(mutant, CHANGING)),
-    ("catch-up", |seed| FIXED.catch_up_plan(seed), |mutant| Seeded::in_plans(mutant, FIXED)),
-    ("endurance", endurance::plan, |mutant| Seeded::in_plans(mutant, endurance::Cluster::<Log>::default())),
+    ("plans", 2_000, registers::plan, |mutant| Seeded::in_plans(mutant, registers::Cluster)),
+    ("log plans", 900, log::plans::plan, |mutant| Seeded::in_plans(mutant, FIXED)),
+    ("plans with other voters", 700, log::joins::plan, |mutant| Seeded::in_plans(mutant, CHANGING)),
+    ("aimed plans", 600, |seed| CHANGING.aimed_plan(seed), |mutant| Seeded::in_plans(mutant, CHANGING)),
+    ("catch-up", 200, |seed| FIXED.catch_up_plan(seed), |mutant| Seeded::in_plans(mutant, FIXED)),
+    ("endurance", 40, endurance::plan, |mutant| {
+        Seeded::in_plans(mutant, endurance::Cluster::<Log>::default())
+    }),
 ];
 
 #[test]
 fn every_mutant_is_caught() {
-    hunt::assert_caught(TESTS, SIMULATIONS, 20_000);
+    hunt::assert_caught(TESTS, SIMULATIONS);
 }

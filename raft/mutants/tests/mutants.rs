@@ -35,7 +35,7 @@ mod paper {
     pub(crate) mod transfer;
 }
 
-use std::fs;
+use std::{env, fs};
 
 use quorate_raft::{
     Raft,
@@ -54,33 +54,32 @@ const SCENARIOS: &[(&str, fn())] = quorate_raft::named_tests!();
 
 /// How many plans with aimed faults the full tier runs.
 const AIMED_SEEDS: u64 = 1_200;
-/// How many plans with nodes that catch up it runs.
-const CATCH_UP_SEEDS: u64 = 400;
-
-/// How many plans with lost disks it runs.
-const REJOIN_SEEDS: u64 = 400;
 
 const SIMULATIONS: &[hunt::Simulation] = &[
-    ("plans", plans::plan, |mutant| Seeded::in_plans(mutant, Cluster)),
-    ("changes", members::plan, |mutant| Seeded::in_plans(mutant, members::Cluster)),
-    ("leases", members::lease_plan, |mutant| Seeded::in_plans(mutant, members::Cluster)),
-    ("aimed", aimed_plan, |mutant| Seeded::in_plans(mutant, members::Cluster).within(AIMED_SEEDS)),
+    ("plans", 1_500, plans::plan, |mutant| Seeded::in_plans(mutant, Cluster)),
+    ("changes", 1_000, members::plan, |mutant| Seeded::in_plans(mutant, members::Cluster)),
+    ("leases", 500, members::lease_plan, |mutant| Seeded::in_plans(mutant, members::Cluster)),
+    ("aimed", AIMED_SEEDS, aimed_plan, |mutant| Seeded::in_plans(mutant, members::Cluster)),
     (
         "catch-up",
+        400,
         |seed| members::Cluster.catch_up_plan(seed),
-        |mutant| Seeded::in_plans(mutant, members::Cluster).within(CATCH_UP_SEEDS),
+        |mutant| Seeded::in_plans(mutant, members::Cluster),
     ),
     (
         "rejoins",
+        400,
         |seed| members::Cluster.rejoin_plan(seed),
-        |mutant| Seeded::in_plans(mutant, members::Cluster).within(REJOIN_SEEDS),
+        |mutant| Seeded::in_plans(mutant, members::Cluster),
     ),
-    ("endurance", endurance::plan, |mutant| Seeded::in_plans(mutant, endurance::Cluster::<Raft>::default())),
-    // Property tests ignore the fault schedules.
-    ("deterministic", plans::plan, |mutant| {
+    ("endurance", 60, endurance::plan, |mutant| {
+        Seeded::in_plans(mutant, endurance::Cluster::<Raft>::default())
+    }),
+    // Property tests have their own seeds, and ignore the fault schedules.
+    ("deterministic", 0, plans::plan, |mutant| {
         Seeded::by_law(mutant, Cluster, "deterministic", laws::deterministic)
     }),
-    ("total_on_garbage", plans::plan, |mutant| {
+    ("total_on_garbage", 0, plans::plan, |mutant| {
         Seeded::by_law(mutant, Cluster, "total_on_garbage", laws::total_on_garbage)
     }),
 ];
@@ -91,11 +90,11 @@ fn aimed_plan(seed: u64) -> Plan {
 
 #[test]
 fn every_mutant_is_caught() {
-    hunt::assert_caught(SCENARIOS, SIMULATIONS, 20_000);
+    hunt::assert_caught(SCENARIOS, SIMULATIONS);
 }
 
 /// The quick tier runs too few random plans to find these faults, so it replays one for each. A change to
-/// Raft's timing can make such a plan miss its fault. This test then prints a replacement.
+/// Raft's timing can make such a plan miss its fault. With `CORPUS_RECORD=1`, this test replaces it.
 #[test]
 fn the_corpus_catches_its_mutants() {
     let corpus = [
@@ -104,21 +103,21 @@ fn the_corpus_catches_its_mutants() {
         ("FloodsRemovedNode", "flooded-node", "idle traffic"),
         ("LeaderWaitsForItself", "endless-change", "membership changes end"),
     ];
-    let outdated = corpus.into_iter().filter_map(|(mutant, file, invariant)| {
+    for (mutant, file, invariant) in corpus {
         plant(mutant);
         let verdict = |plan: &Plan| run(&members::Cluster, plan).verdict;
         let is_caught = |plan: &Plan| verdict(plan).invariant() == Some(invariant);
         let path = format!("../tests/corpus/members/{file}.plan");
         if fs::read_to_string(&path).is_ok_and(|text| text.parse().is_ok_and(|plan| is_caught(&plan))) {
-            return None;
+            continue;
         }
+
+        assert!(env::var_os("CORPUS_RECORD").is_some(), "{path} misses {mutant}: run .ci/regenerate");
         let plan = (0..10 * AIMED_SEEDS).map(aimed_plan).find(is_caught);
         let plan = plan.unwrap_or_else(|| panic!("`{invariant}` does not catch {mutant}"));
         let plan = shrink(&members::Cluster, &plan, &verdict(&plan), 1_000).plan;
-        Some(format!("{path} does not catch {mutant}. Replace it with:\n{plan}"))
-    });
-    let outdated: Vec<_> = outdated.collect();
-    assert!(outdated.is_empty(), "{}", outdated.join("\n"));
+        fs::write(path, plan.to_string()).expect("the plan can be written");
+    }
 }
 
 /// Exhaustive exploration finds some mutants, each by a shortest counterexample of a known length.

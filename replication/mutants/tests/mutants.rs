@@ -33,9 +33,9 @@ use self::tests::*;
 const TESTS: &[(&str, fn())] = quorate_replication::named_tests!();
 
 const SIMULATIONS: &[hunt::Simulation] =
-    &[("plans", plan, |mutant| Seeded::in_plans(mutant, Cluster { copies: Copies::Majority }))];
+    &[("plans", 1_000, plan, |mutant| Seeded::in_plans(mutant, Cluster { copies: Copies::Majority }))];
 
 #[test]
 fn every_mutant_is_caught() {
-    hunt::assert_caught(TESTS, SIMULATIONS, 20_000);
+    hunt::assert_caught(TESTS, SIMULATIONS);
 }

@@ -43,13 +43,13 @@ use self::tests::*;
 const TESTS: &[(&str, fn())] = quorate_txn::named_tests!();
 
 const SIMULATIONS: &[hunt::Simulation] = &[
-    ("transfers", transfers::plan, |mutant| Seeded::in_plans(mutant, transfers::Transfers)),
-    ("trips", trips::plan, |mutant| Seeded::in_plans(mutant, trips::Trips)),
-    ("vms", trips::plan, |mutant| Seeded::in_plans(mutant, vms::Vms)),
-    ("crashes", crashes, |mutant| Seeded::in_plans(mutant, Sites)),
+    ("transfers", 4_000, transfers::plan, |mutant| Seeded::in_plans(mutant, transfers::Transfers)),
+    ("trips", 2_000, trips::plan, |mutant| Seeded::in_plans(mutant, trips::Trips)),
+    ("vms", 1_000, trips::plan, |mutant| Seeded::in_plans(mutant, vms::Vms)),
+    ("crashes", 5_000, crashes, |mutant| Seeded::in_plans(mutant, Sites)),
 ];
 
 #[test]
 fn every_mutant_is_caught() {
-    hunt::assert_caught(TESTS, SIMULATIONS, 20_000);
+    hunt::assert_caught(TESTS, SIMULATIONS);
 }
