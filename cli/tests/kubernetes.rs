@@ -37,8 +37,8 @@ struct StatefulSet {
 }
 
 impl StatefulSet {
-    fn apply() -> Self {
-        let mut set = Self { pods: BTreeMap::new(), machines: machines("pods"), addresses: IDS };
+    fn apply(test: &str) -> Self {
+        let mut set = Self { pods: BTreeMap::new(), machines: machines(test), addresses: IDS };
         set.mount_secret();
         set.publish_names();
         for ordinal in 0..3 {
@@ -85,19 +85,28 @@ impl StatefulSet {
         self.pods.remove(&ordinal);
         fs::remove_dir_all(self.machines.folder.path().join(format!("pod-{ordinal}/data"))).unwrap();
 
+        self.change_address(ordinal);
+        self.publish_names();
+        self.start(ordinal);
+    }
+
+    fn change_address(&mut self, ordinal: u8) {
         let last_byte = 100 + ordinal;
         self.addresses[usize::from(ordinal)] = last_byte;
         self.machines.set_address(ordinal + 1, last_byte);
-        self.publish_names();
-        self.start(ordinal);
+    }
+
+    fn stop(&mut self, ordinal: u8) {
+        self.pods.remove(&ordinal).unwrap().stop();
     }
 
     /// Waits until all probes of a pod succeed. They are sent from the machine of another pod.
     fn wait_for_probes(&self, ordinal: u8) {
         for kind in ["startupProbe", "livenessProbe", "readinessProbe"] {
             let (path, port) = probe(kind);
+            let last_byte = self.addresses[usize::from(ordinal)];
             let request = format!(
-                "exec 3<>/dev/tcp/quorate-{ordinal}.quorate/{port}; printf 'GET {path} HTTP/1.1\\r\\n\\r\\n' >&3; head -n 1 <&3"
+                "exec 3<>/dev/tcp/10.99.0.{last_byte}/{port}; printf 'GET {path} HTTP/1.1\\r\\n\\r\\n' >&3; head -n 1 <&3"
             );
 
             eventually(kind, || {
@@ -124,7 +133,7 @@ fn the_manifest_lets_pods_find_each_other_before_they_are_ready() {
 #[test]
 #[ignore = "needs root, iproute2 and nftables"]
 fn the_pods_of_the_manifest_bootstrap_and_survive_the_loss_of_each_volume() {
-    let mut set = StatefulSet::apply();
+    let mut set = StatefulSet::apply("volumes");
     for ordinal in 0..3 {
         set.wait_for_probes(ordinal);
     }
@@ -134,5 +143,29 @@ fn the_pods_of_the_manifest_bootstrap_and_survive_the_loss_of_each_volume() {
         set.replace(ordinal);
         set.wait_for_probes(ordinal);
         set.machines.wait_for_reply(1, &format!("quorate-{ordinal}.quorate"), "GET greeting", "hello");
+    }
+}
+
+/// No DNS cache ever expires here, not even that of a new pod.
+#[test]
+#[ignore = "needs root, iproute2 and nftables"]
+fn a_rolling_update_keeps_a_quorum_while_all_names_resolve_to_former_addresses() {
+    let mut set = StatefulSet::apply("update");
+    for ordinal in 0..3 {
+        set.wait_for_probes(ordinal);
+    }
+
+    for ordinal in [2, 1] {
+        set.stop(ordinal);
+        set.machines.wait_for_reply(1, "127.0.0.1", "SET greeting hello", "OK");
+        set.change_address(ordinal);
+        set.start(ordinal);
+        set.wait_for_probes(ordinal);
+    }
+
+    set.stop(0);
+    set.machines.wait_for_reply(2, "127.0.0.1", "SET greeting goodbye", "OK");
+    for ordinal in [1, 2] {
+        set.wait_for_probes(ordinal);
     }
 }

@@ -79,6 +79,41 @@ fn a_node_without_a_majority_names_the_unreachable_nodes_once() {
     }
 }
 
+#[test]
+fn a_node_that_no_peer_can_reach_names_the_peers_that_have_not_connected() {
+    let mut nodes = Nodes::start(3);
+    let port = free_ports(1);
+    nodes.kill(3);
+    nodes.restart_with(3, |arguments| {
+        let mut command = quorate(arguments);
+        command.args([format!("--listen={port}"), format!("--metrics={}", port + METRICS_PORT_OFFSET)]);
+        command
+    });
+
+    eventually("the reason in /ready", || {
+        let page = http_get(port + METRICS_PORT_OFFSET, "/ready");
+        page.ends_with("no leader, and these peers have not connected to it: node 1, node 2\n").then_some(())
+    });
+    nodes.running(3).wait_until("a warning for each peer", |log| {
+        let warnings = || log.lines().filter(|line| line.contains("has not connected to this node"));
+        ["peer=n1", "peer=n2"].iter().all(|peer| warnings().any(|line| line.contains(peer)))
+    });
+}
+
+/// Windows does not delete a directory with open files.
+#[cfg(unix)]
+#[test]
+fn a_node_whose_directory_is_deleted_stops_and_says_why() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("n1");
+    let mut node = start_single(&data, free_ports(1), &[]);
+
+    fs::remove_dir_all(&data).unwrap();
+    node.wait_for(&format!("error: the data directory {} was deleted", data.display()));
+    node.wait_for("--rejoin");
+    assert_eq!(node.wait().code(), Some(FAILURE));
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn a_flushed_store_releases_its_memory_while_it_is_idle() {

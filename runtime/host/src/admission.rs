@@ -22,7 +22,7 @@ use crate::{
     cluster::Cluster,
     peer_folders::{FolderIds, PeerFolders, Verdict},
     rejoin::{Age, Relation},
-    transport::Members,
+    transport::{Members, SourceList},
 };
 pub use crate::{rejoin::Rejoin, transport::notice::Notice};
 pub use quorate_journal::FolderId;
@@ -83,6 +83,7 @@ impl Admission {
             protocol: Vec::new(),
             version: 0,
             status: Some(status),
+            sources: SourceList::new(),
         }
     }
 

@@ -90,6 +90,14 @@ pub enum RunError {
         /// One of those members.
         peer: NodeId,
     },
+    /// The data directory was deleted, moved or unmounted while the host was running. Records that the host has
+    /// acknowledged may be lost.
+    #[error("the data directory {} was deleted, moved or unmounted while this node was running", path.display())]
+    #[non_exhaustive]
+    DirectoryLost {
+        /// The directory.
+        path: PathBuf,
+    },
 }
 
 impl<E> From<quorate_journal::OpenError<E>> for OpenError<E> {

@@ -27,3 +27,4 @@ mod secured;
 mod seed;
 mod simulation;
 mod site;
+mod stale_names;

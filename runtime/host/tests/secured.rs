@@ -17,12 +17,12 @@ use tokio::{
     net::TcpStream,
 };
 
-fn name(node: u64) -> String {
+pub(crate) fn name(node: u64) -> String {
     Identity { cluster: CLUSTER.into(), node: NodeId(node) }.certificate_name()
 }
 
 /// The certificate files of a node, in a directory of their own.
-fn issue(cluster: &Cluster, authority: &Authority, node: u64) -> CertificateFiles {
+pub(crate) fn issue(cluster: &Cluster, authority: &Authority, node: u64) -> CertificateFiles {
     let folder = cluster.folder.path().join(format!("certificates-{node}"));
     let until = SystemTime::now() + Duration::from_secs(3600);
     let key = new_key().unwrap();

@@ -36,7 +36,10 @@ impl Health {
             Err("this node has stopped: it cannot read a snapshot, or its log conflicts with its leader's"
                 .to_owned())
         } else if let Some(reason) = self.handle.why_rejoining() {
-            Err(reason.to_owned())
+            match self.one_way_clause() {
+                Some(clause) => Err(format!("{reason}; {clause}")),
+                None => Err(reason.to_owned()),
+            }
         } else if leader.is_none() {
             Err(self.why_leaderless())
         } else {
@@ -73,11 +76,26 @@ impl Health {
             );
         }
 
+        let mut clauses = Vec::new();
         let missing = self.handle.unreachable();
-        if missing.is_empty() {
-            return "this node has no leader, and has not yet found a broken connection".to_owned();
+        if !missing.is_empty() {
+            clauses.push(format!("cannot connect to {}", names(&missing)));
         }
-        format!("this node has no leader, and cannot connect to {}", names(&missing))
+        clauses.extend(self.one_way_clause());
+
+        if clauses.is_empty() {
+            return "this node has no leader, although it has connections to and from all peers".to_owned();
+        }
+        format!("this node has no leader, and {}", clauses.join("; "))
+    }
+
+    /// Names the peers that this node reaches, but that do not reach it.
+    fn one_way_clause(&self) -> Option<String> {
+        let peers = self.handle.one_way_peers();
+        if peers.is_empty() {
+            return None;
+        }
+        Some(format!("these peers have not connected to it: {}", names(&peers)))
     }
 
     /// Logs once that there is no leader, and once that there is one again, until the node ends.

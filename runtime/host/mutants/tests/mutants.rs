@@ -22,6 +22,7 @@ mod tests {
     pub(crate) mod seed;
     pub(crate) mod simulation;
     pub(crate) mod site;
+    pub(crate) mod stale_names;
 }
 
 use quorate_host::mutants;

@@ -30,8 +30,12 @@ impl Address {
             return socket;
         }
 
+        SocketAddr::new(unspecified(), self.port())
+    }
+
+    pub(super) fn port(&self) -> u16 {
         let port = self.0.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
-        SocketAddr::new(unspecified(), port.unwrap_or(0))
+        port.unwrap_or(0)
     }
 }
 

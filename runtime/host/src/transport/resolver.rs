@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    net::{SocketAddr, ToSocketAddrs as _},
+    net::{IpAddr, SocketAddr, ToSocketAddrs as _},
     thread,
     time::Duration,
 };
@@ -20,11 +20,13 @@ type Lookup = oneshot::Receiver<io::Result<Vec<SocketAddr>>>;
 pub(super) struct Resolver {
     address: Address,
     pending: Option<Lookup>,
+    /// The result of the latest lookup, or nothing if that has failed.
+    found: Vec<IpAddr>,
 }
 
 impl Resolver {
     pub(super) const fn new(address: Address) -> Self {
-        Self { address, pending: None }
+        Self { address, pending: None, found: Vec::new() }
     }
 
     /// A name whose next lookup finds these addresses.
@@ -33,11 +35,19 @@ impl Resolver {
     pub(super) fn resolved(addresses: Vec<SocketAddr>) -> Self {
         let (result, lookup) = oneshot::channel();
         result.send(Ok(addresses)).unwrap();
-        Self { address: "localhost:1".parse().unwrap(), pending: Some(lookup) }
+        Self { address: "localhost:1".parse().unwrap(), pending: Some(lookup), found: Vec::new() }
     }
 
     pub(super) const fn address(&self) -> &Address {
         &self.address
+    }
+
+    pub(super) fn is_name(&self) -> bool {
+        self.address.to_socket().is_none()
+    }
+
+    pub(super) fn found(&self) -> &[IpAddr] {
+        &self.found
     }
 
     /// The current addresses of the host. If this times out or is cancelled, the next call continues to wait
@@ -47,6 +57,7 @@ impl Resolver {
             return Ok(vec![socket]);
         }
 
+        self.found.clear();
         let lookup = match &mut self.pending {
             Some(lookup) => lookup,
             None => self.pending.insert(start_lookup(self.address.to_string())?),
@@ -55,7 +66,10 @@ impl Resolver {
             return Err(io::Error::new(io::ErrorKind::TimedOut, "the name lookup has not finished"));
         };
         self.pending = None;
-        found.map_err(io::Error::other)?
+
+        let addresses = found.map_err(io::Error::other)??;
+        self.found = addresses.iter().map(SocketAddr::ip).collect();
+        Ok(addresses)
     }
 }
 
