@@ -131,15 +131,24 @@ impl Connection {
         time_limit: Duration,
     ) -> Result<Self, Problem> {
         let mut errors = Vec::new();
+        let mut hint = "is it running? `quorate cluster` starts one; --client ADDRESS says where it is";
         for address in addresses {
-            match Self::open(address, credentials, time_limit).await {
+            let error = match Self::open(address, credentials, time_limit).await {
                 Ok(connection) => return Ok(connection),
-                Err(error) => errors.push(format!("{address}: {error}")),
+                Err(error) => error,
+            };
+
+            errors.push(format!("{address}: {error}"));
+            if let CallError::Rejected(line) = error {
+                hint = if line.contains("max number of clients") {
+                    "close other clients, or raise --connections-max of `quorate serve`"
+                } else {
+                    "the node is running; check --password-file"
+                };
             }
         }
 
-        Err(Problem::new(format!("no node can be reached ({})", errors.join("; ")))
-            .hint("is it running? `quorate cluster` starts one; --client ADDRESS says where it is"))
+        Err(Problem::new(format!("no node can be reached ({})", errors.join("; "))).hint(hint))
     }
 
     pub async fn call<W: AsRef<[u8]>>(&mut self, words: &[W]) -> Result<Reply, CallError> {

@@ -196,10 +196,13 @@ impl Decoder {
 
     /// Counts a word of this length toward the limit of a command.
     fn charge(&mut self, word: usize) -> Result<(), ProtocolError> {
-        self.bytes = self.bytes.saturating_add(word).saturating_add(WORD_BYTES);
-        if self.bytes > self.command_bytes_max {
+        let bytes = self.bytes.saturating_add(word).saturating_add(WORD_BYTES);
+        if bytes > self.command_bytes_max {
             return Err(ProtocolError::CommandTooLong(self.command_bytes_max));
         }
+
+        // A rejected word is never stored, so it must not count toward the memory of all clients.
+        self.bytes = bytes;
         Ok(())
     }
 }

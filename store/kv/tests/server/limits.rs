@@ -73,6 +73,16 @@ async fn a_client_that_sends_too_much_receives_the_error() {
     node.stop().await.unwrap();
 }
 
+/// The length exceeds the memory of all clients together, but sending the command again later would not help.
+#[tokio::test]
+async fn a_command_that_can_never_fit_is_rejected_with_the_limit() {
+    let (node, _directory) = start(|_| {}).await;
+    let announcement = b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$4000000000\r\n";
+    let error = b"-ERR Protocol error: a command is longer than 1000000 bytes\r\n";
+    expect(&mut connect(&node).await, announcement, error).await;
+    node.stop().await.unwrap();
+}
+
 /// Each of many clients sends a long command without its end.
 #[tokio::test]
 async fn unfinished_commands_take_bounded_memory() {
