@@ -1,14 +1,18 @@
-//! `quorate certificate`.
+//! `quorate certificate`, and nodes that use its files.
 #![allow(clippy::disallowed_types, reason = "the expiry of a certificate is a wall-clock time")]
 
 use std::{
     fs,
+    net::TcpStream,
     time::{Duration, SystemTime},
 };
 
 use quorate_tls::Authority;
 
-use crate::common::{assert_contains, output, stderr, stdout};
+use crate::common::{
+    Files, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, output, quorate, start_single,
+    stderr, stdout, success,
+};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -63,4 +67,67 @@ fn a_bad_name_is_rejected_before_anything_is_written() {
     assert!(!rejected.status.success());
     assert!(stderr(&rejected).contains("node b"), "{}", stderr(&rejected));
     assert_eq!(fs::read_dir(path).unwrap().count(), 0);
+}
+
+/// Creates a CA and the files of node 1, and returns their directory.
+fn issue(files: &Files, authority: &str) -> String {
+    success("certificate", &["1=localhost", "--folder", &files.name(authority)]);
+    files.name(&format!("{authority}/node-1"))
+}
+
+#[test]
+fn a_node_warns_of_another_authority_unless_it_is_rotated_in_steps() {
+    const WARNING: &str = "another certificate authority";
+    let files = Files::new();
+    let [used, _, _] = ["used", "second", "third"].map(|authority| issue(&files, authority));
+    let port = free_ports(1);
+    let node = start_single(files.path("n1"), port, &["--certificates", &used, "--log", "info"]);
+    let read = |authority: &str, name: &str| files.read(&format!("{authority}/node-1/{name}"));
+
+    let mut changes = 0;
+    let mut install = |authorities: &str, issuer: &str| {
+        files.write("used/node-1/tls.key", read(issuer, "tls.key"));
+        files.write("used/node-1/tls.crt", read(issuer, "tls.crt"));
+        files.write("used/node-1/ca.crt", authorities);
+
+        changes += 1;
+        eventually("the new files", || {
+            // Each connection makes the node read its files.
+            TcpStream::connect(("127.0.0.1", port + PEER_PORT_OFFSET)).unwrap();
+            let log = node.output();
+            let loaded = log.matches("new ones are in use").count() + log.matches("are usable now").count();
+            (loaded >= changes).then_some(())
+        });
+    };
+
+    let both = read("used", "ca.crt") + &read("second", "ca.crt");
+    install(&both, "used");
+    install(&both, "second");
+    install(&read("second", "ca.crt"), "second");
+    assert!(!node.output().contains(WARNING), "{}", node.output());
+
+    install(&read("third", "ca.crt"), "third");
+    node.wait_for(WARNING);
+}
+
+#[test]
+fn the_connection_limit_is_named_to_a_client_with_tls_and_in_the_log() {
+    let files = Files::new();
+    let certificates = issue(&files, "certificates");
+    let password = files.write("password", "open sesame\n");
+    let port = free_ports(1);
+    let options =
+        ["--client-certificates", &certificates, "--client-password-file", &password, "--connections-max=1"];
+    let node = start_single(files.path("n1"), port, &options);
+
+    let authority = files.name("certificates/ca.crt");
+    let client =
+        ["client", "--client", &port.to_string(), "--authority", &authority, "--password-file", &password];
+    let first = Process::interactive(&mut quorate(&client));
+    assert_eq!(first.ask("PING"), "PONG");
+
+    let second = stderr(&output(&[&client[..], &["PING"]].concat()));
+    assert_contains(&second, "ERR max number of clients reached");
+    assert_contains(&second, "raise --connections-max");
+    node.wait_for("the connection limit is reached connections_max=1");
 }

@@ -59,7 +59,7 @@ impl Mutual {
         let name = name(own)?;
         let paths = [files.authority.clone(), files.certificate.clone(), files.key.clone()];
         let configs = Renewed::new(paths, Box::new(move |contents, _| Configs::read(contents, &name)))?;
-        Ok(Self { configs: configs.for_node(own) })
+        Ok(Self { configs: configs.for_node(own).on_change(Configs::warn_of_other_authority) })
     }
 
     /// Whether peers will still accept the current certificate after this duration.
@@ -134,9 +134,31 @@ impl Configs {
         server.send_tls13_tickets = 0;
         Ok(Self { client: Arc::new(client), server: Arc::new(server), validity: own.validity(), own })
     }
+
+    /// Open connections hide such a change until the next restart, which then isolates the node.
+    fn warn_of_other_authority(old: &Self, new: &Self) {
+        if old.own.is_foreign_to(&new.own) || new.own.is_foreign_to(&old.own) {
+            tracing::warn!(
+                node = &*new.own.name.to_str(),
+                authority = %new.own.authority.path.display(),
+                "the new certificates are from another certificate authority (CA), so new connections with nodes that still have the \
+                 old files will fail. To rotate the CA, first add the new CA certificate to the old one on all nodes"
+            );
+        }
+    }
 }
 
 impl Own {
+    /// Whether a node with the `other` files rejects this certificate because it does not trust its CA.
+    fn is_foreign_to(&self, other: &Self) -> bool {
+        let mixed = Self {
+            name: self.name.clone(),
+            certificate: self.certificate.clone(),
+            authority: other.authority.clone(),
+        };
+        matches!(mixed.check(UnixTime::now()), Err(TlsError::Foreign { .. }))
+    }
+
     /// Checks the certificate as others will at this time, and returns what they check it with.
     fn check(&self, at: UnixTime) -> Result<Checks, TlsError> {
         // Otherwise the dates of the CA certificate would be reported as those of the own one.

@@ -31,6 +31,8 @@ pub(crate) struct Renewed<T, const N: usize> {
     make: Make<T, N>,
     /// For the log: the certificate name of the node that uses the files.
     node: Option<String>,
+    /// Is called with the old and the new value when one replaces the other.
+    on_change: fn(&T, &T),
     latest: Mutex<Latest<T, N>>,
 }
 
@@ -46,11 +48,15 @@ impl<T, const N: usize> Renewed<T, N> {
     pub(crate) fn new(paths: [PathBuf; N], make: Make<T, N>) -> Result<Self, TlsError> {
         let seen = read(&paths);
         let latest = Latest { value: Arc::new(make(&seen, Turn::First)?), seen, is_rejected: false };
-        Ok(Self { paths, make, node: None, latest: Mutex::new(latest) })
+        Ok(Self { paths, make, node: None, on_change: |_, _| {}, latest: Mutex::new(latest) })
     }
 
     pub(crate) fn for_node(self, name: &str) -> Self {
         Self { node: Some(name.to_owned()), ..self }
+    }
+
+    pub(crate) fn on_change(self, on_change: fn(&T, &T)) -> Self {
+        Self { on_change, ..self }
     }
 
     /// The value for the files as they are now. If they cannot be used, it is the one before.
@@ -70,6 +76,7 @@ impl<T, const N: usize> Renewed<T, N> {
                 } else {
                     tracing::info!(node, files = ?self.paths, "the certificates have changed, and the new ones are in use");
                 }
+                (self.on_change)(&latest.value, &value);
                 latest.value = Arc::new(value);
                 latest.is_rejected = false;
             }
