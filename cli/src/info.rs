@@ -44,6 +44,11 @@ pub(crate) async fn ask(
 ) -> Result<NodeInfo, String> {
     let mut connection =
         Connection::open(address, credentials, timeout).await.map_err(|error| error.to_string())?;
+    ask_on(&mut connection).await
+}
+
+/// Like [`ask`], on an open connection.
+pub(crate) async fn ask_on(connection: &mut Connection) -> Result<NodeInfo, String> {
     let reply = connection.call(&["INFO"]).await.map_err(|error| error.to_string())?;
     if let Reply::Error(line) = reply {
         return Err(line);

@@ -220,19 +220,24 @@ impl Change {
     /// Waits until the change is complete, and reports its progress.
     async fn complete(&self, cluster: &Cluster) -> Result<View, Problem> {
         let mut last_message = String::new();
-        let mut has_begun = false;
+        let mut in_progress: Option<View> = None;
         let started_at = Instant::now();
 
         loop {
             let message = match cluster.fetch_view().await {
                 Ok(view) if view.settled && self.is_reflected_in(&view) => return Ok(view),
-                // Until the change has been seen, a settled view may come from a node that lags behind.
-                Ok(view) if view.settled && has_begun => {
+                // A settled view may also come from a node that has not seen the change yet.
+                Ok(view)
+                    if view.settled && in_progress.as_ref().is_some_and(|seen| !view.is_behind(seen)) =>
+                {
                     return Err(Problem::new("another change has reverted this one"));
                 }
                 Ok(view) => {
-                    has_begun |= !view.settled;
-                    view.progress_message(started_at.elapsed())
+                    let message = view.progress_message(started_at.elapsed());
+                    if !view.settled {
+                        in_progress = Some(view);
+                    }
+                    message
                 }
                 Err(_) => "no reachable node knows a leader".to_owned(),
             };

@@ -8,6 +8,8 @@
 
 use std::{
     collections::BTreeMap,
+    io,
+    net::{Shutdown, TcpListener, TcpStream},
     process::{Command, Output},
     sync::{
         Arc, Mutex,
@@ -22,7 +24,7 @@ use tempfile::TempDir;
 use crate::{
     common::{
         Client, Nodes, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, output, output_of,
-        quorate, stderr, stdout, wait_for_a_leader_among,
+        quorate, stderr, stdout, success, wait_for_a_leader_among,
     },
     exit_code::FAILURE,
 };
@@ -469,7 +471,7 @@ fn transfer_compact_and_ok_to_stop_work_and_wait_for_no_hung_node() {
     };
 
     // Like a hung node, this accepts connections and never responds. No command waits for it.
-    let hung = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let hung = TcpListener::bind("127.0.0.1:0").unwrap();
     let hung = format!("--client {} --timeout 3600s", hung.local_addr().unwrap());
     let next = nodes.leader() % 3 + 1;
     wait_for_field(&format!("member transfer {next} --json {hung}"), "leader", next.into());
@@ -503,4 +505,100 @@ fn transfer_compact_and_ok_to_stop_work_and_wait_for_no_hung_node() {
         "reason",
         "no reachable node knows a leader".into(),
     );
+}
+
+/// Starts a load balancer that sends each connection to the next of these ports, and returns its address.
+fn balance(ports: Vec<u16>) -> String {
+    let forward = |from: &TcpStream, to: &TcpStream| {
+        let mut from = from.try_clone().unwrap();
+        let mut to = to.try_clone().unwrap();
+        thread::spawn(move || {
+            // Either side may reset its connection.
+            let _ = io::copy(&mut from, &mut to);
+            let _ = to.shutdown(Shutdown::Write);
+        });
+    };
+
+    let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    thread::spawn(move || {
+        for port in ports.into_iter().cycle() {
+            let (client, _) = listener.accept().unwrap();
+            let node = TcpStream::connect(("127.0.0.1", port)).unwrap();
+            forward(&client, &node);
+            forward(&node, &client);
+        }
+    });
+    address
+}
+
+#[test]
+fn commands_through_a_load_balancer_reach_the_node_that_they_have_identified() {
+    let nodes = Nodes::start(3);
+    for id in nodes.ids() {
+        eventually("a write", || (nodes.client(id).call(&["SET", "a", "1"])? == "OK").then_some(()));
+    }
+    let balancer = balance(nodes.ids().map(|id| nodes.client_port(id)).collect());
+    let has_snapshot = |id: &u16| nodes.info(*id, "raft_snapshot").unwrap() != "0";
+
+    // The first connection reaches node 1, so the second command has to search.
+    success("member", &["compact", "1", "--client", &balancer]);
+    assert_eq!(nodes.ids().filter(has_snapshot).collect::<Vec<_>>(), [1]);
+    success("member", &["compact", "3", "--client", &balancer]);
+    assert_eq!(nodes.ids().filter(has_snapshot).collect::<Vec<_>>(), [1, 3]);
+
+    for command in ["ok-to-stop", "transfer"] {
+        eventually(command, || {
+            output(&["member", command, "2", "--client", &balancer]).status.success().then_some(())
+        });
+    }
+}
+
+/// The recipe of the Kubernetes page, where all nodes have the same flags and the same list of peers.
+#[test]
+fn one_command_line_scales_a_cluster_from_three_nodes_to_five_and_back() {
+    const THREE: [u16; 3] = [1, 2, 3];
+    const FIVE: [u16; 5] = [1, 2, 3, 4, 5];
+    const FLAGS: [&str; 2] = ["--rejoin", "--no-bootstrap"];
+
+    let call = |cluster: &Cluster, id: u16, words: &[&str], reply: &str| {
+        eventually(reply, || (Client::open(cluster.client(id))?.call(words)? == reply).then_some(()));
+    };
+    let update = |cluster: &mut Cluster, peers: &[u16]| {
+        for id in THREE.into_iter().rev() {
+            cluster.running.remove(&id).unwrap().stop();
+            cluster.start_node(id, peers, &FLAGS);
+            call(cluster, id, &["GET", "greeting"], "hello");
+        }
+    };
+    let change = |cluster: &Cluster, words: &str| {
+        let changed = cluster.member(words);
+        assert!(changed.status.success(), "{words}: {}", stderr(&changed));
+    };
+
+    let mut cluster = Cluster::start(3, 5);
+    call(&cluster, 1, &["SET", "greeting", "hello"], "OK");
+    update(&mut cluster, &THREE);
+
+    // The second round uses the same ids again.
+    for _ in 0..if is_full() { 2 } else { 1 } {
+        for id in [4, 5] {
+            cluster.start_node(id, &FIVE, &FLAGS);
+        }
+        cluster.use_clients(&FIVE);
+        for id in [4, 5] {
+            change(&cluster, &format!("add {id} {}", cluster.peer(id)));
+            call(&cluster, id, &["GET", "greeting"], "hello");
+        }
+        update(&mut cluster, &FIVE);
+
+        for id in [5, 4] {
+            change(&cluster, &format!("remove {id}"));
+        }
+        for id in [5, 4] {
+            cluster.running.remove(&id);
+            std::fs::remove_dir_all(cluster.folder.path().join(format!("n{id}"))).unwrap();
+        }
+        update(&mut cluster, &THREE);
+    }
 }

@@ -10,9 +10,13 @@ use tokio::{
 use super::{POLL_INTERVAL, view::View};
 use crate::{
     connection::{Connection, Credentials},
+    info::{self, NodeInfo},
     problem::Problem,
     reply::Reply,
 };
+
+/// How long to look for a node by its id. A load balancer may send each new connection to another one.
+const SEARCH_MAX: Duration = Duration::from_secs(2);
 
 /// The nodes that the user has named.
 pub(crate) struct Cluster {
@@ -29,21 +33,29 @@ pub(super) enum ChangeError {
     Transient(String),
 }
 
+/// A node, with the connection on which it was identified. Another connection to the same address could reach
+/// another node.
+pub(super) struct Node {
+    address: String,
+    connection: Connection,
+    view: View,
+}
+
 impl Cluster {
     /// The members according to the node that knows them best.
     pub(crate) async fn fetch_view(&self) -> Result<View, Problem> {
-        let (_address, view) = self.latest_view().await?;
-        Ok(view)
+        Ok(self.most_up_to_date().await?.view)
     }
 
     /// Sends the membership change to the leader if its address is known, because only the leader explains a
     /// rejection. Otherwise uses another node.
     pub(super) async fn change(&self, words: &[String]) -> Result<(), ChangeError> {
-        let (address, view) = self.latest_view().await.map_err(ChangeError::Rejected)?;
+        let Node { mut connection, view, .. } =
+            self.most_up_to_date().await.map_err(ChangeError::Rejected)?;
         let command: Vec<&str> =
             ["QUORATE", "MEMBERS"].into_iter().chain(words.iter().map(String::as_str)).collect();
 
-        match call(&address, &self.credentials, self.timeout, &command).await {
+        match connection.call(&command).await {
             Ok(Reply::Error(line)) if is_transient(&line) => Err(ChangeError::Transient(line)),
             Ok(Reply::Error(line)) => {
                 let problem = Problem::new(line.strip_prefix("ERR ").unwrap_or(&line));
@@ -56,17 +68,87 @@ impl Cluster {
                 }))
             }
             Ok(_) => Ok(()),
-            Err(reason) => Err(ChangeError::Transient(reason)),
+            Err(error) => Err(ChangeError::Transient(error.to_string())),
         }
     }
 
-    /// Sends a subcommand of `QUORATE` to one node. The inner error is that node's reason for a failure.
-    pub(super) async fn send_admin_command(
+    /// Connects to the node with this id.
+    pub(super) async fn node(&self, id: u64) -> Result<Node, Problem> {
+        let node = self.find(move |view| view.node == id, SEARCH_MAX.min(self.timeout)).await?;
+        if node.view.node == id { Ok(node) } else { Err(not_found(id)) }
+    }
+
+    /// Connects to the leader. Waits for an election.
+    pub(super) async fn leader(&self) -> Result<Node, Problem> {
+        let node = self.find(|view| view.leads, self.timeout).await?;
+        match node.view.leader {
+            _ if node.view.leads => Ok(node),
+            Some(id) => Err(not_found(id).append(", and it is the leader")),
+            None => Err(Problem::new("no reachable node knows a leader")
+                .hint("is a majority of the nodes running? `quorate status` shows them")),
+        }
+    }
+
+    /// Asks all nodes, and returns the one with the latest view.
+    async fn most_up_to_date(&self) -> Result<Node, Problem> {
+        self.find(|_| false, Duration::ZERO).await
+    }
+
+    /// Asks all nodes concurrently, and returns the first one whose view is wanted, without waiting for nodes
+    /// that hang. Each address is polled for `poll_for`, on a new connection each time. If no view is wanted by
+    /// then, returns the node with the latest view.
+    async fn find(
         &self,
-        address: &str,
-        words: &[&str],
-    ) -> Result<Result<(), String>, Problem> {
-        match call(address, &self.credentials, self.timeout, &[&["QUORATE"], words].concat()).await {
+        is_wanted: impl Fn(&View) -> bool + Copy + Send + 'static,
+        poll_for: Duration,
+    ) -> Result<Node, Problem> {
+        let mut queries = JoinSet::new();
+        let started_at = Instant::now();
+        for address in self.clients.clone() {
+            let credentials = self.credentials.clone();
+            let timeout = self.timeout;
+            queries.spawn(async move {
+                loop {
+                    match Node::identify(&address, &credentials, timeout).await {
+                        Ok(node) if !is_wanted(&node.view) && started_at.elapsed() < poll_for => {}
+                        Ok(node) => return Ok(node),
+                        Err(reason) => return Err(format!("{address}: {reason}")),
+                    }
+                    sleep(POLL_INTERVAL).await;
+                }
+            });
+        }
+
+        let mut nodes = Vec::new();
+        let mut errors = Vec::new();
+        while let Some(answer) = queries.join_next().await {
+            match answer.map_err(Problem::new)? {
+                Ok(node) if is_wanted(&node.view) => return Ok(node),
+                Ok(node) => nodes.push(node),
+                Err(reason) => errors.push(reason),
+            }
+        }
+
+        errors.sort();
+        nodes.into_iter().max_by_key(|node| node.view.rank()).ok_or_else(|| {
+            Problem::new(format!("no node responds ({})", errors.join("; ")))
+                .hint("--client ADDRESS says where the nodes are")
+        })
+    }
+}
+
+impl Node {
+    async fn identify(address: &str, credentials: &Credentials, timeout: Duration) -> Result<Self, String> {
+        let mut connection =
+            Connection::open(address, credentials, timeout).await.map_err(|error| error.to_string())?;
+        let view = fetch_view(&mut connection).await?;
+        Ok(Self { address: address.to_owned(), connection, view })
+    }
+
+    /// Sends a subcommand of `QUORATE`. The inner error is the node's reason for a failure.
+    pub(super) async fn send_admin_command(&mut self, words: &[&str]) -> Result<Result<(), String>, Problem> {
+        let address = &self.address;
+        match self.connection.call(&[&["QUORATE"], words].concat()).await {
             Ok(Reply::Error(line)) if line.starts_with("ERR usage") => {
                 Err(Problem::new(format!("the node at {address} runs a version without this command")))
             }
@@ -77,73 +159,13 @@ impl Cluster {
         }
     }
 
-    /// The client address of a node.
-    pub(super) async fn address_of(&self, id: u64) -> Result<String, Problem> {
-        let (address, view) = self.find(move |view| view.node == id, Duration::ZERO).await?;
-        if view.node == id { Ok(address) } else { Err(not_found(id)) }
+    /// The members according to this node, as they are now.
+    pub(super) async fn fetch_view(&mut self) -> Result<View, Problem> {
+        fetch_view(&mut self.connection).await.map_err(Problem::new)
     }
 
-    /// The client address of the leader. Waits for an election.
-    pub(super) async fn leader(&self) -> Result<String, Problem> {
-        let (address, view) = self.find(|view| view.leads, self.timeout).await?;
-        match view.leader {
-            _ if view.leads => Ok(address),
-            Some(id) => Err(not_found(id).append(", and it is the leader")),
-            None => Err(Problem::new("no reachable node knows a leader")
-                .hint("is a majority of the nodes running? `quorate status` shows them")),
-        }
-    }
-
-    /// The members according to one node.
-    pub(super) async fn fetch_view_at(&self, address: &str) -> Result<View, Problem> {
-        view_at(address, &self.credentials, self.timeout).await.map_err(Problem::new)
-    }
-
-    /// Asks all nodes, and returns the address and the view of the one that is most up to date.
-    async fn latest_view(&self) -> Result<(String, View), Problem> {
-        self.find(|_| false, Duration::ZERO).await
-    }
-
-    /// Asks all nodes concurrently, and returns the address and view of the first one whose view is wanted,
-    /// without waiting for nodes that hang. Each node is polled for `poll_for`. If no view is wanted by then,
-    /// returns the latest view.
-    async fn find(
-        &self,
-        is_wanted: impl Fn(&View) -> bool + Copy + Send + 'static,
-        poll_for: Duration,
-    ) -> Result<(String, View), Problem> {
-        let mut queries = JoinSet::new();
-        let started_at = Instant::now();
-        for address in self.clients.clone() {
-            let credentials = self.credentials.clone();
-            let timeout = self.timeout;
-            queries.spawn(async move {
-                loop {
-                    match view_at(&address, &credentials, timeout).await {
-                        Ok(view) if !is_wanted(&view) && started_at.elapsed() < poll_for => {
-                            sleep(POLL_INTERVAL).await;
-                        }
-                        view => return (address, view),
-                    }
-                }
-            });
-        }
-
-        let mut views = Vec::new();
-        let mut errors = Vec::new();
-        while let Some(answer) = queries.join_next().await {
-            match answer.map_err(Problem::new)? {
-                (address, Ok(view)) if is_wanted(&view) => return Ok((address, view)),
-                (address, Ok(view)) => views.push((address, view)),
-                (address, Err(reason)) => errors.push(format!("{address}: {reason}")),
-            }
-        }
-
-        errors.sort();
-        views.into_iter().max_by_key(|(_, view)| view.rank()).ok_or_else(|| {
-            Problem::new(format!("no node responds ({})", errors.join("; ")))
-                .hint("--client ADDRESS says where the nodes are")
-        })
+    pub(super) async fn fetch_info(&mut self) -> Result<NodeInfo, Problem> {
+        info::ask_on(&mut self.connection).await.map_err(Problem::new)
     }
 }
 
@@ -151,8 +173,8 @@ fn not_found(id: u64) -> Problem {
     Problem::new(format!("node {id} responds at none of the addresses")).hint("name it with --client")
 }
 
-async fn view_at(address: &str, credentials: &Credentials, timeout: Duration) -> Result<View, String> {
-    let reply = call(address, credentials, timeout, &["QUORATE", "MEMBERS"]).await?;
+async fn fetch_view(connection: &mut Connection) -> Result<View, String> {
+    let reply = connection.call(&["QUORATE", "MEMBERS"]).await.map_err(|error| error.to_string())?;
     if let Reply::Error(line) = reply {
         return Err(line);
     }
@@ -163,15 +185,4 @@ async fn view_at(address: &str, credentials: &Credentials, timeout: Duration) ->
 /// Whether a rejection is transient.
 fn is_transient(line: &str) -> bool {
     ["UNKNOWN", "CLUSTERDOWN", "BUSY"].iter().any(|code| line.starts_with(code))
-}
-
-async fn call(
-    address: &str,
-    credentials: &Credentials,
-    timeout: Duration,
-    words: &[&str],
-) -> Result<Reply, String> {
-    let mut connection =
-        Connection::open(address, credentials, timeout).await.map_err(|error| error.to_string())?;
-    connection.call(words).await.map_err(|error| error.to_string())
 }

@@ -6,7 +6,6 @@ use serde_json::json;
 
 use super::{Nodes, cluster::Cluster};
 use crate::{
-    info,
     problem::Problem,
     terminal::{self, format_count},
 };
@@ -15,11 +14,11 @@ pub(super) async fn transfer(to: Option<u64>, nodes: &Nodes) -> Result<ExitCode,
     let cluster = nodes.cluster()?;
     let to = to.map(|id| id.to_string());
     let words: Vec<&str> = ["TRANSFER"].into_iter().chain(to.as_deref()).collect();
-    let old_leader = cluster.leader().await?;
-    cluster.send_admin_command(&old_leader, &words).await?.map_err(Problem::new)?;
+    let mut old_leader = cluster.leader().await?;
+    old_leader.send_admin_command(&words).await?.map_err(Problem::new)?;
 
     // A table of the members would mislead: the new leader has not heard from them yet.
-    let leader = cluster.fetch_view_at(&old_leader).await?.leader;
+    let leader = old_leader.fetch_view().await?.leader;
     let leader = leader.ok_or_else(|| Problem::new("another election has begun since the transfer"))?;
 
     if nodes.json {
@@ -46,18 +45,17 @@ pub(super) async fn ok_to_stop(id: u64, nodes: &Nodes) -> Result<ExitCode, Probl
 }
 
 async fn check_ok_to_stop(cluster: &Cluster, id: u64) -> Result<(), Problem> {
-    let outcome =
-        cluster.send_admin_command(&cluster.leader().await?, &["OK-TO-STOP", &id.to_string()]).await?;
+    let mut leader = cluster.leader().await?;
+    let outcome = leader.send_admin_command(&["OK-TO-STOP", &id.to_string()]).await?;
     outcome.map_err(|reason| {
         Problem::new(reason).hint("`quorate member list` shows each member's lag and last contact")
     })
 }
 
 pub(super) async fn compact(id: u64, nodes: &Nodes) -> Result<ExitCode, Problem> {
-    let cluster = nodes.cluster()?;
-    let address = cluster.address_of(id).await?;
-    cluster.send_admin_command(&address, &["COMPACT"]).await?.map_err(Problem::new)?;
-    let info = info::ask(&address, &cluster.credentials, cluster.timeout).await.map_err(Problem::new)?;
+    let mut node = nodes.cluster()?.node(id).await?;
+    node.send_admin_command(&["COMPACT"]).await?.map_err(Problem::new)?;
+    let info = node.fetch_info().await?;
 
     if nodes.json {
         terminal::print(serde_json::to_string_pretty(&info).map_err(Problem::new)?);

@@ -91,6 +91,11 @@ impl View {
         (self.leader.is_some(), self.term, self.leads, self.changed_at)
     }
 
+    /// Whether this view is from before the other's term or membership change.
+    pub(super) fn is_behind(&self, other: &Self) -> bool {
+        (self.term, self.changed_at) < (other.term, other.changed_at)
+    }
+
     /// Whether this node is a member after the change.
     pub(super) fn will_have(&self, id: u64) -> bool {
         self.members.iter().any(|member| member.id == id && member.state != "leaving")
