@@ -189,3 +189,27 @@ fn a_browser_shows_the_picture() {
     let dom = browse("clock-picture", &page, "").expect("this test needs Chromium");
     assert!(dom.contains("data-drawn=\"true\""), "the picture is not drawn");
 }
+
+#[test]
+fn the_logs_of_single_processes_get_a_hint_to_check_them_as_one() {
+    let client = "client {\"client\":1}\nsend\nclient {\"client\":2, \"server\":1}\nreceive\n";
+    let server = "server {\"client\":1, \"server\":1}\nreply\n";
+    let files = Files::new();
+
+    let separate = output(&[
+        "clock",
+        "check",
+        &files.write("client-Log.txt", client),
+        &files.write("server-Log.txt", server),
+    ]);
+    assert_eq!(separate.status.code(), Some(VIOLATION));
+    assert_eq!(stderr(&separate).matches("check them as one: cat ").count(), 1, "{}", stderr(&separate));
+
+    let together = output(&["clock", "check", &files.write("run.log", [client, server].concat())]);
+    assert_eq!(together.status.code(), Some(SUCCESS));
+
+    let invalid = [client, server].concat().replacen("\"server\":1", "\"server\":2", 1);
+    let invalid = output(&["clock", "check", &files.write("invalid.log", invalid)]);
+    assert_eq!(invalid.status.code(), Some(VIOLATION));
+    assert_eq!(stderr(&invalid), "");
+}

@@ -7,7 +7,7 @@ use std::{
 };
 
 use clap::Args;
-use quorate_vclock::shiviz::{Broken, Execution};
+use quorate_vclock::shiviz::{Broken, Execution, Rule};
 use serde::Serialize;
 
 use super::open;
@@ -27,6 +27,9 @@ pub(super) struct Options {
 
 /// The most errors that are printed per execution.
 const PRINTED_VIOLATIONS_MAX: usize = 20;
+
+const ONE_LOG_PER_PROCESS: &str = "hint: each file is checked alone, and a clock counts events of a host that has none in its \
+    file. If each process has written its own log, as with GoVector, check them as one: cat *-Log.txt > run.log";
 
 /// The JSON object of a file.
 #[derive(Serialize)]
@@ -52,19 +55,36 @@ struct ExecutionReport<'a> {
 struct Violation {
     line: usize,
     rule: String,
+    /// Whether the clock counts events of a host that has none in the log.
+    #[serde(skip)]
+    lacks_host: bool,
+}
+
+/// The result of checking a file.
+struct Verdict {
+    is_sound: bool,
+    lacks_host: bool,
 }
 
 pub(super) fn run(options: &Options) -> ExitCode {
     let mut has_bad_input = false;
     let mut has_violation = false;
+    let mut lacks_host = false;
     for log in &options.logs {
         match check(log, options.json) {
-            Ok(is_sound) => has_violation |= !is_sound,
+            Ok(verdict) => {
+                has_violation |= !verdict.is_sound;
+                lacks_host |= verdict.lacks_host;
+            }
             Err(problem) => {
                 has_bad_input = true;
                 terminal::eprint(problem);
             }
         }
+    }
+
+    if lacks_host {
+        terminal::eprint(ONE_LOG_PER_PROCESS);
     }
 
     if has_bad_input {
@@ -76,30 +96,36 @@ pub(super) fn run(options: &Options) -> ExitCode {
     }
 }
 
-/// Checks a log and prints the result. Returns whether all its clocks are valid.
-fn check(file: &Path, json: bool) -> Result<bool, Problem> {
+/// Checks a log and prints the result.
+fn check(file: &Path, json: bool) -> Result<Verdict, Problem> {
     let log = open(file)?;
     let executions: Vec<ExecutionReport<'_>> = log.executions.iter().map(ExecutionReport::new).collect();
     let sound = executions.iter().all(|execution| execution.broken.is_empty());
+    let mut violations = executions.iter().flat_map(|execution| &execution.broken);
+    let verdict = Verdict { is_sound: sound, lacks_host: violations.any(|violation| violation.lacks_host) };
     let name = file.display().to_string();
 
     if json {
         let line = FileReport { file: &name, sound, executions };
         terminal::print(serde_json::to_string(&line).map_err(Problem::new)?);
-        return Ok(sound);
+        return Ok(verdict);
     }
 
     terminal::print_verdict(name, sound);
     for execution in &executions {
         execution.print();
     }
-    Ok(sound)
+    Ok(verdict)
 }
 
 impl<'a> ExecutionReport<'a> {
     fn new(execution: &'a Execution) -> Self {
         let hosts: BTreeSet<&str> = execution.events.iter().map(|event| event.host.as_str()).collect();
-        let to_violation = |broken: Broken| Violation { line: broken.line, rule: broken.rule.to_string() };
+        let to_violation = |broken: Broken| Violation {
+            line: broken.line,
+            rule: broken.rule.to_string(),
+            lacks_host: matches!(broken.rule, Rule::Unmade { made: 0, .. }),
+        };
         Self {
             label: &execution.label,
             hosts: hosts.len(),
@@ -118,7 +144,7 @@ impl<'a> ExecutionReport<'a> {
             "  {prefix}{events} at {hosts}, {}",
             counted(*messages, "message")
         ));
-        for Violation { line, rule } in broken.iter().take(PRINTED_VIOLATIONS_MAX) {
+        for Violation { line, rule, .. } in broken.iter().take(PRINTED_VIOLATIONS_MAX) {
             terminal::print_line(format_args!("  line {line}: {rule}"));
         }
 
