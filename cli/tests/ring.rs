@@ -273,6 +273,21 @@ fn servers_may_be_written_with_their_weights_as_twemproxy_and_libmemcached_do() 
 
     let pool = "  servers:\n   - 10.0.0.1:11211:3 one\n   - \"10.0.0.1:11212:1 two\" # small\n";
     assert_eq!(place("twemproxy", pool), place("twemproxy", "one weight=3\ntwo\n"));
+    assert_eq!(place("twemproxy", &format!("--- # caches\n{pool}...\n")), place("twemproxy", pool));
+}
+
+#[test]
+fn keys_that_may_have_a_twemproxy_hash_tag_get_one_warning() {
+    let lists = Files::new();
+    let list = lists.write("list", "a:11211:1\n");
+    let warnings = |by, keys: &[&str]| {
+        let placed = output(&[&["ring", "place", "--by", by, &list], keys].concat());
+        stderr(&placed).matches("hash_tag").count()
+    };
+
+    assert_eq!(warnings("twemproxy", &["user:{1}:name", "user:{2}:name"]), 1);
+    assert_eq!(warnings("twemproxy", &["user:1:name"]), 0);
+    assert_eq!(warnings("ring", &["user:{1}:name"]), 0);
 }
 
 #[test]
@@ -281,6 +296,11 @@ fn a_twemproxy_server_that_would_be_misread_is_rejected() {
     for (name, list, error) in [
         ("twice.txt", "a:11211:2 weight=3", "weight is given twice"),
         ("pools.txt", "alpha:\n  servers:\n   - a:11211:1", "list only the servers of one pool"),
+        ("documents.txt", "- a:11211:1\n---\n- b:11211:1", "line 2: another pool begins here"),
+        ("lists.txt", "servers:\n- a:11211:1\nservers:\n- b:11211:1", "line 3: another pool begins here"),
+        ("tag.txt", "hash_tag: \"{}\"\nservers:\n- a:11211:1", "line 1: hash_tag is not supported"),
+        ("glued.txt", "- a:11211:1\nhash_tag:\"{}\"", "line 2: hash_tag is not supported"),
+        ("setting.txt", "hash: md5\n- a:11211:1", "\"hash: md5\" is not a server"),
         ("alias.txt", "a:11211:1 a:11211", "ends in :11211"),
         ("list.toml", "[[node]]\nname = \"a:11211:2\"", "write name = \"a:11211\" and weight = 2"),
     ] {

@@ -4,6 +4,9 @@ use std::net::Ipv6Addr;
 
 const UNPRIVILEGED_PORT_MIN: u16 = 1024;
 
+const HASH_TAG: &str = "hash_tag is not supported: twemproxy then hashes only the part of a key between its two characters. \
+    Remove this line, and give that part as the key";
+
 /// What the names in a list of nodes mean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Naming {
@@ -43,14 +46,29 @@ impl Naming {
         (is_host && port.parse::<u16>().is_ok()).then_some((address, weight))
     }
 
+    /// Whether the line begins a YAML document, or the servers of a pool.
+    pub(super) fn begins_pool(self, line: &str) -> bool {
+        self == Self::Twemproxy && matches!(line.trim(), "---" | "servers:")
+    }
+
+    /// Whether the program may be configured to hash only a part of this key, which the list does not show.
+    pub(super) fn may_have_hash_tag(self, key: &str) -> bool {
+        self == Self::Twemproxy && key.split_once('{').is_some_and(|(_, rest)| rest.contains('}'))
+    }
+
     /// Rewrites a line with such a server as `NAME weight=N`. The words after it stay.
     pub(super) fn normalize_line(self, line: &str) -> Result<String, String> {
         let mut item = line.trim();
         if self == Self::Twemproxy {
-            if item == "servers:" {
+            // Three dots end a YAML document.
+            if self.begins_pool(item) || item == "..." {
                 return Ok(String::new());
             }
-            if item.ends_with(':') && !item.starts_with('/') {
+            if item.split(':').next().is_some_and(|setting| setting.trim() == "hash_tag") {
+                return Err(HASH_TAG.to_owned());
+            }
+            let is_setting = item.ends_with(':') || item.contains(": ");
+            if is_setting && !item.starts_with('/') {
                 return Err(format!("{item:?} is not a server: list only the servers of one pool"));
             }
             if let Some(rest) = item.strip_prefix("- ") {
