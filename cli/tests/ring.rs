@@ -300,6 +300,7 @@ fn a_twemproxy_server_that_would_be_misread_is_rejected() {
         ("lists.txt", "servers:\n- a:11211:1\nservers:\n- b:11211:1", "line 3: another pool begins here"),
         ("tag.txt", "hash_tag: \"{}\"\nservers:\n- a:11211:1", "line 1: hash_tag is not supported"),
         ("glued.txt", "- a:11211:1\nhash_tag:\"{}\"", "line 2: hash_tag is not supported"),
+        ("fence.txt", "```yaml\n- a:11211:1\n```", "line 1: this line is a Markdown fence"),
         ("setting.txt", "hash: md5\n- a:11211:1", "\"hash: md5\" is not a server"),
         ("alias.txt", "a:11211:1 a:11211", "ends in :11211"),
         ("list.toml", "[[node]]\nname = \"a:11211:2\"", "write name = \"a:11211\" and weight = 2"),
