@@ -585,7 +585,6 @@ fn one_command_line_scales_a_cluster_from_three_nodes_to_five_and_back() {
         for id in [4, 5] {
             cluster.start_node(id, &FIVE, &FLAGS);
         }
-        cluster.use_clients(&FIVE);
         for id in [4, 5] {
             change(&cluster, &format!("add {id} {}", cluster.peer(id)));
             call(&cluster, id, &["GET", "greeting"], "hello");
