@@ -2,14 +2,17 @@
 
 use std::{fs, io::Write as _, net::TcpStream, process::Command};
 
-use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
+use rustix::{
+    fs::{Mode, OFlags, open},
+    process::{Pid, Resource, Rlimit, getrlimit, prlimit},
+};
 use tempfile::TempDir;
 
 use crate::{
     command::set,
     common::{
-        METRICS_PORT_OFFSET, PEER_PORT_OFFSET, Process, assert_contains, free_ports, quorate,
-        wait_for_a_leader_among,
+        METRICS_PORT_OFFSET, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, quorate,
+        start_single, wait_for_a_leader_among,
     },
 };
 
@@ -175,4 +178,23 @@ fn a_suspended_peer_is_logged_while_it_is_suspended() {
     node.wait_for("its process may be suspended or hung node=1 peer=n2");
     peer.signal("CONT");
     node.wait_for("peer is sending again");
+}
+
+#[test]
+fn a_hung_check_of_the_data_directory_does_not_delay_a_stop() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("n1");
+    let mut node = start_single(&data, free_ports(1), &[]);
+
+    // Reading a named pipe blocks for as long as its writer is idle.
+    let pipe = directory.path().join("pipe");
+    let format = data.join("FORMAT");
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    fs::rename(&pipe, &format).unwrap();
+
+    // This fails until the node has opened the pipe for reading.
+    let open_writer =
+        || open(&format, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty()).ok();
+    let _writer = eventually("a check of the directory", open_writer);
+    node.stop();
 }
