@@ -226,10 +226,11 @@ impl Change {
         loop {
             let message = match cluster.fetch_view().await {
                 Ok(view) if view.settled && self.is_reflected_in(&view) => return Ok(view),
-                // A settled view may also come from a node that has not seen the change yet.
-                Ok(view)
-                    if view.settled && in_progress.as_ref().is_some_and(|seen| !view.is_behind(seen)) =>
-                {
+                // This node has not seen the change yet.
+                Ok(view) if in_progress.as_ref().is_some_and(|seen| view.is_behind(seen)) => {
+                    last_message.clone()
+                }
+                Ok(view) if view.settled && in_progress.is_some() => {
                     return Err(Problem::new("another change has reverted this one"));
                 }
                 Ok(view) => {

@@ -8,7 +8,7 @@
 
 use std::{
     collections::BTreeMap,
-    io,
+    io::{self, Write as _},
     net::{Shutdown, TcpListener, TcpStream},
     process::{Command, Output},
     sync::{
@@ -552,6 +552,46 @@ fn commands_through_a_load_balancer_reach_the_node_that_they_have_identified() {
             output(&["member", command, "2", "--client", &balancer]).status.success().then_some(())
         });
     }
+}
+
+/// Runs `member add 4` through a load balancer whose connections report these views in turn. Each has the index of
+/// the latest change, whether that is settled, and whether node 4 is a member.
+fn add_with_views(views: &[(u64, bool, bool)]) -> Output {
+    let mut replies = Vec::new();
+    for (changed_at, is_settled, is_added) in views {
+        let settled = u8::from(*is_settled);
+        let added = if *is_added { "id=4 state=member address=d:1\n" } else { "" };
+        let view = format!(
+            "node=2 leads=0 leader=1 term=1 changed-at={changed_at} settled={settled} log=9\n{added}"
+        );
+        // The first connection also gets the request to add the node.
+        replies.push(format!("${}\r\n{view}\r\n+OK\r\n", view.len()));
+    }
+
+    let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    thread::spawn(move || {
+        for reply in replies {
+            let (mut client, _) = listener.accept().unwrap();
+            client.write_all(reply.as_bytes()).unwrap();
+            // The client may reset its connection.
+            let _ = io::copy(&mut client, &mut io::sink());
+        }
+    });
+    output(&["member", "add", "4", "d:1", "--client", &address])
+}
+
+#[test]
+fn the_view_of_a_lagging_node_does_not_count_as_a_reverted_change() {
+    let before = (5, true, false);
+    let earlier_change = (5, false, false);
+    let in_progress = (8, false, true);
+
+    let added = add_with_views(&[before, in_progress, before, earlier_change, before, (9, true, true)]);
+    assert!(added.status.success(), "{}", stderr(&added));
+
+    let reverted = add_with_views(&[before, in_progress, (9, true, false)]);
+    assert_contains(&stderr(&reverted), "another change has reverted this one");
 }
 
 /// The recipe of the Kubernetes page, where all nodes have the same flags and the same list of peers.
