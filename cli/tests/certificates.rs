@@ -2,16 +2,16 @@
 #![allow(clippy::disallowed_types, reason = "the expiry of a certificate is a wall-clock time")]
 
 use std::{
-    fs,
-    net::TcpStream,
+    fs, io,
+    net::{Shutdown, TcpStream},
     time::{Duration, SystemTime},
 };
 
 use quorate_tls::Authority;
 
 use crate::common::{
-    Files, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, output, quorate, start_single,
-    stderr, stdout, success,
+    Files, PEER_PORT_OFFSET, Process, assert_contains, free_ports, output, quorate, start_single, stderr,
+    stdout, success,
 };
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -90,13 +90,14 @@ fn a_node_warns_of_another_authority_unless_it_is_rotated_in_steps() {
         files.write("used/node-1/tls.crt", read(issuer, "tls.crt"));
         files.write("used/node-1/ca.crt", authorities);
 
+        // A connection makes the node read its files. It has done so when it closes the connection.
+        let mut connection = TcpStream::connect(("127.0.0.1", port + PEER_PORT_OFFSET)).unwrap();
+        connection.shutdown(Shutdown::Write).unwrap();
+        io::copy(&mut connection, &mut io::sink()).unwrap();
+
         changes += 1;
-        eventually("the new files", || {
-            // Each connection makes the node read its files.
-            TcpStream::connect(("127.0.0.1", port + PEER_PORT_OFFSET)).unwrap();
-            let log = node.output();
-            let loaded = log.matches("new ones are in use").count() + log.matches("are usable now").count();
-            (loaded >= changes).then_some(())
+        node.wait_until("the new files", |log| {
+            log.matches("new ones are in use").count() + log.matches("are usable now").count() >= changes
         });
     };
 

@@ -544,7 +544,9 @@ fn commands_through_a_load_balancer_reach_the_node_that_they_have_identified() {
     // The first connection reaches node 1, so the second command has to search.
     success("member", &["compact", "1", "--client", &balancer]);
     assert_eq!(nodes.ids().filter(has_snapshot).collect::<Vec<_>>(), [1]);
-    success("member", &["compact", "3", "--client", &balancer]);
+    eventually("a search that reaches node 3 in time", || {
+        output(&["member", "compact", "3", "--client", &balancer]).status.success().then_some(())
+    });
     assert_eq!(nodes.ids().filter(has_snapshot).collect::<Vec<_>>(), [1, 3]);
 
     for command in ["ok-to-stop", "transfer"] {

@@ -106,8 +106,11 @@ fn a_node_that_no_peer_can_reach_names_the_peers_that_have_not_connected() {
 fn a_node_whose_directory_is_deleted_stops_and_says_why() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("n1");
-    let mut node = start_single(&data, free_ports(1), &[]);
+    let port = free_ports(1);
+    let mut node = start_single(&data, port, &[]);
 
+    // A node that is still starting could create a file during the deletion.
+    eventually("a write", || (Client::open(port)?.call(&["SET", "a", "1"])? == "OK").then_some(()));
     fs::remove_dir_all(&data).unwrap();
     node.wait_for(&format!("error: the data directory {} was deleted", data.display()));
     node.wait_for("--rejoin");
