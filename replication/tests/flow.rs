@@ -53,7 +53,7 @@ pub(crate) fn a_node_downloads_missed_writes_once_at_half_of_the_link_rate_or_mo
 pub(crate) fn slow_syncs_cause_no_retransmission() {
     let mut cluster = after_outage(wan(1_000.0, 1), 50);
     cluster.lab.delay_disk(LATE, Duration::from_millis(1_200));
-    Quorums.read(&mut cluster.lab, LATE, 0); // makes it probe the sender while chunks wait for the disk
+    cluster.workload.read(&mut cluster.lab, LATE, 0); // makes it probe the sender while chunks wait for the disk
     assert_catches_up(&mut cluster, false, 10 * SECOND, 53 * MB);
 }
 

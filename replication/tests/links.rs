@@ -1,4 +1,4 @@
-//! Three stores on links of finite rate.
+//! Stores on links of finite rate.
 #![allow(clippy::cast_precision_loss, reason = "counts of bytes are far below 2^52")]
 
 use core::time::Duration;
@@ -13,13 +13,18 @@ use quorate_sim::overload::{Clients, Cluster, Ended, IDS, Scenario, Workload};
 
 /// Majority writes of new keys, and majority reads of the key that was written last.
 #[derive(Debug, Default)]
-pub(crate) struct Quorums;
+pub(crate) struct QuorumsOf<const NODES: usize>;
 
-impl Workload for Quorums {
+pub(crate) type Quorums = QuorumsOf<3>;
+
+impl<const NODES: usize> Workload for QuorumsOf<NODES> {
     type Node = Store;
 
+    const NODES: usize = NODES;
+
     fn start(&mut self, lab: &mut Lab<Store>, id: NodeId) {
-        let config = Config { bytes_max: usize::MAX, value_bytes_max: 2 << 20, ..Config::new(id, IDS) };
+        let defaults = Config::new(id, Cluster::<Self>::ids());
+        let config = Config { bytes_max: usize::MAX, value_bytes_max: 2 << 20, ..defaults };
         lab.start(id, config).expect("the settings are valid");
     }
 
@@ -81,7 +86,7 @@ pub(crate) fn catch_up(cluster: &mut Cluster<Quorums>, has_reads: bool, limit: D
             return None;
         }
         if has_reads {
-            Quorums.read(&mut cluster.lab, LATE, 0);
+            cluster.workload.read(&mut cluster.lab, LATE, 0);
         }
         cluster.run(Duration::from_millis(5));
     }
@@ -96,8 +101,8 @@ pub(crate) fn traffic_with_reads(writes: usize) -> f64 {
     let mut cluster = Cluster::<Quorums>::start(scenario);
     for nth in 0..writes {
         let id = IDS[nth % IDS.len()];
-        Quorums.write(&mut cluster.lab, id, nth, payload.clone());
-        Quorums.read(&mut cluster.lab, id, nth);
+        cluster.workload.write(&mut cluster.lab, id, nth, payload.clone());
+        cluster.workload.read(&mut cluster.lab, id, nth);
         cluster.run(Duration::from_millis(1));
     }
     cluster.run(4 * scenario.round_trip);

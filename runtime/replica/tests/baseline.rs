@@ -1,10 +1,14 @@
 //! Ordinary conditions are no worse than the recorded baseline.
 
-use quorate_sim::overload::assert_baseline;
+use quorate_sim::overload::Baseline;
 
 use crate::overload_clients::InMemory;
 
 #[test]
 fn the_replica_keeps_its_baseline() {
-    assert_baseline::<InMemory>("tests/baseline/replica.md");
+    Baseline::default()
+        .with_steady_load::<InMemory>()
+        .with_restarts::<InMemory>()
+        .with_partitions::<InMemory>()
+        .assert("tests/baseline/replica.md");
 }

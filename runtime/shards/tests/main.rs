@@ -3,6 +3,7 @@
 
 mod backup;
 mod bank;
+mod baseline;
 mod calls;
 mod cluster;
 mod lab;

@@ -7,7 +7,7 @@
 //! 4. The [`Outcome`] must be within the protocol's [`Limits`].
 //!
 //! Links are independent of each other, and are ordered unless the scenario has another [`Transport`]. Disks
-//! and CPUs have no rate. [`assert_baseline`] guards the ordinary cases, which this property does not see.
+//! and CPUs have no rate. The [`Baseline`] guards the ordinary cases, which this property does not see.
 //!
 //! `OVERLOAD_SEEDS=100..220` selects other seeds, and `--nocapture` shows the outcome of each.
 #![allow(
@@ -33,7 +33,7 @@ use quorate_machine::{Durable, Lab, Machine, NodeId, Tag};
 use serde::Serialize;
 
 pub use self::{
-    baseline::assert_baseline,
+    baseline::{Baseline, assert_baseline},
     cluster::{Call, Cluster},
     property::{Limits, Outcome, mean_latency_with_loss, run},
     scenario::{Clients, Scenario, Transport, Trigger},
@@ -41,7 +41,7 @@ pub use self::{
 };
 use crate::depth;
 
-/// The nodes of every cluster.
+/// The nodes of a cluster of the default size.
 pub const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
 /// The events of a workload's nodes.
@@ -58,6 +58,8 @@ pub trait Workload: Default {
     /// The state machine.
     type Node: Durable<Message: Clone + Serialize>;
 
+    /// The size of the cluster, whose ids count from 0. Only [`Cluster`] and [`Baseline`] support other sizes.
+    const NODES: usize = IDS.len();
     /// The largest payload to draw, in bytes.
     const PAYLOAD_MAX: f64 = 256e3;
     /// The fastest link to draw, in Mbit/s.

@@ -1,222 +1,171 @@
 //! The baseline: how a protocol does in ordinary conditions, as a table in the repository. A change that
 //! helps in one condition cannot harm another one unnoticed.
 //!
-//! Seeds and loads are fixed, so the figures depend only on the code. `OVERLOAD_RECORD=1` writes the table.
+//! Any change of timing gives a seed another run. So `OVERLOAD_RECORD=1` measures many sets of seeds, and
+//! stores a limit for each figure that allows for its spread. A check measures the first set.
 
-use std::{env, fmt::Write as _, fs, time::Duration};
+mod outage;
+mod steady;
+mod table;
 
-use quorate_machine::Chance;
+use std::{env, fs, ops::Range};
 
-use super::{Call, Cluster, IDS, Scenario, Transport, Workload};
+use self::{
+    outage::Outage,
+    steady::{Condition, Load},
+    table::{Figure, Row},
+};
+use super::{IDS, Snapshots, Workload};
 use crate::depth;
 
-const MILLI: Duration = Duration::from_millis(1);
-const SECOND: Duration = Duration::from_secs(1);
-/// How long the last calls of a run may take.
-const DRAIN_TIME: Duration = Duration::from_secs(6);
-/// By what factor a figure may exceed the recorded one.
-const TOLERANCE: f64 = 1.1;
-/// How many large writes per second fill a link.
-const LINK_CAPACITY: f64 = 250.0;
-const SMALL_PAYLOAD_BYTES: f64 = 1e3;
-const LARGE_PAYLOAD_BYTES: f64 = 50e3;
-const COLUMNS: [&str; 3] = ["failed commands", "99th percentile, ms", "bytes per useful byte"];
+/// How many sets of seeds are recorded.
+const SETS: u64 = 20;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Condition {
-    /// A round trip takes 2 ms.
-    Lan,
-    /// A round trip takes 80 ms, and each message up to 5 ms more.
-    WanWithJitter,
-    /// A round trip takes 20 ms, and this percentage of the messages is lost.
-    Loss(u32),
-    /// A node without clients has a tenth of the rate, a round trip of 200 ms and syncs of 100 ms.
-    SlowNode,
-    /// The links stall during a write. After an idle minute, one message with a payload is lost.
-    LossAfterStall,
-}
-
-/// Each condition with its name in the table and its number of seeds. Where chance matters, more seeds keep
-/// the figures steady.
-const CONDITIONS: [(Condition, &str, u64); 6] = [
-    (Condition::Lan, "LAN", 3),
-    (Condition::WanWithJitter, "WAN with jitter", 12),
-    (Condition::Loss(5), "5 % loss", 48),
-    (Condition::Loss(20), "20 % loss", 48),
-    (Condition::SlowNode, "one slow node", 6),
-    (Condition::LossAfterStall, "a loss after a stall", 12),
-];
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Load {
-    /// Ten small writes per second.
-    Light,
-    /// Large writes that take half of a link.
-    Half,
-}
-
-/// One condition at one load.
-struct Row {
-    /// The first two cells.
-    name: String,
-    figures: [f64; COLUMNS.len()],
-}
-
-/// Asserts that no figure is more than 10 % above that in the table at `path`, which is relative to the
-/// package. The quick tier measures only the first row.
+/// Asserts that a protocol keeps the [`Baseline::with_steady_load`] in the table at `path`.
 #[track_caller]
-#[expect(clippy::print_stdout, reason = "this is the output of a test")]
 pub fn assert_baseline<W: Workload>(path: &str) {
-    let is_recording = env::var_os("OVERLOAD_RECORD").is_some();
-    let rows_max = if depth::is_full() || is_recording { usize::MAX } else { 1 };
-    let rows: Vec<Row> = rows::<W>().take(rows_max).collect();
-    let table = render(&rows);
-    println!("{path}:\n{table}");
-    if is_recording {
-        fs::write(path, table).expect("the table can be written");
-    }
-
-    let recorded = fs::read_to_string(path).expect("the table exists");
-    let worse = regressions(&rows, &recorded);
-    assert!(
-        worse.is_empty(),
-        "{path}:\n{}\nTo accept that, run this test with OVERLOAD_RECORD=1, and give the reason in the commit.",
-        worse.join("\n")
-    );
+    Baseline::default().with_steady_load::<W>().assert(path);
 }
 
-fn rows<W: Workload>() -> impl Iterator<Item = Row> {
-    CONDITIONS.into_iter().flat_map(|(condition, name, seeds)| {
-        [(Load::Light, "light"), (Load::Half, "half")].into_iter().map(move |(load, load_name)| Row {
-            name: format!("| {name} | {load_name} |"),
-            figures: measure::<W>(condition, load, seeds),
-        })
-    })
+/// The cases of one table.
+#[derive(Default)]
+#[expect(missing_debug_implementations, reason = "it consists of closures")]
+#[must_use]
+pub struct Baseline {
+    cases: Vec<Case>,
 }
 
-fn measure<W: Workload>(condition: Condition, load: Load, seeds: u64) -> [f64; COLUMNS.len()] {
-    let mut failures = 0;
-    let mut latencies = Vec::new();
-    let mut bytes_sent = 0;
-    let mut useful_bytes = 0;
-    for seed in 0..seeds {
-        let cluster = run::<W>(condition, load, seed);
-        failures += cluster.failures();
-        latencies.extend(cluster.calls.iter().filter_map(Call::latency));
-        bytes_sent += cluster.bytes_sent;
-        useful_bytes += cluster.useful_bytes();
-    }
-
-    latencies.sort();
-    let percentile = latencies.get(latencies.len() * 99 / 100).unwrap_or(&DRAIN_TIME);
-    [failures as f64, percentile.as_secs_f64() * 1e3, bytes_sent as f64 / useful_bytes as f64]
+struct Case {
+    name: String,
+    /// The size of a set of seeds. Where chance matters, more seeds keep the figures steady.
+    seeds: u64,
+    measure: Box<dyn Fn(Range<u64>) -> Vec<Figure>>,
 }
 
-fn scenario<W: Workload>(condition: Condition, load: Load, seed: u64) -> Scenario {
-    let large_bytes = W::PAYLOAD_MAX.min(LARGE_PAYLOAD_BYTES);
-    let payload = if load == Load::Light { large_bytes.min(SMALL_PAYLOAD_BYTES) } else { large_bytes };
-    let bits_per_second = large_bytes * LINK_CAPACITY * 8.0;
-    let mbit = bits_per_second / 1e6;
-    let clients = W::CLIENTS[seed as usize % W::CLIENTS.len()];
-    let lan = Scenario { seed, clients, ..Scenario::lan(mbit, payload as usize) };
-
-    match condition {
-        Condition::Lan | Condition::SlowNode | Condition::LossAfterStall => lan,
-        Condition::WanWithJitter => {
-            Scenario { round_trip: 80 * MILLI, transport: Transport::Jitter, jitter: 5 * MILLI, ..lan }
+impl Baseline {
+    /// Adds a light load and half the capacity, on good and bad links.
+    pub fn with_steady_load<W: Workload>(mut self) -> Self {
+        // The seed selects one of three places for the clients, and one of two stalls.
+        let conditions = [
+            (Condition::Lan, 3),
+            (Condition::WanWithJitter, 6),
+            (Condition::Loss(5), 12),
+            (Condition::Loss(20), 12),
+            (Condition::SlowNode, 3),
+            (Condition::LossAfterStall, 12),
+        ];
+        for (condition, seeds) in conditions {
+            self.add_steady::<W>(condition, Load::Light, seeds);
+            self.add_steady::<W>(condition, Load::Half, seeds);
         }
-        Condition::Loss(_) => Scenario { round_trip: 20 * MILLI, ..lan },
+        self
     }
-}
 
-fn run<W: Workload>(condition: Condition, load: Load, seed: u64) -> Cluster<W> {
-    let scenario = scenario::<W>(condition, load, seed);
-    let mut cluster = Cluster::<W>::start(scenario);
-    let mut duration = if load == Load::Light { 20 * SECOND } else { 5 * SECOND };
+    /// Adds a few cases of [`with_steady_load`](Self::with_steady_load), for a cluster that is expensive to
+    /// simulate.
+    pub fn with_light_load<W: Workload>(mut self) -> Self {
+        self.add_steady::<W>(Condition::Lan, Load::Light, 1);
+        self.add_steady::<W>(Condition::Loss(5), Load::Light, 6);
+        self
+    }
 
-    match condition {
-        Condition::Lan | Condition::WanWithJitter => {}
-        Condition::Loss(percent) => cluster.loss = Chance::ppm(percent * 10_000),
-        Condition::SlowNode => slow_down_one_node(&mut cluster, scenario),
-        Condition::LossAfterStall => {
-            stall_and_idle(&mut cluster, seed);
-            cluster.loses_next_payload = true;
-            // So few writes follow that the percentile shows the loss. At light load, there is only one.
-            duration = if load == Load::Light { Duration::ZERO } else { SECOND / 4 };
-            cluster.submit();
+    /// Adds frequent writes on long, lossy links while one node is down.
+    pub fn with_one_node_down<W: Workload>(mut self) -> Self {
+        self.add_steady::<W>(Condition::LongLinkAndNodeDown, Load::Frequent, 6);
+        self
+    }
+
+    /// Adds a node that catches up after a restart. The workload must report its progress.
+    pub fn with_restarts<W: Workload>(mut self) -> Self {
+        self.add_outage::<W>(Outage::RESTART_ON_SLOW_LINK, 1);
+        self.add_outage::<W>(Outage::RESTART_ON_LAN, 1);
+        self
+    }
+
+    /// Adds a node that catches up after it was cut off. The workload must report its progress.
+    pub fn with_partitions<W: Workload>(mut self) -> Self {
+        self.add_outage::<W>(Outage::PARTITION, 3);
+        self.add_outage::<W>(Outage::END_OF_BURST, 3);
+        self
+    }
+
+    /// Adds a follower that compacts its own log while it receives a snapshot.
+    pub fn with_snapshot<W: Snapshots>(mut self) -> Self {
+        self.add::<W>("a compaction during a snapshot transfer", 1, |seeds| {
+            outage::measure_snapshot::<W>(seeds.start)
+        });
+        self
+    }
+
+    fn add_steady<W: Workload>(&mut self, condition: Condition, load: Load, seeds: u64) {
+        let name = format!("{condition}, {load}");
+        self.add::<W>(&name, seeds, move |seeds| steady::measure::<W>(condition, load, seeds));
+    }
+
+    fn add_outage<W: Workload>(&mut self, outage: Outage, seeds: u64) {
+        self.add::<W>(outage.name, seeds, move |seeds| outage.measure::<W>(seeds));
+    }
+
+    fn add<W: Workload>(
+        &mut self,
+        name: &str,
+        seeds: u64,
+        measure: impl Fn(Range<u64>) -> Vec<Figure> + 'static,
+    ) {
+        let name =
+            if W::NODES == IDS.len() { name.to_owned() } else { format!("{} nodes: {name}", W::NODES) };
+        self.cases.push(Case { name, seeds, measure: Box::new(measure) });
+    }
+
+    /// Asserts that no figure exceeds its limit in the table at `path`, which is relative to the package. The
+    /// quick tier measures only the first case.
+    #[track_caller]
+    #[expect(clippy::print_stdout, reason = "this is the output of a test")]
+    pub fn assert(self, path: &str) {
+        if env::var_os("OVERLOAD_RECORD").is_some() {
+            let rows: Vec<Row> = self.cases.iter().flat_map(Case::record).collect();
+            fs::write(path, table::render(&rows)).expect("the table can be written");
+            return;
         }
-    }
 
-    let per_second = if load == Load::Light { 10.0 } else { LINK_CAPACITY / 2.0 };
-    cluster.offer(per_second, duration);
-    cluster.run(DRAIN_TIME);
-    cluster
-}
+        let recorded = fs::read_to_string(path).expect("the table exists");
+        let cases = if depth::is_full() { &self.cases[..] } else { &self.cases[..1] };
+        let mut failures = Vec::new();
+        for case in cases {
+            for figure in case.measure_set(0) {
+                let limit = table::limit(&recorded, &case.name, figure.name);
+                let limit_text = limit.map_or("not recorded".to_owned(), |limit| limit.to_string());
+                let line =
+                    format!("{}: {}: {:.2} (limit: {limit_text})", case.name, figure.name, figure.value);
+                println!("{line}");
 
-/// Slows down the node before the leader in [`IDS`], because `Clients::OnFollower` uses the node after it.
-fn slow_down_one_node<W: Workload>(cluster: &mut Cluster<W>, scenario: Scenario) {
-    let slow = IDS[(cluster.leader() + IDS.len() - 1) % IDS.len()];
-    cluster.clients.retain(|id| *id != slow);
-    cluster.lab.delay_disk(slow, 100 * MILLI);
-    cluster.reconfigure(slow, Scenario { mbit: scenario.mbit / 10.0, round_trip: 200 * MILLI, ..scenario });
-}
-
-/// Stalls a client's node during a write, and then idles for a minute. With an odd seed, the stall outlasts
-/// the timeouts of elections and commands.
-fn stall_and_idle<W: Workload>(cluster: &mut Cluster<W>, seed: u64) {
-    let stall = if seed % 2 == 0 { 240 * MILLI } else { 4 * SECOND };
-    cluster.stall(cluster.clients[0], stall);
-    cluster.submit();
-    cluster.run(stall + 60 * SECOND);
-    cluster.forget_calls();
-}
-
-fn render(rows: &[Row]) -> String {
-    let mut table = format!("| condition | load | {} |\n|---|---|---:|---:|---:|\n", COLUMNS.join(" | "));
-    for Row { name, figures: [failures, percentile, cost] } in rows {
-        writeln!(table, "{name} {failures} | {percentile:.2} | {cost:.2} |").expect("a string can grow");
-    }
-    table
-}
-
-/// One line for each figure that exceeds the recorded one by more than the tolerance, or has none.
-fn regressions(rows: &[Row], recorded: &str) -> Vec<String> {
-    let mut worse = Vec::new();
-    for Row { name, figures } in rows {
-        let line = recorded.lines().find_map(|line| line.strip_prefix(name.as_str()));
-        let mut cells = line.unwrap_or_default().split('|');
-
-        for (column, figure) in COLUMNS.iter().zip(figures) {
-            match cells.next().and_then(|cell| cell.trim().parse::<f64>().ok()) {
-                Some(before) if *figure <= before * TOLERANCE => {}
-                Some(before) => worse.push(format!("{name} {column}: {figure:.2} instead of {before}")),
-                None => worse.push(format!("{name} {column}: not recorded")),
+                if !limit.is_some_and(|limit| figure.value <= limit) {
+                    failures.push(line);
+                }
             }
         }
+
+        assert!(
+            failures.is_empty(),
+            "{path}:\n{}\nTo accept that, run this test with OVERLOAD_RECORD=1, and give the reason in the commit.",
+            failures.join("\n")
+        );
     }
-    worse
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn row(figures: [f64; 3]) -> [Row; 1] {
-        [Row { name: "| LAN | light |".into(), figures }]
+impl Case {
+    fn measure_set(&self, set: u64) -> Vec<Figure> {
+        (self.measure)(set * self.seeds..(set + 1) * self.seeds)
     }
 
-    #[test]
-    fn only_a_figure_that_is_over_a_tenth_worse_is_a_regression() {
-        let recorded = render(&row([0.0, 100.0, 2.0]));
-        assert_eq!(regressions(&row([0.0, 109.0, 1.0]), &recorded), [""; 0]);
+    fn record(&self) -> Vec<Row> {
+        let sets: Vec<_> = (0..SETS).map(|set| self.measure_set(set)).collect();
 
-        for figures in [[1.0, 100.0, 2.0], [0.0, 111.0, 2.0], [0.0, 100.0, 2.3]] {
-            assert_eq!(regressions(&row(figures), &recorded).len(), 1, "{figures:?}");
+        let mut rows = Vec::new();
+        for (nth, figure) in sets[0].iter().enumerate() {
+            let values: Vec<f64> = sets.iter().map(|set| set[nth].value).collect();
+            rows.push(Row::new(&self.name, figure, &values));
         }
-    }
-
-    #[test]
-    fn a_missing_row_is_reported() {
-        assert_eq!(regressions(&row([0.0; 3]), &render(&[])).len(), COLUMNS.len());
+        rows
     }
 }

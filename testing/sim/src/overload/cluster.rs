@@ -1,4 +1,4 @@
-//! Three nodes on links of finite rate, and their clients.
+//! Nodes on links of finite rate, and their clients.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -7,7 +7,7 @@ use postcard::ser_flavors::Size;
 use quorate_machine::{Chance, Lab, NodeId, Rng, Tag, Time};
 
 use super::{
-    Clients, Ended, IDS, MessageOf, Scenario, Workload,
+    Clients, Ended, MessageOf, Scenario, Workload,
     network::{Frame, Network},
 };
 
@@ -39,7 +39,7 @@ impl Call {
     }
 }
 
-/// Three nodes on links of finite rate, and their clients.
+/// Nodes on links of finite rate, and their clients.
 #[expect(missing_debug_implementations, reason = "a workload need not have one")]
 pub struct Cluster<W: Workload> {
     /// The nodes. Only [`run`](Self::run) and the like deliver their messages.
@@ -58,6 +58,8 @@ pub struct Cluster<W: Workload> {
     pub loses: fn(NodeId, NodeId, usize) -> bool,
     /// The nodes that have clients.
     pub clients: Vec<NodeId>,
+    /// A node that runs, but neither sends nor receives anything.
+    pub cut_off: Option<NodeId>,
     scenario: Scenario,
     network: Network<MessageOf<W>>,
     rng: Rng,
@@ -80,8 +82,9 @@ impl<W: Workload> Cluster<W> {
             loses_next_payload: false,
             loses: |_, _, _| false,
             clients: Vec::new(),
+            cut_off: None,
             scenario,
-            network: Network::new(scenario),
+            network: Network::new(W::NODES, scenario),
             rng: Rng::new(scenario.seed).fork(1),
             payload: vec![7; scenario.payload].into(),
             writes: 0,
@@ -90,7 +93,7 @@ impl<W: Workload> Cluster<W> {
 
         // `collect_effects` takes the lost messages, and puts them on the links.
         cluster.lab.lose(|_, _, _| true);
-        for id in IDS {
+        for id in Self::ids() {
             cluster.lab.delay_disk(id, scenario.sync);
             cluster.start_node(id);
         }
@@ -99,17 +102,27 @@ impl<W: Workload> Cluster<W> {
 
         let leader = cluster.leader();
         cluster.clients = match scenario.clients {
-            Clients::OnLeader => vec![IDS[leader]],
-            Clients::OnFollower => vec![IDS[(leader + 1) % IDS.len()]],
-            Clients::OnAll => IDS.into(),
+            Clients::OnLeader => vec![NodeId(leader as u64)],
+            Clients::OnFollower => vec![NodeId(((leader + 1) % W::NODES) as u64)],
+            Clients::OnAll => Self::ids().collect(),
         };
         cluster
     }
 
-    /// The position of the leader in [`IDS`].
+    /// The ids of all nodes.
+    pub fn ids() -> impl Iterator<Item = NodeId> {
+        (0..W::NODES as u64).map(NodeId)
+    }
+
+    /// The position of the leader in [`ids`](Self::ids).
     pub fn leader(&self) -> usize {
-        let leader = IDS.iter().position(|id| self.lab.node(*id).is_some_and(W::is_leader));
+        let leader = Self::ids().position(|id| self.lab.node(id).is_some_and(W::is_leader));
         leader.expect("an idle cluster elects a leader")
+    }
+
+    /// The node before the leader. It has no clients unless all nodes do.
+    pub fn last_follower(&self) -> NodeId {
+        NodeId(((self.leader() + W::NODES - 1) % W::NODES) as u64)
     }
 
     /// Starts or restarts a node.
@@ -222,12 +235,22 @@ impl<W: Workload> Cluster<W> {
 
     /// The bytes needed to copy each successful write to every other node. At least one write is counted.
     pub(super) fn useful_bytes(&self) -> usize {
-        self.successes().count().max(1) * self.scenario.payload * (IDS.len() - 1)
+        self.successes().count().max(1) * self.scenario.payload * (W::NODES - 1)
+    }
+
+    /// All that was ever sent to this node while it was reachable.
+    pub fn bytes_sent_to(&self, id: NodeId) -> usize {
+        self.network.links_to(id).map(|link| link.bytes_sent).sum()
+    }
+
+    /// The most bytes that were ever in flight on one link to this node.
+    pub(super) fn bytes_in_flight_max(&self, id: NodeId) -> usize {
+        self.network.links_to(id).map(|link| link.queued_bytes_max).max().unwrap_or(0)
     }
 
     /// The [`Workload::progress`] of each running node.
     pub fn progress(&self) -> impl Iterator<Item = u64> {
-        IDS.into_iter().filter_map(|id| self.lab.node(id)).map(W::progress)
+        Self::ids().filter_map(|id| self.lab.node(id)).map(W::progress)
     }
 
     /// Runs the nodes without new calls.
@@ -267,7 +290,8 @@ impl<W: Workload> Cluster<W> {
     }
 
     fn transmit(&mut self, from: NodeId, to: NodeId, message: MessageOf<W>) {
-        if self.lab.node(to).is_none() {
+        let is_cut = self.cut_off == Some(from) || self.cut_off == Some(to);
+        if is_cut || self.lab.node(to).is_none() {
             return;
         }
 

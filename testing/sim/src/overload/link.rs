@@ -41,6 +41,10 @@ pub(super) struct Link<M> {
     sequence: u64,
     /// The bytes that were sent and have not arrived yet.
     queued_bytes: usize,
+    /// The highest value of `queued_bytes` so far.
+    pub(super) queued_bytes_max: usize,
+    /// All that was sent, including what was lost.
+    pub(super) bytes_sent: usize,
     /// The next time at which a packet arrives or a stream is complete.
     deadline: Time,
 }
@@ -58,6 +62,8 @@ impl<M: Clone> Link<M> {
             arrivals: BTreeMap::new(),
             sequence: 0,
             queued_bytes: 0,
+            queued_bytes_max: 0,
+            bytes_sent: 0,
             deadline: Time::MAX,
         }
     }
@@ -69,6 +75,7 @@ impl<M: Clone> Link<M> {
 
     /// A message that is `None` takes its time on the link, but never arrives.
     pub(super) fn send(&mut self, now: Time, bytes: usize, message: Option<M>) {
+        self.bytes_sent += bytes;
         if self.queued_bytes + bytes > QUEUE_BYTES {
             return;
         }
@@ -77,6 +84,7 @@ impl<M: Clone> Link<M> {
         let packet = Packet { bytes, message };
         let transmission_time = self.scenario.time_for(bytes);
         self.queued_bytes += bytes;
+        self.queued_bytes_max = self.queued_bytes_max.max(self.queued_bytes);
         if self.scenario.transport == Transport::Streams {
             self.sequence += 1;
             self.streams.insert((self.virtual_time + transmission_time, self.sequence), packet);

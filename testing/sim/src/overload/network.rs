@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_machine::{NodeId, Time};
 
-use super::{IDS, Scenario, link::Link};
+use super::{Scenario, link::Link};
 
 pub(super) struct Frame<M> {
     pub(super) from: NodeId,
@@ -13,19 +13,20 @@ pub(super) struct Frame<M> {
 }
 
 pub(super) struct Network<M> {
+    nodes: usize,
     links: Vec<Link<M>>,
     deadline: Time,
 }
 
 impl<M: Clone> Network<M> {
-    pub(super) fn new(scenario: Scenario) -> Self {
+    pub(super) fn new(nodes: usize, scenario: Scenario) -> Self {
         let mut links = Vec::new();
-        for from in IDS {
-            for to in IDS {
-                links.push(Link::new(from, to, scenario));
+        for from in 0..nodes as u64 {
+            for to in 0..nodes as u64 {
+                links.push(Link::new(NodeId(from), NodeId(to), scenario));
             }
         }
-        Self { links, deadline: Time::MAX }
+        Self { nodes, links, deadline: Time::MAX }
     }
 
     /// When to call [`receive`](Self::receive) next.
@@ -65,7 +66,11 @@ impl<M: Clone> Network<M> {
     }
 
     pub(super) fn link(&mut self, from: NodeId, to: NodeId) -> &mut Link<M> {
-        &mut self.links[from.0 as usize * IDS.len() + to.0 as usize]
+        &mut self.links[from.0 as usize * self.nodes + to.0 as usize]
+    }
+
+    pub(super) fn links_to(&self, id: NodeId) -> impl Iterator<Item = &Link<M>> {
+        self.links.iter().filter(move |link| link.to == id)
     }
 
     fn links_of(&mut self, id: NodeId) -> impl Iterator<Item = &mut Link<M>> {

@@ -9,9 +9,9 @@ use super::{Cluster, IDS, MessageOf, Scenario, Workload};
 
 const SECOND: Duration = Duration::from_secs(1);
 const SNAPSHOT_BYTES: usize = 10_000_000;
-const CHUNK_BYTES: usize = 250_000;
+pub(super) const CHUNK_BYTES: usize = 250_000;
 /// More than a log keeps by default when it is compacted.
-const MISSED_WRITES: usize = 4_200;
+pub(super) const MISSED_WRITES: usize = 4_200;
 /// How many seconds the node may take to catch up. The slowest links need about 15.
 const SECONDS_MAX: usize = 60;
 
@@ -56,7 +56,7 @@ pub fn assert_snapshot_arrives<W: Snapshots + 'static>(
 pub fn after_compaction<W: Snapshots>(scenario: Scenario) -> Cluster<W> {
     let mut cluster = Cluster::<W>::start(scenario);
     let leader = IDS[cluster.leader()];
-    let late = IDS[(cluster.leader() + IDS.len() - 1) % IDS.len()];
+    let late = cluster.last_follower();
     cluster.clients.retain(|id| *id != late);
     cluster.lab.crash(late);
     cluster.run(SECOND);
