@@ -30,6 +30,7 @@ mod round;
 mod sender_choice;
 #[cfg(feature = "serde")]
 mod serial;
+mod sources;
 mod state;
 mod status;
 mod step;

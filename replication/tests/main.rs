@@ -26,6 +26,7 @@ mod members;
 mod overload;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod scenarios;
+mod sources;
 mod tokens;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod transfers;

@@ -20,6 +20,7 @@ mod tests {
     pub(crate) mod links;
     pub(crate) mod members;
     pub(crate) mod scenarios;
+    pub(crate) mod sources;
     pub(crate) mod transfers;
 }
 

@@ -17,6 +17,10 @@ const BACKOFF_MIN: Duration = Duration::from_millis(2);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// Without requests, the backoff halves after this time.
 const BACKOFF_HALF_LIFE: Duration = Duration::from_secs(4);
+/// After this time without a response, a peer is overdue.
+const RESPONSE_TIME_MAX: Duration = Duration::from_millis(300);
+/// For how long a lost response makes a peer unreliable.
+const UNRELIABLE_FOR: Duration = Duration::from_secs(4);
 
 /// The requests to one peer for one kind of gap. All lists of gaps are sorted, and without overlaps.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +39,10 @@ pub(crate) struct GapRequests {
     timed: Option<Request>,
     /// Whether the last request was needed. If not, the next ones ask for little.
     is_useful: bool,
+    /// When the first request since the last response was sent, even if another peer has filled its gap.
+    unanswered_since: Option<Time>,
+    /// When a response was last found to be lost.
+    lost_at: Option<Time>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -61,6 +69,24 @@ impl GapRequests {
 
     pub(crate) const fn is_useful(&self) -> bool {
         self.is_useful
+    }
+
+    /// What was requested together with the first write of a gap, if that still waits for a response.
+    pub(crate) fn open_for(&self, gap: Interval) -> Option<Interval> {
+        let first = self.open.partition_point(|request| request.gap.is_before(gap));
+        let requested = self.open.get(first)?.gap;
+        requested.has_start_of(gap).then_some(requested)
+    }
+
+    /// Whether the peer has left requests without a response for so long that nothing should wait for it.
+    pub(crate) fn is_overdue(&self, now: Time) -> bool {
+        self.unanswered_since.is_some_and(|at| now.since(at) >= RESPONSE_TIME_MAX)
+    }
+
+    /// Whether the peer's recent responses have all arrived in time.
+    pub(crate) fn is_reliable(&self, now: Time) -> bool {
+        let is_lossy = self.lost_at.is_some_and(|at| now.since(at) < UNRELIABLE_FOR);
+        !is_lossy && !self.is_overdue(now)
     }
 
     /// Returns the parts of the gaps to request now, in `round`. `responded` is the peer's latest response.
@@ -123,7 +149,11 @@ impl GapRequests {
     /// Notes that these gaps are requested in `round`, and doubles the backoff.
     fn open_requests(&mut self, now: Time, gaps: &[Interval], responded: u64, round: u64) {
         self.open.extend(gaps.iter().map(|gap| Request { gap: *gap, round, at: now }));
-        if self.timed.is_none_or(|timed| timed.round <= responded) {
+        if self.timed.is_some_and(|timed| timed.round <= responded) {
+            self.lost_at = Some(now);
+            self.timed = None;
+        }
+        if self.timed.is_none() {
             self.timed = self.open.last().copied();
         }
         self.open.sort_unstable_by_key(|request| request.gap);
@@ -131,6 +161,9 @@ impl GapRequests {
         self.backoff = self.backoff_at(now).saturating_mul(2).clamp(BACKOFF_MIN, BACKOFF_MAX);
         self.requested_at = now;
         self.requested_in = round;
+        if !gaps.is_empty() {
+            self.unanswered_since.get_or_insert(now);
+        }
     }
 
     fn backoff_at(&self, now: Time) -> Duration {
@@ -160,6 +193,7 @@ impl GapRequests {
     /// Handles the last delta of a response, which is useful if it was still missing.
     pub(crate) fn on_response(&mut self, now: Time, delta: Interval, is_useful: bool) {
         self.open.retain(|request| !request.gap.overlaps(delta));
+        self.unanswered_since = if self.open.is_empty() { None } else { Some(now) };
         self.is_useful = is_useful;
         if is_useful {
             self.backoff = Duration::ZERO;

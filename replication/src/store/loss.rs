@@ -1,7 +1,7 @@
 //! Finds the writes that peers have and this node lacks, and requests them.
 //!
-//! Each peer is asked for whatever its own messages depend on. So the progress between two nodes never depends
-//! on a third one.
+//! Each peer is asked for whatever its own messages depend on, unless enough others are (`sources.rs`). So the
+//! progress between two nodes depends on a third one only briefly, and in a cluster of three not at all.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -88,7 +88,9 @@ impl Store {
     }
 
     fn request_pushes(&mut self, now: Time, slot: usize, out: &mut OutboxOf<Self>) {
-        let gaps = self.gaps_to_request(now, slot);
+        let mut gaps = self.gaps_to_request(now, slot);
+        gaps.retain(|gap| self.is_source(now, slot, *gap));
+
         let id = self.peers[slot].id;
         let (own, relayed): (Vec<_>, Vec<_>) = gaps.into_iter().partition(|gap| gap.origin.node == id);
         self.request_own_pushes(now, slot, &own, out);
