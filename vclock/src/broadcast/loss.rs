@@ -53,6 +53,11 @@ impl Broadcast {
             return 0;
         }
 
+        // Nothing has arrived for a whole interval, so the end of a burst is probably lost.
+        if link.idle_ticks > 1 {
+            return link.sent;
+        }
+
         // This digest may be the first to overtake messages, so only a few beyond the received ones count.
         let first = Dot { actor: origin, counter: NonZeroU64::MIN };
         let last = Dot { actor: origin, counter: NonZeroU64::MAX };

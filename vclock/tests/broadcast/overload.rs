@@ -287,6 +287,23 @@ pub(crate) fn a_long_gap_of_small_messages_takes_few_round_trips() {
     assert_all_delivered(&cluster, 2.0);
 }
 
+/// No later message reveals the gap. The sender's next digest does, and the request follows an interval later.
+#[test]
+pub(crate) fn the_lost_end_of_a_burst_arrives_within_two_intervals() {
+    let scenario = Scenario { clients: Clients::OnLeader, ..Scenario::lan(1_000.0, 100) };
+    for burst_ms in [100, 130, 160, 190] {
+        let mut cluster = Cluster::<Causal>::start(scenario);
+        cluster.offer(1_000.0, Duration::from_millis(burst_ms));
+        cluster.loses = |from, to, _| (from, to) == (SENDER, RECEIVER);
+        cluster.offer(1_000.0, SECOND / 50);
+        cluster.run(SECOND / 200);
+
+        cluster.loses = |_, _, _| false;
+        cluster.run(SECOND / 5 + 5 * scenario.round_trip);
+        assert_eq!(cluster.progress().min(), Some(cluster.calls.len() as u64), "after {burst_ms} ms");
+    }
+}
+
 /// Returns how many requests a member sends in 0.8 s after its first one, which all are lost.
 fn repeated_requests(has_earlier_message: bool) -> usize {
     let mut lab = Lab::new();
