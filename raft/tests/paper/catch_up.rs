@@ -1,6 +1,6 @@
 //! Raft §7: a follower needs the snapshot, or a node replays its log. These tests also run with mutants.
 
-use std::sync::Arc;
+use std::{cell::Cell, rc::Rc, sync::Arc};
 
 use bytes::Bytes;
 use quorate_machine::Input;
@@ -63,6 +63,38 @@ pub(crate) fn one_snapshot_is_enough_despite_compactions() {
     write_and_compact(&mut lab);
     assert_eq!(lab.status(id(3)).snapshot, begun);
     assert!(is_compacted(&lab));
+}
+
+/// A follower that compacts its own log drops the chunks that it has, so the leader sends them all again.
+#[test]
+pub(crate) fn retransmitted_chunks_obey_the_window() {
+    let mut lab = with_n3_behind();
+    lab.propose(id(1), "one more");
+    lab.run();
+    lab.compact(id(1), &["chunk"; 60]);
+    lab.lose(|packet| chunk_of(packet) >= Some(40));
+    lab.run_heartbeats(id(1), 3);
+    assert_eq!(lab.disk(id(3)).partial.as_ref().map(|(_, chunks)| chunks.len()), Some(40));
+
+    lab.compact(id(3), &["its own state"]);
+    lab.run();
+    assert!(lab.disk(id(3)).partial.is_none());
+
+    let unanswered = Cell::new(0);
+    let longest_burst = Rc::new(Cell::new(0));
+    let longest = Rc::clone(&longest_burst);
+    lab.lose(move |packet| {
+        if chunk_of(packet).is_some() {
+            unanswered.set(unanswered.get() + 1);
+            longest.set(longest.get().max(unanswered.get()));
+        } else if matches!(packet.message.body, Body::Received { .. }) {
+            unanswered.set(0);
+        }
+        false
+    });
+    lab.run_heartbeats(id(1), 30);
+    lab.assert_agreed();
+    assert_eq!(longest_burst.get(), 2);
 }
 
 /// The bound is the snapshot of 40 bytes plus `log_bytes_max`.
