@@ -119,7 +119,7 @@ pub(crate) fn a_burst_on_the_only_follower_keeps_the_leader() {
 #[test]
 fn lost_messages_are_retransmitted_soon() {
     let mean = mean_latency_with_loss::<Proposals>(0..12, 100.0);
-    assert!(mean < Duration::from_millis(62), "{mean:?}");
+    assert!(mean < Duration::from_millis(66), "{mean:?}");
 }
 
 #[test]

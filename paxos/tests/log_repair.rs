@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use quorate_machine::Chance;
-use quorate_sim::overload::{Clients, Cluster, Scenario, Transport, assert_snapshot_arrives, repair};
+use quorate_sim::overload::{
+    Call, Clients, Cluster, IDS, Scenario, Transport, assert_snapshot_arrives, repair,
+};
 
 use crate::log_overload::Proposals;
 
@@ -52,6 +54,24 @@ pub(crate) fn a_lost_window_is_repaired_in_two_steps() {
 pub(crate) fn frequent_losses_are_repaired_together() {
     let latency = repair::latency_with_frequent_loss::<Proposals>();
     assert!(latency < 350 * MILLI, "{latency:?}");
+}
+
+/// The only follower's log gets five gaps per round trip, which are further apart than one small copy.
+#[test]
+pub(crate) fn no_write_fails_on_a_long_link_with_loss() {
+    let lan = Scenario::lan(1_000.0, 4_000);
+    let mut cluster =
+        Cluster::<Proposals>::start(Scenario { round_trip: 120 * MILLI, clients: Clients::OnLeader, ..lan });
+    cluster.lab.crash(IDS[(cluster.leader() + 1) % IDS.len()]);
+    cluster.loss = Chance::ppm(20_000);
+    cluster.offer(2_000.0, 3_000 * MILLI);
+    cluster.run(3_000 * MILLI);
+
+    assert_eq!(cluster.failures(), 0);
+    let writes = cluster.calls.iter().filter(|call| call.is_write);
+    let slowest = writes.filter_map(Call::latency).max();
+    assert!(slowest < Some(500 * MILLI), "{slowest:?}");
+    assert!(cluster.cost() < 0.75, "{}, of at least 0.5", cluster.cost());
 }
 
 #[test]

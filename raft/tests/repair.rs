@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_sim::overload::{Scenario, Transport, after_compaction, assert_snapshot_arrives, repair};
+use quorate_sim::overload::{
+    Clients, Cluster, IDS, Scenario, Transport, after_compaction, assert_snapshot_arrives, repair,
+};
 
 use crate::overload::Proposals;
 
@@ -51,6 +53,23 @@ pub(crate) fn a_lost_window_is_repaired_in_two_steps() {
 pub(crate) fn frequent_losses_are_repaired_together() {
     let latency = repair::latency_with_frequent_loss::<Proposals>();
     assert!(latency < 350 * MILLI, "{latency:?}");
+}
+
+/// The follower has missed 5 MB, and new writes take 0.4 of its link's 1.25 MB/s. So it needs at least 6.7 s.
+#[test]
+pub(crate) fn a_returning_follower_is_sent_its_backlog_about_once() {
+    let slow = Scenario::lan(10.0, 2_000);
+    let mut cluster =
+        Cluster::<Proposals>::start(Scenario { round_trip: 20 * MILLI, clients: Clients::OnLeader, ..slow });
+    let follower = IDS[(cluster.leader() + 1) % IDS.len()];
+    cluster.lab.crash(follower);
+    cluster.offer(250.0, 10_000 * MILLI);
+
+    cluster.start_node(follower);
+    cluster.offer(250.0, 7_900 * MILLI);
+    cluster.run(100 * MILLI);
+    assert_eq!(cluster.progress().min(), cluster.progress().max());
+    assert!(cluster.cost() < 1.1, "{}", cluster.cost());
 }
 
 #[test]

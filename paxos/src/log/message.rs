@@ -82,6 +82,7 @@ pub enum Body {
         after: Index,
         /// How much of which snapshot the sender holds. With no chunks of [`LogId::ZERO`], the request is the
         /// probe of a membership change: the receiver first writes a record, and responds without entries.
+        /// With one chunk of it, the sender is a follower that reports its missing ranges separately.
         held: Option<(LogId, u32)>,
     },
     /// The response to [`Body::Fetch`].
@@ -133,7 +134,8 @@ pub enum Body {
         /// The number of this request in the sender's incarnation.
         sequence: u64,
     },
-    /// The response to [`Body::AskRead`].
+    /// The response to [`Body::AskRead`]. With a sequence number of 2^63 or more, it is a notice instead, such as
+    /// a follower's report of a missing range. Unknown notices are ignored.
     AnsweredRead {
         /// The incarnation of the request.
         incarnation: u64,

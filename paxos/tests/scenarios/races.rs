@@ -7,7 +7,7 @@ use quorate_paxos::{
 };
 
 use super::{
-    lab::{ELECTION, Lab, id},
+    lab::{ELECTION, Lab, id, others},
     outcome,
 };
 
@@ -130,6 +130,40 @@ pub fn an_early_accept_is_written_once_the_missing_one_arrives() {
 
     receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: ballot(1, 3), index: Index(1) }, leader));
     assert_eq!(lab.status(id(1)).committed, Index(3));
+}
+
+/// A follower that reports ranges marks its fetch. Those of earlier releases do neither.
+#[test]
+pub fn a_leader_resends_for_a_range_or_for_a_fetch_without_the_mark() {
+    let after = Index(1);
+    let requests = [
+        (Body::AnsweredRead { incarnation: after.0, sequence: u64::MAX - 1, upto: Index(9) }, true),
+        (Body::AnsweredRead { incarnation: after.0, sequence: u64::MAX - 2, upto: Index(9) }, false),
+        (Body::Fetch { after, held: Some((LogId::ZERO, 1)) }, false),
+        (Body::Fetch { after, held: None }, true),
+    ];
+    for (body, is_resent) in requests {
+        let mut lab = Lab::new(3);
+        let leader = lab.elect();
+        while lab.status(leader).committed < after {
+            lab.propose(leader, "arrives");
+            lab.pass(ELECTION);
+        }
+
+        lab.net.lose(|_, _, _| true);
+        lab.propose(leader, "is lost");
+        lab.pass(ELECTION / 100);
+        lab.net.lost();
+
+        let ballot = lab.status(leader).ballot;
+        let request = Message { epoch: Index::ZERO, ballot, committed: after, body };
+        lab.net.send(others(leader)[0], leader, request.clone());
+        lab.pass(ELECTION / 100);
+
+        let has_entries = |body: &Body| matches!(body, Body::Accept { entries, .. } if !entries.is_empty());
+        let sent = lab.net.lost();
+        assert_eq!(sent.iter().any(|(_, _, message)| has_entries(&message.body)), is_resent, "{request:?}");
+    }
 }
 
 /// The next leader has adopted the entry 2, but not the entry 3.

@@ -29,6 +29,7 @@ mod paper {
     pub(crate) mod early;
     pub(crate) mod lab;
     pub(crate) mod long_replay;
+    pub(crate) mod ranges;
     pub(crate) mod rejoin;
     pub(crate) mod restored;
     pub(crate) mod scenarios;

@@ -12,6 +12,7 @@ mod lab;
 mod leases;
 mod long_replay;
 mod members;
+mod ranges;
 mod reads;
 mod reasons;
 mod rejoin;

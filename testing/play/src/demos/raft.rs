@@ -171,6 +171,10 @@ impl Demo for RaftDemo {
                 (MessageKind::Accept, "The forwarded write is in the leader's log.".to_owned())
             }
             Body::AskRead { .. } => (MessageKind::Request, "ReadIndex request.".to_owned()),
+            // No read has such a number, and the only such notice in these clusters reports a missing range.
+            Body::AnsweredRead { sequence, .. } if *sequence > u64::MAX / 2 => {
+                (MessageKind::Request, "Request for missing entries.".to_owned())
+            }
             Body::AnsweredRead { index, .. } => (MessageKind::Accept, format!("The read index is {index}.")),
             Body::Nudge => (MessageKind::Reject, format!("Rejected: the current term is {term}.")),
             Body::Snapshot { .. } | Body::Received { .. } => {

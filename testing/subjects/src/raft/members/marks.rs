@@ -40,8 +40,10 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
     for effect in step.effects {
         match effect {
             // Without a lease, a leader of several voters could answer only after a message, not in a wake.
-            Effect::Send { message: Message { body: Body::AnsweredRead { .. }, .. }, .. }
+            // The high sequence numbers are those of notices.
+            Effect::Send { message: Message { body: Body::AnsweredRead { sequence, .. }, .. }, .. }
                 if step.kind == StepKind::Wake
+                    && *sequence <= u64::MAX / 2
                     && member.members().voters().len() > 1
                     && leases::are_used(view.plan()) =>
             {
