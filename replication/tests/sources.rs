@@ -61,7 +61,8 @@ fn with_gap(nodes: u64, author: u64, writes: usize) -> Lab {
         let key = key.to_string().into();
         lab.write(author, Command::Put { key, value: value.clone(), copies: Copies::One, seen: nobody() });
     }
-    lab.deliver_among(&Vec::from_iter(1..nodes));
+    let others: Vec<u64> = (1..nodes).collect();
+    lab.deliver_among(&others);
 
     lab.submit(nodes, get("key", Copies::Majority, &nobody()));
     lab.deliver(|envelope| !asks_for_gap(envelope));
