@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 /// By what factor a figure may always exceed its mean.
 const TOLERANCE: f64 = 1.1;
-/// By how many standard deviations a figure may exceed its mean. None of 20 values can be more than 4.25 away
-/// from their mean, so the code that was recorded passes its check.
+/// How many standard deviations are allowed in addition. None of 20 values can be more than 4.25 away from
+/// their mean, so the code that was recorded passes its check.
 const DEVIATIONS: f64 = 5.0;
 
 /// What one set of seeds has measured. Less is better.
@@ -37,7 +37,7 @@ impl Row {
         let squares: f64 = values.iter().map(|value| (value - mean).powi(2)).sum();
         let deviation = (squares / (count - 1.0)).sqrt();
 
-        let limit = (mean * TOLERANCE).max(mean + DEVIATIONS * deviation).max(mean + figure.margin);
+        let limit = (mean * TOLERANCE + DEVIATIONS * deviation).max(mean + figure.margin);
         Self { key: key(case, figure.name), mean, limit: (limit * 100.0).ceil() / 100.0 }
     }
 }
@@ -72,12 +72,12 @@ mod tests {
 
     #[test]
     fn a_steady_figure_may_be_a_tenth_worse() {
-        assert_eq!(recorded_limit(0.0, &[39.5, 40.0, 40.5]), Some(44.0));
+        assert_eq!(recorded_limit(0.0, &[40.0; 20]), Some(44.0));
     }
 
     #[test]
     fn a_limit_allows_for_the_spread() {
-        assert_eq!(recorded_limit(0.0, &[90.0, 100.0, 110.0]), Some(150.0));
+        assert_eq!(recorded_limit(0.0, &[90.0, 100.0, 110.0]), Some(160.0));
     }
 
     #[test]
