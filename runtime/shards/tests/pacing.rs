@@ -11,8 +11,9 @@ use std::{
 use bytes::Bytes;
 use quorate_shards::{
     Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
-    machine::{Command, Config, Event, Lab, Node, NodeId, Time},
+    machine::{Command, Config, Event, Lab, Message, Node, NodeId, Time},
 };
+use quorate_sim::harness::NarrowLinks;
 
 thread_local! {
     /// How many snapshots the state machines of this thread have written.
@@ -176,6 +177,39 @@ pub(crate) fn a_returning_node_catches_up_without_flooding_its_links() {
     let mut lab = cluster();
     catch_up(&mut lab, 0..2_000); // from snapshots
     catch_up(&mut lab, 2_000..2_700); // from logs
+}
+
+/// With the default settings, Raft's backoff for a dropped chunk or append grows to 1.6 s. Node 3 has missed 32 MB,
+/// which its links of 1 Gbit/s carry in a quarter of a second.
+#[test]
+pub(crate) fn the_link_to_a_returning_node_is_not_idle_while_shards_wait_for_their_turn() {
+    const KEYS: u64 = 320;
+    let start = |lab: &mut Lab<Node>, id| {
+        lab.start(NodeId(id), Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId))).unwrap();
+    };
+    let mut lab = Lab::new();
+    for id in 1..=3 {
+        start(&mut lab, id);
+    }
+    lab.run(Duration::from_secs(6));
+
+    lab.crash(NodeId(3));
+    lab.run(Duration::from_secs(4));
+    for key in 0..KEYS {
+        put(&mut lab, key, 100_000);
+        wait_for_write(&mut lab);
+    }
+    lab.run(Duration::from_secs(2));
+
+    let size_of = |message: &Message| postcard::to_allocvec(message).unwrap().len();
+    let mut links = NarrowLinks::new(125_000_000, size_of);
+    start(&mut lab, 3);
+    links.run(&mut lab, Duration::from_secs(1));
+
+    let node = lab.node(NodeId(3)).unwrap();
+    let shards = node.status().parts;
+    let states = shards.iter().filter_map(|shard| node.state::<Blobs>(shard.id));
+    assert_eq!(states.map(|state| state.0.len() as u64).sum::<u64>(), KEYS);
 }
 
 /// Node 3 is so far away that it always lags in a busy shard, which therefore always reserves a part of the
