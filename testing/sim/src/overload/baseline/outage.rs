@@ -181,7 +181,10 @@ pub(super) fn measure_snapshot<W: Snapshots>(seed: u64) -> Vec<Figure> {
     }
     cluster.run(2 * SECOND);
     let chunk = Bytes::from(vec![7; CHUNK_BYTES]);
-    W::compact(&mut cluster.lab, leader, vec![chunk.clone(); SNAPSHOT_BYTES / CHUNK_BYTES]);
+    // Both others compact, because a node of the Paxos log can catch up from either.
+    for id in Cluster::<W>::ids().filter(|id| *id != late) {
+        W::compact(&mut cluster.lab, id, vec![chunk.clone(); SNAPSHOT_BYTES / CHUNK_BYTES]);
+    }
     cluster.run(2 * SECOND);
 
     cluster.cut_off = None;
