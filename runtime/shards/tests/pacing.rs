@@ -179,11 +179,11 @@ pub(crate) fn a_returning_node_catches_up_without_flooding_its_links() {
     catch_up(&mut lab, 2_000..2_700); // from logs
 }
 
-/// With the default settings, Raft's backoff for a dropped chunk or append grows to 1.6 s. Node 3 has missed 32 MB,
-/// which its links of 1 Gbit/s carry in a quarter of a second.
+/// With the default settings, Raft's backoff for a dropped chunk or append grows to 1.6 s. Node 3 has missed 128 MB,
+/// which its two links of 1 Gbit/s carry in half a second.
 #[test]
 pub(crate) fn the_link_to_a_returning_node_is_not_idle_while_shards_wait_for_their_turn() {
-    const KEYS: u64 = 320;
+    const KEYS: u64 = 1_280;
     let start = |lab: &mut Lab<Node>, id| {
         lab.start(NodeId(id), Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId))).unwrap();
     };
@@ -204,7 +204,7 @@ pub(crate) fn the_link_to_a_returning_node_is_not_idle_while_shards_wait_for_the
     let size_of = |message: &Message| postcard::to_allocvec(message).unwrap().len();
     let mut links = NarrowLinks::new(125_000_000, size_of);
     start(&mut lab, 3);
-    links.run(&mut lab, Duration::from_secs(1));
+    links.run(&mut lab, Duration::from_millis(1_500));
 
     let node = lab.node(NodeId(3)).unwrap();
     let shards = node.status().parts;
@@ -212,15 +212,15 @@ pub(crate) fn the_link_to_a_returning_node_is_not_idle_while_shards_wait_for_the
     assert_eq!(states.map(|state| state.0.len() as u64).sum::<u64>(), KEYS);
 }
 
-/// Node 3 is so far away that it always lags in a busy shard, which therefore always reserves a part of the
-/// bytes that may be in flight to it.
+/// Node 3 is so far away that it always lags in the busy shards. Their reservations overlap, so some of the bytes
+/// that may be in flight to it are always reserved.
 #[test]
 pub(crate) fn a_busy_shard_does_not_keep_the_others_from_catching_up() {
     const KEYS: u64 = 200;
     let mut lab = Lab::new();
     let start = |lab: &mut Lab<Node>, id| {
         let mut config = Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId));
-        config.settings.layout = Layout::Hash(9);
+        config.settings.layout = Layout::Hash(18);
         config.settings.piece_bytes = 256;
         config.settings.snapshot_log_bytes_min = 64 << 20;
         lab.start(NodeId(id), config).unwrap();
@@ -232,12 +232,14 @@ pub(crate) fn a_busy_shard_does_not_keep_the_others_from_catching_up() {
 
     lab.run(Duration::from_secs(6));
     let shards = lab.node(NodeId(1)).unwrap().status().parts;
-    let led = shards.iter().find(|shard| shard.nodes[0] == 1).map(|shard| shard.id);
-    let busy = (0..KEYS).find(|key| lab.node(NodeId(1)).unwrap().part_of(key) == led).unwrap();
-    let load = |lab: &mut Lab<Node>, millis: u64| {
-        for _ in 0..millis / 5 {
-            put(lab, busy, 8_000);
-            lab.run(Duration::from_millis(5));
+    let led = shards.iter().filter(|shard| shard.nodes[0] == 1).take(3);
+    let node = lab.node(NodeId(1)).unwrap();
+    let busy: Vec<u64> =
+        led.map(|shard| (0..KEYS).find(|key| node.part_of(key) == Some(shard.id)).unwrap()).collect();
+    let load = |lab: &mut Lab<Node>, millis: usize| {
+        for key in busy.iter().cycle().take(millis / 3) {
+            put(lab, *key, 8_000);
+            lab.run(Duration::from_millis(3));
         }
     };
     lab.delay(|_, to, _| Duration::from_millis(if to == NodeId(3) { 303 } else { 1 }));
@@ -256,6 +258,6 @@ pub(crate) fn a_busy_shard_does_not_keep_the_others_from_catching_up() {
     }
 
     load(&mut lab, 5_000);
-    let states = (1..=9).filter_map(|shard| lab.node(NodeId(3)).unwrap().state::<Blobs>(shard));
+    let states = (1..=18).filter_map(|shard| lab.node(NodeId(3)).unwrap().state::<Blobs>(shard));
     assert_eq!(states.map(|state| state.0.len() as u64).sum::<u64>(), KEYS);
 }
