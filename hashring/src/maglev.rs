@@ -260,4 +260,9 @@ impl Elastic for Maglev {
         }
         Ok(before)
     }
+
+    fn rebuilt_with(&self, nodes: Nodes) -> Option<Self> {
+        let empty = Self { dialect: self.dialect, ..Self::new(self.hashing, self.size) };
+        empty.with_nodes(nodes).ok()
+    }
 }

@@ -114,6 +114,10 @@ impl Elastic for ModN {
     fn set_weight(&mut self, name: &str, weight: Weight) -> Result<Weight, WeightError> {
         unweighted(&self.nodes, name, weight)
     }
+
+    fn rebuilt_with(&self, nodes: Nodes) -> Option<Self> {
+        Self::new(self.hashing).with_nodes(nodes).ok()
+    }
 }
 
 /// `set_weight` for tables without weights: accepts only weight 1 for an existing node.

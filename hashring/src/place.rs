@@ -98,6 +98,20 @@ pub trait Elastic: Place {
     ///
     /// See [`WeightReason`]; nothing has changed.
     fn set_weight(&mut self, name: &str, weight: Weight) -> Result<Weight, WeightError>;
+
+    /// Builds a table with the same settings and these nodes, at their indexes, for
+    /// [`NodeMap::set_nodes`](crate::NodeMap::set_nodes). It must equal the result of making the changes one by
+    /// one.
+    ///
+    /// Returns `None` if they should be made one by one: because that is faster, because the placement depends
+    /// on their order, or because one of them would fail. The default always returns `None`.
+    fn rebuilt_with(&self, nodes: Nodes) -> Option<Self>
+    where
+        Self: Sized,
+    {
+        let _ = nodes;
+        None
+    }
 }
 
 /// The node cannot be added; the table is unchanged.

@@ -351,4 +351,8 @@ impl Elastic for Hrw {
         self.regroup();
         Ok(before)
     }
+
+    fn rebuilt_with(&self, nodes: Nodes) -> Option<Self> {
+        Self::new(self.hashing).with_nodes(nodes).ok()
+    }
 }

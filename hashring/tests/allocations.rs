@@ -5,8 +5,8 @@
 use std::{alloc::System, hint::black_box, num::NonZeroU32, process::ExitCode};
 
 use quorate_hashring::{
-    Anchor, Elastic as _, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes,
-    Place, PlaceExt as _, Ring, RingDialect, SlotSpec, Slots, Weight,
+    AddError, Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node,
+    NodeMap, Nodes, Place, PlaceExt as _, Ring, RingDialect, SlotSpec, Slots, Weight,
 };
 use quorate_sim::depth;
 use quorate_sim::harness::{run_tests, test};
@@ -32,6 +32,7 @@ fn main() -> ExitCode {
         test("lookups_do_not_allocate", lookups_do_not_allocate),
         test("rings_are_as_large_as_they_say", rings_are_as_large_as_they_say),
         test("adding_nodes_does_not_copy_the_ring", adding_nodes_does_not_copy_the_ring),
+        test("a_list_of_nodes_builds_the_table_once", a_list_of_nodes_builds_the_table_once),
         #[cfg(target_os = "linux")]
         test("tokens_beyond_the_memory_are_rejected", run_with_little_memory),
     ];
@@ -174,6 +175,26 @@ fn adding_nodes_does_not_copy_the_ring() {
     assert!(ring.table_bytes() <= 13 * ring.token_count(), "{} bytes", ring.table_bytes());
     let one = bytes(|| ring.remove_node("node-7").map(|node| ring.add_node(node)));
     assert!(one < ring.table_bytes() / 20, "{one} bytes");
+}
+
+/// Each build allocates a table, so the allocated bytes count the builds.
+fn a_list_of_nodes_builds_the_table_once() {
+    fn check<P: Elastic + Clone>(empty: &P, with_nodes: fn(P, Nodes) -> Result<P, AddError>) {
+        let all = nodes(60);
+        let list: Vec<_> = all.iter().map(|(_, node)| node.clone()).collect();
+        let build = bytes(|| with_nodes(empty.clone(), all.clone()));
+
+        let mut map = NodeMap::from_fn(empty.clone(), |_| ());
+        for list in [&list[..40], &list[10..]] {
+            let set = bytes(|| map.set_nodes(list.to_vec(), |_| ()).expect("the nodes fit"));
+            assert!(set <= 2 * build, "{set} bytes, and {build} for one build");
+        }
+    }
+
+    check(&Maglev::new(Hashing::default(), MaglevSize::new(6_007).expect("a prime")), Maglev::with_nodes);
+    check(&Ring::like(RingDialect::Libketama), Ring::with_nodes);
+    check(&Ring::like(RingDialect::Envoy { size_min: 1024 }), Ring::with_nodes);
+    check(&Ring::default(), Ring::with_nodes);
 }
 
 /// The number of bytes that the result of `make` uses.

@@ -6,12 +6,12 @@
 use alloc::vec::Vec;
 
 use super::{
-    PlaceTokensError, PlaceTokensReason, Ring,
+    Given, PlaceTokensError, PlaceTokensReason, Ring,
     capacity::{self, TooLarge},
 };
 use crate::{
     node::{Node, Weight},
-    nodes::NodeIx,
+    nodes::{NodeIx, Nodes},
     place::{AddError, Elastic, UnknownNode, WeightError, WeightReason},
 };
 
@@ -91,6 +91,42 @@ impl Ring {
         let wanted = (self.tokens.len() as u64).saturating_sub(removed).saturating_add(added);
         capacity::check(wanted, added.saturating_add(removed))
     }
+
+    /// Whether editing the tokens in place leads to these nodes faster than a new build.
+    fn is_faster_to_edit(&self, nodes: &Nodes) -> bool {
+        /// An edit takes up to this many times as long per token as a build.
+        const EDIT_COST: u64 = 6;
+
+        let is_dialect = self.points.count(Weight::ONE).is_none();
+        if is_dialect || !self.given.is_empty() {
+            return false;
+        }
+
+        let edited = weight_missing(&self.nodes, nodes) + weight_missing(nodes, &self.nodes);
+        edited.saturating_mul(EDIT_COST) < nodes.weight()
+    }
+
+    /// The explicit tokens of the nodes that stay. `None` if one of those nodes differs.
+    fn given_among(&self, nodes: &Nodes) -> Option<Given> {
+        let mut given = Given::new();
+        for (&index, tokens) in &self.given {
+            let node = self.nodes.get(index)?;
+            if nodes.find(node.name()).is_none() {
+                continue;
+            }
+            if nodes.get(index) != Some(node) {
+                return None;
+            }
+            given.insert(index, tokens.clone());
+        }
+        Some(given)
+    }
+}
+
+/// The total weight of the `nodes` that `others` does not have at the same index.
+fn weight_missing(nodes: &Nodes, others: &Nodes) -> u64 {
+    let missing = nodes.iter().filter(|&(index, node)| others.get(index) != Some(node));
+    missing.map(|(_, node)| u64::from(node.weight().get())).sum()
 }
 
 impl Elastic for Ring {
@@ -153,5 +189,16 @@ impl Elastic for Ring {
             _ => self.rebuild(),
         }
         Ok(before)
+    }
+
+    fn rebuilt_with(&self, nodes: Nodes) -> Option<Self> {
+        if self.is_faster_to_edit(&nodes) {
+            return None;
+        }
+
+        let given = self.given_among(&nodes)?;
+        let mut ring = Self::build(self.hashing, self.points, nodes, given).ok()?;
+        ring.rejected.clone_from(&self.rejected);
+        Some(ring)
     }
 }
