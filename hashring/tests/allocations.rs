@@ -6,7 +6,7 @@ use std::{alloc::System, hint::black_box, num::NonZeroU32, process::ExitCode};
 
 use quorate_hashring::{
     AddError, Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node,
-    NodeMap, Nodes, Place, PlaceExt as _, Ring, RingDialect, SlotSpec, Slots, Weight,
+    NodeMap, Nodes, Place, PlaceExt as _, Ring, RingDialect, Rule, SlotSpec, Slots, Weight,
 };
 use quorate_sim::depth;
 use quorate_sim::harness::{run_tests, test};
@@ -33,6 +33,7 @@ fn main() -> ExitCode {
         test("rings_are_as_large_as_they_say", rings_are_as_large_as_they_say),
         test("adding_nodes_does_not_copy_the_ring", adding_nodes_does_not_copy_the_ring),
         test("a_list_of_nodes_builds_the_table_once", a_list_of_nodes_builds_the_table_once),
+        test("replicas_of_a_map_allocate_only_the_result", replicas_of_a_map_allocate_only_the_result),
         #[cfg(target_os = "linux")]
         test("tokens_beyond_the_memory_are_rejected", run_with_little_memory),
     ];
@@ -195,6 +196,13 @@ fn a_list_of_nodes_builds_the_table_once() {
     check(&Ring::like(RingDialect::Libketama), Ring::with_nodes);
     check(&Ring::like(RingDialect::Envoy { size_min: 1024 }), Ring::with_nodes);
     check(&Ring::default(), Ring::with_nodes);
+}
+
+/// Grouping the nodes by zone for each key would allocate.
+fn replicas_of_a_map_allocate_only_the_result() {
+    let map = NodeMap::from_fn(ring(160, 100), |_| ());
+    let rule = Rule::copies(3).even(0);
+    assert_eq!(reserved(|| _ = black_box(map.replicas("user:17", &rule))), 1);
 }
 
 /// The number of bytes that the result of `make` uses.

@@ -5,11 +5,27 @@
 
 use smallvec::SmallVec;
 
-use super::domains::{Domains, Level, Share};
+use super::domains::Share;
 use crate::{hash::KeyHash, nodes::NodeIx, place::Place, walk::Walk};
 
 /// A short list of nodes that have a replica.
 pub(super) type Preset = SmallVec<[NodeIx; 8]>;
+
+/// The failure domains of a level that a rule names. The parent of the widest level's domains is 0.
+pub(super) trait DomainLevel: Copy {
+    /// The domain that a node is in.
+    fn domain(self, node: NodeIx) -> u32;
+
+    /// The domain that contains this one, at the rule's previous level.
+    fn parent(self, domain: u32) -> u32;
+
+    /// The number of replicas that a domain can take.
+    fn capacity(self, domain: u32) -> u32;
+
+    /// Divides `copies` among the domains within `parent`. If their capacity is lower, each takes what it
+    /// can.
+    fn share(self, parent: u32, copies: u32) -> Share;
+}
 
 /// The preferences of a key, computed on demand.
 pub(super) struct CachedPreferences<'a, P> {
@@ -36,7 +52,7 @@ impl<'a, P: Place> CachedPreferences<'a, P> {
 /// takes the most preferred nodes that fit into the shares of their domains. The next level divides what each
 /// domain got at this one.
 pub(super) fn choose<P: Place>(
-    domains: &Domains,
+    levels: impl IntoIterator<Item = impl DomainLevel>,
     preferences: &mut CachedPreferences<'_, P>,
     is_up: impl Fn(NodeIx) -> bool,
     preset: &Preset,
@@ -44,7 +60,7 @@ pub(super) fn choose<P: Place>(
 ) -> Preset {
     let mut chosen = Preset::new();
     let mut per_parent = Counts::of_all(u32::from(copies));
-    for level in &domains.levels {
+    for level in levels {
         let mut round = Round::new(level, &per_parent, preset);
         chosen.clear();
 
@@ -91,15 +107,15 @@ impl Counts {
 }
 
 /// The state of one level: what its domains may take, and what they have taken.
-struct Round<'a> {
-    level: &'a Level,
+struct Round<L> {
+    level: L,
     /// For each parent domain that has replicas: the shares of its domains.
     shares: SmallVec<[(u32, Share); 4]>,
     taken: Counts,
 }
 
-impl<'a> Round<'a> {
-    fn new(level: &'a Level, per_parent: &Counts, preset: &Preset) -> Self {
+impl<L: DomainLevel> Round<L> {
+    fn new(level: L, per_parent: &Counts, preset: &Preset) -> Self {
         let parents = per_parent.by_domain.iter();
         let shares = parents.map(|&(parent, copies)| (parent, level.share(parent, copies))).collect();
         let mut round = Self { level, shares, taken: Counts::default() };

@@ -2,7 +2,10 @@
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
-use super::rule::{Limit, Rule, RuleError};
+use super::{
+    choose::DomainLevel,
+    rule::{Limit, Rule, RuleError},
+};
 use crate::nodes::{NodeIx, Nodes};
 
 /// The domains of all levels that a rule names, the widest first. A rule without limits has one level with
@@ -49,10 +52,7 @@ impl Domains {
         let mut levels: Vec<Level> = vec![];
         let mut limits = vec![];
         for &(depth, limit) in &rule.limits {
-            let mentions = rule.limits.iter().filter(|(level, _)| *level == depth).count();
-            if mentions > 1 {
-                return Err(RuleError::LevelTwice { level: depth });
-            }
+            rule.check_once(depth)?;
             levels.push(Level::within(levels.last(), nodes, depth)?);
             limits.push(limit);
         }
@@ -129,22 +129,25 @@ impl Level {
         let domains = self.parent.iter().zip(&self.capacity);
         domains.map(|(&parent, &capacity)| Content { domain: parent, capacity }).collect()
     }
+}
 
-    pub(super) fn domain(&self, node: NodeIx) -> u32 {
+impl DomainLevel for &Level {
+    #[inline]
+    fn domain(self, node: NodeIx) -> u32 {
         lookup(&self.domain, node.get())
     }
 
-    pub(super) fn parent(&self, domain: u32) -> u32 {
+    #[inline]
+    fn parent(self, domain: u32) -> u32 {
         lookup(&self.parent, domain)
     }
 
-    pub(super) fn capacity(&self, domain: u32) -> u32 {
+    #[inline]
+    fn capacity(self, domain: u32) -> u32 {
         lookup(&self.capacity, domain)
     }
 
-    /// Divides `copies` among the domains within `parent`. If their capacity is lower, each takes what it
-    /// can.
-    pub(super) fn share(&self, parent: u32, copies: u32) -> Share {
+    fn share(self, parent: u32, copies: u32) -> Share {
         let domains_with_capacity =
             self.domains_with_capacity.get(parent as usize).map_or(&[][..], Vec::as_slice);
 

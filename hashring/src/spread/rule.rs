@@ -68,6 +68,12 @@ impl Rule {
     pub const fn count(&self) -> u16 {
         self.copies
     }
+
+    /// Checks that the rule does not name this level twice.
+    pub(super) fn check_once(&self, level: usize) -> Result<(), RuleError> {
+        let mentions = self.limits.iter().filter(|(other, _)| *other == level).count();
+        if mentions > 1 { Err(RuleError::LevelTwice { level }) } else { Ok(()) }
+    }
 }
 
 #[cfg(feature = "serde")]
