@@ -14,7 +14,11 @@
 #[path = "../../../runtime/service/tests/certificates.rs"]
 mod certificates;
 mod database;
+mod groups;
 mod key_values;
+#[path = "../../multi_raft/main.rs"]
+#[allow(dead_code, reason = "its main keeps long logs")]
+mod multi_raft;
 #[path = "../../postgres.rs"]
 #[allow(dead_code, reason = "its main has fixed addresses")]
 mod postgres;
@@ -47,12 +51,14 @@ use quorate_sim::{
 };
 
 fn main() -> ExitCode {
+    run_if_child("groups", groups::run_node);
     run_if_child("key values", key_values::run_node);
     run_if_child("transfers", transfers::run_node);
     run_if_child("trips", trips::run_orchestrator);
     run_if_child("service", trips::run_service);
     run_if_child("warehouse", warehouse::run_node);
     run_tests!([
+        test("groups::no_acknowledged_write_is_lost", || run(groups::no_acknowledged_write_is_lost)),
         test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
         test("stored::redb_kv_continues", stored::redb_kv_continues),
         test("stored::sqlite_continues", stored::sqlite_continues),

@@ -1,0 +1,124 @@
+//! Many Raft groups on your own storage and transport. Each group replicates one counter.
+//!
+//! - `node.rs` drives all groups as one `Fleet`, on one tokio task.
+//! - `storage.rs` keeps the records of all groups in one redb database, with one sync per batch.
+//! - `transport.rs` sends the messages of all groups over one TCP connection to each peer.
+//!
+//! ```sh
+//! # In three terminals, with 1, 2 and 3 in place of both ids:
+//! cargo run --example multi_raft new quorate-data/groups-1 1 100 1=127.0.0.1:9201 2=127.0.0.1:9202 3=127.0.0.1:9203
+//! ```
+//!
+//! Type `add GROUP AMOUNT` or `get GROUP` into any of them. The groups are numbered from 0. Restart a node with
+//! `start` in place of `new`, even if it has lost its directory: it then rejoins.
+//!
+//! The nodes and the number of groups are fixed. Peers are not authenticated, so the example accepts only
+//! loopback addresses. Each idle group sends its own heartbeats: `testing/bench/docs/shards.md` has that cost.
+#![allow(clippy::print_stdout, reason = "it answers on the terminal")]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a driver has a clock and threads")]
+
+mod node;
+mod storage;
+mod transport;
+
+use std::{collections::BTreeMap, io, net::SocketAddr, path::Path, thread};
+
+use quorate_machine::{Fleet, NodeId, Time};
+use quorate_raft::node::{Builder, Config};
+use tokio::{net::TcpListener, sync::mpsc};
+
+use self::{
+    node::{Node, Request},
+    storage::Storage,
+    transport::Transport,
+};
+
+type Group = u32;
+type Error = Box<dyn std::error::Error + Send + Sync>;
+
+const USAGE: &str = "the arguments are: new|start DIRECTORY ID GROUPS ID=ADDRESS...";
+
+fn main() -> Result<(), Error> {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+
+    // Each group keeps its log in memory, and the default limit of 256 MiB is meant for one group.
+    run(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), |config| config.log_bytes_max = 256 << 10)
+}
+
+/// Runs a node until its input ends. `tune` changes the settings of each group.
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run(arguments: &[&str], tune: fn(&mut Config)) -> Result<(), Error> {
+    let [mode @ ("new" | "start"), directory, id, groups, members @ ..] = arguments else {
+        return Err(USAGE.into());
+    };
+    let is_new = *mode == "new";
+    let id: NodeId = id.parse()?;
+    let groups: Group = groups.parse()?;
+    let members = parse_members(members)?;
+    let listener = TcpListener::bind(members.get(&id).ok_or("this node is not in the list")?).await?;
+
+    let storage = Storage::open(Path::new(directory), is_new)?;
+    let mut images = storage.load()?;
+    if let Some((group, _)) = images.range(groups..).next() {
+        return Err(format!("the database has group {group}, but GROUPS is {groups}").into());
+    }
+
+    // The transport has the addresses, so Raft needs none.
+    let initial = members.keys().map(|id| (*id, ""));
+    let mut builder =
+        Builder::new(id, initial)?.max_message_bytes(transport::MESSAGE_BYTES_MAX).configure(tune);
+    if !is_new {
+        builder = builder.rejoin(getrandom::u64()?);
+    }
+
+    // Each group has its own seed. Otherwise the same node would win all elections.
+    let mut fleet = Fleet::new();
+    for group in 0..groups {
+        let image = images.remove(&group).unwrap_or_default();
+        fleet.insert(group, builder.clone().start(image, getrandom::u64()?, Time::ZERO)?);
+    }
+
+    println!("node {id} runs {groups} groups");
+    let (requests, queue) = mpsc::channel(1024);
+    thread::spawn(move || read_requests(&requests));
+    Node::new(fleet, storage, Transport::start(id, &members, listener))?.run(queue).await
+}
+
+fn parse_members(arguments: &[&str]) -> Result<BTreeMap<NodeId, SocketAddr>, Error> {
+    let mut members = BTreeMap::new();
+    for argument in arguments {
+        let (id, address) = argument.split_once('=').ok_or(USAGE)?;
+        let address: SocketAddr = address.parse()?;
+        if !address.ip().is_loopback() {
+            return Err(
+                format!("{address} is not a loopback address, and peers are not authenticated").into()
+            );
+        }
+        if members.insert(id.parse()?, address).is_some() {
+            return Err(format!("node {id} is listed twice").into());
+        }
+    }
+    Ok(members)
+}
+
+fn read_requests(requests: &mpsc::Sender<Request>) {
+    for line in io::stdin().lines().map_while(Result::ok) {
+        let Some(request) = parse_request(&line) else {
+            println!("error: the commands are `add GROUP AMOUNT` and `get GROUP`");
+            continue;
+        };
+        if requests.blocking_send(request).is_err() {
+            return;
+        }
+    }
+}
+
+fn parse_request(line: &str) -> Option<Request> {
+    match line.split_whitespace().collect::<Vec<_>>()[..] {
+        ["add", group, amount] => {
+            Some(Request::Add { group: group.parse().ok()?, amount: amount.parse().ok()? })
+        }
+        ["get", group] => Some(Request::Get { group: group.parse().ok()? }),
+        _ => None,
+    }
+}

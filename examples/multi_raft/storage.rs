@@ -1,0 +1,142 @@
+//! The write-ahead log (WAL) of all groups: one table of redb, written by one thread.
+
+use std::{collections::BTreeMap, fs, ops::RangeInclusive, path::Path};
+
+use quorate_machine::{Durable as _, Keyed, Ticket};
+use quorate_raft::node::{Image, RaftNode, Record};
+use redb::{Database, ReadableTable as _, Table, TableDefinition};
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinHandle,
+};
+
+use super::{Error, Group};
+
+/// A group, and the position of a record among those of that group.
+type Key = (Group, u64);
+
+const RECORDS: TableDefinition<'_, Key, &[u8]> = TableDefinition::new("records");
+
+/// How many lists of writes may wait for the disk. All that wait share the next sync.
+const QUEUE_MAX: usize = 1024;
+
+pub(super) enum Write {
+    Append {
+        ticket: Option<Ticket>,
+        record: Keyed<Group, Record>,
+    },
+    /// Replaces all records of one group.
+    Checkpoint {
+        group: Group,
+        records: Vec<Record>,
+    },
+}
+
+pub(super) struct Storage(Database);
+
+impl Storage {
+    pub(super) fn open(directory: &Path, is_new: bool) -> Result<Self, Error> {
+        // `new` is rejected at a restart, so that it is not left in a script when the disk is lost.
+        let path = directory.join("raft.redb");
+        if is_new && path.exists() {
+            return Err(format!("{} exists: restart a node with `start`", path.display()).into());
+        }
+
+        fs::create_dir_all(directory)?;
+        let database = Database::builder().set_cache_size(16 << 20).create(path)?;
+        let storage = Self(database);
+        storage.commit(Vec::new())?; // creates the table
+        #[cfg(unix)]
+        fs::File::open(directory)?.sync_all()?;
+        Ok(storage)
+    }
+
+    /// Replays the records of each group.
+    pub(super) fn load(&self) -> Result<BTreeMap<Group, Image>, Error> {
+        let mut images = BTreeMap::new();
+        for row in self.0.begin_read()?.open_table(RECORDS)?.iter()? {
+            let (key, bytes) = row?;
+            let (group, _) = key.value();
+            RaftNode::absorb(images.entry(group).or_default(), postcard::from_bytes(bytes.value())?)?;
+        }
+        Ok(images)
+    }
+
+    /// Performs the writes in one durable transaction, and returns their last ticket.
+    fn commit(&self, writes: Vec<Write>) -> Result<Option<Ticket>, Error> {
+        let transaction = self.0.begin_write()?;
+        let mut table = transaction.open_table(RECORDS)?;
+        let mut last_ticket = None;
+
+        for write in writes {
+            match write {
+                Write::Append { ticket, record } => {
+                    append(&mut table, record.key, &record.inner)?;
+                    last_ticket = ticket.or(last_ticket);
+                }
+                Write::Checkpoint { group, records } => {
+                    table.retain_in(keys_of(group), |_, _| false)?;
+                    for record in &records {
+                        append(&mut table, group, record)?;
+                    }
+                }
+            }
+        }
+
+        drop(table);
+        transaction.commit()?; // syncs by default
+        Ok(last_ticket)
+    }
+}
+
+fn append(table: &mut Table<'_, Key, &[u8]>, group: Group, record: &Record) -> Result<(), Error> {
+    let last = table.range(keys_of(group))?.next_back().transpose()?;
+    let position = last.map_or(0, |(key, _)| key.value().1 + 1);
+    table.insert((group, position), postcard::to_allocvec(record)?.as_slice())?;
+    Ok(())
+}
+
+const fn keys_of(group: Group) -> RangeInclusive<Key> {
+    (group, 0)..=(group, u64::MAX)
+}
+
+/// Writes on another thread, so that the event loop keeps running during a sync.
+pub(super) struct Writer {
+    queue: mpsc::Sender<Vec<Write>>,
+    synced: watch::Receiver<Ticket>,
+    task: JoinHandle<Result<(), Error>>,
+}
+
+impl Writer {
+    pub(super) fn start(storage: Storage) -> Self {
+        let (queue, mut queued) = mpsc::channel::<Vec<Write>>(QUEUE_MAX);
+        let (confirm, synced) = watch::channel(Ticket::NONE);
+
+        let task = tokio::task::spawn_blocking(move || {
+            let mut batch = Vec::new();
+            while queued.blocking_recv_many(&mut batch, QUEUE_MAX) > 0 {
+                if let Some(ticket) = storage.commit(batch.drain(..).flatten().collect())? {
+                    confirm.send_replace(ticket);
+                }
+            }
+            Ok(())
+        });
+        Self { queue, synced, task }
+    }
+
+    /// Waits while the queue is full. If the disk has failed, [`Self::synced`] reports that.
+    pub(super) async fn write(&self, writes: Vec<Write>) {
+        if !writes.is_empty() {
+            let _ = self.queue.send(writes).await;
+        }
+    }
+
+    /// Waits for a sync, and returns the last ticket that is durable. After an error, the node must stop.
+    pub(super) async fn synced(&mut self) -> Result<Ticket, Error> {
+        if self.synced.changed().await.is_err() {
+            (&mut self.task).await??;
+            return Err("the storage has stopped".into());
+        }
+        Ok(*self.synced.borrow_and_update())
+    }
+}
