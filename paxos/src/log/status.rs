@@ -121,6 +121,26 @@ impl Log {
         })
     }
 
+    /// The leader of this node's ballot, if it knows one. That may be this node.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_paxos::{Lab, NodeId, Voters, log::{Config, Log, Role}};
+    /// # let ids = [1, 2, 3].map(NodeId);
+    /// # let mut lab = Lab::<Log>::new();
+    /// # for id in ids { lab.start(id, Config::new(id, Voters::majority(ids)?))?; }
+    /// assert_eq!(lab.node(NodeId(1)).unwrap().leader(), None);
+    ///
+    /// lab.run(Duration::from_secs(2));
+    /// let leader = lab.node(NodeId(1)).unwrap().leader().expect("elected by now");
+    /// assert_eq!(lab.node(leader).unwrap().role(), Role::Leader);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[doc(alias("get_current_leader", "is_leader"))]
+    pub const fn leader(&self) -> Option<NodeId> {
+        self.leader
+    }
+
     /// A summary of the node's state.
     ///
     /// ```
