@@ -9,6 +9,7 @@ mod changes;
 mod check;
 mod floor;
 mod keys;
+mod map;
 mod numbered;
 mod rings;
 mod scored;
@@ -17,7 +18,7 @@ pub use self::changes::{SIZED_RINGS, SizedRing};
 use crate::contest::{Contest, LazyContest, Table};
 
 /// All tables.
-pub const TABLES: [Table<LazyContest>; 15] = [
+pub const TABLES: [Table<LazyContest>; 17] = [
     ("from bytes to owner", floor::contests),
     ("ring", rings::lookups),
     ("ring of many nodes", rings::large_rings),
@@ -33,6 +34,8 @@ pub const TABLES: [Table<LazyContest>; 15] = [
     ("rendezvous", scored::rendezvous),
     ("Maglev", scored::maglev),
     ("changes", changes::contests),
+    ("replicas in zones", map::replica_contests),
+    ("list of nodes", map::list_contests),
 ];
 
 fn lazy(contest: impl FnOnce() -> Contest + 'static) -> LazyContest {
