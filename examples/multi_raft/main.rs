@@ -5,8 +5,8 @@
 //! - `transport.rs` sends the messages of all groups over one TCP connection to each peer.
 //!
 //! ```sh
-//! # In three terminals, with 1, 2 and 3 in place of both ids:
-//! cargo run --example multi_raft new quorate-data/groups-1 1 100 1=127.0.0.1:9201 2=127.0.0.1:9202 3=127.0.0.1:9203
+//! id=1 # and 2 and 3, in two more terminals
+//! cargo run --example multi_raft new quorate-data/groups-$id $id 100 1=127.0.0.1:9201 2=127.0.0.1:9202 3=127.0.0.1:9203
 //! ```
 //!
 //! Type `add GROUP AMOUNT` or `get GROUP` into any of them. The groups are numbered from 0. Restart a node with
