@@ -36,6 +36,9 @@ const MILLIS_MAX: u64 = 1 << 62;
 /// startup. If that fails, the wall clock is more than `max_drift` behind: issue no timestamps, wait, and
 /// retry. To cover timestamps that were sent but not stored, use an [`Hlc`](crate::Hlc) with a persisted
 /// bound.
+///
+/// **On `wasm32-unknown-unknown`, create it with [`with_clock`](Self::with_clock).** That target has no system
+/// time, so a clock from `new` or `default` panics when it reads the time.
 #[derive(Debug)]
 #[doc(alias = "HLC")]
 pub struct SystemHlc {
@@ -53,8 +56,20 @@ impl SystemHlc {
         Self::with_clock(max_drift, SystemTime::now)
     }
 
-    /// Like [`new`](Self::new), with another source of time, for example in tests. Times before 1970 count
-    /// as 1970.
+    /// Like [`new`](Self::new), with another source of time, for example in tests or in a browser. Times before
+    /// 1970 count as 1970.
+    ///
+    /// ```
+    /// use std::time::{Duration, SystemTime, UNIX_EPOCH};
+    ///
+    /// fn browser_time() -> SystemTime {
+    ///     let millis = 1_700_000_000_000; // in a browser: `js_sys::Date::now() as u64`
+    ///     UNIX_EPOCH + Duration::from_millis(millis)
+    /// }
+    ///
+    /// let clock = quorate_vclock::SystemHlc::with_clock(Duration::from_millis(500), browser_time);
+    /// assert_eq!(clock.now().wall, 1_700_000_000_000);
+    /// ```
     pub const fn with_clock(max_drift: Duration, clock: fn() -> SystemTime) -> Self {
         Self { last: Mutex::new(HlcStamp::new(0, 0)), max_drift: millis(max_drift), clock }
     }
@@ -62,7 +77,7 @@ impl SystemHlc {
     /// Issues the timestamp of a local or send event. It is greater than all that this clock has issued or
     /// accepted.
     ///
-    /// It never fails. If the wall clock steps back, timestamps keep the latest time and count up until it
+    /// It returns no error. If the wall clock steps back, timestamps keep the latest time and count up until it
     /// has caught up. Peers reject them while that time is more than their `max_drift` ahead.
     ///
     /// ```
@@ -75,6 +90,10 @@ impl SystemHlc {
     /// assert_eq!(stopped.now(), HlcStamp::new(7_000, 0));
     /// assert_eq!(stopped.now(), HlcStamp::new(7_000, 1));
     /// ```
+    ///
+    /// # Panics
+    /// If the source of time does. [`SystemTime::now`] always panics on `wasm32-unknown-unknown`: see
+    /// [`with_clock`](Self::with_clock).
     #[doc(alias = "new_timestamp")]
     pub fn now(&self) -> HlcStamp {
         self.issue(self.physical(), HlcStamp::new(0, 0))
@@ -99,6 +118,9 @@ impl SystemHlc {
     /// # Errors
     /// [`HlcError::RemoteAhead`], in milliseconds, if `remote` is more than `max_drift` ahead of the wall
     /// clock. The clock is then unchanged. Timestamps that are behind the wall clock are always accepted.
+    ///
+    /// # Panics
+    /// As [`now`](Self::now).
     #[doc(alias = "update_with_timestamp", alias = "receive")]
     pub fn update(&self, remote: HlcStamp) -> Result<HlcStamp, HlcError> {
         let physical = self.physical();
