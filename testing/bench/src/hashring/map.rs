@@ -82,9 +82,9 @@ fn builder<P: Place + Clone + 'static, T: 'static>(
         let mut work = Measurement::default();
         for _ in 0..times {
             let nodes = nodes_in_three_zones(1_000);
-            let (time, built) = timed(|| build(empty.clone(), nodes));
+            let (time, result) = timed(|| build(empty.clone(), nodes));
 
-            let table = table_of(&built);
+            let table = table_of(&result);
             let owners = (0..KEYS).filter_map(|key| table.locate(table.hash(&key.to_le_bytes())));
             work.sum += owners.map(|index| u64::from(index.get())).sum::<u64>();
             work.time += time;
