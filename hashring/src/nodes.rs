@@ -199,6 +199,13 @@ impl Nodes {
         Some(node.set_weight(weight))
     }
 
+    /// Replaces the node at an index by one with the same name.
+    pub(crate) fn replace(&mut self, index: NodeIx, node: Node) {
+        if let Some(slot) = self.slots.get_mut(index.index()) {
+            *slot = Some(node);
+        }
+    }
+
     /// Rejects the last node if there are more than `max`.
     pub(crate) fn check_count(&self, max: u32) -> Result<(), AddError> {
         match self.iter().next_back() {
