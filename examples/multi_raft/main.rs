@@ -57,12 +57,6 @@ pub(crate) async fn run(arguments: &[&str], tune: fn(&mut Config)) -> Result<(),
     let members = parse_members(members)?;
     let listener = TcpListener::bind(members.get(&id).ok_or("this node is not in the list")?).await?;
 
-    let storage = Storage::open(Path::new(directory), is_new)?;
-    let mut images = storage.load()?;
-    if let Some((group, _)) = images.range(groups..).next() {
-        return Err(format!("the database has group {group}, but GROUPS is {groups}").into());
-    }
-
     // The transport has the addresses, so Raft needs none.
     let initial = members.keys().map(|id| (*id, ""));
     let mut builder =
@@ -70,6 +64,11 @@ pub(crate) async fn run(arguments: &[&str], tune: fn(&mut Config)) -> Result<(),
     if !is_new {
         builder = builder.rejoin(getrandom::u64()?);
     }
+
+    let ids: Vec<u64> = members.keys().map(|id| id.0).collect();
+    let owner = format!("node {} of {ids:?}, with {groups} groups", id.0);
+    let storage = Storage::open(Path::new(directory), &owner, is_new)?;
+    let mut images = storage.load()?;
 
     // Each group has its own seed. Otherwise the same node would win all elections.
     let mut fleet = Fleet::new();

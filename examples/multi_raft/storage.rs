@@ -16,6 +16,8 @@ use super::{Error, Group};
 type Key = (Group, u64);
 
 const RECORDS: TableDefinition<'_, Key, &[u8]> = TableDefinition::new("records");
+/// One row, with the settings that must be the same at each start.
+const OWNER: TableDefinition<'_, (), &str> = TableDefinition::new("owner");
 
 /// How many lists of writes may wait for the disk. All that wait share the next sync.
 const QUEUE_MAX: usize = 1024;
@@ -35,7 +37,7 @@ pub(super) enum Write {
 pub(super) struct Storage(Database);
 
 impl Storage {
-    pub(super) fn open(directory: &Path, is_new: bool) -> Result<Self, Error> {
+    pub(super) fn open(directory: &Path, owner: &str, is_new: bool) -> Result<Self, Error> {
         // `new` is rejected at a restart, so that it is not left in a script when the disk is lost.
         let path = directory.join("raft.redb");
         if is_new && path.exists() {
@@ -45,10 +47,29 @@ impl Storage {
         fs::create_dir_all(directory)?;
         let database = Database::builder().set_cache_size(16 << 20).create(path)?;
         let storage = Self(database);
-        storage.commit(Vec::new())?; // creates the table
+        storage.claim(owner)?;
         #[cfg(unix)]
         fs::File::open(directory)?.sync_all()?;
         Ok(storage)
+    }
+
+    /// Stores the owner, or checks it. With the records of another node, this one would forget its own votes.
+    fn claim(&self, owner: &str) -> Result<(), Error> {
+        let transaction = self.0.begin_write()?;
+        transaction.open_table(RECORDS)?; // creates the table
+
+        let mut table = transaction.open_table(OWNER)?;
+        if let Some(stored) = table.get(())? {
+            let stored = stored.value();
+            if stored != owner {
+                return Err(format!("the database belongs to {stored}, but this is {owner}").into());
+            }
+        }
+        table.insert((), owner)?;
+
+        drop(table);
+        transaction.commit()?;
+        Ok(())
     }
 
     /// Replays the records of each group.

@@ -1,6 +1,6 @@
 //! The example `multi_raft`, with nodes that are killed under writes.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{collections::BTreeSet, fs, path::Path, process::Stdio};
 
 use quorate_sim::{
     harness::{Process, child},
@@ -82,6 +82,34 @@ pub(crate) fn no_acknowledged_write_is_lost(kills: u32) {
         !has_first_entry(&directory.path().join("2/raft.redb")),
         "no checkpoint has replaced the records"
     );
+}
+
+/// A node that used the records of another one would have forgotten its own votes.
+pub(crate) fn a_database_belongs_to_one_node() {
+    let directory = tempfile::tempdir().unwrap();
+    let [first, second] = free_addresses();
+    let members = format!("1={first} 2={second}");
+    run_alone(directory.path(), &format!("new data 1 4 {members}")).finish();
+
+    for other in [format!("2 4 {members}"), format!("1 5 {members}"), format!("1 4 1={first}")] {
+        let error = rejection(directory.path(), &format!("start data {other}"));
+        assert!(error.contains("belongs to node 1 of [1, 2], with 4 groups"), "{error}");
+    }
+    run_alone(directory.path(), &format!("start data 1 4 {members}")).finish();
+}
+
+fn run_alone(directory: &Path, arguments: &str) -> Process {
+    Process::server(child("groups").current_dir(directory).args(arguments.split(' '))).0
+}
+
+/// What a node prints when it rejects its arguments.
+fn rejection(directory: &Path, arguments: &str) -> String {
+    let mut command = child("groups");
+    command.current_dir(directory).args(arguments.split(' ')).stdin(Stdio::null());
+
+    let output = command.output().unwrap();
+    assert!(!output.status.success(), "`{arguments}` is accepted");
+    String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 /// Whether group 0 still has a record with its first entry.
