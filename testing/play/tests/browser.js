@@ -90,6 +90,13 @@ async function checkGossip() {
   check(names.every((name, nth) => isInside(name, box(every('.figure svg')[0])) && !(nth && overlap(name, names[nth - 1]))), 'the curves’ names overlap');
 }
 
+async function checkSplitVote() {
+  await begin(LESSONS.findIndex(({ name }) => name === 'split-vote'));
+  press('w');
+  const [, , timeouts] = scene.actions.findLast(([, name]) => name === 'timeouts');
+  check(new Set(timeouts.split('.')).size === scene.nodes, 'an early action leaves equal timeouts for ever');
+}
+
 async function checkAutoplay() {
   await begin(0);
   advance(LENGTH);
@@ -117,6 +124,7 @@ addEventListener('load', async () => {
     checkKeys();
     for (const [nth, lesson] of LESSONS.entries()) await checkLesson(lesson, nth);
     await checkGossip();
+    await checkSplitVote();
     await checkAutoplay();
     await checkUrls();
   } catch (error) {

@@ -247,11 +247,11 @@ function skip(forward) {
 
 // ---- The user's actions.
 
-/** Adds an action at the current time, and removes the later ones. */
+/** Adds an action at the current time, and removes the later ones. Later timeouts stay, because they may end a tie. */
 function act(name, value) {
-  const at = Math.ceil(now), earlier = scene.actions.filter(([time]) => time <= at);
-  if (earlier.length >= ACTIONS_MAX) { fail(`a scene has at most ${ACTIONS_MAX} actions. Rewind, or start another one`); return; }
-  scene.actions = [...earlier, [at, name, String(value)]];
+  const at = Math.ceil(now), kept = scene.actions.filter(([time, name]) => time <= at || name === 'timeouts');
+  if (kept.length >= ACTIONS_MAX) { fail(`a scene has at most ${ACTIONS_MAX} actions. Rewind, or start another one`); return; }
+  scene.actions = [...kept, [at, name, String(value)]];
   branch();
 }
 
