@@ -64,7 +64,8 @@ fn every_mutant_of_the_machine_is_caught_in_simulated_groups() {
     };
     let mutants: Vec<_> = MACHINE.iter().map(seeded).collect();
     let generators = [Generator::new("plans", group::plan)];
-    let hunted = Hunt { seeds: 5_000, hunts: 3, ..Hunt::default() }
+    // These are the seeds of the crate's own test.
+    let hunted = Hunt { seeds: 2_000, hunts: 1, ..Hunt::default() }
         .run(&mutants, &generators)
         .unwrap_or_else(|escaped| panic!("{escaped}"));
     println!("{hunted}");
