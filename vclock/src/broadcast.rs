@@ -32,6 +32,8 @@
 //! - On a transport with one stream per message, a sender's whole window shares the link. During an overload
 //!   of a slow link, few messages finish then. A returning member also catches up more slowly. So a few
 //!   simulated overload runs miss their limits: see `testing/bench/docs/overload.md`.
+//! - On such a transport, a burst of which no message finishes within one or two digest intervals looks like a
+//!   loss. Its messages may then be sent twice, and arrive later.
 //! - A member that is down stops messages from becoming stable. Once a sender's window is full, its
 //!   broadcasts are rejected until that member recovers or is removed.
 //! - Full stores drain again once all members are connected and their applications compact. To allow this, a
