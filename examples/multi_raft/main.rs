@@ -21,7 +21,14 @@ mod node;
 mod storage;
 mod transport;
 
-use std::{collections::BTreeMap, io, net::SocketAddr, path::Path, thread};
+use std::{
+    collections::BTreeMap,
+    io::{self, BufRead as _},
+    net::SocketAddr,
+    path::Path,
+    str::FromStr,
+    thread,
+};
 
 use quorate_machine::{Fleet, NodeId, Time};
 use quorate_raft::node::{Builder, Config};
@@ -37,6 +44,8 @@ type Group = u32;
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
 const USAGE: &str = "the arguments are: new|start DIRECTORY ID GROUPS ID=ADDRESS...";
+/// More groups need longer queues in the transport.
+const GROUPS_MAX: Group = 2_000;
 
 fn main() -> Result<(), Error> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -52,8 +61,11 @@ pub(crate) async fn run(arguments: &[&str], tune: fn(&mut Config)) -> Result<(),
         return Err(USAGE.into());
     };
     let is_new = *mode == "new";
-    let id: NodeId = id.parse()?;
-    let groups: Group = groups.parse()?;
+    let id: NodeId = parse(id, "id")?;
+    let groups: Group = parse(groups, "number of groups")?;
+    if !(1..=GROUPS_MAX).contains(&groups) {
+        return Err(format!("GROUPS must be between 1 and {GROUPS_MAX}").into());
+    }
     let members = parse_members(members)?;
     let listener = TcpListener::bind(members.get(&id).ok_or("this node is not in the list")?).await?;
 
@@ -83,17 +95,21 @@ pub(crate) async fn run(arguments: &[&str], tune: fn(&mut Config)) -> Result<(),
     Node::new(fleet, storage, Transport::start(id, &members, listener))?.run(queue).await
 }
 
+fn parse<T: FromStr>(argument: &str, what: &str) -> Result<T, String> {
+    argument.parse().map_err(|_| format!("`{argument}` is not a valid {what}"))
+}
+
 fn parse_members(arguments: &[&str]) -> Result<BTreeMap<NodeId, SocketAddr>, Error> {
     let mut members = BTreeMap::new();
     for argument in arguments {
         let (id, address) = argument.split_once('=').ok_or(USAGE)?;
-        let address: SocketAddr = address.parse()?;
+        let address: SocketAddr = parse(address, "address")?;
         if !address.ip().is_loopback() {
             return Err(
                 format!("{address} is not a loopback address, and peers are not authenticated").into()
             );
         }
-        if members.insert(id.parse()?, address).is_some() {
+        if members.insert(parse(id, "id")?, address).is_some() {
             return Err(format!("node {id} is listed twice").into());
         }
     }
@@ -101,8 +117,8 @@ fn parse_members(arguments: &[&str]) -> Result<BTreeMap<NodeId, SocketAddr>, Err
 }
 
 fn read_requests(requests: &mpsc::Sender<Request>) {
-    for line in io::stdin().lines().map_while(Result::ok) {
-        let Some(request) = parse_request(&line) else {
+    for line in io::stdin().lock().split(b'\n').map_while(Result::ok) {
+        let Some(request) = parse_request(&String::from_utf8_lossy(&line)) else {
             println!("error: the commands are `add GROUP AMOUNT` and `get GROUP`");
             continue;
         };

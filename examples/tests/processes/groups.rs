@@ -67,9 +67,6 @@ pub(crate) fn no_acknowledged_write_is_lost(kills: u32) {
         counters.check(&nodes[0]);
     }
 
-    assert_eq!(nodes[1].ask("get 4"), "4: rejected: there is no such group");
-    assert!(nodes[1].ask("add one").starts_with("error: "));
-
     // The database stays small only if checkpoints delete records.
     while counters.0[0].at_least < 100 {
         type_burst(&nodes[1]);
@@ -96,6 +93,28 @@ pub(crate) fn a_database_belongs_to_one_node() {
         assert!(error.contains("belongs to node 1 of [1, 2], with 4 groups"), "{error}");
     }
     run_alone(directory.path(), &format!("start data 1 4 {members}")).finish();
+}
+
+pub(crate) fn bad_input_gets_an_error() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_addresses();
+    for (arguments, expected) in [
+        (format!("new data one 4 1={address}"), "`one` is not a valid id"),
+        (format!("new data 1 many 1={address}"), "`many` is not a valid number of groups"),
+        (format!("new data 1 0 1={address}"), "GROUPS must be between 1 and 2000"),
+        (format!("new data 1 2001 1={address}"), "GROUPS must be between 1 and 2000"),
+        ("new data 1 4 1=9201".to_owned(), "`9201` is not a valid address"),
+    ] {
+        let error = rejection(directory.path(), &arguments);
+        assert!(error.contains(expected), "{error}");
+    }
+
+    let node = run_alone(directory.path(), &format!("new data 1 4 1={address}"));
+    for line in [&b"add one"[..], b"get \xff"] {
+        node.send(line);
+        assert!(node.line().starts_with("error: "));
+    }
+    assert_eq!(node.ask("get 4"), "4: rejected: there is no such group");
 }
 
 fn run_alone(directory: &Path, arguments: &str) -> Process {

@@ -59,6 +59,7 @@ fn main() -> ExitCode {
     run_if_child("warehouse", warehouse::run_node);
     run_tests!([
         test("groups::a_database_belongs_to_one_node", groups::a_database_belongs_to_one_node),
+        test("groups::bad_input_gets_an_error", groups::bad_input_gets_an_error),
         test("groups::no_acknowledged_write_is_lost", || run(groups::no_acknowledged_write_is_lost)),
         test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
         test("stored::redb_kv_continues", stored::redb_kv_continues),
