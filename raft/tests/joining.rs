@@ -143,11 +143,14 @@ impl History {
     }
 }
 
-/// A joining node lists one other node, which may be the other joining node or no node at all. Each message has
-/// one entry, so that a node can have any prefix of the log.
+/// A joining node lists one other node, which may be the other joining node or no node at all, and may set `rejoin`.
+/// Each message has one entry, so that a node can have any prefix of the log.
 fn drawn(id: NodeId, rng: &mut Rng) -> Builder {
     let others = [A, B, C, if id == D { E } else { D }, NodeId(9)];
-    let builder = if id < D { builder(id) } else { listing(id, &[pick(rng, &others)]) };
+    let mut builder = if id < D { builder(id) } else { listing(id, &[pick(rng, &others)]) };
+    if id >= D && rng.below(3) == 0 {
+        builder = builder.rejoin(rng.below(u64::MAX));
+    }
     builder.configure(|config| config.batch_entries_max = 1)
 }
 
