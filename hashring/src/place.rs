@@ -73,7 +73,8 @@ pub trait Elastic: Place {
     fn add(&mut self, node: Node) -> Result<NodeIx, AddError>;
 
     /// Adds a node at an index that is not reserved. [`Bounded`](crate::Bounded) reserves those of removed
-    /// nodes whose loads may still be released.
+    /// nodes whose loads may still be released. [`NodeMap::set_nodes`](crate::NodeMap::set_nodes) needs it to keep
+    /// the index of a node whose failure domains change.
     ///
     /// The default ignores reservations. For a table of your own, implement it with [`Nodes::add_avoiding`].
     ///
