@@ -1,10 +1,6 @@
 //! Raft §7: a follower needs the snapshot, or a node replays its log. These tests also run with mutants.
 
-use std::{
-    cell::{Cell, RefCell},
-    rc::Rc,
-    sync::Arc,
-};
+use std::{cell::Cell, rc::Rc, sync::Arc};
 
 use bytes::Bytes;
 use quorate_machine::Input;
@@ -109,17 +105,17 @@ pub(crate) fn a_gap_within_a_copy_gets_only_one_chunk() {
     lab.isolate(id(3));
     write_and_compact(&mut lab);
 
-    let sent = Rc::new(RefCell::new([0; 8]));
+    let sent = Rc::new([const { Cell::new(0) }; 8]);
     let counts = Rc::clone(&sent);
     lab.lose(move |packet| {
         let Some(chunk) = chunk_of(packet) else { return false };
-        let count = &mut counts.borrow_mut()[chunk as usize];
-        *count += 1;
-        matches!((chunk, *count), (2, 1) | (5, 1 | 2))
+        let count = &counts[chunk as usize];
+        count.set(count.get() + 1);
+        matches!((chunk, count.get()), (2, 1) | (5, 1 | 2))
     });
     lab.run_heartbeats(id(1), 30);
     lab.assert_agreed();
-    assert_eq!(*sent.borrow(), [1, 1, 2, 2, 2, 3, 2, 2]);
+    assert_eq!(sent.each_ref().map(Cell::get), [1, 1, 2, 2, 2, 3, 2, 2]);
 }
 
 /// The bound is the snapshot of 40 bytes plus `log_bytes_max`.
