@@ -33,6 +33,15 @@ fn calls_are_strictly_serializable_and_all_groups_quiesce() {
     }
 }
 
+/// A follower's log ends in a conflicting entry, and the append that replaces it cannot be sent again.
+#[test]
+fn a_follower_with_a_conflicting_tail_catches_up() {
+    let cluster = Cluster { expects_checkpoints: true, has_lasting_faults: false };
+    let plan = include_str!("corpus/conflicting-tail.plan").parse().unwrap();
+    let verdict = quorate_sim::run(&cluster, &plan).verdict;
+    assert!(verdict.is_passed(), "{verdict}");
+}
+
 #[test]
 fn healthy_shards_serve_during_lasting_faults() {
     let mut failed = Vec::new();
