@@ -7,6 +7,7 @@ use std::{
 };
 
 use clap::Args;
+use quorate_kv::server::inline::{self, Quotes};
 use tokio::runtime::Runtime;
 
 use crate::{
@@ -14,7 +15,7 @@ use crate::{
     display,
     problem::Problem,
     reply::Reply,
-    terminal, text, units, words,
+    terminal, text, units,
 };
 
 const EXAMPLES: &str = "\
@@ -92,7 +93,7 @@ fn prompt(session: &mut Session<'_>) -> Result<ExitCode, Problem> {
         }
 
         let Some(line) = lines.next().transpose()? else { return Ok(exit_code(failed && !interactive)) };
-        let command = match words::split(&line) {
+        let command = match inline::split(line.as_bytes(), Quotes::AroundWords) {
             Ok(command) => command,
             Err(error) => {
                 terminal::eprint(format_args!("error: {error}"));

@@ -1,7 +1,5 @@
 //! Fuzzes client requests and batches from the log.
 
-#[path = "../../../store/kv/src/server/inline.rs"]
-mod inline;
 #[path = "../../../store/kv/src/server/request.rs"]
 #[allow(dead_code, reason = "the server asks more of the decoder")]
 mod request;
@@ -10,6 +8,7 @@ use bytes::{Bytes, BytesMut};
 use quorate_kv::{
     Batch, Operation, Reply, Store,
     command::{self, Request},
+    server::inline,
 };
 
 use self::request::{Decoded, Decoder, ProtocolError};

@@ -1,97 +1,117 @@
-//! Parses inline commands: a line of words, with optional quotes.
+//! Splits a line into words, with the quoting of `redis-cli`: for inline commands, and for the prompts of
+//! the `quorate` command.
+//!
+//! For that command and the tests of this crate; not part of the public API.
 
-use bytes::{Bytes, BytesMut};
+use thiserror::Error;
 
-/// The words of a line; `None` if a quote is not closed.
+/// Which quotes start and end a quoted text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quotes {
+    /// As in Redis, a quoted text can start within a word.
+    Anywhere,
+    /// A quoted text is a whole word, so `it's` and `{"a":1}` need no quotes. A single quote at the end of a
+    /// word always closes it, as in `'C:\'`.
+    AroundWords,
+}
+
+/// An error in a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum QuoteError {
+    /// A quote is not closed.
+    #[error("a quote is not closed")]
+    Unclosed,
+    /// A closing quote is followed by something other than a space.
+    #[error("there must be a space after a closing quote")]
+    MissingSpace,
+}
+
+/// Splits a line at white space.
 ///
 /// Between double quotes `\n`, `\r`, `\t`, `\b`, `\a` and `\xff` stand for bytes, and any other escaped byte
-/// for itself; between single quotes only `\'` is an escape. A closing quote ends its word.
-pub(super) fn split(line: &[u8]) -> Option<Vec<Bytes>> {
+/// for itself. Between single quotes only `\'` is an escape.
+///
+/// # Errors
+/// If a quote is not closed, or a closing quote does not end its word.
+pub fn split(line: &[u8], quotes: Quotes) -> Result<Vec<Vec<u8>>, QuoteError> {
     let mut words = Vec::new();
     let mut rest = line.trim_ascii_start();
     while !rest.is_empty() {
-        let (word, after) = word(rest)?;
+        let mut word = Vec::new();
+        rest = read_word(rest, quotes, &mut word)?;
+        if !ends_word(rest) {
+            return Err(QuoteError::MissingSpace);
+        }
+
         words.push(word);
-        rest = after.trim_ascii_start();
+        rest = rest.trim_ascii_start();
     }
-    Some(words)
+
+    Ok(words)
 }
 
-fn word(mut rest: &[u8]) -> Option<(Bytes, &[u8])> {
-    let mut word = BytesMut::new();
+fn ends_word(rest: &[u8]) -> bool {
+    rest.first().is_none_or(u8::is_ascii_whitespace)
+}
+
+/// Reads up to white space or a closing quote, and returns the rest of the line.
+fn read_word<'a>(mut rest: &'a [u8], quotes: Quotes, word: &mut Vec<u8>) -> Result<&'a [u8], QuoteError> {
     loop {
-        rest = match rest {
-            [] => return Some((word.freeze(), rest)),
-            [byte, ..] if byte.is_ascii_whitespace() => return Some((word.freeze(), rest)),
-            [b'"', after @ ..] => return quoted_word(word, double_quoted, after),
-            [b'\'', after @ ..] => return quoted_word(word, single_quoted, after),
-            [byte, after @ ..] => {
-                word.extend_from_slice(&[*byte]);
-                after
+        let may_quote = quotes == Quotes::Anywhere || word.is_empty();
+        match rest {
+            [b'"', after @ ..] if may_quote => return read_double_quoted(after, word),
+            [b'\'', after @ ..] if may_quote => return read_single_quoted(after, quotes, word),
+            [byte, after @ ..] if !byte.is_ascii_whitespace() => {
+                word.push(*byte);
+                rest = after;
             }
-        };
+            _ => return Ok(rest),
+        }
     }
 }
 
-/// The next byte between quotes or the closing quote, with the rest of the line. `None` at the end of the
-/// line.
-type Next<'a> = Option<(Option<u8>, &'a [u8])>;
-
-/// The rest of a word after an opening quote. The closing quote must be followed by a space or the end.
-fn quoted_word<'a>(
-    mut word: BytesMut,
-    next: fn(&'a [u8]) -> Next<'a>,
-    mut rest: &'a [u8],
-) -> Option<(Bytes, &'a [u8])> {
+fn read_double_quoted<'a>(mut rest: &'a [u8], word: &mut Vec<u8>) -> Result<&'a [u8], QuoteError> {
     loop {
-        let (byte, after) = next(rest)?;
+        let (byte, after) = match rest {
+            [] => return Err(QuoteError::Unclosed),
+            [b'"', after @ ..] => return Ok(after),
+            [b'\\', b'x', high, low, after @ ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit() => {
+                (hex_value(*high) << 4 | hex_value(*low), after)
+            }
+            [b'\\', b'n', after @ ..] => (b'\n', after),
+            [b'\\', b'r', after @ ..] => (b'\r', after),
+            [b'\\', b't', after @ ..] => (b'\t', after),
+            [b'\\', b'b', after @ ..] => (0x08, after),
+            [b'\\', b'a', after @ ..] => (0x07, after),
+            [b'\\', byte, after @ ..] | [byte, after @ ..] => (*byte, after),
+        };
+
+        word.push(byte);
         rest = after;
-        match byte {
-            Some(byte) => word.extend_from_slice(&[byte]),
-            None => break,
-        }
-    }
-
-    rest.first().is_none_or(u8::is_ascii_whitespace).then(|| (word.freeze(), rest))
-}
-
-/// The next byte between double quotes, or the closing quote.
-fn double_quoted(rest: &[u8]) -> Next<'_> {
-    match rest {
-        [] => None,
-        [b'"', after @ ..] => Some((None, after)),
-        [b'\\', b'x', high, low, after @ ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit() => {
-            Some((Some(hex_value(*high) << 4 | hex_value(*low)), after))
-        }
-        [b'\\', escaped, after @ ..] => {
-            let byte = match escaped {
-                b'n' => b'\n',
-                b'r' => b'\r',
-                b't' => b'\t',
-                b'b' => 0x08,
-                b'a' => 0x07,
-                other => *other,
-            };
-            Some((Some(byte), after))
-        }
-        [byte, after @ ..] => Some((Some(*byte), after)),
     }
 }
 
-/// The next byte between single quotes, or the closing quote.
-fn single_quoted(rest: &[u8]) -> Next<'_> {
-    match rest {
-        [] => None,
-        [b'\\', b'\'', after @ ..] => Some((Some(b'\''), after)),
-        [b'\'', after @ ..] => Some((None, after)),
-        [byte, after @ ..] => Some((Some(*byte), after)),
+fn read_single_quoted<'a>(
+    mut rest: &'a [u8],
+    quotes: Quotes,
+    word: &mut Vec<u8>,
+) -> Result<&'a [u8], QuoteError> {
+    loop {
+        let (byte, after) = match rest {
+            [] => return Err(QuoteError::Unclosed),
+            [b'\'', after @ ..] => return Ok(after),
+            [b'\\', b'\'', after @ ..] if quotes == Quotes::Anywhere || !ends_word(after) => (b'\'', after),
+            [byte, after @ ..] => (*byte, after),
+        };
+
+        word.push(byte);
+        rest = after;
     }
 }
 
 fn hex_value(digit: u8) -> u8 {
     match digit {
         b'0'..=b'9' => digit - b'0',
-        b'a'..=b'f' => digit - b'a' + 10,
-        _ => digit.to_ascii_uppercase() - b'A' + 10,
+        _ => digit.to_ascii_lowercase() - b'a' + 10,
     }
 }

@@ -6,7 +6,7 @@
 use bytes::{Buf as _, Bytes, BytesMut};
 use thiserror::Error;
 
-use super::inline;
+use super::inline::{self, Quotes};
 use crate::number;
 
 /// Takes requests from the front of a buffer. Remembers the decoded part of an incomplete one, to read each
@@ -132,10 +132,10 @@ impl Decoder {
         let line = buffer.split_to(end);
         buffer.advance(1);
         let line = line.strip_suffix(b"\r").unwrap_or(&line);
-        let words = inline::split(line).ok_or(ProtocolError::Quotes)?;
+        let words = inline::split(line, Quotes::Anywhere).map_err(|_| ProtocolError::Quotes)?;
         for word in words {
             self.charge(word.len())?;
-            self.words.push(word);
+            self.words.push(word.into());
         }
         Ok(true)
     }
