@@ -148,7 +148,7 @@ fn throughput(clients: Clients) -> f64 {
     megabytes
 }
 
-/// `docs/tests.md` states these rates.
+/// `docs/design/tests.md` states these rates.
 #[test]
 fn throughput_over_distance_is_one_batch_per_round_trip_on_a_follower() {
     assert!(throughput(Clients::OnFollower) > 10.0);

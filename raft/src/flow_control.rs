@@ -1,2 +1,2 @@
 #![doc = include_str!("links.md")]
-#![doc = include_str!("../docs/flow-control.md")]
+#![doc = include_str!("../docs/design/flow-control.md")]

@@ -1,2 +1,2 @@
 #![doc = include_str!("links.md")]
-#![doc = include_str!("../docs/rejoining.md")]
+#![doc = include_str!("../docs/design/rejoining.md")]

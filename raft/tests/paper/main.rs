@@ -22,12 +22,12 @@ mod scenarios;
 mod snapshots;
 mod transfer;
 
-/// `docs/paper.md` says which function implements a rule. Each must exist in the file that it names.
+/// `docs/design/paper.md` says which function implements a rule. Each must exist in the file that it names.
 #[test]
 fn the_map_of_the_paper_names_existing_functions() {
     let folder = env!("CARGO_MANIFEST_DIR");
     let read = |path: &str| std::fs::read_to_string(format!("{folder}/{path}")).expect(path);
-    let map = read("docs/paper.md");
+    let map = read("docs/design/paper.md");
     let mut checked = 0;
     for cell in map.lines().filter_map(|line| line.strip_suffix(" |")?.rsplit("| ").next()) {
         for part in cell.split("; ").filter(|part| !part.contains("the fields")) {

@@ -1,4 +1,5 @@
-//! A node that has lost its WAL returns under its old id. The paper does not cover this: see `docs/rejoining.md`.
+//! A node that has lost its WAL returns under its old id. The paper does not cover this: see
+//! `docs/design/rejoining.md`.
 
 use quorate_raft::{Body, Event, Image, Index, LogId, Message, Role, Term};
 
