@@ -28,9 +28,10 @@ Examples:
   quorate member transfer 3                  node 3 becomes the leader
   quorate member compact 1                   node 1 takes a snapshot, and shrinks its write-ahead log
 
-A new member catches up as a learner, and then becomes a voter. Until then, another change can cancel this \
-one. The commands wait until the change is complete; after Ctrl-C it continues in the background. Clients \
-can read and write throughout. Name all nodes with --client, so that the leader is among them.";
+A new member catches up without a vote (`joining`), and then becomes a voter. Until then, another change can \
+cancel this one. The commands wait until the change is complete; after Ctrl-C it continues in the \
+background. Clients can read and write throughout. Name all nodes with --client, so that the leader is \
+among them.";
 
 /// List, add, remove or replace nodes; transfer leadership; compact a log
 #[derive(Debug, Args)]

@@ -84,7 +84,7 @@ impl Config {
 
     /// Encrypts all messages with XChaCha20-Poly1305, and rejects plaintext. The key must be 32 random
     /// bytes, not a password. Members still need the same secret, but that is no protection if the key is
-    /// weak or leaks. Datagrams [grow by 24 bytes](crate#wire-format).
+    /// weak or leaks. Datagrams grow by 24 bytes. The crate's `docs/guide.md` explains key rotation.
     ///
     /// To switch a running group to encryption, restart the members one by one in three rounds, and finish
     /// each round before the next:

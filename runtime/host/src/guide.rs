@@ -1,14 +1,14 @@
 //! Guides to topics that span several types.
 
-/// [The guide of `quorate-journal`]: #
-#[doc = include_str!("../docs/how-it-works.md")]
+/// [Rejoining]: crate::guide::lost_data#rejoining
+#[doc = include_str!("../docs/design/how-it-works.md")]
 pub mod design {}
 
 #[doc = include_str!("../docs/identifiers.md")]
 pub mod identifiers {}
 
-/// [the guide of `quorate-raft`]: #
-#[doc = include_str!("../docs/replaced-folders.md")]
+/// [Connections]: crate::guide::design#connections
+#[doc = include_str!("../docs/design/lost-data-directories.md")]
 pub mod lost_data {}
 
 #[doc = include_str!("../docs/metrics.md")]

@@ -12,7 +12,7 @@ mod error;
 mod files;
 mod folder;
 #[cfg(doc)]
-#[doc = include_str!("../docs/data-folder.md")]
+#[doc = include_str!("../docs/data-directory.md")]
 pub mod guide {}
 mod inbox;
 mod journal;

@@ -1,4 +1,5 @@
-//! A counter on several hosts, with mutual TLS between the nodes. `cli/docs/machines.md` shows how to run it.
+//! A counter on several hosts, with mutual TLS between the nodes. `docs/operating/hosts.md` shows how to
+//! run it.
 #![allow(clippy::print_stdout, reason = "it answers on the terminal")]
 
 use std::{env, error::Error};

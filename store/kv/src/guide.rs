@@ -3,7 +3,7 @@
 #[doc = include_str!("../docs/commands.md")]
 pub mod commands {}
 
-#[doc = include_str!("../docs/how-it-works.md")]
+#[doc = include_str!("../docs/design/how-it-works.md")]
 pub mod design {}
 
 #[doc = include_str!("../docs/limits.md")]
