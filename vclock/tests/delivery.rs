@@ -116,7 +116,13 @@ fn only_departed_and_stable_actors_are_retired() {
     assert_eq!(clock.retire(&proof), Err(NotRetired::Earlier { seen: 0, last: 2 }));
     assert_eq!(clock.reinstate(&proof), Ok(()));
     assert_eq!(clock, whole);
+    assert_eq!(clock.reinstate(&proof), Err(NotRetired::AlreadyPresent));
+    assert_eq!(clock, whole);
+
+    let mut earlier = VClock::from([("x", 1)]);
+    assert_eq!(earlier.reinstate(&proof), Err(NotRetired::Earlier { seen: 1, last: 2 }));
     let mut later = VClock::from([("x", 3)]);
+    assert_eq!(later.reinstate(&proof), Err(NotRetired::Later { seen: 3, last: 2 }));
     assert_eq!(later.retire(&proof), Err(NotRetired::Later { seen: 3, last: 2 }));
     assert_eq!(later, VClock::from([("x", 3)]));
 

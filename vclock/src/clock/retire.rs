@@ -47,6 +47,10 @@ pub enum NotRetired {
         /// The number of events according to the proof.
         last: u64,
     },
+    /// The clock already has the entry that [`VClock::reinstate`] would put back. It was never removed from
+    /// this clock, or has been put back before.
+    #[error("the clock already has the actor's entry")]
+    AlreadyPresent,
 }
 
 impl<A: Ord> VClock<A> {
@@ -84,6 +88,9 @@ impl<A: Ord> VClock<A> {
         let last = proof.last.counter.get();
         if seen > last {
             return Err(NotRetired::Later { seen, last });
+        }
+        if seen == last {
+            return Err(NotRetired::AlreadyPresent);
         }
         if seen > 0 {
             return Err(NotRetired::Earlier { seen, last });
