@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The arguments are the id, the address at which others reach this process, and the addresses of any members
-//! to join. Datagrams are not authenticated: see `quorate_gossip::guide::security`.
+//! to join. Datagrams are not authenticated: see "Cluster labels and encryption" in `docs/guide.md`.
 #![expect(clippy::disallowed_types, clippy::print_stdout, reason = "a program reads the clock and prints")]
 
 use std::{

@@ -126,7 +126,7 @@ impl Builder {
     ///
     /// Any `ttl` above zero is safe: a member that has missed a dropped tombstone still deletes the key. A
     /// shorter one allows more deletions per second, and costs more traffic. **Upgrade all members to 0.1.1
-    /// first.** The [guide](crate::guide::short_lived_keys) has the details.
+    /// first.** The [guide](crate::guide#short-lived-keys) has the details.
     #[doc(alias = "marked_for_deletion_grace_period", alias = "gc", alias = "garbage_collection")]
     pub const fn tombstone_ttl(mut self, ttl: Duration) -> Self {
         self.tuning.tombstone_ttl = Some(ttl);

@@ -22,7 +22,7 @@ pub enum Command {
     Join(Vec<Bytes>),
     /// Publishes a value under a key of this node; `None` deletes the key. A deletion, or a value no longer
     /// than the one it replaces, is never rejected for its size. See also [short-lived
-    /// keys](crate::guide::short_lived_keys).
+    /// keys](crate::guide#short-lived-keys).
     #[doc(alias = "metadata", alias = "NodeMeta", alias = "tags", alias = "delete")]
     Set {
         /// The key.
@@ -197,7 +197,7 @@ impl Event {
     /// assert_eq!(routes[&NodeId(2)], "10.0.0.2:7946");
     /// ```
     ///
-    /// The [driver guide](crate::guide::driver#routes) says when entries can be removed.
+    /// The [guide](crate::guide#routes) says when entries can be removed.
     pub fn route(&self) -> Option<(NodeId, Bytes)> {
         if let Self::Up(Member { id, address, .. }) | Self::Contact { id, address } = self {
             return Some((*id, address.clone()));

@@ -1,25 +1,25 @@
-//! Guides to topics that span several types.
-//!
-//! The crate's example `gossip_udp` is a complete member on a UDP socket.
+//! [Driving a state machine]: quorate_machine::driving
+//! [Tuning]: crate::guide::tuning
+#![doc = include_str!("../docs/guide.md")]
 
-/// [hash it]: crate::guide::ids
+/// [hash it]: crate::guide#your-own-id-type
 /// [tuning guide]: crate::guide::tuning
 #[doc = include_str!("../docs/coming-from.md")]
 #[doc(alias = "migration")]
 pub mod coming_from {}
 
-/// [driver on tokio]: quorate_machine::tokio_driver
-#[doc = include_str!("../docs/driver.md")]
+/// See [Commands and events](crate::guide#commands-and-events) and [Routes](crate::guide#routes) in the
+/// guide.
 pub mod driver {}
 
-#[doc = include_str!("../docs/ids.md")]
+/// See [Your own id type](crate::guide#your-own-id-type) in the guide.
 pub mod ids {}
 
-#[doc = include_str!("../docs/security.md")]
+/// See [Cluster labels and encryption](crate::guide#cluster-labels-and-encryption) in the guide.
 #[doc(alias = "encryption", alias = "label", alias = "cluster_id", alias = "keyring", alias = "SecretKey")]
 pub mod security {}
 
-#[doc = include_str!("../docs/short_lived_keys.md")]
+/// See [Short-lived keys](crate::guide#short-lived-keys) in the guide.
 #[doc(alias = "tombstones")]
 pub mod short_lived_keys {}
 

@@ -28,7 +28,7 @@ use crate::{
 
 /// One member of a SWIM cluster, as a sans-IO state machine. It keeps nothing on disk.
 ///
-/// Start it with a [`Builder`], and [drive](crate::guide::driver) it with a [`Stepper`](crate::Stepper).
+/// Start it with a [`Builder`], and [drive](crate::guide) it with a [`Stepper`](crate::Stepper).
 ///
 /// ```
 /// use quorate_gossip::{Builder, Command, Effect, NodeId, Stepper, Time};
