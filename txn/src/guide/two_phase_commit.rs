@@ -1,2 +1,2 @@
-//! [driver on tokio]: quorate_machine::tokio_driver
+//! [Driving a state machine]: quorate_machine::driving
 #![doc = include_str!("../../docs/two-phase-commit.md")]
