@@ -1,10 +1,12 @@
+//! [Driving a state machine]: quorate_machine::driving
+//! [how it works]: crate::guide::design
+//! [`follower`]: crate::follower
 #![doc = include_str!("../docs/guide.md")]
 
 #[cfg(doc)]
-#[doc = include_str!("../docs/how-it-works.md")]
+#[doc = include_str!("../docs/design/how-it-works.md")]
 pub mod design {}
 
 #[cfg(doc)]
-/// [`testing/consistency/docs/weaker-models.md`]: #
 #[doc = include_str!("../docs/levels.md")]
 pub mod levels {}

@@ -3,7 +3,7 @@
 //!
 //! Every node has all keys. Each command has a consistency level: one replica is fast and always available,
 //! and majority quorums for reads and writes are linearizable. Concurrent writes are kept as siblings until a
-//! client merges them. The [guide](crate::guide) shows the event loop, restarts and conflict resolution.
+//! client merges them. The [guide](crate::guide) covers conflicts, membership changes and limits.
 
 mod anti_entropy;
 mod config;

@@ -1,7 +1,10 @@
 //! Decides when to request a gap from a peer.
 //!
 //! What is missing may be lost, or only late. A request is the experiment that shows which: if its response
-//! arrives before the original, it was needed.
+//! arrives before the original, it was needed (*useful*).
+//!
+//! After a useful request, the next gap does not wait, and its response has the whole gap. After any other,
+//! the next gap waits twice as long as before, but no longer than a response takes, and gets one batch.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -13,6 +16,7 @@ use super::{interval::Interval, round::GapRequest};
 /// The maximum number of gaps that are requested concurrently.
 pub(crate) const GAPS_MAX: usize = 256;
 
+/// The shortest and the longest wait of a gap after a request that was not useful.
 const BACKOFF_MIN: Duration = Duration::from_millis(2);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// Without requests, the backoff halves after this time.

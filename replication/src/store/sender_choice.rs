@@ -28,7 +28,8 @@ const SAMPLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A sample is valid for at least this long.
 const SAMPLE_LIFETIME: Duration = Duration::from_secs(20);
 
-/// How many times sooner another peer must finish to replace the first sender.
+/// How many times sooner another peer must finish to replace the first sender. Each change of the sender
+/// quadruples this factor, and doubles the shortest wait for a chunk.
 const ADVANTAGE: u128 = 3;
 
 /// The latest sample of a peer.

@@ -23,6 +23,7 @@ const WINDOW_AFTER_LOSS: usize = 256 << 10;
 /// For a peer that asks again before it has acknowledged anything. Version 0.1.3 does so whenever a probe
 /// overtakes the chunks, and whole windows would congest the link permanently.
 const WINDOW_AFTER_SILENCE: usize = 1;
+/// A transfer's window admits what is acknowledged within this time.
 const TARGET_LATENCY: Duration = Duration::from_millis(250);
 
 /// A transport for small messages has small queues, so at most this many times `message_bytes_max` is in flight.

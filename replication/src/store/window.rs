@@ -1,9 +1,13 @@
 //! A limit on the bytes in flight that follows the measured latency.
+//!
+//! The limit at most doubles per round trip. The target is at least twice the latency without a queue, so
+//! that distance and slow syncs are not mistaken for congestion.
 
 use core::time::Duration;
 
 use quorate_machine::Time;
 
+/// The smallest window, which builds no queue.
 const LIMIT_MIN: usize = 64 << 10;
 
 /// Half of a send queue of `quorate-host`. It fills 1 Gbit/s at a round trip of 130 ms.
