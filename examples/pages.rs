@@ -13,9 +13,5 @@ struct Simulator;
 struct Exploring;
 
 #[cfg(doctest)]
-#[doc = include_str!("../testing/sim/docs/pictures.md")]
-struct Pictures;
-
-#[cfg(doctest)]
 #[doc = include_str!("../testing/sim/src/runner/hunt.md")]
 struct Hunt;
