@@ -1,1 +1,2 @@
+//! [Driving a state machine]: quorate_machine::driving
 #![doc = include_str!("../docs/guide.md")]
