@@ -1,4 +1,4 @@
-//! Authentication and encryption of datagrams. The README specifies both formats:
+//! Authentication and encryption of datagrams. `docs/guide.md` specifies both formats:
 //!
 //! ```text
 //! SipHash tag  | 1 | message

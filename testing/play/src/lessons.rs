@@ -1,4 +1,4 @@
-//! The built-in lessons, which illustrate the pages under `docs/`.
+//! The built-in lessons, which illustrate the pages under `docs/lessons/`.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ pub struct Lesson {
     pub title: &'static str,
     /// What happens in the lesson, and what it demonstrates.
     pub about: &'static str,
-    /// The file name of the related page under `docs/`.
+    /// The file name of the related page under `docs/lessons/`.
     pub page: &'static str,
     /// The text of the [`Scene`](crate::Scene).
     pub scene: &'static str,

@@ -79,7 +79,7 @@ function reject(reason) {
 function explain() {
   $('lesson').value = String(LESSONS.indexOf(lesson));
   $('about').replaceChildren(...lesson
-    ? [lesson.about, write('span', { className: 'promise' }, ` See docs/${lesson.page}.`)]
+    ? [lesson.about, write('span', { className: 'promise' }, ` See docs/lessons/${lesson.page}.`)]
     : ['Your own scene. Send requests and inject faults; the browser’s Back button undoes your last action.']);
   $('go').textContent = lesson ? 'Replay' : 'Back to the lesson';
   $('go').className = '';
