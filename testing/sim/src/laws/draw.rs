@@ -1,7 +1,7 @@
 use quickcheck::{Arbitrary, Gen};
 use quorate_machine::NodeId;
 
-/// A number below `bound`, or 0 if the bound is 0.
+/// A number below `bound`, or 0 if the bound is 0. It is also below 2³², however high the bound is.
 pub fn below(g: &mut Gen, bound: u64) -> u64 {
     u64::from(u32::arbitrary(g)).checked_rem(bound).unwrap_or(0)
 }
