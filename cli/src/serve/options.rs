@@ -181,12 +181,14 @@ impl LimitOptions {
         config.core.snapshot_log_bytes_min = self.snapshot_log_bytes_min;
         config.core.give_up_after = self.outcome_timeout;
 
+        // This also raises the time that a leader waits for its disk.
+        config.core.raft = config.core.raft.clone().with_election_timeout(self.election_timeout);
+
         let raft = &mut config.core.raft;
         raft.proposal_bytes_max =
             raft.proposal_bytes_max.max(config.clients.command_bytes_max + OVERHEAD_BYTES);
         raft.batch_bytes_max = raft.batch_bytes_max.max(raft.proposal_bytes_max + OVERHEAD_BYTES);
         raft.log_bytes_max = usize::try_from(self.log_bytes_max).unwrap_or(usize::MAX);
-        raft.election_timeout = self.election_timeout;
         raft.heartbeat = self.heartbeat;
         raft.outcome_timeout = self.outcome_timeout;
         Ok(())
@@ -196,4 +198,29 @@ impl LimitOptions {
 fn to_u32(option: &str, bytes: u64) -> Result<u32, Problem> {
     u32::try_from(bytes)
         .map_err(|_| Problem::new(format!("{option} is {bytes} bytes, at most {} are possible", u32::MAX)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use clap::{Args as _, Command, FromArgMatches as _};
+
+    use super::Options;
+
+    #[test]
+    fn a_long_election_timeout_raises_only_the_disk_timeout() {
+        for (election_timeout, disk_seconds) in [("300ms", 1), ("6s", 18)] {
+            let line = format!(
+                "serve --id 1 --data n1 --client 7001 --peer 1=7101 --election-timeout {election_timeout}"
+            );
+            let matches = Options::augment_args(Command::new("serve")).get_matches_from(line.split(' '));
+            let (_, config) = Options::from_arg_matches(&matches).unwrap().config().unwrap();
+
+            let raft = config.core.raft;
+            assert_eq!(raft.disk_timeout, Duration::from_secs(disk_seconds));
+            assert_eq!(raft.heartbeat, Duration::from_millis(50));
+            assert_eq!(raft.outcome_timeout, Duration::from_secs(3));
+        }
+    }
 }
