@@ -416,3 +416,12 @@ fn a_premise_that_is_never_met_is_reported() {
     let broken = values::prove("rises", &Detectors::NeverSuspects, values::answers_never_fall);
     assert!(broken.is_err_and(|broken| broken.to_string().starts_with("rises: no generated value")));
 }
+
+#[test]
+fn draws_reach_the_upper_half_of_any_bound() {
+    let mut g = Gen::from_size_and_seed(10, 1);
+    for bound in [2, 1 << 32, 1 << 40, u64::MAX] {
+        let highest = (0..100).map(|_| below(&mut g, bound)).max().unwrap();
+        assert!((bound / 2..bound).contains(&highest), "{highest} of {bound}");
+    }
+}

@@ -1,8 +1,12 @@
 use quickcheck::{Arbitrary, Gen};
 use quorate_machine::NodeId;
 
-/// A number below `bound`, or 0 if the bound is 0. It is also below 2³², however high the bound is.
+/// A number below `bound`, or 0 if the bound is 0.
 pub fn below(g: &mut Gen, bound: u64) -> u64 {
+    if bound > 1 << 32 {
+        return u64::arbitrary(g) % bound;
+    }
+
     u64::from(u32::arbitrary(g)).checked_rem(bound).unwrap_or(0)
 }
 
