@@ -385,3 +385,10 @@ pub fn content(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 pub fn mode(file: &Path) -> u32 {
     std::os::unix::fs::MetadataExt::mode(&fs::metadata(file).unwrap()) & 0o777
 }
+
+/// The response to a request for a page on loopback.
+pub fn http_get(port: u16, path: &str) -> String {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    stream.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
+    std::io::read_to_string(stream).unwrap()
+}

@@ -23,8 +23,8 @@ use tempfile::TempDir;
 
 use crate::{
     common::{
-        Client, Nodes, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, output, output_of,
-        quorate, stderr, stdout, success, wait_for_a_leader_among,
+        Client, METRICS_PORT_OFFSET, Nodes, PEER_PORT_OFFSET, Process, assert_contains, eventually,
+        free_ports, http_get, output, output_of, quorate, stderr, stdout, success, wait_for_a_leader_among,
     },
     exit_code::FAILURE,
 };
@@ -328,7 +328,8 @@ fn a_member_is_added_and_removed() {
     });
     assert_eq!(listed.lines().count(), 4, "{listed}");
 
-    cluster.start_joining(4, &[1, 2, 3]);
+    let metrics = cluster.client(4) + METRICS_PORT_OFFSET;
+    cluster.start_node(4, &[1, 2, 3], &["--join", "--metrics", &metrics.to_string()]);
     let added = cluster.member(&format!("add 4 {}", cluster.peer(4)));
     assert!(added.status.success(), "{}", stderr(&added));
     assert_contains(&stdout(&added), &format!("4     127.0.0.1:{}  member", cluster.peer(4)));
@@ -346,6 +347,9 @@ fn a_member_is_added_and_removed() {
             .values()
             .any(|node| node.output().contains("refused n4: the connecting node is not a member"))
             .then_some(())
+    });
+    eventually("the removal in /ready", || {
+        http_get(metrics, "/ready").contains("this node is not a member of the cluster").then_some(())
     });
     cluster.stop(4);
 

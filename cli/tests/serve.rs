@@ -1,19 +1,12 @@
 //! Tests that `quorate serve` starts, or explains why it cannot start.
 
 use core::time::Duration;
-use std::{
-    fs,
-    io::{self, Write as _},
-    net::{TcpListener, TcpStream},
-    path::Path,
-    process::Output,
-    time::UNIX_EPOCH,
-};
+use std::{fs, net::TcpListener, path::Path, process::Output, time::UNIX_EPOCH};
 
 use crate::{
     common::{
         Client, METRICS_PORT_OFFSET, Nodes, PEER_PORT_OFFSET, Process, assert_contains, content, eventually,
-        free_ports, output, output_of, quorate, serve_single, start_single, stderr,
+        free_ports, http_get, output, output_of, quorate, serve_single, start_single, stderr,
     },
     exit_code::{FAILURE, USAGE},
 };
@@ -49,12 +42,6 @@ pub(crate) fn arguments_without_majority(data: &Path, port: u16) -> Vec<String> 
     arguments.extend([format!("--client={port}"), format!("--metrics={}", port + METRICS_PORT_OFFSET)]);
     arguments.extend((1..=3).map(|id| format!("--peer={id}={}", port + PEER_PORT_OFFSET + id - 1)));
     arguments
-}
-
-fn http_get(port: u16, path: &str) -> String {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    stream.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
-    io::read_to_string(stream).unwrap()
 }
 
 #[test]

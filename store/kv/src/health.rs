@@ -49,10 +49,26 @@ impl Health {
 
     /// Whether the node also passes the replica's readiness check, or a sentence that says why not.
     pub(crate) async fn check_ready(self, election_timeout: Duration) -> Result<(), String> {
-        self.check()?;
+        // A removed node has no leader either, but only the replica knows that the network is not to blame.
+        let health = self.check();
+        if health.is_err() && !self.lacks_only_a_leader() {
+            return health;
+        }
+
         // The event loop takes no requests while its disk's queue is full.
         let outcome = timeout(NotReady::unresponsive_after(election_timeout), self.ask_replica()).await;
-        outcome.unwrap_or(Err(NotReady::Unresponsive)).map_err(|reason| reason.to_string())
+        let outcome = outcome.unwrap_or(Err(NotReady::Unresponsive));
+        if !matches!(outcome, Err(NotReady::NotAMember)) {
+            health?;
+        }
+
+        outcome.map_err(|reason| reason.to_string())
+    }
+
+    fn lacks_only_a_leader(&self) -> bool {
+        let RoleView { leader, broken, .. } = *self.role.borrow();
+        let is_running = !broken && !*self.stopped.borrow() && self.handle.why_rejoining().is_none();
+        is_running && leader.is_none()
     }
 
     async fn ask_replica(&self) -> Result<(), NotReady> {
