@@ -3,8 +3,8 @@
 //! numbers. `cargo run --example figure_2` runs a short scenario.
 //!
 //! It trusts its peers, and writes and sends more than necessary. `src` implements the same rules without
-//! these shortcuts, and adds what the figure leaves out: snapshots (`snapshot.rs`), reads (`read_index.rs`),
-//! pre-vote (`election.rs`) and membership changes (`membership_change.rs`).
+//! these shortcuts, and adds what the figure leaves out: snapshots (`storage/snapshot.rs`), reads
+//! (`client/read_index.rs`), pre-vote (`election/voting.rs`) and membership changes (`membership/change.rs`).
 #![allow(clippy::print_stdout, missing_docs, reason = "an example that prints, with the names of the paper")]
 
 use std::collections::{BTreeMap, BTreeSet};

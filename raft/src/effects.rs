@@ -6,7 +6,7 @@
 
 use quorate_machine::{NodeId, Outbox, Ticket};
 
-use crate::{event::Event, message::Message, record::Record};
+use crate::{event::Event, message::Message, storage::record::Record};
 
 /// An [`Outbox`] that takes Raft's events, whichever event type it holds.
 pub(crate) trait Effects {

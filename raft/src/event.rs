@@ -7,7 +7,7 @@ use thiserror::Error;
 use crate::{
     entry::Entries,
     id::{Index, LogId, Term},
-    snapshot::Snapshot,
+    storage::snapshot::Snapshot,
 };
 
 /// A command for the low-level [`Raft`](crate::Raft). Each ends in exactly one event with its tag.

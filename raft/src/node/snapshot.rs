@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_machine::{OutboxOf, Tag, Time};
 
 use super::{Event, RaftNode};
-use crate::{Index, Refusal, members};
+use crate::{Index, Refusal, membership::members};
 
 /// The application has been asked for a snapshot.
 #[derive(Clone, Copy, Debug)]

@@ -1,0 +1,3 @@
+pub(crate) mod notice;
+mod replay;
+pub(crate) mod stored_rejoin;

@@ -1,0 +1,54 @@
+//! The term and the vote, which must survive a crash (Raft figure 2: `currentTerm`, `votedFor`).
+
+use quorate_machine::NodeId;
+
+use crate::{
+    effects::Effects,
+    id::Term,
+    state::Raft,
+    storage::{disk::Mark, record::Record},
+};
+
+/// Each change is followed by [`Raft::persist_vote`] in the same step.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(crate) struct HardState {
+    /// Never decreases.
+    term: Term,
+    /// Is set at most once per term.
+    vote: Option<NodeId>,
+}
+
+impl HardState {
+    pub(crate) const fn new(term: Term, vote: Option<NodeId>) -> Self {
+        Self { term, vote }
+    }
+
+    pub(crate) const fn vote(&self) -> Option<NodeId> {
+        self.vote
+    }
+
+    pub(crate) fn enter_term(&mut self, term: Term) {
+        debug_assert!(term > self.term, "the term would not increase");
+        *self = Self { term, vote: None };
+    }
+
+    pub(crate) fn vote_for(&mut self, candidate: NodeId) {
+        debug_assert!(self.vote.is_none(), "the node has voted in this term");
+        self.vote = Some(candidate);
+    }
+
+    pub(crate) const fn record(&self) -> Record {
+        Record::Vote { term: self.term, vote: self.vote }
+    }
+}
+
+impl Raft {
+    pub(crate) const fn term(&self) -> Term {
+        self.hard_state.term
+    }
+
+    pub(crate) fn persist_vote(&mut self, out: &mut impl Effects) {
+        let HardState { term, vote } = self.hard_state;
+        self.persist(self.hard_state.record(), Mark::Vote { term, vote }, out);
+    }
+}

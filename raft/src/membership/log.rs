@@ -1,0 +1,225 @@
+//! The membership in effect on this node: that of the last membership entry in its log, committed or not
+//! (Raft §6; thesis §4.1).
+
+use alloc::{
+    collections::{BTreeMap, VecDeque},
+    vec::Vec,
+};
+
+use bytes::Bytes;
+use quorate_machine::NodeId;
+use quorate_quorum::Voters;
+
+use crate::{
+    compat::notice::Support,
+    config::Config,
+    entry::{Entries, Entry},
+    id::Index,
+    membership::members::Members,
+    storage::snapshot::Snapshot,
+};
+
+/// The current membership, and earlier ones that may still be needed.
+#[derive(Clone, Debug)]
+pub(crate) struct MembershipLog {
+    /// Whether this node takes part in membership changes: it was started with them enabled, or its log has
+    /// one.
+    pub(crate) allows_changes: bool,
+    /// Whether all nodes are declared to support membership changes.
+    pub(crate) all_follow_changes: bool,
+    /// That of the last membership entry in the log or the snapshot, or else the initial one.
+    current: Members,
+    /// The earlier memberships, oldest first: a conflicting entry may remove the latest change, and a
+    /// snapshot needs the membership as of its last entry.
+    earlier: Vec<Members>,
+    /// The voters by slot, then the joining nodes and the learners. A leader keeps their progress in this
+    /// order.
+    replicas: Vec<NodeId>,
+    own_id: NodeId,
+    /// The position of `own_id` in `replicas`, or [`Self::NO_SLOT`]. Both are derived from `current`, by
+    /// [`Self::list_replicas`] alone.
+    own_slot: usize,
+    /// The index of the latest committed membership without this node that another node has reported.
+    removed_at: Index,
+}
+
+impl MembershipLog {
+    /// The slot of a node that is not a member.
+    pub(crate) const NO_SLOT: usize = usize::MAX;
+
+    /// The members according to the snapshot and the log, which begins after `base`.
+    pub(crate) fn recovered(
+        config: &Config,
+        allows_changes: bool,
+        snapshot: Option<&Snapshot>,
+        base: Index,
+        log: &VecDeque<Entry>,
+    ) -> Self {
+        let mut membership = Self {
+            allows_changes,
+            all_follow_changes: false,
+            current: Members::initial(config.voters.clone()),
+            earlier: Vec::new(),
+            replicas: Vec::new(),
+            own_id: config.id,
+            own_slot: Self::NO_SLOT,
+            removed_at: Index::ZERO,
+        };
+        membership.list_replicas();
+
+        // A snapshot that was rebuilt from `Snapshot::parts` has no membership. Then the entries that it
+        // covers count, too.
+        let mut covered = Index::ZERO;
+        if let Some(snapshot) = snapshot {
+            if let Some(members) = snapshot.members() {
+                covered = snapshot.last.index;
+                membership.adopt(members);
+            }
+        }
+
+        for (nth, entry) in (0..).zip(log) {
+            let index = base.plus(nth).next();
+            if index <= covered {
+                continue;
+            }
+            if let Some(members) = entry.payload.members(index) {
+                membership.adopt(members);
+            }
+        }
+        membership
+    }
+
+    /// Gives the initial members their addresses, which then reach the log with them.
+    pub(crate) fn set_initial_addresses(&mut self, addresses: &BTreeMap<NodeId, Bytes>) {
+        self.earlier.first_mut().unwrap_or(&mut self.current).set_initial_addresses(addresses);
+    }
+
+    /// The current membership, then the earlier ones that the log still has.
+    pub(crate) fn newest_first(&self) -> impl Iterator<Item = &Members> {
+        core::iter::once(&self.current).chain(self.earlier.iter().rev())
+    }
+
+    pub(crate) const fn members(&self) -> &Members {
+        &self.current
+    }
+
+    pub(crate) const fn voters(&self) -> &Voters {
+        self.current.voters()
+    }
+
+    /// All nodes to which a leader replicates the log, by slot.
+    pub(crate) fn replicas(&self) -> &[NodeId] {
+        &self.replicas
+    }
+
+    pub(crate) fn slot_of(&self, node: NodeId) -> usize {
+        self.replicas.iter().position(|id| *id == node).unwrap_or(Self::NO_SLOT)
+    }
+
+    pub(crate) const fn own_slot(&self) -> usize {
+        self.own_slot
+    }
+
+    pub(crate) fn on_removal_notice(&mut self, at: Index) {
+        self.removed_at = self.removed_at.max(at);
+    }
+
+    /// Whether another node has reported a removal of this node that its own log has not reached.
+    pub(crate) fn is_reported_removed(&self, committed: Index) -> bool {
+        self.removed_at > committed
+    }
+
+    /// Whether the latest membership is without this node, or another node has ever reported its removal.
+    #[inline]
+    pub(crate) fn may_be_removed(&self) -> bool {
+        self.own_slot == Self::NO_SLOT || self.removed_at > Index::ZERO
+    }
+
+    /// Whether this voter was found to support such entries when the current or an earlier membership was
+    /// accepted. A leader checks that for all voters that stay.
+    pub(crate) fn was_found_to_support(&self, node: NodeId, needed: Support) -> bool {
+        let stays = |members: &Members| members.voters().contains(node) && members.target().contains(&node);
+        let mut accepted = self.newest_first().filter(|members| members.at() > Index::ZERO);
+        accepted.any(|members| (members.supports_learners || members.needs() >= needed) && stays(members))
+    }
+
+    /// Whether the entry with the current members may still be replaced, or a change is in progress.
+    #[inline]
+    pub(crate) fn is_unsettled(&self, committed: Index) -> bool {
+        self.allows_changes && (self.current.at() > committed || self.current.are_changing())
+    }
+
+    /// What the node at this slot must support to be sent the log, which may contain the entries of an
+    /// unfinished membership change. Joining nodes and learners can run any release.
+    pub(crate) fn needs(&self, slot: usize, committed: Index) -> Support {
+        let is_new = slot >= self.voters().len();
+        if is_new || self.is_unsettled(committed) { self.current.needs() } else { Support::Nothing }
+    }
+
+    /// Whether `node` may start an election. A removed node may until its removal is committed: it may be the
+    /// only one with that entry, and then no other node could be elected (thesis §4.2.2).
+    pub(crate) fn may_campaign(&self, node: NodeId, committed: Index) -> bool {
+        let voted = || self.earlier.last().is_some_and(|members| members.voters().contains(node));
+        self.voters().contains(node) || (self.current.at() > committed && voted())
+    }
+
+    /// Makes this the current membership, regardless of how the node was started: with its configured list,
+    /// it would count different quorums than the other nodes.
+    pub(crate) fn adopt(&mut self, members: Members) {
+        self.allows_changes = true;
+        let before = core::mem::replace(&mut self.current, members);
+        self.earlier.push(before);
+        self.list_replicas();
+    }
+
+    /// Adopts the memberships in entries that were appended from `first` on.
+    #[cold]
+    pub(crate) fn append(&mut self, first: Index, entries: &Entries) {
+        for (nth, entry) in (0..).zip(entries.iter()) {
+            if let Some(members) = entry.payload.members(first.plus(nth)) {
+                self.adopt(members);
+            }
+        }
+    }
+
+    /// The log was truncated from `first` on: reverts to the membership before that.
+    pub(crate) fn truncate(&mut self, first: Index) {
+        while self.current.at() >= first {
+            let Some(members) = self.earlier.pop() else { break };
+            self.current = members;
+        }
+        self.list_replicas();
+    }
+
+    /// The membership as of an entry, for the snapshot that ends there. `None` if it was the initial one.
+    pub(crate) fn as_of(&self, upto: Index) -> Option<&Members> {
+        self.newest_first().find(|members| members.at() <= upto).filter(|members| members.at() > Index::ZERO)
+    }
+
+    /// The log was compacted up to `upto`: drops the memberships that were replaced by then.
+    pub(crate) fn compact(&mut self, upto: Index) {
+        if self.current.at() <= upto {
+            self.earlier.clear();
+            return;
+        }
+        let needed = self.earlier.iter().rposition(|members| members.at() <= upto);
+        self.earlier.drain(..needed.unwrap_or_default());
+    }
+
+    /// A leader's snapshot has replaced the log.
+    pub(crate) fn install(&mut self, snapshot: &Snapshot) {
+        self.truncate(Index::ZERO.next());
+        if let Some(members) = snapshot.members() {
+            self.adopt(members);
+        }
+        self.compact(snapshot.last.index);
+    }
+
+    fn list_replicas(&mut self) {
+        self.replicas = self.current.voters().ids().to_vec();
+        self.replicas.extend(self.current.joining());
+        let voters = self.current.voters();
+        self.replicas.extend(self.current.learners().iter().filter(|id| !voters.contains(**id)));
+        self.own_slot = self.slot_of(self.own_id);
+    }
+}

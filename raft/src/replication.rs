@@ -1,0 +1,11 @@
+mod commit;
+mod conflict;
+pub(crate) mod follower;
+mod gap;
+pub(crate) mod leader;
+pub(crate) mod link;
+pub(crate) mod lost_entries;
+pub(crate) mod progress;
+mod retention;
+mod send;
+pub(crate) mod snapshot_transfer;

@@ -1,0 +1,359 @@
+//! The follower's side of log replication (Raft §5.3).
+
+use quorate_machine::{NodeId, Time};
+
+use crate::{
+    compat::notice::Support,
+    effects::Effects,
+    election::leadership::Tenure,
+    entry::{Entries, Entry},
+    id::{Index, LogId},
+    ignored::IgnoreReason,
+    message::{Body, Message},
+    shared::early::Early,
+    state::{Raft, State},
+    storage::{disk::Mark, record::Record},
+};
+
+/// A follower's state about its leader. Reset in every term.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FollowerState {
+    /// The log is known to equal the leader's up to this index.
+    pub(crate) verified: Index,
+    /// The highest commit index received from the leader. The entries up to it may still be in flight.
+    pub(crate) committed: Index,
+    /// The latest `ReadIndex` round seen in the leader's messages. Every response to the leader echoes it.
+    pub(crate) round: u64,
+    /// Whether an acknowledgement must be sent once the disk has caught up.
+    pub(crate) owes_ack: bool,
+    /// Which membership entries the leader has reported that it supports.
+    pub(crate) leader_supports: Support,
+    /// The appends that have overtaken a missing one.
+    pub(crate) early: Early<Entry>,
+}
+
+impl Raft {
+    #[expect(clippy::too_many_arguments, reason = "the fields of one message")]
+    #[inline]
+    pub(crate) fn on_append(
+        &mut self,
+        now: Time,
+        from: NodeId,
+        prev: LogId,
+        entries: Entries,
+        committed: Index,
+        round: u64,
+        out: &mut impl Effects,
+    ) {
+        if !self.follow(now, from, out) {
+            return;
+        }
+        if self.outstanding() > 0 {
+            self.proposals.forwards.on_append(entries.bytes_bound());
+            self.retransmit_forwards(now, from, out);
+            self.retransmit_reads(now, from, out);
+        }
+
+        self.observe_round(round);
+        if let Err(reason) = self.check_append(prev, &entries) {
+            self.ignore_invalid(from, reason);
+            return;
+        }
+        if prev != self.log.last() {
+            if let Some(index) = self.find_conflict(prev, &entries) {
+                self.on_conflict(from, index, committed, out);
+                return;
+            }
+        }
+
+        self.observe_commit(committed);
+        if !self.matches(prev) {
+            self.on_mismatch(now, from, prev, entries, committed, out);
+            self.commit_verified(now, out); // a full log must deliver its entries before it can take more
+            return;
+        }
+
+        let end = prev.index.plus(entries.count());
+        let bytes = entries.bytes_bound();
+        let State::Follower(following) = &mut self.state else { return };
+        let has_gap = following.early.on_matched(&entries.0);
+
+        let Some(wrote) = self.accept(prev, entries, committed, out) else { return };
+        self.verify(end);
+        if has_gap && wrote {
+            self.accept_early(now, bytes, committed, out);
+        }
+        self.commit_verified(now, out);
+
+        if wrote {
+            self.owe_ack();
+        } else {
+            self.acknowledge(from, out);
+        }
+    }
+
+    /// Accepts `from` as the leader of the current term and restarts the election timer. False if another
+    /// leader of this term is known, or if `from` has stepped down.
+    #[inline]
+    pub(crate) fn follow(&mut self, now: Time, from: NodeId, out: &mut impl Effects) -> bool {
+        if self.leader() != Some(from) && !self.follow_first(now, from, out) {
+            return false;
+        }
+        self.leadership.on_contact(now);
+        self.election_timer.restart(now);
+        true
+    }
+
+    #[cold]
+    fn follow_first(&mut self, now: Time, from: NodeId, out: &mut impl Effects) -> bool {
+        if let Some(leader) = self.leader() {
+            self.ignore_invalid(from, IgnoreReason::SecondLeader { term: self.term(), leader });
+            return false;
+        }
+        if self.leadership.stepped_down() == Some(Tenure { term: self.term(), leader: from }) {
+            self.ignore(from, IgnoreReason::FormerLeader);
+            return false;
+        }
+
+        if let State::Follower(following) = &mut self.state {
+            following.early = Early::new(); // after a silence, the leader may be looking for the end of this log
+        } else {
+            self.state = State::Follower(FollowerState::default());
+        }
+        self.leadership.set_leader(from);
+        self.query_leader_support(from, out);
+        self.reads.on_leader_change();
+        self.flush_soon(now);
+        self.emit_role(out);
+        true
+    }
+
+    /// Checks that a correct leader could have sent this append: terms never decrease along a log nor
+    /// exceed the leader's, indices do not overflow, and the size is within the limit, which is the same on all
+    /// nodes.
+    #[inline]
+    fn check_append(&self, prev: LogId, entries: &Entries) -> Result<(), IgnoreReason> {
+        let has_valid_terms = if let Some(term) = entries.0.common_term() {
+            prev.term <= term && term <= self.term()
+        } else {
+            let terms = entries.iter().map(|entry| entry.term);
+            [prev.term].into_iter().chain(terms).chain([self.term()]).is_sorted()
+        };
+        let has_valid_indices = prev.index.plus(entries.count()) < Index::END;
+        if !has_valid_terms || !has_valid_indices {
+            return Err(IgnoreReason::Malformed);
+        }
+
+        let bytes = entries.bytes_bound();
+        let max = self.log.limits().bytes;
+        if bytes > max { Err(IgnoreReason::MessageTooLarge { bytes, max }) } else { Ok(()) }
+    }
+
+    /// The consistency check: whether the log holds the entry `prev` (§5.3; figure 2, `AppendEntries`, rule
+    /// 2). Entries before the log's base are committed, so they match.
+    pub(crate) fn matches(&self, prev: LogId) -> bool {
+        prev == self.log.last() // the usual case
+            || prev.index < self.log.base().index
+            || self.log.term_at(prev.index) == Some(prev.term)
+    }
+
+    /// Makes the log equal to the leader's up to the last of `entries`: keeps what matches, and removes the
+    /// first conflicting entry with all that follow it (§5.3; figure 2, `AppendEntries`, rules 3 and 4).
+    ///
+    /// Returns whether anything was written. `None` if the append is ignored: the log is full, or a long replay
+    /// is under way. The append must have no [conflict](Self::find_conflict).
+    pub(crate) fn accept(
+        &mut self,
+        prev: LogId,
+        entries: Entries,
+        committed: Index,
+        out: &mut impl Effects,
+    ) -> Option<bool> {
+        let known = self.count_known(prev, &entries);
+        let first = prev.index.plus(known).next();
+        if known == entries.count() {
+            return Some(false);
+        }
+        if self.delivered < self.long_replay_upto {
+            self.ignore_entries(IgnoreReason::Replaying);
+            return None;
+        }
+
+        let new = entries.suffix(usize::try_from(known).unwrap_or(usize::MAX));
+        if self.is_too_full(first.previous(), new.bytes_bound()) {
+            self.counters.full += 1;
+            self.ignore_entries(IgnoreReason::LogFull);
+            self.capacity.on_rejected(new.bytes_bound());
+            return None;
+        }
+
+        if first <= self.log.last_index() {
+            self.truncate(first);
+        }
+        if new.0.may_have_members() {
+            self.membership.append(first, &new);
+        }
+
+        let last = first.plus(new.count()).previous();
+        self.persist_entries(first, &new, committed.min(last).max(self.committed), out);
+        self.log.extend(new.0);
+        Some(true)
+    }
+
+    #[cold]
+    fn ignore_entries(&mut self, reason: IgnoreReason) {
+        if let Some(leader) = self.leader() {
+            self.ignore(leader, reason);
+        }
+    }
+
+    /// Whether the log has no capacity for an append of this size after `prev`.
+    ///
+    /// The limit applies to the log as it will be, without the entries that are replaced. But the leader's log may
+    /// have a higher limit, so any append is accepted while this log is not full.
+    #[inline]
+    pub(crate) fn is_too_full(&self, prev: Index, bytes: usize) -> bool {
+        let held = self.capacity.counted_upto(&self.log, prev);
+        self.exceeds_limit(held, bytes) && !self.must_exceed_limit(prev, held, bytes)
+    }
+
+    #[inline]
+    fn exceeds_limit(&self, held: usize, bytes: usize) -> bool {
+        let max = self.config.log_bytes_max;
+        held > max && held.saturating_add(bytes) > max.saturating_mul(2)
+    }
+
+    /// Whether waiting for capacity would be a deadlock: a compaction cannot free enough, and the leader can
+    /// commit nothing up to `prev` before a quorum has an entry of its own term (§5.4.2).
+    #[cold]
+    fn must_exceed_limit(&self, prev: Index, held: usize, bytes: usize) -> bool {
+        let uncommitted = held.saturating_sub(self.capacity.counted_upto(&self.log, self.committed));
+        let compaction_suffices = !self.exceeds_limit(uncommitted, bytes);
+        !compaction_suffices && self.log.term_at(prev) < Some(self.term())
+    }
+
+    /// How many of the first entries the log holds already. Those up to its base are committed, so they are
+    /// the same.
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "every append passes here, and the compiler would call it")]
+    fn count_known(&self, prev: LogId, entries: &Entries) -> u64 {
+        if prev.index == self.log.last_index() {
+            return 0; // the usual case: nothing overlaps
+        }
+
+        let base = self.log.base().index;
+        let matches = |(nth, entry): &(u64, &Entry)| {
+            let index = prev.index.plus(*nth).next();
+            index <= base || self.log.term_at(index) == Some(entry.term)
+        };
+        (0..).zip(entries.iter()).take_while(matches).count() as u64
+    }
+
+    #[cold]
+    fn truncate(&mut self, first: Index) {
+        self.proposals.on_truncated(first, &self.log);
+        self.log.truncate(first);
+        self.counters.truncations += 1;
+        self.disk.on_truncated(first);
+        self.membership.truncate(first);
+    }
+
+    #[inline]
+    pub(crate) fn persist_entries(
+        &mut self,
+        first: Index,
+        entries: &Entries,
+        committed: Index,
+        out: &mut impl Effects,
+    ) {
+        let last = first.plus(entries.count()).previous();
+        self.disk.note_commit(committed);
+        let ticket = out.persist_with(|| Record::Append { first, entries: entries.clone(), committed });
+        self.disk.expect(ticket, self.clock.latest(), Mark::Log(last));
+    }
+
+    /// Acknowledges the index up to which the log matches the leader's and is on disk. Waits if this node's
+    /// term or vote is not on disk yet.
+    pub(crate) fn acknowledge(&mut self, to: NodeId, out: &mut impl Effects) {
+        let term = self.term();
+        let durable = self.disk.log;
+        if !self.disk.votes_are_durable() {
+            self.owe_ack();
+            return;
+        }
+
+        let State::Follower(following) = &mut self.state else { return };
+        following.owes_ack = following.verified > durable;
+        let matched = following.verified.min(durable);
+        let round = following.round;
+        out.send_with(to, move || Message { term, body: Body::Appended { matched, round } });
+    }
+
+    /// Sends the acknowledgement that waited for the disk: one for all appends since the last.
+    pub(crate) fn acknowledge_owed(&mut self, out: &mut impl Effects) {
+        let owes_ack = self.following().is_some_and(|following| following.owes_ack);
+        let Some(leader) = self.leader() else { return };
+        if owes_ack {
+            self.acknowledge(leader, out);
+        }
+    }
+
+    pub(crate) fn on_commit(&mut self, now: Time, from: NodeId, committed: Index, out: &mut impl Effects) {
+        if self.leader() != Some(from) {
+            return;
+        }
+        self.observe_commit(committed);
+        self.commit_verified(now, out);
+    }
+
+    /// The leader's commit index, if this follower lacks entries up to there. For `quorate-replica`; not part
+    /// of the public API.
+    #[doc(hidden)]
+    #[inline]
+    pub fn missing_upto(&self) -> Option<Index> {
+        let leader_committed = self.following()?.committed;
+        (leader_committed > self.committed).then_some(leader_committed)
+    }
+
+    fn observe_commit(&mut self, committed: Index) {
+        if let State::Follower(following) = &mut self.state {
+            following.committed = following.committed.max(committed);
+        }
+    }
+
+    /// Adopts the leader's commit index (figure 2, `AppendEntries`, rule 5), but only up to `verified`: later
+    /// entries of this log may come from an older leader and conflict.
+    fn commit_verified(&mut self, now: Time, out: &mut impl Effects) {
+        let Some(following) = self.following() else { return };
+        self.advance_commit(now, following.committed.min(following.verified), out);
+    }
+
+    pub(crate) fn verify(&mut self, upto: Index) {
+        if let State::Follower(following) = &mut self.state {
+            following.verified = following.verified.max(upto);
+        }
+    }
+
+    pub(crate) fn observe_round(&mut self, round: u64) {
+        if let State::Follower(following) = &mut self.state {
+            following.round = following.round.max(round);
+        }
+    }
+
+    pub(crate) fn observed_round(&self) -> u64 {
+        self.following().map_or(0, |following| following.round)
+    }
+
+    pub(crate) fn owe_ack(&mut self) {
+        if let State::Follower(following) = &mut self.state {
+            following.owes_ack = true;
+        }
+    }
+
+    pub(crate) fn following(&self) -> Option<&FollowerState> {
+        match &self.state {
+            State::Follower(following) => Some(following),
+            State::PreCandidate(_) | State::Candidate(_) | State::Leader(_) => None,
+        }
+    }
+}

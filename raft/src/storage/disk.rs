@@ -1,0 +1,104 @@
+//! What is known to be on disk, and what a node does once a record is durable (Raft figure 2, "persistent
+//! state").
+
+use quorate_machine::{Aside, NodeId, Tag, Ticket, Time};
+
+use crate::{
+    effects::Effects,
+    event::Event,
+    id::{Index, LogId, Term},
+    message::Body,
+    shared::disk::DiskMark,
+    state::{Raft, State},
+    storage::record::Record,
+};
+
+pub(crate) type Disk = crate::shared::disk::Disk<Mark>;
+
+/// What a record makes durable.
+#[derive(Clone, Debug, Hash)]
+pub(crate) enum Mark {
+    Incarnation,
+    Vote {
+        term: Term,
+        vote: Option<NodeId>,
+    },
+    Log(Index),
+    /// Some chunks of the snapshot up to this entry.
+    Chunks(LogId),
+    Compacted {
+        tag: Aside<Tag>,
+        last: LogId,
+    },
+    Installed(LogId),
+}
+
+impl Raft {
+    pub(crate) fn persist(&mut self, record: Record, mark: Mark, out: &mut impl Effects) {
+        let ticket = out.persist(record);
+        self.disk.expect(ticket, self.clock.latest(), mark);
+    }
+
+    #[inline]
+    pub(crate) fn on_persisted(&mut self, now: Time, upto: Ticket, out: &mut impl Effects) {
+        if !out.has_issued(upto) {
+            return;
+        }
+
+        let mut has_advanced = false;
+        while let Some(mark) = self.disk.next_covered(upto) {
+            has_advanced = true;
+            self.on_durable(now, mark, out);
+        }
+        if !has_advanced {
+            return;
+        }
+
+        if matches!(self.state, State::Leader(_)) {
+            self.update_own_match_index();
+            self.commit_by_quorum(now, out);
+        } else {
+            self.complete_rejoin();
+            self.acknowledge_owed(out);
+        }
+        self.deliver(now, out);
+    }
+
+    fn on_durable(&mut self, now: Time, mark: Mark, out: &mut impl Effects) {
+        match mark {
+            Mark::Incarnation => {
+                self.disk.incarnation = true;
+                self.flush_soon(now);
+            }
+            Mark::Vote { term, vote } => self.on_vote_durable(now, term, vote, out),
+            Mark::Log(upto) => self.disk.log = self.disk.log.max(upto),
+            Mark::Chunks(last) => self.continue_compaction(last, out),
+            Mark::Compacted { tag, last } => out.emit(Event::Compacted { tag: *tag, last }),
+            Mark::Installed(last) => self.disk.log = self.disk.log.max(last.index),
+        }
+    }
+
+    /// A vote is sent, and a candidate's own vote counts, only once it is durable.
+    fn on_vote_durable(&mut self, now: Time, term: Term, vote: Option<NodeId>, out: &mut impl Effects) {
+        if term != self.term() {
+            return;
+        }
+        match vote {
+            Some(candidate) if candidate == self.config.id => self.on_own_vote(now, out),
+            Some(candidate) => self.send(candidate, Body::Voted { granted: true }, out),
+            None => {}
+        }
+    }
+}
+
+impl DiskMark for Mark {
+    type Index = Index;
+
+    fn is_vote(&self) -> bool {
+        matches!(self, Self::Vote { .. })
+    }
+
+    fn last_appended(&mut self) -> Option<&mut Index> {
+        if let Self::Log(upto) = self { Some(upto) } else { None }
+    }
+}

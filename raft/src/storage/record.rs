@@ -1,0 +1,280 @@
+use alloc::{collections::VecDeque, vec::Vec};
+
+use bytes::Bytes;
+use quorate_machine::NodeId;
+use thiserror::Error;
+
+use crate::{
+    entry::{Entries, Entry},
+    id::{Index, LogId, Term},
+    storage::snapshot::Snapshot,
+};
+
+/// A record for the node's write-ahead log (WAL). Encode it and append it, or apply it to
+/// [your own tables](crate::guide#restart) as its variant describes.
+///
+/// ```
+/// use quorate_raft::{NodeId, Record, Term};
+///
+/// let record = Record::Vote { term: Term(3), vote: Some(NodeId(1)) };
+/// let bytes = postcard::to_allocvec(&record)?; // needs the feature `serde`
+/// assert_eq!(postcard::from_bytes::<Record>(&bytes)?, record);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[doc(alias("HardState", "WAL"))]
+#[derive(Clone, Debug, PartialEq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub enum Record {
+    /// The node has started for the n-th time. After a [rejoin](crate::rejoining), the number also holds the
+    /// state of the rejoin, so store all 64 bits.
+    Incarnation(u64),
+    /// The current term and the vote in it (Raft figure 2: `currentTerm`, `votedFor`). One record holds both,
+    /// so that a crash cannot separate them.
+    Vote {
+        /// The term.
+        term: Term,
+        /// The node that this one voted for, if it has voted.
+        vote: Option<NodeId>,
+    },
+    /// Replaces the log from index `first` on by these entries.
+    Append {
+        /// The index of the first entry.
+        first: Index,
+        /// The entries.
+        entries: Entries,
+        /// The commit index when the record was issued. It lets a restarted node deliver entries before it
+        /// has contact with a leader. On a node that [rejoins](crate::rejoining), it can be beyond the log.
+        committed: Index,
+    },
+    /// A chunk of a snapshot that is not complete yet. Chunk 0 begins a new snapshot and discards the chunks
+    /// of an earlier one.
+    Part {
+        /// The last entry that the snapshot will cover.
+        last: LogId,
+        /// The chunk's number, from 0.
+        part: u32,
+        /// The chunk's content.
+        bytes: Bytes,
+    },
+    /// Completes the snapshot made of the preceding chunks, shortens the log, and raises the commit index to
+    /// `last`.
+    Snapshot {
+        /// The last entry that it covers.
+        last: LogId,
+        /// How many chunks it has.
+        parts: u32,
+        /// The entry after which the log begins now.
+        base: LogId,
+        /// Whether the log keeps its entries after `base`. If not, it becomes empty.
+        keep: bool,
+    },
+}
+
+impl Record {
+    /// An upper bound of a record's encoded size in bytes, without its entries or snapshot chunk.
+    pub const OVERHEAD_BYTES: usize = 64;
+
+    /// An upper bound of the record's encoded size, in bytes.
+    pub fn bytes_bound(&self) -> usize {
+        let content = match self {
+            Self::Append { entries, .. } => entries.bytes_bound(),
+            Self::Part { bytes, .. } => bytes.len(),
+            Self::Incarnation(_) | Self::Vote { .. } | Self::Snapshot { .. } => 0,
+        };
+        Self::OVERHEAD_BYTES + content
+    }
+}
+
+/// The state that results from replaying a WAL's records, from which a node starts.
+///
+/// ```
+/// use quorate_raft::node::{Durable, Image, NodeId, RaftNode, Record, Term};
+///
+/// let wal = [Record::Incarnation(1), Record::Vote { term: Term(3), vote: Some(NodeId(1)) }];
+/// let mut image = Image::default();
+/// for record in wal {
+///     RaftNode::absorb(&mut image, record)?;
+/// }
+/// assert_eq!(image.term, Term(3));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[doc(alias("Storage", "RaftState"))]
+#[derive(Clone, Debug, Default, PartialEq, Hash)]
+pub struct Image {
+    /// The number in the latest [`Record::Incarnation`].
+    pub incarnation: u64,
+    /// The current term.
+    pub term: Term,
+    /// The node that this one voted for in that term.
+    pub vote: Option<NodeId>,
+    /// The entry before the first one in the log.
+    pub base: LogId,
+    /// The entries of the log.
+    pub entries: VecDeque<Entry>,
+    /// The highest commit index in any record. Recovery raises it to the snapshot's last index.
+    pub committed: Index,
+    /// The latest complete snapshot. Its last entry must be `base` or in the log, or recovery fails.
+    pub snapshot: Option<Snapshot>,
+    /// An incomplete snapshot: the last entry that it will cover, and the chunks so far.
+    pub partial: Option<(LogId, Vec<Bytes>)>,
+}
+
+/// Why a record does not fit the image built so far. The WAL belongs to another node, or is corrupt.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum RecordError {
+    /// The entries do not continue the log.
+    #[error("a record has entries from index {first} on, but the log spans {base} to {last}")]
+    Gap {
+        /// The index of the first entry in the record.
+        first: Index,
+        /// The index before the log's first entry.
+        base: Index,
+        /// The index of the log's last entry.
+        last: Index,
+    },
+    /// A term is lower than the one before it, in the log or in the sequence of records.
+    #[error("term {found} after term {before}")]
+    TermFell {
+        /// The preceding term.
+        before: Term,
+        /// The lower term that follows it.
+        found: Term,
+    },
+    /// A second vote in the same term.
+    #[error("a second vote in term {term}")]
+    SecondVote {
+        /// The term.
+        term: Term,
+    },
+    /// A chunk of a snapshot is missing or out of order.
+    #[error("snapshot chunk out of order: expected {before}, found {part}")]
+    PartOutOfOrder {
+        /// The number of the chunk, or the number of chunks that the snapshot should have.
+        part: u32,
+        /// How many chunks precede it.
+        before: usize,
+    },
+    /// A snapshot does not fit the log that it should shorten.
+    #[error("a snapshot up to {last} does not fit the log")]
+    Unfit {
+        /// The last index that the snapshot covers.
+        last: Index,
+    },
+}
+
+impl Image {
+    /// The last index of the log.
+    pub fn last(&self) -> Index {
+        self.base.index.plus(self.entries.len() as u64)
+    }
+
+    fn term_at(&self, index: Index) -> Option<Term> {
+        if index == self.base.index {
+            return Some(self.base.term);
+        }
+        let offset = index.0.checked_sub(self.base.index.0)?.checked_sub(1)?;
+        self.entries.get(usize::try_from(offset).ok()?).map(|entry| entry.term)
+    }
+
+    pub(crate) fn absorb(&mut self, record: Record) -> Result<(), RecordError> {
+        match record {
+            Record::Incarnation(incarnation) => self.incarnation = incarnation,
+            Record::Vote { term, vote } => self.absorb_vote(term, vote)?,
+            Record::Append { first, entries, committed } => self.absorb_append(first, &entries, committed)?,
+            Record::Part { last, part, bytes } => self.absorb_part(last, part, bytes)?,
+            Record::Snapshot { last, parts, base, keep } => self.absorb_snapshot(last, parts, base, keep)?,
+        }
+        Ok(())
+    }
+
+    fn absorb_vote(&mut self, term: Term, vote: Option<NodeId>) -> Result<(), RecordError> {
+        if term < self.term {
+            return Err(RecordError::TermFell { before: self.term, found: term });
+        }
+        if term == self.term && self.vote.is_some() && vote != self.vote {
+            return Err(RecordError::SecondVote { term });
+        }
+
+        if term > self.term {
+            self.partial = None; // the next leader may split its snapshot differently
+        }
+        self.term = term;
+        self.vote = vote;
+        Ok(())
+    }
+
+    fn absorb_append(
+        &mut self,
+        first: Index,
+        entries: &Entries,
+        committed: Index,
+    ) -> Result<(), RecordError> {
+        let gap = RecordError::Gap { first, base: self.base.index, last: self.last() };
+        let overflows = first.0.checked_add(entries.len() as u64).is_none();
+        if first == Index::ZERO || overflows {
+            return Err(gap);
+        }
+
+        let mut before = self.term_at(first.previous()).ok_or(gap)?;
+        for entry in entries.iter() {
+            if entry.term < before {
+                return Err(RecordError::TermFell { before, found: entry.term });
+            }
+            before = entry.term;
+        }
+
+        let kept = first.previous().distance_from(self.base.index);
+        self.entries.truncate(usize::try_from(kept).unwrap_or(usize::MAX));
+        self.entries.extend(entries.iter().cloned());
+        self.committed = self.committed.max(committed);
+        Ok(())
+    }
+
+    fn absorb_part(&mut self, last: LogId, part: u32, bytes: Bytes) -> Result<(), RecordError> {
+        if part == 0 {
+            self.partial = Some((last, alloc::vec![bytes]));
+            return Ok(());
+        }
+
+        match &mut self.partial {
+            Some((of, parts)) if *of == last && parts.len() == part as usize => parts.push(bytes),
+            partial => {
+                let before = partial.as_ref().map_or(0, |(_, parts)| parts.len());
+                return Err(RecordError::PartOutOfOrder { part, before });
+            }
+        }
+        Ok(())
+    }
+
+    fn absorb_snapshot(
+        &mut self,
+        last: LogId,
+        parts: u32,
+        base: LogId,
+        keep: bool,
+    ) -> Result<(), RecordError> {
+        let is_complete = |(of, held): &mut (LogId, Vec<Bytes>)| *of == last && held.len() == parts as usize;
+        let before = self.partial.as_ref().map_or(0, |(_, held)| held.len());
+        let Some((_, held)) = self.partial.take_if(is_complete) else {
+            return Err(RecordError::PartOutOfOrder { part: parts, before });
+        };
+
+        let has_valid_indices = base.index <= last.index && last.index < Index::END;
+        let fits_log = !keep || self.term_at(base.index) == Some(base.term);
+        if !has_valid_indices || !fits_log {
+            return Err(RecordError::Unfit { last: last.index });
+        }
+
+        if keep {
+            let dropped = usize::try_from(base.index.distance_from(self.base.index)).unwrap_or(usize::MAX);
+            self.entries.drain(..dropped.min(self.entries.len()));
+        } else {
+            self.entries.clear();
+        }
+        self.base = base;
+        self.committed = self.committed.max(last.index);
+        self.snapshot = Some(Snapshot::new(last, held));
+        Ok(())
+    }
+}

@@ -1,0 +1,233 @@
+//! Recovery after a restart, and the checkpoints that replace a node's earlier records.
+
+use quorate_machine::{Aside, Clock, Durable, NodeId, Rng, Time};
+use thiserror::Error;
+
+use crate::{
+    client::{propose::Proposals, read_index::Reads},
+    compat::stored_rejoin::next_incarnation,
+    config::{Config, ConfigError},
+    effects::Effects,
+    election::{
+        hard_state::HardState, leadership::Leadership, timer::ElectionTimer, transfer::TransferRetry,
+    },
+    entry::Entries,
+    id::{Index, LogId, Term},
+    membership::{log::MembershipLog, rejoin::Rejoin},
+    replication::follower::FollowerState,
+    shared::{capacity::Capacity, store::Limits},
+    state::{Raft, State},
+    status::Counters,
+    storage::{
+        disk::{Disk, Mark},
+        log::Log,
+        record::{Image, Record, RecordError},
+        snapshot::{Snapshot, Snapshots},
+    },
+};
+
+/// Why a node cannot be recovered.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum RecoverError {
+    /// The configuration is invalid.
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    /// A record does not follow from those before it.
+    #[error(transparent)]
+    Record(#[from] RecordError),
+    /// [`Config::applied`] is beyond the end of the log. Either the application's state and the WAL belong to
+    /// different nodes, or the WAL has lost acknowledged entries.
+    #[error("the application has applied entries up to {applied}, but the log ends at {last}")]
+    AppliedBeyondLog {
+        /// The last index that the application has applied.
+        applied: Index,
+        /// The last index of the log.
+        last: Index,
+    },
+    /// The last entry of the log or of an incomplete snapshot has a higher term than the node's current term.
+    /// If that is 0, the WAL has only some records of [`bootstrap`](crate::node::Builder::bootstrap).
+    #[error("the log ends in term {found}, but the node's term is {term}")]
+    LogAheadOfTerm {
+        /// The node's current term.
+        term: Term,
+        /// The term of the last entry.
+        found: Term,
+    },
+    /// The snapshot's last entry is neither in the log nor its base, or has index zero.
+    #[error("the snapshot ends at {snapshot:?}, which is not an entry of the log ({base:?} to {last:?})")]
+    SnapshotMismatch {
+        /// The last entry that the snapshot covers.
+        snapshot: LogId,
+        /// The entry before the first one in the log.
+        base: LogId,
+        /// The last entry of the log.
+        last: LogId,
+    },
+    /// The log lacks entries that the application has not applied, and no snapshot replaces them.
+    #[error(
+        "the log begins after {base} and has no snapshot, but the application has applied only {applied}"
+    )]
+    SnapshotMissing {
+        /// The index before the log's first entry.
+        base: Index,
+        /// The last index that the application has applied.
+        applied: Index,
+    },
+    /// [`Builder::bootstrap`](crate::node::Builder::bootstrap) was given other initial members than this node.
+    #[error("a cluster that starts from existing state must have {id} as its only initial member")]
+    NotSoleMember {
+        /// This node's id.
+        id: NodeId,
+    },
+    /// [`Builder::bootstrap`](crate::node::Builder::bootstrap) needs a term and an index below 2^63.
+    #[error("a new cluster cannot start after {last:?}: the term or the index is too high")]
+    InvalidStart {
+        /// The entry after which the log should begin.
+        last: LogId,
+    },
+}
+
+/// Checks that the log continues the snapshot, or else what the application has applied. Otherwise the node
+/// would deliver a different state than its peers.
+fn check_snapshot(snapshot: Option<&Snapshot>, log: &Log, applied: Index) -> Result<(), RecoverError> {
+    let base = log.base();
+    match snapshot.map(|snapshot| snapshot.last) {
+        Some(snapshot) if snapshot.index == Index::ZERO || log.id_at(snapshot.index) != Some(snapshot) => {
+            Err(RecoverError::SnapshotMismatch { snapshot, base, last: log.last() })
+        }
+        None if base.index > applied => Err(RecoverError::SnapshotMissing { base: base.index, applied }),
+        Some(_) | None => Ok(()),
+    }
+}
+
+impl Durable for Raft {
+    type Config = Config;
+    type Image = Image;
+    type Error = RecoverError;
+
+    fn absorb(image: &mut Image, record: Record) -> Result<(), RecoverError> {
+        Ok(image.absorb(record)?)
+    }
+
+    /// Recovers a node whose voters are `config.voters`. If its log or snapshot holds a membership, now or
+    /// later, it adopts that like a node of [`Raft::recover_member`].
+    fn recover(config: Config, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+        Self::recover_with(config, false, image, seed, now)
+    }
+
+    fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
+        record(Record::Incarnation(self.incarnation));
+        record(self.hard_state.record());
+        self.checkpoint_snapshot(record);
+        let committed = self.disk.committed();
+        self.log.checkpoint(committed, |first, entries| {
+            record(Record::Append { first, entries: Entries(entries), committed });
+        });
+        self.checkpoint_partial(record);
+    }
+
+    fn expect_checkpoints(&mut self) {
+        self.snapshots.expect_checkpoints();
+        // The WAL may hold far more than `log_bytes_max`. A node that keeps crashing during the replay never
+        // compacts, so it must not make the next replay longer still.
+        if self.capacity.used(&self.log) > self.config.log_bytes_max {
+            self.long_replay_upto = self.committed;
+        }
+        self.capacity.exempt_upto(&self.log, self.committed);
+    }
+}
+
+impl Raft {
+    /// Recovers a node with membership changes enabled. `config.voters` are the initial members; a membership
+    /// in the log overrides them. A node that is not among them joins the cluster once a member
+    /// [adds](Self::change) it.
+    ///
+    /// All nodes of a cluster should be recovered like this. Nodes created by [`Durable::recover`] can be
+    /// among them, but then the first change is rejected. This is the low-level form of
+    /// [`Builder::start`](crate::node::Builder::start).
+    ///
+    /// # Errors
+    /// As [`Durable::recover`].
+    pub fn recover_member(config: Config, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+        Self::recover_with(config, true, image, seed, now)
+    }
+
+    fn recover_with(
+        config: Config,
+        allows_changes: bool,
+        image: Image,
+        seed: u64,
+        now: Time,
+    ) -> Result<Self, RecoverError> {
+        let rejoin = Rejoin::recovered(&image);
+        let base = image.base.index;
+        let snapshot = image.snapshot.filter(|snapshot| !snapshot.raw_parts().is_empty());
+        let membership =
+            MembershipLog::recovered(&config, allows_changes, snapshot.as_ref(), base, &image.entries);
+        if membership.allows_changes {
+            config.validate_limits()?;
+        } else {
+            config.validate()?;
+        }
+
+        let limits = Limits { entries: config.batch_entries_max, bytes: config.entries_bytes_max() };
+        let log = Log::new(image.base, image.entries, limits);
+        let last = log.last();
+        let applied = config.applied;
+        if applied > last.index {
+            return Err(RecoverError::AppliedBeyondLog { applied, last: last.index });
+        }
+        let found = image.partial.as_ref().map_or(last.term, |(partial, _)| partial.term.max(last.term));
+        if found > image.term {
+            return Err(RecoverError::LogAheadOfTerm { term: image.term, found });
+        }
+        check_snapshot(snapshot.as_ref(), &log, applied)?;
+
+        // What a snapshot covers is committed. An image from the caller's own tables may not say so.
+        let covered = snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
+        let committed = image.committed.max(covered);
+
+        // Each node and each start has its own timeouts, even if all are given one seed.
+        let rng = Rng::new(seed).fork(config.id.0).fork(image.incarnation);
+
+        let mut raft = Self {
+            clock: Clock::starting(now),
+            incarnation: image.incarnation,
+            started: false,
+            rejoin,
+            state: State::Follower(FollowerState::default()),
+            hard_state: HardState::new(image.term, image.vote),
+            election_timer: ElectionTimer::start(now, config.election_timeout, rng),
+            leadership: Leadership::default(),
+            transfer_retry: TransferRetry::NONE,
+            membership,
+            log,
+            snapshots: Snapshots::recovered(snapshot, image.partial),
+            disk: Disk::recovered(last.index, committed),
+            capacity: Capacity::default(),
+            long_replay_upto: Index::ZERO,
+            retained_bytes_max: usize::MAX,
+            committed: committed.min(last.index).max(applied),
+            delivered: applied,
+            proposals: Proposals::default(),
+            reads: Reads::default(),
+            flush_at: now,
+            expire_at: Time::MAX,
+            counters: Aside::new(Counters::default()),
+            ignored: None,
+            config,
+        };
+        raft.measure_log();
+        raft.complete_rejoin();
+        Ok(raft)
+    }
+
+    /// The first `Wake` of an incarnation: records its number, and delivers what is known to be committed.
+    pub(crate) fn start(&mut self, now: Time, out: &mut impl Effects) {
+        self.started = true;
+        self.incarnation = next_incarnation(self.incarnation, self.rejoin);
+        self.persist(Record::Incarnation(self.incarnation), Mark::Incarnation, out);
+        self.deliver(now, out);
+    }
+}
