@@ -340,15 +340,6 @@ impl Raft {
         payloads.iter().any(|payload| entries.next().and_then(|entry| entry.payload.bytes()) != Some(payload))
     }
 
-    /// Sets whether this leader rejects forwarded proposals as busy, except for membership changes. For
-    /// `quorate-replica`; not part of the public API.
-    #[doc(hidden)]
-    pub fn reject_forwarded(&mut self, rejects: bool) {
-        if let Some(leading) = self.leading_mut() {
-            leading.rejects_forwarded = rejects;
-        }
-    }
-
     /// Appends all payloads, or none if they exceed a limit. Returns the index of the first one.
     fn append_forwarded(&mut self, now: Time, payloads: &[Bytes]) -> Option<Index> {
         let bytes = payloads.iter().map(|payload| forwarded_bound(payload) + Entry::OVERHEAD_BYTES).sum();

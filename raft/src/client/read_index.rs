@@ -76,6 +76,10 @@ pub(crate) struct Requester {
 }
 
 impl Reads {
+    pub(crate) fn has_read_index(&self, tag: Tag) -> bool {
+        self.requests.iter().any(|request| request.read_index.is_some() && request.tags.contains(&tag))
+    }
+
     pub(crate) const fn len(&self) -> usize {
         self.waiting
     }
@@ -142,13 +146,6 @@ impl Raft {
         self.reads.waiting += 1;
         self.flush_soon(now);
         Ok(())
-    }
-
-    /// Whether this read has its read index, and waits for the entries up to there. For `quorate-replica`;
-    /// not part of the public API.
-    #[doc(hidden)]
-    pub fn has_read_index(&self, tag: Tag) -> bool {
-        self.reads.requests.iter().any(|request| request.read_index.is_some() && request.tags.contains(&tag))
     }
 
     /// Combines the reads submitted since the last flush into one request, and sends the unsent requests to

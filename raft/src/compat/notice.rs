@@ -9,6 +9,7 @@
 use core::ops::RangeInclusive;
 
 use crate::{
+    compat::support::Support,
     id::{Index, Term},
     message::Body,
     shared::inflight::Lost,
@@ -64,21 +65,7 @@ impl Batches {
     }
 }
 
-/// Which membership entries a node supports. Each level includes those before it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Support {
-    /// None, as far as is known.
-    #[default]
-    Nothing,
-    Changes,
-    /// Also entries with learners. A node that supports only `Changes` treats learners as removed nodes.
-    Learners,
-}
-
 impl Support {
-    /// The membership entries that this build can read.
-    pub(crate) const ALL: Self = Self::Learners;
-
     /// Decodes the level that a node has sent in its query or report.
     const fn of(level: u64) -> Self {
         if level == 0 { Self::Changes } else { Self::Learners }
@@ -91,6 +78,8 @@ impl Support {
 
 /// No real incarnation reaches this value.
 const NO_INCARNATION: u64 = u64::MAX;
+/// With `NO_INCARNATION`, the sequence number of [`Notice::Removed`]. Those of `ReportSupport` are 0 and 1.
+const REMOVED: u64 = 2;
 
 /// The sequence numbers that are reserved for the kinds of notices, which are assigned from the end. No read
 /// request has one, so a release without this range ignores a response to it.
@@ -129,7 +118,7 @@ impl Notice {
                 Body::Forwarded { incarnation, sequence: batches.number(), first: Some(Index(of)) }
             }
             // Older releases read this as `ReportSupport`, which only a leader acts on.
-            Self::Removed { at } => Body::AnsweredRead { incarnation, sequence: 2, index: at },
+            Self::Removed { at } => Body::AnsweredRead { incarnation, sequence: REMOVED, index: at },
             Self::QuerySupport { supports } => Body::AskRead { incarnation, sequence: supports.level() },
             // An older leader treats this as a response for another incarnation, and ignores it.
             Self::ReportSupport { supports, queries_back } => {
@@ -163,7 +152,7 @@ impl Notice {
             Body::AskRead { incarnation: NO_INCARNATION, sequence } => {
                 Self::QuerySupport { supports: Support::of(*sequence) }
             }
-            Body::AnsweredRead { incarnation: NO_INCARNATION, sequence: 2, index } => {
+            Body::AnsweredRead { incarnation: NO_INCARNATION, sequence: REMOVED, index } => {
                 Self::Removed { at: *index }
             }
             Body::AnsweredRead { incarnation: NO_INCARNATION, sequence, index } => {

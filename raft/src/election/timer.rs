@@ -4,8 +4,6 @@ use core::{ops::Range, time::Duration};
 
 use quorate_machine::{Rng, Time};
 
-use crate::state::Raft;
-
 /// Runs on every node but the leader.
 #[derive(Clone, Debug)]
 pub(crate) struct ElectionTimer {
@@ -48,14 +46,9 @@ impl ElectionTimer {
     pub(crate) const fn expire(&mut self, now: Time) {
         self.deadline = now;
     }
-}
 
-impl Raft {
-    /// Replaces the random election timeout with this one, and restarts the timer. For the lessons of
-    /// `quorate-play`; not part of the public API.
-    #[doc(hidden)]
-    pub fn fix_election_timeout(&mut self, now: Time, timeout: Duration) {
-        self.election_timer.range = timeout..timeout;
-        self.election_timer.restart_randomized(now);
+    /// From now on, each draw yields this timeout.
+    pub(crate) fn fix(&mut self, timeout: Duration) {
+        self.range = timeout..timeout;
     }
 }

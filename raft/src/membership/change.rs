@@ -11,7 +11,7 @@ use quorate_machine::{NodeId, Tag, Time};
 
 use crate::{
     client::propose::{Appended, Proposal, Shape},
-    compat::notice::{Notice, Support},
+    compat::{notice::Notice, support::Support},
     effects::Effects,
     entry::{Entry, Payload},
     event::{Command, Refusal},
@@ -19,7 +19,7 @@ use crate::{
     membership::members::Members,
     message::Body,
     replication::progress::Progress,
-    shared::backlog::{Proposed, Queued},
+    shared::backlog::Proposed,
     state::{Raft, State},
 };
 
@@ -28,14 +28,6 @@ impl Raft {
     /// yet.
     pub const fn members(&self) -> &Members {
         self.membership.members()
-    }
-
-    /// Declares that every node of this cluster supports membership changes: none runs a release without
-    /// them, and none was created by [`Durable::recover`](quorate_machine::Durable::recover). Call it right
-    /// after [`recover_member`](Self::recover_member). Otherwise each leader first queries all members, and a
-    /// member that is down can block a change.
-    pub const fn all_follow_changes(&mut self) {
-        self.membership.all_follow_changes = true;
     }
 
     /// Whether the membership is committed and no change is in progress, as far as this node knows.
@@ -114,21 +106,7 @@ impl Raft {
             return Err(Refusal::Changing);
         }
         self.check_members_bytes(members.encode().len())?;
-
-        let supports = |id: NodeId| self.supports(id, members.needs());
-        let unsupported = |id: &NodeId| members.voters().contains(*id) && !supports(*id);
-        if let Some(node) = members.target().into_iter().find(unsupported) {
-            return Err(Refusal::Silent { node });
-        }
-
-        // A node of an older release that is being removed receives no more entries, so the others must form
-        // a quorum without it.
-        let voters = self.members().voters();
-        let can_decide = || voters.has_quorum(|id| supports(id) && (id == self.config.id || self.hears(id)));
-        match voters.ids().iter().find(|id| !supports(**id)) {
-            Some(node) if !can_decide() => Err(Refusal::Silent { node: *node }),
-            _ => Ok(()),
-        }
+        self.check_support(members)
     }
 
     /// The encoded membership must fit into an entry, and into a snapshot chunk.
@@ -186,10 +164,6 @@ impl Raft {
         }
     }
 
-    fn all_support(&self, members: &Members, needed: Support) -> bool {
-        members.voters().ids().iter().all(|id| self.supports(*id, needed))
-    }
-
     /// Whether no change is in progress, and this node need not step down after one.
     pub(crate) fn is_membership_stable(&self) -> bool {
         self.is_voter() && !self.members().are_changing()
@@ -223,94 +197,6 @@ impl Raft {
 
         self.flush_soon(now);
         LogId { term: self.term(), index }
-    }
-
-    /// Whether a voter is known to support such membership entries, from its report to this leader or from
-    /// the log.
-    fn supports(&self, node: NodeId, needed: Support) -> bool {
-        let slot = self.membership.slot_of(node);
-        let peer = self.leading().and_then(|leading| leading.peers.get(slot));
-        (self.membership.all_follow_changes && needed == Support::Changes)
-            || self.membership.was_found_to_support(node, needed)
-            || node == self.config.id
-            || peer.is_some_and(|peer| peer.supports >= needed)
-    }
-
-    /// Asks the members which membership entries they support. An older release cannot read such entries, so
-    /// it is sent none, and no change can begin while it remains a member.
-    pub(crate) fn query_support(&self, out: &mut impl Effects) {
-        if !self.membership.allows_changes {
-            return;
-        }
-        let Some(leading) = self.leading() else { return };
-
-        for (peer, to) in leading.peers.iter().zip(self.membership.replicas()) {
-            if peer.supports < Support::ALL && *to != self.config.id {
-                self.notify(*to, Notice::QuerySupport { supports: Support::ALL }, out);
-            }
-        }
-    }
-
-    pub(crate) fn on_query_support(
-        &mut self,
-        from: NodeId,
-        leader_supports: Support,
-        out: &mut impl Effects,
-    ) {
-        if !self.membership.allows_changes {
-            return;
-        }
-        if let State::Follower(following) = &mut self.state {
-            following.leader_supports = leader_supports; // only the leader of this term asks
-        }
-        self.notify(from, Notice::ReportSupport { supports: Support::ALL, queries_back: false }, out);
-    }
-
-    /// Asks a new leader what it supports, unless that is known. A leader reports it only once to each
-    /// member, and this node may have restarted since.
-    pub(crate) fn query_leader_support(&self, leader: NodeId, out: &mut impl Effects) {
-        if self.membership.allows_changes && !self.leader_supports(leader, Support::ALL) {
-            self.notify(leader, Notice::ReportSupport { supports: Support::ALL, queries_back: true }, out);
-        }
-    }
-
-    fn leader_supports(&self, leader: NodeId, needed: Support) -> bool {
-        let has_reported = self.following().is_some_and(|following| following.leader_supports >= needed);
-        has_reported || self.supports(leader, needed)
-    }
-
-    /// An older leader would append a membership change like any other proposal. So this rejects the change,
-    /// and asks the leader what it supports.
-    pub(crate) fn reject_unsupported_change(&mut self, leader: NodeId, out: &mut impl Effects) {
-        let Some(Queued { tag, command: proposal, .. }) = self.proposals.queued.pop() else { return };
-        let refusal = Refusal::Silent { node: leader };
-        proposal.reject(tag, refusal, out);
-        self.query_leader_support(leader, out);
-    }
-
-    /// Whether the next queued proposal is a membership change that the leader may not support.
-    pub(crate) fn must_not_forward(&self, leader: NodeId) -> bool {
-        let next = self.proposals.queued.front().and_then(|queued| queued.command.members());
-        next.is_some_and(|members| !self.leader_supports(leader, members.needs()))
-    }
-
-    pub(crate) fn on_report_support(
-        &mut self,
-        now: Time,
-        from: NodeId,
-        supports: Support,
-        queries_back: bool,
-        out: &mut impl Effects,
-    ) {
-        let Some(peer) = self.peer_mut(self.membership.slot_of(from)) else {
-            self.notify_removed(from, self.log.last(), out);
-            return;
-        };
-        peer.supports = supports;
-        self.flush_soon(now);
-        if queries_back {
-            self.notify(from, Notice::QuerySupport { supports: Support::ALL }, out);
-        }
     }
 
     /// Whether to process this message from a node that is not in the local membership. The sender may be a

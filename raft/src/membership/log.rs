@@ -11,7 +11,7 @@ use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 
 use crate::{
-    compat::notice::Support,
+    compat::support::Support,
     config::Config,
     entry::{Entries, Entry},
     id::Index,

@@ -10,7 +10,7 @@ use quorate_machine::NodeId;
 use quorate_quorum::{QuorumError, Voters};
 use thiserror::Error;
 
-use crate::{compat::notice::Support, id::Index};
+use crate::{compat::support::Support, id::Index};
 
 /// The membership of a cluster: voters, learners and their addresses. Each change is an entry of the log.
 ///

@@ -52,14 +52,6 @@ impl Raft {
         }
     }
 
-    /// The members that have requested a barrier from this leader, and have not acknowledged it. For
-    /// `quorate-replica`; not part of the public API.
-    #[doc(hidden)]
-    pub fn rejoining_members(&self) -> impl Iterator<Item = NodeId> {
-        let is_rejoining = |id: NodeId, matched: Index| matched < self.barrier_index(id);
-        self.progress().filter(move |peer| is_rejoining(peer.id, peer.matched)).map(|peer| peer.id)
-    }
-
     /// Whether the log that ends with `last` lacks the barrier that this node is still waiting for.
     pub(crate) fn lacks_barrier(&self, last: LogId) -> bool {
         match self.rejoin {

@@ -12,7 +12,7 @@
 use quorate_machine::{NodeId, Time};
 
 use crate::{
-    compat::notice::{Notice, Support},
+    compat::{notice::Notice, support::Support},
     effects::Effects,
     entry::Entries,
     event::Refusal,

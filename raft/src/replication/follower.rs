@@ -3,7 +3,7 @@
 use quorate_machine::{NodeId, Time};
 
 use crate::{
-    compat::notice::Support,
+    compat::support::Support,
     effects::Effects,
     election::leadership::Tenure,
     entry::{Entries, Entry},

@@ -7,7 +7,7 @@ use core::{
 use quorate_machine::Time;
 
 use crate::{
-    compat::notice::Support,
+    compat::support::Support,
     config::Config,
     id::Index,
     replication::{link::Link, lost_entries::Suspicion, snapshot_transfer::SnapshotTransfer},

@@ -15,13 +15,6 @@ use crate::{
 };
 
 impl Raft {
-    /// Limits the log retained for followers that are catching up. For `quorate-replica`, whose snapshot
-    /// streams buffer their backlog on disk; not part of the public API.
-    #[doc(hidden)]
-    pub const fn limit_retained_log(&mut self, bytes: usize) {
-        self.retained_bytes_max = bytes;
-    }
-
     /// Records the progress of followers that are receiving a snapshot, were already catching up, or are
     /// `lagging`.
     pub(crate) fn observe_followers(&mut self, now: Time, lagging: impl Fn(&Progress) -> bool) {

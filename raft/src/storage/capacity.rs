@@ -2,7 +2,6 @@
 
 use crate::{
     event::Refusal,
-    id::Index,
     shared::capacity::{Capacity, NoCapacity},
     state::{Raft, State},
     storage::snapshot::Snapshot,
@@ -45,12 +44,6 @@ impl Raft {
         let (bytes, max) =
             held.excess(self.config.snapshot_parts_max, self.config.snapshot_part_bytes_max)?;
         Some(Refusal::TooLarge { bytes, max })
-    }
-
-    /// The size of the entries after `index`. For `quorate-replica`; not part of the public API.
-    #[doc(hidden)]
-    pub fn log_bytes_after(&self, index: Index) -> usize {
-        self.log.bytes_after(index)
     }
 
     #[inline]

@@ -97,17 +97,6 @@ impl Raft {
         self.persist(record, Mark::Compacted { tag, last }, out);
     }
 
-    /// Removes the trailing entries up to `upto` that a compaction has kept. For `quorate-replica`; not part
-    /// of the public API.
-    #[doc(hidden)]
-    pub fn trim_log(&mut self, upto: Index) {
-        let upto = upto.min(self.status().snapshot.index).min(self.delivered);
-        if upto > self.log.base().index {
-            self.log.compact(upto);
-            self.measure_log();
-        }
-    }
-
     /// The snapshot replaces the log up to its last entry, except for what followers may still need.
     pub(crate) fn shorten_log(&mut self, snapshot: Snapshot) {
         let last = snapshot.last;
