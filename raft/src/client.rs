@@ -1,3 +1,13 @@
+//! Proposals and reads, from their submission to their outcome (thesis §6). The files, in the order of reading:
+//!
+//! | file | job |
+//! |---|---|
+//! | `propose.rs` | how a proposal is queued and appended, and ends as proposed, rejected or unknown |
+//! | `forward.rs` | how a follower passes proposals to the leader, which appends them at most once |
+//! | `read_index.rs` | linearizable reads by `ReadIndex` |
+//! | `lease.rs` | reads without a quorum round trip |
+//! | `timeout.rs` | how long commands wait for their outcome |
+
 pub(crate) mod forward;
 mod lease;
 pub(crate) mod propose;

@@ -1,3 +1,15 @@
+//! Which nodes belong to the cluster, and how that changes (Raft §6; thesis §4). The files, in the order of
+//! reading:
+//!
+//! | file | job |
+//! |---|---|
+//! | `members.rs` | a membership, and its encoding in the log |
+//! | `log.rs` | the memberships in the log, and the one in effect |
+//! | `change.rs` | how a leader takes a change through joint consensus |
+//! | `readiness.rs` | when the new voters have caught up far enough |
+//! | `removal.rs` | how a node learns that it has been removed |
+//! | `rejoin.rs` | how a node that has lost its WAL returns under its old id |
+
 mod change;
 pub(crate) mod log;
 pub(crate) mod members;
