@@ -9,6 +9,7 @@
 //! | `leader.rs` | heartbeats, CheckQuorum, and the acknowledgements of the followers |
 //! | `commit.rs` | when an entry is committed, and when it is delivered |
 //! | `gap.rs` | how a follower keeps or rejects an append that does not match its log |
+//! | `rejection.rs` | what a leader does about a rejection or a missing range |
 //! | `link.rs` | windows that follow a link's rate |
 //! | `snapshot_transfer.rs` | which chunks of a snapshot a leader sends, and sends again |
 //! | `retention.rs` | what a leader keeps for followers that are catching up |
@@ -23,6 +24,7 @@ pub(crate) mod leader;
 pub(crate) mod link;
 pub(crate) mod lost_entries;
 pub(crate) mod progress;
+mod rejection;
 mod retention;
 mod send;
 pub(crate) mod snapshot_transfer;

@@ -1,5 +1,5 @@
-//! The leader's side of log replication: heartbeats and the followers' responses (Raft §5.3; thesis §6.2,
-//! §10.2.1).
+//! The leader's side of log replication: heartbeats and the followers' acknowledgements (Raft §5.3; thesis
+//! §6.2, §10.2.1).
 //!
 //! A leader whose disk stalls steps down: it could not deliver entries, and another node's disk may work.
 
@@ -9,7 +9,6 @@ use quorate_machine::{NodeId, Time};
 
 use crate::{
     client::{forward::Responses, read_index::Rounds},
-    compat::notice::RejectedRound,
     effects::Effects,
     election::transfer::LeadershipTransfer,
     entry::Entries,
@@ -17,9 +16,8 @@ use crate::{
     ignored::IgnoreReason,
     membership::{readiness::RecentCommits, rejoin::Barrier},
     replication::progress::{Flow, Progress},
-    shared::{inflight::Lost, retention::Retention},
+    shared::retention::Retention,
     state::{Raft, State},
-    storage::log::last_not_above,
 };
 
 /// A leader's state about its followers. Reset with every election won.
@@ -169,61 +167,6 @@ impl Raft {
         self.ignore_invalid(follower, IgnoreReason::AcknowledgedBeyondLog { acknowledged, last });
     }
 
-    /// The follower's log has no entry at `prev`, or a conflicting one. Backtracks to the last entry that may
-    /// match: by whole terms, not one entry at a time (Raft §5.3). If the logs have matched, an append is
-    /// missing, and the follower keeps the later ones. It reports the missing ranges separately, unless it is of an
-    /// older release or has just restarted. Then everything in flight may be missing.
-    pub(crate) fn on_rejected(&mut self, now: Time, slot: usize, prev: Index, hint: LogId, round: u64) {
-        let RejectedRound { round, has_ranges } = RejectedRound::decode(round);
-        let candidate = last_not_above(&self.log, hint.index, hint.term).index;
-        let after = candidate.min(prev.previous());
-        let base = self.log.base().index;
-        let heartbeat = self.config.heartbeat;
-        let barrier = self.membership.replicas().get(slot).map_or(Index::ZERO, |id| self.barrier_index(*id));
-
-        self.counters.rejections += 1;
-        self.check_for_lost_entries(now, slot, hint.index, round);
-        let Some(peer) = self.on_response(now, slot, round) else { return };
-
-        let is_current = match &peer.flow {
-            Flow::Probe { .. } => prev == peer.next.previous(),
-            Flow::Replicate => prev < peer.next,
-            Flow::Snapshot(_) => false,
-        };
-
-        // A follower that rejoins lacks what it has acknowledged before, and a late acknowledgement from that
-        // time may raise `matched` again.
-        let contradicts_matched = hint.index < peer.matched && peer.matched <= prev;
-        if is_current && contradicts_matched && peer.matched < barrier {
-            peer.matched = Index::ZERO;
-            peer.probe(after.next());
-            self.flush_soon(now);
-            return;
-        }
-
-        // Ignore other rejections at or below `matched`. They come from a follower that has lost its log and
-        // does not rejoin, and acting on them would resend the same append forever.
-        if !is_current || prev <= peer.matched {
-            return;
-        }
-
-        let is_compacted = hint.index.max(peer.matched) < base;
-        let is_outdated = hint.index < peer.matched; // a later acknowledgement has overtaken it
-        if !matches!(peer.flow, Flow::Replicate) || is_compacted {
-            peer.probe(after.next());
-        } else if !is_outdated && !has_ranges {
-            peer.inflight.on_lost(now, Lost { after, upto: Index::END }, heartbeat);
-        }
-        self.flush_soon(now);
-    }
-
-    pub(crate) fn on_missing_range(&mut self, now: Time, from: NodeId, lost: Lost<Index>) {
-        let heartbeat = self.config.heartbeat;
-        let Some(peer) = self.peer_mut(self.membership.slot_of(from)) else { return };
-        peer.inflight.on_lost(now, lost, heartbeat);
-        self.flush_soon(now);
-    }
-
     pub(crate) fn on_received(
         &mut self,
         now: Time,
@@ -244,7 +187,7 @@ impl Raft {
     }
 
     /// Records a follower's response. Any response confirms this leader for the round that it echoes.
-    fn on_response(&mut self, now: Time, slot: usize, round: u64) -> Option<&mut Progress> {
+    pub(super) fn on_response(&mut self, now: Time, slot: usize, round: u64) -> Option<&mut Progress> {
         let latest = self.round();
         let election_timeout = self.config.election_timeout;
         let peer = self.peer_mut(slot)?;
