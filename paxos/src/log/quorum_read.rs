@@ -109,7 +109,7 @@ impl Log {
     /// other.
     pub(crate) fn start_quorum_read(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let reads = self.reads.waiting.len() - self.reads.confirmed;
-        if reads == 0 || self.reads.query.is_some() || !self.disk.incarnation {
+        if reads == 0 || self.reads.query.is_some() || !self.disk.is_incarnation_durable {
             return;
         }
 

@@ -29,7 +29,7 @@ pub struct Disk<M: DiskMark> {
     /// The log, as it is now, is durable up to this index.
     pub log: M::Index,
     /// Whether this incarnation's number is durable, so that no later one can reuse it.
-    pub incarnation: bool,
+    pub is_incarnation_durable: bool,
     committed: M::Index,
 }
 
@@ -44,7 +44,7 @@ struct Unsynced<M> {
 impl<M: DiskMark> Disk<M> {
     /// The disk of a node that has just been recovered: all of its log is durable.
     pub fn recovered(log: M::Index, committed: M::Index) -> Self {
-        Self { unsynced: Queue::default(), votes_unsynced: 0, log, incarnation: false, committed }
+        Self { unsynced: Queue::default(), votes_unsynced: 0, log, is_incarnation_durable: false, committed }
     }
 
     /// The highest commit index in any record issued.
@@ -98,7 +98,7 @@ impl<M: DiskMark> Disk<M> {
 
     /// Hashes the state without instants and tickets.
     pub fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.log, self.incarnation, self.committed).hash(&mut hasher);
+        (self.log, self.is_incarnation_durable, self.committed).hash(&mut hasher);
         for unsynced in self.unsynced.iter() {
             unsynced.mark.hash(&mut hasher);
         }

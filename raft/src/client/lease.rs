@@ -23,14 +23,14 @@ impl Raft {
     }
 
     pub(crate) const fn uses_leases(&self) -> bool {
-        self.leadership.quiet_until().is_some()
+        self.leadership.uses_leases()
     }
 
     /// Whether a leader may hold a lease that counts on this node not to vote: the node has received its
     /// message within an election timeout, or may have just before a restart. A higher term changes nothing,
     /// since that leader may not know of it.
     pub(crate) fn is_bound_by_lease(&self, now: Time) -> bool {
-        self.leadership.quiet_until().is_some_and(|until| now < until || self.has_leader_contact(now))
+        self.uses_leases() && (now < self.leadership.quiet_until() || self.has_leader_contact(now))
     }
 
     /// Serves the pending read requests if the lease is valid.

@@ -279,7 +279,7 @@ impl Raft {
             }
             Some(leader) if leader == self.config.id => {} // they wait for the next leader
             _ if self.lasting_refusal().is_some() => self.reject_queued(out),
-            Some(leader) if self.disk.incarnation => self.forward_queued(now, leader, out),
+            Some(leader) if self.disk.is_incarnation_durable => self.forward_queued(now, leader, out),
             _ => {}
         }
     }

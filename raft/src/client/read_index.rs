@@ -170,7 +170,7 @@ impl Raft {
             self.reads.has_unsent = true;
         }
 
-        if self.reads.has_unsent && self.disk.incarnation {
+        if self.reads.has_unsent && self.disk.is_incarnation_durable {
             self.send_read_requests(now, out);
         }
     }

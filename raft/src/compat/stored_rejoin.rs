@@ -83,7 +83,7 @@ impl Raft {
 
         let index_bits = (barrier.index.0 << INDEX_SHIFT) & !STATE_MASK;
         self.incarnation = ADMITTED | index_bits | (barrier.term.0 & TERM_MASK);
-        self.disk.incarnation = false;
+        self.disk.is_incarnation_durable = false;
         self.persist(Record::Incarnation(self.incarnation), Mark::Incarnation, out);
     }
 }

@@ -18,9 +18,10 @@ pub(crate) struct Leadership {
     contact_at: Option<Time>,
     /// When bytes of an incomplete message last counted as contact with a leader.
     partial_contact_at: Time,
-    /// Set if leaders have leases: the end of the quiet period after this start, in which the node does not
-    /// vote.
-    quiet_until: Option<Time>,
+    /// Whether leaders have leases.
+    uses_leases: bool,
+    /// With leases, the end of the quiet period after this start, in which the node does not vote.
+    quiet_until: Time,
     /// The last leader that has reported that it has stepped down. It never leads again in that term.
     stepped_down: Option<Tenure>,
 }
@@ -77,11 +78,15 @@ impl Leadership {
     }
 
     pub(crate) const fn enable_leases(&mut self, quiet_until: Time) {
-        self.quiet_until = Some(quiet_until);
+        self.uses_leases = true;
+        self.quiet_until = quiet_until;
     }
 
-    /// `None` without leases.
-    pub(crate) const fn quiet_until(&self) -> Option<Time> {
+    pub(crate) const fn uses_leases(&self) -> bool {
+        self.uses_leases
+    }
+
+    pub(crate) const fn quiet_until(&self) -> Time {
         self.quiet_until
     }
 }

@@ -72,7 +72,7 @@ impl Raft {
     /// leader. Use it before you stop a node.
     #[doc(alias = "transfer_leadership")]
     pub fn hand_over(&mut self, now: Time) {
-        self.begin_transfer_to(now, None);
+        self.begin_leadership_transfer(now, None);
     }
 
     /// Transfers leadership like [`hand_over`](Self::hand_over), but only to this voter. Does nothing if
@@ -80,10 +80,10 @@ impl Raft {
     /// balance the leaders of many groups.
     #[doc(alias = "transfer_leadership_to")]
     pub fn hand_over_to(&mut self, now: Time, successor: NodeId) {
-        self.begin_transfer_to(now, Some(successor));
+        self.begin_leadership_transfer(now, Some(successor));
     }
 
-    fn begin_transfer_to(&mut self, now: Time, to: Option<NodeId>) {
+    fn begin_leadership_transfer(&mut self, now: Time, to: Option<NodeId>) {
         let has_successor = match to {
             Some(to) => self.peers().any(|peer| peer == to) && !self.is_unreachable(to),
             None => self.peers().next().is_some(),

@@ -13,7 +13,7 @@ use crate::{
     ignored::IgnoreReason,
     membership::{log::MembershipLog, readiness::RecentCommits, rejoin::Rejoin},
     message::Body,
-    replication::{follower::FollowerState, leader::LeaderState, progress::Progress},
+    replication::{follower::FollowerState, leader::LeaderState, progress::FollowerProgress},
     shared::retention::Retention,
     state::{Raft, State},
 };
@@ -216,8 +216,8 @@ impl Raft {
     /// §5.4.2, §8).
     fn become_leader(&mut self, now: Time, out: &mut impl Effects) {
         let next = self.log.last_index().next();
-        let peers: Vec<Progress> =
-            self.membership.replicas().iter().map(|_| Progress::new(next, now)).collect();
+        let peers: Vec<FollowerProgress> =
+            self.membership.replicas().iter().map(|_| FollowerProgress::new(next, now)).collect();
         self.state = State::Leader(LeaderState {
             peers,
             noop: next,

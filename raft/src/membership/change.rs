@@ -18,7 +18,7 @@ use crate::{
     id::{Index, LogId},
     membership::members::Members,
     message::Body,
-    replication::progress::Progress,
+    replication::progress::FollowerProgress,
     shared::backlog::Proposed,
     state::{Raft, State},
 };
@@ -121,12 +121,18 @@ impl Raft {
         self.leading().is_some_and(|leading| self.committed >= leading.noop.max(self.members().at()))
     }
 
-    /// Takes the next step of a membership change or of a leadership transfer.
-    pub(crate) fn advance_change(&mut self, now: Time, out: &mut impl Effects) {
+    /// A membership change waits for a leadership transfer to end.
+    pub(crate) fn advance_transfer_or_change(&mut self, now: Time, out: &mut impl Effects) {
         if self.is_handing_over() {
             self.transfer_when_ready(now, out);
-            return;
+        } else {
+            self.advance_change(now);
         }
+    }
+
+    /// Takes the next step of a membership change. A leader that it has removed or demoted begins a leadership
+    /// transfer.
+    fn advance_change(&mut self, now: Time) {
         if !self.membership.allows_changes || !self.may_change() {
             return;
         }
@@ -185,7 +191,7 @@ impl Raft {
         if let State::Leader(leading) = &mut self.state {
             // Slots may have changed, so each member's progress is found by its id.
             let mut known: BTreeMap<_, _> = before.into_iter().zip(mem::take(&mut leading.peers)).collect();
-            let progress = |id| known.remove(id).unwrap_or_else(|| Progress::new(index, now));
+            let progress = |id| known.remove(id).unwrap_or_else(|| FollowerProgress::new(index, now));
             leading.peers = self.membership.replicas().iter().map(progress).collect();
 
             for removed in known.keys() {

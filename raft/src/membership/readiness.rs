@@ -8,7 +8,7 @@ use quorate_quorum::Voters;
 
 use crate::{
     id::Index,
-    replication::progress::{Flow, Progress},
+    replication::progress::{Flow, FollowerProgress},
     state::Raft,
 };
 
@@ -68,7 +68,7 @@ impl Raft {
         self.hears(member) && matches!(peer.flow, Flow::Replicate) && peer.held() >= needed
     }
 
-    fn progress_of(&self, member: NodeId) -> Option<&Progress> {
+    fn progress_of(&self, member: NodeId) -> Option<&FollowerProgress> {
         self.leading()?.peers.get(self.membership.slot_of(member))
     }
 }

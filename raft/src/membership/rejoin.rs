@@ -76,7 +76,7 @@ impl Raft {
         }
 
         // The WAL must say that the node is rejoining before it holds anything else.
-        if !self.disk.incarnation {
+        if !self.disk.is_incarnation_durable {
             return;
         }
 

@@ -32,6 +32,17 @@ pub(crate) struct FollowerState {
     pub(crate) early: Early<Entry>,
 }
 
+/// What a follower has done with the entries of an append that matches its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Accepted {
+    /// Some were new, and their record is issued.
+    Written,
+    /// The log had all of them already.
+    Known,
+    /// The log is full, or a long replay is under way.
+    Ignored,
+}
+
 impl Raft {
     #[expect(clippy::too_many_arguments, reason = "the fields of one message")]
     #[inline]
@@ -78,7 +89,11 @@ impl Raft {
         let State::Follower(following) = &mut self.state else { return };
         let has_gap = following.early.on_matched(&entries.0);
 
-        let Some(wrote) = self.accept(prev, entries, committed, out) else { return };
+        let wrote = match self.accept(prev, entries, committed, out) {
+            Accepted::Written => true,
+            Accepted::Known => false,
+            Accepted::Ignored => return,
+        };
         self.verify(end);
         if has_gap && wrote {
             self.accept_early(now, bytes, committed, out);
@@ -160,23 +175,22 @@ impl Raft {
     /// Makes the log equal to the leader's up to the last of `entries`: keeps what matches, and removes the
     /// first conflicting entry with all that follow it (§5.3; figure 2, `AppendEntries`, rules 3 and 4).
     ///
-    /// Returns whether anything was written. `None` if the append is ignored: the log is full, or a long replay
-    /// is under way. The append must have no [conflict](Self::find_conflict).
+    /// The append must have no [conflict](Self::find_conflict).
     pub(crate) fn accept(
         &mut self,
         prev: LogId,
         entries: Entries,
         committed: Index,
         out: &mut impl Effects,
-    ) -> Option<bool> {
+    ) -> Accepted {
         let known = self.count_known(prev, &entries);
         let first = prev.index.plus(known).next();
         if known == entries.count() {
-            return Some(false);
+            return Accepted::Known;
         }
         if self.delivered < self.long_replay_upto {
             self.ignore_entries(IgnoreReason::Replaying);
-            return None;
+            return Accepted::Ignored;
         }
 
         let new = entries.suffix(usize::try_from(known).unwrap_or(usize::MAX));
@@ -184,7 +198,7 @@ impl Raft {
             self.counters.full += 1;
             self.ignore_entries(IgnoreReason::LogFull);
             self.capacity.on_rejected(new.bytes_bound());
-            return None;
+            return Accepted::Ignored;
         }
 
         if first <= self.log.last_index() {
@@ -197,7 +211,7 @@ impl Raft {
         let last = first.plus(new.count()).previous();
         self.persist_entries(first, &new, committed.min(last).max(self.committed), out);
         self.log.extend(new.0);
-        Some(true)
+        Accepted::Written
     }
 
     #[cold]

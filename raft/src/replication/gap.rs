@@ -9,6 +9,7 @@ use crate::{
     entry::Entries,
     id::{Index, LogId},
     message::Body,
+    replication::follower::Accepted,
     state::{Raft, State},
     storage::log::last_not_above,
 };
@@ -66,7 +67,7 @@ impl Raft {
             if !self.matches(prev) || self.find_conflict(prev, &entries).is_some() {
                 continue;
             }
-            if self.accept(prev, entries, committed, out).is_some() {
+            if self.accept(prev, entries, committed, out) != Accepted::Ignored {
                 self.verify(end);
             }
         }

@@ -15,7 +15,7 @@ use crate::{
     id::{Index, LogId},
     ignored::IgnoreReason,
     membership::{readiness::RecentCommits, rejoin::Barrier},
-    replication::progress::{Flow, Progress},
+    replication::progress::{Flow, FollowerProgress},
     shared::retention::Retention,
     state::{Raft, State},
 };
@@ -24,7 +24,7 @@ use crate::{
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderState {
     /// Indexed by slot. The leader's own slot tracks only how much of its log is on disk.
-    pub(crate) peers: Vec<Progress>,
+    pub(crate) peers: Vec<FollowerProgress>,
     /// The index of the no-op that began this leader's term.
     pub(crate) noop: Index,
     pub(crate) heartbeat_at: Time,
@@ -84,17 +84,17 @@ impl Raft {
 
         // A peer that has not responded since the last heartbeat may be down. Until it responds, it gets only
         // heartbeats, and no retransmissions of entries or snapshot chunks.
-        let has_responded = |peer: &Progress| peer.contact_at + interval >= due;
+        let has_responded = |peer: &FollowerProgress| peer.contact_at + interval >= due;
         for peer in &mut leading.peers {
             if has_responded(peer) {
                 peer.on_heartbeat(now, interval);
             }
         }
-        let sends_snapshot = leading.peers.iter().any(Progress::receives_snapshot);
+        let sends_snapshot = leading.peers.iter().any(FollowerProgress::receives_snapshot);
         self.observe_followers(now, |peer| has_responded(peer) && peer.next <= sent_before);
 
         self.query_support(out);
-        self.advance_change(now, out);
+        self.advance_transfer_or_change(now, out);
 
         let times_links = self.time_links(now);
         // A round renews the lease, so that reads need not wait for one. It also lets a snapshot transfer
@@ -123,7 +123,8 @@ impl Raft {
     fn has_lost_quorum(&self, now: Time) -> bool {
         let Some(leading) = self.leading() else { return false };
         let timeout = self.config.election_timeout;
-        let has_responded = |peer: &Progress| now.since(peer.contact_at.max(peer.keepalive_at)) <= timeout;
+        let has_responded =
+            |peer: &FollowerProgress| now.since(peer.contact_at.max(peer.keepalive_at)) <= timeout;
         let is_responsive = |slot: usize| {
             slot == self.membership.own_slot() || leading.peers.get(slot).is_some_and(has_responded)
         };
@@ -187,7 +188,12 @@ impl Raft {
     }
 
     /// Records a follower's response. Any response confirms this leader for the round that it echoes.
-    pub(super) fn on_response(&mut self, now: Time, slot: usize, round: u64) -> Option<&mut Progress> {
+    pub(super) fn on_response(
+        &mut self,
+        now: Time,
+        slot: usize,
+        round: u64,
+    ) -> Option<&mut FollowerProgress> {
         let latest = self.round();
         let election_timeout = self.config.election_timeout;
         let peer = self.peer_mut(slot)?;
@@ -231,7 +237,7 @@ impl Raft {
         }
     }
 
-    pub(crate) fn peer_mut(&mut self, slot: usize) -> Option<&mut Progress> {
+    pub(crate) fn peer_mut(&mut self, slot: usize) -> Option<&mut FollowerProgress> {
         self.leading_mut()?.peers.get_mut(slot)
     }
 }

@@ -11,7 +11,7 @@
 
 use quorate_machine::Time;
 
-use crate::{id::Index, ignored::IgnoreReason, replication::progress::Progress, state::Raft};
+use crate::{id::Index, ignored::IgnoreReason, replication::progress::FollowerProgress, state::Raft};
 
 /// A follower has rejected entries that it has acknowledged, and has not acknowledged them again.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +24,7 @@ pub(crate) struct Suspicion {
     remaining: Option<Index>,
 }
 
-impl Progress {
+impl FollowerProgress {
     /// The match index, or what remains of it if the follower has lost entries. It is for everything but commits
     /// and replication.
     pub(crate) fn held(&self) -> Index {

@@ -17,7 +17,7 @@ use crate::{
 /// A leader's replication state for one follower (Raft figure 2: `nextIndex`, `matchIndex`), with its flow
 /// control.
 #[derive(Clone, Debug)]
-pub(crate) struct Progress {
+pub(crate) struct FollowerProgress {
     /// The follower's log equals the leader's up to this index, and is on disk. It decreases only if the
     /// follower has lost its WAL (`membership/rejoin.rs`).
     pub(crate) matched: Index,
@@ -60,7 +60,7 @@ pub(crate) enum Flow {
     Snapshot(Box<SnapshotTransfer>),
 }
 
-impl Progress {
+impl FollowerProgress {
     pub(crate) fn new(next: Index, now: Time) -> Self {
         Self {
             matched: Index::ZERO,

@@ -8,7 +8,7 @@ use quorate_machine::{NodeId, Time};
 use crate::{
     compat::notice::RejectedRound,
     id::{Index, LogId},
-    replication::progress::{Flow, Progress},
+    replication::progress::{Flow, FollowerProgress},
     shared::inflight::Lost,
     state::Raft,
     storage::log::last_not_above,
@@ -78,7 +78,7 @@ enum Cause {
 
 impl Rejection {
     /// `base` is the last compacted index of the leader's log, and `barrier` that of the follower's barrier.
-    fn classify(self, peer: &Progress, base: Index, barrier: Index) -> Cause {
+    fn classify(self, peer: &FollowerProgress, base: Index, barrier: Index) -> Cause {
         let Self { prev, hint, has_ranges } = self;
         let is_current = match &peer.flow {
             Flow::Probe { .. } => prev == peer.next.previous(),

@@ -6,7 +6,7 @@ use quorate_machine::Time;
 use crate::{
     id::Index,
     replication::{
-        progress::{Flow, Progress},
+        progress::{Flow, FollowerProgress},
         snapshot_transfer::SnapshotTransfer,
     },
     shared::retention::{Compaction, Position, Retention},
@@ -17,7 +17,7 @@ use crate::{
 impl Raft {
     /// Records the progress of followers that are receiving a snapshot, were already catching up, or are
     /// `lagging`.
-    pub(crate) fn observe_followers(&mut self, now: Time, lagging: impl Fn(&Progress) -> bool) {
+    pub(crate) fn observe_followers(&mut self, now: Time, lagging: impl Fn(&FollowerProgress) -> bool) {
         let State::Leader(leading) = &mut self.state else { return };
         for (peer, id) in leading.peers.iter_mut().zip(self.membership.replicas()) {
             let is_behind = lagging(peer) || leading.retention.contains(*id);

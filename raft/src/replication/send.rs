@@ -10,7 +10,7 @@ use crate::{
     id::{Index, Term},
     message::{Body, Message},
     replication::{
-        progress::{Flow, Progress},
+        progress::{Flow, FollowerProgress},
         snapshot_transfer::SnapshotTransfer,
     },
     shared::inflight::Lost,
@@ -22,7 +22,7 @@ use crate::{
 const LARGE_APPEND_BYTES: usize = 64 << 10;
 
 /// The fields of [`Raft`] from which messages to followers are built. Borrowed separately, because sending
-/// changes each follower's [`Progress`].
+/// changes each follower's [`FollowerProgress`].
 struct Source<'a> {
     config: &'a Config,
     log: &'a Log,
@@ -64,7 +64,7 @@ impl Raft {
 }
 
 impl Source<'_> {
-    fn send(&mut self, peer: &mut Progress, to: NodeId, heartbeat: bool, out: &mut impl Effects) {
+    fn send(&mut self, peer: &mut FollowerProgress, to: NodeId, heartbeat: bool, out: &mut impl Effects) {
         while let Some(lost) = peer.inflight.take_lost() {
             self.resend(peer, to, lost, out);
         }
@@ -72,7 +72,7 @@ impl Source<'_> {
         let mut appended = false;
         while self.lacks_entries(peer) {
             if peer.next <= self.log.base().index {
-                self.begin_transfer(peer, SnapshotTransfer::new);
+                self.begin_snapshot_transfer(peer, SnapshotTransfer::new);
                 break;
             }
             if let Some(until) = peer.paused_until(self.config) {
@@ -100,21 +100,21 @@ impl Source<'_> {
         }
     }
 
-    fn lacks_entries(&self, peer: &Progress) -> bool {
+    fn lacks_entries(&self, peer: &FollowerProgress) -> bool {
         let lacks = matches!(peer.flow, Flow::Probe { .. }) || peer.next <= self.log.last_index();
         lacks && peer.has_capacity(self.config.inflight_messages_max, self.config.inflight_bytes_max)
     }
 
     /// Whether the unsent entries make a large or a full append.
     #[cold]
-    fn fills_an_append(&self, peer: &Progress) -> bool {
+    fn fills_an_append(&self, peer: &FollowerProgress) -> bool {
         let limits = self.log.limits();
         let sent = peer.next.previous();
         self.log.last_index().distance_from(sent) >= limits.entries as u64
             || self.log.bytes_after(sent) >= limits.bytes.min(LARGE_APPEND_BYTES)
     }
 
-    fn send_entries(&self, peer: &mut Progress, to: NodeId, out: &mut impl Effects) {
+    fn send_entries(&self, peer: &mut FollowerProgress, to: NodeId, out: &mut impl Effects) {
         let prev = peer.next.previous();
         let entries = Entries(self.log.slice(peer.next, self.log.last_index()));
         let end = prev.plus(entries.count());
@@ -125,7 +125,7 @@ impl Source<'_> {
     }
 
     #[cold]
-    fn resend(&self, peer: &mut Progress, to: NodeId, lost: Lost<Index>, out: &mut impl Effects) {
+    fn resend(&self, peer: &mut FollowerProgress, to: NodeId, lost: Lost<Index>, out: &mut impl Effects) {
         let mut prev = lost.after;
         while (self.log.base().index..lost.upto).contains(&prev) {
             let entries = Entries(self.log.slice(prev.next(), lost.upto));
@@ -137,12 +137,12 @@ impl Source<'_> {
 
     /// Sends an append without entries. The response shows whether the follower has what it was sent, and
     /// confirms the leader.
-    fn send_heartbeat(&self, peer: &mut Progress, to: NodeId, out: &mut impl Effects) {
+    fn send_heartbeat(&self, peer: &mut FollowerProgress, to: NodeId, out: &mut impl Effects) {
         let base = self.log.base().index;
         if peer.next <= base && !matches!(peer.flow, Flow::Snapshot(_)) {
             // The follower's next entry is compacted, so it needs the snapshot. It may be down: send no
             // chunks until it responds.
-            self.begin_transfer(peer, SnapshotTransfer::waiting);
+            self.begin_snapshot_transfer(peer, SnapshotTransfer::waiting);
         }
 
         let prev = match &peer.flow {
@@ -156,7 +156,7 @@ impl Source<'_> {
     #[expect(clippy::inline_always, reason = "every append passes here, and the compiler would call it")]
     fn send_append(
         &self,
-        peer: &mut Progress,
+        peer: &mut FollowerProgress,
         to: NodeId,
         prev: Index,
         entries: Entries,
@@ -168,20 +168,24 @@ impl Source<'_> {
         out.send_with(to, move || Message { term, body: Body::Append { prev, entries, committed, round } });
     }
 
-    fn send_commit(&self, peer: &mut Progress, to: NodeId, out: &mut impl Effects) {
+    fn send_commit(&self, peer: &mut FollowerProgress, to: NodeId, out: &mut impl Effects) {
         peer.commit_sent = self.committed;
         out.send(to, Message { term: self.term, body: Body::Commit { committed: self.committed } });
     }
 
     #[cold]
-    fn begin_transfer(&self, peer: &mut Progress, transfer: fn(Snapshot) -> SnapshotTransfer) {
+    fn begin_snapshot_transfer(
+        &self,
+        peer: &mut FollowerProgress,
+        transfer: fn(Snapshot) -> SnapshotTransfer,
+    ) {
         if let Some(snapshot) = self.snapshot {
             peer.send_snapshot(transfer(snapshot.clone()));
         }
     }
 
     #[cold]
-    fn send_chunks(&self, peer: &mut Progress, to: NodeId, out: &mut impl Effects) {
+    fn send_chunks(&self, peer: &mut FollowerProgress, to: NodeId, out: &mut impl Effects) {
         let Flow::Snapshot(transfer) = &mut peer.flow else { return };
         let window = u32::try_from(self.config.inflight_messages_max).unwrap_or(u32::MAX);
         let last = transfer.last();

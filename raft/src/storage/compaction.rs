@@ -16,13 +16,13 @@ use crate::{
 /// A snapshot of this node's application that is being written to the WAL. The log and the previous snapshot
 /// are kept until it is complete.
 #[derive(Clone, Debug, Hash)]
-pub(crate) struct Compaction {
+pub(crate) struct PendingCompaction {
     tag: Aside<Tag>,
     snapshot: Snapshot,
     pub(crate) writer: Writer<Bytes, { Record::OVERHEAD_BYTES }>,
 }
 
-impl Compaction {
+impl PendingCompaction {
     pub(crate) fn last(&self) -> LogId {
         self.snapshot.last
     }
@@ -39,7 +39,7 @@ impl Raft {
         }
 
         let writer = Writer::new(snapshot.parts.clone(), self.capacity.used(&self.log));
-        self.snapshots.set_compaction(Compaction { tag: Aside::new(tag), snapshot, writer });
+        self.snapshots.set_compaction(PendingCompaction { tag: Aside::new(tag), snapshot, writer });
         self.write_batch(0, out);
     }
 
@@ -86,8 +86,8 @@ impl Raft {
         }
     }
 
-    fn finish_compaction(&mut self, compaction: Compaction, out: &mut impl Effects) {
-        let Compaction { tag, snapshot, .. } = compaction;
+    fn finish_compaction(&mut self, compaction: PendingCompaction, out: &mut impl Effects) {
+        let PendingCompaction { tag, snapshot, .. } = compaction;
         let last = snapshot.last;
         let parts = snapshot.count();
         self.shorten_log(snapshot);

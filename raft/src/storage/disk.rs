@@ -67,7 +67,7 @@ impl Raft {
     fn on_durable(&mut self, now: Time, mark: Mark, out: &mut impl Effects) {
         match mark {
             Mark::Incarnation => {
-                self.disk.incarnation = true;
+                self.disk.is_incarnation_durable = true;
                 self.flush_soon(now);
             }
             Mark::Vote { term, vote } => self.on_vote_durable(now, term, vote, out),

@@ -15,7 +15,7 @@ use crate::{
     membership::members::{self, Members},
     message::Body,
     state::Raft,
-    storage::{compaction::Compaction, disk::Mark, log::Log, record::Record},
+    storage::{compaction::PendingCompaction, disk::Mark, log::Log, record::Record},
 };
 
 type Assembly = crate::shared::snapshot::Assembly<Bytes, { Record::OVERHEAD_BYTES }>;
@@ -29,7 +29,7 @@ pub(crate) struct Snapshots {
     /// The leader's snapshot, while it is being received. A new term discards it.
     incoming: Option<Incoming>,
     /// This node's own snapshot, while it is being written.
-    compaction: Option<Compaction>,
+    compaction: Option<PendingCompaction>,
     /// Whether the driver writes checkpoints, so that this node's own snapshots need no records.
     expects_checkpoints: bool,
 }
@@ -81,19 +81,19 @@ impl Snapshots {
         self.incoming = None;
     }
 
-    pub(crate) const fn compaction(&self) -> Option<&Compaction> {
+    pub(crate) const fn compaction(&self) -> Option<&PendingCompaction> {
         self.compaction.as_ref()
     }
 
-    pub(crate) const fn compaction_mut(&mut self) -> Option<&mut Compaction> {
+    pub(crate) const fn compaction_mut(&mut self) -> Option<&mut PendingCompaction> {
         self.compaction.as_mut()
     }
 
-    pub(crate) const fn take_compaction(&mut self) -> Option<Compaction> {
+    pub(crate) const fn take_compaction(&mut self) -> Option<PendingCompaction> {
         self.compaction.take()
     }
 
-    pub(crate) fn set_compaction(&mut self, compaction: Compaction) {
+    pub(crate) fn set_compaction(&mut self, compaction: PendingCompaction) {
         debug_assert!(self.incoming.is_none(), "the chunks of two snapshots would mix");
         self.compaction = Some(compaction);
     }
@@ -199,7 +199,7 @@ impl Raft {
     }
 
     fn check_snapshot(&self, upto: Index) -> Option<LogId> {
-        let before = self.snapshots.compaction().map_or(self.snapshots.last(), Compaction::last).index;
+        let before = self.snapshots.compaction().map_or(self.snapshots.last(), PendingCompaction::last).index;
         let term = self.log.term_at(upto)?;
         (before < upto && upto <= self.delivered).then_some(LogId { term, index: upto })
     }
