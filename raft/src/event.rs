@@ -154,13 +154,18 @@ pub enum Refusal {
     #[error("another leader's entry replaced the proposal")]
     Superseded,
     /// The log is full, too many commands are outstanding, or the link to the leader is too busy to carry the
-    /// proposal in time. Retry when some commands have completed.
-    #[error("the log is full or too many commands are outstanding")]
-    Busy,
-    /// A proposal, a snapshot or one of its chunks exceeds its limit.
+    /// proposal in time. Or another leadership transfer is in progress, or the leader has rejected a forwarded
+    /// proposal or membership change. Retry when some commands have completed.
     #[error(
-        "{bytes} bytes exceed the limit of {max}; the settings are proposal_bytes_max for a proposal, \
-         batch_bytes_max for a list, log_bytes_max for the log, and snapshot_part_bytes_max for a snapshot"
+        "the log is full, too many commands are outstanding, the link to the leader is busy, another leadership \
+         transfer is in progress, or the leader has rejected the forwarded command"
+    )]
+    Busy,
+    /// A proposal, a snapshot, one of its chunks, a membership or a member's address exceeds its limit.
+    #[error(
+        "{bytes} bytes exceed the limit of {max}; the limit for an address is fixed, and the settings \
+         are proposal_bytes_max for a proposal, batch_bytes_max for a list, log_bytes_max for the log, and \
+         snapshot_part_bytes_max for a snapshot"
     )]
     TooLarge {
         /// The size in bytes.
@@ -211,8 +216,8 @@ pub enum Refusal {
     /// timeout. With lease reads, a node assumes so after each start.
     #[error("a leader may still be alive; transfer its leadership instead")]
     LeaderMayBeAlive,
-    /// Only a voter can lead.
-    #[error("{node} is not a voter")]
+    /// Only a voter can lead. One that rejoins cannot campaign until it has caught up.
+    #[error("{node} is not a voter, or is still rejoining")]
     NotAVoter {
         /// The node that was to lead.
         node: NodeId,

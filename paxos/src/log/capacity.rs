@@ -25,7 +25,7 @@ impl Log {
     ///
     /// The cost of a snapshot is proportional to the state. So this waits until the delivered log is as large
     /// as the latest snapshot, but at least 64 MiB and at most half of `log_bytes_max`. Depending on its id,
-    /// a node compacts a little earlier, so that not all write their snapshots at the same time.
+    /// a node compacts up to 44 % earlier, so that not all write their snapshots at the same time.
     ///
     /// ```
     /// # use std::time::Duration;

@@ -109,7 +109,7 @@ impl Capacity {
         self.rejected > 0 && self.used(log).saturating_add(self.rejected) > self.max
     }
 
-    /// How much delivered log justifies a snapshot, whose cost is proportional to the state. It is a little
+    /// How much delivered log justifies a snapshot, whose cost is proportional to the state. It is up to 7/16
     /// less for some ids, so that not all nodes take their snapshots at the same time.
     pub fn compaction_bytes(&self, id: NodeId) -> usize {
         let bytes = self.snapshot.max(COMPACT_BYTES_MIN).min(self.max / 2);

@@ -1,5 +1,6 @@
 //! Protocol extensions that are encoded in existing message kinds. The released kinds cannot change, so
-//! extensions use field values that older releases never send, and ignore. Only this file knows these values.
+//! extensions use field values that older releases never send, and ignore. Only this file encodes and decodes
+//! these values. The documentation of [`Body`] lists them for users.
 //!
 //! **A new notice is an `AnsweredRead` with the next free kind from [`KINDS`] as its sequence number.** The other
 //! two fields carry its content, but `incarnation` must not be `u64::MAX`. Every release ignores such a message
