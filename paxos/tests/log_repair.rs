@@ -3,31 +3,11 @@
 use std::time::Duration;
 
 use quorate_machine::Chance;
-use quorate_sim::overload::{
-    Call, Clients, Cluster, IDS, Scenario, Transport, assert_snapshot_arrives, repair,
-};
+use quorate_sim::overload::{Call, Clients, Cluster, IDS, Scenario, Transport, repair};
 
 use crate::log_overload::Proposals;
 
 const MILLI: Duration = Duration::from_millis(1);
-
-#[test]
-pub(crate) fn a_burst_with_jitter_is_sent_once() {
-    let cost = repair::cost_of_burst::<Proposals>(Transport::Jitter);
-    assert!(cost < 1.01, "{cost}");
-}
-
-#[test]
-pub(crate) fn a_burst_with_one_stream_per_message_is_sent_about_once() {
-    let cost = repair::cost_of_burst::<Proposals>(Transport::Streams);
-    assert!(cost < 1.2, "{cost}");
-}
-
-#[test]
-pub(crate) fn only_the_lost_part_of_a_burst_is_sent_again() {
-    let cost = repair::cost_of_burst_with_one_loss::<Proposals>();
-    assert!(cost < 1.03, "{cost}");
-}
 
 /// A heartbeat shows the gap, and the follower does not wait for a second one.
 #[test]
@@ -37,23 +17,11 @@ pub(crate) fn a_lost_write_is_repaired_after_one_heartbeat() {
 }
 
 #[test]
-pub(crate) fn earlier_trouble_does_not_delay_the_retransmission_of_a_forwarded_write() {
-    let latency = repair::latency_with_one_loss_after_trouble::<Proposals>();
-    assert!(latency < 160 * MILLI, "{latency:?}");
-}
-
-#[test]
 pub(crate) fn a_lost_window_is_repaired_in_two_steps() {
     for outage in [200, 1_000] {
         let latency = repair::catch_up_after_outage::<Proposals>(outage * MILLI);
         assert!(latency < 600 * MILLI, "{latency:?} after {outage} ms");
     }
-}
-
-#[test]
-pub(crate) fn frequent_losses_are_repaired_together() {
-    let latency = repair::latency_with_frequent_loss::<Proposals>();
-    assert!(latency < 350 * MILLI, "{latency:?}");
 }
 
 /// The only follower's log gets five gaps per round trip, which are further apart than one small copy.
@@ -72,13 +40,6 @@ pub(crate) fn no_write_fails_on_a_long_link_with_loss() {
     let slowest = writes.filter_map(Call::latency).max();
     assert!(slowest < Some(500 * MILLI), "{slowest:?}");
     assert!(cluster.cost() < 0.75, "{}, of at least 0.5", cluster.cost());
-}
-
-#[test]
-pub(crate) fn a_snapshot_crosses_a_slow_link_about_once() {
-    let lan = Scenario::lan(10.0, 50_000);
-    assert_snapshot_arrives::<Proposals>([lan], 1.15);
-    assert_snapshot_arrives::<Proposals>([Scenario { transport: Transport::Streams, ..lan }], 1.5);
 }
 
 /// Many appends are late for so long that they count as lost.

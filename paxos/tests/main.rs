@@ -2,12 +2,12 @@
 
 mod baseline;
 mod embedding;
-mod large_commands;
 mod laws;
 mod log;
 mod log_limits;
 mod log_overload;
 mod log_repair;
+mod protocol;
 mod registers;
 mod registers_laws;
 mod registers_overload;
@@ -19,3 +19,9 @@ mod seeds;
 mod star;
 mod synod;
 mod transports;
+
+// Raft and the Paxos log share these.
+#[path = "../../testing/subjects/tests/logs/large_commands.rs"]
+mod large_commands;
+#[path = "../../testing/subjects/tests/logs/links.rs"]
+mod links;

@@ -10,15 +10,17 @@ use quorate_raft::{
 };
 use quorate_sim::depth;
 use quorate_sim::overload::{
-    Call, Clients, Cluster, Ended, IDS, Limits, Scenario, Snapshots, Workload, assert_recovers,
-    mean_latency_with_loss, scenarios,
+    Call, Clients, Cluster, Ended, IDS, Scenario, Snapshots, Workload, mean_latency_with_loss,
 };
 
-use crate::node::{A, MILLI, SECOND, cluster, node};
+use crate::{
+    links::burst,
+    node::{A, MILLI, SECOND, cluster, node},
+};
 
 #[derive(Default)]
 pub(crate) struct Proposals {
-    elections: usize,
+    pub(crate) elections: usize,
 }
 
 impl Workload for Proposals {
@@ -69,17 +71,6 @@ impl Snapshots for Proposals {
     }
 }
 
-fn burst(cluster: &mut Cluster<Proposals>, writes: usize) {
-    for _ in 0..writes {
-        cluster.submit();
-    }
-}
-
-#[test]
-fn a_cluster_recovers_from_a_disturbance() {
-    assert_recovers::<Proposals>(scenarios::<Proposals>(120), Limits::BASIC);
-}
-
 #[test]
 pub(crate) fn a_follower_forwards_a_burst_once() {
     let mut cluster = Cluster::<Proposals>::start(Scenario::lan(100.0, 100_000));
@@ -89,30 +80,6 @@ pub(crate) fn a_follower_forwards_a_burst_once() {
 
     assert_eq!(cluster.failures(), 0);
     assert!(cluster.cost() < 1.55, "{}", cluster.cost());
-}
-
-#[test]
-pub(crate) fn a_burst_of_small_writes_keeps_the_leader() {
-    let scenario = Scenario { clients: Clients::OnLeader, ..Scenario::lan(20.0, 10_000) };
-    let mut cluster = Cluster::<Proposals>::start(scenario);
-    burst(&mut cluster, 256);
-    cluster.run(3 * SECOND);
-
-    assert_eq!(cluster.failures(), 0);
-    assert_eq!(cluster.workload.elections, 1);
-}
-
-/// The acknowledgements that the leader needs wait behind the forwarded proposals.
-#[test]
-fn a_burst_on_the_only_follower_keeps_the_leader() {
-    let mut cluster = Cluster::<Proposals>::start(Scenario::lan(20.0, 10_000));
-    let other_follower = NodeId((cluster.clients[0].0 + 1) % 3);
-    cluster.lab.crash(other_follower);
-    burst(&mut cluster, 256);
-    cluster.run(3 * SECOND);
-
-    assert_eq!(cluster.failures(), 0);
-    assert_eq!(cluster.workload.elections, 1);
 }
 
 #[test]

@@ -8,14 +8,19 @@ extern crate quorate_subjects_mutants as quorate_subjects;
 #[allow(deprecated, reason = "`Command::ChangeVoters` must keep working")]
 mod log_scenarios;
 
-#[path = "../../tests/large_commands.rs"]
+#[path = "../../../testing/subjects/tests/logs/large_commands.rs"]
 mod large_commands;
+#[path = "../../../testing/subjects/tests/logs/links.rs"]
+mod links;
+
 #[path = "../../tests/log_limits.rs"]
 mod log_limits;
 #[path = "../../tests/log_overload.rs"]
 mod log_overload;
 #[path = "../../tests/log_repair.rs"]
 mod log_repair;
+#[path = "../../tests/protocol.rs"]
+mod protocol;
 #[path = "../../tests/registers_overload.rs"]
 mod registers_overload;
 #[path = "../../tests/registers_scenarios.rs"]

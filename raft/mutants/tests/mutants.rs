@@ -7,16 +7,21 @@ extern crate quorate_raft_mutants as quorate_raft;
 #[path = "../../../testing/mutants/hunt.rs"]
 mod hunt;
 
+#[path = "../../../testing/subjects/tests/logs/large_commands.rs"]
+mod large_commands;
+#[path = "../../../testing/subjects/tests/logs/links.rs"]
+mod links;
+
 #[path = "../../tests"]
 mod tests {
     pub(crate) mod departures;
     pub(crate) mod disk;
     pub(crate) mod images;
-    pub(crate) mod large_commands;
     pub(crate) mod limits;
     pub(crate) mod liveness;
     pub(crate) mod node;
     pub(crate) mod overload;
+    pub(crate) mod protocol;
     pub(crate) mod rejoining;
     pub(crate) mod reordered;
     pub(crate) mod repair;

@@ -1,13 +1,13 @@
 //! Commands that take several election timeouts to cross a link.
+//!
+//! The tests of Raft and of Paxos both include this file. Their module `protocol` supplies what differs.
 
 use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId, Tag};
-use quorate_raft::{
-    Message, Role,
-    node::{Builder, Command, Event, RaftNode},
-};
 use quorate_sim::harness::NarrowLinks;
+
+use crate::protocol::{Command, Event, Message, Node, Role, config};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const HEARTBEAT: Duration = Duration::from_millis(50);
@@ -19,7 +19,7 @@ const BYTES_PER_SECOND: usize = 1_000_000;
 const TRICKLE: usize = 200;
 
 struct Cluster {
-    lab: Lab<RaftNode>,
+    lab: Lab<Node>,
     links: NarrowLinks<Message>,
     /// The first leader, and its followers.
     leader: NodeId,
@@ -30,8 +30,7 @@ impl Cluster {
     fn start() -> Self {
         let mut lab = Lab::new();
         for id in IDS {
-            let builder = Builder::new(id, IDS.map(|id| (id, ""))).expect("distinct ids");
-            lab.start(id, builder.lease_reads(true)).expect("a valid configuration");
+            lab.start(id, config(id, IDS)).expect("a valid configuration");
         }
 
         let links = NarrowLinks::new(BYTES_PER_SECOND, Message::bytes_bound);
