@@ -3,9 +3,13 @@
 use std::time::Duration;
 
 use quorate_machine::Chance;
+use quorate_paxos::log::{Body, Command, Index, Message};
 use quorate_sim::overload::{Call, Clients, Cluster, IDS, Scenario, Transport, repair};
 
 use crate::log_overload::Proposals;
+
+/// The sequence number that marks the report of a missing range.
+const MISSING_RANGE: u64 = u64::MAX - 1;
 
 const MILLI: Duration = Duration::from_millis(1);
 
@@ -78,4 +82,30 @@ pub(crate) fn a_slow_link_with_streams_and_loss_recovers_from_a_burst() {
 
     let goodput = cluster.goodput(5_000 * MILLI);
     assert!(goodput > 100.0, "{goodput} of 125 writes per second");
+}
+
+/// An accept with three entries is lost. The follower reports the last two as missing, and then all three.
+#[test]
+pub(crate) fn a_partial_copy_does_not_stand_for_its_whole_append() {
+    let cluster = Cluster::<Proposals>::start(Scenario::lan(1_000.0, 100));
+    let leader = IDS[cluster.leader()];
+    let mut lab = cluster.lab;
+    lab.lose(|_, _, _| true);
+    let end = lab.node(leader).expect("it runs").status().last.index.0;
+    lab.submit(leader, Command::ProposeAll(vec!["a".into(); 3]));
+    lab.run(MILLI);
+
+    let count =
+        |message: &Message| if let Body::Accept { entries, .. } = &message.body { entries.len() } else { 0 };
+    let (_, follower, accept) =
+        lab.lost().into_iter().find(|(.., sent)| count(sent) == 3).expect("an accept");
+
+    for (after, expected) in [(end + 1, 2), (end, 3), (end + 1, 0)] {
+        let body = Body::AnsweredRead { incarnation: after, sequence: MISSING_RANGE, upto: Index(end + 3) };
+        lab.send(follower, leader, Message { body, ..accept });
+        lab.run(MILLI);
+
+        let resent: usize = lab.lost().iter().map(|(.., sent)| count(sent)).sum();
+        assert_eq!(resent, expected, "after {after}");
+    }
 }

@@ -200,6 +200,21 @@ pub(crate) fn a_copy_is_repeated_with_backoff() {
     assert_eq!(resent(&mut lab, missing(1, 21)), [2]);
 }
 
+/// The follower's entry 22 conflicts. It first reports the range behind it, and then rejects that copy.
+#[test]
+pub(crate) fn a_partial_copy_does_not_stand_for_its_whole_append() {
+    let mut lab = leader();
+    receive(&mut lab, Body::Appended { matched: Index(21), round: 0 });
+    lab.submit(id(1), Command::ProposeAll(vec![Bytes::from_static(b"a"); 3]));
+    lab.wait(id(1), Duration::from_micros(1));
+    lab.wire.clear();
+
+    assert_eq!(resent(&mut lab, missing(22, 24)), [23, 24]);
+    let rejection = Body::Rejected { prev: Index(22), hint: at(1, 21), round: 0 };
+    assert_eq!(resent(&mut lab, rejection), [22, 23, 24]);
+    assert_eq!(resent(&mut lab, missing(22, 24)), [0_u64; 0], "the whole copy includes the range");
+}
+
 #[test]
 pub(crate) fn a_range_that_is_not_in_flight_is_ignored() {
     let mut lab = leader();
