@@ -1,4 +1,5 @@
-//! Proposals and reads, from their submission to their outcome (thesis §6). The files, in the order of reading:
+//! Proposals and reads, from their submission to their outcome (thesis §6). The files, in the order of
+//! reading:
 //!
 //! | file | job |
 //! |---|---|

@@ -1,5 +1,5 @@
-//! What exists only for older nodes, for the released formats, or for our other crates. You can understand the
-//! protocol without it.
+//! What exists only for older nodes, for the released formats, or for our other crates. You can understand
+//! the protocol without it.
 //!
 //! | file | job |
 //! |---|---|

@@ -154,11 +154,11 @@ pub enum Refusal {
     #[error("another leader's entry replaced the proposal")]
     Superseded,
     /// The log is full, too many commands are outstanding, or the link to the leader is too busy to carry the
-    /// proposal in time. Or another leadership transfer is in progress, or the leader has rejected a forwarded
-    /// proposal or membership change. Retry when some commands have completed.
+    /// proposal in time. Or another leadership transfer is in progress, or the leader has rejected a
+    /// forwarded proposal or membership change. Retry when some commands have completed.
     #[error(
-        "the log is full, too many commands are outstanding, the link to the leader is busy, another leadership \
-         transfer is in progress, or the leader has rejected the forwarded command"
+        "the log is full, too many commands are outstanding, the link to the leader is busy, another \
+         leadership transfer is in progress, or the leader has rejected the forwarded command"
     )]
     Busy,
     /// A proposal, a snapshot, one of its chunks, a membership or a member's address exceeds its limit.

@@ -1,8 +1,9 @@
-//! The hidden methods for `quorate-replica`, which drives [`Raft`] and not `RaftNode`. They are not part of the
-//! public API.
+//! The hidden methods for `quorate-replica`, which drives [`Raft`] and not `RaftNode`. They are not part of
+//! the public API.
 //!
 //! The replica also calls `compact_before_start` (`replay.rs`) and `Image::rejoin_if_empty`
-//! (`stored_rejoin.rs`). The remaining hidden items are beside their rules, because this crate needs them too:
+//! (`stored_rejoin.rs`). The remaining hidden items are beside their rules, because this crate needs them
+//! too:
 //!
 //! | item | file |
 //! |---|---|
@@ -37,8 +38,8 @@ impl Raft {
         self.progress().filter(move |peer| is_rejoining(peer.id, peer.matched)).map(|peer| peer.id)
     }
 
-    /// Limits the log retained for followers that are catching up. The replica's snapshot streams buffer their
-    /// backlog on disk.
+    /// Limits the log retained for followers that are catching up. The replica's snapshot streams buffer
+    /// their backlog on disk.
     #[doc(hidden)]
     pub const fn limit_retained_log(&mut self, bytes: usize) {
         self.retained_bytes_max = bytes;

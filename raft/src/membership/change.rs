@@ -130,8 +130,8 @@ impl Raft {
         }
     }
 
-    /// Takes the next step of a membership change. A leader that it has removed or demoted begins a leadership
-    /// transfer.
+    /// Takes the next step of a membership change. A leader that it has removed or demoted begins a
+    /// leadership transfer.
     fn advance_change(&mut self, now: Time) {
         if !self.membership.allows_changes || !self.may_change() {
             return;

@@ -26,8 +26,8 @@ struct Rejection {
 /// What a rejection means.
 #[derive(Clone, Copy, Debug)]
 enum Cause {
-    /// It is not known where the logs match, or the entries after the hint are compacted. The leader backtracks
-    /// to the last entry that may match: by whole terms, not one entry at a time.
+    /// It is not known where the logs match, or the entries after the hint are compacted. The leader
+    /// backtracks to the last entry that may match: by whole terms, not one entry at a time.
     ///
     /// ```text
     /// index      1 2 3 4 5 6
@@ -36,8 +36,8 @@ enum Cause {
     ///                ^ the next probe begins here, since no entry of a term above 2 can match
     /// ```
     Diverged,
-    /// The logs have matched, so an append is missing. The follower names no ranges, because it is of an older
-    /// release or has just restarted. So everything in flight may be missing.
+    /// The logs have matched, so an append is missing. The follower names no ranges, because it is of an
+    /// older release or has just restarted. So everything in flight may be missing.
     ///
     /// ```text
     /// index      1 2 3 4 5 6
@@ -46,8 +46,8 @@ enum Cause {
     ///                ^ the retransmission begins here
     /// ```
     Gap,
-    /// An append was missing, but another message decides what to resend. That is the follower's report of its
-    /// ranges, or an acknowledgement that has overtaken the rejection:
+    /// An append was missing, but another message decides what to resend. That is the follower's report of
+    /// its ranges, or an acknowledgement that has overtaken the rejection:
     ///
     /// ```text
     /// index      1 2 3 4 5 6
@@ -55,8 +55,9 @@ enum Cause {
     /// follower   1 1 1          hint = 2, from before the entry 3 arrived
     /// ```
     KnownGap,
-    /// The follower rejoins, and lacks what it acknowledged before it lost its WAL. The leader forgets the match
-    /// index and backtracks. That can happen again, if a late acknowledgement from that time raises the index.
+    /// The follower rejoins, and lacks what it acknowledged before it lost its WAL. The leader forgets the
+    /// match index and backtracks. That can happen again, if a late acknowledgement from that time raises the
+    /// index.
     ///
     /// ```text
     /// index      1 2 3 4 5 6
@@ -65,8 +66,8 @@ enum Cause {
     ///            ^ the next probe begins here
     /// ```
     Rejoining,
-    /// The leader no longer waits for a response to that append, or the follower has acknowledged `prev`. If such
-    /// a follower has lost its log and does not rejoin, a reaction would resend the same append forever.
+    /// The leader no longer waits for a response to that append, or the follower has acknowledged `prev`. If
+    /// such a follower has lost its log and does not rejoin, a reaction would resend the same append forever.
     ///
     /// ```text
     /// index      1 2 3 4 5 6

@@ -1,7 +1,7 @@
 //! Bursts, loss and reordering on links of finite rate, with the default settings.
 //!
-//! The tests of Raft and of Paxos both include this file. Their module `protocol` supplies what differs. A test
-//! whose scenario or limit depends on the protocol is with that crate's tests.
+//! The tests of Raft and of Paxos both include this file. Their module `protocol` supplies what differs. A
+//! test whose scenario or limit depends on the protocol is with that crate's tests.
 
 use std::time::Duration;
 
