@@ -11,7 +11,7 @@ use crate::{
     effects::Effects,
     event::Refusal,
     membership::members::Members,
-    shared::backlog::{Proposed, Queued},
+    shared::backlog::Queued,
     state::{Raft, State},
 };
 

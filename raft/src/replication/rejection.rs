@@ -126,7 +126,7 @@ impl Raft {
         match rejection.classify(peer, base, barrier) {
             Cause::Diverged => peer.probe(may_match_upto.next()),
             Cause::Gap => {
-                peer.inflight.on_lost(now, Lost { after: may_match_upto, upto: Index::END }, heartbeat)
+                peer.inflight.on_lost(now, Lost { after: may_match_upto, upto: Index::END }, heartbeat);
             }
             Cause::KnownGap => {}
             Cause::Rejoining => {

@@ -7,7 +7,7 @@ use quorate_machine::{Aside, Tag};
 use crate::{
     effects::Effects,
     event::Event,
-    id::{Index, LogId},
+    id::LogId,
     shared::snapshot::Writer,
     state::Raft,
     storage::{disk::Mark, record::Record, snapshot::Snapshot},
