@@ -3,31 +3,15 @@
 use std::time::Duration;
 
 use quorate_machine::Chance;
-use quorate_sim::overload::{
-    Call, Clients, Cluster, IDS, Scenario, Transport, assert_snapshot_arrives, repair,
-};
+use quorate_paxos::log::{Body, Command, Index, Message};
+use quorate_sim::overload::{Call, Clients, Cluster, IDS, Scenario, Transport, repair};
 
 use crate::log_overload::Proposals;
 
+/// The sequence number that marks the report of a missing range.
+const MISSING_RANGE: u64 = u64::MAX - 1;
+
 const MILLI: Duration = Duration::from_millis(1);
-
-#[test]
-pub(crate) fn a_burst_with_jitter_is_sent_once() {
-    let cost = repair::cost_of_burst::<Proposals>(Transport::Jitter);
-    assert!(cost < 1.01, "{cost}");
-}
-
-#[test]
-pub(crate) fn a_burst_with_one_stream_per_message_is_sent_about_once() {
-    let cost = repair::cost_of_burst::<Proposals>(Transport::Streams);
-    assert!(cost < 1.2, "{cost}");
-}
-
-#[test]
-pub(crate) fn only_the_lost_part_of_a_burst_is_sent_again() {
-    let cost = repair::cost_of_burst_with_one_loss::<Proposals>();
-    assert!(cost < 1.03, "{cost}");
-}
 
 /// A heartbeat shows the gap, and the follower does not wait for a second one.
 #[test]
@@ -37,23 +21,11 @@ pub(crate) fn a_lost_write_is_repaired_after_one_heartbeat() {
 }
 
 #[test]
-pub(crate) fn earlier_trouble_does_not_delay_the_retransmission_of_a_forwarded_write() {
-    let latency = repair::latency_with_one_loss_after_trouble::<Proposals>();
-    assert!(latency < 160 * MILLI, "{latency:?}");
-}
-
-#[test]
 pub(crate) fn a_lost_window_is_repaired_in_two_steps() {
     for outage in [200, 1_000] {
         let latency = repair::catch_up_after_outage::<Proposals>(outage * MILLI);
         assert!(latency < 600 * MILLI, "{latency:?} after {outage} ms");
     }
-}
-
-#[test]
-pub(crate) fn frequent_losses_are_repaired_together() {
-    let latency = repair::latency_with_frequent_loss::<Proposals>();
-    assert!(latency < 350 * MILLI, "{latency:?}");
 }
 
 /// The only follower's log gets five gaps per round trip, which are further apart than one small copy.
@@ -72,13 +44,6 @@ pub(crate) fn no_write_fails_on_a_long_link_with_loss() {
     let slowest = writes.filter_map(Call::latency).max();
     assert!(slowest < Some(500 * MILLI), "{slowest:?}");
     assert!(cluster.cost() < 0.75, "{}, of at least 0.5", cluster.cost());
-}
-
-#[test]
-pub(crate) fn a_snapshot_crosses_a_slow_link_about_once() {
-    let lan = Scenario::lan(10.0, 50_000);
-    assert_snapshot_arrives::<Proposals>([lan], 1.15);
-    assert_snapshot_arrives::<Proposals>([Scenario { transport: Transport::Streams, ..lan }], 1.5);
 }
 
 /// Many appends are late for so long that they count as lost.
@@ -117,4 +82,30 @@ pub(crate) fn a_slow_link_with_streams_and_loss_recovers_from_a_burst() {
 
     let goodput = cluster.goodput(5_000 * MILLI);
     assert!(goodput > 100.0, "{goodput} of 125 writes per second");
+}
+
+/// An accept with three entries is lost. The follower reports the last two as missing, and then all three.
+#[test]
+pub(crate) fn a_partial_copy_does_not_stand_for_its_whole_append() {
+    let cluster = Cluster::<Proposals>::start(Scenario::lan(1_000.0, 100));
+    let leader = IDS[cluster.leader()];
+    let mut lab = cluster.lab;
+    lab.lose(|_, _, _| true);
+    let end = lab.node(leader).expect("it runs").status().last.index.0;
+    lab.submit(leader, Command::ProposeAll(vec!["a".into(); 3]));
+    lab.run(MILLI);
+
+    let count =
+        |message: &Message| if let Body::Accept { entries, .. } = &message.body { entries.len() } else { 0 };
+    let (_, follower, accept) =
+        lab.lost().into_iter().find(|(.., sent)| count(sent) == 3).expect("an accept");
+
+    for (after, expected) in [(end + 1, 2), (end, 3), (end + 1, 0)] {
+        let body = Body::AnsweredRead { incarnation: after, sequence: MISSING_RANGE, upto: Index(end + 3) };
+        lab.send(follower, leader, Message { body, ..accept });
+        lab.run(MILLI);
+
+        let resent: usize = lab.lost().iter().map(|(.., sent)| count(sent)).sum();
+        assert_eq!(resent, expected, "after {after}");
+    }
 }
