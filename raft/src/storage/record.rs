@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// A record for the node's write-ahead log (WAL). Encode it and append it, or apply it to
-/// [your own tables](crate::guide#restart) as its variant describes.
+/// [your own tables](crate::guide::advanced_topics#your-own-tables) as its variant describes.
 ///
 /// ```
 /// use quorate_raft::{NodeId, Record, Term};
