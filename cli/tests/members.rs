@@ -348,8 +348,12 @@ fn a_member_is_added_and_removed() {
             .any(|node| node.output().contains("refused n4: the connecting node is not a member"))
             .then_some(())
     });
-    eventually("the removal in /ready", || {
-        http_get(metrics, "/ready").contains("this node is not a member of the cluster").then_some(())
+
+    // The node can briefly have a leader again, so only a response between two pages without one counts.
+    let is_leaderless = || http_get(metrics, "/metrics").contains("\nquorate_has_leader 0\n");
+    let names_removal = || http_get(metrics, "/ready").contains("this node is not a member of the cluster");
+    eventually("the removal in /ready, without a leader", || {
+        (is_leaderless() && names_removal() && is_leaderless()).then_some(())
     });
     cluster.stop(4);
 
