@@ -7,6 +7,26 @@
 
 extern crate alloc;
 
+// A map of the source. Read these first; they are all that most programs use:
+//
+// 1. `hash`, `node`, `nodes`   the hashes of keys, and the nodes of a table
+// 2. `place`                   the traits that tables implement
+// 3. `ring`                    `Ring`, the default table
+// 4. `map`                     `NodeMap`, a table with a value per node
+//
+// The rest are extras. Read only those that you need:
+//
+// - `rendezvous`, `maglev`, `slots`, `range`   other tables
+// - `jump`, `jumpback`, `anchor`, `mod_n`      tables for numbered shards, which `numbered` exports
+// - `bounded`                                  a load limit on top of a table
+// - `spread`                                   replicas in different zones
+// - `plan`                                     what moves between two tables
+// - `compat`                                   the hash functions of other systems
+// - `serial`, `parse`                          the serde and text formats
+//
+// `counted`, `named` and `walk` hold code that several tables share. The remaining modules hold errors,
+// iterators and the guide.
+
 mod anchor;
 pub mod bounded;
 #[cfg(feature = "compat")]

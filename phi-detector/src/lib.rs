@@ -7,6 +7,23 @@
 
 extern crate alloc;
 
+// A map of the source. Read these first; they are all that most programs use:
+//
+// 1. `threshold`                         the level of φ at which a peer is suspected
+// 2. `detector`                          `Detector`, which watches one peer
+// 3. `model.rs`, `model/normal.rs`       the trait of all models, and the default one
+// 4. `memory`                            the intervals from which a model learns
+//
+// The rest are extras. Read only those that you need:
+//
+// - the other files in `model`           further models, and the settings of Akka, Cassandra and chitchat
+// - `stamp`                              numbered heartbeats
+// - `monitor`, with its `timer_queue`    a state machine that watches many peers
+// - `calibration`, `qos`, `trace`        measuring a detector, also on synthetic heartbeats
+// - `serial`                             the serde format of the settings
+//
+// `gauss`, `grain` and `nanos` hold the arithmetic that the models share.
+
 pub mod calibration;
 mod detector;
 pub mod gauss;
