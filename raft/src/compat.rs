@@ -10,6 +10,7 @@
 //! | `replay.rs` | how `quorate-replica` compacts a long log before the node starts |
 //! | `for_lessons.rs` | the hidden method for the lessons of `quorate-play` |
 
+#[cfg(feature = "_lessons")]
 mod for_lessons;
 mod for_replica;
 pub(crate) mod notice;

@@ -2,8 +2,6 @@
 //! log. It then adopts the log of the quorum's highest vote, as
 //! [`Proposer::propose`](crate::synod::Proposer::propose) adopts a value.
 
-use core::time::Duration;
-
 use quorate_machine::{NodeId, OutboxOf, Time};
 use quorate_quorum::{Outcome, Tally};
 
@@ -260,8 +258,9 @@ impl Log {
 
     /// Replaces the random election timeout with this one, and restarts the timer. For the lessons of
     /// `quorate-play`; not part of the public API.
+    #[cfg(feature = "_lessons")]
     #[doc(hidden)]
-    pub fn fix_election_timeout(&mut self, now: Time, timeout: Duration) {
+    pub fn fix_election_timeout(&mut self, now: Time, timeout: core::time::Duration) {
         self.timeout_range = timeout..timeout;
         self.randomize_election_timer(now);
     }

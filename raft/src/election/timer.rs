@@ -48,6 +48,7 @@ impl ElectionTimer {
     }
 
     /// From now on, each draw yields this timeout.
+    #[cfg(feature = "_lessons")]
     pub(crate) fn fix(&mut self, timeout: Duration) {
         self.range = timeout..timeout;
     }

@@ -1,4 +1,4 @@
-//! The smallest harness: `quorate_machine::register`, correct or with one seeded bug, and its invariants.
+//! The smallest harness: the example [`register`], correct or with one seeded bug, and its invariants.
 
 use core::time::Duration;
 
