@@ -1,6 +1,6 @@
 //! Runs the examples `raft_udp` and `raft_files` as processes, which are this program again.
-#![allow(clippy::unwrap_used, reason = "a test with processes")]
-#![allow(clippy::duplicate_mod, reason = "both examples include the WAL")]
+#![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test with processes")]
+#![allow(clippy::duplicate_mod, reason = "both examples include the driver")]
 
 #[path = "../examples/raft_files/main.rs"]
 mod raft_files;
@@ -12,7 +12,9 @@ use std::{
     io::{Read, Write},
     net::{TcpListener, TcpStream, UdpSocket},
     path::Path,
-    process::{Command, ExitCode, Output},
+    process::{Command, ExitCode, Output, Stdio},
+    sync::mpsc,
+    thread,
 };
 
 use quorate_raft::{Body, LogId, Message, NodeId, Term};
@@ -28,7 +30,9 @@ fn main() -> ExitCode {
         test("the_sum_survives_kills_snapshots_and_a_replaced_member", the_sum_survives),
         test("a_cluster_recovers_from_bursts_on_all_nodes", bursts),
         test("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", corrupt_wals),
-        test("a_message_for_another_id_is_dropped", reused_address),
+        test("a_message_for_another_id_or_cluster_is_dropped", reused_address),
+        test("a_peer_with_the_same_id_is_reported", same_id),
+        test("a_node_that_has_lost_its_wal_does_not_vote", lost_wal),
         test("a_follower_that_is_killed_while_it_fetches_files_resumes_from_another_node", interrupted_fetch),
     ])
 }
@@ -148,22 +152,63 @@ fn bursts() {
     }
 }
 
-/// Node 3 has the address of node 2. The test plays node 1.
+fn pre_vote(list: &str, from: u64, to: u64, term: u64) -> Vec<u8> {
+    let message = Message { term: Term(term), body: Body::PreVote { last: LogId::ZERO } };
+    postcard::to_allocvec(&(crc32fast::hash(list.as_bytes()), NodeId(from), NodeId(to), message)).unwrap()
+}
+
+/// Node 3 has the address of node 2, and of node 3 of another cluster. The test plays node 1 of both.
 fn reused_address() {
     let directory = tempfile::tempdir().unwrap();
     let [address] = free_udp_addresses();
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let mut node = Node::start(directory.path(), &["3", &address, &socket.local_addr().unwrap().to_string()]);
+    let list = socket.local_addr().unwrap().to_string();
+    let mut node = Node::start(directory.path(), &["3", &address, &list]);
     assert!(node.ask("are you up?").starts_with("rejected"));
-    for (to, term) in [(2, 7), (3, 5)] {
-        let message = Message { term: Term(term), body: Body::PreVote { last: LogId::ZERO } };
-        socket.send_to(&postcard::to_allocvec(&(NodeId(1), NodeId(to), message)).unwrap(), &address).unwrap();
+    for datagram in [pre_vote(&list, 1, 2, 7), pre_vote("other", 1, 3, 6), pre_vote(&list, 1, 3, 5)] {
+        socket.send_to(&datagram, &address).unwrap();
     }
+
     let mut buffer = [0; 100];
     socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     let length = socket.recv(&mut buffer).unwrap();
-    let (_, _, reply): (NodeId, NodeId, Message) = postcard::from_bytes(&buffer[..length]).unwrap();
+    let (_, _, _, reply): (u32, NodeId, NodeId, Message) = postcard::from_bytes(&buffer[..length]).unwrap();
     assert_eq!(reply.term, Term(5));
+}
+
+fn same_id() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_udp_addresses();
+    let node =
+        Process::interactive(example(directory.path(), &["1", &address, &address]).stderr(Stdio::piped()));
+    node.wait_for("the leader is n1");
+
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    socket.send_to(&pre_vote(&address, 1, 1, 5), &address).unwrap();
+    node.wait_for("node 1 has the id of this node");
+}
+
+/// Only node 1 still has the writes, so the other two must wait for it.
+fn lost_wal() {
+    let directory = tempfile::tempdir().unwrap();
+    let addresses = free_udp_addresses::<3>();
+    let initial = addresses.join(",");
+    let start = |id: usize, last: &[&str]| {
+        Node::start(directory.path(), &[&[&*id.to_string(), &addresses[id - 1], &initial], last].concat())
+    };
+    let mut one = start(1, &[]);
+    let two = start(2, &[]);
+    let sum = one.count_to(3);
+    drop((one, two));
+
+    fs::remove_file(directory.path().join("raft-2.wal")).unwrap();
+    let mut two = start(2, &["rejoin"]);
+    let mut three = start(3, &[]);
+    let outcome = three.ask("read");
+    assert!(outcome.starts_with("rejected"), "{outcome}");
+
+    let _one = start(1, &["rejoin"]);
+    assert!(two.read() >= sum);
 }
 
 fn corrupt_wals() {
@@ -176,13 +221,19 @@ fn corrupt_wals() {
     drop(node);
 
     let whole = fs::read(&path).unwrap();
-    for torn in [&whole[..5], &whole[..13]] {
-        fs::write(&path, [&whole, torn].concat()).unwrap();
+    for (written, zeros) in [(5, 0), (13, 0), (0, 12), (0, 4096), (5, 4096), (12, 4096)] {
+        fs::write(&path, [&whole, &whole[..written], &vec![0; zeros]].concat()).unwrap();
         assert_eq!(Node::start(directory.path(), &args).read(), 42);
     }
+
+    let mut corrupt_wals = vec![vec![0; whole.len()], [&whole, &[0; 100][..], &whole].concat()];
     for at in [0, 12, whole.len() - 1] {
         let mut corrupt = whole.clone();
         corrupt[at] ^= 0x40;
+        corrupt_wals.push([&corrupt, &[0; 100][..]].concat());
+        corrupt_wals.push(corrupt);
+    }
+    for corrupt in corrupt_wals {
         fs::write(&path, &corrupt).unwrap();
         let Output { status, stderr, .. } = example(directory.path(), &args).output().unwrap();
         assert!(!status.success() && String::from_utf8_lossy(&stderr).contains("is corrupt"));
@@ -204,6 +255,19 @@ fn next_request(listener: &TcpListener) -> (u64, TcpStream) {
     let mut number = [0; 8];
     stream.read_exact(&mut number).unwrap();
     (u64::from_be_bytes(number), stream)
+}
+
+/// Closes each connection, and reports it.
+fn broken_file_server() -> (String, mpsc::Receiver<()>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let (sender, requests) = mpsc::channel();
+    thread::spawn(move || {
+        for _connection in listener.incoming() {
+            let _ = sender.send(());
+        }
+    });
+    (address, requests)
 }
 
 /// At first, the test is the only file server that node 3 knows.
@@ -247,7 +311,9 @@ fn interrupted_fetch() {
     // Node 3 must fetch the rest from node 2, and keep the file that it has.
     one.kill();
     fs::remove_file(path("files-2/0")).unwrap();
-    let three = start("3", &file_addresses);
+    let (broken, requests) = broken_file_server();
+    let three = start("3", &[broken, file_addresses[1].clone(), file_addresses[2].clone()]);
     assert_eq!(retry(&three, "read", "checksum"), checksum);
+    assert_eq!(requests.try_iter().count(), 1, "a peer that has failed is not asked first again");
     retry(&three, "one more", "appended");
 }

@@ -2,11 +2,12 @@
 //! sends the content, or nothing if it lacks the file.
 
 use std::io::{self, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream, ToSocketAddrs};
 use std::{fs, path::PathBuf, thread, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a transfer may make no progress.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_millis(200);
@@ -68,24 +69,25 @@ impl Files {
     }
 
     /// Asks the peers in turn until one has the file. The node that took the snapshot may be down.
-    pub(crate) fn fetch_if_missing(&self, info: FileInfo) -> io::Result<()> {
+    pub(crate) fn fetch_if_missing(&mut self, info: FileInfo) -> io::Result<()> {
         if fs::exists(self.path(info.number))? {
             return self.sync_directory(); // a crash may have followed the rename
         }
 
         loop {
-            for peer in &self.peers {
-                match self.fetch(info, peer) {
-                    Ok(()) => return Ok(()),
-                    Err(error) => eprintln!("cannot fetch file {} from {peer}: {error}", info.number),
-                }
-            }
+            let peer =
+                self.peers.first().ok_or_else(|| io::Error::other("a file is lost, and there is no peer"))?;
+            let Err(error) = self.fetch(info, peer) else { return Ok(()) };
+            eprintln!("cannot fetch file {} from {peer}: {error}", info.number);
+
+            self.peers.rotate_left(1); // the next files begin with the peer that works
             thread::sleep(RETRY_AFTER);
         }
     }
 
     fn fetch(&self, info: FileInfo, peer: &str) -> io::Result<()> {
-        let mut stream = TcpStream::connect(peer)?;
+        let connect = |address| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).ok();
+        let mut stream = peer.to_socket_addrs()?.find_map(connect).ok_or(io::ErrorKind::NotConnected)?;
         stream.set_read_timeout(Some(STALL_TIMEOUT))?;
         stream.write_all(&info.number.to_be_bytes())?;
         self.store(info, stream)
