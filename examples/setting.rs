@@ -33,6 +33,7 @@ impl Application for Outcomes {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
+    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(std::io::stderr).init();
     let argument = env::args().nth(1).unwrap_or_default();
     let Ok(id @ 1..=3) = argument.parse() else {
         return Err("which process? Run it with 1, 2 or 3".into());
@@ -64,7 +65,13 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
     );
     let mut lines = lines();
     let mut seen = 0;
-    while let Some(line) = lines.recv().await {
+    loop {
+        let line = tokio::select! {
+            line = lines.recv() => line,
+            None = outcomes.recv() => None, // the host has failed
+        };
+        let Some(line) = line else { break };
+
         let key = Bytes::from_static(b"setting");
         let command = match line.trim() {
             "" => Command::Read { key },

@@ -12,9 +12,10 @@
 //! Type `add GROUP AMOUNT` or `get GROUP` into any of them. The groups are numbered from 0. Restart a node with
 //! `start` in place of `new`, even if it has lost its directory: it then rejoins.
 //!
-//! The nodes and the number of groups are fixed. Peers are not authenticated, so the example accepts only
-//! loopback addresses. Each idle group sends its own heartbeats: `testing/bench/docs/shards.md` has that cost.
-#![allow(clippy::print_stdout, reason = "it answers on the terminal")]
+//! The nodes and the number of groups are fixed. The list of nodes and addresses identifies the cluster, so it
+//! must be the same on all of them. Peers are not authenticated, so the example accepts only loopback
+//! addresses. Each idle group sends its own heartbeats: `testing/bench/docs/shards.md` has that cost.
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "it answers on the terminal")]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a driver has a clock and threads")]
 
 mod node;
@@ -30,8 +31,7 @@ use std::{
     thread,
 };
 
-use quorate_machine::{Fleet, NodeId, Time};
-use quorate_raft::node::{Builder, Config};
+use quorate_raft::node::{Builder, Config, NodeId};
 use tokio::{net::TcpListener, sync::mpsc};
 
 use self::{
@@ -80,19 +80,12 @@ pub(crate) async fn run(arguments: &[&str], tune: fn(&mut Config)) -> Result<(),
     let ids: Vec<u64> = members.keys().map(|id| id.0).collect();
     let owner = format!("node {} of {ids:?}, with {groups} groups", id.0);
     let storage = Storage::open(Path::new(directory), &owner, is_new)?;
-    let mut images = storage.load()?;
-
-    // Each group has its own seed. Otherwise the same node would win all elections.
-    let mut fleet = Fleet::new();
-    for group in 0..groups {
-        let image = images.remove(&group).unwrap_or_default();
-        fleet.insert(group, builder.clone().start(image, getrandom::u64()?, Time::ZERO)?);
-    }
+    let node = Node::start(&builder, groups, storage, Transport::start(id, &members, listener))?;
 
     println!("node {id} runs {groups} groups");
     let (requests, queue) = mpsc::channel(1024);
     thread::spawn(move || read_requests(&requests));
-    Node::new(fleet, storage, Transport::start(id, &members, listener))?.run(queue).await
+    node.run(queue).await
 }
 
 fn parse<T: FromStr>(argument: &str, what: &str) -> Result<T, String> {

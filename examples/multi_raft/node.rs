@@ -2,11 +2,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    mem,
+    time::Duration,
 };
 
 use quorate_machine::{Durable as _, Effect, Fleet, FleetEvent, Keyed, Stepper, Tag, Time};
-use quorate_raft::node::{Command, Event, RaftNode};
+use quorate_raft::Ignored;
+use quorate_raft::node::{Builder, Command, Event, RaftNode};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::mpsc, time::Instant};
 
@@ -20,6 +21,10 @@ use super::{
 const BATCH_MAX: usize = 1024;
 /// Further requests wait while this many have no outcome.
 const IN_FLIGHT_MAX: usize = 1024;
+/// A group with fewer bytes of records needs no checkpoint.
+const CHECKPOINT_BYTES_MIN: usize = 1024;
+/// How often a group reports a lasting reason to ignore messages.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) enum Request {
     Add { group: Group, amount: u64 },
@@ -34,14 +39,21 @@ struct Addition {
     amount: u64,
 }
 
+/// The bytes of a group's records: now, and in its last checkpoint.
+#[derive(Default)]
+struct WalSize {
+    current: usize,
+    checkpoint: usize,
+}
+
 pub(super) struct Node {
     fleet: Stepper<Fleet<Group, RaftNode>>,
     writer: Writer,
     transport: Transport,
     started: Instant,
     counters: BTreeMap<Group, u64>,
-    /// The groups whose records a checkpoint would shorten.
-    checkpoints_due: BTreeSet<Group>,
+    wal_sizes: BTreeMap<Group, WalSize>,
+    logged: BTreeMap<Group, Ignored>,
     /// Random at each start, because the log has the sequence numbers of earlier starts too.
     start: u64,
     last_sequence: u64,
@@ -52,19 +64,31 @@ pub(super) struct Node {
 }
 
 impl Node {
-    /// The groups must have been started at `Time::ZERO`.
-    pub(super) fn new(
-        fleet: Fleet<Group, RaftNode>,
+    pub(super) fn start(
+        builder: &Builder,
+        groups: Group,
         storage: Storage,
         transport: Transport,
     ) -> Result<Self, Error> {
+        let mut fleet = Fleet::new();
+        let mut wal_sizes = BTreeMap::new();
+        for group in 0..groups {
+            let (image, current) = storage.load(group)?;
+            // Each group has its own seed. Otherwise the same node would win all elections.
+            let member = builder.clone().start(image, getrandom::u64()?, Time::ZERO)?;
+            let checkpoint = checkpoint_of(&member)?.iter().map(Vec::len).sum();
+            wal_sizes.insert(group, WalSize { current, checkpoint });
+            fleet.insert(group, member);
+        }
+
         Ok(Self {
             fleet: Stepper::new(fleet),
             writer: Writer::start(storage),
             transport,
             started: Instant::now(),
             counters: BTreeMap::new(),
-            checkpoints_due: BTreeSet::new(),
+            wal_sizes,
+            logged: BTreeMap::new(),
             start: getrandom::u64()?,
             last_sequence: 0,
             in_flight: BTreeMap::new(),
@@ -95,7 +119,9 @@ impl Node {
 
             let now = self.now();
             for (from, message) in messages {
+                let group = message.key;
                 self.fleet.receive(now, from, message);
+                self.log_ignored(now, group);
             }
             for request in &batch {
                 self.submit(now, request)?;
@@ -103,6 +129,16 @@ impl Node {
             self.perform_effects(now).await?;
         }
         Ok(())
+    }
+
+    fn log_ignored(&mut self, now: Time, group: Group) {
+        let Some(ignored) = self.fleet.machine().get(&group).and_then(|it| it.last_ignored()) else { return };
+        let is_due =
+            self.logged.get(&group).is_none_or(|last| *last != ignored && now >= last.at + LOG_INTERVAL);
+        if is_due && ignored.reason.needs_operator() {
+            eprintln!("group {group}: {ignored}");
+            self.logged.insert(group, ignored);
+        }
     }
 
     fn submit(&mut self, now: Time, request: &Request) -> Result<(), Error> {
@@ -123,10 +159,19 @@ impl Node {
 
     async fn perform_effects(&mut self, now: Time) -> Result<(), Error> {
         let mut writes = Vec::new();
+        let mut checkpoints_due = BTreeSet::new();
         while let Some(effect) = self.fleet.poll(now) {
             match effect {
                 Effect::Send { to, message } => self.transport.send(to, message),
-                Effect::Persist { ticket, record } => writes.push(Write::Append { ticket, record }),
+                Effect::Persist { ticket, record: Keyed { key: group, inner } } => {
+                    let record = postcard::to_allocvec(&inner)?;
+                    let size = self.wal_sizes.entry(group).or_default();
+                    size.current += record.len();
+                    if size.current > CHECKPOINT_BYTES_MIN.max(2 * size.checkpoint) {
+                        checkpoints_due.insert(group);
+                    }
+                    writes.push(Write::Append { ticket, group, record });
+                }
                 Effect::Emit(FleetEvent::Member(Keyed { key, inner })) => self.on_event(now, key, inner)?,
                 Effect::Emit(FleetEvent::NoMember { tag, command }) => {
                     self.finish(tag, command.key, "rejected: there is no such group");
@@ -136,10 +181,10 @@ impl Node {
 
         // `Stepper::checkpoint` would rewrite all groups. The checkpoint of one group must follow all records
         // that the group has emitted, so it is taken only now that no effect is queued.
-        for group in mem::take(&mut self.checkpoints_due) {
-            let mut records = Vec::new();
-            let member = self.fleet.machine().get(&group).ok_or("a group has disappeared")?;
-            member.checkpoint(&mut |record| records.push(record));
+        for group in checkpoints_due {
+            let records = checkpoint_of(self.fleet.machine().get(&group).ok_or("a group has disappeared")?)?;
+            let bytes = records.iter().map(Vec::len).sum();
+            self.wal_sizes.insert(group, WalSize { current: bytes, checkpoint: bytes });
             writes.push(Write::Checkpoint { group, records });
         }
 
@@ -157,13 +202,11 @@ impl Node {
             }
             Event::Restore { snapshot } => {
                 self.counters.insert(group, postcard::from_bytes(&snapshot.parts().concat())?);
-                self.checkpoints_due.insert(group);
             }
             Event::SnapshotNeeded { upto } => {
                 let state = postcard::to_allocvec(&self.counter(group))?.into();
                 self.fleet.submit(now, Keyed { key: group, inner: Command::Compact { upto, state } });
             }
-            Event::Compacted { .. } => _ = self.checkpoints_due.insert(group),
             Event::Readable { tag, .. } => self.finish(tag, group, &self.counter(group).to_string()),
             // `apply` has already replied, unless a snapshot has replaced the entry.
             Event::Proposed { tag, .. } => self.finish(tag, group, "added"),
@@ -202,4 +245,10 @@ impl Node {
     fn now(&self) -> Time {
         Time::ZERO + self.started.elapsed()
     }
+}
+
+fn checkpoint_of(member: &RaftNode) -> postcard::Result<Vec<Vec<u8>>> {
+    let mut records = Vec::new();
+    member.checkpoint(&mut |record| records.push(postcard::to_allocvec(&record)));
+    records.into_iter().collect()
 }

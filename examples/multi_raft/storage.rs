@@ -1,9 +1,9 @@
 //! The write-ahead log (WAL) of all groups: one table of redb, written by one thread.
 
-use std::{collections::BTreeMap, fs, ops::RangeInclusive, path::Path};
+use std::{fs, ops::RangeInclusive, path::Path};
 
-use quorate_machine::{Durable as _, Keyed, Ticket};
-use quorate_raft::node::{Image, RaftNode, Record};
+use quorate_machine::{Durable as _, Ticket};
+use quorate_raft::node::{Image, RaftNode};
 use redb::{Database, ReadableTable as _, Table, TableDefinition};
 use tokio::{
     sync::{mpsc, watch},
@@ -22,15 +22,17 @@ const OWNER: TableDefinition<'_, (), &str> = TableDefinition::new("owner");
 /// How many lists of writes may wait for the disk. All that wait share the next sync.
 const QUEUE_MAX: usize = 1024;
 
+/// The records are encoded with postcard.
 pub(super) enum Write {
     Append {
         ticket: Option<Ticket>,
-        record: Keyed<Group, Record>,
+        group: Group,
+        record: Vec<u8>,
     },
     /// Replaces all records of one group.
     Checkpoint {
         group: Group,
-        records: Vec<Record>,
+        records: Vec<Vec<u8>>,
     },
 }
 
@@ -44,12 +46,18 @@ impl Storage {
             return Err(format!("{} exists: restart a node with `start`", path.display()).into());
         }
 
-        fs::create_dir_all(directory)?;
+        let directory = std::path::absolute(directory)?;
+        let created = directory.ancestors().take_while(|ancestor| !ancestor.exists()).count();
+        fs::create_dir_all(&directory)?;
         let database = Database::builder().set_cache_size(16 << 20).create(path)?;
         let storage = Self(database);
         storage.claim(owner)?;
-        #[cfg(unix)]
-        fs::File::open(directory)?.sync_all()?;
+
+        if cfg!(unix) {
+            for changed in directory.ancestors().take(created + 1) {
+                fs::File::open(changed)?.sync_all()?;
+            }
+        }
         Ok(storage)
     }
 
@@ -72,15 +80,16 @@ impl Storage {
         Ok(())
     }
 
-    /// Replays the records of each group.
-    pub(super) fn load(&self) -> Result<BTreeMap<Group, Image>, Error> {
-        let mut images = BTreeMap::new();
-        for row in self.0.begin_read()?.open_table(RECORDS)?.iter()? {
-            let (key, bytes) = row?;
-            let (group, _) = key.value();
-            RaftNode::absorb(images.entry(group).or_default(), postcard::from_bytes(bytes.value())?)?;
+    /// Replays the records of a group, and also returns their size in bytes.
+    pub(super) fn load(&self, group: Group) -> Result<(Image, usize), Error> {
+        let mut image = Image::default();
+        let mut bytes = 0;
+        for row in self.0.begin_read()?.open_table(RECORDS)?.range(keys_of(group))? {
+            let (_, record) = row?;
+            RaftNode::absorb(&mut image, postcard::from_bytes(record.value())?)?;
+            bytes += record.value().len();
         }
-        Ok(images)
+        Ok((image, bytes))
     }
 
     /// Performs the writes in one durable transaction, and returns their last ticket.
@@ -91,14 +100,17 @@ impl Storage {
 
         for write in writes {
             match write {
-                Write::Append { ticket, record } => {
-                    append(&mut table, record.key, &record.inner)?;
+                Write::Append { ticket, group, record } => {
+                    table.insert((group, next_position(&table, group)?), record.as_slice())?;
                     last_ticket = ticket.or(last_ticket);
                 }
                 Write::Checkpoint { group, records } => {
-                    table.retain_in(keys_of(group), |_, _| false)?;
-                    for record in &records {
-                        append(&mut table, group, record)?;
+                    // `retain_in` would copy several pages for each row that it removes, and fill the disk.
+                    for position in 0..next_position(&table, group)? {
+                        table.remove((group, position))?;
+                    }
+                    for (position, record) in (0..).zip(&records) {
+                        table.insert((group, position), record.as_slice())?;
                     }
                 }
             }
@@ -110,11 +122,9 @@ impl Storage {
     }
 }
 
-fn append(table: &mut Table<'_, Key, &[u8]>, group: Group, record: &Record) -> Result<(), Error> {
+fn next_position(table: &Table<'_, Key, &[u8]>, group: Group) -> Result<u64, Error> {
     let last = table.range(keys_of(group))?.next_back().transpose()?;
-    let position = last.map_or(0, |(key, _)| key.value().1 + 1);
-    table.insert((group, position), postcard::to_allocvec(record)?.as_slice())?;
-    Ok(())
+    Ok(last.map_or(0, |(key, _)| key.value().1 + 1))
 }
 
 const fn keys_of(group: Group) -> RangeInclusive<Key> {

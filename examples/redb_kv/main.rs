@@ -19,7 +19,7 @@
 //! If a majority is lost permanently, stop the survivors and run each with `rescue=FILE` in place of `new`.
 //! That writes a backup from its database and its write-ahead log. Restore the one with the highest term, and
 //! among those the highest index.
-#![allow(clippy::print_stdout, reason = "it answers on the terminal")]
+#![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a program")]
 
 mod kv;
 
@@ -28,12 +28,13 @@ use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
     io,
     path::Path,
+    process, thread,
     time::Duration,
 };
 
 use quorate_service::{
-    BackupStream, CertificateFiles, Config, Error as Failure, Node, Persistent, PersistentStateMachine as _,
-    block_on,
+    BackupStream, CertificateFiles, Config, Ended, Error as Failure, Node, Persistent,
+    PersistentStateMachine as _, block_on,
 };
 
 use self::kv::{Command, Error, Kv, Reply};
@@ -42,6 +43,7 @@ const USAGE: &str = "the arguments are: [--certificates DIRECTORY] new|join|rest
 const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGABYTES, checksum, add ID ADDRESS, backup FILE, retries, ready, metrics";
 
 fn main() -> Result<(), Error> {
+    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(io::stderr).init();
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     run(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), |_, state| state)
 }
@@ -82,6 +84,15 @@ pub(crate) fn run(
         Some(file) => Node::start_persistent_from(File::open(file)?, config, state)?,
         None => Node::start_persistent(config, state)?,
     };
+
+    let watched = node.clone();
+    thread::spawn(move || {
+        let why = block_on(watched.ended());
+        if !matches!(why, Ended::Stopped) {
+            eprintln!("{why}");
+            process::exit(1); // so that a supervisor restarts the node
+        }
+    });
 
     println!("Node {id} is running. Commands: {COMMANDS}");
     let mut client = Client { node, kv, session: None, number: 0, retries: 0 };
@@ -215,7 +226,6 @@ impl Client {
 /// Retries an idempotent call until a leader responds.
 ///
 /// An error describes only the last attempt. If an earlier one may have applied, the outcome is unknown.
-#[allow(clippy::disallowed_methods, reason = "a client, not a state machine")]
 fn retry<T>(mut call: impl FnMut() -> Result<T, Failure>) -> Result<T, Failure> {
     let mut may_have_applied = false;
     loop {
@@ -225,7 +235,7 @@ fn retry<T>(mut call: impl FnMut() -> Result<T, Failure>) -> Result<T, Failure> 
             Err(failure) if may_have_applied && failure.had_no_effect() => return Err(Failure::Unknown),
             result => return result,
         }
-        std::thread::sleep(Duration::from_millis(10));
+        thread::sleep(Duration::from_millis(10));
     }
 }
 

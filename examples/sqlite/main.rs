@@ -42,6 +42,7 @@ struct Service {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Failure> {
+    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(std::io::stderr).init();
     let arguments: Vec<String> = env::args().skip(1).collect();
     run(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), 32 << 20).await
 }

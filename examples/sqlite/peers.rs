@@ -64,6 +64,9 @@ impl Peers {
         let address = address.to_string();
         let socket = TcpStream::connect(loopback(&address)?).await?;
         socket.set_nodelay(true)?;
+        // The node does not notice if only its outgoing connection stalls. Other systems lack this option.
+        #[cfg(target_os = "linux")]
+        socket2::SockRef::from(&socket).set_tcp_user_timeout(Some(Duration::from_secs(15)))?;
 
         let mut request = Request::get(format!("/peers/{}", self.id)).header(HOST, address);
         for (name, value) in UPGRADE_HEADERS {

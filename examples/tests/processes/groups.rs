@@ -1,15 +1,24 @@
 //! The example `multi_raft`, with nodes that are killed under writes.
 
-use std::{collections::BTreeSet, fs, path::Path, process::Stdio};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    io::{self, Write as _},
+    net::{SocketAddr, TcpListener, TcpStream},
+    path::Path,
+    process::Stdio,
+};
 
+use quorate_raft::{Body, LogId, Message, NodeId, Record, Term};
 use quorate_sim::{
-    harness::{Process, child},
+    harness::{Process, TIMEOUT, child},
     ports::free_addresses,
 };
-use redb::{Database, ReadableTable as _, TableDefinition};
+use redb::{Database, TableDefinition};
 
 use crate::multi_raft;
 
+const RECORDS: TableDefinition<'_, (u32, u64), &[u8]> = TableDefinition::new("records");
 const GROUPS: usize = 4;
 /// How many additions are typed at once, to all groups together.
 const BURST: usize = 80;
@@ -17,6 +26,11 @@ const BURST: usize = 80;
 /// Runs a node with short logs, so that it compacts them, and needs snapshots after a restart.
 pub(crate) fn run_node(arguments: &[&str]) {
     multi_raft::run(arguments, |config| config.log_bytes_max = 3_000).unwrap();
+}
+
+/// Runs a node with the log size of the example, which stored logs may need.
+pub(crate) fn run_node_with_long_logs(arguments: &[&str]) {
+    multi_raft::run(arguments, |config| config.log_bytes_max = 256 << 10).unwrap();
 }
 
 pub(crate) fn no_acknowledged_write_is_lost(kills: u32) {
@@ -95,6 +109,78 @@ pub(crate) fn a_database_belongs_to_one_node() {
     run_alone(directory.path(), &format!("start data 1 4 {members}")).finish();
 }
 
+pub(crate) fn a_checkpoint_takes_little_space() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("raft.redb");
+    let [address] = free_addresses();
+    run_alone(directory.path(), &format!("new . 1 1 1={address}")).finish();
+
+    let first = records_of_group_0(&path).len() as u64;
+    let database = Database::open(&path).unwrap();
+    let transaction = database.begin_write().unwrap();
+    let mut table = transaction.open_table(RECORDS).unwrap();
+    for position in first..3_000 {
+        let vote = Record::Vote { term: Term(position + 1), vote: None };
+        table.insert((0, position), postcard::to_allocvec(&vote).unwrap().as_slice()).unwrap();
+    }
+    drop(table);
+    transaction.commit().unwrap();
+    drop(database);
+
+    let before = fs::metadata(&path).unwrap().len();
+    let node = run_alone(directory.path(), &format!("start . 1 1 1={address}"));
+    assert_eq!(node.ask("add 0 1"), "0: 1");
+    let after = fs::metadata(&path).unwrap().len();
+    node.finish();
+    assert!(after <= 2 * before, "{before} bytes have grown to {after}");
+    assert!(records_of_group_0(&path).len() < 10, "there was no checkpoint");
+}
+
+/// Node 2 of the second cluster has the address of node 2 of the first.
+pub(crate) fn another_cluster_is_rejected() {
+    let directory = tempfile::tempdir().unwrap();
+    let [first, second, reused] = free_addresses();
+    let _other = run_alone(directory.path(), &format!("new second 2 1 1={second} 2={reused}"));
+    let node = run_alone(directory.path(), &format!("new first 1 1 1={first} 2={reused}"));
+
+    node.wait_until("the handshake", |output| {
+        output.contains("connected") || output.contains("list of nodes")
+    });
+    assert!(!node.output().contains("connected"), "{}", node.output());
+}
+
+/// The test plays node 2, which accepts the connection and then sends nothing more.
+pub(crate) fn a_silent_connection_is_replaced() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_addresses();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let peer = listener.local_addr().unwrap();
+    let node = run_alone(directory.path(), &format!("new data 1 1 1={address} 2={peer}"));
+
+    let (mut stream, _) = listener.accept().unwrap();
+    stream.write_all(&[0]).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+    node.wait_for("cannot reach node n2");
+    io::copy(&mut stream, &mut io::sink()).expect("the node closes the connection");
+    listener.accept().unwrap();
+}
+
+pub(crate) fn a_peer_with_the_same_id_is_reported() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_addresses();
+    let node = run_alone(directory.path(), &format!("new data 1 4 1={address}"));
+
+    let members = BTreeMap::from([(NodeId(1), address.parse::<SocketAddr>().unwrap())]);
+    let handshake = postcard::to_allocvec(&(members, NodeId(1), NodeId(1))).unwrap();
+    let message = Message { term: Term(5), body: Body::PreVote { last: LogId::ZERO } };
+    let mut stream = TcpStream::connect(address).unwrap();
+    for frame in [handshake, postcard::to_allocvec(&(3_u32, message)).unwrap()] {
+        stream.write_all(&u32::try_from(frame.len()).unwrap().to_be_bytes()).unwrap();
+        stream.write_all(&frame).unwrap();
+    }
+    node.wait_for("group 3: node 1 has the id of this node");
+}
+
 pub(crate) fn bad_input_gets_an_error() {
     let directory = tempfile::tempdir().unwrap();
     let [address] = free_addresses();
@@ -133,14 +219,16 @@ fn rejection(directory: &Path, arguments: &str) -> String {
 
 /// Whether group 0 still has a record with its first entry.
 fn has_first_entry(path: &Path) -> bool {
-    let database = Database::open(path).unwrap();
-    let records = TableDefinition::<(u32, u64), &[u8]>::new("records");
-    let table = database.begin_read().unwrap().open_table(records).unwrap();
+    records_of_group_0(path)
+        .iter()
+        .any(|record| matches!(record, Record::Append { first, .. } if first.0 == 1))
+}
 
-    table.iter().unwrap().map(Result::unwrap).any(|(key, bytes)| {
-        let record = postcard::from_bytes(bytes.value()).unwrap();
-        key.value().0 == 0 && matches!(record, quorate_raft::Record::Append { first, .. } if first.0 == 1)
-    })
+pub(crate) fn records_of_group_0(path: &Path) -> Vec<Record> {
+    let database = Database::open(path).unwrap();
+    let table = database.begin_read().unwrap().open_table(RECORDS).unwrap();
+    let rows = table.range((0, 0)..(1, 0)).unwrap();
+    rows.map(|row| postcard::from_bytes(row.unwrap().1.value()).unwrap()).collect()
 }
 
 struct Cluster<'a> {

@@ -27,6 +27,21 @@ pub(crate) fn run_node(arguments: &[&str]) {
     ended.unwrap();
 }
 
+/// The node fails because its data directory has disappeared. Nothing is typed after that.
+#[cfg(unix)]
+pub(crate) fn a_failed_node_exits() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    let [address] = free_addresses();
+    let mut command = child("key values");
+    command.args([&FAST.to_string(), "new"]).arg(&data).args(["1", &format!("1={address}")]);
+    let (mut node, _) = Process::server(&mut command);
+    assert_eq!(node.ask("put name Ada"), "ok");
+
+    std::fs::remove_dir_all(data).unwrap();
+    assert!(!node.wait().success());
+}
+
 pub(crate) fn every_write_is_applied_once(kills: u32) {
     let directory = tempfile::tempdir().unwrap();
     let cluster = Cluster::with_tls(directory.path());

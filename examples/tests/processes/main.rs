@@ -52,16 +52,29 @@ use quorate_sim::{
 
 fn main() -> ExitCode {
     run_if_child("groups", groups::run_node);
+    run_if_child("long groups", groups::run_node_with_long_logs);
     run_if_child("key values", key_values::run_node);
     run_if_child("transfers", transfers::run_node);
     run_if_child("trips", trips::run_orchestrator);
+    run_if_child("impatient trips", trips::run_impatient_orchestrator);
     run_if_child("service", trips::run_service);
     run_if_child("warehouse", warehouse::run_node);
     run_tests!([
         test("groups::a_database_belongs_to_one_node", groups::a_database_belongs_to_one_node),
+        test("groups::a_checkpoint_takes_little_space", groups::a_checkpoint_takes_little_space),
+        test("groups::a_peer_with_the_same_id_is_reported", groups::a_peer_with_the_same_id_is_reported),
+        test("groups::a_silent_connection_is_replaced", groups::a_silent_connection_is_replaced),
+        test("groups::another_cluster_is_rejected", groups::another_cluster_is_rejected),
         test("groups::bad_input_gets_an_error", groups::bad_input_gets_an_error),
         test("groups::no_acknowledged_write_is_lost", || run(groups::no_acknowledged_write_is_lost)),
+        #[cfg(unix)]
+        test("key_values::a_failed_node_exits", key_values::a_failed_node_exits),
         test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
+        test("stored::multi_raft_continues", stored::multi_raft_continues),
+        test(
+            "stored::multi_raft_takes_no_checkpoint_at_a_start",
+            stored::multi_raft_takes_no_checkpoint_at_a_start
+        ),
         test("stored::redb_kv_continues", stored::redb_kv_continues),
         test("stored::sqlite_continues", stored::sqlite_continues),
         // These need PostgreSQL.
@@ -70,6 +83,10 @@ fn main() -> ExitCode {
             .ignored(),
         test("transfers::a_migration_of_the_commits_ends", transfers::a_migration_of_the_commits_ends)
             .ignored(),
+        test(
+            "trips::a_call_that_times_out_closes_its_connection",
+            trips::a_call_that_times_out_closes_its_connection
+        ),
         test("trips::every_trip_is_booked_or_undone", || run(trips::every_trip_is_booked_or_undone)),
         test("warehouse::survives_kills_and_rejects_bad_requests", || {
             run(warehouse::survives_kills_and_rejects_bad_requests);

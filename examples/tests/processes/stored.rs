@@ -2,13 +2,45 @@
 
 use std::{fs, path::Path};
 
+use quorate_raft::Record;
 use quorate_sim::{
     harness::{Process, child},
     ports::free_addresses,
 };
 use serde_json::{Value, json};
 
-use crate::{key_values::FAST, warehouse};
+use crate::{groups, key_values::FAST, warehouse};
+
+pub(crate) fn multi_raft_continues() {
+    let directory = tempfile::tempdir().unwrap();
+    copy_stored("4474631e/multi_raft", directory.path());
+    expand(&directory.path().join("raft.redb.rle"), &directory.path().join("raft.redb"));
+
+    let [address] = free_addresses();
+    for added in [0, 1] {
+        let node = start_multi_raft(directory.path(), &address);
+        for (group, stored) in [(0, 3007), (1, 42), (2, 0)] {
+            assert_eq!(node.ask(&format!("get {group}")), format!("{group}: {}", stored + added));
+            assert_eq!(node.ask(&format!("add {group} 1")), format!("{group}: {}", stored + added + 1));
+        }
+        node.finish();
+    }
+}
+
+pub(crate) fn multi_raft_takes_no_checkpoint_at_a_start() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("raft.redb");
+    copy_stored("4474631e/multi_raft", directory.path());
+    expand(&directory.path().join("raft.redb.rle"), &path);
+    let before = groups::records_of_group_0(&path);
+    assert!(before.iter().any(|record| matches!(record, Record::Snapshot { .. })));
+
+    let [address] = free_addresses();
+    let node = start_multi_raft(directory.path(), &address);
+    assert_eq!(node.ask("get 0"), "0: 3007");
+    node.finish();
+    assert!(groups::records_of_group_0(&path).starts_with(&before), "the records were rewritten");
+}
 
 pub(crate) fn redb_kv_continues() {
     let directory = tempfile::tempdir().unwrap();
@@ -38,6 +70,12 @@ pub(crate) fn sqlite_continues() {
         let add = json!({ "adjust": { "item": "bolt", "by": 1 } });
         assert_eq!(cluster.write(1, &add), (200, json!(count + 1)));
     }
+}
+
+fn start_multi_raft(directory: &Path, address: &str) -> Process {
+    let mut command = child("long groups");
+    command.arg("start").arg(directory).args(["1", "3", &format!("1={address}")]);
+    Process::server(&mut command).0
 }
 
 fn copy_stored(stored: &str, to: &Path) {

@@ -1,11 +1,13 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
+    io,
     net::SocketAddr,
+    time::Duration,
 };
 
 use hyper::{Method, StatusCode};
 use quorate_machine::Rng;
-use quorate_sim::harness::{Process, child};
+use quorate_sim::harness::{Process, TIMEOUT, child};
 use tokio::net::TcpListener;
 
 use crate::trip;
@@ -16,7 +18,28 @@ const TRIPS_PER_KILL: u64 = 8;
 /// The arguments are the addresses of the services.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run_orchestrator(addresses: &[&str]) {
-    trip::book_trips([0, 1, 2].map(|nth| addresses[nth].parse().unwrap())).await.unwrap();
+    trip::book_trips([0, 1, 2].map(|nth| addresses[nth].parse().unwrap()), trip::CALL_TIMEOUT).await.unwrap();
+}
+
+/// The argument is the address of all three services.
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run_impatient_orchestrator(arguments: &[&str]) {
+    trip::book_trips([arguments[0].parse().unwrap(); 3], Duration::from_millis(200)).await.unwrap();
+}
+
+pub(crate) fn a_call_that_times_out_closes_its_connection() {
+    let folder = tempfile::tempdir().unwrap();
+    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = service.local_addr().unwrap().to_string();
+    let (orchestrator, _) = Process::server(child("impatient trips").arg(address).current_dir(&folder));
+    orchestrator.send("ann");
+
+    // Two steps run concurrently, so the third call is a retry.
+    for _ in 0..3 {
+        let (mut call, _) = service.accept().unwrap();
+        call.set_read_timeout(Some(TIMEOUT)).unwrap();
+        io::copy(&mut call, &mut io::sink()).expect("the orchestrator closes the connection");
+    }
 }
 
 /// The argument is the name of the service. It chooses an address, and prints it.

@@ -1,5 +1,5 @@
 //! Three nodes of Raft with threads and UDP. `README.md` shows how to run it. `tests/processes.rs`
-//! calls `run` with other addresses.
+//! calls `run` with other addresses. It leaves out compaction, rejoining after a lost disk, and `last_ignored`.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "it answers on the terminal")]
 #![allow(clippy::disallowed_methods, reason = "it uses threads")]
 

@@ -1,11 +1,12 @@
 //! A counter on several hosts, with mutual TLS between the nodes. `docs/operating/hosts.md` shows how to
 //! run it.
-#![allow(clippy::print_stdout, reason = "it answers on the terminal")]
+#![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a program")]
 
-use std::{env, error::Error};
+use std::{env, error::Error, process, thread};
 
 use quorate_service::{
-    CertificateFiles, Config, Node, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, block_on,
+    CertificateFiles, Config, Ended, Node, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine,
+    block_on,
 };
 
 struct Counter(i64);
@@ -29,6 +30,7 @@ impl StateMachine for Counter {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
+    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(std::io::stderr).init();
     let arguments: Vec<String> = env::args().skip(1).collect();
     let [id, certificates, addresses @ ..] = &arguments[..] else {
         return Err("usage: machines ID CERTIFICATES ADDRESS [ADDRESS…]".into());
@@ -39,6 +41,15 @@ fn main() -> Result<(), Box<dyn Error>> {
     config.certificates = Some(CertificateFiles::in_folder(certificates));
 
     let node = Node::start(config, Counter(0))?;
+    let watched = node.clone();
+    thread::spawn(move || {
+        let why = block_on(watched.ended());
+        if !matches!(why, Ended::Stopped) {
+            eprintln!("{why}");
+            process::exit(1); // so that a supervisor restarts the node
+        }
+    });
+
     for line in std::io::stdin().lines() {
         match block_on(node.write(line?.parse()?)) {
             Ok(sum) => println!("{sum}"),

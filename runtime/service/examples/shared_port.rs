@@ -1,26 +1,27 @@
 //! A counter whose peers and clients share one port, with a custom transport.
 //!
 //! Peers connect with mutual TLS, which the first byte of a connection reveals. Any other connection is a
-//! client, which sends one number per line and receives the sum. Clients are not authenticated, so it listens
-//! only on loopback. `docs/transport.md` shows how to run it.
+//! client, which sends one number per line and receives the sum. Clients are neither authenticated nor limited
+//! in number, so it listens only on loopback. `docs/transport.md` shows how to run it.
 
 use std::{env, error::Error, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use quorate_host::{Identity, NodeId};
 use quorate_service::{
-    Address, CertificateFiles, Config, Connection, Dialer, Node, SnapshotError, SnapshotReader,
+    Address, CertificateFiles, Config, Connection, Dialer, Ended, Node, SnapshotError, SnapshotReader,
     SnapshotWriter, StateMachine,
 };
 use quorate_tls::Mutual;
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
     net::{TcpListener, TcpStream},
-    time::timeout,
+    time::{sleep, timeout},
 };
 
 /// The first byte of a TLS handshake.
 const TLS_HANDSHAKE: u8 = 22;
 const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
+const CLIENT_IDLE_MAX: Duration = Duration::from_secs(300);
 const LINE_BYTES_MAX: u64 = 64;
 
 pub(crate) struct Counter(pub(crate) i64);
@@ -68,6 +69,10 @@ impl Transport {
     async fn dial(self: Arc<Self>, peer: u64, address: Address) -> io::Result<Connection> {
         let socket = TcpStream::connect(address.to_string()).await?;
         socket.set_nodelay(true)?;
+        // The node does not notice if only its outgoing connection stalls. Other systems lack this option.
+        #[cfg(target_os = "linux")]
+        socket2::SockRef::from(&socket).set_tcp_user_timeout(Some(Duration::from_secs(15)))?;
+
         let stream = self.tls.connect(&certificate_name(&self.cluster, peer), socket).await?;
         Ok(Connection::authenticated_as(peer, stream))
     }
@@ -79,16 +84,25 @@ impl Transport {
         Ok(Connection::authenticated_as(peer.ok_or(io::ErrorKind::PermissionDenied)?, stream))
     }
 
-    pub(crate) async fn serve(self: Arc<Self>, listener: TcpListener, node: Node<Counter>) -> io::Result<()> {
+    /// Serves until the node has ended.
+    pub(crate) async fn serve(self: Arc<Self>, listener: TcpListener, node: Node<Counter>) -> Ended {
         loop {
-            let (socket, _) = listener.accept().await?;
-            tokio::spawn(Arc::clone(&self).route(socket, node.clone()));
+            tokio::select! {
+                accepted = listener.accept() => match accepted {
+                    Ok((socket, _)) => _ = tokio::spawn(Arc::clone(&self).route(socket, node.clone())),
+                    Err(error) => {
+                        tracing::warn!(%error, "cannot accept a connection"); // such as too many open files
+                        sleep(Duration::from_secs(1)).await;
+                    }
+                },
+                why = node.ended() => return why,
+            }
         }
     }
 
     async fn route(self: Arc<Self>, socket: TcpStream, node: Node<Counter>) -> io::Result<()> {
         let mut first = [0];
-        socket.peek(&mut first).await?;
+        timeout(CLIENT_IDLE_MAX, socket.peek(&mut first)).await??;
         if first == [TLS_HANDSHAKE] {
             node.accept(self.authenticate(socket).await?).map_err(io::Error::other)
         } else {
@@ -105,7 +119,7 @@ async fn serve_client(socket: TcpStream, node: &Node<Counter>) -> io::Result<()>
     let mut socket = BufReader::new(socket);
     loop {
         let mut line = String::new();
-        (&mut socket).take(LINE_BYTES_MAX).read_line(&mut line).await?;
+        timeout(CLIENT_IDLE_MAX, (&mut socket).take(LINE_BYTES_MAX).read_line(&mut line)).await??;
         if !line.ends_with('\n') {
             // The client has closed the connection, or its line is too long.
             return Ok(());
@@ -115,7 +129,7 @@ async fn serve_client(socket: TcpStream, node: &Node<Counter>) -> io::Result<()>
             Ok(sum) => format!("{sum}\n"),
             Err(error) => format!("error: {error}\n"),
         };
-        socket.write_all(reply.as_bytes()).await?;
+        timeout(CLIENT_IDLE_MAX, socket.write_all(reply.as_bytes())).await??;
     }
 }
 
@@ -134,6 +148,7 @@ pub(crate) fn loopback_address(config: &Config) -> Result<SocketAddr, &'static s
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
+    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(io::stderr).init();
     let arguments: Vec<String> = env::args().skip(1).collect();
     let [id, certificates, addresses @ ..] = &arguments[..] else {
         return Err("usage: shared_port ID CERTIFICATES ADDRESS [ADDRESS…]".into());
@@ -147,6 +162,5 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let listener = TcpListener::bind(loopback_address(&config)?).await?;
     let node = Node::start(config.with_dialer(Arc::clone(&transport).dialer()), Counter(0))?;
-    transport.serve(listener, node).await?;
-    Ok(())
+    Err(transport.serve(listener, node).await.into())
 }

@@ -1,10 +1,10 @@
 //! Accounts with transfers, in 64 shards on three nodes. Run it with 1, 2 and 3 in three terminals.
-#![allow(clippy::print_stdout, reason = "an example")]
+#![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a program")]
 
-use std::{collections::BTreeMap, error::Error};
+use std::{collections::BTreeMap, error::Error, process, thread};
 
 use quorate_shards::{
-    Config, Part, Shards, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, block_on,
+    Config, Ended, Part, Shards, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, block_on,
 };
 
 #[derive(Clone, Default)]
@@ -63,11 +63,21 @@ async fn run(bank: &Shards<Accounts>, line: &str) -> Result<Vec<i64>, Box<dyn Er
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
+    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(std::io::stderr).init();
     let nodes = [(1, "127.0.0.1:9301"), (2, "127.0.0.1:9302"), (3, "127.0.0.1:9303")];
     let id = std::env::args().nth(1).ok_or("which node? Run it with 1, 2 or 3")?.parse()?;
     let config = Config::new("bank", id, format!("quorate-data/bank-{id}"), nodes)?;
     let bank = Shards::start(config)?;
     println!("Node {id} is running. `cash 100` pays in, `cash rent 30` transfers, `rent` reads.");
+
+    let watched = bank.clone();
+    thread::spawn(move || {
+        let why = block_on(watched.ended());
+        if !matches!(why, Ended::Stopped) {
+            eprintln!("{why}");
+            process::exit(1); // so that a supervisor restarts the node
+        }
+    });
 
     for line in std::io::stdin().lines() {
         match block_on(run(&bank, &line?)) {

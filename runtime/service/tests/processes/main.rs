@@ -62,6 +62,10 @@ fn main() -> ExitCode {
             restore::a_restore_can_be_retried_after_a_crash,
         ),
         test("seats::a_node_without_a_leader_is_unavailable", seats::a_node_without_a_leader_is_unavailable),
+        test(
+            "seats::a_stalled_client_does_not_prevent_the_exit",
+            seats::a_stalled_client_does_not_prevent_the_exit
+        ),
         test("seats::bookings_survive_killed_nodes", seats::bookings_survive_killed_nodes),
         test("seats::bookings_survive_a_rolling_restart", seats::bookings_survive_a_rolling_restart),
     ])

@@ -5,6 +5,8 @@ mod client;
 
 use std::{
     collections::BTreeMap,
+    io::{Read as _, Write as _},
+    net::TcpStream,
     path::Path,
     sync::mpsc,
     thread::{self, JoinHandle},
@@ -127,6 +129,23 @@ pub(crate) fn a_node_without_a_leader_is_unavailable() {
     for path in ["/ready", "/status"] {
         assert_eq!(client::ask(&http, "GET", path).status, UNAVAILABLE, "{path}");
     }
+}
+
+pub(crate) fn a_stalled_client_does_not_prevent_the_exit() {
+    let folder = tempfile::tempdir().unwrap();
+    let [http, peer] = free_addresses();
+    crate::certificates::issue(folder.path(), "seats", 1);
+    let mut node = start_node(1, folder.path(), &http, &[peer]);
+
+    // The interim response shows that the node waits for the body.
+    let mut client = TcpStream::connect(http).unwrap();
+    let headers = "Content-Type: application/json\r\nContent-Length: 20\r\nExpect: 100-continue";
+    write!(client, "PUT /seats/7 HTTP/1.1\r\nHost: test\r\n{headers}\r\n\r\n").unwrap();
+    let mut response = [0; 12];
+    client.read_exact(&mut response).unwrap();
+    assert_eq!(&response, b"HTTP/1.1 100");
+
+    node.stop();
 }
 
 /// Follows the operating guide, and knows nothing but what the HTTP interface says.
