@@ -3,7 +3,7 @@
 use std::sync::mpsc::{self, Sender};
 
 use quorate_machine::{Durable, Time};
-use quorate_txn::saga::{Act, Config, ConfigError, Image, Job, NotDone, Script, executor::Event};
+use quorate_txn::saga::{Act, Config, ConfigError, Image, Job, NotDone, Report, Script, executor::Event};
 
 use super::driver::{Driver, config};
 
@@ -77,6 +77,30 @@ pub(crate) fn a_compensation_never_gets_a_changed_value() {
 
     assert_eq!(detached.try_iter().next(), None);
     assert!(driver.events.iter().any(|event| matches!(event, Event::Stuck { key } if key.undo)));
+}
+
+#[test]
+pub(crate) fn a_result_that_no_script_has_encoded_is_compensated_as_unknown() {
+    let script = Script::new("vm")
+        .stage([Act::undoable("zone", |_, _: Job<i8>| async { Ok((7_u8, vec![500_u32])) }, nothing)])
+        .stage([Act::undoable_with_takes("attach", attach, detach).takes("zone")])
+        .stage([Act::pivot("boot", |_, _: Job<i8>| async { Err::<(), _>(NotDone::Refused) })]);
+
+    for result in [&b""[..], b"by hand", b"\x02ok", b"\0\0"] {
+        let (sender, detached) = mpsc::channel();
+        let mut driver = Driver::new(config(script.plan()));
+        driver.submit(script.begin(&7).unwrap());
+        driver.sync();
+        let zone = script.execute_now(sender.clone(), driver.runs().next().unwrap());
+        driver.submit(zone);
+        driver.sync();
+        driver.report("attach", Report::Done(result.into()));
+        driver.sync();
+
+        driver.restart();
+        assert!(driver.finish(|run| script.execute_now(sender.clone(), run)).is_err());
+        assert_eq!(detached.try_iter().collect::<Vec<_>>(), [((7, vec![500]), None)]);
+    }
 }
 
 #[test]

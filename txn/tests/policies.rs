@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId, Time};
 use quorate_txn::saga::{
-    Act, Config, Job, Key, NotDone, Plan, Refusal, Report, ResultError, Script, Step,
+    Act, Config, End, Job, Key, NotDone, Plan, Record, Refusal, Report, ResultError, Script, Step,
     executor::{Command, Event, Executor, Run},
 };
 
@@ -73,8 +73,66 @@ pub(crate) fn a_pending_call_is_compensated_after_one_timeout() {
     let events = serve(&mut lab, 40 * DAY, |run| Some(wait_for_approval(run)));
 
     let calls: Vec<_> = runs(&events).map(|(at, run)| (seconds(at), run.key.undo)).collect();
-    assert_eq!(calls, [(0, false), (3 * DAY.as_secs(), true)]);
+    assert_eq!(calls, [(0, false), (3 * DAY.as_secs(), false), (3 * DAY.as_secs(), true)]);
     assert_eq!(ended(&events).unwrap().1.clone().unwrap_err().to_string(), "step approval failed");
+}
+
+/// A node with one order, whose approval has just become pending.
+fn waiting_order(attempts_max: u32) -> Driver {
+    let mut driver = Driver::started(Config { attempts_max, ..config(order()) }, "");
+    driver.submit(Command::Pending { key: APPROVAL });
+    driver
+}
+
+#[test]
+pub(crate) fn an_approval_whose_report_is_lost_is_found_when_its_wait_ends() {
+    for attempts_max in [1, 10] {
+        let mut driver = waiting_order(attempts_max);
+        driver.wait(3 * DAY);
+        driver.sync();
+        assert_eq!(driver.calls(), "approval approval");
+
+        driver.complete("approval");
+        assert_eq!(driver.calls(), "approval approval pay");
+    }
+}
+
+#[test]
+fn the_call_after_a_wait_is_retried_while_it_has_attempts() {
+    let mut driver = waiting_order(3);
+    driver.wait(3 * DAY);
+    for _ in 0..2 {
+        driver.report("approval", Report::Unknown);
+        driver.sync();
+        driver.wait(10 * SECOND);
+    }
+    assert_eq!(driver.calls(), "approval approval approval -approval");
+}
+
+#[test]
+fn an_approval_with_unlimited_attempts_outlasts_outages_and_still_expires() {
+    let config = Config { attempts_max: u32::MAX, ..config(order()) };
+    let mut lab = lab_with_sagas(&config, 1);
+    serve(&mut lab, DAY, |run| Some(wait_for_approval(run)));
+
+    // The database is down at a restart, and again when the wait ends.
+    lab.start(NODE, config).unwrap();
+    let mut events = serve(&mut lab, 600 * SECOND, |run| Some(time_out(run)));
+    events.extend(serve(&mut lab, 3 * DAY, |run| Some(wait_for_approval(run))));
+    events.extend(serve(&mut lab, 600 * SECOND, |run| Some(time_out(run))));
+    assert!(runs(&events).all(|(_, run)| run.key == APPROVAL));
+
+    let events = serve(&mut lab, 60 * SECOND, |run| Some(wait_for_approval(run)));
+    assert!(matches!(ended(&events), Some((_, Err(_)))));
+}
+
+#[test]
+fn calls_after_a_wait_need_a_slot() {
+    let (config, mut lab) = orders_and_a_refund(200);
+    serve(&mut lab, DAY, |run| Some(wait_for_approval(run)));
+
+    let events = serve(&mut lab, 2 * DAY + SECOND, |_| None);
+    assert_eq!(runs(&events).filter(|(_, run)| !run.key.undo).count(), config.running_max);
 }
 
 #[test]
@@ -226,6 +284,57 @@ pub(crate) fn a_result_of_another_type_is_rejected() {
     let mut driver = with_pending_approvals(&script);
     let command = other.complete(APPROVAL, "count", &7_u32).unwrap();
     assert_eq!(driver.submit(command), Some(Refusal::InvalidResult));
+}
+
+/// The steps have the same type, and the position of the second one depends on the input.
+#[test]
+pub(crate) fn the_key_of_another_step_completes_nothing() {
+    let script = two_approvals();
+    let mut driver = with_pending_approvals(&script);
+    let approve = |key| script.complete(key, "approval", &"ann".to_owned()).unwrap();
+    for step in [0, 1] {
+        driver.submit(approve(Key { step, ..APPROVAL }));
+    }
+    driver.sync();
+
+    let pay = driver.runs().last().unwrap().key;
+    assert_eq!(driver.submit(approve(pay)), Some(Refusal::OtherCall));
+    driver.sync();
+    assert_eq!(driver.outcome(), None);
+}
+
+#[test]
+pub(crate) fn a_late_approval_does_not_complete_its_compensation() {
+    let script = two_approvals();
+    let mut driver = with_pending_approvals(&script);
+    driver.cancel();
+    driver.sync();
+
+    let command = script.complete(Key { undo: true, ..APPROVAL }, "approval", &"ann".to_owned()).unwrap();
+    assert_eq!(driver.submit(command), Some(Refusal::OtherCall));
+}
+
+/// During a deployment, a key does not show to which version of a script it belongs.
+#[test]
+fn another_version_of_a_script_completes_a_step_that_it_has_moved() {
+    let nothing = |(), _: Job<()>| async { Ok(()) };
+    let approve = |(), _: Job<()>| async { Ok(String::new()) };
+    let next =
+        Script::new("order-2").stage([Act::pivot("pay", nothing)]).stage([Act::surely("approval", approve)]);
+
+    let mut driver = with_pending_approvals(&two_approvals());
+    assert_eq!(driver.submit(next.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap()), None);
+}
+
+/// Earlier releases read these records too.
+#[test]
+fn a_result_from_outside_is_stored_like_that_of_a_function() {
+    let script = two_approvals();
+    let mut driver = with_pending_approvals(&script);
+    driver.submit(script.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap());
+
+    let end = End::Done(postcard::to_allocvec(&Some("ann")).unwrap().into());
+    assert_eq!(driver.wal.last(), Some(&Record::Step { number: 1, step: 0, end }));
 }
 
 #[test]

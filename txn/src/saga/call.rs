@@ -12,6 +12,7 @@ use bytes::Bytes;
 use quorate_machine::{OutboxOf, Tag, Time};
 
 use super::{
+    completion::split_name,
     event::{Key, Refusal, Report},
     executor::{Event, Executor, OpenCall, Run},
     open::{AfterSync, Open, Shared, number},
@@ -22,11 +23,14 @@ use super::{
 
 /// A call that has not ended.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "these are independent facts about a call")]
 pub(super) struct Call {
     pub(super) undo: bool,
     pub(super) is_stuck: bool,
     /// It may have been made before a restart. Attempts are not recorded.
     pub(super) is_resumed: bool,
+    /// It was pending until its timeout, and is made once more. If it is still pending, it expires.
+    pub(super) has_waited: bool,
     /// The number of attempts since the node started.
     pub(super) attempt: u32,
     pub(super) state: State,
@@ -50,14 +54,14 @@ pub(super) enum State {
 
 impl Hash for Call {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (self.undo, self.is_stuck, self.is_resumed, self.attempt).hash(hasher);
+        (self.undo, self.is_stuck, self.is_resumed, self.has_waited, self.attempt).hash(hasher);
         mem::discriminant(&self.state).hash(hasher);
     }
 }
 
 impl Call {
     const fn new(undo: bool) -> Self {
-        Self { undo, is_stuck: false, is_resumed: false, attempt: 0, state: State::Queued }
+        Self { undo, is_stuck: false, is_resumed: false, has_waited: false, attempt: 0, state: State::Queued }
     }
 
     pub(super) const fn resumed(undo: bool) -> Self {
@@ -71,6 +75,11 @@ impl Call {
 
     pub(super) const fn is_blocked(&self) -> bool {
         matches!(self.state, State::Blocked)
+    }
+
+    /// Whether it is pending, and has timed out.
+    pub(super) fn is_wait_over(&self, now: Time) -> bool {
+        matches!(self.state, State::Pending(at) if at <= now)
     }
 
     const fn has_slot(&self) -> bool {
@@ -98,8 +107,30 @@ impl Open {
         if self.call_of(key).is_some_and(Call::may_have_run) { Ok(()) } else { Err(Refusal::NotRunning) }
     }
 
+    /// Checks the bytes that were reported for an open call, and returns its result.
+    pub(super) fn check_result(&self, key: Key, bytes: &Bytes, shared: &Shared) -> Result<Bytes, Refusal> {
+        let (name, result) = match split_name(bytes) {
+            Some((name, result)) => (Some(name), result),
+            None => (None, bytes.clone()),
+        };
+        shared.check_size(&result)?;
+
+        // Recovery would reject such a result.
+        if !self.decodes_result(key, &result) {
+            return Err(Refusal::InvalidResult);
+        }
+
+        if let Some(name) = name {
+            let is_other_step = name != self.name_of(key.step as usize).as_bytes();
+            if is_other_step || key.undo {
+                return Err(Refusal::OtherCall);
+            }
+        }
+        Ok(result)
+    }
+
     /// Whether this result of an open call has the type of its step. That of a compensation is not stored.
-    pub(super) fn decodes_result(&self, key: Key, result: &[u8]) -> bool {
+    fn decodes_result(&self, key: Key, result: &[u8]) -> bool {
         key.undo || self.compiled.plan.steps()[key.step as usize].decoder.accepts(result)
     }
 
@@ -210,12 +241,22 @@ impl Open {
                     self.set_timer(at, shared);
                 }
                 State::Running(_) | State::Slow(_) | State::Pending(_) => self.on_overdue(step, shared, out),
-                State::Backoff(_) => {
-                    self.set_state(step, State::Queued);
-                    shared.slots.enqueue(self.name_of(step), self.name.number, step);
-                }
+                State::Backoff(_) => self.enqueue_again(step, shared),
             }
         }
+    }
+
+    fn enqueue_again(&mut self, step: usize, shared: &mut Shared) {
+        self.set_state(step, State::Queued);
+        shared.slots.enqueue(self.name_of(step), self.name.number, step);
+    }
+
+    /// Calls a pending step again before it is abandoned, because its report may have been lost.
+    fn call_after_wait(&mut self, step: usize, shared: &mut Shared) {
+        if let Some(call) = &mut self.steps[step].call {
+            call.has_waited = true;
+        }
+        self.enqueue_again(step, shared);
     }
 
     /// Times out a call. If its step has a longer timeout than the node, it only gives up its slot for now.
@@ -258,6 +299,12 @@ impl Open {
 
         self.free_slot(step, shared);
         self.set_state(step, State::Pending(at));
+
+        // A compensable step waits only once.
+        if self.steps[step].call.as_ref().is_some_and(|call| call.has_waited) {
+            self.set_state(step, State::Pending(shared.clock.latest()));
+            self.end_attempt(step, &Report::Unknown, shared, out);
+        }
     }
 
     /// Frees the slot of a step's call, if it has one.
@@ -285,6 +332,7 @@ impl Open {
 
         let kind = self.compiled.plan.steps()[step].kind;
         let is_last_attempt = self.is_compensating || self.is_exhausted(step, call, shared);
+        let is_first_wait_over = !call.has_waited && call.is_wait_over(shared.clock.latest());
         let end = match (call.undo, kind, report) {
             (true, _, Report::Done(_)) => End::Undone,
             (true, _, _) if call.is_blocked() => return,
@@ -292,6 +340,10 @@ impl Open {
             // Recovery treats `End::Failed` as the reason for the compensation, and the saga already has one.
             (false, Kind::Undoable, Report::Failed) if self.failure.is_some() => End::Undone,
             (false, Kind::Undoable | Kind::Pivot, Report::Failed) => End::Failed,
+            (false, Kind::Undoable, Report::Unknown) if is_first_wait_over => {
+                self.call_after_wait(step, shared);
+                return;
+            }
             (false, Kind::Undoable, Report::Unknown) if is_last_attempt => End::Unknown,
             _ => {
                 self.retry(step, shared, out);

@@ -15,7 +15,7 @@ impl Open {
     /// Whether a call whose attempt has just failed is abandoned or stuck. A pending call that has timed out
     /// has reached its service, so further attempts would only multiply the wait.
     pub(super) fn is_exhausted(&self, step: usize, call: &Call, shared: &Shared) -> bool {
-        let has_expired = matches!(call.state, State::Pending(at) if at <= shared.clock.latest());
+        let has_expired = call.is_wait_over(shared.clock.latest());
         has_expired || call.attempt >= self.policy(step, call.undo).attempts_max(&shared.config)
     }
 

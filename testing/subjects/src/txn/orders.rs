@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use quorate_machine::Rng;
-use quorate_txn::saga::{Act, Command, Job, Plan, Report, Run, Script};
+use quorate_txn::saga::{Act, Command, Job, Plan, Report, Run, Saga, Script};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// The input of an order is its price.
@@ -48,11 +48,20 @@ pub(super) fn start(rng: &mut Rng) -> Command {
     script.start(&i8::from_le_bytes([price])).expect("postcard can write a number")
 }
 
+/// Whether an operator reports the price of this order, without the encoding of its script.
+pub(super) const fn is_priced_by_hand(saga: Saga) -> bool {
+    saga.number % 4 == 0
+}
+
 /// Runs the step and returns its report, if the step belongs to an order.
 pub(super) fn answer(run: &Run) -> Option<Command> {
     if !matches!(run.step, "price" | "charge") {
         return None;
     }
+    if run.step == "price" && !run.key.undo && is_priced_by_hand(run.key.saga) {
+        return Some(Command::Report { key: run.key, report: Report::Done("by hand".into()) });
+    }
+
     let script = NAMES.into_iter().map(script).find(|script| script.has(run))?;
     Some(script.answer_now((), run))
 }

@@ -101,8 +101,10 @@ impl Subject for Trips {
                 Event::Ended { is_done: true, .. } => marks.hit(DONE),
                 Event::Ended { is_done: false, .. } => marks.hit(COMPENSATED),
                 Event::Stuck { key } => marks.hit(if key.undo { STUCK_COMPENSATION } else { STUCK }),
-                Event::Run(Run { step: "charge", key: Key { undo: false, .. }, attempt: 3.., .. }) => {
-                    marks.hit(MISTYPED);
+                Event::Run(Run {
+                    step: "charge", key: Key { saga, undo: false, .. }, attempt: 3.., ..
+                }) => {
+                    marks.hit(if orders::is_priced_by_hand(*saga) { BY_HAND } else { MISTYPED });
                 }
                 Event::Run(run) if run.key.undo && run.takes.is_empty() => marks.hit(UNKNOWN),
                 _ => {}
@@ -135,8 +137,18 @@ const UNKNOWN: &str = "a step was undone that may not have taken effect";
 const RESUMED_AT_THE_END: &str = "a node restarted when all steps of a saga were undone";
 const NEVER_CALLED: &str = "a step was given up before it was called";
 const MISTYPED: &str = "the step of a script that takes another type kept failing";
-const MARKS: &[&str] =
-    &[MISTYPED, DONE, COMPENSATED, STUCK, STUCK_COMPENSATION, UNKNOWN, RESUMED_AT_THE_END, NEVER_CALLED];
+const BY_HAND: &str = "the step of a script that takes a result without its encoding kept failing";
+const MARKS: &[&str] = &[
+    MISTYPED,
+    BY_HAND,
+    DONE,
+    COMPENSATED,
+    STUCK,
+    STUCK_COMPENSATION,
+    UNKNOWN,
+    RESUMED_AT_THE_END,
+    NEVER_CALLED,
+];
 
 /// Whether the node has an open saga with nothing left to compensate.
 fn has_compensated_all(node: &Sagas) -> bool {

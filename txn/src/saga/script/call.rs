@@ -12,7 +12,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{
     OnError, Script, StagedAct,
     act::{BoxFuture, Job, NotDone},
-    codec::{NONE, decode},
+    codec::{NONE, SOME, decode},
 };
 use crate::saga::{
     event::{Key, Report},
@@ -46,9 +46,10 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
             return (functions.act)(context, job);
         }
 
+        // A result that no script has encoded counts as unknown.
         match own_result {
-            Some(result) => job.takes.extend_from_slice(result),
-            None => job.takes.push(NONE),
+            Some(result) if result.starts_with(&[SOME]) => job.takes.extend_from_slice(result),
+            _ => job.takes.push(NONE),
         }
         let undo = functions.undo.as_ref().ok_or("the step has no compensation")?;
         undo(context, job)
