@@ -113,9 +113,10 @@ struct LimitOptions {
     /// Heartbeat interval; at most half of --election-timeout
     #[arg(long, value_name = "DURATION", default_value = "50ms", value_parser = units::duration)]
     heartbeat: Duration,
-    /// Time after which a pending command is rejected, or its outcome is reported as unknown
-    #[arg(long, value_name = "DURATION", default_value = "3s", value_parser = units::duration)]
-    outcome_timeout: Duration,
+    /// Time after which a pending command is rejected, or its outcome is reported as unknown [default: ten times
+    /// --election-timeout, and at least 3s]
+    #[arg(long, value_name = "DURATION", value_parser = units::duration)]
+    outcome_timeout: Option<Duration>,
 }
 
 /// The most bytes that a log entry adds to its command, and a batch to its entry.
@@ -179,9 +180,8 @@ impl LimitOptions {
         config.clients.command_bytes_max = to_u32("--command-bytes-max", self.command_bytes_max)? as usize;
         config.core.memory_bytes_max = self.memory_bytes_max;
         config.core.snapshot_log_bytes_min = self.snapshot_log_bytes_min;
-        config.core.give_up_after = self.outcome_timeout;
 
-        // This also raises the time that a leader waits for its disk.
+        // This also raises the time that a leader waits for its disk, and a command for its outcome.
         config.core.raft = config.core.raft.clone().with_election_timeout(self.election_timeout);
 
         let raft = &mut config.core.raft;
@@ -190,7 +190,8 @@ impl LimitOptions {
         raft.batch_bytes_max = raft.batch_bytes_max.max(raft.proposal_bytes_max + OVERHEAD_BYTES);
         raft.log_bytes_max = usize::try_from(self.log_bytes_max).unwrap_or(usize::MAX);
         raft.heartbeat = self.heartbeat;
-        raft.outcome_timeout = self.outcome_timeout;
+        raft.outcome_timeout = self.outcome_timeout.unwrap_or(raft.outcome_timeout);
+        config.core.give_up_after = raft.outcome_timeout;
         Ok(())
     }
 }
@@ -209,18 +210,22 @@ mod tests {
     use super::Options;
 
     #[test]
-    fn a_long_election_timeout_raises_only_the_disk_timeout() {
-        for (election_timeout, disk_seconds) in [("300ms", 1), ("6s", 18)] {
-            let line = format!(
-                "serve --id 1 --data n1 --client 7001 --peer 1=7101 --election-timeout {election_timeout}"
-            );
+    fn a_long_election_timeout_raises_the_timeouts_that_are_not_given() {
+        for (timeouts, disk_seconds, outcome_seconds) in [
+            ("--election-timeout 100ms", 1, 3),
+            ("--election-timeout 300ms", 1, 3),
+            ("--election-timeout 6s", 18, 60),
+            ("--election-timeout 6s --outcome-timeout 2s", 18, 2),
+        ] {
+            let line = format!("serve --id 1 --data n1 --client 7001 --peer 1=7101 {timeouts}");
             let matches = Options::augment_args(Command::new("serve")).get_matches_from(line.split(' '));
             let (_, config) = Options::from_arg_matches(&matches).unwrap().config().unwrap();
 
             let raft = config.core.raft;
             assert_eq!(raft.disk_timeout, Duration::from_secs(disk_seconds));
             assert_eq!(raft.heartbeat, Duration::from_millis(50));
-            assert_eq!(raft.outcome_timeout, Duration::from_secs(3));
+            assert_eq!(raft.outcome_timeout, Duration::from_secs(outcome_seconds));
+            assert_eq!(config.core.give_up_after, raft.outcome_timeout);
         }
     }
 }
