@@ -6,6 +6,7 @@ use std::{
 };
 
 use clap::Args;
+use quorate_kv::dump::DumpError;
 
 use crate::{
     connection::Access,
@@ -21,7 +22,8 @@ Examples:
   quorate restore store.quorate --client 8001        into the store of this node
   gunzip -c store.gz | quorate restore -             from standard input
 
-The whole file is checked before anything is written. The store must be empty; FLUSHALL empties it.";
+The whole file is checked before anything is written. The store must be empty. Stop its clients until the \
+restore is complete.";
 
 /// Restore a backup into an empty store
 #[derive(Debug, Args)]
@@ -41,7 +43,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let file = if file.as_os_str() == "-" { Path::new("/dev/stdin") } else { file };
     let summary = quorate_kv::dump::restore_to(dump::server(client, access)?, file)
         .await
-        .map_err(|error| dump::explain(&error))?;
+        .map_err(|error| explain(&error, client))?;
     let keys = format_count(summary.keys);
     let bytes = format_count(summary.bytes);
     terminal::print(format_args!(
@@ -49,4 +51,16 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
         file.display()
     ));
     Ok(ExitCode::SUCCESS)
+}
+
+fn explain(error: &DumpError, client: &str) -> Problem {
+    let problem = dump::explain(error);
+    if !matches!(error, DumpError::NotEmpty { .. }) {
+        return problem;
+    }
+
+    problem.hint(format!(
+        "nothing was restored. These keys may be acknowledged writes: stop all clients, save the keys with \
+         `quorate dump NEW-FILE --client {client}`, and restore into a new cluster"
+    ))
 }

@@ -23,7 +23,9 @@ fn a_dump_is_restored_into_an_empty_store_only() {
     let not_empty = run("restore");
     assert_eq!(not_empty.status.code(), Some(FAILURE));
     assert_contains(&stderr(&not_empty), "the store holds 2 keys");
-    assert_contains(&stderr(&not_empty), "FLUSHALL");
+    assert_contains(&stderr(&not_empty), &format!("`quorate dump NEW-FILE --client {address}`"));
+    assert!(!stderr(&not_empty).contains("FLUSH"), "{}", stderr(&not_empty));
+
     assert_eq!(nodes.client(1).call(&["FLUSHALL"]).as_deref(), Some("OK"));
     assert!(run("restore").status.success());
     assert_eq!(nodes.client(1).call(&["GET", "b"]), Some(long));
