@@ -7,9 +7,7 @@
 use std::{
     error::Error,
     fmt,
-    fs::File,
     io::{self, Write as _},
-    path::Path,
 };
 
 use quorate_wire::{
@@ -18,9 +16,8 @@ use quorate_wire::{
 };
 
 use crate::{
-    WriteError,
+    Directory, WriteError,
     files::{self, Marker},
-    platform,
 };
 
 /// How many bytes of a checkpoint are encoded before they are written.
@@ -66,22 +63,22 @@ impl Checkpoint {
     /// Writes the checkpoint, makes it count, and deletes the files that it replaces.
     pub(crate) fn complete(
         self,
-        folder: &Path,
+        folder: &Directory,
         generation: u64,
         journal_first: u64,
     ) -> Result<Written, WriteError> {
-        let file = files::checkpoint_path(folder, generation);
+        let file = folder.path().join(files::checkpoint_name(generation));
         let written = self.write(folder, generation).map_err(WriteError::at(&file))?;
 
-        let marker = folder.join(files::CURRENT);
+        let marker = folder.path().join(files::CURRENT);
         written.publish(folder, generation, journal_first).map_err(WriteError::at(&marker))?;
 
-        files::clean(folder, generation).map_err(WriteError::at(folder))?;
+        files::clean(folder, generation).map_err(WriteError::at(folder.path()))?;
         Ok(written)
     }
 
-    fn write(mut self, folder: &Path, generation: u64) -> io::Result<Written> {
-        let mut file = File::create(files::checkpoint_path(folder, generation))?;
+    fn write(mut self, folder: &Directory, generation: u64) -> io::Result<Written> {
+        let mut file = folder.create(&files::checkpoint_name(generation))?;
         let header: Header = files::new_header(1);
         let mut frames = Writer::new(&header, 0, self.record_bytes_max);
         let mut piece = header.encode().to_vec();
@@ -105,13 +102,13 @@ impl Checkpoint {
         }
 
         file.sync_all()?;
-        platform::sync_directory(folder)?;
+        folder.sync()?;
         Ok(Written { bytes, frames: frames.sequence_next() - 1 })
     }
 }
 
 impl Written {
-    fn publish(self, folder: &Path, generation: u64, journal_first: u64) -> io::Result<()> {
+    fn publish(self, folder: &Directory, generation: u64, journal_first: u64) -> io::Result<()> {
         Marker { generation, checkpoint_frames: self.frames, journal_first }.publish(folder)
     }
 }

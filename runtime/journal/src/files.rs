@@ -5,19 +5,17 @@
 //! were not completed. All other files are leftovers.
 
 use std::{
-    fs::{self, File},
+    fs::File,
     hash::{BuildHasher as _, Hasher as _, RandomState},
     io::{self, Write as _},
-    path::{Path, PathBuf},
 };
 
 use quorate_wire::journal::Header;
 
 use crate::{
-    JournalFolderError,
+    Directory, JournalFolderError,
     disk::Disk,
     folder::{self, TEMPORARY},
-    platform,
 };
 
 pub(crate) const CURRENT: &str = "CURRENT";
@@ -34,9 +32,9 @@ pub(crate) struct Marker {
 
 impl Marker {
     /// Returns `None` if there is no such file.
-    pub(crate) fn read(folder: &Path) -> Result<Option<Self>, JournalFolderError> {
-        let path = folder.join(CURRENT);
-        let text = folder::read_text(&path).map_err(JournalFolderError::io(&path))?;
+    pub(crate) fn read(folder: &Directory) -> Result<Option<Self>, JournalFolderError> {
+        let path = folder.path().join(CURRENT);
+        let text = folder.read_text(CURRENT).map_err(JournalFolderError::io(&path))?;
         let Some(text) = text else { return Ok(None) };
         match Self::parse(&text) {
             Some(marker) => Ok(Some(marker)),
@@ -53,7 +51,7 @@ impl Marker {
         })
     }
 
-    pub(crate) fn publish(&self, folder: &Path) -> io::Result<()> {
+    pub(crate) fn publish(&self, folder: &Directory) -> io::Result<()> {
         let Self { generation, checkpoint_frames, journal_first } = self;
         let text = format!(
             "generation {generation}\ncheckpoint_frames {checkpoint_frames}\njournal_first {journal_first}\n"
@@ -62,12 +60,12 @@ impl Marker {
     }
 }
 
-pub(crate) fn journal_path(folder: &Path, generation: u64) -> PathBuf {
-    folder.join(format!("journal-{generation}"))
+pub(crate) fn journal_name(generation: u64) -> String {
+    format!("journal-{generation}")
 }
 
-pub(crate) fn checkpoint_path(folder: &Path, generation: u64) -> PathBuf {
-    folder.join(format!("checkpoint-{generation}"))
+pub(crate) fn checkpoint_name(generation: u64) -> String {
+    format!("checkpoint-{generation}")
 }
 
 /// The generation in a file name, if the name begins with `kind`.
@@ -82,39 +80,38 @@ pub(crate) fn new_header(first: u64) -> Header {
 }
 
 /// Creates a journal file and syncs it with its directory, so that later files can rely on it.
-pub(crate) fn create(folder: &Path, generation: u64, header: &Header) -> io::Result<File> {
-    let mut file = File::create(journal_path(folder, generation))?;
+pub(crate) fn create(folder: &Directory, generation: u64, header: &Header) -> io::Result<File> {
+    let mut file = folder.create(&journal_name(generation))?;
     file.write_all(&header.encode())?;
     file.sync_all()?;
-    platform::sync_directory(folder)?;
+    folder.sync()?;
     Ok(file)
 }
 
 /// Creates an empty file. Tests create files on disks that fail.
-pub(crate) type Create<'a> = dyn Fn(&Path) -> io::Result<Box<dyn Disk>> + 'a;
+pub(crate) type Create<'a> = dyn Fn(&str) -> io::Result<Box<dyn Disk>> + 'a;
 
 /// Replaces a journal file atomically and durably. After a crash, there is the old file or the new one.
 pub(crate) fn replace(
-    folder: &Path,
-    path: &Path,
+    folder: &Directory,
+    name: &str,
     bytes: &[u8],
     create: &Create<'_>,
 ) -> io::Result<Box<dyn Disk>> {
-    let temporary = folder.join(TEMPORARY);
-    let written = write_synced(&temporary, bytes, create);
+    let written = write_synced(TEMPORARY, bytes, create);
     let Ok(file) = written else {
         // It may be long, and the disk may be full. If it stays, the next start overwrites it.
-        let _ = fs::remove_file(&temporary);
+        let _ = folder.remove(TEMPORARY);
         return written;
     };
 
-    fs::rename(&temporary, path)?;
-    platform::sync_directory(folder)?;
+    folder.rename(TEMPORARY, name)?;
+    folder.sync()?;
     Ok(file)
 }
 
-fn write_synced(path: &Path, bytes: &[u8], create: &Create<'_>) -> io::Result<Box<dyn Disk>> {
-    let mut file = create(path)?;
+fn write_synced(name: &str, bytes: &[u8], create: &Create<'_>) -> io::Result<Box<dyn Disk>> {
+    let mut file = create(name)?;
     file.append(bytes)?;
     file.sync()?;
     Ok(file)
@@ -122,28 +119,24 @@ fn write_synced(path: &Path, bytes: &[u8], create: &Create<'_>) -> io::Result<Bo
 
 /// Deletes checkpoints that were not published. If that fails, or there is no marker yet, it is up to
 /// [`open`](crate::open::open) to say so.
-pub(crate) fn discard_unfinished(folder: &Path) {
+pub(crate) fn discard_unfinished(folder: &Directory) {
     let Ok(Some(marker)) = Marker::read(folder) else { return };
 
     // The previous process may have been killed before the marker was durable. Until it is, a power failure
     // brings back the old marker, which needs the old files.
-    let synced = platform::sync_directory(folder);
+    let synced = folder.sync();
     if synced.is_ok() {
         let _ = clean(folder, marker.generation);
     }
 }
 
 /// Deletes journals older than the published generation, and all checkpoints but its own.
-pub(crate) fn clean(folder: &Path, published: u64) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
-        let entry = entry?;
-        let name = entry.file_name();
-        let Some(name) = name.to_str() else { continue };
-
-        let stale_journal = generation_in(name, "journal-").is_some_and(|found| found < published);
-        let stale_checkpoint = generation_in(name, "checkpoint-").is_some_and(|found| found != published);
+pub(crate) fn clean(folder: &Directory, published: u64) -> io::Result<()> {
+    for name in folder.names()? {
+        let stale_journal = generation_in(&name, "journal-").is_some_and(|found| found < published);
+        let stale_checkpoint = generation_in(&name, "checkpoint-").is_some_and(|found| found != published);
         if stale_journal || stale_checkpoint {
-            fs::remove_file(entry.path())?;
+            folder.remove(&name)?;
         }
     }
     Ok(())

@@ -3,22 +3,27 @@
 use std::{
     collections::BTreeSet,
     fmt,
-    fs::{self, File, OpenOptions},
+    fs::{self, File},
     hash::{BuildHasher as _, Hasher as _, RandomState},
     io::{self, Write as _},
     num::NonZeroU64,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use fs4::{FileExt, TryLockError};
 use quorate_machine::NodeId;
 
-use crate::{files, members, platform};
+use crate::{
+    Directory,
+    conflict::{self, CONFLICT},
+    directory::{LOCK, unless_missing},
+    files, members, platform,
+};
 
 /// The format of data directories that this crate writes, and the highest that it reads.
 pub const FORMAT_VERSION: u32 = 1;
 
-pub(crate) const LOCK: &str = "LOCK";
 const FORMAT: &str = "FORMAT";
 const ID: &str = "ID";
 const INCARNATION: &str = "INCARNATION";
@@ -116,6 +121,21 @@ pub enum FolderError {
         /// The ids that it was first opened with.
         found: BTreeSet<NodeId>,
     },
+    /// The directory's node has stopped because its committed entries conflict with its leader's log. The
+    /// directory can still be [read](crate::ReadOnlyFolder). Nothing has changed.
+    #[error(
+        "this node has stopped because its committed entries conflict with its leader's log, and does not start again \
+         from {}, which may hold the only copy of acknowledged writes. Move that directory aside, together with the \
+         node's database if it has one, and rescue the data. Then let the node rejoin with an empty directory or \
+         replace it, or restore the rescued data as a new cluster. Deleting the file {CONFLICT} lets the leader \
+         overwrite the data",
+        path.display()
+    )]
+    #[non_exhaustive]
+    Conflict {
+        /// The directory.
+        path: PathBuf,
+    },
 }
 
 impl FolderError {
@@ -157,11 +177,12 @@ impl fmt::Display for FolderId {
     }
 }
 
-/// An open data directory. It is locked until this value is dropped.
+/// An open data directory. It is locked until this value is dropped. If another directory takes its place, that
+/// one is never changed.
 #[doc(alias("data directory", "DataDir"))]
 #[derive(Debug)]
 pub struct Folder {
-    path: PathBuf,
+    directory: Arc<Directory>,
     identity: Identity,
     id: FolderId,
     incarnation: u64,
@@ -217,26 +238,35 @@ impl Folder {
         if path.exists() && !path.is_dir() {
             return Err(FolderError::NotAFolder { path: path.to_owned() });
         }
-        reject_foreign_files(path)?;
-
         create(path)?;
-        let lock = lock(path)?;
-        check_format(path, &identity)?;
+        let mut directory = Directory::open(path).map_err(FolderError::unwritable(path))?;
+        reject_foreign_files(&directory)?;
+
+        let lock = lock(&mut directory)?;
+        check_format(&directory, &identity)?;
+        conflict::check(&directory)?;
 
         // A checkpoint that was interrupted because it filled the disk must not keep the node from starting.
-        files::discard_unfinished(path);
+        files::discard_unfinished(&directory);
         if let Some(founders) = founders {
-            members::check(path, founders)?;
+            members::check(&directory, founders)?;
         }
 
-        let id = read_id(path)?;
-        let incarnation = next_incarnation(path)?;
-        Ok(Self { path: path.to_owned(), identity, id, incarnation, _lock: lock })
+        let id = read_id(&directory)?;
+        let incarnation = next_incarnation(&directory)?;
+        Ok(Self { directory: Arc::new(directory), identity, id, incarnation, _lock: lock })
     }
 
-    /// The directory's path.
+    /// The path at which the directory was opened.
     pub fn path(&self) -> &Path {
-        &self.path
+        self.directory.path()
+    }
+
+    /// The directory's files. A clone does not keep it locked. For the other crates of quorate; not part of the
+    /// public API.
+    #[doc(hidden)]
+    pub const fn directory(&self) -> &Arc<Directory> {
+        &self.directory
     }
 
     /// The node that the directory belongs to.
@@ -260,33 +290,36 @@ impl Folder {
     /// # Errors
     /// If the file cannot be read.
     pub fn read_text(&self, name: &str) -> Result<Option<String>, FolderError> {
-        let file = self.path.join(name);
-        read_text(&file).map_err(FolderError::unwritable(&file))
+        self.directory.read_text(name).map_err(FolderError::unwritable(&self.path().join(name)))
     }
 
     /// Replaces a small file in the directory atomically and durably: after a crash, it has the old text or
     /// the new one. Only one thread may write a file at a time.
     ///
     /// # Errors
-    /// If the file cannot be written. It then has the old text or the new one.
+    /// If the file cannot be written, or the directory is no longer at its path. The file then has the old text
+    /// or the new one.
     pub fn write_text(&self, name: &str, text: &str) -> io::Result<()> {
+        // The next start would not find the text. A rejoin stamp would also outdate the directory that it finds.
+        self.directory.check()?;
+
         // The journal may be replacing one of its own files at this moment, so this needs a temporary file of
         // its own.
-        publish_through(&self.path, &format!("{name}-TEMPORARY"), name, text)
+        publish_through(&self.directory, &format!("{name}-TEMPORARY"), name, text)
     }
 }
 
 /// Fails if the directory is not empty and has no `FORMAT`.
-fn reject_foreign_files(path: &Path) -> Result<(), FolderError> {
-    if !path.exists() || path.join(FORMAT).exists() {
+fn reject_foreign_files(directory: &Directory) -> Result<(), FolderError> {
+    let path = directory.path();
+    let names = directory.names().map_err(FolderError::unwritable(path))?;
+    if names.iter().any(|name| name == FORMAT) {
         return Ok(());
     }
 
-    for entry in fs::read_dir(path).map_err(FolderError::unwritable(path))? {
-        let name = entry.map_err(FolderError::unwritable(path))?.file_name();
-        let found = name.to_string_lossy().into_owned();
+    for found in names {
         // The first two are left by a crash before `FORMAT` was written.
-        if name != LOCK && !found.starts_with(TEMPORARY) && name != "lost+found" {
+        if found != LOCK && !found.starts_with(TEMPORARY) && found != "lost+found" {
             return Err(FolderError::NotOurs { path: path.to_owned(), found });
         }
     }
@@ -315,22 +348,19 @@ impl Drop for Lock {
     }
 }
 
-fn lock(path: &Path) -> Result<Lock, FolderError> {
-    let file = path.join(LOCK);
-    let lock = OpenOptions::new().create(true).truncate(false).write(true).open(&file);
-    let lock = lock.map_err(FolderError::unwritable(&file))?;
-    FileExt::try_lock(&lock).map_err(|error| not_locked(path, error))?;
+fn lock(directory: &mut Directory) -> Result<Lock, FolderError> {
+    let file = directory.path().join(LOCK);
+    let lock = directory.open_lock().and_then(File::try_clone).map_err(FolderError::unwritable(&file))?;
+    FileExt::try_lock(&lock).map_err(|error| not_locked(directory.path(), error))?;
     Ok(Lock(lock))
 }
 
 /// Locks the directory against writers. Returns `None` if it has no lock file, which this does not create.
-pub(crate) fn lock_shared(path: &Path) -> Result<Option<Lock>, FolderError> {
-    let file = path.join(LOCK);
-    let lock = match File::open(&file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(_) if path.is_file() => return Err(FolderError::NotAFolder { path: path.to_owned() }),
-        opened => opened.map_err(FolderError::unwritable(&file))?,
-    };
+pub(crate) fn lock_shared(directory: &Directory) -> Result<Option<Lock>, FolderError> {
+    let path = directory.path();
+    let lock =
+        unless_missing(directory.open_file(LOCK)).map_err(FolderError::unwritable(&path.join(LOCK)))?;
+    let Some(lock) = lock else { return Ok(None) };
 
     FileExt::try_lock_shared(&lock).map_err(|error| not_locked(path, error))?;
     Ok(Some(Lock(lock)))
@@ -343,12 +373,13 @@ fn not_locked(path: &Path, error: TryLockError) -> FolderError {
     }
 }
 
-fn check_format(path: &Path, identity: &Identity) -> Result<(), FolderError> {
-    let Some(found) = read_format(path)? else {
+fn check_format(directory: &Directory, identity: &Identity) -> Result<(), FolderError> {
+    let Some(found) = read_format(directory)? else {
         let Identity { cluster, node } = identity;
         let text =
             format!("quorate data folder\nformat {FORMAT_VERSION}\ncluster {cluster}\nnode {}\n", node.0);
-        return publish(path, FORMAT, &text).map_err(FolderError::unwritable(&path.join(FORMAT)));
+        return publish(directory, FORMAT, &text)
+            .map_err(FolderError::unwritable(&directory.path().join(FORMAT)));
     };
 
     if found != *identity {
@@ -358,9 +389,11 @@ fn check_format(path: &Path, identity: &Identity) -> Result<(), FolderError> {
 }
 
 /// The owner of a directory whose format this crate can read, or `None` if it has never been opened.
-pub(crate) fn read_format(path: &Path) -> Result<Option<Identity>, FolderError> {
-    let file = path.join(FORMAT);
-    let Some(text) = read_text(&file).map_err(FolderError::unwritable(&file))? else { return Ok(None) };
+pub(crate) fn read_format(directory: &Directory) -> Result<Option<Identity>, FolderError> {
+    let file = directory.path().join(FORMAT);
+    let Some(text) = directory.read_text(FORMAT).map_err(FolderError::unwritable(&file))? else {
+        return Ok(None);
+    };
 
     let damaged = || FolderError::Damaged { path: file.clone() };
     let found: u32 = field(&text, "format").and_then(|value| value.parse().ok()).ok_or_else(damaged)?;
@@ -376,35 +409,31 @@ fn parse_owner(format: &str) -> Option<Identity> {
 }
 
 /// Directories of older versions have no id, and get one.
-fn read_id(path: &Path) -> Result<FolderId, FolderError> {
-    let file = path.join(ID);
-    let Some(text) = read_text(&file).map_err(FolderError::unwritable(&file))? else {
+fn read_id(directory: &Directory) -> Result<FolderId, FolderError> {
+    let file = directory.path().join(ID);
+    let Some(text) = directory.read_text(ID).map_err(FolderError::unwritable(&file))? else {
         let id = FolderId::new();
-        publish(path, ID, &format!("{id}\n")).map_err(FolderError::unwritable(&file))?;
+        publish(directory, ID, &format!("{id}\n")).map_err(FolderError::unwritable(&file))?;
         return Ok(id);
     };
     FolderId::parse(text.trim()).ok_or(FolderError::Damaged { path: file })
 }
 
-fn next_incarnation(path: &Path) -> Result<u64, FolderError> {
-    let file = path.join(INCARNATION);
-    let latest = match read_text(&file).map_err(FolderError::unwritable(&file))? {
+fn next_incarnation(directory: &Directory) -> Result<u64, FolderError> {
+    let file = directory.path().join(INCARNATION);
+    let latest = match directory.read_text(INCARNATION).map_err(FolderError::unwritable(&file))? {
         None => 0,
         Some(text) => text.trim().parse::<u64>().map_err(|_| FolderError::Damaged { path: file.clone() })?,
     };
 
     let incarnation = latest.saturating_add(1);
-    publish(path, INCARNATION, &format!("{incarnation}\n")).map_err(FolderError::unwritable(&file))?;
+    publish(directory, INCARNATION, &format!("{incarnation}\n")).map_err(FolderError::unwritable(&file))?;
     Ok(incarnation)
 }
 
 /// The text of a small file, or `None` if there is no such file.
 pub(crate) fn read_text(file: &Path) -> io::Result<Option<String>> {
-    match fs::read_to_string(file) {
-        Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error),
-    }
+    unless_missing(fs::read_to_string(file))
 }
 
 /// The rest of the line that begins with `name` and a space.
@@ -413,37 +442,37 @@ pub(crate) fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 }
 
 /// Replaces a small file atomically and durably: after a crash, it has the old text or the new one.
-pub(crate) fn publish(folder: &Path, name: &str, text: &str) -> io::Result<()> {
+pub(crate) fn publish(folder: &Directory, name: &str, text: &str) -> io::Result<()> {
     publish_through(folder, TEMPORARY, name, text)
 }
 
 /// Like [`publish`], with another temporary file, so that both can be called at the same time.
-fn publish_through(folder: &Path, temporary: &str, name: &str, text: &str) -> io::Result<()> {
-    let temporary = folder.join(temporary);
-    let mut file = File::create(&temporary)?;
+fn publish_through(folder: &Directory, temporary: &str, name: &str, text: &str) -> io::Result<()> {
+    let mut file = folder.create(temporary)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
 
-    fs::rename(&temporary, folder.join(name))?;
-    platform::sync_directory(folder)
+    folder.rename(temporary, name)?;
+    folder.sync()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{lock, lock_shared};
+    use super::{Directory, lock, lock_shared};
 
     #[test]
     fn a_duplicate_descriptor_does_not_keep_a_directory_locked() {
-        let directory = tempfile::tempdir().unwrap();
+        let temporary = tempfile::tempdir().unwrap();
+        let open = || Directory::open(temporary.path()).unwrap();
 
-        let writer = lock(directory.path()).unwrap();
+        let writer = lock(&mut open()).unwrap();
         let _duplicate = writer.0.try_clone().unwrap();
         drop(writer);
 
-        let reader = lock_shared(directory.path()).unwrap().unwrap();
+        let reader = lock_shared(&open()).unwrap().unwrap();
         let _duplicate = reader.0.try_clone().unwrap();
         drop(reader);
 
-        lock(directory.path()).unwrap();
+        lock(&mut open()).unwrap();
     }
 }

@@ -7,6 +7,9 @@
 
 mod batch;
 mod checkpoint;
+#[doc(hidden)]
+pub mod conflict;
+mod directory;
 mod disk;
 mod error;
 mod files;
@@ -37,6 +40,8 @@ pub use quorate_machine::{
 };
 pub use quorate_wire::{Codec, Postcard};
 
+#[doc(hidden)]
+pub use crate::directory::Directory;
 pub use crate::{
     error::{JournalFolderError, OpenError, RunError, WriteError},
     folder::{FORMAT_VERSION, Folder, FolderError, FolderId, Identity},

@@ -6,21 +6,22 @@ use std::{collections::BTreeSet, path::Path};
 
 use quorate_machine::NodeId;
 
-use crate::{FolderError, folder};
+use crate::{Directory, FolderError, folder};
 
 const MEMBERS: &str = "MEMBERS";
 
 /// Compares the ids with those in the directory. A directory without a list gets this one.
-pub(crate) fn check(folder: &Path, members: &BTreeSet<NodeId>) -> Result<(), FolderError> {
-    let Some(found) = read(folder)? else {
+pub(crate) fn check(folder: &Directory, members: &BTreeSet<NodeId>) -> Result<(), FolderError> {
+    let file = folder.path().join(MEMBERS);
+    let Some(text) = folder.read_text(MEMBERS).map_err(FolderError::unwritable(&file))? else {
         let text = format!("members {}\n", list(members, " "));
-        let file = folder.join(MEMBERS);
         return folder::publish(folder, MEMBERS, &text).map_err(FolderError::unwritable(&file));
     };
 
+    let found = parse(&text).ok_or(FolderError::Damaged { path: file })?;
     if found != *members {
         let expected = members.clone();
-        return Err(FolderError::OtherMembers { path: folder.to_owned(), expected, found });
+        return Err(FolderError::OtherMembers { path: folder.path().to_owned(), expected, found });
     }
     Ok(())
 }

@@ -1,17 +1,13 @@
 //! Finds and checks the files of the journal when a node starts, writes them again, and opens the last one
 //! for appending.
 
-use std::{
-    fs::{self, File},
-    io,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use quorate_wire::journal::{End, Frame, HEADER_BYTES, Header, JournalError, Salvage, Scan};
 
 use crate::{
-    DroppedTail, Folder, JournalFolderError,
+    Directory, DroppedTail, Folder, JournalFolderError,
     disk::{Disk, PADDING},
     files::{self, CURRENT, Create, Marker},
 };
@@ -74,7 +70,7 @@ pub(crate) fn open(
     folder: &Folder,
     replay_checkpoint: &mut dyn FnMut(Source),
 ) -> Result<Opened, JournalFolderError> {
-    open_with(folder, replay_checkpoint, &|path| Ok(Box::new(File::create(path)?)))
+    open_with(folder, replay_checkpoint, &|name| Ok(Box::new(folder.directory().create(name)?)))
 }
 
 fn open_with(
@@ -82,32 +78,34 @@ fn open_with(
     replay_checkpoint: &mut dyn FnMut(Source),
     create: &Create<'_>,
 ) -> Result<Opened, JournalFolderError> {
-    let path = folder.path();
-    let marker = match Marker::read(path)? {
+    let folder = folder.directory();
+    let marker = match Marker::read(folder)? {
         Some(marker) => marker,
-        None => initialize(path)?,
+        None => initialize(folder)?,
     };
 
     let mut checkpoint_bytes = 0;
     if marker.generation > 0 {
-        let (checkpoint, bytes) = read_checkpoint(path, &marker)?;
+        let (checkpoint, bytes) = read_checkpoint(folder, &marker)?;
         replay_checkpoint(checkpoint);
         checkpoint_bytes = bytes;
     }
 
-    let last = latest_generation(path, marker.generation)?;
-    let journals = read_journals(path, &marker, last)?;
+    let last = latest_generation(folder, marker.generation)?;
+    let journals = read_journals(folder, &marker, last)?;
     let journal_bytes = journals.iter().map(JournalFile::valid_bytes).sum();
     let Some((tail, complete)) = journals.split_last() else {
-        return Err(JournalFolderError::Missing { path: files::journal_path(path, marker.generation) });
+        return Err(JournalFolderError::Missing {
+            path: folder.path().join(files::journal_name(marker.generation)),
+        });
     };
 
     // The copies need disk space, which leftover files may occupy.
-    files::clean(path, marker.generation).map_err(JournalFolderError::io(path))?;
+    files::clean(folder, marker.generation).map_err(JournalFolderError::io(folder.path()))?;
     for journal in complete {
-        journal.rewrite(path, create)?;
+        journal.rewrite(folder, create)?;
     }
-    let (file, header, end) = tail.resume(path, last, create)?;
+    let (file, header, end) = tail.resume(folder, create)?;
 
     let torn_bytes = tail.torn_bytes();
     let sources = journals.into_iter().filter_map(JournalFile::into_source).collect();
@@ -115,7 +113,9 @@ fn open_with(
 }
 
 /// Checks all files as [`open`] does, and writes nothing.
-pub(crate) fn read_only(folder: &Path) -> Result<(Vec<Source>, Option<DroppedTail>), JournalFolderError> {
+pub(crate) fn read_only(
+    folder: &Directory,
+) -> Result<(Vec<Source>, Option<DroppedTail>), JournalFolderError> {
     let Some(marker) = Marker::read(folder)? else {
         check_empty(folder)?;
         return Ok((Vec::new(), None));
@@ -136,44 +136,44 @@ pub(crate) fn read_only(folder: &Path) -> Result<(Vec<Source>, Option<DroppedTai
 
 /// Checks a directory without `CURRENT`. That file is written before any record, so if there are records
 /// without it, it was lost, and the journal must not be treated as empty.
-fn check_empty(folder: &Path) -> Result<(), JournalFolderError> {
+fn check_empty(folder: &Directory) -> Result<(), JournalFolderError> {
     let io = JournalFolderError::io;
-    let first = files::journal_path(folder, 0);
-    let lost = || JournalFolderError::Missing { path: folder.join(CURRENT) };
+    let first = files::journal_name(0);
+    let lost = || JournalFolderError::Missing { path: folder.path().join(CURRENT) };
 
-    for entry in fs::read_dir(folder).map_err(io(folder))? {
-        let name = entry.map_err(io(folder))?.file_name();
-        let name = name.to_string_lossy();
+    for name in folder.names().map_err(io(folder.path()))? {
         let later = files::generation_in(&name, "journal-").is_some_and(|generation| generation > 0);
         if later || files::generation_in(&name, "checkpoint-").is_some() {
             return Err(lost());
         }
     }
 
-    if first.exists() && fs::metadata(&first).map_err(io(&first))?.len() > HEADER_BYTES as u64 {
+    let length = folder.length(&first).map_err(JournalFolderError::io(&folder.path().join(&first)))?;
+    if length.is_some_and(|length| length > HEADER_BYTES as u64) {
         return Err(lost());
     }
     Ok(())
 }
 
 /// Creates the first generation of a new directory.
-fn initialize(folder: &Path) -> Result<Marker, JournalFolderError> {
+fn initialize(folder: &Directory) -> Result<Marker, JournalFolderError> {
     check_empty(folder)?;
 
     let io = JournalFolderError::io;
     let header = files::new_header(1);
-    files::create(folder, 0, &header).map_err(io(&files::journal_path(folder, 0)))?;
+    files::create(folder, 0, &header).map_err(io(&folder.path().join(files::journal_name(0))))?;
 
     let marker = Marker { generation: 0, checkpoint_frames: 0, journal_first: header.first() };
-    marker.publish(folder).map_err(io(&folder.join(CURRENT)))?;
+    marker.publish(folder).map_err(io(&folder.path().join(CURRENT)))?;
     Ok(marker)
 }
 
 /// Returns the published checkpoint and its length in bytes.
-fn read_checkpoint(folder: &Path, marker: &Marker) -> Result<(Source, u64), JournalFolderError> {
-    let path = files::checkpoint_path(folder, marker.generation);
+fn read_checkpoint(folder: &Directory, marker: &Marker) -> Result<(Source, u64), JournalFolderError> {
+    let name = files::checkpoint_name(marker.generation);
+    let path = folder.path().join(&name);
     let damaged = JournalFolderError::damaged(&path);
-    let file = read(&path)?;
+    let file = read(folder, &name)?;
     let bytes = file.len() as u64;
     let Some(scan) = Scan::open(file, Some(marker.checkpoint_frames)).map_err(&damaged)? else {
         return Err(damaged(JournalError::BadHeader));
@@ -194,11 +194,10 @@ fn read_checkpoint(folder: &Path, marker: &Marker) -> Result<(Source, u64), Jour
 }
 
 /// The highest generation that has a journal, but at least the published one.
-fn latest_generation(folder: &Path, published: u64) -> Result<u64, JournalFolderError> {
+fn latest_generation(folder: &Directory, published: u64) -> Result<u64, JournalFolderError> {
     let mut latest = published;
-    for entry in fs::read_dir(folder).map_err(JournalFolderError::io(folder))? {
-        let name = entry.map_err(JournalFolderError::io(folder))?.file_name();
-        if let Some(generation) = files::generation_in(&name.to_string_lossy(), "journal-") {
+    for name in folder.names().map_err(JournalFolderError::io(folder.path()))? {
+        if let Some(generation) = files::generation_in(&name, "journal-") {
             latest = latest.max(generation);
         }
     }
@@ -207,17 +206,22 @@ fn latest_generation(folder: &Path, published: u64) -> Result<u64, JournalFolder
 
 /// Reads and checks the journals from the published generation up to `last`. Each is checked against the
 /// header of the next one, so this reads one file ahead.
-fn read_journals(folder: &Path, marker: &Marker, last: u64) -> Result<Vec<JournalFile>, JournalFolderError> {
+fn read_journals(
+    folder: &Directory,
+    marker: &Marker,
+    last: u64,
+) -> Result<Vec<JournalFile>, JournalFolderError> {
     let mut journals = Vec::new();
     let mut first = marker.journal_first;
-    let mut file = read(&files::journal_path(folder, marker.generation))?;
+    let mut file = read(folder, &files::journal_name(marker.generation))?;
     // The header of the published journal was synced before `CURRENT` was written.
     let mut synced = Some(first.saturating_sub(1));
 
     for generation in marker.generation..=last {
-        let path = files::journal_path(folder, generation);
-        let next_path = files::journal_path(folder, generation + 1);
-        let next = if generation < last { Some(read(&next_path)?) } else { None };
+        let path = folder.path().join(files::journal_name(generation));
+        let next_name = files::journal_name(generation + 1);
+        let next_path = folder.path().join(&next_name);
+        let next = if generation < last { Some(read(folder, &next_name)?) } else { None };
 
         // A journal is synced before the next one is created, so it has all frames before the next one's
         // first.
@@ -229,7 +233,7 @@ fn read_journals(folder: &Path, marker: &Marker, last: u64) -> Result<Vec<Journa
             };
         }
 
-        let journal = JournalFile::check(path, file, first, synced)?;
+        let journal = JournalFile::check(path, generation, file, first, synced)?;
         // Only the last journal may have a torn tail.
         if next.is_some() {
             if let Some(offset) = journal.torn_offset() {
@@ -249,6 +253,7 @@ fn read_journals(folder: &Path, marker: &Marker, last: u64) -> Result<Vec<Journa
 /// One journal file that was read and checked.
 struct JournalFile {
     path: PathBuf,
+    generation: u64,
     /// The sequence number of its first frame.
     first: u64,
     bytes: Bytes,
@@ -267,13 +272,14 @@ impl JournalFile {
     /// is corrupt.
     fn check(
         path: PathBuf,
+        generation: u64,
         file: Bytes,
         first: u64,
         synced: Option<u64>,
     ) -> Result<Self, JournalFolderError> {
         let bytes = file.clone();
         let Some(scan) = Scan::open(file, synced).map_err(JournalFolderError::damaged(&path))? else {
-            return Ok(Self { path, first, bytes, read: None });
+            return Ok(Self { path, generation, first, bytes, read: None });
         };
 
         let found = scan.header().first();
@@ -282,7 +288,7 @@ impl JournalFile {
         }
 
         let end = scan.clone().end().map_err(JournalFolderError::damaged(&path))?;
-        Ok(Self { path, first, bytes, read: Some(Scanned { scan, end }) })
+        Ok(Self { path, generation, first, bytes, read: Some(Scanned { scan, end }) })
     }
 
     fn sequence_next(&self) -> u64 {
@@ -322,14 +328,13 @@ impl JournalFile {
     /// Replaces the file by a copy without a torn tail, which can be appended to.
     fn resume(
         &self,
-        folder: &Path,
-        generation: u64,
+        folder: &Directory,
         create: &Create<'_>,
     ) -> Result<(Box<dyn Disk>, Header, End), JournalFolderError> {
         let Some(Scanned { scan, end }) = &self.read else {
             let header = files::new_header(self.first);
-            let file =
-                files::create(folder, generation, &header).map_err(JournalFolderError::io(&self.path))?;
+            let file = files::create(folder, self.generation, &header)
+                .map_err(JournalFolderError::io(&self.path))?;
             let valid_length = HEADER_BYTES as u64;
             let end = End { sequence_next: self.first, valid_length, torn: None };
             return Ok((Box::new(file), header, end));
@@ -342,10 +347,11 @@ impl JournalFile {
     /// Writes the frames that were read to a new file, and syncs it. They may be in memory only: a killed
     /// process may not have synced them, and after a failed sync Linux marks them clean, so syncing the old
     /// file would succeed without writing them.
-    fn rewrite(&self, folder: &Path, create: &Create<'_>) -> Result<Box<dyn Disk>, JournalFolderError> {
+    fn rewrite(&self, folder: &Directory, create: &Create<'_>) -> Result<Box<dyn Disk>, JournalFolderError> {
         let valid = usize::try_from(self.valid_bytes()).unwrap_or(usize::MAX);
         let bytes = self.bytes.get(..valid).unwrap_or(&self.bytes);
-        files::replace(folder, &self.path, bytes, create).map_err(JournalFolderError::io(&self.path))
+        let name = files::journal_name(self.generation);
+        files::replace(folder, &name, bytes, create).map_err(JournalFolderError::io(&self.path))
     }
 
     fn into_source(self) -> Option<Source> {
@@ -354,14 +360,10 @@ impl JournalFile {
     }
 }
 
-fn read(path: &Path) -> Result<Bytes, JournalFolderError> {
-    match fs::read(path) {
-        Ok(bytes) => Ok(Bytes::from(bytes)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            Err(JournalFolderError::Missing { path: path.to_owned() })
-        }
-        Err(source) => Err(JournalFolderError::io(path)(source)),
-    }
+fn read(folder: &Directory, name: &str) -> Result<Bytes, JournalFolderError> {
+    let path = folder.path().join(name);
+    let bytes = folder.read(name).map_err(JournalFolderError::io(&path))?;
+    bytes.map(Bytes::from).ok_or(JournalFolderError::Missing { path })
 }
 
 #[cfg(test)]

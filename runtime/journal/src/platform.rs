@@ -21,16 +21,20 @@ const CANNOT_SYNC: &[i32] = if cfg!(windows) {
 /// # Errors
 /// If the directory cannot be opened, or the sync fails for another reason.
 pub fn sync_directory(directory: &Path) -> io::Result<()> {
-    let cannot_sync = |error: &io::Error| {
-        matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported)
-            || error.raw_os_error().is_some_and(|code| CANNOT_SYNC.contains(&code))
-    };
-
     let directory = match open_directory(directory) {
         // A user may create a directory in `C:\`, but may not open `C:\` for writing.
         Err(error) if cfg!(windows) && error.kind() == ErrorKind::PermissionDenied => return Ok(()),
         opened => opened?,
     };
+    sync_open_directory(&directory)
+}
+
+pub(crate) fn sync_open_directory(directory: &File) -> io::Result<()> {
+    let cannot_sync = |error: &io::Error| {
+        matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported)
+            || error.raw_os_error().is_some_and(|code| CANNOT_SYNC.contains(&code))
+    };
+
     match directory.sync_all() {
         Err(error) if cannot_sync(&error) => Ok(()),
         synced => synced,

@@ -8,7 +8,9 @@ use std::{
 use quorate_machine::{Durable, Machine};
 use quorate_wire::Codec;
 
-use crate::{FolderError, Identity, OpenError, Recovery, folder, open, recover};
+use crate::{
+    Directory, FolderError, Identity, OpenError, Recovery, directory::unless_missing, folder, open, recover,
+};
 
 /// The data directory of a node that has stopped, opened read-only. No file is created, changed or deleted,
 /// so this works on a full or read-only disk.
@@ -28,7 +30,7 @@ use crate::{FolderError, Identity, OpenError, Recovery, folder, open, recover};
 /// ```
 #[derive(Debug)]
 pub struct ReadOnlyFolder {
-    path: PathBuf,
+    directory: Directory,
     identity: Identity,
     /// Holds a shared lock. A copy of a directory may lack the lock file.
     _lock: Option<folder::Lock>,
@@ -59,9 +61,15 @@ impl ReadOnlyFolder {
     /// # Errors
     /// [`FolderError::Locked`] if its node is running. Others if it cannot be read, or has a later format.
     pub fn open(path: &Path) -> Result<Option<Self>, FolderError> {
-        let lock = folder::lock_shared(path)?;
-        let Some(identity) = folder::read_format(path)? else { return Ok(None) };
-        Ok(Some(Self { path: path.to_owned(), identity, _lock: lock }))
+        if path.is_file() {
+            return Err(FolderError::NotAFolder { path: path.to_owned() });
+        }
+        let directory = unless_missing(Directory::open(path)).map_err(FolderError::unwritable(path))?;
+        let Some(directory) = directory else { return Ok(None) };
+
+        let lock = folder::lock_shared(&directory)?;
+        let Some(identity) = folder::read_format(&directory)? else { return Ok(None) };
+        Ok(Some(Self { directory, identity, _lock: lock }))
     }
 
     /// The node that the directory belongs to.
@@ -80,7 +88,7 @@ impl ReadOnlyFolder {
         M: Durable,
         C: Codec<<M as Machine>::Record>,
     {
-        let (sources, dropped) = open::read_only(&self.path)?;
+        let (sources, dropped) = open::read_only(&self.directory)?;
         let mut image = M::Image::default();
         recover::absorb::<M, C>(sources, &mut image, &mut Recovery::default())?;
         Ok((image, dropped))

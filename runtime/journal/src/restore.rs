@@ -3,15 +3,12 @@
 //! Call [`begin`], write the directory, and call [`finish`]. In between, the directory has a marker file. A
 //! node must not start from a directory that [`is_interrupted`], and the next restore clears it.
 
-use std::{
-    fs::{self, File},
-    io,
-    path::Path,
-};
+use std::{io, path::Path};
 
 use crate::{
-    Folder, FolderError, ReadOnlyFolder,
-    folder::LOCK,
+    Directory, Folder, FolderError,
+    directory::LOCK,
+    folder,
     platform::{create_private_directory, sync_directory},
 };
 
@@ -29,24 +26,41 @@ pub fn is_interrupted(data: &Path) -> bool {
 /// If the directory cannot be written, or another process is restoring into it.
 pub fn begin<E: From<io::Error> + From<FolderError>>(data: &Path) -> Result<bool, E> {
     create_private(data)?;
+    let directory = Directory::open(data)?;
+    let is_marked = || directory.length(MARKER).map(|length| length.is_some());
 
     // Fails if the attempt that has left the marker is still running.
-    let lock = if is_interrupted(data) { Some(ReadOnlyFolder::open(data)?) } else { None };
-    let may_delete = lock.is_some() && is_interrupted(data);
-    for entry in fs::read_dir(data)? {
-        let entry = entry?;
-        if ["lost+found", MARKER, LOCK].iter().any(|kept| entry.file_name() == *kept) {
+    let was_marked = is_marked()?;
+    let _lock = if was_marked { folder::lock_shared(&directory)? } else { None };
+    if was_marked {
+        folder::read_format(&directory)?; // a later format is not ours to delete
+    }
+
+    let may_delete = was_marked && is_marked()?;
+    for name in directory.names()? {
+        if ["lost+found", MARKER, LOCK].contains(&name.as_str()) {
             continue;
         }
         if !may_delete {
             return Ok(false);
         }
-        fs::remove_file(entry.path())?;
+        directory.remove(&name)?;
     }
 
-    File::create(data.join(MARKER))?.sync_all()?;
-    sync_directory(data)?;
+    directory.create(MARKER)?.sync_all()?;
+    directory.sync()?;
     Ok(true)
+}
+
+/// Fails unless `folder` is marked. Another directory may have taken the place of the one that [`begin`] has marked.
+/// For the other crates of quorate; not part of the public API.
+#[doc(hidden)]
+pub fn check_begun(folder: &Folder) -> io::Result<()> {
+    if folder.directory().length(MARKER)?.is_none() {
+        let path = folder.path().display();
+        return Err(io::Error::other(format!("the data directory {path} was replaced during the restore")));
+    }
+    Ok(())
 }
 
 /// Durably removes the marker. `folder` holds the lock, so no other attempt is deleting the files.
@@ -54,8 +68,8 @@ pub fn begin<E: From<io::Error> + From<FolderError>>(data: &Path) -> Result<bool
 /// # Errors
 /// If the directory cannot be written.
 pub fn finish(folder: &Folder) -> io::Result<()> {
-    fs::remove_file(folder.path().join(MARKER))?;
-    sync_directory(folder.path())
+    folder.directory().remove(MARKER)?;
+    folder.directory().sync()
 }
 
 /// Durably creates a directory and its missing parents, for their owner only.

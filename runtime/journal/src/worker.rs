@@ -79,6 +79,8 @@ impl Worker {
         if batch.ticket.is_some() {
             self.preallocate()?;
             self.sync()?;
+            // Writes to an open file succeed even if the next start will not find it.
+            self.folder.directory().check().map_err(|error| self.error(error))?;
         }
 
         self.shared.bytes.fetch_sub(length, Ordering::Relaxed);
@@ -168,8 +170,9 @@ impl Worker {
         self.seal()?;
 
         let Rotation { generation, header, checkpoint } = rotation;
-        let path = files::journal_path(self.folder.path(), generation);
-        let file = files::create(self.folder.path(), generation, &header).map_err(WriteError::at(&path))?;
+        let path = self.folder.path().join(files::journal_name(generation));
+        let file =
+            files::create(self.folder.directory(), generation, &header).map_err(WriteError::at(&path))?;
         self.tail = Tail { file: Box::new(file), generation, length: HEADER_BYTES as u64 };
         self.synced_length = self.tail.length;
 
@@ -188,7 +191,7 @@ impl Worker {
     ) -> Result<(), WriteError> {
         let folder = Arc::clone(&self.folder);
         let shared = Arc::clone(&self.shared);
-        let write = move || match checkpoint.complete(folder.path(), generation, first) {
+        let write = move || match checkpoint.complete(folder.directory(), generation, first) {
             Ok(Written { bytes, .. }) => {
                 (shared.observe)(Report::CheckpointDone { generation, bytes });
                 shared.progress(|progress| {
@@ -220,7 +223,7 @@ impl Worker {
     }
 
     fn error(&self, error: io::Error) -> WriteError {
-        WriteError::at(&files::journal_path(self.folder.path(), self.tail.generation))(error)
+        WriteError::at(&self.folder.path().join(files::journal_name(self.tail.generation)))(error)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fs};
 
-use quorate_journal::{Folder, FolderError, Identity};
+use quorate_journal::{Folder, FolderError, Identity, ReadOnlyFolder, conflict};
 use quorate_machine::NodeId;
 
 fn node(id: u64) -> Identity {
@@ -27,6 +27,23 @@ pub(crate) fn a_directory_of_other_members_is_rejected_and_not_changed() {
     assert_eq!(Folder::founders(&data).unwrap(), Some(members(&[1, 2, 3])));
 
     drop(open(&[1, 2, 3]).unwrap());
+}
+
+#[test]
+pub(crate) fn a_directory_with_a_conflict_is_rejected_but_can_be_read() {
+    let temporary = tempfile::tempdir().unwrap();
+    let data = temporary.path();
+    let folder = Folder::open(data, node(1)).unwrap();
+    conflict::record(folder.directory()).unwrap();
+    drop(folder);
+
+    let error = Folder::open(data, node(1)).unwrap_err();
+    assert!(matches!(error, FolderError::Conflict { .. }), "{error}");
+    assert_eq!(fs::read_to_string(data.join("INCARNATION")).unwrap(), "1\n");
+    assert!(ReadOnlyFolder::open(data).unwrap().is_some());
+
+    fs::remove_file(data.join("CONFLICT")).unwrap();
+    Folder::open(data, node(1)).unwrap();
 }
 
 #[test]

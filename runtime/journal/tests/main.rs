@@ -15,6 +15,7 @@ mod power_failure;
 mod read_only;
 mod readme;
 mod recovery;
+mod replaced;
 mod runner;
 
 /// In the program of the mutants, this passes the current one on to the journal's thread.

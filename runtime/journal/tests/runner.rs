@@ -16,11 +16,11 @@ use quorate_raft::{Command, Config, Event, Raft};
 
 const NODE: NodeId = NodeId(1);
 
-fn identity() -> Identity {
+pub(crate) fn identity() -> Identity {
     Identity { cluster: "test".into(), node: NODE }
 }
 
-fn open(data: &Path, limits: &Limits) -> Runner<Raft> {
+pub(crate) fn open(data: &Path, limits: &Limits) -> Runner<Raft> {
     let folder = Folder::open(data, identity()).unwrap();
     let mut config = Config::new(NODE, Voters::majority([NODE]).unwrap());
     config.election_timeout = std::time::Duration::from_millis(2);
@@ -35,7 +35,7 @@ fn checkpoints_from(bytes: u64) -> Limits {
 }
 
 /// Proposes a number, and waits until it is committed.
-fn write(node: &mut Runner<Raft>, number: u64) -> Result<(), RunError> {
+pub(crate) fn write(node: &mut Runner<Raft>, number: u64) -> Result<(), RunError> {
     node.submit(Tag(number), Command::Propose(number.to_string().into()));
     while let Some(output) = node.next_output()? {
         if matches!(output, Output::Emit(Event::Proposed { tag: Tag(done), .. }) if done == number) {
@@ -46,7 +46,7 @@ fn write(node: &mut Runner<Raft>, number: u64) -> Result<(), RunError> {
 }
 
 /// Returns at least the first `count` numbers that a node delivers after its start.
-fn committed_numbers(node: &mut Runner<Raft>, count: u64) -> Vec<u64> {
+pub(crate) fn committed_numbers(node: &mut Runner<Raft>, count: u64) -> Vec<u64> {
     let mut numbers = Vec::new();
     while (numbers.len() as u64) < count {
         let Some(Output::Emit(Event::Committed { entries, .. })) = node.next_output().unwrap() else {
@@ -159,7 +159,7 @@ fn count_journal_files(folder: &Path) -> usize {
 }
 
 /// Fails if a file was created, deleted or published meanwhile: the copy would mix two moments.
-fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
+pub(crate) fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
     let names =
         || -> io::Result<BTreeSet<_>> { fs::read_dir(from)?.map(|entry| Ok(entry?.file_name())).collect() };
     let current = || fs::read(from.join("CURRENT"));

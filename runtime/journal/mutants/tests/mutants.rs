@@ -17,6 +17,7 @@ mod tests {
     pub(crate) mod power_failure;
     pub(crate) mod read_only;
     pub(crate) mod recovery;
+    pub(crate) mod replaced;
     pub(crate) mod runner;
 }
 

@@ -13,7 +13,7 @@ use quorate_wire::{Codec, journal::Writer};
 
 use super::Checkpoint;
 use crate::{
-    Folder, Identity, JournalFolderError, files,
+    Directory, Folder, Identity, JournalFolderError, files,
     open::{Opened, Source, open},
 };
 
@@ -44,6 +44,10 @@ impl Disk {
     fn new() -> Self {
         let temporary = tempfile::tempdir().unwrap();
         Self { path: temporary.path().join("data"), _temporary: temporary }
+    }
+
+    fn directory(&self) -> Directory {
+        Directory::open(&self.path).unwrap()
     }
 
     /// The disk as it is after a crash at this moment.
@@ -124,34 +128,34 @@ fn a_crash_at_any_step_of_a_checkpoint_loses_nothing() {
     survives(&disk, 5, &["journal-0"], "before");
 
     let header = files::new_header(6);
-    let file = files::journal_path(&disk.path, 1);
+    let file = disk.path.join("journal-1");
     for length in 0..28 {
         fs::write(&file, &header.encode()[..length]).unwrap();
         survives(&disk, 5, &["journal-0", "journal-1"], "while the new journal is begun");
     }
-    files::create(&disk.path, 1, &header).unwrap();
+    files::create(&disk.directory(), 1, &header).unwrap();
     survives(&disk, 5, &["journal-0", "journal-1"], "rotated");
 
     disk.append(6);
     survives(&disk, 6, &["journal-0", "journal-1"], "rotated and written on");
 
-    let written = checkpoint(5).write(&disk.path, 1).unwrap();
-    let file = files::checkpoint_path(&disk.path, 1);
+    let written = checkpoint(5).write(&disk.directory(), 1).unwrap();
+    let file = disk.path.join("checkpoint-1");
     for length in 0..written.bytes {
-        checkpoint(5).write(&disk.path, 1).unwrap();
+        checkpoint(5).write(&disk.directory(), 1).unwrap();
         truncate(&file, length);
         survives(&disk, 6, &["journal-0", "journal-1"], "while the checkpoint is written");
     }
-    let written = checkpoint(5).write(&disk.path, 1).unwrap();
+    let written = checkpoint(5).write(&disk.directory(), 1).unwrap();
     survives(&disk, 6, &["journal-0", "journal-1"], "written");
 
     fs::write(disk.path.join("TEMPORARY"), "generation 1\nchec").unwrap();
     survives(&disk, 6, &["journal-0", "journal-1"], "while the marker is written");
 
-    written.publish(&disk.path, 1, 6).unwrap();
+    written.publish(&disk.directory(), 1, 6).unwrap();
     survives(&disk, 6, &["checkpoint-1", "journal-1"], "published");
 
-    files::clean(&disk.path, 1).unwrap();
+    files::clean(&disk.directory(), 1).unwrap();
     survives(&disk, 6, &["checkpoint-1", "journal-1"], "cleaned");
 }
 
@@ -160,11 +164,11 @@ fn rotations_without_a_published_checkpoint_add_up() {
     let disk = Disk::new();
     disk.append(1);
     for generation in 1..=3 {
-        files::create(&disk.path, generation, &files::new_header(generation + 1)).unwrap();
+        files::create(&disk.directory(), generation, &files::new_header(generation + 1)).unwrap();
         disk.append(generation + 1);
     }
     survives(&disk, 4, &["journal-0", "journal-1", "journal-2", "journal-3"], "three rotations");
-    checkpoint(4).complete(&disk.path, 3, 4).unwrap();
+    checkpoint(4).complete(&disk.directory(), 3, 4).unwrap();
     survives(&disk, 4, &["checkpoint-3", "journal-3"], "a checkpoint at last");
 }
 
@@ -174,12 +178,12 @@ fn a_torn_tail_is_allowed_in_the_last_journal_only() {
     for number in 1..=3 {
         disk.append(number);
     }
-    files::create(&disk.path, 1, &files::new_header(4)).unwrap();
-    let file = files::journal_path(&disk.path, 0);
+    files::create(&disk.directory(), 1, &files::new_header(4)).unwrap();
+    let file = disk.path.join("journal-0");
     let length = fs::metadata(&file).unwrap().len();
 
     let torn = disk.crashed();
-    truncate(&files::journal_path(&torn.path, 0), length - 1);
+    truncate(&torn.path.join("journal-0"), length - 1);
     let error = torn.reopen().unwrap_err();
     assert!(
         matches!(&error, JournalFolderError::Damaged { path, .. } if path.ends_with("journal-0")),
@@ -203,8 +207,8 @@ fn a_lost_file_is_an_error() {
     assert!(matches!(without("CURRENT"), JournalFolderError::Missing { .. }));
     assert!(matches!(without("journal-0"), JournalFolderError::Missing { .. }));
 
-    files::create(&disk.path, 1, &files::new_header(2)).unwrap();
-    checkpoint(1).complete(&disk.path, 1, 2).unwrap();
+    files::create(&disk.directory(), 1, &files::new_header(2)).unwrap();
+    checkpoint(1).complete(&disk.directory(), 1, 2).unwrap();
     assert!(matches!(without("CURRENT"), JournalFolderError::Missing { .. }));
     assert!(matches!(without("checkpoint-1"), JournalFolderError::Missing { .. }));
     assert!(matches!(without("journal-1"), JournalFolderError::Missing { .. }));
@@ -214,11 +218,11 @@ fn a_lost_file_is_an_error() {
 fn a_published_checkpoint_that_was_cut_is_an_error() {
     let disk = Disk::new();
     disk.append(1);
-    files::create(&disk.path, 1, &files::new_header(2)).unwrap();
-    let written = checkpoint(1).complete(&disk.path, 1, 2).unwrap();
+    files::create(&disk.directory(), 1, &files::new_header(2)).unwrap();
+    let written = checkpoint(1).complete(&disk.directory(), 1, 2).unwrap();
     for length in 0..written.bytes {
         let copy = disk.crashed();
-        truncate(&files::checkpoint_path(&copy.path, 1), length);
+        truncate(&copy.path.join("checkpoint-1"), length);
         let error = copy.reopen().unwrap_err();
         assert!(matches!(error, JournalFolderError::Damaged { .. }), "cut to {length}: {error}");
     }

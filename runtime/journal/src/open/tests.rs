@@ -7,7 +7,7 @@ use std::{
     io::{self, Write as _},
     ops::Range,
     os::unix::fs::MetadataExt as _,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::{Arc, Mutex},
 };
 
@@ -72,8 +72,8 @@ impl Server {
     fn open(&self) -> Result<Opened, JournalFolderError> {
         let identity = Identity { cluster: "c".into(), node: NodeId(1) };
         let folder = Folder::open(&self.data, identity).unwrap();
-        open_with(&folder, &mut drop, &|path: &Path| {
-            let file = File::create(path)?;
+        open_with(&folder, &mut drop, &|name: &str| {
+            let file = folder.directory().create(name)?;
             self.storage.lock().unwrap().files.insert(file.metadata()?.ino(), Vec::new());
             Ok(Box::new(CachedFile { file, unsynced: Vec::new(), storage: Arc::clone(&self.storage) }))
         })

@@ -1,0 +1,74 @@
+//! Operations relative to a directory's file descriptor.
+
+use std::{fs::File, io, path::Path};
+
+use rustix::fs::{self, AtFlags, Dir, Mode, OFlags, Stat};
+
+use super::Access;
+use crate::platform;
+
+/// The permissions of a new file before the umask, as in the standard library.
+const FILE_MODE: Mode = Mode::from_bits_truncate(0o666);
+
+#[derive(Debug)]
+pub(super) struct Handle(File);
+
+impl Handle {
+    pub(super) fn open(path: &Path) -> io::Result<Self> {
+        let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
+        let directory = rustix::io::retry_on_intr(|| fs::open(path, flags, Mode::empty()))?;
+        Ok(Self(directory.into()))
+    }
+
+    pub(super) fn open_file(&self, name: &str, access: Access) -> io::Result<File> {
+        let flags = match access {
+            Access::Read => OFlags::RDONLY,
+            Access::Write => OFlags::RDWR | OFlags::CREATE,
+            Access::Truncate => OFlags::RDWR | OFlags::CREATE | OFlags::TRUNC,
+        };
+        let open = || fs::openat(&self.0, name, flags | OFlags::CLOEXEC, FILE_MODE);
+        Ok(rustix::io::retry_on_intr(open)?.into())
+    }
+
+    pub(super) fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        Ok(fs::renameat(&self.0, from, &self.0, to)?)
+    }
+
+    pub(super) fn remove(&self, name: &str) -> io::Result<()> {
+        Ok(fs::unlinkat(&self.0, name, AtFlags::empty())?)
+    }
+
+    pub(super) fn names(&self) -> io::Result<Vec<String>> {
+        let mut names = Vec::new();
+        for entry in Dir::read_from(&self.0)? {
+            let name = entry?.file_name().to_string_lossy().into_owned();
+            if name != "." && name != ".." {
+                names.push(name);
+            }
+        }
+        Ok(names)
+    }
+
+    pub(super) fn length(&self, name: &str) -> io::Result<u64> {
+        let file = fs::statat(&self.0, name, AtFlags::empty())?;
+        u64::try_from(file.st_size).map_err(io::Error::other)
+    }
+
+    pub(super) fn sync(&self) -> io::Result<()> {
+        platform::sync_open_directory(&self.0)
+    }
+
+    pub(super) fn is_at(&self, path: &Path) -> io::Result<bool> {
+        Ok(is_same(&fs::stat(path)?, &fs::fstat(&self.0)?))
+    }
+
+    /// Whether `name` refers to this open file.
+    pub(super) fn has_file(&self, name: &str, file: &File) -> io::Result<bool> {
+        Ok(is_same(&fs::statat(&self.0, name, AtFlags::empty())?, &fs::fstat(file)?))
+    }
+}
+
+/// One of the two is open, so no other file can have taken its inode number.
+const fn is_same(one: &Stat, other: &Stat) -> bool {
+    one.st_dev == other.st_dev && one.st_ino == other.st_ino
+}
