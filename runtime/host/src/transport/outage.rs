@@ -29,6 +29,7 @@ enum Cause {
     Unreachable,
     /// A wrong certificate, or another protocol.
     Invalid,
+    OlderCopy,
     Refused(Refusal),
 }
 
@@ -37,10 +38,12 @@ impl Outage {
         Self { node, peer, since: Instant::now(), warned: Vec::new(), errors: BTreeMap::new() }
     }
 
-    pub(super) fn on_failure(&mut self, address: &Address, error: &HandshakeError) {
+    pub(super) fn on_failure(&mut self, address: &Address, incarnation: u64, error: &HandshakeError) {
         let cause = match error {
             HandshakeError::Io(source) if source.kind() != io::ErrorKind::InvalidData => Cause::Unreachable,
             HandshakeError::Io(_) | HandshakeError::Malformed => Cause::Invalid,
+            // A node that may have to rejoin has no incarnation yet. It only waits for its old connection to end.
+            HandshakeError::Refused(Refusal::OldIncarnation) if incarnation > 0 => Cause::OlderCopy,
             HandshakeError::Refused(refusal) => Cause::Refused(*refusal),
         };
         let needs_operator = cause != Cause::Unreachable || self.since.elapsed() >= UNREACHABLE_MAX;
@@ -49,10 +52,22 @@ impl Outage {
         if needs_operator && !self.warned.contains(&cause) {
             self.warned.push(cause);
             tracing::warn!(node = self.node.0, peer = %self.peer, %address, %error, "cannot connect to peer");
+            if cause == Cause::OlderCopy {
+                self.log_older_copy();
+            }
         } else if self.errors.get(address) != Some(&error) {
             tracing::info!(node = self.node.0, peer = %self.peer, %address, %error, "cannot connect to peer");
         }
         self.errors.insert(address.clone(), error);
+    }
+
+    fn log_older_copy(&self) {
+        tracing::error!(
+            node = self.node.0,
+            peer = %self.peer,
+            "this node has started from an older copy of its data directory, or from a new one, so the peer rejects it. \
+             Stop it, and do not restart it from this directory: use the latest one, or treat that as lost"
+        );
     }
 
     pub(super) fn end(&self, address: &Address) {
