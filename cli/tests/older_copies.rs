@@ -69,10 +69,37 @@ fn the_node_with_the_newest_copy_exits_and_its_writes_can_be_rescued() {
     assert_contains(&stderr(&stopped), "quorate rescue");
     set(&nodes, 2, "later");
 
+    // A supervisor restarts the node.
+    let before = content(&nodes.data(3));
+    let restarted = output(&nodes.arguments(3));
+    assert!(!restarted.status.success());
+    assert_contains(&stderr(&restarted), "does not start again");
+    assert_contains(&stderr(&restarted), "quorate rescue");
+    assert!(content(&nodes.data(3)) == before, "the directory has changed");
+
     let dump = nodes.folder.path().join("dump");
     let rescued = output(&["rescue", nodes.data(3).to_str().unwrap(), dump.to_str().unwrap()]);
     assert!(rescued.status.success(), "{}", stderr(&rescued));
     assert!(String::from_utf8_lossy(&fs::read(dump).unwrap()).contains("only on node 3"));
+}
+
+#[test]
+fn both_sides_log_a_start_from_a_copy_of_two_restarts_ago() {
+    let mut nodes = Nodes::start(3);
+    copy(&mut nodes, 3);
+    nodes.restart(3);
+    set(&nodes, 3, "first");
+    nodes.kill(3);
+
+    // Without node 2, a write shows that node 1 has accepted this start.
+    nodes.kill(2);
+    nodes.restart(3);
+    set(&nodes, 3, "second");
+
+    restore(&mut nodes, 3);
+    nodes.restart(3);
+    nodes.running(3).wait_for("this node has started from an older copy");
+    nodes.running(1).wait_for("rejecting a peer that has started from an older copy");
 }
 
 #[test]

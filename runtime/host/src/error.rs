@@ -90,9 +90,9 @@ pub enum RunError {
         /// One of those members.
         peer: NodeId,
     },
-    /// The data directory was deleted, moved or unmounted while the host was running. Records that the host has
-    /// acknowledged may be lost.
-    #[error("the data directory {} was deleted, moved or unmounted while this node was running", path.display())]
+    /// The data directory was deleted, moved, unmounted or replaced while the host was running. Records that the
+    /// host has acknowledged may be lost.
+    #[error("the data directory {} was deleted, moved, unmounted or replaced while this node was running", path.display())]
     #[non_exhaustive]
     DirectoryLost {
         /// The directory.
@@ -116,7 +116,10 @@ impl<E> From<quorate_journal::OpenError<E>> for OpenError<E> {
 impl From<quorate_journal::RunError> for RunError {
     fn from(error: quorate_journal::RunError) -> Self {
         match error {
-            quorate_journal::RunError::Journal(error) => Self::Journal(error),
+            quorate_journal::RunError::Journal(error) => match error.lost_directory() {
+                Some(path) => Self::DirectoryLost { path: path.to_owned() },
+                None => Self::Journal(error),
+            },
             quorate_journal::RunError::Thread => Self::JournalThread,
             quorate_journal::RunError::Record(error) => Self::Record(error),
         }

@@ -1,55 +1,33 @@
-//! Detects a data directory that is deleted while the host runs. Writes to its open files still succeed, so the
-//! write-ahead log would notice only at its next checkpoint.
+//! Detects a data directory that is deleted or replaced while the host runs. The write-ahead log would notice only
+//! at its next sync, which an idle or waiting node may never have.
 
-use std::{
-    path::{self, Path, PathBuf},
-    thread,
-    time::Duration,
-};
+use std::{sync::Arc, thread, time::Duration};
 
-use quorate_journal::Folder;
+use quorate_journal::Directory;
 use tokio::{sync::oneshot, time::sleep};
 
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// The paths of a data directory. It is lost if neither leads to one.
-#[derive(Clone, Debug)]
-pub(crate) struct DataPaths {
-    /// If this is relative, it still works after the working directory has been renamed.
-    configured: PathBuf,
-    /// This still works after the process has changed its working directory.
-    absolute: PathBuf,
-}
-
-impl DataPaths {
-    pub(crate) fn new(directory: &Path) -> Self {
-        let absolute = path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
-        Self { configured: directory.to_owned(), absolute }
-    }
-
-    pub(crate) async fn until_lost(&self) {
-        loop {
-            sleep(CHECK_EVERY).await;
-            if self.clone().check_in_thread().await == Some(true) {
-                return;
-            }
+pub(crate) async fn until_lost(directory: Arc<Directory>) {
+    loop {
+        sleep(CHECK_EVERY).await;
+        if check_in_thread(Arc::clone(&directory)).await == Some(true) {
+            return;
         }
     }
+}
 
-    /// Uses a detached thread, because the disk may hang, and a runtime that shuts down waits for its blocking
-    /// tasks.
-    async fn check_in_thread(self) -> Option<bool> {
-        let (sender, is_lost) = oneshot::channel();
-        let check = move || sender.send(self.is_lost());
-        thread::Builder::new().name("quorate-directory".to_owned()).spawn(check).ok()?;
-        is_lost.await.ok()
-    }
+/// Uses a detached thread, because the disk may hang, and a runtime that shuts down waits for its blocking tasks.
+async fn check_in_thread(directory: Arc<Directory>) -> Option<bool> {
+    let (sender, result) = oneshot::channel();
+    let check = move || sender.send(is_lost(&directory));
+    thread::Builder::new().name("quorate-directory".to_owned()).spawn(check).ok()?;
+    result.await.ok()
+}
 
-    /// An error, such as a lack of file descriptors, does not show that the directory is lost.
-    fn is_lost(&self) -> bool {
-        let is_missing = |path| matches!(Folder::owner(path), Ok(None));
-        is_missing(&self.configured) && is_missing(&self.absolute)
-    }
+/// No node starts from a directory that has lost `FORMAT`, either.
+fn is_lost(directory: &Directory) -> bool {
+    directory.is_lost() || matches!(directory.read_text("FORMAT"), Ok(None))
 }
 
 /// Windows does not rename a working directory.
@@ -61,7 +39,7 @@ mod tests {
     use quorate_journal::{Folder, Identity};
     use quorate_machine::NodeId;
 
-    use super::DataPaths;
+    use super::is_lost;
 
     /// No other unit test of this crate depends on the working directory.
     #[test]
@@ -70,23 +48,25 @@ mod tests {
         let temporary = tempfile::tempdir().unwrap();
         let [volume, working, renamed] =
             ["volume", "working", "renamed"].map(|name| temporary.path().join(name));
-        Folder::open(&volume, Identity { cluster: "test".to_owned(), node: NodeId(1) }).unwrap();
+        fs::create_dir(&volume).unwrap();
         fs::create_dir(&working).unwrap();
         symlink(&volume, working.join("data")).unwrap();
 
         env::set_current_dir(&working).unwrap();
-        let paths = DataPaths::new(Path::new("data"));
-        assert!(!paths.is_lost());
+        let identity = Identity { cluster: "test".to_owned(), node: NodeId(1) };
+        let folder = Folder::open(Path::new("data"), identity).unwrap();
+        let directory = folder.directory();
+        assert!(!is_lost(directory));
 
         env::set_current_dir(temporary.path()).unwrap();
-        assert!(!paths.is_lost());
+        assert!(!is_lost(directory));
 
         env::set_current_dir(&working).unwrap();
         fs::rename(&working, renamed).unwrap();
-        assert!(!paths.is_lost());
+        assert!(!is_lost(directory));
 
         fs::remove_dir_all(&volume).unwrap();
-        assert!(paths.is_lost());
+        assert!(is_lost(directory));
         env::set_current_dir(original).unwrap();
     }
 }

@@ -6,7 +6,7 @@ use crate::{
     common::{Cluster, loopback, soon, wait_until},
     network::{capture_introduction, connect},
 };
-use quorate_host::{Folder, Listener, RunError, begin_apart, lacks_founders};
+use quorate_host::{Folder, FolderError, Listener, OpenError, RunError, begin_apart, lacks_founders};
 use quorate_machine::{NodeId, Tag};
 
 #[tokio::test]
@@ -98,6 +98,40 @@ pub(crate) async fn messages_of_a_copy_that_begins_apart_are_rejected() {
 
     fs::remove_file(path.join("ID")).unwrap(); // as after a crash in the very first start
     assert!(!lacks_founders(&path).unwrap());
+}
+
+/// An idle host syncs nothing, so its WAL cannot notice.
+#[cfg(unix)]
+#[tokio::test]
+async fn a_host_stops_when_another_directory_takes_the_place_of_its_own() {
+    for is_idle in [true, false] {
+        let mut cluster = Cluster::new(1);
+        let data = cluster.data(1);
+        let other = cluster.folder.path().join("other");
+        drop(Folder::open(&other, cluster.config(1).identity).unwrap());
+        let mut node = cluster.start(1);
+        node.write(1).await;
+
+        fs::rename(&data, cluster.folder.path().join("hidden")).unwrap();
+        fs::rename(&other, &data).unwrap();
+        if !is_idle {
+            node.handle.submit(Tag(2), 2).await.unwrap();
+        }
+
+        let error = soon("the end", node.running).await.unwrap().unwrap_err();
+        assert!(matches!(&error, RunError::DirectoryLost { path, .. } if *path == data), "{error}");
+        assert!(node.events.recv().await.is_none(), "a write was acknowledged");
+    }
+}
+
+#[tokio::test]
+pub(crate) async fn a_host_does_not_open_after_a_recorded_conflict() {
+    let mut cluster = Cluster::new(1);
+    let node = cluster.start(1);
+    node.handle.enter(|_, commands| commands.record_conflict()).await.unwrap();
+    node.stop().await;
+
+    assert!(matches!(cluster.open(1), Err(OpenError::Folder(FolderError::Conflict { .. }))));
 }
 
 #[tokio::test]

@@ -10,6 +10,7 @@ use std::{
 };
 
 use quorate_host::{FolderError, Host, Identity, OpenError, Roster, RunError};
+use quorate_journal::{Directory, conflict};
 use quorate_machine::{NodeId, Time};
 use quorate_raft::Index;
 use quorate_replica::{Broken, NotReady, Replicated};
@@ -32,11 +33,13 @@ use crate::{
 
 type StateThread = JoinHandle<Result<(), Broken>>;
 
+/// `files` is the data directory, if the applier has opened it.
 pub(crate) fn launch<S, A>(
     config: Config,
     listening: Listening,
     machine: S::Config,
     mut applier: A,
+    files: Option<Arc<Directory>>,
 ) -> Result<Node<S>, StartError>
 where
     S: Replicated<Command: Send, Reply: Send, Config: Send> + 'static,
@@ -60,20 +63,29 @@ where
     let replay = Arc::new(ReplayMonitor::new(id));
     let monitor = Arc::clone(&replay);
     let state_thread = thread::Builder::new().name(format!("state-{id}")).spawn(move || {
-        let host = match recover(config, listening, machine, callers, &mut applier, &monitor) {
-            Ok(host) => host,
-            Err(error) => {
-                // The caller may open the database again as soon as it has the error.
-                drop(applier);
-                let _ = recovered_in.send(Err(error));
-                return Ok(());
-            }
-        };
+        let host =
+            match recover(config, listening, machine, callers, &mut applier, files.as_deref(), &monitor) {
+                Ok(host) => host,
+                Err(error) => {
+                    // The caller may open the database again as soon as it has the error.
+                    drop(applier);
+                    let _ = recovered_in.send(Err(error));
+                    return Ok(());
+                }
+            };
 
         let handle = host.handle();
         let progress = watch::Sender::new(applier.progress());
         let _ = recovered_in.send(Ok((host, progress.clone())));
-        state::run(id, applier, &tasks, &handle, &mailbox, &progress)
+        let outcome = state::run(id, applier, &tasks, &handle, &mailbox, &progress);
+
+        // A database can find a conflict while the node stops, when the event loop can no longer record it.
+        if let (Err(Broken::Conflict { .. }), Some(files)) = (&outcome, &files) {
+            if let Err(error) = conflict::record(files) {
+                tracing::error!(node = id, %error, "cannot record the conflict");
+            }
+        }
+        outcome
     })?;
     let recovery =
         replay.wait_for(&recovered).ok_or_else(|| io::Error::other("the recovery has panicked"))?;
@@ -125,6 +137,7 @@ fn recover<S: Replicated<Command: Send, Reply: Send> + 'static>(
     machine: S::Config,
     callers: Callers<S>,
     applier: &mut impl Applier<S>,
+    files: Option<&Directory>,
     monitor: &ReplayMonitor,
 ) -> Result<Host<Callers<S>>, StartError> {
     let Listening { network, transport, listed } = listening;
@@ -139,6 +152,12 @@ fn recover<S: Replicated<Command: Send, Reply: Send> + 'static>(
         Transport::Socket(listener) => Host::open_on(&network, host_config, listener, machine, callers)?,
         Transport::Custom(dialer) => Host::open_with_dialer(&network, host_config, dialer, machine, callers)?,
     };
+
+    // The host has opened the path again, and must have found the same directory.
+    if let Some(files) = files {
+        let unusable = |source| FolderError::Unwritable { path: config.data.clone(), source };
+        files.check().map_err(unusable).map_err(OpenError::Folder)?;
+    }
 
     let raft = config.replica.raft;
     let members = host.machine().raft().members();

@@ -95,6 +95,11 @@ fn the_newest_copy_stops<K: Kind>() {
     assert_eq!(block_on(node.read_at_least(Seen::default(), K::counts)), Err(Error::Stopped));
     assert!(block_on(node.stop()).is_err());
 
+    let config = site.config(3, &ALL);
+    let Err(error) = K::start(config.clone(), &newest.database) else { panic!("the node has started again") };
+    assert!(error.to_string().contains("does not start again"), "{error}");
+    assert_eq!(K::rescue(&config, &newest.database).last_term, newest_term);
+
     assert_eq!(names(&nodes[1]), ["kept", "new"]);
     stop_all(&nodes);
 }

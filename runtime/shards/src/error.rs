@@ -64,11 +64,17 @@ pub struct Broken {
     pub why: Unreadable,
 }
 
+impl Broken {
+    pub(crate) fn is_conflict(&self) -> bool {
+        matches!(self.why.source(), Some(quorate_replica::Broken::Conflict { .. }))
+    }
+}
+
 impl fmt::Display for Broken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "shard {} cannot continue: {}", self.part, self.why)?;
         // A conflict has advice of its own.
-        if matches!(self.why.source(), Some(quorate_replica::Broken::Conflict { .. })) {
+        if self.is_conflict() {
             return Ok(());
         }
         f.write_str(

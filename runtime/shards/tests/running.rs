@@ -1,9 +1,9 @@
 //! `Shards` on sockets and files. `processes.rs` kills it.
 
-use std::time::Duration;
+use std::{fs, time::Duration};
 
-use quorate_shards::{Config, Ended, Error, Layout, Shards, block_on};
-use quorate_sim::ports::free_addresses;
+use quorate_shards::{Config, Ended, Error, Layout, Rescue, Shards, block_on};
+use quorate_sim::{harness::eventually, ports::free_addresses};
 
 use crate::bank::{Bank, POISON};
 
@@ -92,4 +92,58 @@ fn a_joining_node_that_is_configured_as_an_initial_member_is_reported() {
 /// Compiles only for futures that `tokio::spawn` can move.
 fn sendable<F: Send>(future: F) -> F {
     future
+}
+
+/// Which side of a conflict stops depends on the terms. The restarts give the older copies the later ones.
+#[test]
+fn a_node_does_not_start_again_after_a_conflict() {
+    let directory = tempfile::tempdir().unwrap();
+    let addresses = free_addresses::<3>();
+    let data = |id: u64| directory.path().join(id.to_string());
+    let copy = |id: u64| directory.path().join(format!("copy-{id}"));
+    let config = |id: u64| {
+        let nodes = (1..).zip(addresses.iter().map(String::as_str));
+        let mut config = Config::new("conflict", id, data(id), nodes).unwrap();
+        config.settings.heartbeat = Duration::from_millis(25);
+        config.settings.election_timeout = Duration::from_millis(100);
+        config
+    };
+    let run = |ids: &[u64], writes: u32| {
+        let nodes: Vec<_> = ids.iter().map(|id| start(config(*id))).collect();
+        for _ in 0..writes {
+            block_on(nodes[0].write(1, 1)).unwrap();
+        }
+        for node in nodes {
+            block_on(node.stop()).unwrap();
+        }
+    };
+
+    run(&[3, 1, 2], 1);
+    for id in [1, 2] {
+        fs::create_dir(copy(id)).unwrap();
+        for file in fs::read_dir(data(id)).unwrap().map(Result::unwrap) {
+            fs::copy(file.path(), copy(id).join(file.file_name())).unwrap();
+        }
+    }
+    run(&[3, 1, 2], 50);
+
+    for id in [1, 2] {
+        fs::remove_dir_all(data(id)).unwrap();
+        fs::rename(copy(id), data(id)).unwrap();
+    }
+    for _ in 0..4 {
+        run(&[1, 2], 1);
+    }
+
+    let nodes = [1, 2, 3].map(|id| start(config(id)));
+    let stopped = eventually("a conflict", || {
+        (1..).zip(&nodes).find(|(_, node)| block_on(node.status()).is_err()).map(|(id, _)| id)
+    });
+    for node in &nodes {
+        let _ = block_on(node.stop());
+    }
+
+    let Err(error) = Shards::<Bank>::start(config(stopped)) else { panic!("the node has started again") };
+    assert!(error.to_string().contains("does not start again"), "{error}");
+    Rescue::from_directories::<Bank>([data(stopped)]).unwrap();
 }

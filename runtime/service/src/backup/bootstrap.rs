@@ -44,6 +44,7 @@ impl Backup {
         }
 
         let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
+        restore::check_begun(&folder)?;
         begin_from(&folder, &founders, self.parts.iter().map(|part| &part[..]))?;
         write_records(&folder, config, self.records())?;
         Ok(restore::finish(&folder)?)

@@ -7,13 +7,14 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     convert::Infallible,
-    fs::{self, File},
+    fs::File,
     io::{self, Read as _, Write as _},
     ops::RangeInclusive,
-    path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use bytes::{Buf as _, Bytes, BytesMut};
+use quorate_journal::Directory;
 use quorate_replica::persistent::Archive;
 use quorate_wire::frame;
 
@@ -35,6 +36,7 @@ const READ_BYTES: u64 = 256 << 10;
 const READERS_MAX: usize = 8;
 
 pub(super) struct FileArchive {
+    directory: Arc<Directory>,
     space: Space,
     bytes_max: u64,
     /// How many bytes the disk has space for, as of the last check.
@@ -67,9 +69,10 @@ struct Reader {
 }
 
 impl FileArchive {
-    pub(super) fn open(space: Space, bytes_max: u64) -> Self {
-        let segments = list_segments(&space.directory);
+    pub(super) fn open(directory: Arc<Directory>, space: Space, bytes_max: u64) -> Self {
+        let segments = list_segments(&directory);
         let mut archive = Self {
+            directory,
             space,
             bytes_max,
             capacity: 0,
@@ -83,10 +86,6 @@ impl FileArchive {
         archive.check_space();
         archive.shrink_to(archive.capacity);
         archive
-    }
-
-    fn path(&self, segment: u64) -> PathBuf {
-        self.space.directory.join(format!("{PREFIX}{segment}"))
     }
 
     fn check_space(&mut self) {
@@ -127,7 +126,7 @@ impl FileArchive {
         if was_newest {
             self.writer = None;
         }
-        let _ = fs::remove_file(self.path(segment)); // an operator may have deleted it
+        let _ = self.directory.remove(&name_of(segment)); // an operator may have deleted it
     }
 
     fn last_segment_has_capacity(&self) -> bool {
@@ -160,7 +159,7 @@ impl FileArchive {
             self.remove(later);
         }
         self.segments.insert(first, 0);
-        File::create(self.path(first))
+        self.directory.create(&name_of(first))
     }
 
     /// Removes and returns the cached reader whose next record begins at `index`.
@@ -176,7 +175,7 @@ impl FileArchive {
 
     fn open_reader(&self, index: u64) -> Option<Reader> {
         let (&segment, _) = self.segments.range(..=index).next_back()?;
-        let file = File::open(self.path(segment)).ok()?;
+        let file = self.directory.open_file(&name_of(segment)).ok()?;
         Some(Reader { segment, file, buffer: BytesMut::new(), next: segment })
     }
 }
@@ -227,6 +226,10 @@ impl Archive for FileArchive {
     }
 }
 
+fn name_of(segment: u64) -> String {
+    format!("{PREFIX}{segment}")
+}
+
 /// The frame of a record. `None` if it is too large for one.
 fn encode_record(first: u64, last: u64, bytes: &[u8]) -> Option<Vec<u8>> {
     let write_body = |body: &mut Vec<u8>| {
@@ -241,15 +244,15 @@ fn encode_record(first: u64, last: u64, bytes: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// The size of each segment in `directory` by its first index. Whatever cannot be read is left out.
-fn list_segments(directory: &Path) -> BTreeMap<u64, u64> {
-    let segment = |file: fs::DirEntry| {
-        let first = file.file_name().to_str()?.strip_prefix(PREFIX)?.parse().ok()?;
-        let size = file.metadata().ok()?.len();
+fn list_segments(directory: &Directory) -> BTreeMap<u64, u64> {
+    let segment = |name: String| {
+        let first = name.strip_prefix(PREFIX)?.parse().ok()?;
+        let size = directory.length(&name).ok()??;
         Some((first, size))
     };
 
-    let Ok(files) = fs::read_dir(directory) else { return BTreeMap::new() };
-    files.filter_map(Result::ok).filter_map(segment).collect()
+    let names = directory.names().unwrap_or_default();
+    names.into_iter().filter_map(segment).collect()
 }
 
 impl Reader {
@@ -287,13 +290,14 @@ impl Reader {
 mod tests {
     use std::{fs, ops::Range, path::Path};
 
-    use super::{Archive as _, FileArchive, Space};
+    use super::{Arc, Archive as _, Directory, FileArchive, Space};
 
     /// The size on disk of each record that `append` writes.
     const RECORD_BYTES: usize = 129;
 
     fn open(directory: &Path, bytes_max: u64) -> FileArchive {
-        FileArchive::open(Space { node: 1, directory: directory.to_owned(), reserve: 0 }, bytes_max)
+        let space = Space { node: 1, directory: directory.to_owned(), reserve: 0 };
+        FileArchive::open(Arc::new(Directory::open(directory).unwrap()), space, bytes_max)
     }
 
     /// Record `n` has the indexes `2n` and `2n + 1`.
@@ -385,6 +389,24 @@ mod tests {
         assert_eq!(bytes_on_disk(directory.path()), 0);
         append(&mut archive, 10..12);
         assert_eq!(records(&mut archive), [10, 11]);
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_directory_that_takes_the_place_of_the_archive_is_not_changed() {
+        let root = tempfile::tempdir().unwrap();
+        let data = root.path().join("data");
+        fs::create_dir(&data).unwrap();
+        let mut archive = open(&data, 30_000);
+        append(&mut archive, 1..10);
+
+        fs::rename(&data, root.path().join("hidden")).unwrap();
+        fs::create_dir(&data).unwrap();
+        fs::write(data.join("archive-2"), "other").unwrap();
+        archive.clear();
+        append(&mut archive, 10..12);
+        assert_eq!(records(&mut archive), [10, 11]);
+        assert_eq!(bytes_on_disk(&data), 5);
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::{
 };
 
 use quorate_host::{OpenError, begin_from};
-use quorate_journal::{Folder, FolderError, ReadOnlyFolder};
+use quorate_journal::{Directory, Folder, FolderError, ReadOnlyFolder, conflict};
 use quorate_machine::NodeId;
 use quorate_raft::{Image, Index, Raft, Record, Term};
 use quorate_replica::persistent::{
@@ -83,6 +83,19 @@ pub(super) fn open<S: PersistentStateMachine>(
     let records = initialize(state, &config.replica, &first.owner())?;
     let origin = if records.is_empty() { None } else { Some(first.wal) };
     first.begin_log(&folder, origin, records)
+}
+
+/// Opens the directory for the files that the node keeps beside its log. Fails if the node may not start from it, or
+/// if it has taken the place of the one that belongs to `owner`.
+pub(super) fn open_files(config: &Config, owner: &Owner) -> Result<Arc<Directory>, StartError> {
+    let mut directory = Directory::open(&config.data).map_err(|error| unwritable(config, error))?;
+    directory.open_lock().map_err(|error| unwritable(config, error))?;
+    conflict::check(&directory).map_err(OpenError::Folder)?;
+
+    if stored_owner(config)? != *owner {
+        return Err(DatabaseError::OtherLog.into());
+    }
+    Ok(Arc::new(directory))
 }
 
 /// Fills the database and the directory of a new node from a backup.
@@ -167,7 +180,8 @@ impl<'a> FirstStart<'a> {
         let data = &self.config.data;
         let folder =
             Folder::open_for(data, self.config.identity(), &self.founders()).map_err(OpenError::Folder)?;
-        if read(data).map_err(OpenError::Folder)? != self.found {
+        let text = folder.read_text(DATABASE).map_err(OpenError::Folder)?;
+        if text.as_deref().map(parse) != self.found.map(Some) {
             return Err(OpenError::Folder(FolderError::Locked { path: data.clone() }).into());
         }
         Ok(Arc::new(folder))
@@ -175,7 +189,7 @@ impl<'a> FirstStart<'a> {
 
     fn write(&self, folder: &Folder, state: &str) -> Result<(), StartError> {
         let text = format!("{:016x} {state}\n", self.wal);
-        folder.write_text(DATABASE, &text).map_err(|error| self.unwritable(error))
+        folder.write_text(DATABASE, &text).map_err(|error| unwritable(self.config, error))
     }
 
     /// Initial members reject each other unless the `origin` of their first state is the same.
@@ -188,7 +202,7 @@ impl<'a> FirstStart<'a> {
         if self.is_founder() {
             let origin = origin.map(u64::to_le_bytes);
             let data = origin.as_ref().map(<[u8; 8]>::as_slice);
-            begin_from(folder, &self.founders(), data).map_err(|error| self.unwritable(error))?;
+            begin_from(folder, &self.founders(), data).map_err(|error| unwritable(self.config, error))?;
         }
         if !records.is_empty() {
             write_records(folder, self.config, records)?;
@@ -200,10 +214,10 @@ impl<'a> FirstStart<'a> {
         self.write(folder, READY)?;
         Ok(self.owner())
     }
+}
 
-    fn unwritable(&self, source: io::Error) -> StartError {
-        OpenError::Folder(FolderError::Unwritable { path: self.config.data.clone(), source }).into()
-    }
+fn unwritable(config: &Config, source: io::Error) -> StartError {
+    OpenError::Folder(FolderError::Unwritable { path: config.data.clone(), source }).into()
 }
 
 fn read(data: &Path) -> Result<Option<Link>, FolderError> {

@@ -4,9 +4,12 @@
 use std::{
     collections::VecDeque,
     fs::File,
-    io::{Read as _, Seek as _, SeekFrom, Write as _},
+    hash::{BuildHasher as _, RandomState},
+    io::{self, Read as _, Seek as _, SeekFrom, Write as _},
+    sync::Arc,
 };
 
+use quorate_journal::Directory;
 use quorate_replica::{Unreadable, persistent::Spool};
 
 use super::space::Space;
@@ -15,6 +18,7 @@ use super::space::Space;
 pub(super) const SEGMENT_BYTES: u64 = 32 << 20;
 
 pub(super) struct FileSpool {
+    directory: Arc<Directory>,
     space: Space,
     segments: VecDeque<Segment>,
 }
@@ -27,8 +31,16 @@ struct Segment {
 }
 
 impl FileSpool {
-    pub(super) const fn new(space: Space) -> Self {
-        Self { space, segments: VecDeque::new() }
+    pub(super) const fn new(directory: Arc<Directory>, space: Space) -> Self {
+        Self { directory, space, segments: VecDeque::new() }
+    }
+
+    /// The name is random, because Windows may reserve it until the file is closed.
+    fn create_anonymous(&self) -> io::Result<File> {
+        let name = format!("spool-{:016x}-TEMPORARY", RandomState::new().hash_one(()));
+        let file = self.directory.create(&name)?;
+        self.directory.remove(&name)?;
+        Ok(file)
     }
 
     /// Checked for each transaction, because a database with an open snapshot may grow a thousand times as
@@ -49,7 +61,7 @@ impl Spool for FileSpool {
     fn push(&mut self, bytes: &[u8]) -> Result<(), Unreadable> {
         self.check_space()?;
         if self.segments.back().is_none_or(|last| last.end >= SEGMENT_BYTES) {
-            let file = tempfile::tempfile_in(&self.space.directory)?;
+            let file = self.create_anonymous()?;
             self.segments.push_back(Segment { file, start: 0, end: 0 });
         }
 
@@ -81,12 +93,19 @@ impl Spool for FileSpool {
 
 #[cfg(test)]
 mod tests {
-    use super::{FileSpool, SEGMENT_BYTES, Space, Spool as _};
+    use std::{fs, path::Path};
+
+    use super::{Arc, Directory, FileSpool, SEGMENT_BYTES, Space, Spool as _};
+
+    fn open(directory: &Path) -> FileSpool {
+        let space = Space { node: 1, directory: directory.to_owned(), reserve: 0 };
+        FileSpool::new(Arc::new(Directory::open(directory).unwrap()), space)
+    }
 
     #[test]
     fn bytes_come_back_in_order_and_sent_segments_are_freed() {
         let directory = tempfile::tempdir().unwrap();
-        let mut spool = FileSpool::new(Space { node: 1, directory: directory.path().to_owned(), reserve: 0 });
+        let mut spool = open(directory.path());
         let first = vec![1; usize::try_from(SEGMENT_BYTES).unwrap()];
         for bytes in [&first[..], b"abc", b"de"] {
             spool.push(bytes).unwrap();
@@ -96,12 +115,13 @@ mod tests {
         assert_eq!((spool.segments.len(), spool.pop(3).unwrap()), (2, b"\x01ab".to_vec()));
         assert_eq!((spool.segments.len(), spool.pop(9).unwrap()), (1, b"cde".to_vec()));
         assert!(spool.segments.is_empty() && spool.pop(9).unwrap().is_empty());
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
     }
 
     #[test]
     fn the_reserve_stays_free_although_the_backlog_is_small() {
         let directory = tempfile::tempdir().unwrap();
-        let mut spool = FileSpool::new(Space { node: 1, directory: directory.path().to_owned(), reserve: 0 });
+        let mut spool = open(directory.path());
         spool.push(b"a").unwrap();
         spool.space.reserve = u64::MAX / 2;
         let error = spool.push(b"b").unwrap_err();

@@ -176,6 +176,7 @@ fn restore_data_directory<S: Part>(
     let founders: BTreeSet<_> = machine.nodes.keys().copied().collect();
     let identity = Identity { cluster: config.cluster.clone(), node: config.id };
     let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
+    restore::check_begun(&folder)?;
     let recover = |image| Node::recover(machine.clone(), image, 0, Time::ZERO);
     let limits = quorate_journal::Limits::default();
     let (_, mut journal, _) = Journal::open::<Node, Postcard>(Arc::clone(&folder), limits, recover, |_| {})?;

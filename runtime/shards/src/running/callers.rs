@@ -96,7 +96,7 @@ impl Application for Callers {
     type Machine = Node;
     type Codec = Postcard;
 
-    fn on_event(&mut self, _: Time, event: Event, _: &mut Commands<Command>) {
+    fn on_event(&mut self, _: Time, event: Event, commands: &mut Commands<Command>) {
         match event {
             Event::Done { tag, result } => {
                 self.failures.count(&result);
@@ -105,6 +105,10 @@ impl Application for Callers {
                 }
             }
             Event::Broken(why) => {
+                if why.is_conflict() {
+                    commands.record_conflict();
+                }
+
                 tracing::error!(node = self.id, shard = why.part, "{why}");
                 if let Some(sender) = self.broken_sender.take() {
                     let _ = sender.send(why);
