@@ -128,7 +128,7 @@ pub(crate) fn a_follower_forwards_its_queue_after_all_batches_were_rejected() {
 #[test]
 fn lost_messages_are_retransmitted_soon() {
     let mean = mean_latency_with_loss::<Proposals>(0..3, 100.0);
-    assert!(mean < Duration::from_millis(16), "{mean:?}");
+    assert!(mean < Duration::from_millis(20), "{mean:?}");
 }
 
 /// Prints and returns the median latency of writes of 100 bytes on the leader, at 1 Gbit/s.

@@ -39,10 +39,15 @@ impl Raft {
         }
 
         following.early.keep(now, prev, entries.0, committed, self.config.inflight_bytes_max);
+        let has_ranges = following.early.has_ranges();
         if following.early.is_overdue() {
             self.reject_early(from, prev, out);
-        } else if following.early.has_ranges() {
-            self.acknowledge(from, out); // it confirms the leader
+        }
+
+        // This echoes the leader's round. An older leader discards the round of a marked rejection, but needs it to
+        // confirm a read, and to resend a snapshot chunk.
+        if has_ranges {
+            self.acknowledge(from, out);
         }
         self.report_gap(now, out);
     }
@@ -119,7 +124,10 @@ impl Raft {
     #[cold]
     fn reject(&mut self, to: NodeId, prev: LogId, round: RejectedRound, out: &mut impl Effects) {
         self.counters.rejections += 1;
-        let hint = last_not_above(&self.log, prev.index, prev.term);
+
+        // The entry at `prev` does not match. If the hint named it, an older leader whose log begins after `prev`
+        // would never send its snapshot.
+        let hint = last_not_above(&self.log, prev.index.previous(), prev.term);
         self.send(to, Body::Rejected { prev: prev.index, hint, round: round.encode() }, out);
     }
 }

@@ -32,7 +32,7 @@ enum Cause {
     /// ```text
     /// index      1 2 3 4 5 6
     /// leader     1 1 4 4 4 5    prev = 6
-    /// follower   1 1 2 2 2 2    hint = 6, of term 2
+    /// follower   1 1 2 2 2 2    hint = 5, of term 2
     ///                ^ the next probe begins here, since no entry of a term above 2 can match
     /// ```
     Diverged,
@@ -98,7 +98,8 @@ impl Rejection {
             return Cause::Stale;
         }
 
-        let is_compacted = hint.max(peer.matched) < base;
+        // The hint of an older follower may be `prev` itself, although that entry conflicts.
+        let is_compacted = hint.min(prev.previous()).max(peer.matched) < base;
         let is_overtaken = hint < peer.matched;
         if !matches!(peer.flow, Flow::Replicate) || is_compacted {
             Cause::Diverged

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_machine::Input;
 use quorate_raft::{Body, Command, Index};
 
-use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, id};
+use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, at, carries_entries, id};
 
 /// n1 leads. n3 has missed entries that are compacted, and receives nothing.
 fn with_n3_behind() -> Lab {
@@ -116,6 +116,82 @@ pub(crate) fn a_gap_within_a_copy_gets_only_one_chunk() {
     lab.run_heartbeats(id(1), 30);
     lab.assert_agreed();
     assert_eq!(sent.each_ref().map(Cell::get), [1, 1, 2, 2, 2, 3, 2, 2]);
+}
+
+/// n3 has reported a gap, so its rejections have the mark. Leaders up to 0.1.4 discard their rounds.
+#[test]
+pub(crate) fn an_older_leader_resends_a_lost_first_chunk() {
+    let mut lab = with_n3_behind();
+    lab.translate(|packet| match &mut packet.message.body {
+        Body::Rejected { round, .. } if *round >= 1 << 63 => *round = 0,
+        _ => {}
+    });
+
+    let chunks = Cell::new(0);
+    lab.lose(move |packet| {
+        if chunk_of(packet).is_none() {
+            return false;
+        }
+        chunks.set(chunks.get() + 1);
+        chunks.get() == 1
+    });
+    lab.run_heartbeats(id(1), 20);
+    lab.assert_agreed();
+}
+
+/// n1 has the entries 2 to 5 of its own term, which are not committed. It has acknowledged the entry 1 to its
+/// successor n2, and has missed the rest. n2 has compacted its log up to 3.
+fn with_compaction_into_a_conflict() -> Lab {
+    let mut lab = Lab::with(&[&[1; 5], &[1], &[1]], |config| config.log_keep_entries = 0);
+    lab.isolate(id(1));
+    lab.elect(id(2));
+
+    lab.lose(|packet| packet.to == id(1) && carries_entries(packet));
+    lab.run_heartbeats(id(2), 1);
+    let progress = lab.raft(id(2)).progress().find(|peer| peer.id == id(1));
+    assert_eq!(progress.map(|peer| peer.matched), Some(Index(1)));
+
+    lab.isolate(id(1));
+    lab.propose(id(2), "the third entry");
+    lab.run();
+    lab.compact(id(2), &["state"]);
+    lab.run();
+    assert_eq!(lab.status(id(2)).first, Index(4));
+    assert_eq!(lab.log(id(1)), [1; 5]);
+
+    lab.heal();
+    lab
+}
+
+/// The hint of a follower up to 0.1.5 names the conflicting entry itself.
+#[test]
+pub(crate) fn a_deposed_leader_of_an_older_release_gets_the_snapshot() {
+    let mut lab = with_compaction_into_a_conflict();
+    lab.translate(|packet| {
+        if let Body::Rejected { prev, hint, .. } = &mut packet.message.body {
+            hint.index = *prev;
+        }
+    });
+    lab.run_heartbeats(id(2), 10);
+    lab.assert_agreed();
+}
+
+/// A leader up to 0.1.5 sends its snapshot only if the hint is before the base of its log.
+#[test]
+pub(crate) fn a_hint_precedes_the_conflicting_entry() {
+    let mut lab = with_compaction_into_a_conflict();
+    lab.wake_at_deadline(id(2));
+    for heartbeat in lab.intercept(|packet| packet.to == id(1)) {
+        lab.deliver(heartbeat);
+    }
+
+    let response = lab.wire.back().map(|packet| &packet.message.body);
+    assert!(
+        matches!(response, Some(Body::Rejected { prev: Index(3), hint, .. }) if *hint == at(1, 2)),
+        "{response:?}"
+    );
+    lab.run();
+    lab.assert_agreed();
 }
 
 /// The bound is the snapshot of 40 bytes plus `log_bytes_max`.

@@ -231,8 +231,10 @@ impl Protocol for Cluster {
         Some((Voters::majority(members.target()).expect("distinct ids"), members.joining().collect()))
     }
 
+    /// A node without support for membership changes is sent no entries, so a gap in its log may last. It responds
+    /// to each heartbeat with a rejection, an acknowledgement and the missing range.
     fn messages_per_heartbeat(&self) -> Option<u32> {
-        Some(super::MESSAGES_PER_HEARTBEAT)
+        Some(super::MESSAGES_PER_HEARTBEAT + 1)
     }
 
     fn uncommitted_bytes(&self, member: &Member, plan: &Plan) -> Option<(usize, usize)> {
