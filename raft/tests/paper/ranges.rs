@@ -79,6 +79,19 @@ pub(crate) fn the_rest_of_a_retransmission_is_not_reported() {
     assert_eq!(reported(&mut lab, 5 * MILLI), [(6, 10)]);
 }
 
+/// The copy has reached a kept append, so no more of it is on its way.
+#[test]
+pub(crate) fn a_gap_behind_a_closed_one_is_reported_in_time() {
+    let mut lab = follower();
+    append(&mut lab, 2..3);
+    assert_eq!(reported(&mut lab, 10 * MILLI), [(1, 2)]);
+
+    append(&mut lab, 4..5);
+    assert_eq!(reported(&mut lab, 2 * MILLI), []);
+    append(&mut lab, 1..2);
+    assert_eq!(reported(&mut lab, 8 * MILLI), [(3, 4)]);
+}
+
 #[test]
 pub(crate) fn only_the_first_range_is_reported_while_small_messages_overtake_large_ones() {
     let mut lab = follower();
