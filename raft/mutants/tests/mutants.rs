@@ -73,6 +73,12 @@ const SIMULATIONS: &[hunt::Simulation] = &[
         |mutant| Seeded::in_plans(mutant, members::Cluster),
     ),
     (
+        "outages",
+        400,
+        |seed| members::Cluster.outage_plan(seed),
+        |mutant| Seeded::in_plans(mutant, members::Cluster),
+    ),
+    (
         "rejoins",
         400,
         |seed| members::Cluster.rejoin_plan(seed),

@@ -37,6 +37,19 @@ pub const fn has_tight_limits(plan: &Plan) -> bool {
     plan.seed >> 32 == TIGHT
 }
 
+/// A plan has random compactions if the upper 32 bits of its seed have this arbitrary value.
+const RANDOM_COMPACTIONS: u64 = 0x636f_6d70;
+
+/// A seed for which [`has_random_compactions`] holds.
+pub(crate) const fn with_random_compactions(seed: u64) -> u64 {
+    (RANDOM_COMPACTIONS << 32) | (seed & 0xffff_ffff)
+}
+
+/// Whether the application takes its snapshots at random indices, instead of at an interval.
+pub(crate) const fn has_random_compactions(plan: &Plan) -> bool {
+    plan.seed >> 32 == RANDOM_COMPACTIONS
+}
+
 /// The limit on the log if a plan [has a short one](has_short_log).
 pub(crate) const SHORT_LOG_BYTES: usize = 700;
 

@@ -26,6 +26,7 @@ pub(crate) const LEAPS_PLAN: u64 = 0x6c65_6170;
 pub(crate) const LEASE_STRESS_PLAN: u64 = 0x7374_7261;
 pub(crate) const MAYFLIES_PLAN: u64 = 0x6d61_7966;
 pub(crate) const MIRE_PLAN: u64 = 0x6d69_7265;
+pub(crate) const OUTAGE_PLAN: u64 = 0x6f75_7461;
 pub(crate) const SESSIONS_PLAN: u64 = 0x7365_7373;
 pub(crate) const SIEGE_PLAN: u64 = 0x7369_6567;
 pub(crate) const SPLIT_PLAN: u64 = 0x7370_6c69;

@@ -61,6 +61,15 @@ impl Request {
     }
 }
 
+/// When the application takes a snapshot, besides when the log is full.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(super) enum Snapshots {
+    /// After the delivery that completes this many entries since the last one.
+    Every(u64),
+    /// After each entry with a chance of one in this many, also in the middle of a delivery.
+    OneIn(u64),
+}
+
 /// One node's replica of the register, in memory or on the application's own disk.
 #[derive(Clone, Debug, Hash)]
 pub struct Service {
@@ -70,8 +79,7 @@ pub struct Service {
     pub chain: u64,
     /// The commands without an outcome.
     pending: LiteMap<Tag, Request>,
-    /// The number of entries between two snapshots.
-    snapshot_every: u64,
+    snapshots: Snapshots,
     /// The size of the chunks into which it splits a snapshot.
     chunk_bytes: usize,
     /// The last index in the latest snapshot.
@@ -106,13 +114,13 @@ pub(super) fn value(mut payload: &[u8]) -> u64 {
 }
 
 impl Service {
-    pub(super) fn new(snapshot_every: u64, chunk_bytes: usize, has_disk: bool) -> Self {
+    pub(super) fn new(snapshots: Snapshots, chunk_bytes: usize, has_disk: bool) -> Self {
         Self {
             value: 0,
             applied: Index::ZERO,
             chain: 0,
             pending: LiteMap::new(),
-            snapshot_every,
+            snapshots,
             chunk_bytes,
             snapshot_at: Index::ZERO,
             is_snapshot_scheduled: false,
@@ -128,7 +136,7 @@ impl Service {
     }
 
     pub(super) fn on_wipe(&mut self) {
-        let empty = Self::new(self.snapshot_every, self.chunk_bytes, self.has_disk);
+        let empty = Self::new(self.snapshots, self.chunk_bytes, self.has_disk);
         *self = Self { reactions: self.reactions, disks_lost: self.disks_lost + 1, ..empty };
     }
 
@@ -200,10 +208,18 @@ impl App<Log> for Service {
             Event::Committed { first, entries } => {
                 for (nth, entry) in entries.iter().enumerate() {
                     self.apply(first.plus(nth as u64), entry);
-                }
-                if self.applied.distance_from(self.snapshot_at) >= self.snapshot_every {
-                    let command = self.snapshot();
-                    answers.submit(command);
+
+                    let ends_delivery = nth + 1 == entries.len();
+                    let is_due = match self.snapshots {
+                        Snapshots::Every(interval) => {
+                            ends_delivery && self.applied.distance_from(self.snapshot_at) >= interval
+                        }
+                        Snapshots::OneIn(mean) => answers.rng().below(mean) == 0,
+                    };
+                    if is_due {
+                        let command = self.snapshot();
+                        answers.submit(command);
+                    }
                 }
             }
             Event::Restore { snapshot } => {
@@ -265,7 +281,7 @@ impl App<Log> for Service {
                 knows_voters,
                 reactions,
                 disks_lost,
-                ..Self::new(self.snapshot_every, self.chunk_bytes, false)
+                ..Self::new(self.snapshots, self.chunk_bytes, false)
             };
         }
     }

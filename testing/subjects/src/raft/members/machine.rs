@@ -6,7 +6,7 @@ use core::{hash::Hasher, ops::Deref};
 use bytes::Bytes;
 use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
 use quorate_raft::{
-    Command as RaftCommand, Event, Image, Index, Message, Raft, Record, RecoverError, Refusal, Status,
+    Body, Command as RaftCommand, Event, Image, Index, Message, Raft, Record, RecoverError, Refusal, Status,
     node::Builder,
 };
 
@@ -14,6 +14,9 @@ use super::node::Adapter;
 
 /// The nodes n1 to this one can be members.
 pub(super) const NODES: u64 = 5;
+
+/// The bit in the round of a rejection that marks it as accompanied by the missing ranges.
+const HAS_RANGES: u64 = 1 << 63;
 
 /// The bit that makes this node a voter in a [`Command::Change`].
 pub(super) const fn voter_bit(id: NodeId) -> u64 {
@@ -46,6 +49,8 @@ pub struct Member {
     pub is_old: bool,
     /// Whether `Durable::recover` made it, and not `Raft::recover_member`.
     pub(super) is_plain: bool,
+    /// Whether it discards the round of a marked rejection, as leaders up to 0.1.4 do.
+    discards_marked_rounds: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -155,7 +160,14 @@ impl Machine for Member {
     type Record = Record;
     type Event = Event;
 
-    fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+    fn step(&mut self, now: Time, mut input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        if let Input::Receive { message: Message { body: Body::Rejected { round, .. }, .. }, .. } = &mut input
+        {
+            if self.discards_marked_rounds && *round & HAS_RANGES != 0 {
+                *round = HAS_RANGES;
+            }
+        }
+
         let raft = match &mut self.core {
             Core::Raft(raft) => raft,
             Core::Node(adapter) => {
@@ -204,13 +216,15 @@ impl Durable for Member {
 
         // In some incarnations the driver writes checkpoints, so that these snapshots exist only there.
         let expects_checkpoints = seed % 3 == 0;
+        let discards_marked_rounds = seed / 16 % 2 == 0;
         let is_raft_node = !is_plain && seed / 8 % 2 == 0;
         if is_raft_node {
             let mut node = Builder::from(config.raft).lease_reads(has_leases).start(image, seed, now)?;
             if expects_checkpoints {
                 node.expect_checkpoints();
             }
-            return Ok(Self { core: Core::Node(Adapter::new(node)), is_old: false, is_plain });
+            let core = Core::Node(Adapter::new(node));
+            return Ok(Self { core, is_old: false, is_plain, discards_marked_rounds });
         }
 
         let recover = if is_plain { Raft::recover } else { Raft::recover_member };
@@ -222,7 +236,7 @@ impl Durable for Member {
             raft.expect_checkpoints();
         }
 
-        Ok(Self { core: Core::Raft(raft), is_old: config.is_old, is_plain })
+        Ok(Self { core: Core::Raft(raft), is_old: config.is_old, is_plain, discards_marked_rounds })
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
