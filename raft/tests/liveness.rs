@@ -172,6 +172,22 @@ pub(crate) fn a_leader_does_not_flood_a_removed_node() {
     assert!(sent.get() < 20);
 }
 
+/// A node up to 0.1.5 would reject each append with the same hint.
+#[test]
+pub(crate) fn a_removed_node_whose_hint_conflicts_gets_no_append() {
+    let mut lab = with_removed_leader();
+    lab.lose(|from, to, _| from == A || to == A);
+    lab.lost();
+
+    let status = node(&lab, leader_of(&lab, B)).status();
+    let rejected = Body::Rejected { prev: status.last.index, hint: node(&lab, A).status().last, round: 0 };
+    lab.send(A, status.id, Message { term: status.term, body: rejected });
+    lab.run(SECOND);
+
+    let lost = lab.lost();
+    assert!(lost.iter().all(|(_, to, _)| *to != A), "{lost:?}");
+}
+
 #[track_caller]
 fn assert_rejects_as_non_member(lab: &mut Lab<RaftNode>, id: NodeId) {
     let began = lab.now();
