@@ -1,6 +1,5 @@
 //! Guides to topics that span several types.
 //!
-//! [Testing your service]: crate::guide::testing
 //! [the Raft guide]: quorate_raft::guide#snapshots-and-log-compaction
 #![doc = include_str!("../docs/guide.md")]
 
