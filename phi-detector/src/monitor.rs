@@ -30,7 +30,9 @@
 //!   that heartbeat if this is sooner. For a [`Timeout`](crate::model::Timeout) with a first level of at most
 //!   1, the heartbeat is expected after half of the time to that level.
 //! - Intervals that include a pause are not learned. If `stall` is at least twice the interval and no peer is
-//!   overdue yet, that holds for every pause longer than `stall`.
+//!   overdue yet, that holds for every pause longer than `stall`. A model that tracks the sender's schedule,
+//!   such as [`Chen`](crate::model::Chen), needs consecutive intervals, so it starts again from the next
+//!   heartbeat.
 //!
 //! # Limits
 //! - The list of watched peers is not persisted; submit it again after a restart. A node that has lost its

@@ -112,13 +112,18 @@ impl EventLoop {
 
     /// Crashes a peer, and returns the time until it is suspected, rounded up to a millisecond.
     fn detection_time(&mut self) -> Duration {
+        self.detection_time_with(|event_loop| event_loop.run(MILLISECOND))
+    }
+
+    /// Crashes a peer, and repeats `turn` until it is suspected. Returns how long that took.
+    fn detection_time_with(&mut self, mut turn: impl FnMut(&mut Self)) -> Duration {
         assert_eq!(self.suspected, [], "punctual peers are suspected");
         self.arrivals.retain(|arrival| arrival.from != VICTIM);
 
         let crashed = self.now;
         while self.suspected.is_empty() {
             assert!(self.now.since(crashed) < BEAT * 100, "the crash is not detected");
-            self.run(MILLISECOND);
+            turn(self);
         }
         assert_eq!(self.suspected, [VICTIM]);
         self.now.since(crashed)
@@ -198,6 +203,42 @@ pub(crate) fn no_stall_causes_the_suspicion_of_a_punctual_peer() {
 
         stalling.run(BEAT * LEARNING_BEATS);
         stalling.assert_usual_detection_time(twin);
+    }
+}
+
+/// No turn of the loop is longer than `stall`, so the monitor learns some intervals and skips others. The loop
+/// is still late when the peer crashes.
+#[test]
+pub(crate) fn each_model_detects_a_crash_in_time_on_a_late_loop() {
+    let chen = Chen::new(1_000, BEAT, BEAT * 3).unwrap();
+    let long_windows = [chen, chen.two_windows()].map(AnyModel::from);
+    let models: Vec<_> = (0..6).map(cluster::model).chain(long_windows).collect();
+
+    for seed in 0..depth::scaled(1_000) {
+        for &model in &models {
+            println!("seed {seed}, {model:?}");
+            let mut rng = Rng::new(seed);
+            let stall = rng.span(BEAT * 2..BEAT * 3);
+            let longest = rng.span(stall / 2..stall);
+            // Half of the loops have a fixed tick.
+            let shortest = if seed % 2 == 0 { longest.saturating_sub(READ_TIME) } else { MILLISECOND };
+
+            let config = Config { model, ..random_config(&mut rng, stall) };
+            let duty = if rng.below(2) == 0 { Duty::Both } else { Duty::Hear };
+            let mut late = EventLoop::warmed_up(config.clone(), 2, duty);
+            let mut turn = |late: &mut EventLoop| {
+                late.stall(rng.span(shortest..longest));
+                late.run(Duration::ZERO);
+            };
+            for _ in 0..200 {
+                turn(&mut late);
+            }
+
+            let actual = late.detection_time_with(turn);
+            let usual = EventLoop::warmed_up(config, 2, duty).detection_time();
+            // Reading the last heartbeat, the check and the report each take a turn. One more is jitter.
+            assert!(actual <= usual + longest * 4, "a crash is detected in {actual:?}, not {usual:?}");
+        }
     }
 }
 
