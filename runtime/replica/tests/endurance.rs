@@ -116,7 +116,7 @@ impl Server for OnLeader<Sum> {
     fn start(raft: quorate_raft::Config, _: Options, _: &mut Rng) -> Recover<Self> {
         // The simulator's clients avoid broken nodes. Without records of its own, a leader would never notice
         // that its disk hangs.
-        let machine = Settings { ballast: STATE_BYTES, tick: Some(Duration::from_secs(1)) };
+        let machine = Settings { ballast: STATE_BYTES, tick: Some(Duration::from_secs(1)), is_old: false };
         let config = on_leader::Config { raft, machine, ..crate::on_leader::config(NodeId(1), 1) };
         Box::new(|image, seed, now| Self::recover(config, image, seed, now))
     }

@@ -38,6 +38,8 @@ pub(crate) struct Settings {
     pub(crate) ballast: usize,
     /// How often it adds zero by itself.
     pub(crate) tick: Option<Duration>,
+    /// An old version cannot run with an odd sum, as an old saga executor cannot run a saga of a new kind.
+    pub(crate) is_old: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -99,6 +101,10 @@ impl Durable for Sum {
     }
 
     fn recover(settings: Settings, image: u64, _: u64, now: Time) -> Result<Self, String> {
+        if settings.is_old && image % 2 == 1 {
+            return Err(format!("{image} is odd"));
+        }
+
         Ok(Self {
             total: image,
             expects_checkpoints: false,
@@ -471,6 +477,71 @@ pub(crate) fn the_applied_index_of_the_configuration_skips_no_records() {
     start(&mut lab, |config| config.raft.applied = Index(50));
     lab.run(SECOND);
     assert_eq!(lab.node(ONLY).map(|node| *node.image()), Some(100));
+}
+
+const UPGRADED: NodeId = NodeId(1);
+const OLD: [NodeId; 2] = [NodeId(2), NodeId(3)];
+
+/// A cluster with small logs, whose upgraded leader has made the sum odd.
+fn partly_upgraded(records_max: u64) -> Lab<OnLeader<Sum>> {
+    let mut lab = Lab::new();
+    for id in [UPGRADED, OLD[0], OLD[1]] {
+        let mut config = Config { records_max, ..config(id, 3) };
+        config.raft.log_bytes_max = 8_000;
+        if id != UPGRADED {
+            config.machine.is_old = true;
+            config.raft.election_timeout *= 10;
+        }
+        lab.start(id, config).expect("a node");
+    }
+
+    lab.run(SECOND * 5);
+    assert_eq!(lab.take_events(), [(UPGRADED, Event::Runs(true))]);
+    assert_eq!(add(&mut lab, 1, 1), []);
+    lab
+}
+
+/// Adds a number so many times, and returns the nodes that have stopped meanwhile.
+fn add(lab: &mut Lab<OnLeader<Sum>>, number: u64, times: usize) -> Vec<NodeId> {
+    for _ in 0..times {
+        lab.submit(UPGRADED, number);
+        lab.run(SECOND / 5);
+    }
+
+    let stopped = lab.take_events().into_iter().filter(|(_, event)| *event == Event::Broken);
+    let mut stopped: Vec<_> = stopped.map(|(node, _)| node).collect();
+    stopped.sort();
+    stopped
+}
+
+/// With the higher limit of records, only the size of the log makes a compaction due.
+#[test]
+pub(crate) fn a_follower_compacts_once_it_can_recover_the_image_again() {
+    for records_max in [10, 10_000] {
+        let mut lab = partly_upgraded(records_max);
+        assert_eq!(add(&mut lab, 2, 150), []);
+        for id in OLD {
+            let node = lab.node(id).expect("a node");
+            assert_eq!((*node.image(), node.raft().status().snapshot.index), (301, Index::ZERO));
+        }
+        assert!(lab.node(UPGRADED).expect("a node").raft().status().snapshot.index > Index::ZERO);
+
+        assert_eq!(add(&mut lab, 1, 1), []);
+        assert_eq!(add(&mut lab, 2, 600), []);
+        for id in OLD {
+            assert_eq!(lab.node(id).map(|node| *node.image()), Some(1_502));
+        }
+    }
+}
+
+/// With a limit of one record, the follower has just tried to compact when its log becomes full.
+#[test]
+pub(crate) fn a_follower_that_cannot_compact_stops_when_its_log_is_full() {
+    for records_max in [1, 10_000] {
+        let mut lab = partly_upgraded(records_max);
+        assert_eq!(add(&mut lab, 2, 150), []);
+        assert_eq!(add(&mut lab, 2, 600), OLD);
+    }
 }
 
 #[test]

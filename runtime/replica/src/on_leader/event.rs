@@ -58,6 +58,9 @@ pub enum Event<C, E> {
     /// This node cannot read an entry or snapshot, usually because a newer version wrote it. It has stopped,
     /// so that its state does not diverge from the others'. Upgrade and restart it.
     ///
+    /// A node that can read the records, but cannot recover the state machine from them, keeps following and
+    /// postpones log compaction. It stops when it is elected, or when its log is full.
+    ///
     /// A node also stops if its committed entries conflict with its leader's log, which
     /// [`Raft::last_ignored`](quorate_raft::Raft::last_ignored) then reports. Keep its write-ahead log.
     Broken,

@@ -42,6 +42,8 @@ pub struct OnLeader<M: Durable> {
     since_compaction: u64,
     bytes_since_compaction: usize,
     is_compacting: bool,
+    /// Whether the last compaction was skipped, because this version could not recover the image.
+    is_compaction_postponed: bool,
     instance: Option<Instance<M>>,
     is_broken: bool,
 }
@@ -81,6 +83,7 @@ where
             since_compaction: 0,
             bytes_since_compaction: 0,
             is_compacting: false,
+            is_compaction_postponed: false,
             instance: None,
             is_broken: false,
         })
@@ -397,22 +400,30 @@ where
 
     /// Replaces the log by a checkpoint of the state machine's image.
     fn compact_if_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let is_long =
-            self.bytes_since_compaction > self.config.raft.log_bytes_max / 2 || self.raft.needs_snapshot();
+        let is_full = self.raft.needs_snapshot();
+        let is_long = self.bytes_since_compaction > self.config.raft.log_bytes_max / 2 || is_full;
         let is_due = is_long || self.since_compaction >= self.config.records_max;
-        if !is_due || self.bytes_since_compaction == 0 || self.is_compacting || self.is_broken {
+        let has_new_entries = self.bytes_since_compaction > 0 || self.is_compaction_postponed;
+        if !is_due || !has_new_entries || self.is_compacting || self.is_broken {
             return;
         }
         if self.upto < deliverable(&self.raft) {
             return; // one snapshot at the end of a replay is enough
         }
 
-        let Ok(machine) = M::recover(self.config.machine.clone(), self.applied.image.clone(), 0, now) else {
-            self.halt(out);
-            return;
-        };
         self.since_compaction = 0;
         self.bytes_since_compaction = 0;
+        let recovered = M::recover(self.config.machine.clone(), self.applied.image.clone(), 0, now);
+        self.is_compaction_postponed = recovered.is_err();
+        let Ok(machine) = recovered else {
+            // The image may hold work that only a newer version can run. Until that work ends, this node still
+            // counts for the quorum, unless its log has no capacity left.
+            if is_full {
+                self.halt(out);
+            }
+            return;
+        };
+
         self.is_compacting = true;
         let parts = write(&machine, &self.applied, self.config.raft.snapshot_part_bytes_max);
         self.submit(now, RaftCommand::Compact { upto: self.upto, parts }, out);
@@ -426,6 +437,7 @@ where
                 self.upto = snapshot.last.index;
                 self.since_compaction = 0;
                 self.bytes_since_compaction = 0;
+                self.is_compaction_postponed = false;
             }
             None => self.halt(out),
         }
