@@ -212,6 +212,63 @@ pub(crate) fn the_link_to_a_returning_node_is_not_idle_while_shards_wait_for_the
     assert_eq!(states.map(|state| state.0.len() as u64).sum::<u64>(), KEYS);
 }
 
+/// The leader of each shard, according to node 1.
+fn leaders(lab: &Lab<Node>) -> Vec<Option<u64>> {
+    lab.node(NodeId(1)).unwrap().status().parts.iter().map(|shard| shard.leader).collect()
+}
+
+/// Node 3 catches up after a restart or a partition, while clients write to the other two. With the default
+/// chunk size, these sizes correspond to 100 MB over links of 100 Mbit/s.
+fn write_while_node_3_catches_up(is_restarted: bool) {
+    const KEYS: u64 = 800;
+    let mut lab = cluster();
+    let preferred = leaders(&lab);
+    lab.lose(|from, to, _| from == NodeId(3) || to == NodeId(3));
+    lab.run(Duration::from_secs(4));
+    for key in 0..KEYS {
+        put(&mut lab, key, 2_000);
+        wait_for_write(&mut lab);
+    }
+    lab.run(Duration::from_secs(2));
+    lab.lost();
+    if is_restarted {
+        start(&mut lab, 3);
+    }
+
+    let mut links = NarrowLinks::new(200_000, |message| postcard::to_allocvec(message).unwrap().len());
+    let mut pending = BTreeMap::new();
+    let mut current = leaders(&lab);
+    let mut slowest = Duration::ZERO;
+    for nth in 0..450 {
+        let write = Command::write::<Blobs>(KEYS + nth, vec![7; 500].into());
+        pending.insert(lab.submit(NodeId(1 + nth % 2), write), lab.now());
+        links.run(&mut lab, Duration::from_millis(20));
+
+        for (_, event) in lab.take_events() {
+            let Event::Done { tag, result: Ok(_) } = event else { panic!("{event:?}") };
+            slowest = slowest.max(lab.now().since(pending.remove(&tag).unwrap()));
+        }
+
+        // A shard's leadership moves only to its preferred node, and stays there.
+        for (shard, leader) in leaders(&lab).into_iter().enumerate() {
+            if leader.is_some() && leader != current[shard] {
+                assert_eq!(leader, preferred[shard], "the leadership of shard {shard} bounces");
+                current[shard] = leader;
+            }
+        }
+    }
+
+    let longest_wait = pending.values().map(|at| lab.now().since(*at)).fold(slowest, Duration::max);
+    assert!(longest_wait < Duration::from_millis(500), "a write took {longest_wait:?}");
+    assert_eq!(current, preferred);
+}
+
+#[test]
+pub(crate) fn leadership_returns_to_a_node_only_once_its_link_is_free() {
+    write_while_node_3_catches_up(true);
+    write_while_node_3_catches_up(false);
+}
+
 /// Node 3 is so far away that it always lags in the busy shards. Their reservations overlap, so some of the bytes
 /// that may be in flight to it are always reserved.
 #[test]

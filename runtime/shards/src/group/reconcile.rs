@@ -192,6 +192,11 @@ impl Group {
     /// Transfers the leadership to the preferred leader.
     fn reconcile_leader(&self) -> Option<Action> {
         let wanted = self.view.leader_of(self.id).filter(|node| *node != self.member.node)?;
+        // Writes would block while the transfer waits in a full link. A node that is stopping cannot wait.
+        if self.view.is_congested(wanted) && !self.view.is_stopping() {
+            return None;
+        }
+
         let is_voter = |other: &Member| self.raft.members().voters().contains(other.in_raft());
         self.others().filter(is_voter).find(|other| other.node == wanted).map(Action::TransferLeadership)
     }

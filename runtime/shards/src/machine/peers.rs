@@ -64,7 +64,7 @@ impl Peers {
         }
     }
 
-    pub(super) fn health(&self) -> Health {
+    pub(super) fn health(&self, congested: BTreeSet<NodeId>) -> Health {
         let mut reachable = BTreeSet::from([self.own]);
         let mut stopping = BTreeSet::new();
         for (node, heartbeat) in self.links() {
@@ -76,7 +76,7 @@ impl Peers {
             stopping.insert(self.own);
         }
 
-        Health { reachable, stopping, restarted: self.restarted.keys().copied().collect() }
+        Health { reachable, stopping, restarted: self.restarted.keys().copied().collect(), congested }
     }
 
     const fn avoids_leading(&self) -> bool {

@@ -32,6 +32,9 @@ pub(super) struct Health {
     pub(super) stopping: BTreeSet<NodeId>,
     /// The nodes that have restarted recently, and may be in a crash loop.
     pub(super) restarted: BTreeSet<NodeId>,
+    /// The nodes to which this node's link is full, because they are catching up. Other nodes do not know
+    /// that, so it must not affect the preferred leaders.
+    pub(super) congested: BTreeSet<NodeId>,
 }
 
 impl Health {
@@ -80,6 +83,10 @@ impl View {
 
     pub(crate) fn has_restarted(&self, node: NodeId) -> bool {
         self.health.restarted.contains(&node)
+    }
+
+    pub(crate) fn is_congested(&self, node: NodeId) -> bool {
+        self.health.congested.contains(&node)
     }
 
     pub(crate) fn is_stopping(&self) -> bool {
