@@ -304,14 +304,15 @@ pub(crate) fn the_key_of_another_step_completes_nothing() {
 }
 
 #[test]
-pub(crate) fn a_late_approval_does_not_complete_its_compensation() {
+fn the_key_of_a_compensation_completes_it() {
     let script = two_approvals();
     let mut driver = with_pending_approvals(&script);
     driver.cancel();
     driver.sync();
 
     let command = script.complete(Key { undo: true, ..APPROVAL }, "approval", &"ann".to_owned()).unwrap();
-    assert_eq!(driver.submit(command), Some(Refusal::OtherCall));
+    assert_eq!(driver.submit(command), None);
+    assert_eq!(driver.wal.last(), Some(&Record::Step { number: 1, step: 0, end: End::Undone }));
 }
 
 /// During a deployment, a key does not show to which version of a script it belongs.

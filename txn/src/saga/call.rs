@@ -122,7 +122,7 @@ impl Open {
 
         if let Some(name) = name {
             let is_other_step = name != self.name_of(key.step as usize).as_bytes();
-            if is_other_step || key.undo {
+            if is_other_step {
                 return Err(Refusal::OtherCall);
             }
         }

@@ -135,8 +135,8 @@ pub enum Refusal {
     /// The result is encoded for another type than its step of a script returns.
     #[error("the result does not have the type of its step")]
     InvalidResult,
-    /// `Script::complete` was given a key that belongs to another step, or to a compensation.
-    #[error("the key does not belong to the action of the named step")]
+    /// `Script::complete` was given a key that belongs to another step.
+    #[error("the key belongs to another step")]
     OtherCall,
 }
 
