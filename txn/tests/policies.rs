@@ -327,15 +327,17 @@ fn another_version_of_a_script_completes_a_step_that_it_has_moved() {
     assert_eq!(driver.submit(next.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap()), None);
 }
 
-/// Earlier releases read these records too.
+/// Earlier releases read these bytes too.
 #[test]
-fn a_result_from_outside_is_stored_like_that_of_a_function() {
+fn a_result_from_outside_is_encoded_and_stored_like_that_of_a_function() {
     let script = two_approvals();
-    let mut driver = with_pending_approvals(&script);
-    driver.submit(script.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap());
+    let command = script.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap();
+    let encoded = postcard::to_allocvec(&Some("ann")).unwrap();
+    assert!(matches!(&command, Command::Complete { result, .. } if *result == encoded), "{command:?}");
 
-    let end = End::Done(postcard::to_allocvec(&Some("ann")).unwrap().into());
-    assert_eq!(driver.wal.last(), Some(&Record::Step { number: 1, step: 0, end }));
+    let mut driver = with_pending_approvals(&script);
+    driver.submit(command);
+    assert_eq!(driver.wal.last(), Some(&Record::Step { number: 1, step: 0, end: End::Done(encoded.into()) }));
 }
 
 #[test]

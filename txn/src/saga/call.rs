@@ -12,7 +12,6 @@ use bytes::Bytes;
 use quorate_machine::{OutboxOf, Tag, Time};
 
 use super::{
-    completion::split_name,
     event::{Key, Refusal, Report},
     executor::{Event, Executor, OpenCall, Run},
     open::{AfterSync, Open, Shared, number},
@@ -107,30 +106,8 @@ impl Open {
         if self.call_of(key).is_some_and(Call::may_have_run) { Ok(()) } else { Err(Refusal::NotRunning) }
     }
 
-    /// Checks the bytes that were reported for an open call, and returns its result.
-    pub(super) fn check_result(&self, key: Key, bytes: &Bytes, shared: &Shared) -> Result<Bytes, Refusal> {
-        let (name, result) = match split_name(bytes) {
-            Some((name, result)) => (Some(name), result),
-            None => (None, bytes.clone()),
-        };
-        shared.check_size(&result)?;
-
-        // Recovery would reject such a result.
-        if !self.decodes_result(key, &result) {
-            return Err(Refusal::InvalidResult);
-        }
-
-        if let Some(name) = name {
-            let is_other_step = name != self.name_of(key.step as usize).as_bytes();
-            if is_other_step {
-                return Err(Refusal::OtherCall);
-            }
-        }
-        Ok(result)
-    }
-
     /// Whether this result of an open call has the type of its step. That of a compensation is not stored.
-    fn decodes_result(&self, key: Key, result: &[u8]) -> bool {
+    pub(super) fn decodes_result(&self, key: Key, result: &[u8]) -> bool {
         key.undo || self.compiled.plan.steps()[key.step as usize].decoder.accepts(result)
     }
 

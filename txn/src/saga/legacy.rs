@@ -225,7 +225,9 @@ fn old_event(event: executor::Event) -> Option<Event> {
                 executor::Command::Start { plan, input } => Command::Start { plan, input },
                 executor::Command::Report { key, report } => Command::Report { key, report },
                 executor::Command::Settle { key } => Command::Settle { key },
-                executor::Command::Pending { .. } | executor::Command::Cancel { .. } => return None,
+                executor::Command::Pending { .. }
+                | executor::Command::Cancel { .. }
+                | executor::Command::Complete { .. } => return None,
             };
             Event::Refused { tag, command, refusal: reason }
         }
