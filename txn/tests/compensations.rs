@@ -3,7 +3,10 @@
 use std::sync::mpsc::{self, Sender};
 
 use quorate_machine::{Durable, Time};
-use quorate_txn::saga::{Act, Config, ConfigError, Image, Job, NotDone, Report, Script, executor::Event};
+use quorate_txn::saga::{
+    Act, Config, ConfigError, Image, Job, NotDone, Refusal, Report, Script,
+    executor::{Command, Event},
+};
 
 use super::driver::{Driver, config};
 
@@ -101,6 +104,34 @@ pub(crate) fn a_result_that_no_script_has_encoded_is_compensated_as_unknown() {
         assert!(driver.finish(|run| script.execute_now(sender.clone(), run)).is_err());
         assert_eq!(detached.try_iter().collect::<Vec<_>>(), [((7, vec![500]), None)]);
     }
+}
+
+#[test]
+fn a_compensation_that_takes_a_result_without_the_encoding_must_be_settled() {
+    let script = Script::new("vm")
+        .stage([Act::undoable("zone", |_, _: Job<i8>| async { Ok((7_u8, vec![500_u32])) }, nothing)])
+        .stage([Act::undoable_with_takes("attach", attach, detach).takes("zone")]);
+    let mut driver = Driver::new(Config { attempts_max: 1, ..config(script.plan()) });
+    driver.submit(script.begin(&7).unwrap());
+    driver.sync();
+
+    // These bytes begin like the script's encoding.
+    let key = driver.runs().next().unwrap().key;
+    let report = Report::Done("\x01ok".into());
+    assert_eq!(driver.submit(Command::Report { key, report }), Some(Refusal::InvalidResult));
+    driver.complete("zone");
+
+    for _ in 0..2 {
+        let command = script.execute_now(mpsc::channel().0, driver.runs().last().unwrap());
+        driver.submit(command);
+        driver.sync();
+    }
+    assert_eq!(driver.calls(), "zone attach -attach");
+
+    let key = driver.node.machine().stuck().next().unwrap();
+    driver.submit(Command::Settle { key });
+    driver.sync();
+    assert_eq!(driver.calls(), "zone attach -attach -zone");
 }
 
 #[test]

@@ -110,6 +110,20 @@ fn the_call_after_a_wait_is_retried_while_it_has_attempts() {
 }
 
 #[test]
+fn a_report_or_a_cancellation_ends_the_call_after_a_wait() {
+    let approve = Command::Report { key: APPROVAL, report: Report::Done("ann".into()) };
+    for (command, next) in [(approve, "pay"), (Command::Cancel { saga: FIRST }, "-approval")] {
+        let mut driver = waiting_order(10);
+        driver.wait(3 * DAY);
+        assert_eq!(driver.submit(command), None);
+
+        driver.submit(Command::Pending { key: APPROVAL });
+        driver.sync();
+        assert_eq!(driver.calls(), format!("approval approval {next}"));
+    }
+}
+
+#[test]
 fn an_approval_with_unlimited_attempts_outlasts_outages_and_still_expires() {
     let config = Config { attempts_max: u32::MAX, ..config(order()) };
     let mut lab = lab_with_sagas(&config, 1);
