@@ -43,8 +43,8 @@ fn print_table(arguments: &[String]) -> Result<(), Box<dyn Error>> {
 
     let members: usize = members.parse()?;
     let runs: u64 = runs.parse()?;
-    if members < 10 || runs == 0 {
-        return Err("at least ten members and one run are needed".into());
+    if members < 8 || runs == 0 {
+        return Err("at least eight members and one run are needed".into());
     }
 
     println!("{}", report::HEADER);

@@ -20,9 +20,12 @@ pub(crate) fn cells(outcomes: &[Outcome], members: usize) -> String {
         sum.div_ceil(outcomes.len() as u64).to_string()
     };
 
+    let false_deaths = outcomes.iter().map(|outcome| outcome.counts.false_deaths);
+    let most_false_deaths = false_deaths.max().unwrap_or(0);
+
     let cells = [
         spread(seconds.collect(), 3),
-        mean(|counts| counts.false_deaths),
+        format!("{} (up to {most_false_deaths})", mean(|counts| counts.false_deaths)),
         mean(|counts| counts.sick_deaths),
         mean(|counts| counts.revivals),
         mean(|counts| counts.failed_broadcasts),

@@ -7,6 +7,8 @@ use crate::network::{Counts, Host, Member, Network, SEEDS, Settings};
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 /// The duration of loss, of slowness and of an idle run.
 const DISTURBANCE: Duration = Duration::from_secs(120);
+/// How long links stay broken.
+const LINK_OUTAGE: Duration = Duration::from_secs(180);
 /// How long the views may take to become right.
 pub(crate) const LIMIT: Duration = Duration::from_secs(900);
 
@@ -39,6 +41,9 @@ pub(crate) fn run<M: Member>(name: &str, number: u32, settings: Settings) -> Opt
         "slow" => stutter(&mut network, number * SECOND, Stutter::HeldMessages),
         "freeze" => stutter(&mut network, number * SECOND, Stutter::Frozen),
         "cut" => partition(&mut network, number * SECOND),
+        "bridge" => separate_zones(&mut network, Direction::Both),
+        "bridge-one-way" => separate_zones(&mut network, Direction::One),
+        "links" => break_random_links(&mut network, number),
         "deploy" => deploy(&mut network, Hosts::New),
         "deploy-in-place" => deploy(&mut network, Hosts::Same),
         "absence" => absence(&mut network),
@@ -153,6 +158,45 @@ fn partition<M: Member>(network: &mut Network<M>, length: Duration) {
     network.run(length);
     network.is_partitioned = false;
     network.run(SECOND);
+}
+
+/// The directions in which the links between two zones are broken.
+#[derive(Clone, Copy, PartialEq)]
+enum Direction {
+    One,
+    Both,
+}
+
+/// Two zones of equal size cannot reach each other, but one member reaches both.
+fn separate_zones<M: Member>(network: &mut Network<M>, direction: Direction) {
+    let bridge = network.pick(1)[0];
+    let hosts: Vec<Host> = network.live.iter().copied().filter(|host| *host != bridge).collect();
+    let (first_zone, second_zone) = hosts.split_at(hosts.len() / 2);
+    for &from in first_zone {
+        for &to in second_zone {
+            network.broken_links.insert((from, to));
+            if direction == Direction::Both {
+                network.broken_links.insert((to, from));
+            }
+        }
+    }
+
+    network.run(LINK_OUTAGE);
+    network.broken_links.clear();
+}
+
+/// Each direction of each link is broken with a chance of `percent`.
+fn break_random_links<M: Member>(network: &mut Network<M>, percent: u32) {
+    for &from in &network.live {
+        for &to in &network.live {
+            if network.rng.below(100) < u64::from(percent) {
+                network.broken_links.insert((from, to));
+            }
+        }
+    }
+
+    network.run(LINK_OUTAGE);
+    network.broken_links.clear();
 }
 
 /// Where the replacements of a deployment run.
