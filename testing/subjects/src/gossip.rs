@@ -1,6 +1,7 @@
 //! A simulated gossip cluster. Each node has a driver that knows only the addresses that the state machine
 //! has reported.
 
+mod bridged;
 pub mod curves;
 mod driver;
 mod invariants;
@@ -22,6 +23,7 @@ use quorate_sim::{
 
 pub use self::driver::Driven;
 use self::{
+    bridged::{FewFalsePositives, is_bridged},
     invariants::{Agreement, Broadcasts, Events, MessageSize, NoFalsePositives},
     keys::Keys,
     steady::{Detected, Steady, Traffic},
@@ -94,6 +96,7 @@ impl Subject for Group {
             Box::new(Keys::default()),
             Box::new(MessageSize),
             Box::new(NoFalsePositives),
+            Box::new(FewFalsePositives::default()),
             Box::new(Traffic::default()),
             Box::new(Detected),
             Box::new(Agreement),
@@ -151,7 +154,8 @@ fn has_jobs(plan: &Plan) -> bool {
 /// Draws the options. They differ between the nodes, as during a rolling restart with new settings.
 fn with_random_options(mut config: Config, id: NodeId, plan: &Plan) -> Config {
     let mut rng = Rng::new(plan.seed).fork(streams::NODE_OPTIONS).fork(id.0);
-    if shared_choice(plan, TUNING_TOPIC, 2) == 0 {
+    // The limit for false positives in a plan with a bridge holds for the default tuning.
+    if shared_choice(plan, TUNING_TOPIC, 2) == 0 && !is_bridged(plan.seed) {
         config = options::with(config, "fanout", 1 + rng.below(7));
         config = options::with(config, "indirect_probes", rng.below(6));
         config = options::with(config, "suspicion_multiplier", 1 + rng.below(6));
@@ -226,10 +230,11 @@ impl App<Driven> for Member {
 }
 
 /// Fault schedules with every kind of fault. Some have many short faults, some partition the cluster for a
-/// long time, and some have steady writes.
+/// long time, some leave only an indirect path between two zones, and some have steady writes.
 pub fn plan(seed: u64) -> Plan {
     let mut plan = match Steady::of(seed) {
         Some(steady) => steady.plan(seed),
+        None if is_bridged(seed) => bridged::plan(seed),
         None => random_plan(seed),
     };
     if loses_most(&plan) {

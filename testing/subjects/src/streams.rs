@@ -21,6 +21,7 @@ pub(crate) const BANDWIDTH: u64 = 0x7261_7465;
 
 // Each generator of plans has its own stream.
 pub(crate) const AIMED_PLAN: u64 = 0x6169_6d73;
+pub(crate) const BRIDGED_PLAN: u64 = 0x6272_6964;
 pub(crate) const CATCH_UP_FROM_JOINED_PLAN: u64 = 0x6465_746f;
 pub(crate) const LEAPS_PLAN: u64 = 0x6c65_6170;
 pub(crate) const LEASE_STRESS_PLAN: u64 = 0x7374_7261;

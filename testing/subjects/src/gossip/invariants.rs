@@ -7,7 +7,10 @@ use quorate_gossip::{Body, Event, Gossip, Refusal, Why};
 use quorate_machine::{Effect, NodeId, Tag};
 use quorate_sim::{Invariant, Marks, NetworkPlan, Plan, Step, StepKind, View};
 
-use super::{Driven, Group, SMALL_MESSAGE_BYTES_MAX, address, forgets_soon, message_bytes_max, seed_nodes};
+use super::{
+    Driven, Group, SMALL_MESSAGE_BYTES_MAX, address, bridged::has_bridge, forgets_soon, message_bytes_max,
+    seed_nodes,
+};
 use crate::observe::events;
 
 /// What one process has learned about the others.
@@ -228,6 +231,7 @@ const BROADCAST_WHILE_JOINING: &str = "a node that did not know all others was t
 const SET: &str = "somebody saw a published value";
 const DELETED: &str = "somebody saw a value taken back";
 const REFUTED: &str = "a node objected to being suspected";
+const BRIDGED: &str = "a node refuted a suspicion while only a bridge connected two zones";
 const COMPARED: &str = "tables were compared";
 const FULL: &str = "a node published as much as it may";
 const EXPIRED: &str = "a node sent its keys after tombstones had expired";
@@ -241,6 +245,7 @@ pub(super) const MARKS: &[&str] = &[
     SET,
     DELETED,
     REFUTED,
+    BRIDGED,
     COMPARED,
     FULL,
     EXPIRED,
@@ -281,6 +286,9 @@ pub(super) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut M
     }
     if summary.counters.objections > 0 {
         marks.hit(REFUTED);
+        if has_bridge(view) {
+            marks.hit(BRIDGED);
+        }
     }
     if summary.counters.comparisons > 0 {
         marks.hit(COMPARED);
