@@ -18,8 +18,8 @@ use crate::{
     timer::Timer,
 };
 
-/// How often a node sends a suspicion to random members. That suffices because each confirmation is sent as
-/// often again, and no harm is done if a member misses the suspicion of a node that refutes it.
+/// How often a node sends a suspicion to random members, unless suspects have recently refuted. That suffices
+/// for a crash, because each confirmation is sent as often again.
 const SUSPICION_RETRANSMITS: u32 = 3;
 
 /// The queue of updates to disseminate. It holds only ids, because the latest claim is always the one to
@@ -134,7 +134,14 @@ impl Gossip {
     fn retransmit_limit(&self, status: Status) -> u32 {
         let round = u32::try_from(self.tuning.fanout).unwrap_or(u32::MAX);
         let nodes = self.table.live() as u64 + 1;
-        let limit = if status == Status::Suspect { SUSPICION_RETRANSMITS } else { 2 + 5 * nodes.ilog2() / 4 };
+        let for_size = 5 * nodes.ilog2() / 4;
+        let limit = if self.outage.has_recent_refutation() {
+            4 + for_size // links may be broken
+        } else if status == Status::Suspect {
+            SUSPICION_RETRANSMITS
+        } else {
+            2 + for_size
+        };
         round.max(limit)
     }
 

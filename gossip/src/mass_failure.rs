@@ -4,6 +4,9 @@
 //!
 //! So a node whose probes keep failing also turns to the members that it has last received from. A nack then
 //! shows that the problem is not local.
+//!
+//! Probes also keep failing if links are broken, but then the suspects refute. In that case a node must not
+//! hurry, and must send its updates more often, because few of the copies find a path to the other side.
 
 use alloc::vec::Vec;
 
@@ -16,12 +19,16 @@ const SENDERS_MAX: usize = 3;
 /// From this score on, most members seem to be unreachable.
 const SCORE_THRESHOLD: u32 = 2;
 const SCORE_MAX: u32 = 6;
+/// For how many probes a refutation counts as recent.
+const REFUTATION_PROBES: u32 = 8;
 
 /// The evidence that most members are unreachable, and which ones are not.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Outage {
     /// It rises with each failed probe, and falls with each successful one.
     score: u32,
+    /// The number of probes until the latest refutation is no longer recent.
+    refutation_ttl: u32,
     /// The most recent first.
     senders: Vec<NodeId>,
 }
@@ -31,7 +38,18 @@ impl Outage {
         self.score >= SCORE_THRESHOLD
     }
 
+    pub(crate) const fn has_recent_refutation(&self) -> bool {
+        self.refutation_ttl > 0
+    }
+
+    /// A suspect has turned out to be alive, so the failed probes are no evidence of crashes.
+    pub(crate) const fn note_refutation(&mut self) {
+        self.score = 0;
+        self.refutation_ttl = REFUTATION_PROBES;
+    }
+
     pub(crate) fn note_probe(&mut self, is_acked: bool) {
+        self.refutation_ttl = self.refutation_ttl.saturating_sub(1);
         self.score = if is_acked { self.score.saturating_sub(1) } else { SCORE_MAX.min(self.score + 1) };
     }
 

@@ -218,6 +218,9 @@ impl Gossip {
             }
         }
 
+        if stays_up && claim.status == Status::Up && self.suspicions.contains_key(&id) {
+            self.outage.note_refutation();
+        }
         self.end_suspicion(id);
         if claim.status == Status::Suspect {
             self.suspect(now, claim);

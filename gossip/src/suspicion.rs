@@ -184,6 +184,10 @@ impl Gossip {
             if suspicion.pinged_at.is_none() {
                 suspicion.pinged_at = Some(now);
                 self.ping_suspect(node, out);
+                // If links are broken, the suspicion may have missed the few members that reach the suspect.
+                if self.outage.has_recent_refutation() {
+                    self.disseminate(now, node);
+                }
             }
             let next = due.filter(|due| *due > now).unwrap_or(now + self.config.probe_every);
             self.set_verdict_timer(node, next);

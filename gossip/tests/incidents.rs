@@ -1,5 +1,5 @@
 //! The rules for what happens to large and old groups: verdicts from behind a partition, returning members,
-//! steady writes, crashes during broadcasts, and mass failures. Each is shown in a small group.
+//! steady writes, crashes during broadcasts, mass failures and broken links. Each is shown in a small group.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -392,6 +392,77 @@ pub(crate) fn the_survivors_of_a_mass_failure_detect_it_within_a_minute() {
 
     lab.run(60 * SECOND);
     assert!(views_are_right(&lab, 5));
+}
+
+/// Node 4 is suspected, and refutes that.
+fn receive_refutation(node: &mut Stepper<Gossip>, millis: u64) {
+    receive_at(node, millis, Body::News, vec![with_status(4, Status::Suspect), claim(4, 1, "address")]);
+}
+
+/// How often the node sends a suspicion of this member in the 900 ms from `start`.
+fn count_suspicions(node: &mut Stepper<Gossip>, id: u64, start: u64) -> usize {
+    let sent = (start..start + 900).step_by(100).flat_map(|now| sent_at(node, now));
+    let claims = sent.flat_map(|message| message.claims);
+    claims.filter(|claim| claim.node == NodeId(id) && claim.status == Status::Suspect).count()
+}
+
+/// If links are broken, most copies are lost or stay on their side.
+#[test]
+pub(crate) fn suspicions_are_sent_more_often_for_some_time_after_a_refutation() {
+    for (now, expected) in [(0, 8..11), (20_000, 4..7)] {
+        let mut node = member_among(8);
+        receive_at(&mut node, 0, Body::News, vec![with_status(3, Status::Left)]);
+        receive_refutation(&mut node, 0);
+        sent_at(&mut node, 0);
+        assert_eq!(first_departure(&mut node, 0..now), None);
+
+        receive_at(&mut node, now, Body::News, vec![with_status(5, Status::Suspect)]);
+        let copies = count_suspicions(&mut node, 5, now);
+        assert!(expected.contains(&copies), "{copies} copies after {now} ms");
+    }
+}
+
+/// It was first sent only a few times, as is right for a crash.
+#[test]
+pub(crate) fn a_lasting_suspicion_is_gossiped_again_if_another_one_was_refuted() {
+    for is_refuted in [false, true] {
+        let mut node = member_among(8);
+        // The suspicion is this node's own, so its probes add no confirmation.
+        receive_at(
+            &mut node,
+            0,
+            Body::News,
+            vec![Claim { by: NodeId(1), ..with_status(3, Status::Suspect) }],
+        );
+        assert_eq!(first_departure(&mut node, 0..4_000), None);
+        if is_refuted {
+            receive_refutation(&mut node, 3_950);
+        }
+
+        // Up to three pings of the suspect carry it in any case.
+        let copies = count_suspicions(&mut node, 3, 4_000);
+        assert_eq!(copies > 3, is_refuted, "{copies} copies");
+    }
+}
+
+/// Two probes fail, and each gets one nack of three.
+#[test]
+pub(crate) fn failed_probes_are_no_mass_failure_if_a_suspect_refutes() {
+    for (is_refuted, local_health) in [(false, 0), (true, 4)] {
+        let mut node = member_among(8);
+        for now in (0..=4_000).step_by(100) {
+            if is_refuted && now == 2_000 {
+                receive_refutation(&mut node, now);
+            }
+
+            let sent = sent_at(&mut node, now);
+            let request = sent.iter().find(|message| matches!(message.body, Body::Relay { .. }));
+            if let Some(&Message { body: Body::Relay { number, .. }, .. }) = request {
+                receive_at(&mut node, now, Body::Silent(number), Vec::new());
+            }
+        }
+        assert_eq!(node.machine().summary().trouble, local_health);
+    }
 }
 
 #[test]
