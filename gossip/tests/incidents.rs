@@ -439,9 +439,15 @@ pub(crate) fn a_lasting_suspicion_is_gossiped_again_if_another_one_was_refuted()
             receive_refutation(&mut node, 3_950);
         }
 
-        // Up to three pings of the suspect carry it in any case.
-        let copies = count_suspicions(&mut node, 3, 4_000);
-        assert_eq!(copies > 3, is_refuted, "{copies} copies");
+        // Every message to the suspect itself carries the suspicion in any case.
+        let mut is_gossiped = false;
+        for now in [4_000, 4_200] {
+            while let Some(effect) = node.poll(at(now)) {
+                let Effect::Send { to, message } = effect else { continue };
+                is_gossiped |= to != NodeId(3) && message.claims.iter().any(|claim| claim.node == NodeId(3));
+            }
+        }
+        assert_eq!(is_gossiped, is_refuted);
     }
 }
 
