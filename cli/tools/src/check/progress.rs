@@ -17,7 +17,7 @@ const DISPLAY_DELAY: Duration = Duration::from_secs(1);
 /// The progress of the searches in all files.
 #[derive(Debug)]
 pub(super) struct Progress {
-    started: Instant,
+    display_at: Instant,
     display: OnceCell<ProgressDisplay>,
     is_interrupted: Cell<bool>,
 }
@@ -31,7 +31,8 @@ struct ProgressDisplay {
 
 impl Progress {
     pub(super) fn new() -> Self {
-        Self { started: Instant::now(), display: OnceCell::new(), is_interrupted: Cell::new(false) }
+        let display_at = Instant::now() + DISPLAY_DELAY;
+        Self { display_at, display: OnceCell::new(), is_interrupted: Cell::new(false) }
     }
 
     /// Whether the user has pressed Ctrl-C. Results that are not known by then are unknown.
@@ -72,7 +73,7 @@ impl Progress {
 
     /// Shows the progress once the check has run long enough. Returns whether the search may continue.
     fn update_display(&self, done: u64, steps: u64) -> bool {
-        if self.started.elapsed() < DISPLAY_DELAY {
+        if Instant::now() < self.display_at {
             return true;
         }
 
@@ -101,9 +102,9 @@ impl Progress {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
+    use std::time::Instant;
 
-    use super::{CHUNK_STEPS, DISPLAY_DELAY, Progress};
+    use super::{CHUNK_STEPS, Progress};
 
     #[test]
     fn a_search_runs_to_its_end_or_to_the_last_step() {
@@ -120,10 +121,7 @@ mod tests {
     #[test]
     fn a_long_search_is_shown_and_can_be_interrupted() {
         let mut progress = Progress::new();
-        let Some(long_ago) = progress.started.checked_sub(DISPLAY_DELAY + Duration::from_secs(1)) else {
-            return;
-        };
-        progress.started = long_ago;
+        progress.display_at = Instant::now();
 
         let mut chunks = 0;
         progress.run(3 * CHUNK_STEPS, |_| chunks += 1, |()| true);
@@ -132,9 +130,7 @@ mod tests {
         assert_eq!(shown, Some(Some(3 * CHUNK_STEPS)));
 
         let interrupt = progress.display.get().and_then(|display| display.interrupt.as_ref());
-        if let Some(interrupt) = interrupt {
-            interrupt.press();
-        }
+        interrupt.expect("a long search catches Ctrl-C").press();
 
         chunks = 0;
         progress.run(3 * CHUNK_STEPS, |_| chunks += 1, |()| true);
