@@ -35,6 +35,21 @@ fn each_index_has_its_own_key_and_result_across_a_restart() {
 }
 
 #[test]
+fn only_a_fixed_plan_names_the_step_of_a_key() {
+    let first = Plan::new("vm").stage([Step::undoable("disk"), Step::undoable("ip")]);
+    let fixed = first.stage([Step::pivot("boot")]);
+    let mut driver = Driver::started(config(fixed.clone()), "");
+    driver.finish(succeed).unwrap();
+
+    let names: Vec<_> = driver.runs().map(|run| fixed.step_name(run.key.step)).collect();
+    assert_eq!(names, [Some("disk"), Some("ip"), Some("boot")]);
+    assert_eq!(fixed.step_name(3), None);
+
+    // The number of `boot` depends on the input.
+    assert_eq!(vm(0).step_name(0), None);
+}
+
+#[test]
 fn an_empty_stage_is_skipped() {
     let mut driver = Driver::started(config(vm(0)), "0");
     assert_eq!((driver.finish(succeed).is_ok(), &*driver.calls()), (true, "boot"));

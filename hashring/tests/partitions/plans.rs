@@ -236,6 +236,17 @@ fn a_plan_moves_at_least_the_unavoidable_fraction() {
     }
 }
 
+#[test]
+fn a_plan_has_the_fingerprints_of_both_tables() {
+    let old = ring_of(Hashing::default(), nodes(&[1, 1, 1], &[]));
+    let new = ring_of(Hashing::default(), nodes(&[1, 1, 1, 1], &[]));
+    let plan = Plan::between(&old, &new, 2).unwrap();
+
+    assert_eq!(plan.old(), Fingerprint::of(&old, 2).unwrap());
+    assert_eq!(plan.new_table(), Fingerprint::of(&new, 2).unwrap());
+    assert_ne!(plan.old(), plan.new_table());
+}
+
 type Owners = Vec<Arc<str>>;
 
 fn owners(names: &[&str]) -> Owners {
