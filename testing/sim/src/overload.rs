@@ -96,13 +96,18 @@ pub trait Workload: Default {
     }
 }
 
-/// `count` seeds in the full tier, and two in the quick one: an overload, and a burst on a follower.
+/// `count` seeds in the full tier, and two of them in the quick one: an overload, and a burst on a follower.
 #[expect(clippy::disallowed_methods, reason = "the caller of `cargo test` may choose the seeds")]
 pub fn seeds(count: u64) -> Range<u64> {
     const FIRST: u64 = 3;
+    /// Their links carry a fifth as many writes per second as those of the first two seeds.
+    const CHEAP: Range<u64> = 51..53;
     const USAGE: &str = "OVERLOAD_SEEDS is a range such as 100..220";
 
     let Ok(range) = env::var("OVERLOAD_SEEDS") else {
+        if !depth::is_full() && CHEAP.end <= FIRST + count {
+            return CHEAP;
+        }
         return FIRST..FIRST + depth::scaled(count);
     };
     let (first, end) = range.split_once("..").expect(USAGE);
@@ -121,7 +126,7 @@ pub fn assert_recovers<W: Workload>(scenarios: impl IntoIterator<Item = Scenario
 }
 
 /// Runs the scenarios on `transport`, and asserts that at most this percentage of the outcomes exceeds the
-/// limits.
+/// limits. The quick tier skips the overloads, which take longest.
 #[track_caller]
 pub fn assert_recovers_on<W: Workload>(
     transport: Transport,
@@ -129,7 +134,10 @@ pub fn assert_recovers_on<W: Workload>(
     limits: Limits,
     failing_percent_max: usize,
 ) {
-    let scenarios = scenarios.into_iter().map(|scenario| Scenario { transport, ..scenario });
+    let scenarios = scenarios
+        .into_iter()
+        .filter(|scenario| depth::is_full() || !matches!(scenario.trigger, Trigger::Overload(_)))
+        .map(|scenario| Scenario { transport, ..scenario });
     assert_most_recover::<W>(scenarios, limits, failing_percent_max);
 }
 
@@ -155,5 +163,6 @@ fn assert_most_recover<W: Workload>(
 
     let summary = format!("{} of {runs} runs exceed {limits:?}:\n{}", failures.len(), failures.join("\n"));
     println!("{summary}");
+    assert!(runs > 0, "no scenario was run");
     assert!(100 * failures.len() <= failing_percent_max * runs, "{summary}");
 }
