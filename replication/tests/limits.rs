@@ -6,6 +6,7 @@ use quorate_replication::{
     Clock, Few, Origin, Seen,
     store::{Change, Changes, Copies, Event, Message, Refusal, Version},
 };
+use quorate_sim::depth::is_full;
 
 use crate::lab::{Lab, clock, clocks, get, nobody, put, refusal, stored};
 
@@ -99,8 +100,12 @@ pub(crate) fn peers_cannot_make_a_clock_grow_forever() {
         lab.flight.iter().find(|envelope| envelope.to == 2).expect("a write is told").message.clone();
     let Message::Tell(mut changes) = message else { panic!("{message:?}") };
     changes.keys = Few::default();
-    for lot in 0..20 {
-        let origins = (0..5_000).map(|life| (Origin { node: NodeId(1), life: 5_000 * lot + life }, 1));
+
+    // Large clocks are slow, so in the quick tier the clock is still small when a batch would exceed the limit.
+    let batches = if is_full() { vec![5_000; 20] } else { vec![100, 65_500] };
+    let mut lives = 0..;
+    for batch in batches {
+        let origins = lives.by_ref().take(batch).map(|life| (Origin { node: NodeId(1), life }, 1));
         changes.seen = clocks(&origins.collect::<Vec<_>>());
         lab.receive(1, 2, Message::Tell(changes.clone()));
     }
