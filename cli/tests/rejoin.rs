@@ -11,6 +11,8 @@ mod replies;
 
 use std::fs;
 
+use quorate_sim::depth::is_full;
+
 use self::load::check_under_load;
 use crate::common::{
     Client, Nodes, Process, assert_contains, eventually, free_ports, output, output_of, quorate,
@@ -50,7 +52,9 @@ fn assert_kept(client: &mut Client, key: &str) {
 fn each_node_is_wiped_in_turn_under_load_and_the_history_is_linearizable() {
     check_under_load(&mut start(), |nodes, load| {
         // Node 1 is wiped as a follower and then as the leader, node 2 as a follower, and node 3 as the leader.
-        for (id, leader) in [(1, 2), (1, 1), (2, 3), (3, 3)] {
+        // The quick tier stops after node 1.
+        let wipes = [(1, 2), (1, 1), (2, 3), (3, 3)];
+        for (id, leader) in wipes.into_iter().take(if is_full() { 4 } else { 2 }) {
             make_leader(nodes, leader);
             load.wait_for_more_writes();
             wipe(nodes, id);
@@ -61,7 +65,7 @@ fn each_node_is_wiped_in_turn_under_load_and_the_history_is_linearizable() {
         }
 
         // Each election and each commit needs both remaining nodes.
-        for id in nodes.ids() {
+        for id in nodes.ids().filter(|id| is_full() || *id == 2) {
             make_leader(nodes, id);
             nodes.kill(id);
             nodes.leader();

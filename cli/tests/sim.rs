@@ -37,6 +37,7 @@ fn the_fingerprint_depends_on_the_mix_and_not_on_the_threads() {
     assert_eq!(usual, fingerprint(&["--threads", "8"]));
 
     let mixes = ["all", "calm", "uniform", "swarm", "targeted", "swizzle", "ladder", "priority"];
+    let mixes = if is_full() { &mixes[..] } else { &mixes[..2] };
     let mut all: Vec<_> = mixes.iter().map(|mix| fingerprint(&["--mix", mix])).collect();
     all.push(usual);
     all.sort();

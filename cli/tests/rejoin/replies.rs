@@ -3,6 +3,8 @@
 
 use std::{fs, thread};
 
+use quorate_sim::depth::is_full;
+
 use super::{
     load::{Load, check_under_load},
     wipe,
@@ -41,7 +43,7 @@ fn restart_with_waiting_clients(nodes: &mut Nodes, id: u16, load: &Load) {
 fn clients_that_wait_for_a_wiped_node_get_their_own_replies() {
     check_under_load(&mut Nodes::start_with(3, &["--rejoin", PATIENCE]), |nodes, load| {
         load.wait_for_writes_on_each(nodes);
-        for id in nodes.ids() {
+        for id in nodes.ids().filter(|id| is_full() || *id == 1) {
             wipe(nodes, id);
             restart_with_waiting_clients(nodes, id, load);
             nodes.running(id).wait_for("this node has rejoined the cluster");

@@ -24,7 +24,8 @@ fn disturbances<W: Workload>(count: u64) -> impl Iterator<Item = Scenario> {
 }
 
 fn long_overloads<W: Workload>() -> impl Iterator<Item = Scenario> {
-    disturbances::<W>(6).map(|scenario| Scenario { trigger: Trigger::Overload(20), ..scenario })
+    let count = if is_full() { 6 } else { 1 };
+    disturbances::<W>(count).map(|scenario| Scenario { trigger: Trigger::Overload(20), ..scenario })
 }
 
 #[test]
@@ -70,7 +71,7 @@ fn burst(cluster: &mut Cluster<InMemory>, writes: usize) {
 
 #[test]
 pub(crate) fn a_backlog_that_drains_in_time_is_not_rejected() {
-    for clients in InMemory::CLIENTS {
+    for clients in InMemory::CLIENTS.iter().filter(|clients| is_full() || **clients == Clients::OnFollower) {
         let mut cluster = cluster(*clients);
         burst(&mut cluster, 270);
         cluster.run(3 * SECOND);
