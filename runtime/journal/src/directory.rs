@@ -27,9 +27,8 @@ const SWAP_MAX: Duration = Duration::from_millis(100);
 /// An open directory. Public only for the other crates of quorate.
 #[derive(Debug)]
 pub struct Directory {
-    /// If this is relative, it still works after the working directory has been renamed.
     path: PathBuf,
-    /// This still works after the process has changed its working directory.
+    /// Where the next start will look, even if this process has changed its working directory.
     absolute: PathBuf,
     handle: Handle,
     /// The lock file. It stands for all files: if it is deleted or replaced, the others probably are too.
@@ -156,7 +155,16 @@ impl Directory {
     }
 
     fn is_at_its_path(&self) -> bool {
-        may_be_true(self.handle.is_at(&self.path)) || may_be_true(self.handle.is_at(&self.absolute))
+        match self.handle.is_at(&self.absolute) {
+            Err(error) if is_missing(&error) => may_be_true(self.has_moved_with_working_directory()),
+            is_there => may_be_true(is_there),
+        }
+    }
+
+    /// The path is made absolute first, because a relative one ignores a disk that is mounted over the working
+    /// directory.
+    fn has_moved_with_working_directory(&self) -> io::Result<bool> {
+        self.handle.is_at(&path::absolute(&self.path)?)
     }
 
     fn lost(&self) -> io::Error {
@@ -168,8 +176,12 @@ impl Directory {
 fn may_be_true(is_same: io::Result<bool>) -> bool {
     match is_same {
         Ok(is_same) => is_same,
-        Err(error) => !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory),
+        Err(error) => !is_missing(&error),
     }
+}
+
+fn is_missing(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
 }
 
 pub(crate) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {

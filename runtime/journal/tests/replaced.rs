@@ -3,12 +3,13 @@
 
 use std::{
     collections::BTreeMap,
+    env,
     error::Error,
     ffi::OsString,
     fs,
     os::unix::fs::symlink,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use quorate_journal::{Folder, Journal, Limits, Postcard, Report, Ticket, Time, restore};
@@ -45,6 +46,30 @@ impl Disks {
 
     fn open(&self) -> Arc<Folder> {
         Arc::new(Folder::open(&self.data, identity()).unwrap())
+    }
+}
+
+/// The process's working directory, for one test at a time. No other test has relative paths.
+struct WorkingDirectory {
+    previous: PathBuf,
+    _turn: MutexGuard<'static, ()>,
+}
+
+impl WorkingDirectory {
+    fn create(path: &Path) -> Self {
+        static TURN: Mutex<()> = Mutex::new(());
+        let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+
+        let previous = env::current_dir().unwrap();
+        fs::create_dir(path).unwrap();
+        env::set_current_dir(path).unwrap();
+        Self { previous, _turn: turn }
+    }
+}
+
+impl Drop for WorkingDirectory {
+    fn drop(&mut self) {
+        env::set_current_dir(&self.previous).unwrap();
     }
 }
 
@@ -155,4 +180,38 @@ fn a_runner_stops_for_another_directory_but_not_for_a_new_link_to_its_own() {
     disks.mount(&disks.other);
     assert!(write(&mut node, 4).is_err());
     assert!(node.next_output().unwrap().is_none());
+}
+
+#[test]
+pub(crate) fn a_working_directory_may_be_renamed_but_not_replaced() {
+    let root = tempfile::tempdir().unwrap();
+    let working = root.path().join("working");
+    let _working = WorkingDirectory::create(&working);
+    let folder = Folder::open("data".as_ref(), identity()).unwrap();
+
+    fs::rename(&working, root.path().join("renamed")).unwrap();
+    folder.write_text("NOTES", "text").unwrap();
+
+    fs::create_dir_all(working.join("data")).unwrap();
+    assert!(folder.write_text("NOTES", "text").is_err());
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs root, to mount a file system"]
+fn a_runner_stops_for_a_disk_that_is_mounted_over_its_working_directory() {
+    use std::process::Command;
+
+    let root = tempfile::tempdir().unwrap();
+    let working = root.path().join("working");
+    let _working = WorkingDirectory::create(&working);
+    let mut node = open("data".as_ref(), &Limits::default());
+    write(&mut node, 1).unwrap();
+
+    let mounted = Command::new("mount").args(["-t", "tmpfs", "tmpfs"]).arg(&working).status().unwrap();
+    assert!(mounted.success(), "this test needs root");
+    let written = write(&mut node, 2);
+    Command::new("umount").arg(&working).status().unwrap();
+
+    assert!(written.is_err(), "a write was acknowledged in the hidden directory");
 }
