@@ -43,7 +43,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let file = if file.as_os_str() == "-" { Path::new("/dev/stdin") } else { file };
     let summary = quorate_kv::dump::restore_to(dump::server(client, access)?, file)
         .await
-        .map_err(|error| explain(&error, client))?;
+        .map_err(|error| explain(&error, client, access))?;
     let keys = format_count(summary.keys);
     let bytes = format_count(summary.bytes);
     terminal::print(format_args!(
@@ -53,14 +53,41 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn explain(error: &DumpError, client: &str) -> Problem {
+fn explain(error: &DumpError, client: &str, access: &Access) -> Problem {
     let problem = dump::explain(error);
     if !matches!(error, DumpError::NotEmpty { .. }) {
         return problem;
     }
 
+    let command = dump_command(client, access);
     problem.hint(format!(
-        "nothing was restored. These keys may be acknowledged writes: stop all clients, save the keys with \
-         `quorate dump NEW-FILE --client {client}`, and restore into a new cluster"
+        "nothing was restored. These keys may be acknowledged writes: stop all clients, save the keys with `{command}`, \
+         and restore into a new cluster"
     ))
+}
+
+/// The command that dumps the same store.
+fn dump_command(client: &str, access: &Access) -> String {
+    let mut words = vec![format!("quorate dump NEW-FILE --client {client}")];
+    if let Some(file) = &access.authority {
+        words.push(format!("--authority {}", file.display()));
+    }
+    if let Some(file) = &access.password_file {
+        words.push(format!("--password-file {}", file.display()));
+    }
+    words.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Access, dump_command};
+
+    #[test]
+    fn the_advised_dump_has_the_credentials_of_the_restore() {
+        let access = Access { authority: Some("ca.crt".into()), password_file: Some("password".into()) };
+        assert_eq!(
+            dump_command("10.0.0.1:7001", &access),
+            "quorate dump NEW-FILE --client 10.0.0.1:7001 --authority ca.crt --password-file password"
+        );
+    }
 }
