@@ -32,6 +32,7 @@ fn main() -> ExitCode {
         test("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", corrupt_wals),
         test("a_message_for_another_id_or_cluster_is_dropped", reused_address),
         test("a_peer_with_the_same_id_is_reported", same_id),
+        test("a_node_that_is_rejoining_says_so", rejoining),
         test("a_node_that_has_lost_its_wal_does_not_vote", lost_wal),
         test("a_follower_that_is_killed_while_it_fetches_files_resumes_from_another_node", interrupted_fetch),
     ])
@@ -188,6 +189,15 @@ fn same_id() {
     node.wait_for("node 1 has the id of this node");
 }
 
+/// A cluster never starts if its members rejoin at their first start.
+fn rejoining() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_udp_addresses();
+    let args = ["1", &address, &address, "rejoin"];
+    let node = Process::interactive(example(directory.path(), &args).stderr(Stdio::piped()));
+    node.wait_for("this node is rejoining");
+}
+
 /// Only node 1 still has the writes, so the other two must wait for it.
 fn lost_wal() {
     let directory = tempfile::tempdir().unwrap();
@@ -221,12 +231,23 @@ fn corrupt_wals() {
     drop(node);
 
     let whole = fs::read(&path).unwrap();
-    for (written, zeros) in [(5, 0), (13, 0), (0, 12), (0, 4096), (5, 4096), (12, 4096)] {
-        fs::write(&path, [&whole, &whole[..written], &vec![0; zeros]].concat()).unwrap();
-        assert_eq!(Node::start(directory.path(), &args).read(), 42);
+    let header = [1_000_u32, !1_000, 7].map(u32::to_le_bytes);
+    let long_record = [header.as_flattened(), &[1; 1_000]].concat();
+    let rest_of_sector = 512 - whole.len() % 512;
+    for (written, zeros) in [(5, 0), (13, 0), (0, 12), (0, 4096), (rest_of_sector, 4096)] {
+        fs::write(&path, [&whole, &long_record[..written], &vec![0; zeros]].concat()).unwrap();
+        let node = Process::interactive(example(directory.path(), &args).stderr(Stdio::piped()));
+        node.wait_for("torn tail");
+        node.send("read");
+        node.wait_for("sum 42");
     }
 
-    let mut corrupt_wals = vec![vec![0; whole.len()], [&whole, &[0; 100][..], &whole].concat()];
+    let mut corrupt_wals = vec![[&whole, &[0; 100][..], &whole].concat()];
+    for intact in [0, 5, whole.len() - 1] {
+        let mut corrupt = whole.clone();
+        corrupt[intact..].fill(0);
+        corrupt_wals.push(corrupt);
+    }
     for at in [0, 12, whole.len() - 1] {
         let mut corrupt = whole.clone();
         corrupt[at] ^= 0x40;

@@ -62,6 +62,9 @@ impl Driver {
         }
         let mut node = Stepper::new(builder.start(wal::replay(&wal)?, seed, Time::ZERO)?);
         let wal = Wal::create(wal, &mut node, Time::ZERO)?;
+        if node.machine().is_rejoining() {
+            eprintln!("this node is rejoining, so the other voters must form a majority without it");
+        }
 
         let cluster = crc32fast::hash(initial.as_bytes());
         let (keyboard, inputs) = mpsc::sync_channel(1024);

@@ -10,6 +10,7 @@ use quorate_raft::node::{Durable, Image, RaftNode, Record, Stepper, Time};
 use super::Result;
 
 const HEADER_BYTES: usize = 12;
+const SECTOR_BYTES: usize = 512;
 /// A shorter WAL needs no checkpoint. This is small, to show checkpoints.
 const CHECKPOINT_BYTES_MIN: u64 = 4_000;
 
@@ -57,8 +58,8 @@ impl Wal {
     }
 }
 
-/// A crash can cut the last writes short, or leave zeros in place of their end. Those writes were never
-/// acknowledged. Anything else is corruption.
+/// A crash can cut the last writes short, or leave zeros from the start of a record or of a sector onward. Those
+/// writes were never acknowledged. Anything else is corruption.
 pub(super) fn replay(path: &str) -> Result<Image> {
     let mut image = Image::default();
     if !fs::exists(path)? {
@@ -66,24 +67,29 @@ pub(super) fn replay(path: &str) -> Result<Image> {
     }
 
     let mut rest = Bytes::from(fs::read(path)?);
+    let size = rest.len();
     // The file began as a synced checkpoint, so no crash leaves only zeros.
-    let trailing_zeros = rest.iter().rev().position(|byte| *byte != 0).unwrap_or(0);
-    while rest.len() >= HEADER_BYTES {
+    let zeros_start = rest.iter().rposition(|byte| *byte != 0).map_or(size, |last| last + 1);
+    let mut replayed = 0;
+    while rest.len() >= HEADER_BYTES && replayed < zeros_start {
         let length = rest.get_u32_le();
         let has_valid_length = rest.get_u32_le() == !length;
         let checksum = rest.get_u32_le();
-        if has_valid_length && rest.len() < length as usize {
-            break;
-        }
+        let end = replayed + HEADER_BYTES + if has_valid_length { length as usize } else { 0 };
 
-        let record = rest.split_to(if has_valid_length { length as usize } else { 0 });
-        if has_valid_length && crc32fast::hash(&record) == checksum {
+        let record = rest.split_to(rest.len().min(length as usize));
+        if has_valid_length && end <= size && crc32fast::hash(&record) == checksum {
             RaftNode::absorb(&mut image, from_bytes(&record)?)?;
-        } else if rest.len() < trailing_zeros {
+            replayed = end;
+        } else if end > size.min(zeros_start.next_multiple_of(SECTOR_BYTES)) {
             break;
         } else {
             return Err(format!("{path} is corrupt: set it aside, and start with `rejoin`").into());
         }
+    }
+
+    if replayed < size {
+        eprintln!("{path}: dropping a torn tail of {} bytes", size - replayed);
     }
     Ok(image)
 }
