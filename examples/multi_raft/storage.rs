@@ -49,7 +49,8 @@ impl Storage {
         let directory = std::path::absolute(directory)?;
         let created = directory.ancestors().take_while(|ancestor| !ancestor.exists()).count();
         fs::create_dir_all(&directory)?;
-        let database = Database::builder().set_cache_size(16 << 20).create(path)?;
+        let mut database = Database::builder().set_cache_size(16 << 20).create(path)?;
+        database.check_integrity()?; // otherwise redb verifies its checksums only after a crash
         let storage = Self(database);
         storage.claim(owner)?;
 

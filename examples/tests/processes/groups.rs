@@ -109,6 +109,29 @@ pub(crate) fn a_database_belongs_to_one_node() {
     run_alone(directory.path(), &format!("start data 1 4 {members}")).finish();
 }
 
+pub(crate) fn a_corrupt_database_is_rejected() {
+    const AMOUNT: u64 = 123_456_789;
+
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("raft.redb");
+    let [address] = free_addresses();
+    let node = run_alone(directory.path(), &format!("new . 1 1 1={address}"));
+    assert_eq!(node.ask(&format!("add 0 {AMOUNT}")), format!("0: {AMOUNT}"));
+    node.finish();
+
+    let encoded = postcard::to_allocvec(&AMOUNT).unwrap();
+    let mut bytes = fs::read(&path).unwrap();
+    for at in 0..bytes.len() {
+        if bytes[at..].starts_with(&encoded) {
+            bytes[at] ^= 1;
+        }
+    }
+    fs::write(&path, bytes).unwrap();
+
+    let error = rejection(directory.path(), &format!("start . 1 1 1={address}"));
+    assert!(error.contains("Corrupted"), "{error}");
+}
+
 pub(crate) fn a_checkpoint_takes_little_space() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("raft.redb");

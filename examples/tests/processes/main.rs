@@ -61,6 +61,7 @@ fn main() -> ExitCode {
     run_if_child("warehouse", warehouse::run_node);
     run_tests!([
         test("groups::a_database_belongs_to_one_node", groups::a_database_belongs_to_one_node),
+        test("groups::a_corrupt_database_is_rejected", groups::a_corrupt_database_is_rejected),
         test("groups::a_checkpoint_takes_little_space", groups::a_checkpoint_takes_little_space),
         test("groups::a_peer_with_the_same_id_is_reported", groups::a_peer_with_the_same_id_is_reported),
         test("groups::a_silent_connection_is_replaced", groups::a_silent_connection_is_replaced),
