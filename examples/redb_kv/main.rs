@@ -78,6 +78,8 @@ pub(crate) fn run(
     }
 
     fs::create_dir_all(directory)?;
+    #[cfg(unix)]
+    File::open(directory.join(".."))?.sync_all()?;
     let kv = Kv::open(&database)?;
     let state = tune(&mut config, Persistent::new(kv.clone()));
     let node = match backup {
@@ -139,6 +141,8 @@ fn save(backup: BackupStream<Kv>, path: &str) -> Result<(), Error> {
     let file = File::create_new(path)?;
     backup.write_to(&file)?;
     file.sync_all()?;
+    #[cfg(unix)]
+    File::open(Path::new(path).with_file_name("."))?.sync_all()?;
     Ok(())
 }
 
