@@ -7,6 +7,7 @@ use quorate_group::{Config, Event, Member};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
+    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(std::io::stderr).init();
     let args: Vec<String> = env::args().skip(1).collect();
     let [id, listen, url, seeds @ ..] = &args[..] else {
         return Err("arguments: ID LISTEN_ADDRESS URL [SEED_ADDRESS]...".into());
