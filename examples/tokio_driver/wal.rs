@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, watch};
 pub(crate) trait Wal<R>: Send + 'static {
     fn append(&mut self, record: R) -> io::Result<()>;
 
-    /// Atomically replaces all records: write a new file, sync it, and rename it.
+    /// Atomically replaces all records: write a new file, sync it, rename it, and sync the directory.
     fn replace(&mut self, records: Vec<R>) -> io::Result<()>;
 
     fn sync(&mut self) -> io::Result<()>;

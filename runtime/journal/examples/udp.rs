@@ -1,5 +1,5 @@
-//! Three nodes of Raft with threads and UDP. `README.md` shows how to run it. `tests/processes.rs`
-//! calls `run` with other addresses. It leaves out compaction, rejoining after a lost disk, and `last_ignored`.
+//! Three nodes of Raft with threads and UDP. `README.md` shows how to run it. It leaves out compaction,
+//! rejoining after a lost disk, `last_ignored`, and the cluster and ids in each datagram.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "it answers on the terminal")]
 #![allow(clippy::disallowed_methods, reason = "it uses threads")]
 
