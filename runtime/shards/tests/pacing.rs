@@ -269,38 +269,44 @@ pub(crate) fn leadership_returns_to_a_node_only_once_its_link_is_free() {
     write_while_node_3_catches_up(false);
 }
 
-/// Node 3 is so far away that it always lags in the busy shards. Their reservations overlap, so some of the bytes
-/// that may be in flight to it are always reserved.
-#[test]
-pub(crate) fn a_busy_shard_does_not_keep_the_others_from_catching_up() {
-    const KEYS: u64 = 200;
-    let mut lab = Lab::new();
-    let start = |lab: &mut Lab<Node>, id| {
-        let mut config = Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId));
-        config.settings.layout = Layout::Hash(18);
-        config.settings.piece_bytes = 256;
-        config.settings.snapshot_log_bytes_min = 64 << 20;
-        lab.start(NodeId(id), config).unwrap();
-    };
+fn start_with_tiny_chunks(lab: &mut Lab<Node>, id: u64) {
+    let mut config = Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId));
+    config.settings.layout = Layout::Hash(18);
+    config.settings.piece_bytes = 256;
+    config.settings.snapshot_log_bytes_min = 64 << 20;
+    lab.start(NodeId(id), config).unwrap();
+}
 
+/// Node 3 is so far away that it always lags in the busy shards. Their reservations overlap, so some of the bytes
+/// that may be in flight to it are always reserved. Returns one key of each busy shard.
+fn cluster_with_a_distant_node() -> (Lab<Node>, Vec<u64>) {
+    let mut lab = Lab::new();
     for id in 1..=3 {
-        start(&mut lab, id);
+        start_with_tiny_chunks(&mut lab, id);
     }
 
     lab.run(Duration::from_secs(6));
-    let shards = lab.node(NodeId(1)).unwrap().status().parts;
-    let led = shards.iter().filter(|shard| shard.nodes[0] == 1).take(3);
     let node = lab.node(NodeId(1)).unwrap();
-    let busy: Vec<u64> =
-        led.map(|shard| (0..KEYS).find(|key| node.part_of(key) == Some(shard.id)).unwrap()).collect();
-    let load = |lab: &mut Lab<Node>, millis: usize| {
-        for key in busy.iter().cycle().take(millis / 3) {
-            put(lab, *key, 8_000);
-            lab.run(Duration::from_millis(3));
-        }
-    };
+    let shards = node.status().parts;
+    let led = shards.iter().filter(|shard| shard.nodes[0] == 1).take(3);
+    let busy = led.map(|shard| (0..200).find(|key| node.part_of(key) == Some(shard.id)).unwrap()).collect();
+
     lab.delay(|_, to, _| Duration::from_millis(if to == NodeId(3) { 303 } else { 1 }));
-    load(&mut lab, 1_000);
+    (lab, busy)
+}
+
+fn load(lab: &mut Lab<Node>, busy: &[u64], millis: usize) {
+    for key in busy.iter().cycle().take(millis / 3) {
+        put(lab, *key, 8_000);
+        lab.run(Duration::from_millis(3));
+    }
+}
+
+#[test]
+pub(crate) fn a_busy_shard_does_not_keep_the_others_from_catching_up() {
+    const KEYS: u64 = 200;
+    let (mut lab, busy) = cluster_with_a_distant_node();
+    load(&mut lab, &busy, 1_000);
 
     // A short loss of messages leaves node 3 behind in all shards.
     lab.lose(|_, to, _| to == NodeId(3));
@@ -308,13 +314,26 @@ pub(crate) fn a_busy_shard_does_not_keep_the_others_from_catching_up() {
         put(&mut lab, key, 100);
     }
 
-    load(&mut lab, 100);
+    load(&mut lab, &busy, 100);
     lab.lose(|_, _, _| false);
     for key in 0..KEYS {
         put(&mut lab, key, 100);
     }
 
-    load(&mut lab, 5_000);
+    load(&mut lab, &busy, 5_000);
     let states = (1..=18).filter_map(|shard| lab.node(NodeId(3)).unwrap().state::<Blobs>(shard));
     assert_eq!(states.map(|state| state.0.len() as u64).sum::<u64>(), KEYS);
+}
+
+#[test]
+pub(crate) fn a_busy_shard_does_not_keep_a_distant_node_from_leading() {
+    let (mut lab, busy) = cluster_with_a_distant_node();
+    let preferred = leaders(&lab);
+    lab.crash(NodeId(3));
+    lab.run(Duration::from_secs(4));
+    assert_ne!(leaders(&lab), preferred);
+
+    start_with_tiny_chunks(&mut lab, 3);
+    load(&mut lab, &busy, 10_000);
+    assert_eq!(leaders(&lab), preferred);
 }
