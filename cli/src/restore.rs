@@ -11,6 +11,7 @@ use quorate_kv::dump::DumpError;
 use crate::{
     connection::Access,
     dump,
+    platform::shell_word,
     problem::Problem,
     terminal::{self, format_count},
     units,
@@ -68,26 +69,29 @@ fn explain(error: &DumpError, client: &str, access: &Access) -> Problem {
 
 /// The command that dumps the same store.
 fn dump_command(client: &str, access: &Access) -> String {
-    let mut words = vec![format!("quorate dump NEW-FILE --client {client}")];
+    let mut words = vec![format!("quorate dump NEW-FILE --client {}", shell_word(client))];
     if let Some(file) = &access.authority {
-        words.push(format!("--authority {}", file.display()));
+        words.push(format!("--authority {}", shell_word(&file.to_string_lossy())));
     }
     if let Some(file) = &access.password_file {
-        words.push(format!("--password-file {}", file.display()));
+        words.push(format!("--password-file {}", shell_word(&file.to_string_lossy())));
     }
     words.join(" ")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Access, dump_command};
+    use super::{Access, dump_command, shell_word};
 
     #[test]
     fn the_advised_dump_has_the_credentials_of_the_restore() {
-        let access = Access { authority: Some("ca.crt".into()), password_file: Some("password".into()) };
+        let access = Access { authority: Some("ca.crt".into()), password_file: Some("my password".into()) };
         assert_eq!(
             dump_command("10.0.0.1:7001", &access),
-            "quorate dump NEW-FILE --client 10.0.0.1:7001 --authority ca.crt --password-file password"
+            format!(
+                "quorate dump NEW-FILE --client 10.0.0.1:7001 --authority ca.crt --password-file {}",
+                shell_word("my password")
+            )
         );
     }
 }
