@@ -3,7 +3,7 @@
 use std::{fs, path::Path, thread, time::Duration};
 
 use quorate_service::{Config, Error, MemberRole, Node, Role, block_on};
-use quorate_sim::ports::free_addresses;
+use quorate_sim::{harness::eventually, ports::free_addresses};
 
 use crate::{
     common::{cluster, name, stop_all},
@@ -44,12 +44,16 @@ fn a_learner_is_in_the_members_and_the_metrics() {
     assert_eq!(block_on(leader.add_learner(7, addresses[1].parse().unwrap())), Ok(()));
     assert_eq!(listed().collect::<Vec<_>>(), [first, (7, addresses[1].clone(), MemberRole::Learner)]);
 
-    let text = block_on(leader.metrics()).unwrap();
-    let status = block_on(leader.status()).unwrap();
+    // The leader also commits entries of its own, so the commit index can grow between the two calls.
+    let text = eventually("a lag of all committed entries", || {
+        let text = block_on(leader.metrics()).unwrap();
+        let committed = block_on(leader.status()).unwrap().committed;
+        let lag = format!(r#"quorate_member_lag_entries{{member="7"}} {committed}"#);
+        text.lines().any(|line| line == lag).then_some(text)
+    });
     for line in [
         r#"quorate_member_info{member="7",role="learner"} 1"#,
         r#"quorate_member_last_contact_seconds{member="7"} +Inf"#,
-        &format!(r#"quorate_member_lag_entries{{member="7"}} {}"#, status.committed),
         "# TYPE quorate_term gauge",
         "# TYPE quorate_applied_index gauge",
     ] {
