@@ -38,6 +38,8 @@ pub use crate::{__encode_with_postcard as encode_with_postcard, __run_tests as r
 
 /// The limit of each wait. Only a failing test reaches it.
 pub const TIMEOUT: Duration = Duration::from_secs(180);
+/// The pause between two polls, which leaves the CPU to the processes that a test waits for.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The environment variable with the role of a child.
 const ROLE: &str = "QUORATE_TEST_ROLE";
@@ -82,7 +84,7 @@ fn exit_with_parent() {
     });
 }
 
-/// Polls until `condition` returns a value. That takes CPU time, so wait for output where there is some.
+/// Polls until `condition` returns a value. Prefer to wait for output where there is some.
 #[track_caller]
 pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
@@ -91,6 +93,6 @@ pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T 
             return found;
         }
         assert!(start.elapsed() < TIMEOUT, "timed out waiting for: {what}");
-        thread::yield_now();
+        thread::sleep(POLL_INTERVAL);
     }
 }
