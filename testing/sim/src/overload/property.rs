@@ -5,10 +5,13 @@ use std::{fmt, ops::Range, time::Duration};
 use quorate_machine::Chance;
 
 use super::{Call, Cluster, IDS, Scenario, Transport, Trigger, Workload};
+use crate::depth;
 
 const SECOND: Duration = Duration::from_secs(1);
 /// For how many seconds the load goes on after the trigger.
 const RECOVERY_SECONDS_MAX: usize = 25;
+/// The same in the quick tier. It must exceed each limit on the recovery.
+const QUICK_RECOVERY_SECONDS_MAX: usize = Limits::BASIC.recovery + 1;
 /// How many numbers of callers are tried to measure the capacity. Each is twice the one before.
 const CAPACITY_ROUNDS: usize = 6;
 /// This many consecutive seeds cover all pairs of clients and trigger.
@@ -39,8 +42,9 @@ impl Limits {
 pub struct Outcome {
     /// The capacity on ordered links, as a share of one link's rate.
     pub capacity: f64,
-    /// Seconds from the trigger's end until the end of the last bad second; 25 if the cluster never recovers.
-    /// A second is bad if over 5 % of its calls fail or are slow, or a node lags by more than a second.
+    /// Seconds from the trigger's end until the end of the last bad second. If the cluster never recovers, that
+    /// is 25, or 13 in the quick tier. A second is bad if over 5 % of its calls fail or are slow, or a node lags
+    /// by more than a second.
     pub recovery: usize,
     /// Successful writes in the last 4 s of an overload, as a share of the capacity.
     pub goodput: Option<f64>,
@@ -140,8 +144,9 @@ struct Second {
 
 /// Offers `load` writes per second, and returns [`Outcome::recovery`].
 fn recovery<W: Workload>(cluster: &mut Cluster<W>, load: f64) -> usize {
+    let seconds_max = if depth::is_full() { RECOVERY_SECONDS_MAX } else { QUICK_RECOVERY_SECONDS_MAX };
     let mut seconds = Vec::new();
-    for _ in 0..RECOVERY_SECONDS_MAX {
+    for _ in 0..seconds_max {
         let first = cluster.calls.len();
         let best_progress = cluster.progress().max();
         cluster.offer(load, SECOND);
