@@ -4,7 +4,7 @@
 use std::{
     sync::{
         Mutex,
-        atomic::{AtomicBool, AtomicU32, Ordering},
+        atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering},
     },
     thread,
     time::Duration,
@@ -14,12 +14,16 @@ use quorate_consistency::{
     HistoryBuilder, check,
     spec::{CasOp, CasRegister, CasRet, Counter, CounterOp, CounterRet},
 };
+use quorate_sim::depth::is_full;
 
 use super::assert_kept;
 use crate::common::{Client, Nodes, eventually};
 
 /// After this time without a reply, a client records the outcome as unknown.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(15);
+/// In the quick tier, the clients run this many rounds after each wait for them, so that the next fault meets
+/// writes. Then they pause until the next wait.
+const SPARE_ROUNDS: usize = 6;
 
 /// Clients that use one counter and one register, and set keys that nothing overwrites.
 #[derive(Default)]
@@ -29,6 +33,8 @@ pub(super) struct Load {
     /// The source of values, and of process numbers for the histories.
     next: AtomicU32,
     acknowledged: Mutex<Vec<Acknowledged>>,
+    /// In the quick tier, the clients pause while this many keys are acknowledged.
+    acknowledged_max: AtomicUsize,
     /// Commands with replies that they can have in no state.
     impossible: Mutex<Vec<String>>,
     is_over: AtomicBool,
@@ -82,7 +88,15 @@ impl Load {
     fn wait_for_rounds(&self, rounds: usize, is_counted: impl Fn(u16) -> bool) {
         let count = || self.acknowledged.lock().unwrap().iter().filter(|key| is_counted(key.port)).count();
         let before = count();
+        self.acknowledged_max.store(usize::MAX, Ordering::Relaxed);
         eventually("more writes", || (count() >= before + rounds).then_some(()));
+
+        let acknowledged = self.acknowledged.lock().unwrap().len();
+        self.acknowledged_max.store(acknowledged + SPARE_ROUNDS, Ordering::Relaxed);
+    }
+
+    fn is_paused(&self) -> bool {
+        !is_full() && self.acknowledged.lock().unwrap().len() >= self.acknowledged_max.load(Ordering::Relaxed)
     }
 
     /// Runs one round on this connection to the node at this port.
@@ -105,7 +119,9 @@ impl Load {
             let Some(client) = eventually("a connection", connect) else { return };
 
             let mut connection = self.connection(client, port);
-            while !is_over() && connection.round().is_some() {}
+            while !is_over() && connection.round().is_some() {
+                eventually("the end of a pause", || (is_over() || !self.is_paused()).then_some(()));
+            }
         }
     }
 }

@@ -114,8 +114,11 @@ fn interrupted(synced: &[u8], written: &[u8], rng: &mut Rng) -> Vec<u8> {
 
 #[test]
 pub(crate) fn any_unsynced_sectors_may_survive() {
+    // The mutants' tests include this file, and do not depend on `quorate_sim`.
+    let is_full = std::env::var("QUORATE_TEST_DEPTH").is_ok_and(|depth| depth == "full");
+    let seeds = if is_full { 12 } else { 2 };
     let mut frames_after_a_hole = 0;
-    for seed in 0..12 {
+    for seed in 0..seeds {
         let temporary = tempfile::tempdir().unwrap();
         let rng = &mut Rng::new(seed);
         let data = temporary.path();
@@ -164,7 +167,7 @@ pub(crate) fn any_unsynced_sectors_may_survive() {
         }
     }
 
-    assert!(frames_after_a_hole > 10, "{frames_after_a_hole}");
+    assert!(!is_full || frames_after_a_hole > 10, "{frames_after_a_hole}");
 }
 
 #[test]

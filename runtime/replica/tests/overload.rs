@@ -17,7 +17,7 @@ const TOTAL_LOSS: Chance = Chance::ppm(1_000_000);
 const LIMITS: Limits = Limits { recovery: 7, recovery_after_overload: 7, goodput: 0.8, cost: 2.0 };
 
 /// Random scenarios. In the quick tier, they have fewer and larger writes.
-fn disturbances<W: Workload>(count: u64) -> impl Iterator<Item = Scenario> {
+pub(crate) fn disturbances<W: Workload>(count: u64) -> impl Iterator<Item = Scenario> {
     scenarios::<W>(count).map(|scenario| {
         if is_full() { scenario } else { Scenario { mbit: 20.0, payload: 100_000, ..scenario } }
     })

@@ -12,12 +12,19 @@ use quorate_replica::{
         Applier, Batch, Metadata, Owner, Persistent, PersistentStateMachine, Replies, Rows, initialize,
     },
 };
-use quorate_sim::overload::{Ended, EventOf, IDS, Workload};
+use quorate_sim::{
+    depth::is_full,
+    overload::{Ended, EventOf, IDS, Workload},
+};
 
-const SESSIONS_PER_NODE: usize = 1_300;
 const RETRIES_MAX: u32 = 2;
 /// A replica copies its commands, which makes fast links expensive to simulate.
 const MBIT_MAX: f64 = 200.0;
+
+/// Each outstanding write needs a session. The quick tier has at most 1,500 such writes.
+fn sessions_per_node() -> usize {
+    if is_full() { 1_300 } else { 500 }
+}
 
 fn config(id: NodeId) -> Config {
     Config::new(RaftConfig::new(id, Voters::majority(IDS).unwrap()))
@@ -157,7 +164,7 @@ impl Workload for InMemory {
         lab.start(id, (config(id), Sessions::new(Sink::default()))).unwrap();
 
         if is_first_start {
-            for _ in 0..SESSIONS_PER_NODE {
+            for _ in 0..sessions_per_node() {
                 lab.submit(id, Command::Write(Request::Open { sessions_max: 10_000 }));
             }
         }
@@ -232,7 +239,7 @@ impl Workload for InDatabase {
         self.appliers.insert(id, applier);
 
         if is_first_start {
-            for _ in 0..SESSIONS_PER_NODE {
+            for _ in 0..sessions_per_node() {
                 lab.submit(id, detached::Command::Ask(Command::OpenSession));
             }
         }

@@ -8,6 +8,7 @@ use quorate_replica::{
     Broken, Command, Event, RecoverError,
     persistent::{DatabaseError, Message},
 };
+use quorate_sim::depth::is_full;
 
 use crate::{
     databases::{Cluster, LOG_BYTES_MAX, STREAM_TIMEOUT},
@@ -33,12 +34,17 @@ fn lag(cluster: &Cluster, leader: NodeId, follower: NodeId) -> u64 {
     committed(leader) - committed(follower)
 }
 
-/// The transfer takes 8 s, in which twelve times as much is written as the log may hold.
+/// Halves a number of seconds in the quick tier.
+fn seconds(full: u32) -> u32 {
+    if is_full() { full } else { full / 2 }
+}
+
+/// In the full tier the transfer takes 8 s, in which twelve times as much is written as the log may hold.
 #[test]
 pub(crate) fn one_snapshot_is_enough_although_the_log_is_compacted_during_the_transfer() {
-    let (mut cluster, leader, absent) = with_absent_follower(30);
+    let (mut cluster, leader, absent) = with_absent_follower(seconds(30));
     cluster.start(absent).unwrap();
-    for _ in 0..16 {
+    for _ in 0..seconds(16) {
         cluster.run_with_writes(SECOND, 1000);
         assert!(cluster.lab.node(leader).unwrap().raft().status().log_bytes <= LOG_BYTES_MAX);
     }
@@ -88,11 +94,14 @@ pub(crate) fn the_log_is_compacted_although_each_run_writes_little() {
 
 #[test]
 pub(crate) fn a_stream_continues_under_another_leader() {
-    let (mut cluster, leader, absent) = with_absent_follower(20);
+    let (mut cluster, leader, absent) = with_absent_follower(seconds(20));
     cluster.start(absent).unwrap();
-    cluster.run_with_writes(2 * SECOND, 1000);
+    cluster.run_with_writes(seconds(2) * SECOND, 1000);
+    assert_eq!(cluster.counters(leader).opened, 1);
+    assert_eq!(cluster.counters(absent).installed, 0);
+
     cluster.ask(leader, Command::HandOver);
-    cluster.run_with_writes(12 * SECOND, 1000);
+    cluster.run_with_writes(seconds(12) * SECOND, 1000);
     assert_ne!(cluster.leader(), Some(leader));
     assert_eq!(ALL.map(|id| cluster.counters(id).opened).iter().sum::<u64>(), 1);
     cluster.settle_and_check(&ALL);
@@ -158,7 +167,7 @@ pub(crate) fn a_stream_begins_anew_after_its_sender_has_restarted() {
     cluster.run_with_writes(SECOND, 1000);
     cluster.cut_power(leader);
     cluster.start(leader).unwrap();
-    cluster.run_with_writes(10 * SECOND, 1000);
+    cluster.run_with_writes(seconds(10) * SECOND, 1000);
     cluster.settle_and_check(&ALL);
 }
 

@@ -21,10 +21,10 @@ const TRAILING_LOG_BYTES: usize = 8 << 20;
 #[test]
 pub(crate) fn no_write_is_lost_and_all_members_catch_up() {
     let mut reached = Reached::default();
-    let seeds = if is_full() { 20 } else { 1 };
+    let (seeds, faults) = if is_full() { (20, 40) } else { (1, 15) };
     for seed in 0..seeds {
         println!("seed {seed}");
-        Run::new(Cluster::new(seed), &mut reached).run_with_faults(40);
+        Run::new(Cluster::new(seed), &mut reached).run_with_faults(faults);
     }
 
     println!("{reached:?}");

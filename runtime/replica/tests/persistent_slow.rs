@@ -199,7 +199,7 @@ fn run_second(cluster: &mut Cluster, bytes: u64, readers: Readers) -> Completed 
 
 #[test]
 pub(crate) fn random_costs_slow_clients_down_but_never_cut_them_off() {
-    let (seeds, seconds) = if is_full() { (48, 40) } else { (1, 12) };
+    let (seeds, seconds) = if is_full() { (48, 40) } else { (1, 8) };
     for seed in 0..seeds {
         Schedule::draw(seed).check(seconds);
     }

@@ -1,12 +1,17 @@
 //! Recovery from overload on transports that reorder or lose messages.
 
-use quorate_sim::overload::{Limits, Transport, assert_recovers_on, scenarios};
+use quorate_sim::overload::{Limits, Transport, assert_recovers_on};
 
-use crate::overload_clients::InMemory;
+use crate::{overload::disturbances, overload_clients::InMemory};
 
 #[track_caller]
 fn assert_most_recover(transport: Transport, failing_percent_max: usize) {
-    assert_recovers_on::<InMemory>(transport, scenarios::<InMemory>(24), Limits::BASIC, failing_percent_max);
+    assert_recovers_on::<InMemory>(
+        transport,
+        disturbances::<InMemory>(24),
+        Limits::BASIC,
+        failing_percent_max,
+    );
 }
 
 #[test]

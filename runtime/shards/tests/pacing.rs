@@ -13,7 +13,7 @@ use quorate_shards::{
     Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
     machine::{Command, Config, Event, Lab, Message, Node, NodeId, Time},
 };
-use quorate_sim::harness::NarrowLinks;
+use quorate_sim::{depth::is_full, harness::NarrowLinks};
 
 thread_local! {
     /// How many snapshots the state machines of this thread have written.
@@ -180,12 +180,16 @@ pub(crate) fn a_returning_node_catches_up_without_flooding_its_links() {
 }
 
 /// With the default settings, Raft's backoff for a dropped chunk or append grows to 1.6 s. Node 3 has missed 128 MB,
-/// which its two links of 1 Gbit/s carry in half a second.
+/// which its two links of 1 Gbit/s carry in half a second. The quick tier scales all sizes and the rate down.
 #[test]
 pub(crate) fn the_link_to_a_returning_node_is_not_idle_while_shards_wait_for_their_turn() {
     const KEYS: u64 = 1_280;
+    let scale = if is_full() { 1 } else { 16 };
     let start = |lab: &mut Lab<Node>, id| {
-        lab.start(NodeId(id), Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId))).unwrap();
+        let mut config = Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId));
+        config.settings.piece_bytes /= scale;
+        config.settings.snapshot_log_bytes_min /= scale;
+        lab.start(NodeId(id), config).unwrap();
     };
     let mut lab = Lab::new();
     for id in 1..=3 {
@@ -196,13 +200,13 @@ pub(crate) fn the_link_to_a_returning_node_is_not_idle_while_shards_wait_for_the
     lab.crash(NodeId(3));
     lab.run(Duration::from_secs(4));
     for key in 0..KEYS {
-        put(&mut lab, key, 100_000);
+        put(&mut lab, key, 100_000 / scale);
         wait_for_write(&mut lab);
     }
     lab.run(Duration::from_secs(2));
 
     let size_of = |message: &Message| postcard::to_allocvec(message).unwrap().len();
-    let mut links = NarrowLinks::new(125_000_000, size_of);
+    let mut links = NarrowLinks::new(125_000_000 / scale, size_of);
     start(&mut lab, 3);
     links.run(&mut lab, Duration::from_millis(1_500));
 

@@ -45,7 +45,7 @@ fn start_node(id: usize, folder: &Path, http: &str, nodes: &[String]) -> Process
     process
 }
 
-/// The nodes, and clients that book and free seats of their own without a pause.
+/// The nodes, and clients that book and free seats of their own.
 struct Service {
     processes: Vec<Process>,
     clients: Vec<JoinHandle<BTreeMap<usize, String>>>,
@@ -67,7 +67,8 @@ impl Service {
         let processes =
             (0..NODES).map(|nth| start_node(nth + 1, folder.path(), &http[nth], &peers)).collect();
 
-        let (changed_sender, changed) = mpsc::channel();
+        // In the quick tier, the clients stop once they are this far ahead of the test.
+        let (changed_sender, changed) = mpsc::sync_channel(if is_full() { 1 << 20 } else { 10 });
         let client = |nth| {
             let client = Client::new(&http, nth % NODES);
             let changed = changed_sender.clone();
@@ -199,7 +200,7 @@ pub(crate) fn bookings_survive_a_rolling_restart() {
 ///
 /// No other client touches them, so every change succeeds: a request that was executed twice would get a
 /// conflict.
-fn book_and_free(mut client: Client, nth: usize, changed: &mpsc::Sender<()>) -> BTreeMap<usize, String> {
+fn book_and_free(mut client: Client, nth: usize, changed: &mpsc::SyncSender<()>) -> BTreeMap<usize, String> {
     let first_seat = 1 + nth * SEATS_PER_CLIENT;
     let seats = first_seat..first_seat + SEATS_PER_CLIENT;
     let mut booked = BTreeMap::new();

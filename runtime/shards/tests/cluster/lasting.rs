@@ -11,7 +11,8 @@ use quorate_shards::{
     machine::{Durable as _, Node},
 };
 use quorate_sim::{
-    Fault, Invariant, Loss, NodeId, Plan, PlannedCommand, Rng, StepKind, Time, Trigger, View, Who, invariant,
+    Fault, Invariant, Loss, NodeId, Plan, PlannedCommand, Rng, StepKind, Time, Trigger, View, Who,
+    depth::is_full, invariant,
 };
 
 use super::{
@@ -212,7 +213,8 @@ pub(crate) fn plan(seed: u64) -> Plan {
     let early = (FAULT_BEGINS - busy_millis..FAULT_BEGINS).step_by(5);
     let during_grace = (FAULT_BEGINS + 500..GRACE_ENDS - CALL_TIMEOUT).step_by(250);
     let early = early.chain(during_grace).map(|millis| (millis, EARLY_CALL));
-    let steady = (GRACE_ENDS..LOAD_ENDS).step_by(40).map(|millis| (millis, CALL));
+    let interval = if is_full() { 40 } else { 200 };
+    let steady = (GRACE_ENDS..LOAD_ENDS).step_by(interval).map(|millis| (millis, CALL));
 
     for (value, (millis, kind)) in (0..).zip(early.chain(steady)) {
         add(rng, millis, kind + value);

@@ -6,7 +6,11 @@ use std::{
 };
 
 use quorate_shards::{Backup, PartStatus, Shards, Status, block_on};
-use quorate_sim::{depth::is_full, harness::Process, ports::free_addresses};
+use quorate_sim::{
+    depth::is_full,
+    harness::{Process, eventually},
+    ports::free_addresses,
+};
 
 use crate::{bank::Bank, config, start_node};
 
@@ -40,11 +44,14 @@ pub(crate) fn a_broken_minority_stops_no_healthy_shard() {
     };
 
     ask(&crashing, "lead quiescent shards");
-    crashing = during_crash_loop(crashing, &start, || {
-        serve("use all shards");
-        ask(&healthy[1], "start load");
-        assert_eq!(ask(&healthy[2], "sum"), total);
-    });
+    // The quick tier has only the second crash loop.
+    if is_full() {
+        crashing = during_crash_loop(crashing, &start, || {
+            serve("use all shards");
+            ask(&healthy[1], "start load");
+            assert_eq!(ask(&healthy[2], "sum"), total);
+        });
+    }
 
     ask(&frozen, "lead shards");
     ask(&frozen, "start load");
@@ -126,7 +133,7 @@ pub(crate) fn node(arguments: &[&str]) {
 /// Waits until the status satisfies the condition. It returns 0 because each request needs a number as its
 /// answer.
 fn wait_for_status(node: &Shards<Bank>, holds: impl Fn(&Status) -> bool) -> i64 {
-    assert!((0..2_000_000).any(|_| holds(&block_on(node.status()).unwrap())), "this never happened");
+    eventually("a status", || holds(&block_on(node.status()).unwrap()).then_some(()));
     0
 }
 

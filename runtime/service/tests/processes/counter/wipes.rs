@@ -16,6 +16,7 @@ use quorate_consistency::{
     HistoryBuilder, check,
     spec::{CasOp, CasRegister, CasRet, Counter, CounterOp, CounterRet},
 };
+use quorate_sim::depth::is_full;
 
 use super::{
     client::{Client, Kind},
@@ -40,7 +41,8 @@ pub(crate) fn each_client_gets_its_own_replies() {
             scope.spawn(move || load.run(1, kind, |_| is_over.load(Ordering::Relaxed)));
         }
 
-        for id in 1..=NODES {
+        let wiped = if is_full() { NODES } else { 1 };
+        for id in 1..=wiped {
             // Without the other node there is no quorum, so the wiped one cannot catch up before its clients come.
             let other = id % NODES + 1;
             cluster.wipe(id);
