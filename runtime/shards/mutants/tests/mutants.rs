@@ -3,6 +3,9 @@
 // The same source with its mistakes takes the place of the crate, also in the modules below.
 extern crate quorate_shards_mutants as quorate_shards;
 
+#[path = "../../../../testing/mutants/hunt.rs"]
+mod hunt;
+
 #[path = "../../tests"]
 mod tests {
     pub(crate) mod backup;
@@ -16,43 +19,38 @@ mod tests {
     pub(crate) mod transactions;
 }
 
+use std::collections::BTreeSet;
+
 use cluster::{Cluster, lasting, plan};
-use quorate_shards::mutants::{self, plant};
+use quorate_shards::mutants;
+use quorate_sim::{hunt::Seeded, run};
 
 use self::tests::*;
 
 /// The tests that `mutants.toml` names.
 const RACES: &[(&str, fn())] = quorate_shards::named_tests!();
 
-#[test]
-fn every_mistake_is_caught() {
-    let mut escaped = Vec::new();
-    for (mutant, _, ways) in mutants::ALL {
-        for by in *ways {
-            plant(mutant);
-            let caught = match *by {
-                "plans" => failing_plan(false),
-                "lasting" => failing_plan(true),
-                test => mutants::fails(RACES, test).then(|| format!("`{test}`")),
-            };
-            match caught {
-                Some(how) => println!("| `{mutant}` | {how} |"),
-                None => escaped.push((mutant, by)),
-            }
-        }
-    }
-    assert!(escaped.is_empty(), "not caught: {escaped:?}");
-}
+const BRIEF: Cluster = Cluster { expects_checkpoints: false, has_lasting_faults: false };
+const LASTING: Cluster = Cluster { expects_checkpoints: false, has_lasting_faults: true };
 
-/// The first plan that fails. It must pass without the mutant.
-fn failing_plan(has_lasting_faults: bool) -> Option<String> {
-    let cluster = Cluster { expects_checkpoints: false, has_lasting_faults };
-    let (plan, seeds): (fn(u64) -> _, _) =
-        if has_lasting_faults { (lasting::plan, 100) } else { (plan, 2_000) };
-    let verdict = |seed| quorate_sim::run(&cluster, &plan(seed)).verdict;
-    let (seed, invariant) = (0..seeds).find_map(|seed| Some((seed, verdict(seed).invariant()?)))?;
-    plant("");
-    let unmutated = verdict(seed);
-    assert!(unmutated.is_passed(), "plan {seed} fails without a mutant: {unmutated:?}");
-    Some(format!("plan {seed}: {invariant}"))
+const SIMULATIONS: &[hunt::Simulation] = &[
+    ("plans", 2_000, plan, |mutant| Seeded::in_plans(mutant, BRIEF)),
+    ("lasting", 100, lasting::plan, |mutant| Seeded::in_plans(mutant, LASTING)),
+];
+
+#[test]
+fn every_mutant_is_caught() {
+    let seeds = hunt::assert_caught(RACES, SIMULATIONS);
+
+    // The crate's own test runs fewer seeds, so it does not show that these pass without a mutant.
+    let runs: BTreeSet<_> = seeds.iter().map(|(claim, seed)| (claim.by, *seed)).collect();
+    for (by, seed) in runs {
+        let report =
+            if by == "lasting" { run(&LASTING, &lasting::plan(seed)) } else { run(&BRIEF, &plan(seed)) };
+        assert!(
+            report.verdict.is_passed(),
+            "{by}, seed {seed}, fails without a mutant: {:?}",
+            report.verdict
+        );
+    }
 }
