@@ -77,9 +77,11 @@ pub(crate) fn run(
         return rescue(&config, &database, file);
     }
 
-    fs::create_dir_all(directory)?;
-    #[cfg(unix)]
-    File::open(directory.join(".."))?.sync_all()?;
+    if !directory.exists() {
+        fs::create_dir_all(directory)?;
+        #[cfg(unix)]
+        File::open(directory.join(".."))?.sync_all()?;
+    }
     let kv = Kv::open(&database)?;
     let state = tune(&mut config, Persistent::new(kv.clone()));
     let node = match backup {
