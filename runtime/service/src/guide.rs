@@ -24,7 +24,6 @@ pub mod metrics {}
 /// [A lost disk]: crate::guide::operating#a-lost-disk
 /// [A lost majority]: crate::guide::operating#a-lost-majority
 /// [Rejoining without an operator]: crate::guide::operating#rejoining-without-an-operator
-/// [Metrics of the store]: crate::guide::metrics#metrics-of-the-store
 /// [Readiness]: crate::guide::metrics#readiness
 /// [Replace the node]: crate::guide::operating#replace-the-node
 /// [Rolling restart]: crate::guide::operating#rolling-restart
