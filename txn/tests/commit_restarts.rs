@@ -1,5 +1,5 @@
 //! After a restart at any step, a node of two-phase commit gives the same answers and accepts the same commands.
-//! Each exception here is a row of the guide's table of restarts.
+//! Each exception here follows from the guide's table of restarts, or from the API's documentation.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

@@ -1,5 +1,5 @@
 //! After a restart at any step, an executor gives the same answers and accepts the same commands. Each
-//! exception here is a row of the guide's table of restarts.
+//! exception here follows from the guide's table of restarts, or from the API's documentation.
 #![allow(clippy::panic, reason = "a test fails by panicking")]
 
 use core::time::Duration;
