@@ -3,7 +3,7 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `notice.rs` | new messages, encoded as reserved values of the released kinds |
+//! | `notice.rs` | how a `Notice` is encoded as reserved values of the released kinds |
 //! | `support.rs` | the handshake that finds out which membership entries a node can read |
 //! | `stored_rejoin.rs` | the state of a rejoin, encoded in the released records |
 //! | `for_replica.rs` | the hidden methods for `quorate-replica`, and a list of the other hidden items |

@@ -19,13 +19,12 @@ use quorate_machine::{
 
 use crate::{
     client::propose::{Appended, Proposal, Shape},
-    compat::notice::{Batches, Notice},
     effects::Effects,
     entry::Entry,
     event::{Event, Refusal},
     id::{Index, LogId, Term},
     membership::members::{self, Members},
-    message::{Body, Message, forwarded_bound},
+    message::{Batches, Body, Message, Notice, forwarded_bound},
     replication::link::{Departure, ForwardWindow},
     shared::{
         backlog::{Proposed, Queued},

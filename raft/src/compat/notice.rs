@@ -1,5 +1,5 @@
-//! Protocol extensions that are encoded in existing message kinds. The released kinds cannot change, so
-//! extensions use field values that older releases never send, and ignore. Only this file encodes and decodes
+//! How a [`Notice`] is encoded in the existing message kinds. The released kinds cannot change, so
+//! notices use field values that older releases never send, and ignore. Only this file encodes and decodes
 //! these values. The documentation of [`Body`] lists them for users.
 //!
 //! **A new notice is an `AnsweredRead` with the next free kind from [`KINDS`] as its sequence number.** The other
@@ -12,43 +12,9 @@ use core::ops::RangeInclusive;
 use crate::{
     compat::support::Support,
     id::{Index, Term},
-    message::Body,
+    message::{Batches, Body, Notice},
     shared::inflight::Lost,
 };
-
-/// A notification that has no message kind of its own.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Notice {
-    /// The leader has stepped down, so the receiver may vote immediately.
-    SteppedDown,
-    /// The leader has stepped down, and invites the receiver to succeed it (thesis §3.10).
-    TimeoutNow,
-    /// The leader has stepped down without appending these forwarded batches. Send them to the next leader.
-    NotAppended { incarnation: u64, batches: Batches },
-    /// The receiver is not in the committed membership at this index.
-    Removed { at: Index },
-    /// The leader reports which membership entries it supports, and asks the receiver the same.
-    QuerySupport { supports: Support },
-    /// The sender reports which membership entries it supports. With `queries_back`, it asks its leader the
-    /// same.
-    ReportSupport { supports: Support, queries_back: bool },
-    /// The sender has lost its WAL, and asks the leader to commit a barrier (`membership/rejoin.rs`).
-    RequestBarrier { nonce: u64 },
-    /// The barrier for the request with this nonce is committed. Its term is that of the message.
-    BarrierCommitted { nonce: u64, index: Index },
-    /// The sender lacks these entries, although a later append has arrived (`replication/gap.rs`).
-    MissingRange(Lost<Index>),
-    /// A notice of a later release, which is ignored.
-    Unknown,
-}
-
-/// Batches of forwarded proposals, by their sequence numbers in one incarnation of their sender.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Batches {
-    One(u64),
-    /// All later ones, including those of later incarnations.
-    After(u64),
-}
 
 impl Batches {
     /// No sequence number has this bit, so older releases find no such batch.

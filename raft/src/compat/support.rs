@@ -7,10 +7,10 @@
 use quorate_machine::{NodeId, Time};
 
 use crate::{
-    compat::notice::Notice,
     effects::Effects,
     event::Refusal,
     membership::members::Members,
+    message::Notice,
     shared::backlog::Queued,
     state::{Raft, State},
 };

@@ -8,11 +8,10 @@ use quorate_machine::{NodeId, Time};
 
 use crate::{
     client::forward::BatchId,
-    compat::notice::{Batches, Notice},
     effects::Effects,
     election::leadership::Tenure,
     id::Term,
-    message::Message,
+    message::{Batches, Message, Notice},
     state::{Raft, State},
 };
 

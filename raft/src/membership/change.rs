@@ -11,13 +11,13 @@ use quorate_machine::{NodeId, Tag, Time};
 
 use crate::{
     client::propose::{Appended, Proposal, Shape},
-    compat::{notice::Notice, support::Support},
+    compat::support::Support,
     effects::Effects,
     entry::{Entry, Payload},
     event::{Command, Refusal},
     id::{Index, LogId},
     membership::members::Members,
-    message::Body,
+    message::{Body, Notice},
     replication::progress::FollowerProgress,
     shared::backlog::Proposed,
     state::{Raft, State},

@@ -10,12 +10,11 @@
 use quorate_machine::{NodeId, Time};
 
 use crate::{
-    compat::notice::Notice,
     effects::Effects,
     entry::{Entry, Payload},
     id::{Index, LogId},
     ignored::IgnoreReason,
-    message::{Body, Message},
+    message::{Body, Message, Notice},
     state::{Raft, State},
 };
 

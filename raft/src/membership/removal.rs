@@ -12,13 +12,13 @@
 use quorate_machine::{NodeId, Time};
 
 use crate::{
-    compat::{notice::Notice, support::Support},
+    compat::support::Support,
     effects::Effects,
     entry::Entries,
     event::Refusal,
     id::{Index, LogId},
     membership::log::MembershipLog,
-    message::Body,
+    message::{Body, Notice},
     state::Raft,
     storage::log::last_not_above,
 };

@@ -4,11 +4,11 @@
 use quorate_machine::{NodeId, Time};
 
 use crate::{
-    compat::notice::{Notice, RejectedRound},
+    compat::notice::RejectedRound,
     effects::Effects,
     entry::Entries,
     id::{Index, LogId},
-    message::Body,
+    message::{Body, Notice},
     replication::follower::Accepted,
     state::{Raft, State},
     storage::log::last_not_above,
