@@ -118,9 +118,10 @@ impl Health {
     pub(crate) async fn watch(self) {
         let mut role = self.role.clone();
         while role.wait_for(|view| view.leader.is_none()).await.is_ok() {
-            let is_brief = timeout(LEADERLESS_MAX, role.wait_for(|view| view.leader.is_some())).await.is_ok();
-            if is_brief {
-                continue;
+            match timeout(LEADERLESS_MAX, role.wait_for(|view| view.leader.is_some())).await {
+                Ok(Ok(_has_leader)) => continue,
+                Ok(Err(_node_has_ended)) => return,
+                Err(_elapsed) => {}
             }
 
             // The host logs why a node with an empty directory waits.

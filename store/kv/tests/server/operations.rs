@@ -71,6 +71,22 @@ async fn a_node_that_receives_from_its_leader_but_cannot_reach_it_is_not_ready()
     }
 }
 
+#[tokio::test]
+async fn a_node_that_stops_without_a_leader_leaves_no_task_running() {
+    let folder = tempfile::tempdir().unwrap();
+    let without_peers = crate::session::configs(folder.path()).remove(0);
+    let node = Node::start(without_peers).await.unwrap();
+    node.stop().await.unwrap();
+
+    let runtime = tokio::runtime::Handle::current();
+    let all_have_ended = async {
+        while runtime.metrics().num_alive_tasks() > 0 {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(quorate_sim::harness::TIMEOUT, all_have_ended).await.expect("a task still runs");
+}
+
 /// Tries again after an election.
 async fn wait_for_page(node: &Node, path: &str, text: &str) -> String {
     let mut found = String::new();
