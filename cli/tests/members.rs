@@ -244,14 +244,15 @@ impl WriteLog {
 }
 
 /// Five nodes are replaced, one by one. In the first replacement the old node is killed, in the second the
-/// new node, and in the third the leader.
+/// new node, and in the third the leader. The quick tier ends there.
 #[test]
 fn all_members_are_replaced_under_load() {
     let mut cluster = Cluster::start(5, 10);
     let names = ["a", "b", "c"].into_iter().take(if is_full() { 3 } else { 1 });
     let writers: Vec<_> = names.map(|name| (name, Writer::start(&cluster, name))).collect();
 
-    for old in 1..=5 {
+    let replaced = if is_full() { 5 } else { 3 };
+    for old in 1..=replaced {
         let new = old + 5;
         let members = (old..old + 5).collect::<Vec<_>>();
         for (_, writer) in &writers {
@@ -299,10 +300,10 @@ fn all_members_are_replaced_under_load() {
 
     let view: serde_json::Value = serde_json::from_slice(&cluster.member("list --json").stdout).unwrap();
     let members: Vec<_> = view["members"].as_array().unwrap().iter().map(|member| &member["id"]).collect();
-    assert_eq!(members, [6, 7, 8, 9, 10]);
+    assert_eq!(members, Vec::from_iter(replaced + 1..=replaced + 5));
 
     let written: Vec<_> = writers.into_iter().map(|(name, writer)| (name, writer.finish())).collect();
-    let mut client = Client::open(cluster.client(10)).unwrap();
+    let mut client = Client::open(cluster.client(replaced + 5)).unwrap();
     for (name, written) in written {
         assert!(written.keys.len() > 10, "{name} has written {} keys", written.keys.len());
         for key in &written.keys {

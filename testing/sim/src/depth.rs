@@ -1,8 +1,8 @@
 //! The two tiers of quorate's own tests. Both run the same tests: the quick tier with a sample of each count
 //! of seeds or cases, the full tier (`QUORATE_TEST_DEPTH=full`) with all of it.
 //!
-//! Nothing else in this crate depends on the tier, so the tests of its users always run in full. A crate that
-//! this one depends on can still call these functions, through a dev-dependency that has a `path` and no
+//! Only hidden items of this crate depend on the tier, so the tests of its users always run in full. A crate
+//! that this one depends on can still call these functions, through a dev-dependency that has a `path` and no
 //! version.
 #![expect(clippy::disallowed_methods, reason = "the tier is chosen by the caller of `cargo test`")]
 
@@ -23,7 +23,7 @@ pub fn is_full() -> bool {
     *IS_FULL
 }
 
-/// `full` in the full tier. In the quick tier it is 1/200 of that, but at least 2 (or `full`, if that is
+/// `full` in the full tier. In the quick tier it is 1/300 of that, but at least 2 (or `full`, if that is
 /// less).
 pub fn scaled<N: Copy + TryFrom<u64> + TryInto<u64>>(full: N) -> N {
     if is_full() {
@@ -40,13 +40,13 @@ pub fn assert_marks(tally: &Tally) {
 }
 
 fn sample(full: u64) -> u64 {
-    full.div_ceil(200).max(2).min(full)
+    full.div_ceil(300).max(2).min(full)
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
     fn a_sample_is_never_empty_or_larger_than_the_count() {
-        assert_eq!([0, 1, 2, 400, 401, 20_000].map(super::sample), [0, 1, 2, 2, 3, 100]);
+        assert_eq!([0, 1, 2, 600, 601, 30_000].map(super::sample), [0, 1, 2, 2, 3, 100]);
     }
 }
