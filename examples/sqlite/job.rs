@@ -24,7 +24,10 @@ pub(super) async fn run_while_leader(service: &Service) {
         };
 
         tokio::select! {
-            _ = view.wait_for(|view| view.role != Role::Leader || view.term != term) => continue,
+            deposed = view.wait_for(|view| view.role != Role::Leader || view.term != term) => match deposed {
+                Ok(_) => continue,
+                Err(_) => return,
+            },
             Err(error) = restock(service, term) => eprintln!("The job restarts: {error}"),
         }
         tokio::time::sleep(RETRY_DELAY).await;
@@ -41,4 +44,22 @@ async fn restock(Service { node, reader, .. }: &Service, term: u64) -> Result<In
             None => node.applied_after(index).await?,
         };
     }
+}
+
+#[tokio::test]
+async fn returns_when_the_node_ends_as_leader() -> Result<(), Failure> {
+    use quorate_service::{Config, Node, Persistent};
+    use quorate_sim::{harness::TIMEOUT, ports::free_addresses};
+
+    let directory = tempfile::tempdir()?;
+    let [address] = free_addresses();
+    let config = Config::new("job", 1, directory.path().join("raft"), [(1, address.as_str())])?;
+    let database = super::Database::open(directory.path().join("stock.db"))?;
+    let reader = database.reader();
+    let node = Node::start_persistent(config, Persistent::new(database))?;
+    node.watch().wait_for(|view| view.role == Role::Leader).await?;
+    node.stop().await?;
+
+    let service = Service { node, reader, peers: super::Peers::new(1, &[0; 32])? };
+    Ok(tokio::time::timeout(TIMEOUT, run_while_leader(&service)).await?)
 }
