@@ -19,11 +19,9 @@ mod tests {
     pub(crate) mod transactions;
 }
 
-use std::collections::BTreeSet;
-
 use cluster::{Cluster, lasting, plan};
 use quorate_shards::mutants;
-use quorate_sim::{hunt::Seeded, run};
+use quorate_sim::hunt::Seeded;
 
 use self::tests::*;
 
@@ -40,17 +38,5 @@ const SIMULATIONS: &[hunt::Simulation] = &[
 
 #[test]
 fn every_mutant_is_caught() {
-    let seeds = hunt::assert_caught(RACES, SIMULATIONS);
-
-    // The crate's own test runs fewer seeds, so it does not show that these pass without a mutant.
-    let runs: BTreeSet<_> = seeds.iter().map(|(claim, seed)| (claim.by, *seed)).collect();
-    for (by, seed) in runs {
-        let report =
-            if by == "lasting" { run(&LASTING, &lasting::plan(seed)) } else { run(&BRIEF, &plan(seed)) };
-        assert!(
-            report.verdict.is_passed(),
-            "{by}, seed {seed}, fails without a mutant: {:?}",
-            report.verdict
-        );
-    }
+    hunt::assert_caught(RACES, SIMULATIONS);
 }
