@@ -300,7 +300,7 @@ fn all_members_are_replaced_under_load() {
 
     let view: serde_json::Value = serde_json::from_slice(&cluster.member("list --json").stdout).unwrap();
     let members: Vec<_> = view["members"].as_array().unwrap().iter().map(|member| &member["id"]).collect();
-    assert_eq!(members, Vec::from_iter(replaced + 1..=replaced + 5));
+    assert_eq!(members, (replaced + 1..=replaced + 5).collect::<Vec<_>>());
 
     let written: Vec<_> = writers.into_iter().map(|(name, writer)| (name, writer.finish())).collect();
     let mut client = Client::open(cluster.client(replaced + 5)).unwrap();
