@@ -59,6 +59,7 @@ async fn returns_when_the_node_ends_as_leader() -> Result<(), Failure> {
     let node = Node::start_persistent(config, Persistent::new(database))?;
     node.watch().wait_for(|view| view.role == Role::Leader).await?;
     node.stop().await?;
+    assert_eq!(node.watch().borrow().role, Role::Leader);
 
     let service = Service { node, reader, peers: super::Peers::new(1, &[0; 32])? };
     Ok(tokio::time::timeout(TIMEOUT, run_while_leader(&service)).await?)
