@@ -4,10 +4,14 @@
 use core::{iter, time::Duration};
 
 use quorate_machine::{Durable, Lab, NodeId};
-use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Outcome, Txn, Vote};
+use quorate_txn::commit::{
+    Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Txn, Vote,
+};
 
 const ASKS: NodeId = NodeId(1);
 const DECIDES: NodeId = NodeId(2);
+/// A participant that never starts.
+const DOWN: NodeId = NodeId(3);
 
 /// `open_max` is the participant's.
 fn lab(open_max: usize) -> Lab<Commit> {
@@ -56,6 +60,18 @@ fn commit(lab: &mut Lab<Commit>) {
     events(lab);
 }
 
+/// Commits a transaction on the participant. Its messages are lost from now on, so the coordinator keeps waiting.
+fn commit_unnoticed(lab: &mut Lab<Commit>) {
+    let request = request(lab);
+    ask(lab, &request);
+
+    lab.lose(|from, _, _| from == DECIDES);
+    let finish = Event::Finish { txn: request.txn, outcome: Outcome::Commit };
+    assert!(vote(lab, request.txn, Vote::Yes).contains(&finish));
+    lab.submit(DECIDES, Command::Done { txn: request.txn });
+    events(lab);
+}
+
 fn is_decided(events: &[Event], expected: Outcome) -> bool {
     events.iter().any(|event| matches!(event, Event::Decided { outcome, .. } if *outcome == expected))
 }
@@ -63,6 +79,13 @@ fn is_decided(events: &[Event], expected: Outcome) -> bool {
 fn restart(lab: &mut Lab<Commit>, id: NodeId) -> Vec<Event> {
     lab.start(id, Config::new(id)).expect("the journal can be read");
     events(lab)
+}
+
+fn restart_coordinator_without_cooperation(lab: &mut Lab<Commit>, sync_takes: Duration) {
+    lab.crash(ASKS);
+    lab.delay_disk(ASKS, sync_takes);
+    let builder = Builder::new(Config::new(ASKS)).cooperative_termination(false);
+    lab.start_with(ASKS, |image, _, now| builder.start(image, now)).expect("the journal can be read");
 }
 
 /// Replaces the participant's journal by a checkpoint, and starts it from that.
@@ -174,4 +197,66 @@ fn a_transaction_whose_request_was_lost_is_decided_at_any_limit() {
         let is_aborted = (0..20).any(|_| is_decided(&events(&mut lab), Outcome::Abort));
         assert!(is_aborted, "undecided with a limit of {open_max}");
     }
+}
+
+#[test]
+pub(crate) fn a_watermark_from_a_start_that_was_not_durable_changes_no_outcome() {
+    let mut lab = lab(65_536);
+    lab.node_mut(DECIDES).expect("it runs").forget_at_once();
+    lab.submit(ASKS, Command::Begin { shares: vec![(DECIDES, "x".into()), (DOWN, "x".into())] });
+    let Some(Event::Prepare { txn, .. }) = events(&mut lab).pop() else { panic!("it takes part") };
+    vote(&mut lab, txn, Vote::Yes);
+
+    // Before its start record is durable, the coordinator begins a transaction and answers an inquiry.
+    restart_coordinator_without_cooperation(&mut lab, Duration::MAX);
+    lab.submit(ASKS, Command::Begin { shares: vec![(DOWN, "x".into())] });
+    lab.lose(|from, _, _| from == ASKS);
+    lab.run(Duration::from_secs(5));
+    let (_, _, answer) = lab.lost().pop().expect("the participant has inquired");
+
+    // The next start uses the same numbers. The answer arrives while the first of them is open.
+    restart_coordinator_without_cooperation(&mut lab, Duration::from_millis(1));
+    commit_unnoticed(&mut lab);
+    lab.send(ASKS, DECIDES, answer);
+    lab.lose(|_, _, _| false);
+    lab.run(Duration::from_secs(10));
+    assert!(is_decided(&events(&mut lab), Outcome::Commit), "the participant has committed");
+}
+
+/// A replaced leader of `on_leader` runs on until it learns of its successor.
+#[test]
+pub(crate) fn a_replaced_coordinator_reports_no_commit_as_aborted() {
+    let mut lab = lab(65_536);
+    lab.node_mut(DECIDES).expect("it runs").forget_at_once();
+    commit_unnoticed(&mut lab);
+    let replaced = lab.node(ASKS).expect("it runs").clone();
+
+    // The successor's watermark lets the participant forget the commit.
+    restart(&mut lab, ASKS);
+    commit(&mut lab);
+
+    *lab.node_mut(ASKS).expect("it runs") = replaced;
+    lab.run(Duration::from_secs(10));
+    assert!(!is_decided(&events(&mut lab), Outcome::Abort), "the participant has committed");
+}
+
+#[test]
+pub(crate) fn a_withdrawn_read_only_vote_is_not_reported_as_an_abort() {
+    let mut lab = lab(65_536);
+    let request = request(&mut lab);
+    ask(&mut lab, &request);
+
+    // The vote and the retransmitted requests are lost, so the coordinator withdraws the transaction.
+    lab.lose(|from, _, _| from == DECIDES);
+    vote(&mut lab, request.txn, Vote::ReadOnly);
+    lab.lose(|_, _, message| matches!(message.body, Body::Prepare { .. }));
+    lab.run(Duration::from_secs(10));
+    let reported = events(&mut lab);
+
+    // After a power loss, a copy of the request is new to the participant, which can then commit it.
+    restart(&mut lab, DECIDES);
+    ask(&mut lab, &request);
+    let finish = Event::Finish { txn: request.txn, outcome: Outcome::Commit };
+    assert!(vote(&mut lab, request.txn, Vote::Yes).contains(&finish));
+    assert!(is_decided(&reported, Outcome::Commit), "the coordinator has reported {reported:?}");
 }

@@ -9,10 +9,10 @@ const COORDINATOR: NodeId = NodeId(1);
 const HEALTHY: NodeId = NodeId(2);
 const DOWN: NodeId = NodeId(3);
 
-/// Votes yes for everything. Returns the outcomes that `DOWN` applies.
-fn serve(lab: &mut Lab<Commit>, seconds: u64) -> Vec<Outcome> {
+/// Votes yes for everything, until nothing has happened for this long. Returns the outcomes that `DOWN` applies.
+fn serve(lab: &mut Lab<Commit>, quiet: Duration) -> Vec<Outcome> {
     let mut applied = Vec::new();
-    while let Some((id, event)) = lab.next_event(Duration::from_secs(seconds)) {
+    while let Some((id, event)) = lab.next_event(quiet) {
         match event {
             Event::Prepare { txn, .. } => _ = lab.submit(id, Command::Vote { txn, vote: Vote::Yes }),
             Event::Finish { txn, outcome } => {
@@ -28,9 +28,20 @@ fn serve(lab: &mut Lab<Commit>, seconds: u64) -> Vec<Outcome> {
     applied
 }
 
-fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) {
+fn begin(lab: &mut Lab<Commit>, nodes: &[NodeId]) {
     lab.submit(COORDINATOR, Command::Begin { shares: nodes.iter().map(|id| (*id, "".into())).collect() });
-    serve(lab, 1);
+}
+
+fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) {
+    begin(lab, nodes);
+    serve(lab, Duration::from_secs(1));
+}
+
+fn assert_remembers_few(lab: &Lab<Commit>, id: NodeId, first: &[NodeId]) {
+    let mut image = Image::default();
+    let node = lab.node(id).expect("it runs");
+    node.checkpoint(&mut |record| Commit::absorb(&mut image, record).expect("it can be read"));
+    assert!(image.ended.len() < 70, "{id} remembers {} after {first:?}", image.ended.len());
 }
 
 fn start_coordinator(lab: &mut Lab<Commit>, is_cooperative: bool) {
@@ -65,11 +76,33 @@ pub(crate) fn live_participants_forget_later_transactions() {
     for first in [&[COORDINATOR, HEALTHY, DOWN][..], &[DOWN]] {
         let lab = run_without_one(first, false);
         for id in [COORDINATOR, HEALTHY] {
-            let mut image = Image::default();
-            let node = lab.node(id).expect("it runs");
-            node.checkpoint(&mut |record| Commit::absorb(&mut image, record).expect("it can be read"));
-            assert!(image.ended.len() < 70, "{id} remembers {} after {first:?}", image.ended.len());
+            assert_remembers_few(&lab, id, first);
         }
+    }
+}
+
+/// Such a transaction holds the watermarks of the other nodes only until the start record is durable.
+#[test]
+pub(crate) fn a_transaction_begun_at_a_start_holds_back_no_other_participant() {
+    for first in [&[COORDINATOR, DOWN][..], &[DOWN]] {
+        let mut lab: Lab<Commit> = Lab::new();
+        lab.start(HEALTHY, Config { open_max: 100, ..Config::new(HEALTHY) }).expect("an empty disk");
+        start_coordinator(&mut lab, false);
+        begin(&mut lab, first);
+
+        // These end before the first one times out.
+        for _ in 0..200 {
+            begin(&mut lab, &[HEALTHY]);
+            serve(&mut lab, Duration::from_millis(10));
+        }
+        assert_remembers_few(&lab, HEALTHY, first);
+
+        // So the participant has the capacity to abort a transaction whose request is lost.
+        lab.lose(|_, _, message: &Message| matches!(message.body, Body::Prepare { .. }));
+        let tag = lab.submit(COORDINATOR, Command::Begin { shares: vec![(HEALTHY, "".into())] });
+        lab.run(Duration::from_secs(6));
+        let end = lab.take_events().into_iter().find(|(_, event)| event.tag() == Some(tag));
+        assert!(matches!(end, Some((_, Event::Decided { outcome: Outcome::Abort, .. }))), "{end:?}");
     }
 }
 
@@ -80,9 +113,15 @@ pub(crate) fn a_participant_that_was_down_commits_when_it_returns() {
         let mut lab = run_without_one(&[HEALTHY, DOWN], is_cooperative);
         lab.lose(|from, to, _| from == COORDINATOR && to == DOWN);
         lab.start(DOWN, Config::new(DOWN)).expect("the journal can be read");
-        assert_eq!(serve(&mut lab, 30), Vec::from_iter(is_cooperative.then_some(Outcome::Commit)));
+        assert_eq!(
+            serve(&mut lab, Duration::from_secs(30)),
+            Vec::from_iter(is_cooperative.then_some(Outcome::Commit))
+        );
         lab.lose(|_, _, _| false);
-        assert_eq!(serve(&mut lab, 30), Vec::from_iter((!is_cooperative).then_some(Outcome::Commit)));
+        assert_eq!(
+            serve(&mut lab, Duration::from_secs(30)),
+            Vec::from_iter((!is_cooperative).then_some(Outcome::Commit))
+        );
         assert_eq!(lab.node(COORDINATOR).expect("it runs").open(), 0);
     }
 }
@@ -93,7 +132,7 @@ pub(crate) fn a_participant_that_was_down_is_not_asked_to_forget_the_commit() {
     let mut lab = run_without_one(&[HEALTHY, DOWN], false);
     lab.lose(|_, to, _| to == DOWN);
     lab.start(DOWN, Config::new(DOWN)).expect("the journal can be read");
-    serve(&mut lab, 10);
+    serve(&mut lab, Duration::from_secs(10));
     let sent: Vec<_> = lab.lost().into_iter().filter(|(_, to, _)| *to == DOWN).collect();
     assert!(!sent.is_empty() && sent.iter().all(|(_, _, message)| message.oldest <= message.txn.number));
 }
