@@ -33,6 +33,7 @@ mod paper {
     pub(crate) mod changes;
     pub(crate) mod early;
     pub(crate) mod lab;
+    pub(crate) mod leases;
     pub(crate) mod long_replay;
     pub(crate) mod ranges;
     pub(crate) mod rejoin;

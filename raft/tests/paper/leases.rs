@@ -4,12 +4,17 @@ use quorate_raft::{Body, Event, Index, Message, Role, Term};
 
 use crate::lab::{ELECTION, Lab, Packet, id};
 
-/// Three nodes with leases. Node 1 leads, and a quorum has confirmed it.
-fn cluster_with_lease() -> Lab {
+fn three_with_leases() -> Lab {
     let mut lab = Lab::new(3);
     for id in lab.ids() {
         lab.use_leases(id);
     }
+    lab
+}
+
+/// Three nodes with leases. Node 1 leads, and a quorum has confirmed it.
+fn cluster_with_lease() -> Lab {
+    let mut lab = three_with_leases();
     lab.elect(id(1));
     lab.run_heartbeats(id(1), 1);
     lab
@@ -84,6 +89,59 @@ fn s6_4_1_a_higher_term_does_not_end_the_promise() {
         lab.pass_election_timeout();
         assert_eq!(request_vote(&mut lab), Some(id(3)));
     }
+}
+
+/// Node 1 sends pre-vote requests in term 2, loses that term in a crash, and then leads term 1.
+#[test]
+pub(crate) fn s6_4_1_a_late_message_of_the_leader_does_not_end_the_promise() {
+    let mut lab = three_with_leases();
+    lab.hold_disk(id(1), true);
+    lab.isolate(id(3));
+    lab.campaign(id(1));
+    lab.campaign(id(1));
+    lab.wake_at_deadline(id(1));
+    let late = lab.intercept(|packet| packet.message.term == Term(2));
+    assert_eq!(late.len(), 2, "one request for each peer");
+
+    lab.crash(id(1), 0);
+    lab.restart(id(1));
+    lab.use_leases(id(1));
+    lab.isolate(id(2));
+    lab.elect(id(1));
+    assert_eq!(lab.status(id(1)).term, Term(1));
+    lab.heal();
+    lab.run_heartbeats(id(1), 2);
+
+    // The lease now depends on node 2, and node 3 is about to time out.
+    lab.isolate(id(3));
+    lab.run_heartbeats(id(1), 12);
+    lab.heal();
+    for packet in late {
+        lab.deliver(packet);
+    }
+
+    lab.isolate(id(1));
+    lab.wake_at_deadline(id(3));
+    lab.run();
+    assert_eq!(read_index(&mut lab, 1), Some(Index(1)), "node 1 has its lease");
+    assert_ne!(lab.role(id(3)), Role::Leader);
+
+    lab.elect(id(3)); // only the promise has prevented this
+}
+
+/// The leader's own vote request proves that its lease has ended.
+#[test]
+pub(crate) fn s6_4_1_a_former_leader_is_elected_again_immediately() {
+    let mut lab = cluster_with_lease();
+    lab.lose(|packet| packet.to == id(1));
+    while lab.role(id(1)) == Role::Leader {
+        lab.run_heartbeats(id(1), 1);
+    }
+
+    lab.heal();
+    lab.wake_at_deadline(id(1));
+    lab.run();
+    assert_eq!(lab.role(id(1)), Role::Leader);
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use core::time::Duration;
 
 use litemap::LiteMap;
-use quorate_machine::{Chance, Effect, EffectOf, Machine, NodeId, OutboxOf, Rng, Time};
-use quorate_raft::{Body, Message, Record, Status};
+use quorate_machine::{Chance, Effect, EffectOf, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Time};
+use quorate_raft::{Body, Index, Message, Record, Status};
 use quorate_sim::{Fault, Invariant, Node, Plan, Step, StepKind, Trigger, View, Who};
 
 use super::{Cluster, Member};
@@ -59,7 +59,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
 }
 
 /// For an election timeout after it has responded to a leader, a node votes for no other node, even across
-/// restarts and higher terms, unless that leader has announced that it stepped down (thesis §6.4.1). This
+/// restarts and higher terms, unless that leader has proved that it stepped down (thesis §6.4.1). This
 /// checks the rule itself, because a stale read needs many coincidences.
 #[derive(Default)]
 struct PromisesAreKept {
@@ -67,11 +67,17 @@ struct PromisesAreKept {
     promised_at: LiteMap<NodeId, Time>,
     /// The leader that each node followed after its last step, if it had one.
     followed: LiteMap<NodeId, NodeId>,
+    /// Whether the input of the current step is a message that [ends its sender's lease](ends_lease).
+    is_release: bool,
 }
 
 impl Invariant<Cluster> for PromisesAreKept {
     fn name(&self) -> &'static str {
         "promises are kept"
+    }
+
+    fn before(&mut self, _: NodeId, input: &InputOf<Member>) {
+        self.is_release = matches!(input, Input::Receive { message, .. } if ends_lease(&message.body));
     }
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
@@ -81,8 +87,8 @@ impl Invariant<Cluster> for PromisesAreKept {
             None => self.followed.remove(&step.node),
         };
 
-        // If a leader's own message makes the node stop following it, that leader has stepped down.
-        if followed != follows && followed.is_some_and(|leader| step.kind == StepKind::Receive(leader)) {
+        let is_from_leader = followed.is_some_and(|leader| step.kind == StepKind::Receive(leader));
+        if is_from_leader && self.is_release && followed != follows {
             self.promised_at.remove(&step.node);
         }
 
@@ -129,6 +135,17 @@ impl Invariant<Cluster> for PromisesAreKept {
 
         Ok(())
     }
+}
+
+/// Whether this is a vote request, or a notice that the leader has stepped down. A higher term on another
+/// message proves nothing: its sender may have lost that term in a crash, and been elected afterwards.
+const fn ends_lease(body: &Body) -> bool {
+    matches!(
+        body,
+        Body::Vote { .. }
+            | Body::Commit { committed: Index::ZERO }
+            | Body::Forwarded { incarnation: u64::MAX, .. }
+    )
 }
 
 const fn is_vote_record(effect: &EffectOf<Member>) -> bool {
