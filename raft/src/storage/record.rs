@@ -30,6 +30,9 @@ pub enum Record {
     Incarnation(u64),
     /// The current term and the vote in it (Raft figure 2: `currentTerm`, `votedFor`). One record holds both,
     /// so that a crash cannot separate them.
+    ///
+    /// **A higher term discards the chunks of an incomplete snapshot.** The next leader's snapshot can have other
+    /// bytes, even if it ends with the same entry.
     Vote {
         /// The term.
         term: Term,
@@ -47,7 +50,7 @@ pub enum Record {
         committed: Index,
     },
     /// A chunk of a snapshot that is not complete yet. Chunk 0 begins a new snapshot and discards the chunks
-    /// of an earlier one.
+    /// of an earlier one. A [`Record::Vote`] with a higher term discards them too.
     Part {
         /// The last entry that the snapshot will cover.
         last: LogId,
@@ -115,7 +118,8 @@ pub struct Image {
     pub committed: Index,
     /// The latest complete snapshot. Its last entry must be `base` or in the log, or recovery fails.
     pub snapshot: Option<Snapshot>,
-    /// An incomplete snapshot: the last entry that it will cover, and the chunks so far.
+    /// An incomplete snapshot: the last entry that it will cover, and the chunks so far. They must all have
+    /// been recorded in the current term. `None` is always safe: the transfer then begins again.
     pub partial: Option<(LogId, Vec<Bytes>)>,
 }
 
