@@ -167,17 +167,20 @@ impl Proposals {
         self.queued.oldest().min(appended).min(self.forwards.oldest())
     }
 
-    /// The log is about to be truncated from `first` on. Keeps the payloads of these entries, to return them
-    /// to the caller if another leader's entry is committed in their place.
+    /// The log is about to be truncated from `first` on. Keeps the payloads of the affected commands, to return
+    /// them to the caller if another leader's entry is committed in their place.
+    ///
+    /// Only whole commands are kept: an entry can return and be truncated again, so parts do not add up.
     pub(crate) fn on_truncated(&mut self, first: Index, log: &Log) {
-        for appended in self.appended.iter().filter(|appended| appended.at.index >= first) {
-            let begin = first_of(appended.at, appended.shape.count).max(first);
-            let own = (begin.0..=appended.at.index.0).zip(log.entries_from(begin)).map(|(_, entry)| entry);
-            let lost = own.filter(|entry| entry.term == appended.at.term);
-            let payloads = lost.filter_map(|entry| entry.payload.bytes().cloned());
-
-            // An earlier truncation may have removed the later ones.
-            self.removed.entry(appended.at).or_default().splice(..0, payloads);
+        for &Appended { at, shape, .. } in self.appended.iter().filter(|appended| appended.at.index >= first)
+        {
+            let begin = first_of(at, shape.count);
+            let is_whole = begin > log.base().index && log.term_at(at.index) == Some(at.term);
+            if is_whole {
+                let own = (begin.0..=at.index.0).zip(log.entries_from(begin));
+                let payloads = own.filter_map(|(_, entry)| entry.payload.bytes().cloned());
+                self.removed.insert(at, payloads.collect());
+            }
         }
     }
 

@@ -26,7 +26,8 @@ type Assembly = crate::shared::snapshot::Assembly<Bytes, { Record::OVERHEAD_BYTE
 pub(crate) struct Snapshots {
     /// Its last entry is committed, and is in the log or its base. Only a newer one replaces it.
     latest: Option<Snapshot>,
-    /// The leader's snapshot, while it is being received. A new term discards it.
+    /// The leader's snapshot, while it is being received. A new term discards it. After a restart, it can also
+    /// be this node's own incomplete snapshot, whose last entry is in the log.
     incoming: Option<Incoming>,
     /// This node's own snapshot, while it is being written.
     compaction: Option<PendingCompaction>,
@@ -37,7 +38,7 @@ pub(crate) struct Snapshots {
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Incoming {
     /// The last entry that the snapshot covers.
-    last: LogId,
+    pub(crate) last: LogId,
     pub(crate) held: Assembly,
 }
 

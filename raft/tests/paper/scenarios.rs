@@ -1,7 +1,9 @@
 //! Rare coincidences, in which a correct node and a certain mutant behave differently.
 
-use quorate_machine::{Input, NodeId};
-use quorate_raft::{Body, Command, Entries, Entry, Event, Index, Message, Payload, Refusal, Role, Term};
+use quorate_machine::{Input, NodeId, Tag};
+use quorate_raft::{
+    Body, Command, Entries, Entry, Event, Index, LogId, Message, Payload, Refusal, Role, Term,
+};
 
 use crate::lab::{Lab, Packet, at, carries_entries, id, is_append, propose};
 
@@ -9,7 +11,7 @@ fn three() -> Lab {
     Lab::with(&[&[], &[], &[]], |_| {})
 }
 
-fn is_done(lab: &Lab, tag: quorate_machine::Tag) -> bool {
+fn is_done(lab: &Lab, tag: Tag) -> bool {
     matches!(lab.outcome(tag), Some(Event::Proposed { .. } | Event::Readable { .. }))
 }
 
@@ -404,7 +406,87 @@ pub(crate) fn a_list_that_a_snapshot_covers_in_part_is_not_returned() {
 }
 
 /// The leader of term 2 sends n1 a snapshot of one chunk.
-fn receive_snapshot(lab: &mut Lab, last: quorate_raft::LogId) {
+/// Node 5 forwards this list to node 1, which appends it at the indices 2 and 3 of term 1.
+fn forward_list(lab: &mut Lab) -> (Tag, Command) {
+    lab.elect(id(1));
+    lab.lose(is_append);
+    let command = Command::ProposeAll(vec!["a".into(), "b".into()]);
+    let tag = lab.submit(id(5), command.clone());
+    lab.run();
+    lab.isolate(id(5));
+    (tag, command)
+}
+
+/// Node 5 receives an entry from the leader of `term`. Nodes 1 and 2 lead in turn, as in figure 8.
+fn receive_entry(lab: &mut Lab, term: u64, prev: LogId, entry: Entry, committed: u64) {
+    let from = id(2 - term % 2);
+    let entries = [entry].into_iter().collect();
+    let body = Body::Append { prev, entries, committed: Index(committed), round: 0 };
+    lab.feed(id(5), Input::Receive { from, message: Message { term: Term(term), body } });
+    lab.run();
+}
+
+fn listed(data: &'static str) -> Entry {
+    Entry { term: Term(1), payload: Payload::Data(data.into()) }
+}
+
+fn noop(term: u64) -> Entry {
+    Entry { term: Term(term), payload: Payload::Noop }
+}
+
+/// The first entry of the list is truncated twice. The node can return the list only if it has had all of it.
+#[test]
+pub(crate) fn a_list_that_is_truncated_twice_is_returned_unchanged_or_not_at_all() {
+    for has_whole_list in [false, true] {
+        let mut lab = Lab::new(5);
+        let (tag, command) = forward_list(&mut lab);
+        receive_entry(&mut lab, 1, at(1, 1), listed("a"), 1);
+        if has_whole_list {
+            receive_entry(&mut lab, 1, at(1, 2), listed("b"), 1);
+        }
+
+        receive_entry(&mut lab, 2, at(1, 1), noop(2), 1);
+        receive_entry(&mut lab, 3, at(1, 1), listed("a"), 1);
+        receive_entry(&mut lab, 4, at(1, 1), noop(2), 1);
+        receive_entry(&mut lab, 4, at(2, 2), noop(4), 3);
+
+        let returned = Event::Refused { tag, command, refusal: Refusal::Superseded };
+        let expected = if has_whole_list { returned } else { Event::Unknown { tag } };
+        assert_eq!(lab.outcome(tag), Some(&expected));
+    }
+}
+
+/// By the time of the second truncation, another leader's entries are in the place of the list.
+#[test]
+pub(crate) fn a_list_is_not_returned_with_the_payloads_that_replaced_it() {
+    let mut lab = Lab::new(5);
+    let (tag, _) = forward_list(&mut lab);
+    let other = Entry { term: Term(2), payload: Payload::Data("other".into()) };
+    receive_entry(&mut lab, 2, at(1, 1), other.clone(), 1);
+    receive_entry(&mut lab, 2, at(2, 2), other, 1);
+    receive_entry(&mut lab, 3, at(1, 1), noop(3), 2);
+    assert_eq!(lab.outcome(tag), Some(&Event::Unknown { tag }));
+}
+
+/// The limit is for the leader's snapshot, but a restarted node finds chunks of its own on its disk.
+#[test]
+pub(crate) fn a_node_does_not_reject_its_own_incomplete_snapshot() {
+    let mut lab = Lab::with(&[&[], &[], &[]], |config| {
+        config.snapshot_parts_max = 2;
+        config.snapshot_part_bytes_max = 5;
+    });
+    lab.elect(id(1));
+    lab.compact(id(3), &["chunk"; 9]);
+    lab.crash(id(3), 8);
+    lab.restart(id(3));
+    lab.run_heartbeats(id(1), 1);
+
+    assert!(lab.disk(id(3)).partial.is_some());
+    assert_eq!(lab.status(id(3)).leader, Some(id(1)));
+    assert_eq!(lab.raft(id(3)).refuses_snapshot(), None);
+}
+
+fn receive_snapshot(lab: &mut Lab, last: LogId) {
     let body = Body::Snapshot { last, part: 0, parts: 1, bytes: "state".into(), round: 0 };
     lab.feed(id(1), Input::Receive { from: id(2), message: Message { term: Term(2), body } });
 }
