@@ -22,6 +22,7 @@ mod levels;
 mod limits;
 mod links;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
+mod lost_states;
 mod members;
 mod overload;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]

@@ -18,6 +18,7 @@ mod tests {
     pub(crate) mod lab;
     pub(crate) mod limits;
     pub(crate) mod links;
+    pub(crate) mod lost_states;
     pub(crate) mod members;
     pub(crate) mod scenarios;
     pub(crate) mod sources;

@@ -17,11 +17,13 @@ pub(crate) struct Report {
     pub(crate) is_answer: bool,
     /// The number of that request if the peer counts towards read quorums, and otherwise 0.
     pub(crate) answered: u64,
+    /// The latest round to which the peer had responded when this was buffered. `None` if it never was.
+    pub(crate) buffered_after: Option<u64>,
 }
 
 impl Report {
     pub(crate) const fn new(state: Clock) -> Self {
-        Self { state, wants_ack: false, is_answer: false, answered: 0 }
+        Self { state, wants_ack: false, is_answer: false, answered: 0, buffered_after: None }
     }
 
     fn bytes(&self) -> usize {

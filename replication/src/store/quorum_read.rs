@@ -24,7 +24,7 @@ impl Store {
         let versions = self.disk.keys.get(key);
         // This node includes the state of each peer that has responded. So if such a peer has seen all these
         // versions, it has no others.
-        let has_all = |peer: &Peer| versions.iter().all(|version| peer.included.contains(version.dot));
+        let has_all = |peer: &Peer| versions.iter().all(|version| peer.still_has(version.dot));
         if copies == 1 || self.responses(round, has_all) >= copies {
             return Some(versions);
         }
