@@ -37,7 +37,8 @@ struct Sent {
 
 impl Window {
     fn acknowledge(&mut self, upto: u64) {
-        let count = self.in_flight.partition_point(|sent| sent.counter <= upto);
+        // Not a binary search: the messages of an impostor arrive in any order.
+        let count = self.in_flight.iter().take_while(|sent| sent.counter <= upto).count();
         for sent in self.in_flight.drain(..count) {
             self.bytes -= sent.bytes;
         }

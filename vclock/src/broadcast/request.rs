@@ -9,7 +9,7 @@
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
-use quorate_machine::{NodeId, OutboxOf};
+use quorate_machine::{Aside, NodeId, OutboxOf};
 
 use super::{
     anti_entropy::{RANGES_MAX, bounds},
@@ -62,8 +62,9 @@ pub(super) struct Request {
     ranges: Vec<DotRange<Origin>>,
     /// Whether a part of the response has arrived.
     has_response: bool,
-    /// Whether a digest of the peer has arrived since the last tick.
-    has_digest: bool,
+    /// Whether a digest of the peer has arrived since the last tick. A duplicate counts, because it also shows
+    /// that the link works. This only times the probes.
+    has_digest: Aside<bool>,
     /// The ticks at which that was so. The others do not count: a large response may have been in transit.
     unanswered_ticks: u32,
     /// The ticks since the request, or since the last part of its response.
@@ -111,7 +112,7 @@ impl Broadcast {
     }
 
     fn probe(&self, request: &mut Request, mut ranges: Vec<DotRange<Origin>>) -> Option<Want> {
-        let has_digest = core::mem::take(&mut request.has_digest);
+        let has_digest = core::mem::take(&mut *request.has_digest);
         if has_digest {
             request.unanswered_ticks += 1;
         }
@@ -137,7 +138,7 @@ impl Broadcast {
     pub(super) fn continue_repair(&mut self, from: NodeId, out: &mut OutboxOf<Self>) {
         let Some(request) = self.requests.get_mut(&from) else { return };
         if !request.has_response {
-            request.has_digest = true;
+            *request.has_digest = true;
             return;
         }
         let first = request.ranges.first().map(|range| bounds(*range).0);

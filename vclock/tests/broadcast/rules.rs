@@ -1,6 +1,9 @@
 //! Single rules of the broadcast state machine: what it rejects, returns and ignores.
 
-use std::sync::Arc;
+use std::{
+    hash::{DefaultHasher, Hasher},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Effect, Input, Machine, NodeId, OutboxOf, Tag, Time};
@@ -26,6 +29,7 @@ fn dot(node: NodeId, counter: u64) -> Dot<Origin> {
 /// A node with its outbox and its disk.
 struct Rig {
     node: Broadcast,
+    now: Time,
     out: OutboxOf<Broadcast>,
     image: Image,
     emitted: Vec<Event>,
@@ -41,7 +45,14 @@ impl Rig {
 
     fn recovered(config: Config, image: Image) -> Self {
         let node = Broadcast::recover(config, image.clone(), 0, Time::ZERO).expect("usable");
-        let mut rig = Self { node, out: OutboxOf::<Broadcast>::new(), image, emitted: vec![], sent: vec![] };
+        let mut rig = Self {
+            node,
+            now: Time::ZERO,
+            out: OutboxOf::<Broadcast>::new(),
+            image,
+            emitted: vec![],
+            sent: vec![],
+        };
         rig.feed(Input::Wake);
         rig.emitted.clear();
         rig.sent.clear();
@@ -52,7 +63,7 @@ impl Rig {
     fn feed(&mut self, input: Input<Message, Command>) {
         let mut inputs = vec![input];
         while let Some(input) = inputs.pop() {
-            self.node.step(Time::ZERO, input, &mut self.out);
+            self.node.step(self.now, input, &mut self.out);
             for effect in self.out.drain() {
                 match effect {
                     Effect::Send { message, .. } => self.sent.push(message),
@@ -63,7 +74,7 @@ impl Rig {
                     }
                 }
             }
-            if inputs.is_empty() && self.node.deadline() == Some(Time::ZERO) {
+            if inputs.is_empty() && self.node.deadline() == Some(self.now) {
                 inputs.push(Input::Wake);
             }
         }
@@ -305,4 +316,46 @@ fn foreign_and_contradictory_journals_are_rejected() {
     assert_eq!(recovered.err(), Some(RecoverError::Foreign { found: TWO, expected: ONE }));
     let unborn = Broadcast::recover(Config::new(ONE, 0, vec![]), Image::default(), 0, Time::ZERO);
     assert_eq!(unborn.err(), Some(RecoverError::Config(ConfigError::Unborn)));
+}
+
+/// Receives the digest twice. The duplicate must not change the node's state.
+fn assert_duplicate_changes_nothing(rig: &mut Rig, delivered: &[(Origin, u64)]) {
+    let state = |rig: &Rig| {
+        let mut hasher = DefaultHasher::new();
+        rig.node.digest(&mut hasher);
+        hasher.finish()
+    };
+
+    rig.receive_digest(delivered);
+    let before = state(rig);
+    assert_eq!(rig.receive_digest(delivered), []);
+    assert_eq!(state(rig), before, "the duplicate has changed the state");
+}
+
+/// The messages of an impostor enter the send window in the order of their arrival.
+#[test]
+pub(crate) fn a_duplicate_digest_acknowledges_nothing_more() {
+    let mut rig = Rig::new(|_| ());
+    for counter in [3, 1, 2] {
+        let payload = Content::Payload(Bytes::new());
+        let entry = Entry { dot: dot(ONE, counter), after: VClock::new(), payload };
+        rig.hear(Message::Data { entries: vec![entry.into()] });
+    }
+    assert_duplicate_changes_nothing(&mut rig, &[(origin(ONE), 2)]);
+}
+
+/// The first digest ends a response, and so causes the next request.
+#[test]
+fn a_duplicate_digest_does_not_change_the_next_request() {
+    let mut rig = Rig::new(|_| ());
+    let delivered = [(origin(TWO), 9)];
+    rig.receive_digest(&delivered);
+    while rig.node.counters().wants == 0 {
+        rig.now = rig.node.deadline().expect("messages are missing");
+        rig.feed(Input::Wake);
+    }
+
+    rig.hear(heard(1, &[], "first"));
+    assert_duplicate_changes_nothing(&mut rig, &delivered);
+    assert_eq!(rig.node.counters().wants, 2);
 }
