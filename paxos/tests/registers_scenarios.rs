@@ -548,6 +548,30 @@ pub(crate) fn registers_that_are_created_concurrently_do_not_block_each_other() 
 }
 
 #[test]
+pub(crate) fn a_swap_that_has_proposed_its_value_is_not_rejected_as_full() {
+    let mut lab = Lab::with(3, |config| config.registers_max = 1);
+    let tag = lab.submit(1, swap(0, "x"));
+    lab.deliver(|from, to, _| (from, to) == (1, 2));
+    let late = core::mem::take(&mut lab.in_flight);
+
+    // Node 1 promises a higher ballot to node 3, which crashes. Another register takes the last place.
+    lab.submit(3, swap(0, "y"));
+    lab.deliver(|from, to, _| (from, to) == (3, 1));
+    lab.restart(3);
+    lab.run(2, Command::Swap { key: text("other"), version: 0, value: Some(text("z")) }, &[1, 2]);
+
+    // The promise of node 2 arrives. Only that node votes for the value, so node 1 must try again.
+    lab.in_flight = late;
+    while lab.outcome(tag).is_none() {
+        lab.deliver_among(&[1, 2]);
+        lab.pass();
+    }
+
+    assert_eq!(lab.read(2, &[1, 2]), (1, Some(text("x"))));
+    assert_eq!(lab.outcome(tag), Some(Event::Value { tag, version: 1, value: Some(text("x")) }));
+}
+
+#[test]
 pub(crate) fn a_stale_swap_takes_no_capacity() {
     let mut lab = Lab::new(3);
     let stale = lab.run(1, swap(7, "x"), &[1, 2, 3]);

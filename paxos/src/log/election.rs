@@ -20,7 +20,7 @@ pub(crate) struct Candidate {
     promises: Tally,
     /// The highest vote that a promise has reported; among equal votes, the one with the longest log.
     highest: Option<HighestVote>,
-    /// Up to where the log equals the best one. `None` until a quorum has promised.
+    /// Up to where the log equals the best one or is committed. `None` until a quorum has promised.
     fetched: Option<Index>,
 }
 
@@ -190,8 +190,8 @@ impl Log {
         self.fetch(now, highest.node, out);
     }
 
-    /// The log equals that of `from` up to `end`. Becomes the leader once that covers the log that `from`
-    /// reported in its promise.
+    /// Up to `end`, the log equals that of `from` or is committed. Becomes the leader once that covers the log
+    /// that `from` reported in its promise.
     pub(crate) fn on_log_fetched(&mut self, now: Time, from: NodeId, end: Index, out: &mut OutboxOf<Self>) {
         let State::Candidate(candidate) = &mut self.state else { return };
         candidate.fetched = candidate.fetched.max(Some(end));

@@ -66,8 +66,8 @@ pub enum Body {
         /// The end of the log that the leader has found in phase 1. A vote counts only for all of it.
         found: Index,
     },
-    /// The response to [`Body::Accept`]: the sender's log matches the leader's up to `upto`, and is on disk
-    /// up to there.
+    /// The response to [`Body::Accept`]: up to `upto`, the sender's log is on disk, and either matches the
+    /// leader's or is committed.
     Accepted {
         /// The last matching index.
         upto: Index,
@@ -76,7 +76,7 @@ pub enum Body {
     #[doc(alias = "Decide")]
     Commit,
     /// Requests the entries after `after`. Any node responds with its committed entries. The node whose log a
-    /// new leader adopts responds with its uncommitted entries, too.
+    /// new leader adopts responds with its uncommitted entries, too, once its promise is on disk.
     Fetch {
         /// The last index that the sender does not need.
         after: Index,
@@ -93,7 +93,7 @@ pub enum Body {
         entries: Entries,
     },
     /// The response to [`Body::Fetch`] if the next entry is compacted: a chunk of the snapshot that includes
-    /// it.
+    /// it. That snapshot is on the sender's disk.
     Part {
         /// The last entry that the snapshot includes.
         last: LogId,

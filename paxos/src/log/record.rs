@@ -12,7 +12,8 @@ use super::{
 };
 use crate::synod::Ballot;
 
-/// The latest vote of a node: its log is a prefix of the log of this ballot's leader.
+/// The latest vote of a node: it has accepted a prefix of the log of this ballot's leader. Entries that a higher
+/// ballot has committed may have replaced some of that.
 ///
 /// Ordered by epoch, then by ballot. A later epoch begins with what the earlier one has decided, so votes of
 /// the earlier one say nothing about it.
@@ -93,6 +94,11 @@ impl Record {
 }
 
 /// The state that results from replaying a WAL's records, from which a node recovers.
+///
+/// If you keep it in your own tables, store exactly what the records say. In particular, **keep the chunks of the
+/// snapshot byte for byte**. A node that catches up identifies a snapshot by its sender and its last entry, and
+/// continues a transfer after the sender's restart. So it can install a mix of two snapshots if you encode the state
+/// anew at a restart, or drop the snapshot and take another at the same index, and the chunks then differ.
 #[doc(alias = "Storage")]
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct Image {
@@ -102,7 +108,9 @@ pub struct Image {
     pub promised: Ballot,
     /// Its latest vote.
     pub vote: Vote,
-    /// The entry before the first one in the log.
+    /// The entry before the first one in the log, with its true ballot, as [`Record::Snapshot`] gives it. Nodes
+    /// compare their logs by it: with another ballot, this node can reject all further entries, and others can
+    /// reject those that it sends.
     pub base: LogId,
     /// The entries of the log.
     pub entries: VecDeque<Entry>,
@@ -193,8 +201,12 @@ impl Image {
     /// A snapshot is committed, and so is the entry that began the epoch of a vote. An image from the
     /// caller's own tables may not say so.
     pub(crate) fn implied_commit(&self) -> Index {
-        let snapshot = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
-        self.committed.max(snapshot).max(self.vote.epoch)
+        self.committed.max(self.snapshot_index()).max(self.vote.epoch)
+    }
+
+    /// The last index that the snapshot includes; zero without one.
+    pub(crate) fn snapshot_index(&self) -> Index {
+        self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index)
     }
 
     fn truncate(&mut self, last: Index) {

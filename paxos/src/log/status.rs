@@ -56,7 +56,7 @@ pub struct Counters {
     pub abdications: u64,
     /// Messages from nodes that are not voters.
     pub strangers: u64,
-    /// Messages of a lower ballot.
+    /// Messages of a lower ballot, or with entries that a higher ballot has replaced.
     pub stale: u64,
     /// Messages of other epochs.
     pub other_epochs: u64,

@@ -62,6 +62,31 @@ pub fn a_node_catches_up_although_a_transfer_outlasts_many_compactions() {
     }
 }
 
+/// The latest snapshot is never on disk when a request arrives. The slower disk also outlasts a retransmission.
+#[test]
+pub fn a_node_catches_up_while_the_leader_compacts_without_pause() {
+    for sync_takes in [10, 200].map(Duration::from_millis) {
+        let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
+        lab.crash(id(3));
+        let leader = lab.elect();
+        lab.pass(ELECTION);
+        lab.net.delay_disk(leader, sync_takes);
+
+        for round in 0..400 {
+            if round == 100 {
+                assert!(lab.status(leader).first > Index(1));
+                lab.start(id(3));
+            }
+            lab.propose(leader, "a");
+            lab.compact(leader, vec!["state".into()]);
+            lab.pass(Duration::from_millis(5));
+        }
+
+        let behind = lab.status(leader).committed.distance_from(lab.status(id(3)).delivered);
+        assert!(behind < 20, "{behind} entries behind, with syncs of {sync_takes:?}");
+    }
+}
+
 /// The only contact loses its transfers in each restart. The leader offers its log while a membership change
 /// waits.
 #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, Tag};
-use quorate_paxos::log::{Command, Config, Event, Log, Role, Status};
+use quorate_paxos::log::{Body, Command, Config, Event, Log, Message, Role, Status};
 use quorate_quorum::Voters;
 
 pub(super) const ELECTION: Duration = Duration::from_millis(300);
@@ -75,6 +75,19 @@ impl Lab {
         batches.flat_map(|entries| entries.iter().filter_map(|entry| entry.payload.data().cloned())).collect()
     }
 
+    /// The state of an application whose snapshots have one chunk for each proposal.
+    pub(super) fn state(&self, id: NodeId) -> Vec<Bytes> {
+        let mut state = Vec::new();
+        for event in self.events(id) {
+            match event {
+                Event::Committed { entries, .. } => state.extend(entries.data().cloned()),
+                Event::Restore { snapshot } => state = snapshot.parts().to_vec(),
+                _ => {}
+            }
+        }
+        state
+    }
+
     pub(super) fn events(&self, id: NodeId) -> &[Event] {
         self.events.get(&id).map_or(&[], Vec::as_slice)
     }
@@ -106,6 +119,12 @@ impl Lab {
         self.net.submit(id, Command::Propose(text.into()))
     }
 
+    /// Takes a snapshot of all that the node has delivered.
+    pub(super) fn compact(&mut self, id: NodeId, parts: Vec<Bytes>) {
+        let upto = self.status(id).delivered;
+        self.net.submit(id, Command::Compact { upto, parts });
+    }
+
     pub(super) fn change_when_ready(&mut self, id: NodeId, ids: &[u64]) -> Tag {
         let now = self.net.now();
         let tag = Tag(u64::MAX - now.as_nanos()); // far from those of `submit`
@@ -120,6 +139,25 @@ impl Lab {
         while let Some((id, event)) = self.net.next_event(end.since(self.net.now())) {
             self.events.entry(id).or_default().push(event);
         }
+    }
+
+    /// From now on, only the messages arrive for which `arrives(from, to, body)` is true.
+    pub(super) fn allow(&mut self, arrives: impl Fn(u64, u64, &Body) -> bool + 'static) {
+        self.net.lost();
+        self.net.lose(move |from, to, message| !arrives(from.0, to.0, &message.body));
+    }
+
+    /// Lets time pass until a message of this kind is lost on this link, and returns it.
+    pub(super) fn intercept(&mut self, from: u64, to: u64, is_wanted: fn(&Body) -> bool) -> Message {
+        for _ in 0..3_000 {
+            for (sender, receiver, message) in self.net.lost() {
+                if sender == id(from) && receiver == id(to) && is_wanted(&message.body) {
+                    return message;
+                }
+            }
+            self.pass(ELECTION / 100);
+        }
+        panic!("node {from} sends no such message to node {to}")
     }
 
     /// Lets time pass until a node leads.

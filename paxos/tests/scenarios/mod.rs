@@ -11,6 +11,7 @@ pub mod failover;
 pub mod images;
 pub mod joining;
 mod lab;
+pub mod late;
 pub mod membership;
 pub mod races;
 

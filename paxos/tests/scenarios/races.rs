@@ -2,12 +2,12 @@
 //! others.
 
 use quorate_paxos::{
-    log::{Body, Command, Entries, Entry, Index, LogId, Message, Payload, Role, Vote},
+    log::{Body, Command, Entries, Entry, Epoch, Index, LogId, Message, Payload, Role, Vote},
     synod::Ballot,
 };
 
 use super::{
-    lab::{ELECTION, Lab, id, others},
+    lab::{ELECTION, Lab, id, others, voters},
     outcome,
 };
 
@@ -113,6 +113,63 @@ pub fn a_snapshot_of_entries_that_are_not_delivered_is_rejected() {
     let tag = lab.net.submit(id(1), Command::Compact { upto: Index(1), parts: vec!["state".into()] });
     lab.pass(ELECTION / 100);
     assert_eq!(outcome(&lab, id(1), tag), Some("refused"));
+}
+
+/// A membership change takes the response as proof that the node has the log on disk.
+#[test]
+pub fn a_node_confirms_no_committed_entry_that_is_not_on_its_disk() {
+    let mut lab = started();
+    lab.net.delay_disk(id(1), ELECTION / 10);
+    follow(&mut lab);
+    receive(&mut lab, 2, ballot(5, 2), 1, Body::Commit);
+    lab.allow(|_, _, _| false);
+
+    for is_durable in [false, true] {
+        receive(&mut lab, 3, ballot(5, 2), 1, Body::Fetch { after: Index(1), held: None });
+        let sent = lab.net.lost();
+        assert_eq!(
+            sent.iter().any(|(_, _, message)| matches!(message.body, Body::Fetched { .. })),
+            is_durable
+        );
+        lab.pass(ELECTION / 10);
+    }
+}
+
+/// Recovery would reject it.
+#[test]
+pub fn a_snapshot_that_ends_before_its_epoch_is_ignored() {
+    let mut lab = started();
+    let last = LogId { ballot: ballot(5, 2), index: Index(1) };
+    let epoch = Epoch { since: Index(2), voters: voters(&[1, 2, 3]).into() };
+    receive(&mut lab, 2, last.ballot, 1, Body::Part { last, epoch, part: 0, parts: 1, bytes: "a".into() });
+    let counters = lab.status(id(1)).counters;
+
+    lab.crash(id(1));
+    lab.start(id(1));
+    assert_eq!(counters.nonsense, 1);
+}
+
+/// The receiver of a chunk relies on its sender to stay in its epoch.
+#[test]
+pub fn a_transfer_that_has_waited_for_its_snapshot_also_waits_for_the_epoch() {
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    lab.pass(ELECTION / 100);
+    let leader = ballot(5, 2);
+    let payloads = [Payload::Data("a".into()), Payload::Voters(voters(&[1, 2]).into())];
+    let entries = payloads.into_iter().map(|payload| Entry { ballot: leader, payload }).collect();
+    receive(&mut lab, 2, leader, 1, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
+
+    lab.allow(|_, _, _| false);
+    lab.net.delay_disk(id(1), ELECTION / 10);
+    lab.compact(id(1), vec!["a".into()]);
+    receive(&mut lab, 3, leader, 0, Body::Fetch { after: Index::ZERO, held: None });
+    lab.pass(ELECTION / 20);
+    receive(&mut lab, 2, leader, 2, Body::Commit);
+    lab.pass(ELECTION / 20);
+
+    let disk = lab.net.disk(id(1)).expect("its own records");
+    assert_eq!((disk.base.index, disk.committed), (Index(1), Index(1)), "only the snapshot is on disk");
+    assert!(!lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Part { .. })));
 }
 
 fn accept_after(prev: LogId, of: Ballot) -> Body {

@@ -83,7 +83,7 @@ impl NodeStep<'_> {
         rule(ids(first, entries).all(|id| history.extends(last, id)), "entries come from one leader's log")?;
 
         let prev = history.prefix(last, first.previous());
-        let continues = first.previous() <= self.node.committed || prev.is_some_and(|prev| self.holds(prev));
+        let continues = prev.is_some_and(|prev| self.holds(prev));
         rule(continues, "entries are appended only to the log that they continue")?;
         rule(self.entry(first) != history.prefix(last, first), "only conflicting entries are replaced")?;
 

@@ -78,9 +78,7 @@ impl NodeStep<'_> {
 
     /// The entry at `index` of this node's log.
     pub(super) fn entry(&self, index: Index) -> Option<LogId> {
-        // A deposed leader may have appended its entries to a chosen prefix that it does not have itself.
-        let log = if index <= self.state().committed { self.history.chosen } else { self.state().log };
-        self.history.prefix(log, index)
+        self.history.prefix(self.state().log, index)
     }
 
     pub(super) fn holds(&self, id: LogId) -> bool {
