@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use quorate_shards::{
-    Error, Layout,
+    Error, Layout, PartStatus,
     machine::{Command, Config, Message, NodeId},
 };
 
@@ -147,6 +147,67 @@ pub(crate) fn a_follower_that_has_missed_a_commit_does_not_quiesce() {
     assert_eq!(cluster.node(follower).state::<Bank>(1).unwrap().0.get(&1), Some(&5));
 }
 
+/// A replaced leader acknowledges every commit that it has forgotten. So no watermark may pass a transaction number
+/// that the coordinator can use again.
+#[test]
+fn a_transfer_is_applied_in_both_shards_after_its_coordinator_has_lost_a_start_record() {
+    let mut cluster = Cluster::new(4, Layout::Hash(8));
+    let coordinator = NodeId(1);
+    let participant = NodeId(2);
+
+    // A shard's first node leads it. The coordinator has no replica that could tell it the participant's leader.
+    let from = key_in_shard(&cluster, |shard| shard.nodes[0] == coordinator.0);
+    let to = key_in_shard(&cluster, |shard| shard.nodes[0] == participant.0 && !shard.nodes.contains(&1));
+    let other = key_in_shard(&cluster, |shard| shard.nodes[0] == 3);
+    cluster.write(1, from, 5).unwrap();
+
+    // The participant remembers a transaction. Its inquiry about it, and one of its heartbeats, are delayed.
+    lose_messages_with(&mut cluster, &["Finish(Commit)", "Ask"]);
+    let tag = cluster.submit(1, transfer(from, to, 0));
+    cluster.run_millis(300);
+    let inquiry = take_lost(&mut cluster, participant, coordinator, "Ask");
+    lose_messages_with(&mut cluster, &["Over(", "Heartbeat("]);
+    cluster.run_millis(100);
+    let heartbeat = take_lost(&mut cluster, participant, coordinator, "Heartbeat(");
+    lose_messages_with(&mut cluster, &["Over("]);
+    cluster.result(tag).unwrap();
+    cluster.run_millis(1_000);
+
+    // In its next term, the coordinator begins a transaction and answers the inquiry, but stores nothing.
+    cluster.start(coordinator.0);
+    cluster.run_millis(8_000);
+    cluster.lab.lose(|_, _, _| true);
+    cluster.lab.delay_disk(coordinator, Duration::MAX);
+    cluster.submit(1, transfer(from, other, 0));
+    cluster.run_millis(5);
+    cluster.lab.send(participant, coordinator, inquiry);
+    cluster.run_millis(5);
+    let answer = take_lost(&mut cluster, coordinator, participant, "Finish(Abort)");
+    cluster.start(coordinator.0);
+    cluster.lab.delay_disk(coordinator, Duration::from_millis(1));
+
+    // The participant's leader receives the answer, and is suspended. Its successor votes for the next transfer.
+    cluster.lab.send(coordinator, participant, answer);
+    cluster.run_millis(5);
+    cluster.lab.pause(participant);
+    cluster.lab.lose(move |_, to, message| {
+        let is_commit = mentions(message, "Finish(Commit)");
+        if to == participant { !is_commit } else { is_commit }
+    });
+    cluster.run_millis(8_000);
+    cluster.submit(1, transfer(from, to, 5));
+    cluster.run_millis(50);
+
+    // The late heartbeat directs the commit to the replaced leader, which alone receives it, and then resumes.
+    cluster.lab.send(participant, coordinator, heartbeat);
+    cluster.run_millis(500);
+    cluster.lab.resume(participant);
+    cluster.run_millis(50);
+    cluster.lab.lose(|_, _, _| false);
+    cluster.run_millis(5_000);
+    assert_eq!([from, to].map(|key| cluster.read(1, key)), [Ok(0), Ok(5)]);
+}
+
 /// Three nodes with one shard, its leader, and a follower.
 fn one_range() -> (Cluster, u64, u64) {
     let cluster = Cluster::new(3, Layout::Ranges);
@@ -169,6 +230,25 @@ fn delay_messages_with(cluster: &mut Cluster, text: &'static str, millis: u64) {
     cluster
         .lab
         .delay(move |_, _, message| Duration::from_millis(if mentions(message, text) { millis } else { 1 }));
+}
+
+fn lose_messages_with(cluster: &mut Cluster, texts: &'static [&str]) {
+    cluster.lab.lose(move |_, _, message| texts.iter().any(|text| mentions(message, text)));
+}
+
+/// A lost message with this text, to be delivered late.
+fn take_lost(cluster: &mut Cluster, from: NodeId, to: NodeId, text: &str) -> Message {
+    for (sender, receiver, message) in cluster.lab.lost() {
+        if sender == from && receiver == to && mentions(&message, text) {
+            return message;
+        }
+    }
+    panic!("{from} has not sent {text} to {to}");
+}
+
+fn key_in_shard(cluster: &Cluster, condition: impl Fn(&PartStatus) -> bool) -> u64 {
+    let shard = cluster.status(1).parts.into_iter().find(condition).expect("there is such a shard");
+    (0..u64::MAX).find(|key| cluster.node(1).part_of(key) == Some(shard.id)).unwrap()
 }
 
 fn mentions(message: &Message, text: &str) -> bool {
