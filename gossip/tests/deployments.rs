@@ -135,7 +135,7 @@ impl History {
 #[test]
 pub(crate) fn views_converge_after_any_history() {
     let marks: Vec<_> =
-        (0..depth::scaled(40)).flat_map(History::run).collect::<BTreeSet<_>>().into_iter().collect();
+        depth::seeds(40).flat_map(History::run).collect::<BTreeSet<_>>().into_iter().collect();
     let all = [
         Mark::AddressReusedByAnotherId,
         Mark::PartitionAfterManyDeparted,
@@ -143,5 +143,5 @@ pub(crate) fn views_converge_after_any_history() {
         Mark::ZombieForgotten,
         Mark::StateFull,
     ];
-    assert!(!depth::is_full() || marks == all, "only these situations occurred: {marks:?}");
+    assert!(!depth::requires_coverage() || marks == all, "only these situations occurred: {marks:?}");
 }

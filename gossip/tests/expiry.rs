@@ -530,7 +530,7 @@ pub(crate) fn a_member_serves_no_keys_while_it_fetches_them_again() {
 /// Each key is set once, so the model is simple: it is reported as deleted only if it is, and never returns.
 #[test]
 pub(crate) fn members_report_only_changes_that_the_publisher_made() {
-    for seed in 0..depth::scaled(600) {
+    for seed in depth::seeds(600) {
         let mut rng = Rng::new(seed);
         let mut below = |limit: usize| usize::try_from(rng.below(limit as u64)).expect("an index");
         let mut peers = [1, 2, 3, 4].map(|id| Peer::new(id, 3_400));

@@ -194,7 +194,7 @@ impl Schedule {
 
 #[test]
 pub(crate) fn members_report_neither_false_deaths_nor_departed_processes() {
-    let marks: BTreeSet<Mark> = (0..depth::scaled(200)).flat_map(Schedule::run).collect();
+    let marks: BTreeSet<Mark> = depth::seeds(200).flat_map(Schedule::run).collect();
     let all = [
         Mark::HealedBetweenVerdicts,
         Mark::ReturnedWithDepartedMembers,
@@ -202,5 +202,5 @@ pub(crate) fn members_report_neither_false_deaths_nor_departed_processes() {
         Mark::JoinedThroughReturningMember,
         Mark::NoMemberRemembersDepartures,
     ];
-    assert!(!depth::is_full() || marks == all.into(), "only these situations occurred: {marks:?}");
+    assert!(!depth::requires_coverage() || marks == all.into(), "only these situations occurred: {marks:?}");
 }

@@ -226,8 +226,8 @@ fn join_under_faults(seed: u64) -> History {
 
 #[test]
 fn joining_nodes_may_list_any_other_node() {
-    let histories: Vec<_> = (0..depth::scaled(100)).map(join_under_faults).collect();
-    if depth::is_full() {
+    let histories: Vec<_> = depth::seeds(100).map(join_under_faults).collect();
+    if depth::requires_coverage() {
         assert!(histories.iter().any(|history| history.joiner_led > 0));
         assert!(histories.iter().any(|history| history.restarted_without_membership > 0));
     }

@@ -98,7 +98,7 @@ fn run(seed: u64) {
 
 #[test]
 fn deleted_values_stay_deleted_and_no_write_is_lost() {
-    for seed in 0..depth::scaled(1_000) {
+    for seed in depth::seeds(1_000) {
         run(seed);
     }
 }

@@ -130,7 +130,7 @@ fn change_any(
 #[test]
 pub(crate) fn reads_of_majorities_find_all_writes_while_members_change() {
     let mut changes = 0;
-    for seed in 0..depth::scaled(200) {
+    for seed in depth::seeds(200) {
         let mut rng = Rng::new(seed);
         let mut lab = Lab::with(5, |config| {
             config.give_up_after = Duration::from_millis(300);
@@ -150,5 +150,5 @@ pub(crate) fn reads_of_majorities_find_all_writes_while_members_change() {
             }
         }
     }
-    assert!(!depth::is_full() || changes > 200, "only {changes} changes");
+    assert!(!depth::requires_coverage() || changes > 200, "only {changes} changes");
 }

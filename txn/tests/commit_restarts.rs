@@ -70,7 +70,7 @@ fn begin(lab: &mut Lab<Commit>, rng: &mut Rng) {
 #[test]
 fn a_restart_keeps_every_promise_and_every_decision() {
     let mut commits = 0;
-    for seed in 0..depth::scaled(200) {
+    for seed in depth::seeds(200) {
         let mut rng = Rng::new(seed);
         let mut lab = Lab::<Commit>::with_seed(seed);
         for id in NODES {
@@ -108,5 +108,5 @@ fn a_restart_keeps_every_promise_and_every_decision() {
             assert_same_after_restart(&lab, stepped, &participants);
         }
     }
-    assert!(commits > 0 || !depth::is_full());
+    assert!(commits > 0 || !depth::requires_coverage());
 }

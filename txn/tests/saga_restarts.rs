@@ -107,7 +107,7 @@ fn assert_same_saga(old: &Executor, new: &Executor, before: &Status, after: &Sta
 #[test]
 pub(crate) fn a_restart_loses_no_call_and_rejects_no_command() {
     let mut stuck = 0;
-    for seed in 0..depth::scaled(300) {
+    for seed in depth::seeds(300) {
         let mut rng = Rng::new(seed);
         let running_max = if seed % 2 == 0 { 1 } else { 8 };
         let mut driver = Driver::new(Config { attempts_max: 2, running_max, ..config(plan()) });
@@ -130,5 +130,5 @@ pub(crate) fn a_restart_loses_no_call_and_rejects_no_command() {
             stuck += old.stuck().count();
         }
     }
-    assert!(stuck > 0 || !depth::is_full());
+    assert!(stuck > 0 || !depth::requires_coverage());
 }

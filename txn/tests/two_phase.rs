@@ -14,7 +14,7 @@ use example::{Log, Node};
 #[test]
 fn all_participants_reach_the_same_outcome() {
     let mut committed = 0;
-    for seed in 0..depth::scaled(20_000) {
+    for seed in depth::seeds(20_000) {
         let mut rng = Rng::new(seed);
         let coordinator = NodeId(1);
         let subordinates: Vec<_> = (2..=2 + rng.below(3)).map(NodeId).collect();
@@ -60,5 +60,8 @@ fn all_participants_reach_the_same_outcome() {
             committed += 1;
         }
     }
-    assert!(!depth::is_full() || (2_000..18_000).contains(&committed), "{committed} transactions committed");
+    assert!(
+        !depth::requires_coverage() || (2_000..18_000).contains(&committed),
+        "{committed} transactions committed"
+    );
 }

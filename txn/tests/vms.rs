@@ -8,7 +8,5 @@ use quorate_subjects::txn::{trips::plan, vms::Vms};
 fn vms_are_created_or_compensated() {
     let tally = sweep(&Vms, 0..depth::scaled(1_000), plan).unwrap_or_else(|failure| panic!("{failure}"));
     println!("{tally}");
-    if depth::is_full() {
-        assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "every listed situation must occur in some run");
-    }
+    depth::assert_marks(&tally);
 }

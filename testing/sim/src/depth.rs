@@ -6,11 +6,12 @@
 //! version.
 #![expect(clippy::disallowed_methods, reason = "the tier is chosen by the caller of `cargo test`")]
 
+use core::ops::Range;
 use std::{env, sync::LazyLock};
 
-use crate::Tally;
+use crate::{Tally, runner};
 
-/// Whether this is the full tier. It guards assertions that need the whole count, such as coverage marks.
+/// Whether this is the full tier. It guards assertions that need the whole count.
 ///
 /// # Panics
 /// If `QUORATE_TEST_DEPTH` is neither `quick` nor `full`, so that a typo cannot pass as a full run.
@@ -32,11 +33,21 @@ pub fn scaled<N: Copy + TryFrom<u64> + TryInto<u64>>(full: N) -> N {
     full.try_into().ok().and_then(|full| sample(full).try_into().ok()).unwrap_or(full)
 }
 
-/// In the full tier, asserts that each coverage mark was reached by some run.
+/// The seeds of a randomized test: as many as [`scaled`] says, and new ones if `SIM_SHIFT` is set.
+pub fn seeds(full: u64) -> Range<u64> {
+    runner::shifted(0..scaled(full))
+}
+
+/// Whether the runs must reach their rare situations. A sample or new seeds can miss one by chance.
+pub fn requires_coverage() -> bool {
+    is_full() && seeds(1).start == 0
+}
+
+/// If the run [requires coverage](requires_coverage), asserts that each mark was reached.
 #[track_caller]
 pub fn assert_marks(tally: &Tally) {
     let missed = tally.marks.missed();
-    assert!(!is_full() || missed.is_empty(), "no run reached these marks: {missed:?}");
+    assert!(!requires_coverage() || missed.is_empty(), "no run reached these marks: {missed:?}");
 }
 
 fn sample(full: u64) -> u64 {

@@ -3,7 +3,8 @@
 //! Each test feeds a random script of plausible messages, commands, sync acknowledgements and wakes to one
 //! state machine, and checks every step. [`machine_laws!`](crate::machine_laws) generates a `#[test]` per
 //! property, which tries many seeds with longer and longer scripts, and prints the seed that fails.
-//! `LAWS_SEED=N` runs only that seed. `LAWS_BLESS=1` rewrites the [`Golden`] files.
+//! `LAWS_SEED=N` runs only that seed, and `SIM_SHIFT=N` adds N to every seed. `LAWS_BLESS=1` rewrites the
+//! [`Golden`] files.
 //!
 //! The cluster has at most five nodes. Most scripts have up to a few hundred inputs. Those of `bounded_state`
 //! have up to a few thousand, plus a thousand duplicates of one message, so slower growth goes unnoticed.

@@ -13,4 +13,5 @@ mod picture;
 mod plan;
 mod register;
 mod seeded_bugs;
+mod shift;
 mod values;

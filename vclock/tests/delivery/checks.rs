@@ -75,7 +75,7 @@ impl Group {
 #[test]
 pub(crate) fn delivery_is_a_linear_extension() {
     let mut waited = 0;
-    for seed in 0..depth::scaled(60) {
+    for seed in depth::seeds(60) {
         println!("seed {seed}");
         let mut rng = Rng::new(seed);
         let nodes = 2 + u8::try_from(seed % 4).unwrap_or(0);
