@@ -3,10 +3,7 @@
 use quorate_machine::NodeId;
 use quorate_raft::{Body, Index, Message};
 
-use super::{Checked, NOTICE, Node, Output, Spec, Step, rule};
-
-/// The sequence number of the notice that tells a node of its removal.
-const REMOVED: u64 = 2;
+use super::{Checked, NOTICE, Node, Output, REMOVED, Spec, Step, rule};
 
 impl Spec {
     pub(super) fn departure_output(&self, node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {

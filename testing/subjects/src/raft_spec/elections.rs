@@ -55,7 +55,6 @@ impl Spec {
     }
 
     fn vote(&mut self, step: &Step<'_>, term: Term, candidate: NodeId) -> Checked {
-        rule("a vote is on disk before it is sent", has_vote(step.disk, term, candidate))?;
         let first = *self.votes.entry((term, step.status.id)).or_insert(candidate);
         rule("a node votes once per term", first == candidate)
     }

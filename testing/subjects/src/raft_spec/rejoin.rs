@@ -7,10 +7,7 @@ use quorate_machine::NodeId;
 use quorate_raft::{Body, Index, LogId, Message, Record};
 use quorate_sim::StepKind;
 
-use super::{Checked, Node, Output, Spec, Step, rule};
-
-/// Requests for a barrier and their responses are encoded as responses to the read with this number.
-const BARRIER: u64 = u64::MAX;
+use super::{BARRIER, Checked, Node, Output, Spec, Step, rule};
 
 /// Whether this incarnation is the nonce of a node that requests a barrier. A nonce's two highest bits are
 /// `01`.

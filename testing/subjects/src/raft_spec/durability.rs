@@ -1,0 +1,83 @@
+//! Nothing is sent that a crash can undo. Each kind of message says what must be on its sender's disk, or why
+//! nothing must.
+//!
+//! A message that needs nothing on disk can carry a term that its sender then loses. It may raise the receiver's
+//! term, but it does not prove that the sender has left an earlier one.
+
+use quorate_raft::{Body, Index, Message};
+
+use super::{
+    BARRIER, Checked, FIRST_RESERVED, MISSING_RANGE, NOTICE, Output, REMOVED, Spec, Step,
+    elections::has_vote, rule,
+};
+
+impl Spec {
+    #[expect(clippy::match_same_arms, reason = "each kind of message has its own reason")]
+    pub(super) fn durability_output(&self, step: &Step<'_>, output: &Output<'_>) -> Checked {
+        let Output::Send(to, &Message { term, ref body }) = *output else { return Ok(()) };
+        let disk = step.disk;
+
+        // With its own vote on disk, no later process of this node leads the term. So nothing that a leader
+        // names within its term can get a second meaning.
+        let as_leader = rule("a leader's own vote is on disk", has_vote(disk, term, step.status.id));
+        let vote = |candidate| rule("a vote is on disk before it is sent", has_vote(disk, term, candidate));
+        let request = |incarnation| {
+            rule("a request has an incarnation that is on disk", incarnation <= disk.incarnation)
+        };
+        // The specification counts an entry as committed only once a quorum has it on disk.
+        let commit =
+            |index| rule("what is reported as committed is on a quorum", index <= self.committed.index);
+
+        // The notices come first, because they are encoded in the other kinds.
+        match *body {
+            // `SteppedDown`, `TimeoutNow` and `NotAppended` need no record: a crash ends the leadership too.
+            Body::Commit { committed: Index::ZERO } | Body::Forwarded { incarnation: NOTICE, .. } => {
+                as_leader
+            }
+            // `QuerySupport`.
+            Body::AskRead { incarnation: NOTICE, .. } => as_leader,
+            // `Removed`.
+            Body::AnsweredRead { incarnation: NOTICE, sequence: REMOVED, index } => commit(index),
+            // `ReportSupport` describes the sender's release, and not its state.
+            Body::AnsweredRead { incarnation: NOTICE, .. } => Ok(()),
+            // `RequestBarrier`.
+            Body::AnsweredRead { incarnation, sequence: BARRIER, index: Index::ZERO } => {
+                rule("a request for a barrier has the nonce that is on disk", incarnation == disk.incarnation)
+            }
+            // `BarrierCommitted`.
+            Body::AnsweredRead { sequence: BARRIER, index, .. } => as_leader.and(commit(index)),
+            // `MissingRange` only causes a retransmission.
+            Body::AnsweredRead { sequence: MISSING_RANGE, .. } => Ok(()),
+            Body::AnsweredRead { sequence: FIRST_RESERVED.., .. } => {
+                Err("each notice has a rule for durability")
+            }
+
+            // A pre-vote binds neither node. A late one costs an election at most.
+            Body::PreVote { .. } | Body::PreVoted { .. } => Ok(()),
+            Body::Vote { .. } => vote(step.status.id),
+            Body::Voted { granted: true } => vote(to),
+            // A denial can only make an election fail.
+            Body::Voted { granted: false } => Ok(()),
+
+            // The leader's entries need not be on its disk, since its own copy counts only once they are.
+            Body::Append { committed, .. } | Body::Commit { committed } => as_leader.and(commit(committed)),
+            // Nor need the chunks: a restarted leader sends other bytes only in a later term, which discards these.
+            Body::Snapshot { last, .. } => as_leader.and(commit(last.index)),
+            Body::Appended { matched, .. } => {
+                let equal = self.logs.common(self.logs.of_leader(term), step.log_on_disk);
+                rule("a follower acknowledges the leader's entries on its disk", matched <= equal)?;
+                rule("a follower's term is on disk before it acknowledges", disk.term >= term)
+            }
+            // These raise no match index. Their round says that the sender had not voted in a later term, which
+            // stays true. For a lease, a restarted node does not vote for an election timeout.
+            Body::Rejected { .. } | Body::Received { .. } => Ok(()),
+
+            Body::Forward { incarnation, .. } | Body::AskRead { incarnation, .. } => request(incarnation),
+            // A position holds only for this term. A read index is a lower bound, whichever entry is committed there.
+            Body::Forwarded { .. } | Body::AnsweredRead { .. } => as_leader,
+
+            // It only raises a term, or postpones a timeout.
+            Body::Nudge => Ok(()),
+        }
+    }
+}
