@@ -44,6 +44,8 @@ pub(super) fn add_stress(plan: &mut Plan) {
     plan.network.replay_span = timeouts * ELECTION_TIMEOUT;
     plan.network.latency = Duration::from_millis(1)..Duration::from_millis(50);
     plan.disk.sync = Duration::from_millis(1)..Duration::from_millis(120);
+    // With such round trips, a joining node needs long if the window holds only one entry.
+    plan.liveness *= 2;
 
     let mut at = 2 * ELECTION_TIMEOUT;
     while at < plan.safety {
