@@ -16,6 +16,7 @@ mod links;
 mod tests {
     pub(crate) mod departures;
     pub(crate) mod disk;
+    pub(crate) mod hostile;
     pub(crate) mod images;
     pub(crate) mod limits;
     pub(crate) mod liveness;

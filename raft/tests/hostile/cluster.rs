@@ -1,0 +1,381 @@
+//! One run: its settings, its faults, and the steps of its nodes.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use quorate_machine::{Chance, Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, Rng, Tag, Time};
+use quorate_raft::{
+    Body, Bytes, Image, Index, Message, Record, Role, Term,
+    node::{Builder, Change, Command, Event, RaftNode},
+};
+
+use super::{
+    network::{Network, Packet},
+    node::{Node, Pending, State},
+    oracle::{Coverage, Oracle},
+};
+
+const STEPS: u32 = 2_000;
+const STEP_MAX: Duration = Duration::from_millis(16);
+const ELECTION_TIMEOUT: Duration = Duration::from_millis(300);
+const SNAPSHOT_EVERY: u64 = 16;
+
+/// Each run draws its own, so that some faults are absent while others are frequent.
+#[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
+struct Settings {
+    nodes: u64,
+    batch_entries_max: usize,
+    has_leases: bool,
+    has_checkpoints: bool,
+    has_durable_state: bool,
+    changes_members: bool,
+    // The odds in each step.
+    crash: Chance,
+    stall: Chance,
+    isolation: Chance,
+    replay: Chance,
+    // The odds for each message.
+    loss: Chance,
+    delay: Chance,
+    // The odds for each campaign.
+    old_votes: Chance,
+    set_aside: Chance,
+    blackout: Chance,
+}
+
+/// A node that is frozen until the others have delivered more, or until a deadline.
+#[derive(Clone, Copy)]
+struct Aside {
+    id: NodeId,
+    delivered: Index,
+    until: Time,
+}
+
+/// A follower has received a message of this leader, whose lease may depend on it.
+#[derive(Clone, Copy)]
+struct Promise {
+    leader: NodeId,
+    term: Term,
+    until: Time,
+}
+
+pub(super) struct Cluster {
+    rng: Rng,
+    settings: Settings,
+    now: Time,
+    nodes: BTreeMap<NodeId, Node>,
+    network: Network,
+    aside: Option<Aside>,
+    /// No disk syncs until then, and then all nodes lose power. A node can later lead a lower term than it has sent.
+    blackout_at: Option<Time>,
+    /// The latest promise of each node. It outlasts a crash.
+    promises: BTreeMap<NodeId, Promise>,
+    /// The last number that was used for a tag or a payload.
+    serial: u64,
+    oracle: Oracle,
+}
+
+fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
+    choices[usize::try_from(rng.below(choices.len() as u64)).expect("less than a length")]
+}
+
+fn per_mille(rng: &mut Rng, choices: &[u32]) -> Chance {
+    Chance::ppm(1_000 * pick(rng, choices))
+}
+
+impl Cluster {
+    pub(super) fn new(seed: u64) -> Self {
+        let mut rng = Rng::new(seed);
+        let settings = Settings {
+            nodes: pick(&mut rng, &[3, 3, 4, 5]),
+            batch_entries_max: pick(&mut rng, &[1, 2, 64]),
+            has_leases: rng.below(3) > 0,
+            has_checkpoints: rng.below(2) == 0,
+            has_durable_state: rng.below(2) == 0,
+            changes_members: rng.below(3) == 0,
+            crash: per_mille(&mut rng, &[0, 3, 10]),
+            stall: per_mille(&mut rng, &[0, 3, 10]),
+            isolation: per_mille(&mut rng, &[3, 10, 20]),
+            replay: per_mille(&mut rng, &[0, 50, 400]),
+            loss: per_mille(&mut rng, &[0, 20, 200]),
+            delay: per_mille(&mut rng, &[0, 30, 200]),
+            old_votes: per_mille(&mut rng, &[300, 900]),
+            set_aside: per_mille(&mut rng, &[0, 100, 300]),
+            blackout: per_mille(&mut rng, &[0, 100, 300]),
+        };
+
+        Self {
+            rng,
+            settings,
+            now: Time::ZERO,
+            nodes: BTreeMap::new(),
+            network: Network::default(),
+            aside: None,
+            blackout_at: None,
+            promises: BTreeMap::new(),
+            serial: 0,
+            oracle: Oracle::default(),
+        }
+    }
+
+    pub(super) fn run(mut self) -> Coverage {
+        let ids: Vec<NodeId> = (0..self.settings.nodes).map(NodeId).collect();
+        for &id in &ids {
+            self.start(id, Image::default(), State::default());
+        }
+
+        for _ in 0..STEPS {
+            self.now += self.rng.span(Duration::ZERO..STEP_MAX);
+            if self.blackout_at.is_some_and(|at| at <= self.now) {
+                for &id in &ids {
+                    self.crash(id);
+                }
+                self.network.in_flight.clear();
+                self.blackout_at = None;
+            }
+
+            let is_over = |aside: Aside| aside.until <= self.now || aside.delivered < self.oracle.delivered();
+            if self.aside.is_some_and(is_over) {
+                self.aside = None;
+            }
+            let aside = self.aside.map(|aside| aside.id);
+
+            let target = pick(&mut self.rng, &ids);
+            if Some(target) != aside {
+                self.disturb(target);
+                self.submit_random(target);
+            }
+
+            for packet in self.network.arrivals(self.now, aside) {
+                self.deliver(packet);
+            }
+            for &id in ids.iter().filter(|id| Some(**id) != aside) {
+                self.work(id);
+            }
+        }
+        self.oracle.coverage
+    }
+
+    fn node(&mut self, id: NodeId) -> &mut Node {
+        self.nodes.get_mut(&id).expect("a node of the cluster")
+    }
+
+    /// A random moment within this many election timeouts.
+    fn within(&mut self, timeouts: u32) -> Time {
+        self.now + self.rng.span(Duration::ZERO..timeouts * ELECTION_TIMEOUT)
+    }
+
+    fn start(&mut self, id: NodeId, disk: Image, state: State) {
+        let members = (0..self.settings.nodes).map(|id| (NodeId(id), ""));
+        let builder = Builder::new(id, members).expect("distinct ids").max_message_bytes(400);
+        let builder = builder.lease_reads(self.settings.has_leases).configure(|config| {
+            config.election_timeout = ELECTION_TIMEOUT;
+            config.batch_entries_max = self.settings.batch_entries_max;
+            config.log_keep_entries = 0;
+            config.applied = state.applied;
+        });
+
+        let mut raft = builder.start(disk.clone(), self.rng.draw(), self.now).expect("a node recovers");
+        if self.settings.has_checkpoints {
+            raft.expect_checkpoints();
+        }
+        self.nodes.insert(id, Node::new(raft, disk, state));
+    }
+
+    /// Restarts a node. Some of its unsynced records may have reached the disk.
+    fn crash(&mut self, id: NodeId) {
+        let mut node = self.nodes.remove(&id).expect("a node of the cluster");
+        if self.blackout_at.is_none() && self.rng.below(3) == 0 {
+            node.sync(self.rng.below(1 + node.unsynced.len() as u64));
+        }
+        self.oracle.count("a crash undoes a term", node.disk.term < node.raft.status().term);
+        self.oracle.count("a node restarts with some chunks", node.disk.partial.is_some());
+
+        let state = if self.settings.has_durable_state { node.state } else { State::default() };
+        self.start(id, node.disk, state);
+    }
+
+    fn disturb(&mut self, id: NodeId) {
+        // A crash is more likely while it undoes something, or interrupts a snapshot.
+        let node = &self.nodes[&id];
+        let is_exposed = !node.unsynced.is_empty() || node.disk.partial.is_some();
+        if self.rng.chance(self.settings.crash) || (is_exposed && self.rng.below(40) == 0) {
+            self.crash(id);
+        }
+        if self.rng.chance(self.settings.stall) {
+            self.node(id).stalled_until = self.within(3);
+        }
+        if self.rng.chance(self.settings.isolation) {
+            self.node(id).isolated_until = self.within(4);
+        }
+        if self.rng.chance(self.settings.replay) {
+            self.network.replay_any(&mut self.rng);
+        }
+
+        // A leader's followers get what it has sent in the terms that it has lost.
+        let status = self.nodes[&id].raft.status();
+        if status.role == Role::Leader && self.rng.below(5) == 0 {
+            self.network.replay(|packet| packet.from == id && packet.message.term > status.term);
+        }
+    }
+
+    fn submit_random(&mut self, id: NodeId) {
+        let member = NodeId(self.rng.below(self.settings.nodes));
+        let change = |change| Command::ChangeMembership(vec![change]);
+        let command = match self.rng.below(200) {
+            0..20 => Command::Propose(self.new_payload()),
+            20..30 => Command::ProposeAll(vec![self.new_payload(), self.new_payload()]),
+            30..60 => Command::Read,
+            60..70 => Command::Campaign,
+            70..73 => Command::TransferLeadership(None),
+            _ if !self.settings.changes_members => return,
+            73 => change(Change::Remove { id: member }),
+            74 => change(Change::AddLearner { id: member, address: "".into() }),
+            75..80 => change(Change::AddVoter { id: member, address: "".into() }),
+            _ => return,
+        };
+        self.submit(id, command);
+    }
+
+    fn new_payload(&mut self) -> Bytes {
+        self.serial += 1;
+        self.serial.to_le_bytes().to_vec().into()
+    }
+
+    fn submit(&mut self, id: NodeId, command: Command) {
+        self.serial += 1;
+        let tag = Tag(self.serial);
+        let pending = Pending { command: command.clone(), delivered: self.oracle.delivered() };
+        self.node(id).pending.insert(tag, pending);
+        self.feed(id, Input::Submit { tag, command });
+    }
+
+    /// Lets a node's disk make progress, and runs its timers.
+    fn work(&mut self, id: NodeId) {
+        if self.blackout_at.is_none() && self.nodes[&id].stalled_until <= self.now {
+            let takes_checkpoint = self.rng.below(150) == 0;
+            let records = self.rng.below(8);
+            let node = self.node(id);
+            let ticket = if takes_checkpoint { Some(node.checkpoint()) } else { node.sync(records) };
+            if let Some(ticket) = ticket {
+                self.feed(id, Input::Persisted(ticket));
+            }
+        }
+
+        if self.nodes[&id].raft.deadline().is_some_and(|deadline| deadline <= self.now) {
+            self.feed(id, Input::Wake);
+        }
+    }
+
+    fn deliver(&mut self, Packet { from, to, message, .. }: Packet) {
+        let term = message.term;
+        let is_from_leader = matches!(message.body, Body::Append { .. } | Body::Snapshot { .. });
+        let before = self.nodes[&to].raft.status();
+        self.feed(to, Input::Receive { from, message });
+
+        let after = self.nodes[&to].raft.status();
+        let is_latest = term == self.oracle.latest_term();
+        if is_from_leader && is_latest && after.term == term && after.leader == Some(from) {
+            self.promises.insert(to, Promise { leader: from, term, until: self.now + ELECTION_TIMEOUT });
+        }
+        if after.term > before.term {
+            self.probe_promise(to, from);
+        }
+        self.oracle.count("a snapshot is installed", after.counters.installs > before.counters.installs);
+    }
+
+    /// The leader whose lease may depend on this node not to vote in `later`. Only a later leader can make its
+    /// reads stale.
+    fn lease_holder(&self, id: NodeId, later: Term) -> Option<NodeId> {
+        let Promise { leader, term, until } = *self.promises.get(&id)?;
+        let raft = &self.nodes[&leader].raft;
+        let still_leads = raft.role() == Role::Leader && raft.status().term == term;
+        let is_valid = still_leads && term == self.oracle.latest_term() && self.now < until;
+        (self.settings.has_leases && is_valid && term < later).then_some(leader)
+    }
+
+    /// A message from `sender` has raised the node's term. A real vote request rarely follows in time, so this
+    /// asks a copy of the node.
+    fn probe_promise(&mut self, id: NodeId, sender: NodeId) {
+        let status = self.nodes[&id].raft.status();
+        let holder = self.lease_holder(id, status.term);
+        self.oracle.count("a lost term arrives during a lease", holder == Some(sender));
+        let Some(leader) = holder else { return };
+
+        let request = Message { term: status.term, body: Body::Vote { last: status.last } };
+        let candidate = self.nodes.keys().find(|other| ![id, leader].contains(other)).expect("a third node");
+
+        let mut out = Outbox::new();
+        self.nodes[&id].raft.clone().receive(self.now, *candidate, request, &mut out);
+        let votes = out.drain().any(|effect| {
+            matches!(effect, Effect::Persist { record: Record::Vote { vote: Some(_), .. }, .. })
+        });
+        assert!(!votes, "{id} would vote during the lease of {leader}");
+    }
+
+    fn feed(&mut self, id: NodeId, input: InputOf<RaftNode>) {
+        let now = self.now;
+        let node = self.node(id);
+        let before = node.state.applied;
+        node.raft.step(now, input, &mut node.out);
+        assert_eq!(node.raft.conflict(), None, "{id} stops");
+
+        let effects: Vec<_> = node.out.drain().collect();
+        for effect in effects {
+            match effect {
+                Effect::Send { to, message } => self.send(Packet { from: id, to, message, due: now }),
+                Effect::Persist { ticket, record } => {
+                    if let Record::Vote { term, vote: Some(_) } = record {
+                        assert_eq!(self.lease_holder(id, term), None, "{id} votes during a lease");
+                    }
+                    self.node(id).unsynced.push_back((ticket, record));
+                }
+                Effect::Emit(event) => self.on_event(id, &event),
+            }
+        }
+
+        // All nodes take their snapshots at the same indices, but with different bytes.
+        let applied = self.nodes[&id].state.applied;
+        if before.0 / SNAPSHOT_EVERY < applied.0 / SNAPSHOT_EVERY {
+            let upto = Index(applied.0 - applied.0 % SNAPSHOT_EVERY);
+            let state = self.oracle.history[&upto].encode(self.rng.draw());
+            self.submit(id, Command::Compact { upto, state });
+        }
+    }
+
+    fn on_event(&mut self, id: NodeId, event: &Event) {
+        let node = self.nodes.get_mut(&id).expect("a node of the cluster");
+        self.oracle.on_event(id, node, event);
+
+        let Event::Role { role, term, .. } = *event else { return };
+        if role == Role::Candidate && self.blackout_at.is_none() && self.rng.chance(self.settings.blackout) {
+            self.blackout_at = Some(self.within(8));
+        }
+        if matches!(role, Role::PreCandidate | Role::Candidate) && self.rng.chance(self.settings.old_votes) {
+            self.network.replay(|Packet { to, message, .. }| {
+                let is_response = matches!(message.body, Body::PreVoted { .. } | Body::Voted { .. });
+                is_response && *to == id && message.term <= term
+            });
+        }
+    }
+
+    fn send(&mut self, packet: Packet) {
+        let Packet { from, to, ref message, .. } = packet;
+        self.oracle.on_send(message);
+        self.network.sent.push(packet.clone());
+
+        let campaigns = matches!(message.body, Body::Vote { .. });
+        if campaigns && self.aside.is_none() && self.rng.chance(self.settings.set_aside) {
+            let until = self.now + 6 * ELECTION_TIMEOUT;
+            self.aside = Some(Aside { id: from, delivered: self.oracle.delivered(), until });
+        }
+
+        let is_cut = [from, to].iter().any(|id| self.now < self.nodes[id].isolated_until);
+        if is_cut || self.rng.chance(self.settings.loss) {
+            return;
+        }
+
+        let is_slow = matches!(message.body, Body::Snapshot { part: 1.., .. });
+        let due = if is_slow || self.rng.chance(self.settings.delay) { self.within(1) } else { self.now };
+        self.network.in_flight.push(Packet { due, ..packet });
+    }
+}

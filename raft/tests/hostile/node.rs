@@ -1,0 +1,85 @@
+//! One process, with its disk and its application.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use quorate_machine::{Durable as _, Outbox, OutboxOf, Tag, Ticket, Time};
+use quorate_raft::{
+    Bytes, Image, Index, Record,
+    node::{Command, RaftNode},
+};
+
+pub(super) struct Node {
+    pub(super) raft: RaftNode,
+    pub(super) out: OutboxOf<RaftNode>,
+    pub(super) disk: Image,
+    pub(super) unsynced: VecDeque<(Option<Ticket>, Record)>,
+    pub(super) state: State,
+    /// The commands without an outcome.
+    pub(super) pending: BTreeMap<Tag, Pending>,
+    pub(super) stalled_until: Time,
+    pub(super) isolated_until: Time,
+}
+
+pub(super) struct Pending {
+    pub(super) command: Command,
+    /// The last index that any node had delivered when the command was submitted.
+    pub(super) delivered: Index,
+}
+
+/// The application's state: a hash of all entries up to an index.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct State {
+    pub(super) applied: Index,
+    pub(super) hash: u64,
+}
+
+impl State {
+    /// A snapshot of several chunks, each of which has the `salt`.
+    pub(super) fn encode(self, salt: u64) -> Bytes {
+        [self.hash.to_le_bytes(), salt.to_le_bytes()].concat().repeat(60).into()
+    }
+
+    pub(super) fn decode(applied: Index, snapshot: &[u8]) -> Self {
+        assert!(snapshot == snapshot[..16].repeat(60), "the chunks of two snapshots are mixed");
+        Self { applied, hash: number_in(snapshot) }
+    }
+}
+
+pub(super) fn number_in(bytes: &[u8]) -> u64 {
+    u64::from_le_bytes(*bytes.first_chunk().expect("eight bytes"))
+}
+
+impl Node {
+    pub(super) fn new(raft: RaftNode, disk: Image, state: State) -> Self {
+        Self {
+            raft,
+            out: Outbox::new(),
+            disk,
+            unsynced: VecDeque::new(),
+            state,
+            pending: BTreeMap::new(),
+            stalled_until: Time::ZERO,
+            isolated_until: Time::ZERO,
+        }
+    }
+
+    /// Makes up to this many records durable. Returns the last ticket among them.
+    pub(super) fn sync(&mut self, records: u64) -> Option<Ticket> {
+        let mut last = None;
+        for _ in 0..records {
+            let Some((ticket, record)) = self.unsynced.pop_front() else { break };
+            RaftNode::absorb(&mut self.disk, record).expect("the records of a node are valid");
+            last = last.max(ticket);
+        }
+        last
+    }
+
+    /// Replaces the disk by a checkpoint. Returns the ticket that it covers.
+    pub(super) fn checkpoint(&mut self) -> Ticket {
+        self.unsynced.clear();
+        self.disk = Image::default();
+        self.raft
+            .checkpoint(&mut |record| RaftNode::absorb(&mut self.disk, record).expect("a valid checkpoint"));
+        self.out.issued()
+    }
+}
