@@ -34,8 +34,12 @@ use self::tests::*;
 /// The tests that `mutants.toml` names.
 const TESTS: &[(&str, fn())] = quorate_replication::named_tests!();
 
-const SIMULATIONS: &[hunt::Simulation] =
-    &[("plans", 1_000, plan, |mutant| Seeded::in_plans(mutant, Cluster { copies: Copies::Majority }))];
+const CLUSTER: Cluster = Cluster { copies: Copies::Majority };
+
+const SIMULATIONS: &[hunt::Simulation] = &[
+    ("plans", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER)),
+    ("durability", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by("what is sent is durable")),
+];
 
 #[test]
 fn every_mutant_is_caught() {

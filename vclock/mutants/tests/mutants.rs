@@ -44,7 +44,9 @@ const TESTS: &[(&str, fn())] = quorate_vclock::named_tests!();
 
 /// Mutants of the broadcast machine, and the invariants that catch each in simulated groups.
 const MACHINE: &[(&str, &[&str])] = &[
-    ("SendsBeforeDurable", &["one name, one message"]),
+    ("SendsBeforeDurable", &["sent is durable"]),
+    ("AcknowledgesBeforeDurable", &["sent is durable"]),
+    ("RelaysSnapshotBeforeDurable", &["sent is durable"]),
     ("DeliversUnordered", &["causal order"]),
     ("NeverAsks", &["stuck"]),
     ("CountsAnew", &["one name, one message"]),

@@ -1,14 +1,17 @@
 //! Invariants that are checked after every step, against sets that are tracked independently of the clocks.
 #![allow(clippy::wildcard_enum_match_arm, reason = "an invariant looks only at the events that it is about")]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use quorate_machine::{Effect, NodeId, Tag};
 use quorate_sim::{Invariant, Step, StepKind, View};
 use quorate_vclock::{
     Dot, VClock,
-    broadcast::{Content, Entry, Event, Message, Origin, Record},
+    broadcast::{Content, Entry, Event, Image, Message, Origin, Record},
 };
 
 use super::group::Group;
@@ -18,6 +21,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant<Group>>> {
         Box::new(CausalOrder::default()),
         Box::new(OneNameOneMessage::default()),
         Box::new(DeliveredIsKept),
+        Box::new(SentIsDurable),
         Box::new(StableIsEverywhere::default()),
     ]
 }
@@ -172,6 +176,40 @@ impl Invariant<Group> for DeliveredIsKept {
             }
         }
         Ok(())
+    }
+}
+
+/// No message reveals what a crash of its sender can undo.
+struct SentIsDurable;
+
+impl Invariant<Group> for SentIsDurable {
+    fn name(&self) -> &'static str {
+        "sent is durable"
+    }
+
+    fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        for effect in step.effects {
+            let Effect::Send { message, .. } = effect else { continue };
+            if !is_durable(message, node.image()) {
+                return Err(format!("{} sends {message:?} before that is on its disk", step.node));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_durable(message: &Message, disk: &Image) -> bool {
+    let has_entries = |entries: &[Arc<Entry>]| entries.iter().all(|entry| disk.holds(&entry.dot));
+    let has_clock = |clock: &VClock<Origin>| clock.clone().into_iter().all(|last| disk.holds(&last));
+    match message {
+        // Otherwise a crash could free a dot for another message.
+        Message::Data { entries } => has_entries(entries),
+        // Peers drop what all members have delivered. A node that loses its `birth` has stored nothing, and
+        // returns with no lower one. `answer` and `want` promise nothing: the node checks each response.
+        Message::Digest { birth: _, delivered, answer: _, want: _ } => has_clock(delivered),
+        // A snapshot is one message, and any state of its cut will do. So only the messages must be durable.
+        Message::Snapshot { snapshot, entries } => has_clock(&snapshot.cut) && has_entries(entries),
     }
 }
 

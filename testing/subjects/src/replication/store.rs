@@ -1,6 +1,7 @@
 //! A cluster of `quorate_replication::store`. The clients on each node add values to keys, read them, and
 //! merge what they have read.
 
+mod durability;
 mod responses;
 
 use core::time::Duration;
@@ -18,7 +19,7 @@ use quorate_sim::{
     generate,
 };
 
-use self::responses::Responses;
+use self::{durability::SentIsDurable, responses::Responses};
 use crate::streams;
 
 /// Nodes of a store, each with clients.
@@ -121,11 +122,12 @@ impl Subject for Cluster {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
+        let mut invariants: Vec<Box<dyn Invariant<Self>>> =
+            vec![Box::new(NoResurrection::default()), Box::new(SentIsDurable::default())];
         if self.copies == Copies::Majority {
-            vec![Box::new(NoResurrection::default()), Box::new(Responses::default())]
-        } else {
-            vec![Box::new(NoResurrection::default())]
+            invariants.push(Box::new(Responses::default()));
         }
+        invariants
     }
 
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {

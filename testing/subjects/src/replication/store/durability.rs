@@ -1,0 +1,89 @@
+//! Checks that no message reveals what a crash of its sender can undo.
+
+use std::collections::BTreeMap;
+
+use quorate_machine::{Durable, Effect, NodeId, Time};
+use quorate_replication::{
+    Clock,
+    store::{Changes, Config, Image, Message, Record, Store},
+};
+use quorate_sim::{Invariant, Step, View};
+
+use super::Cluster;
+
+/// Each message is justified by the records that its sender has synced.
+#[derive(Debug, Default)]
+pub(super) struct SentIsDurable {
+    /// A cache, because most steps do not change the disk.
+    disks: BTreeMap<NodeId, Disk>,
+}
+
+impl Invariant<Cluster> for SentIsDurable {
+    fn name(&self) -> &'static str {
+        "what is sent is durable"
+    }
+
+    fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        for effect in step.effects {
+            let Effect::Send { message, .. } = effect else { continue };
+            if self.disks.get(&step.node).is_none_or(|disk| disk.image != *node.image()) {
+                let members = (1..=u64::from(view.plan().nodes)).map(NodeId);
+                let disk = Disk::recover(Config::new(step.node, members), node.image())?;
+                self.disks.insert(step.node, disk);
+            }
+
+            let disk = &self.disks[&step.node];
+            if !disk.justifies(message) {
+                let Disk { seen, vouches, .. } = disk;
+                return Err(format!(
+                    "{} sends {message:?} with {seen:?} on disk, vouches: {vouches}",
+                    step.node
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// What a node would know after a crash.
+#[derive(Debug)]
+struct Disk {
+    image: Image,
+    seen: Clock,
+    vouches: bool,
+}
+
+impl Disk {
+    fn recover(config: Config, image: &Image) -> Result<Self, String> {
+        let id = config.id;
+        let node = Store::recover(config, image.clone(), 0, Time::ZERO).map_err(|error| error.to_string())?;
+
+        // A checkpoint has the node's state as changes from the node itself.
+        let mut seen = Clock::default();
+        node.checkpoint(&mut |record| match record {
+            Record::Learned { from, changes, .. } if from == id => seen.merge(&changes.seen),
+            _ => {}
+        });
+        Ok(Self { image: image.clone(), seen, vouches: node.status().vouches })
+    }
+
+    fn justifies(&self, message: &Message) -> bool {
+        match message {
+            Message::Tell(changes) => self.has(changes),
+            // Peers count each clock as an acknowledgement. In a request, `after` only selects what the response
+            // has, and each process begins with a random `round`.
+            Message::Have { seen } | Message::Ask { seen, after: _, round: _ } => self.seen.includes(seen),
+            // The `round` is the requester's, or describes the changes.
+            Message::Answer { round: _, vouches, changes } => self.has(changes) && (self.vouches || !vouches),
+        }
+    }
+
+    /// A crash must not free the dot of a write that was sent. A purge in `part` need not be durable, since
+    /// all nodes have seen its tombstones, and `since` is a condition on the receiver.
+    fn has(&self, changes: &Changes) -> bool {
+        let Changes { since: _, seen, part: _, keys } = changes;
+        let mut versions = keys.iter().flat_map(|change| change.versions.iter());
+        self.seen.includes(seen) && versions.all(|version| self.seen.contains(version.dot))
+    }
+}
