@@ -51,8 +51,8 @@ pub enum Event {
         members: Vec<NodeId>,
     },
     /// Every member has these messages on disk. No later broadcast is concurrent with them, but an earlier
-    /// one may still be on its way. This does not hold for a member that loses its disk, or whose admission this
-    /// node has not delivered yet.
+    /// one may still be on its way. Neither guarantee holds for a member that loses its disk, or whose
+    /// admission this node has not delivered yet.
     Stable {
         /// The clock of the stable messages.
         clock: VClock<Origin>,
