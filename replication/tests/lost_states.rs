@@ -5,7 +5,10 @@
 use core::time::Duration;
 
 use quorate_machine::Tag;
-use quorate_replication::store::Copies;
+use quorate_replication::{
+    Clock,
+    store::{Copies, Message},
+};
 
 use crate::lab::{Envelope, Lab, get, got, has_keys, nobody, put};
 
@@ -109,4 +112,113 @@ pub(crate) fn a_buffered_state_of_a_lost_disk_does_not_replace_a_later_response(
     let mut values = finish(&mut lab, read);
     values.sort();
     assert_eq!(values, ["early", "late"], "each read has missed the value of the other");
+}
+
+const fn is_response(envelope: &Envelope) -> bool {
+    matches!(envelope.message, Message::Answer { .. })
+}
+
+/// The same, but the old disk has responded to the read, and no response of the new one arrives.
+#[test]
+fn a_lost_write_that_the_peer_gets_back_does_not_count_for_its_old_response() {
+    let mut lab = with_an_early_push();
+    let read = start_read(&mut lab);
+    replace_the_writers_disk(&mut lab);
+    lab.flight.retain(|envelope| envelope.from != WRITER || !is_response(envelope));
+    deliver_link(&mut lab, THIRD, READER);
+
+    lab.put(THIRD, "key", "late", &nobody());
+    assert_eq!(read_without_the_reader(&mut lab), ["late"]);
+
+    let is_clock = |envelope: &Envelope| !has_keys(envelope) && !is_response(envelope);
+    for _ in 0..3 {
+        lab.deliver(|envelope| avoids(envelope, THIRD) && (envelope.from == READER || is_clock(envelope)));
+        lab.flight.retain(|envelope| envelope.from != WRITER || envelope.to != READER);
+        lab.work(Duration::from_millis(100));
+    }
+
+    let mut values = finish(&mut lab, read);
+    values.sort();
+    assert_eq!(values, ["early", "late"], "each read has missed the value of the other");
+}
+
+#[test]
+pub(crate) fn a_read_does_not_count_a_state_that_was_lost_during_a_sync() {
+    let mut lab = Lab::new(3);
+    lab.delay_disk(READER, Duration::from_secs(1));
+    lab.submit(WRITER, put("key", Some("early"), Copies::Majority, &nobody()));
+    deliver_link(&mut lab, WRITER, READER);
+    let read = start_read(&mut lab);
+
+    // The states of the new disk wait for the sync of this write.
+    lab.work(Duration::from_millis(500));
+    lab.submit(READER, put("other", Some("value"), Copies::One, &nobody()));
+    replace_the_writers_disk(&mut lab);
+
+    lab.work(Duration::from_millis(400));
+    assert_eq!(lab.values(READER, "key"), ["early"]);
+    assert_eq!(read_without_the_reader(&mut lab), [""; 0]);
+    assert_eq!(lab.outcome(read), None, "a later read has missed the value");
+}
+
+fn take_message(lab: &mut Lab, is_wanted: impl Fn(&Envelope) -> bool) -> Envelope {
+    let at = lab.flight.iter().position(is_wanted).expect("the message is in flight");
+    lab.flight.remove(at)
+}
+
+/// No disk is lost. A request of the writer arrives after its acknowledgement of a read repair.
+#[test]
+pub(crate) fn an_overtaken_message_does_not_delay_a_read() {
+    let mut lab = Lab::new(3);
+    lab.submit(WRITER, get("unrelated", Copies::Majority, &nobody()));
+    let overtaken = take_message(&mut lab, |envelope| envelope.from == WRITER && envelope.to == READER);
+
+    lab.put(READER, "key", "value", &nobody());
+    let push = take_message(&mut lab, |envelope| envelope.to == WRITER && has_keys(envelope));
+    let read = lab.submit(READER, get("key", Copies::Majority, &nobody()));
+    deliver_link(&mut lab, READER, WRITER);
+    deliver_link(&mut lab, WRITER, READER); // the response lacks the value, so read repair begins
+
+    lab.put(THIRD, "other", "value", &nobody());
+    deliver_link(&mut lab, THIRD, WRITER);
+    lab.receive(push.from, push.to, push.message);
+    deliver_link(&mut lab, READER, WRITER);
+    deliver_link(&mut lab, WRITER, READER); // the acknowledgement waits for the third node's write
+
+    lab.receive(overtaken.from, overtaken.to, overtaken.message);
+    deliver_link(&mut lab, THIRD, READER);
+    assert_eq!(got(lab.outcome(read).expect("a majority has the value")).0, ["value"]);
+}
+
+/// Writes on one node, and returns its push with the clock in it.
+fn put_and_intercept(lab: &mut Lab, node: u64, key: &'static str) -> (Message, Clock) {
+    lab.flight.clear();
+    lab.put(node, key, "value", &nobody());
+    let push = take_message(lab, has_keys).message;
+    let Message::Tell(changes) = &push else { panic!("{push:?} is no push") };
+    let clock = changes.seen.clone();
+    (push, clock)
+}
+
+/// The test sends the clocks of three disks of the writer. The second has the key's values, and the others do not.
+#[test]
+pub(crate) fn a_lost_state_does_not_count_if_that_of_an_earlier_disk_waits_behind_it() {
+    let mut lab = Lab::new(3);
+    let (_, mut second_disk) = put_and_intercept(&mut lab, READER, "key");
+    let (push, thirds) = put_and_intercept(&mut lab, THIRD, "key");
+    second_disk.merge(&thirds);
+
+    let read = lab.submit(READER, get("key", Copies::Majority, &nobody()));
+    let request = take_message(&mut lab, |envelope| envelope.from == READER && envelope.to == WRITER);
+    lab.receive(READER, WRITER, request.message);
+    deliver_link(&mut lab, WRITER, READER);
+
+    let (_, first_disk) = put_and_intercept(&mut lab, WRITER, "other");
+    lab.receive(WRITER, READER, Message::Have { seen: first_disk.clone() });
+    lab.receive(WRITER, READER, Message::Have { seen: second_disk });
+    lab.receive(WRITER, READER, Message::Ask { seen: first_disk, after: None, round: 1 });
+
+    lab.receive(THIRD, READER, push);
+    assert_eq!(lab.values(READER, "key").len(), 2);
+    assert_eq!(lab.outcome(read), None, "no other node has both values");
 }

@@ -23,6 +23,7 @@ mod limits;
 mod links;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod lost_states;
+#[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod members;
 mod overload;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]

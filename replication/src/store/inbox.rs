@@ -17,17 +17,18 @@ pub(crate) struct Report {
     pub(crate) is_answer: bool,
     /// The number of that request if the peer counts towards read quorums, and otherwise 0.
     pub(crate) answered: u64,
-    /// The latest round to which the peer had responded when this was buffered. `None` if it never was.
-    pub(crate) buffered_after: Option<u64>,
+    /// The part of `state` that counts for quorum reads, if the peer may have lost the rest with its disk.
+    pub(crate) counted: Option<Clock>,
 }
 
 impl Report {
     pub(crate) const fn new(state: Clock) -> Self {
-        Self { state, wants_ack: false, is_answer: false, answered: 0, buffered_after: None }
+        Self { state, wants_ack: false, is_answer: false, answered: 0, counted: None }
     }
 
     fn bytes(&self) -> usize {
-        size_of::<Self>() + size_of::<Dot>() * self.state.len()
+        let origins = self.state.len() + self.counted.as_ref().map_or(0, Clock::len);
+        size_of::<Self>() + size_of::<Dot>() * origins
     }
 }
 
@@ -38,6 +39,8 @@ pub(crate) struct Inbox {
     bytes: usize,
     /// How many of them want an acknowledgement.
     acks_wanted: usize,
+    /// Whether a state may lack writes of the one before it. Only a lost disk causes that.
+    is_forked: bool,
 }
 
 /// Omits the times, which are specific to one run.
@@ -79,9 +82,30 @@ impl Inbox {
             return;
         }
 
+        let at = before.map_or(0, |at| at + 1);
+        if self.reports.is_empty() {
+            self.is_forked = false;
+        }
+        if self.reports.get(at).is_some_and(|(_, next)| !next.state.includes(&report.state)) {
+            self.is_forked = true;
+        }
+
         self.bytes += report.bytes();
         self.acks_wanted += usize::from(report.wants_ack);
-        self.reports.insert(before.map_or(0, |at| at + 1), (now, report));
+        self.reports.insert(at, (now, report));
+    }
+
+    /// Of each state, only the writes in this clock count for quorum reads from now on.
+    pub(crate) fn count_only(&mut self, writes: &Clock) {
+        for (_, report) in self.reports.iter_mut().rev() {
+            if !writes.includes(&report.state) {
+                self.bytes -= report.bytes();
+                report.counted.get_or_insert_with(|| report.state.clone()).intersect(writes);
+                self.bytes += report.bytes();
+            } else if !self.is_forked {
+                return; // the clock includes all earlier states too
+            }
+        }
     }
 
     /// Drops the reports that have arrived by this time. Later ones may precede them in the order of states.

@@ -9,7 +9,7 @@ use super::{
     message::{Changes, Message, Version},
     state::{Peer, Store},
 };
-use crate::clock::Dot;
+use crate::clock::{Clock, Dot};
 
 impl Store {
     /// Returns a key's versions once enough replicas have responded that have exactly these. So of any two
@@ -24,7 +24,7 @@ impl Store {
         let versions = self.disk.keys.get(key);
         // This node includes the state of each peer that has responded. So if such a peer has seen all these
         // versions, it has no others.
-        let has_all = |peer: &Peer| versions.iter().all(|version| peer.still_has(version.dot));
+        let has_all = |peer: &Peer| versions.iter().all(|version| peer.included.contains(version.dot));
         if copies == 1 || self.responses(round, has_all) >= copies {
             return Some(versions);
         }
@@ -45,6 +45,20 @@ impl Store {
     fn responses(&self, round: u64, matches: impl Fn(&Peer) -> bool) -> usize {
         let peers = self.peers.iter().filter(|peer| peer.answered >= round && matches(peer)).count();
         if self.vouches() { peers + 1 } else { peers }
+    }
+
+    /// A peer with the clock `seen` has sent a request. If it has lost its disk, it recovers from the response, which
+    /// has only this node's durable writes. So of its states that this node does not include yet, only those writes
+    /// and the peer's current ones may count for a read.
+    pub(super) fn limit_waiting_states(&mut self, slot: usize, seen: &Clock) {
+        let Some(peer) = self.peers.get_mut(slot) else { return };
+        let mut surviving = seen.clone();
+        surviving.merge(&self.disk.seen);
+
+        peer.inbox.count_only(&surviving);
+        for later in &mut peer.later {
+            later.state.intersect(&surviving);
+        }
     }
 
     /// Read repair: pushes this node's clock to each peer that lacks some of these writes. The peer fetches

@@ -22,7 +22,6 @@ impl Store {
     /// Notes the clock of a message that has no delta.
     pub(crate) fn receive_clock(&mut self, now: Time, slot: usize, seen: Clock) {
         if self.issued.includes(&seen) {
-            self.resume_if_caught_up(slot);
             self.include(slot, seen, 0);
         } else {
             self.buffer(now, slot, Report::new(seen));
@@ -71,15 +70,13 @@ impl Store {
         self.early.trim(|push| is_applied(push.interval) || !is_awaited(push.interval));
     }
 
-    fn buffer(&mut self, now: Time, slot: usize, mut report: Report) {
+    fn buffer(&mut self, now: Time, slot: usize, report: Report) {
         let bytes_max = INBOXES_BYTES_MAX / self.peers.len().max(1);
         let Some(peer) = self.peers.get_mut(slot) else { return };
         while peer.inbox.bytes() > bytes_max {
             peer.inbox.pop();
             self.counters.dropped += 1;
         }
-
-        report.buffered_after = Some(peer.responded);
         peer.inbox.insert(now, report);
     }
 
@@ -124,11 +121,9 @@ impl Store {
 
     /// Handles the report of a state that this node includes, or will once its records are durable.
     fn complete(&mut self, slot: usize, report: Report, out: &mut OutboxOf<Self>) {
-        let Report { state, wants_ack, is_answer, answered, buffered_after } = report;
+        let Report { state, wants_ack, is_answer, answered, counted } = report;
         let Some(peer) = self.peers.get_mut(slot) else { return };
         let from = peer.id;
-        // A state that has arrived before a response must not replace it: it may be that of a lost disk.
-        let is_superseded = buffered_after.is_some_and(|round| round < peer.completed);
 
         if wants_ack && !self.unsynced.is_empty() && self.disk.seen.includes(&state) {
             // The acknowledgement of a duplicate need not wait for later records.
@@ -143,17 +138,7 @@ impl Store {
             }
             self.learn(from, Changes::clock_only(state.clone()), true, out);
         }
-        self.resume_if_caught_up(slot);
-        if !is_superseded {
-            self.include(slot, state, answered);
-        }
-    }
-
-    fn resume_if_caught_up(&mut self, slot: usize) {
-        let Some(peer) = self.peers.get_mut(slot) else { return };
-        if peer.inbox.waits_since().is_none() {
-            peer.resume_gap_requests();
-        }
+        self.include(slot, counted.unwrap_or(state), answered);
     }
 
     /// Whether this node has the base state of a delta. A later chunk may lack tombstones that its sender has
@@ -191,7 +176,9 @@ impl Store {
     /// the round that the peer has responded to, or 0.
     fn include(&mut self, slot: usize, state: Clock, answered: u64) {
         let Some(peer) = self.peers.get_mut(slot) else { return };
-        peer.completed = peer.completed.max(answered);
+        if peer.inbox.waits_since().is_none() {
+            peer.resume_gap_requests();
+        }
 
         let Some(&Unsynced { ticket, .. }) = self.unsynced.back() else {
             peer.include(state, answered);

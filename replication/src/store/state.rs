@@ -143,8 +143,6 @@ pub(crate) struct Peer {
     pub(crate) heard_at: Option<Time>,
     /// The latest round to which any response of it has arrived.
     pub(crate) responded: u64,
-    /// The latest round whose response this node includes, or will once its records are durable.
-    pub(crate) completed: u64,
     pub(crate) inbox: Inbox,
     /// The requests for its own writes.
     pub(crate) own_gaps: GapRequests,
@@ -193,12 +191,6 @@ impl Peer {
         self.answered = self.answered.max(round);
     }
 
-    /// Whether its included state has this write, and its last message confirms that. The state may have
-    /// waited in the inbox while the peer lost its disk, and recovered from this node without the write.
-    pub(crate) fn still_has(&self, dot: Dot) -> bool {
-        self.included.contains(dot) && self.known.contains(dot)
-    }
-
     pub(crate) fn has_all_of(&self, writes: Interval) -> bool {
         self.known.get(writes.origin) >= writes.last
     }
@@ -233,7 +225,6 @@ impl Peer {
             is_ack_due: false,
             heard_at: None,
             responded: 0,
-            completed: 0,
             inbox: Inbox::default(),
             own_gaps: GapRequests::default(),
             relayed_gaps: GapRequests::default(),

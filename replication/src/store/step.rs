@@ -92,6 +92,7 @@ impl Store {
             }
             Message::Have { seen } => self.receive_clock(now, slot, seen),
             Message::Ask { seen, after, round } => {
+                self.limit_waiting_states(slot, &seen);
                 self.answer(now, slot, round, after.as_deref(), out);
                 self.receive_clock(now, slot, seen);
             }
