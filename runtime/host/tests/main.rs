@@ -15,6 +15,7 @@ mod common;
 mod dialer;
 mod fairness;
 mod folder;
+mod late_messages;
 mod leftover;
 mod network;
 mod peers;
