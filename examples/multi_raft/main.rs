@@ -10,7 +10,8 @@
 //! ```
 //!
 //! Type `add GROUP AMOUNT` or `get GROUP` into any of them. The groups are numbered from 0. Restart a node with
-//! `start` in place of `new`, even if it has lost its directory: it then rejoins.
+//! `start` in place of `new`, even if it has lost its directory: it then rejoins. The old process's messages must be
+//! gone by then. On loopback they are, but across a network TCP can deliver them minutes later.
 //!
 //! The nodes and the number of groups are fixed. The list of nodes and addresses identifies the cluster, so it
 //! must be the same on all of them. Peers are not authenticated, so the example accepts only loopback

@@ -1,4 +1,5 @@
 //! [Driving a state machine]: quorate_machine::driving
+//! [checklist]: quorate_machine::driving#checklist
 //! [how it works]: crate::guide::design
 //! [`follower`]: crate::follower
 #![doc = include_str!("../docs/guide.md")]

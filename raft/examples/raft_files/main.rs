@@ -12,7 +12,8 @@
 //! for a checksum of all lines. The node's data is `files-ID` and `files-ID.wal`.
 //!
 //! Restart a node with `rejoin` as a last argument. Without that, a node that has lost its data votes as if it
-//! were new, and acknowledged writes can be lost. Nothing is authenticated, so this is for a trusted network.
+//! were new, and acknowledged writes can be lost. After such a loss, wait until no datagram of the old process can
+//! still arrive. Nothing is authenticated, so this is for a trusted network.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "I/O")]
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "I/O")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "the other events are for information")]
