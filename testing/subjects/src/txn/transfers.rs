@@ -85,7 +85,11 @@ impl Subject for Transfers {
     quorate_sim::harness::encode_with_postcard!();
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(Atomicity::default()), Box::new(DurableCommits::default())]
+        vec![
+            Box::new(Atomicity::default()),
+            Box::new(DurableCommits::default()),
+            Box::new(DurableMessages::default()),
+        ]
     }
 
     fn marks(&self) -> &'static [&'static str] {
@@ -396,6 +400,81 @@ impl Invariant<Transfers> for DurableCommits {
             let as_only_participant = durable.held.get(&txn).is_some_and(|held| held.others.is_empty());
             if is_first && !as_coordinator && !as_only_participant {
                 return Err(format!("{} announces the commit of {txn}, which is not on its disk", step.node));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// No node sends what a crash can undo.
+#[derive(Debug, Default)]
+struct DurableMessages {
+    /// The transactions whose only participant decides.
+    one_phase: BTreeSet<Txn>,
+    /// The transactions that a participant has committed. Disks forget that.
+    applied: BTreeSet<Txn>,
+}
+
+impl DurableMessages {
+    /// Whether the sender's disk has all that the message claims.
+    #[expect(clippy::match_same_arms, reason = "each kind of message has its own reason")]
+    fn is_durable(&self, sender: NodeId, disk: &Image, message: &Message) -> bool {
+        let txn = message.txn;
+        let is_coordinator = txn.node == sender;
+
+        // Neither a number nor a watermark may pass the first number that the sender would use after a crash.
+        let reusable = ((disk.starts + 1) << 32) | 1;
+        if message.oldest > reusable || (is_coordinator && txn.number >= reusable) {
+            return false;
+        }
+
+        let decides_alone = !is_coordinator && self.one_phase.contains(&txn);
+        let is_applied = self.applied.contains(&txn);
+        let is_prepared = disk.held.contains_key(&txn);
+        let is_forgotten = disk.forgotten.get(&txn.node).is_some_and(|below| txn.number < *below);
+        let end = disk.ended.get(&txn).copied();
+        match message.body {
+            // A request reveals only its number.
+            Body::Prepare { .. } | Body::Withdraw | Body::Ask => true,
+            Body::Voted(Vote::Yes) => is_prepared,
+            // A crash does undo this vote, but its branch has nothing to commit or to roll back.
+            Body::Voted(Vote::ReadOnly) => true,
+            Body::Voted(Vote::No) | Body::Finish(Outcome::Abort) if decides_alone => {
+                end == Some(Outcome::Abort) || (is_forgotten && !is_applied)
+            }
+            // The coordinator decides, and counts only one vote of each participant.
+            Body::Voted(Vote::No) => true,
+            Body::Finish(Outcome::Commit) if decides_alone => is_prepared || end == Some(Outcome::Commit),
+            Body::Finish(Outcome::Commit) if is_coordinator => disk.committed.contains_key(&txn.number),
+            // An abort is presumed. It also answers a late inquiry about a commit that has ended.
+            Body::Finish(Outcome::Abort) if is_coordinator => {
+                is_applied || !disk.committed.contains_key(&txn.number)
+            }
+            // A participant passes on what the coordinator has sent, as an outcome or as a watermark.
+            Body::Finish(Outcome::Commit | Outcome::Abort) => true,
+            Body::Finished => !is_prepared,
+        }
+    }
+}
+
+impl Invariant<Transfers> for DurableMessages {
+    fn name(&self) -> &'static str {
+        "no crash undoes a message"
+    }
+
+    fn after(&mut self, view: &View<'_, Transfers>, step: &Step<'_, Transfers>) -> Result<(), String> {
+        let Some(disk) = view.node(step.node).map(quorate_sim::Node::image) else { return Ok(()) };
+        for effect in step.effects {
+            if let Effect::Emit(Event::Finish { txn, outcome: Outcome::Commit }) = effect {
+                self.applied.insert(*txn);
+            }
+
+            let Effect::Send { message, .. } = effect else { continue };
+            if matches!(&message.body, Body::Prepare { others, .. } if others.is_empty()) {
+                self.one_phase.insert(message.txn);
+            }
+            if !self.is_durable(step.node, disk, message) {
+                return Err(format!("{} sends {message:?}, but its disk has {disk:?}", step.node));
             }
         }
         Ok(())
