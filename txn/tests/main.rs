@@ -4,6 +4,7 @@ mod attempts;
 mod baseline;
 mod cancel;
 mod commit_restarts;
+mod commit_search;
 mod compensations;
 mod costs;
 mod deployments;

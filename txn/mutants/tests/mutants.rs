@@ -11,6 +11,7 @@ mod hunt;
 mod tests {
     pub(crate) mod attempts;
     pub(crate) mod cancel;
+    pub(crate) mod commit_search;
     pub(crate) mod compensations;
     pub(crate) mod deployments;
     pub(crate) mod driver;
