@@ -345,16 +345,22 @@ fn check_succession(chosen: &Cell, ballot: &Ballot, later: &Cell) -> Result<(), 
     Err(format!("{chosen:?} is chosen, and {ballot} proposes {later:?}"))
 }
 
-/// A node answers only with what is on its disk.
+/// A node sends nothing that a crash can undo.
 fn check_durable(node: NodeId, image: &Image, message: &Message) -> Result<(), String> {
     let acceptor = image.registers.get(&message.key).cloned().unwrap_or_default();
     let voted = acceptor.vote.map_or(Ballot::ZERO, |vote| vote.ballot);
-    let Body::Answer(answer) = &message.body else { return Ok(()) };
-    let is_durable = match answer {
-        Answer::Promised { ballot, .. } => acceptor.promised >= *ballot,
-        Answer::Accepted { ballot } => voted >= *ballot,
-        Answer::Held { vote, .. } => vote.as_ref().is_none_or(|vote| voted >= vote.ballot),
-        Answer::Outdated { .. } => true,
+    let has_vote = |vote: &Option<Vote<Cell>>| vote.as_ref().is_none_or(|vote| voted >= vote.ballot);
+    let is_durable = match &message.body {
+        // A later incarnation must not use the same number or ballot.
+        Body::Request(Request::Read { incarnation, .. }) => image.incarnation >= *incarnation,
+        Body::Request(Request::Prepare { ballot } | Request::Accept { ballot, .. }) => {
+            image.rounds >= ballot.round
+        }
+        Body::Answer(Answer::Held { vote, .. }) => has_vote(vote),
+        Body::Answer(Answer::Promised { ballot, vote }) => acceptor.promised >= *ballot && has_vote(vote),
+        Body::Answer(Answer::Accepted { ballot }) => voted >= *ballot,
+        // It only makes the proposer try a higher ballot.
+        Body::Answer(Answer::Outdated { .. }) => true,
     };
 
     if is_durable { Ok(()) } else { Err(format!("{node} sends {message:?} before that is on disk")) }

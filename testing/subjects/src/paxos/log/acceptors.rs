@@ -1,4 +1,4 @@
-//! What an acceptor may answer, and which nodes may lead.
+//! Which nodes may lead, and when an acceptor may support another.
 
 use litemap::LiteMap;
 use quorate_machine::{Effect, NodeId, Time};
@@ -8,14 +8,14 @@ use quorate_sim::{Invariant, Step, StepKind, View};
 use super::{
     Cluster, ELECTION_TIMEOUT,
     cluster::{
-        entry_on_disk, events,
+        events,
         timeouts::{Clocks, campaigns},
     },
     invariants::quorum_of_disks,
 };
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
-    vec![Box::new(LeadersHavePromises), Box::new(AnswersAreOnDisk), Box::new(LeaderStickiness::default())]
+    vec![Box::new(LeadersHavePromises), Box::new(LeaderStickiness::default())]
 }
 
 /// A leader leads only its own ballot, and a quorum has promised that ballot on disk.
@@ -35,48 +35,6 @@ impl Invariant<Cluster> for LeadersHavePromises {
                 return Err(format!("{} leads {ballot} without the promises of a quorum", step.node));
             }
         }
-        Ok(())
-    }
-}
-
-/// What an acceptor tells a candidate or a leader is on its disk: a promise with the latest vote, or a vote
-/// with its log.
-struct AnswersAreOnDisk;
-
-impl Invariant<Cluster> for AnswersAreOnDisk {
-    fn name(&self) -> &'static str {
-        "answers are on disk"
-    }
-
-    fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
-        let Some(node) = view.node(step.node) else { return Ok(()) };
-        let image = node.image();
-        for effect in step.effects {
-            let Effect::Send { message, .. } = effect else { continue };
-            let is_durable = match &message.body {
-                Body::Promised { vote, last } => {
-                    image.promised >= message.ballot && image.vote == *vote && image.last() >= *last
-                }
-                Body::Prepare => image.promised >= message.ballot,
-                Body::Accepted { upto } => {
-                    let in_memory = node.machine().and_then(|log| log.ballot_at(*upto));
-                    let on_disk = entry_on_disk(image, *upto).map(|entry| entry.ballot);
-
-                    // Entries that are compacted, in memory or on disk, are committed.
-                    let is_compacted = *upto <= image.base.index;
-                    let agrees_with_memory = in_memory.is_none() || on_disk == in_memory;
-                    let is_stored = on_disk.is_some() && agrees_with_memory;
-                    let has_entries = is_compacted || is_stored;
-                    image.promised >= message.ballot && has_entries
-                }
-                _ => true,
-            };
-
-            if !is_durable {
-                return Err(format!("{} says {message:?}; on disk there is {image:?}", step.node));
-            }
-        }
-
         Ok(())
     }
 }

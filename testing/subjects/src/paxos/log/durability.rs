@@ -1,0 +1,89 @@
+//! A node sends nothing that a crash can undo. Each kind of message says what must be on disk, or why nothing must.
+//!
+//! In every header, the commit index is on the disks of a quorum, as the specification checks. The ballot and the
+//! epoch may not be on disk. Unless a rule here says otherwise, they only make the receiver step down, catch up or
+//! ignore the message.
+
+use litemap::LiteMap;
+use quorate_machine::{Effect, NodeId};
+use quorate_paxos::log::{Body, Image, Index, Log, LogId, Message};
+use quorate_sim::{Invariant, StepKind, View, invariant};
+
+use super::{Cluster, cluster::entry_on_disk};
+
+/// From this sequence number on, a [`Body::AnsweredRead`] is a notice.
+const FIRST_NOTICE: u64 = 1 << 63;
+const MISSING_RANGE: u64 = u64::MAX - 1;
+
+pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
+    // The application's own disk may contribute to the epoch in which a node starts.
+    let mut first_epochs = LiteMap::<NodeId, Index>::new();
+    vec![invariant("messages are on disk", move |view: &View<'_, Cluster>, step| {
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        let Some(log) = node.machine() else { return Ok(()) };
+        if step.kind == StepKind::Started {
+            first_epochs.insert(step.node, log.status().epoch);
+        }
+
+        let image = node.image();
+        let first_epoch = first_epochs.get(&step.node).copied().unwrap_or_default();
+        for effect in step.effects {
+            let Effect::Send { message, .. } = effect else { continue };
+            if !is_durable(message, log, image, first_epoch) {
+                return Err(format!("{} says {message:?}; on disk there is {image:?}", step.node));
+            }
+        }
+        Ok(())
+    })]
+}
+
+#[expect(clippy::match_same_arms, reason = "each kind has its own reason")]
+fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Index) -> bool {
+    let has_promise = image.promised >= message.ballot;
+    let has_epoch = image.committed.max(first_epoch) >= message.epoch;
+    match &message.body {
+        // A pre-vote binds no node.
+        Body::Ask | Body::Answered { .. } => true,
+        // A ballot is used once, so a leader's entries need not be on its disk: no others get their ids.
+        Body::Prepare | Body::Accept { .. } | Body::Commit => has_promise,
+        Body::Promised { vote, last } => has_promise && image.vote == *vote && image.last() >= *last,
+        Body::Accepted { upto } => has_promise && has_entries(log, image, *upto),
+        // A request or a probe only says what to send. It never counts as an acknowledgement.
+        Body::Fetch { .. } => true,
+        // A membership change relies on the epoch and on `prev`, and a candidate on the uncommitted entries.
+        Body::Fetched { prev, entries } => {
+            let is_committed = prev.index.plus(entries.len() as u64) <= message.committed;
+            has_epoch && has_entries(log, image, prev.index) && (is_committed || has_promise)
+        }
+        Body::Part { last, part, bytes, .. } => has_epoch && has_chunk(image, *last, *part, bytes),
+        // A later incarnation must not mistake the response for its own.
+        Body::Forward { incarnation, .. } | Body::AskRead { incarnation, .. } => {
+            image.incarnation >= *incarnation
+        }
+        // It speaks of a ballot that no later incarnation leads, and the receiver waits for the entry's commit.
+        Body::Forwarded { .. } => true,
+        // It covers what the node has acknowledged before. An index that a crash lowers only delays the read.
+        Body::AnsweredRead { sequence: ..FIRST_NOTICE, .. } => true,
+        // It only asks for a retransmission.
+        Body::AnsweredRead { sequence: MISSING_RANGE, .. } => true,
+        // A new notice needs its own rule.
+        Body::AnsweredRead { sequence: FIRST_NOTICE.., .. } => false,
+        Body::Nudge => true, // it has only the header
+    }
+}
+
+/// Whether the disk has the log up to `upto`. Entries that are compacted, in memory or on disk, are committed.
+fn has_entries(log: &Log, image: &Image, upto: Index) -> bool {
+    let in_memory = log.ballot_at(upto);
+    let on_disk = entry_on_disk(image, upto).map(|entry| entry.ballot);
+    let agrees_with_memory = in_memory.is_none() || on_disk == in_memory;
+    upto <= image.base.index || (on_disk.is_some() && agrees_with_memory)
+}
+
+/// Whether the disk has this chunk, or a later snapshot. Either way, the node takes no other one up to `last`.
+fn has_chunk(image: &Image, last: LogId, part: u32, bytes: &[u8]) -> bool {
+    let Some(snapshot) = &image.snapshot else { return false };
+    let is_stored =
+        snapshot.last == last && snapshot.parts().get(part as usize).is_some_and(|own| own == bytes);
+    is_stored || snapshot.last.index > last.index
+}
