@@ -15,6 +15,7 @@ mod registers_scenarios;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 #[allow(deprecated, reason = "`Command::ChangeVoters` must keep working")]
 mod scenarios;
+mod search;
 mod seeds;
 mod star;
 mod synod;

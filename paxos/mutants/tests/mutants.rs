@@ -25,6 +25,8 @@ mod protocol;
 mod registers_overload;
 #[path = "../../tests/registers_scenarios.rs"]
 mod scenarios;
+#[path = "../../tests/search/mod.rs"]
+mod search;
 #[path = "../../tests/synod.rs"]
 mod synod;
 

@@ -1,0 +1,276 @@
+//! One run: steps full of faults, and then steps without any, in which the cluster must recover.
+
+use core::time::Duration;
+
+use quorate_machine::{Durable, Effect, NodeId, Rng};
+use quorate_paxos::log::{Body, Command, Event, Image, Index, Log, Record, Role};
+use quorate_quorum::Voters;
+
+use super::{
+    coverage::{self, Coverage},
+    network::{Envelope, Network, SetAside},
+    node::Node,
+    oracle::Oracle,
+    settings::{Dice, Rates, Shape},
+};
+
+const HOSTILE_STEPS: u64 = 1_000;
+const RECOVERY_STEPS: u64 = 4_000;
+
+pub(super) struct Cluster<'a> {
+    dice: Dice,
+    shape: Shape,
+    rates: Rates,
+    step: u64,
+    nodes: Vec<Node>,
+    network: Network,
+    oracle: Oracle,
+    coverage: &'a mut Coverage,
+}
+
+fn position(id: NodeId) -> usize {
+    usize::try_from(id.0 - 1).expect("a small id")
+}
+
+impl<'a> Cluster<'a> {
+    pub(super) fn new(seed: u64, coverage: &'a mut Coverage) -> Self {
+        let mut dice = Dice(Rng::new(seed));
+        let rates = Rates::draw(&mut dice);
+        let shape = Shape::draw(&mut dice, &rates);
+        let start = |id| Node::start(NodeId(id), &shape, Image::default(), &mut dice);
+        let nodes = (1..=shape.nodes).map(start).collect();
+        let network = Network::default();
+        Self { dice, shape, rates, step: 0, nodes, network, oracle: Oracle::default(), coverage }
+    }
+
+    pub(super) fn run(mut self) {
+        for _ in 0..HOSTILE_STEPS {
+            let at = self.dice.position(self.nodes.len());
+            self.disturb_network(at);
+            self.disturb_node(at);
+            self.advance();
+        }
+        self.recover();
+    }
+
+    /// All voters must deliver a new entry.
+    fn recover(&mut self) {
+        self.rates = Rates::default();
+        self.network.cut_off.clear();
+        self.network.aside = None;
+        let old = self.oracle.last_chosen();
+
+        for _ in 0..RECOVERY_STEPS {
+            let logs = self.nodes.iter().map(|node| node.log.machine());
+            let latest = logs.max_by_key(|log| log.status().epoch).expect("some nodes");
+            let voters: Vec<_> = latest.voters().ids().iter().copied().map(position).collect();
+            if voters.iter().all(|at| self.nodes[*at].applied > old) {
+                return;
+            }
+
+            self.nodes[self.dice.pick(&voters)].propose(&mut self.dice);
+            self.advance();
+        }
+        unreachable!("the cluster does not recover");
+    }
+
+    fn disturb_network(&mut self, at: usize) {
+        let Self { dice, rates, network, nodes, .. } = self;
+        if dice.hits(rates.replay) {
+            network.replay(dice.pick(&[30, 300, 3_000]), |_| true, dice);
+        }
+
+        if network.aside.is_some_and(|aside| aside.thaws_at + 25 <= self.step) {
+            network.aside = None;
+        }
+        if let Some(aside) = network.aside {
+            // The responses to its old requests show it what the others have committed.
+            if aside.has_seen_progress && dice.hits(700) {
+                let is_on_link = |sent: &Envelope| sent.from == aside.informed && sent.to == nodes[at].id;
+                let is_fetch = |sent: &Envelope| matches!(sent.message.body, Body::Fetch { .. });
+                network.replay(3, |sent| is_on_link(sent) && is_fetch(sent), dice);
+            }
+            return;
+        }
+
+        if dice.hits(25) {
+            let share = dice.pick(&[0, 500, 500]);
+            network.cut_off = nodes.iter().map(|node| node.id).filter(|_| dice.hits(share)).collect();
+        }
+        if nodes[at].log.machine().role() == Role::Leader && dice.hits(rates.leader_cut_off) {
+            network.cut_off = [nodes[at].id].into();
+            // No other node gets these entries, until a candidate adopts them.
+            for _ in 0..dice.below(12) {
+                nodes[at].propose(dice);
+            }
+        }
+    }
+
+    /// Draws the faults of a node, and the commands of its clients.
+    fn disturb_node(&mut self, at: usize) {
+        let node = &mut self.nodes[at];
+        if self.dice.hits(3) {
+            node.crashes_at = Some(self.step);
+        }
+        if self.dice.hits(15) {
+            node.stalled_until = self.step + self.dice.below(60);
+        }
+        if !self.network.is_aside(node.id) && self.dice.hits(15) {
+            node.now += Duration::from_millis(self.dice.below(600));
+        }
+
+        if self.dice.hits(250) {
+            node.propose(&mut self.dice);
+        }
+        if self.dice.hits(60) {
+            let tag = node.log.submit(node.now, Command::Read);
+            node.reads.insert(tag, self.oracle.last_chosen());
+        }
+
+        let is_awaited = self.network.aside.is_some_and(|aside| aside.awaits_epoch);
+        if self.dice.hits(if is_awaited { 100 } else { self.rates.change }) {
+            let ids = (1..=self.shape.nodes).map(NodeId).filter(|_| self.dice.hits(800));
+            let Ok(voters) = Voters::majority(ids) else { return };
+            node.log.submit(node.now, Command::ChangeVoters(voters));
+        }
+    }
+
+    /// One step of all clocks, disks and links.
+    fn advance(&mut self) {
+        self.step += 1;
+        for at in 0..self.nodes.len() {
+            let node = &mut self.nodes[at];
+            if node.crashes_at.is_some_and(|step| step <= self.step) {
+                *node = Node::start(node.id, &self.shape, node.disk.clone(), &mut self.dice);
+                self.network.on_crash(node.id);
+            }
+            let millis_max = if self.network.is_aside(node.id) { 3 } else { 30 };
+            node.now += Duration::from_millis(self.dice.below(millis_max));
+            self.execute_effects(at);
+            self.sync(at);
+        }
+
+        for envelope in self.network.arrivals(self.step, &mut self.dice) {
+            self.deliver(&envelope);
+        }
+    }
+
+    fn sync(&mut self, at: usize) {
+        if self.step < self.nodes[at].stalled_until || self.dice.hits(300) {
+            return;
+        }
+        for _ in 0..=self.dice.below(12) {
+            let node = &mut self.nodes[at];
+            let Some((ticket, record)) = node.unsynced.pop_front() else { return };
+            Log::absorb(&mut node.disk, record).expect("a record follows from those before it");
+            let Some(ticket) = ticket else { continue };
+            node.log.persisted(node.now, ticket);
+            self.execute_effects(at);
+        }
+    }
+
+    fn deliver(&mut self, envelope: &Envelope) {
+        let node = &mut self.nodes[position(envelope.to)];
+        let before = node.log.machine().status();
+        node.log.receive(node.now, envelope.from, envelope.message.clone());
+        let after = node.log.machine().status();
+
+        if after.committed > before.committed {
+            self.network.on_informed(envelope.to, self.step);
+        }
+        if before.role == Role::Candidate {
+            coverage::count(self.coverage, envelope, &before, &after, self.oracle.last_vote());
+        }
+        self.execute_effects(position(envelope.to));
+    }
+
+    fn execute_effects(&mut self, at: usize) {
+        self.check_commit(at);
+        loop {
+            let node = &mut self.nodes[at];
+            let Some(effect) = node.log.poll(node.now) else { return };
+            match effect {
+                Effect::Send { to, message } => {
+                    self.oracle.check_message(node, &message);
+                    let envelope = Envelope { from: node.id, to, has_sender_crashed: false, message };
+                    self.aim_faults(&envelope);
+                    self.network.send(self.step, envelope, &self.rates, &mut self.dice);
+                }
+                Effect::Persist { ticket, record } => {
+                    if let Record::Append { first, entries, .. } = &record {
+                        self.oracle.check_append(node.log.machine(), *first, entries);
+                    }
+                    node.unsynced.push_back((ticket, record));
+                }
+                Effect::Emit(event) => {
+                    self.oracle.check_event(node, &event);
+                    let Event::Committed { first, .. } = event else { continue };
+                    for index in first.0..=node.applied.0 {
+                        if index % self.shape.compact_every == 0 && self.dice.hits(700) {
+                            node.compact(Index(index), &self.shape, &mut self.dice);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// If the nodes that are set aside have waited for this commit, they return soon.
+    fn check_commit(&mut self, at: usize) {
+        let log = self.nodes[at].log.machine();
+        let known = self.oracle.last_chosen();
+        self.oracle.check_commit(log);
+
+        let Some(aside) = &mut self.network.aside else { return };
+        if aside.has_seen_progress || self.oracle.last_chosen() == known {
+            return;
+        }
+        if !aside.awaits_epoch || log.status().epoch > known {
+            aside.has_seen_progress = true;
+            aside.thaws_at = self.step + self.dice.pick(&[0, 10, 50, 50]);
+        }
+    }
+
+    /// Draws the faults that would do the most harm just after this message.
+    fn aim_faults(&mut self, envelope: &Envelope) {
+        let Self { dice, rates, network, .. } = self;
+        let Envelope { from, to, .. } = *envelope;
+        let has_tail = self.nodes[position(to)].log.machine().status().last.index > self.oracle.last_chosen();
+        let node = &mut self.nodes[position(from)];
+        let body = &envelope.message.body;
+
+        if envelope.is_response() && !node.unsynced.is_empty() && dice.hits(rates.aimed_crash) {
+            node.crashes_at.get_or_insert(self.step + 1 + dice.below(3));
+            node.stalled_until = self.step + 4;
+        }
+
+        let is_candidate = node.log.machine().role() == Role::Candidate;
+        let is_request = matches!(body, Body::Prepare | Body::Fetch { .. });
+        if is_candidate && is_request && dice.hits(rates.stale_responses) {
+            for _ in 0..=dice.below(3) {
+                network.replay(6, |sent| sent.from == to && sent.to == from && sent.is_response(), dice);
+            }
+        }
+
+        let rate = match body {
+            Body::Fetch { .. } if is_candidate && (has_tail || rates.change > 0) => rates.set_aside,
+            Body::Fetch { .. } if is_candidate => rates.set_aside / 10,
+            Body::Prepare => rates.set_aside / 100,
+            Body::Accept { .. } => rates.set_aside / 500,
+            _ => 0,
+        };
+        if network.aside.is_none() && dice.hits(rate) {
+            // The others must remain a quorum.
+            let has_peer = node.log.machine().voters().len() > 4 && dice.hits(900);
+            network.cut_off.clear();
+            network.aside = Some(SetAside {
+                nodes: [from, if has_peer { to } else { from }],
+                peer: to,
+                informed: if dice.hits(700) { from } else { to },
+                awaits_epoch: rates.change > 0 && dice.hits(500),
+                has_seen_progress: false,
+                thaws_at: self.step + 150,
+            });
+        }
+    }
+}

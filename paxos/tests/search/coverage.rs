@@ -1,0 +1,53 @@
+//! Counts the situations for which the search exists, so that a change of timing cannot lose them unnoticed.
+
+use std::collections::BTreeMap;
+
+use quorate_paxos::log::{Body, Role, Status, Vote};
+
+use super::network::Envelope;
+
+/// How often a candidate has been in each situation.
+pub(super) type Coverage = BTreeMap<&'static str, u64>;
+
+/// A candidate has handled a message. `latest` is the epoch and the ballot of the cluster's latest commit.
+pub(super) fn count(
+    coverage: &mut Coverage,
+    envelope: &Envelope,
+    before: &Status,
+    after: &Status,
+    latest: Vote,
+) {
+    let message = &envelope.message;
+    let is_promise = matches!(message.body, Body::Promised { .. });
+    let has_old_vote = matches!(message.body, Body::Promised { vote, .. } if vote.epoch < before.epoch);
+    let has_uncommitted = matches!(&message.body, Body::Fetched { prev, entries }
+            if prev.index.plus(entries.len() as u64) > message.committed);
+
+    let is_current = message.epoch == before.epoch && message.ballot == before.ballot;
+    let is_earlier = message.epoch == before.epoch && message.ballot < before.ballot;
+    let is_replaced = latest > Vote { epoch: before.epoch, ballot: before.ballot };
+    let stays = after.role == Role::Candidate;
+    let wins = after.role == Role::Leader;
+    let learns = stays && after.committed > before.committed && message.ballot > before.ballot;
+    let is_ignored = after.counters.stale > before.counters.stale;
+
+    let situations = [
+        ("gets a promise for an earlier ballot", is_promise && is_earlier),
+        ("gets a log for an earlier ballot", has_uncommitted && is_earlier),
+        ("gets a promise from before a crash", is_promise && is_current && envelope.has_sender_crashed),
+        ("gets a log from before a crash", has_uncommitted && is_current && envelope.has_sender_crashed),
+        ("gets a replaced log", has_uncommitted && is_current && is_replaced && is_ignored),
+        ("learns of a commit in a higher ballot", learns),
+        ("installs a snapshot", stays && after.counters.installs > before.counters.installs),
+        ("wins after a commit in a higher ballot", wins && is_replaced && latest.epoch == before.epoch),
+        ("wins after its epoch has ended", wins && latest.epoch > before.epoch),
+        ("gets a promise with a vote of an earlier epoch", has_old_vote && is_current),
+        ("gets a promise of an earlier epoch", is_promise && message.epoch < before.epoch),
+        ("gets a log of an earlier epoch", has_uncommitted && message.epoch < before.epoch),
+        ("gets a response of a later epoch", envelope.is_response() && message.epoch > before.epoch),
+        ("enters a later epoch", after.epoch > before.epoch),
+    ];
+    for (name, is_reached) in situations {
+        *coverage.entry(name).or_default() += u64::from(is_reached);
+    }
+}

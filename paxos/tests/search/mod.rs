@@ -1,0 +1,32 @@
+//! A hostile random search on real nodes of the log. Any earlier message can arrive again, disks stall, each
+//! snapshot has its own bytes, and a candidate is set aside until the others have committed. No message is forged.
+//!
+//! The simulated clusters spread their faults over realistic runs. Here most steps have one, and each node has
+//! its own clock, so that an election can outlast any number of others.
+#![allow(deprecated, reason = "`Command::ChangeVoters` changes the voters at the worst moments")]
+#![expect(clippy::wildcard_enum_match_arm, reason = "most kinds need no special treatment")]
+
+mod cluster;
+mod coverage;
+mod network;
+mod node;
+mod oracle;
+mod settings;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use quorate_sim::depth;
+
+use self::{cluster::Cluster, coverage::Coverage};
+
+#[test]
+pub(crate) fn hostile_runs_keep_the_invariants() {
+    let mut coverage = Coverage::new();
+    for seed in depth::seeds(1_500) {
+        let result = catch_unwind(AssertUnwindSafe(|| Cluster::new(seed, &mut coverage).run()));
+        assert!(result.is_ok(), "seed {seed} fails; `SIM_SHIFT={seed}` makes it the first one");
+    }
+
+    let rarest = coverage.values().min();
+    assert!(!depth::requires_coverage() || rarest >= Some(&5), "a situation is too rare: {coverage:#?}");
+}

@@ -1,0 +1,52 @@
+//! A node with its clock, its disk and its application.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use quorate_machine::{Durable, NodeId, Stepper, Tag, Ticket, Time};
+use quorate_paxos::log::{Command, Image, Index, Log, Record};
+
+use super::settings::{Dice, Shape};
+
+pub(super) struct Node {
+    pub(super) id: NodeId,
+    pub(super) log: Stepper<Log>,
+    pub(super) now: Time,
+    pub(super) disk: Image,
+    pub(super) unsynced: VecDeque<(Option<Ticket>, Record)>,
+    /// The step until which the disk completes no write.
+    pub(super) stalled_until: u64,
+    pub(super) crashes_at: Option<u64>,
+    pub(super) applied: Index,
+    pub(super) writes: BTreeMap<Tag, Bytes>,
+    /// The open reads, each with the last index that was chosen before it.
+    pub(super) reads: BTreeMap<Tag, Index>,
+}
+
+impl Node {
+    pub(super) fn start(id: NodeId, shape: &Shape, disk: Image, dice: &mut Dice) -> Self {
+        let log = Log::recover(shape.config(id), disk.clone(), dice.0.draw(), Time::ZERO);
+        Self {
+            id,
+            log: Stepper::new(log.expect("a node recovers from its own records")),
+            now: Time::ZERO,
+            disk,
+            unsynced: VecDeque::new(),
+            stalled_until: 0,
+            crashes_at: None,
+            applied: Index::ZERO,
+            writes: BTreeMap::new(),
+            reads: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn propose(&mut self, dice: &mut Dice) {
+        let payload = dice.bytes();
+        let tag = self.log.submit(self.now, Command::Propose(payload.clone()));
+        self.writes.insert(tag, payload);
+    }
+
+    pub(super) fn compact(&mut self, upto: Index, shape: &Shape, dice: &mut Dice) {
+        self.log.submit(self.now, Command::Compact { upto, parts: vec![dice.bytes(); shape.chunks] });
+    }
+}

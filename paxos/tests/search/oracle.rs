@@ -1,0 +1,113 @@
+//! What must hold after each input of a node.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use quorate_machine::NodeId;
+use quorate_paxos::{
+    log::{Body, Entries, Entry, Event, Index, Log, LogId, Message, Role, Vote},
+    synod::Ballot,
+};
+
+use super::node::Node;
+
+struct Chosen {
+    entry: Entry,
+    /// The epoch and the ballot that have committed it.
+    by: Vote,
+}
+
+#[derive(Default)]
+pub(super) struct Oracle {
+    chosen: BTreeMap<Index, Chosen>,
+    /// Each entry that was ever written, with the ballot of the one before it.
+    written: BTreeMap<LogId, (Ballot, Entry)>,
+    /// Each chunk that was ever sent, by sender, snapshot and number.
+    chunks: BTreeMap<(NodeId, LogId, u32), Bytes>,
+}
+
+impl Oracle {
+    pub(super) fn last_chosen(&self) -> Index {
+        Index(self.chosen.len() as u64)
+    }
+
+    /// The epoch and the ballot of the latest commit.
+    pub(super) fn last_vote(&self) -> Vote {
+        self.chosen.values().next_back().map(|chosen| chosen.by).unwrap_or_default()
+    }
+
+    /// The first node that knows of a commit is the leader that has counted the votes.
+    pub(super) fn check_commit(&mut self, log: &Log) {
+        let status = log.status();
+        let known = self.last_chosen();
+        if status.committed > known {
+            let new = log.entries().filter(|(index, _)| known < *index && *index <= status.committed);
+            self.chosen
+                .extend(new.map(|(index, entry)| (index, Chosen { entry: entry.clone(), by: status.vote })));
+        }
+
+        assert!(self.holds_chosen(log, status.committed), "another entry is chosen: {status:?}");
+    }
+
+    fn holds_chosen(&self, log: &Log, index: Index) -> bool {
+        let is_compacted = index.next() < log.status().first;
+        index == Index::ZERO || is_compacted || log.ballot_at(index) == Some(self.chosen[&index].entry.ballot)
+    }
+
+    /// Log matching: if an entry has the same predecessor in all logs, it has the same prefix.
+    pub(super) fn check_append(&mut self, log: &Log, first: Index, entries: &Entries) {
+        let Some(mut before) = log.ballot_at(first.previous()) else { return };
+        for (index, entry) in (first.0..).map(Index).zip(entries.iter()) {
+            let id = LogId { ballot: entry.ballot, index };
+            let found = (before, entry.clone());
+            assert_eq!(*self.written.entry(id).or_insert(found.clone()), found, "logs differ before {id:?}");
+            before = entry.ballot;
+        }
+    }
+
+    /// These responses do harm only after several further faults, so they are checked when they are sent.
+    pub(super) fn check_message(&mut self, node: &Node, message: &Message) {
+        match &message.body {
+            Body::Part { last, part, bytes, .. } => {
+                let first = self.chunks.entry((node.id, *last, *part)).or_insert(bytes.clone());
+                assert_eq!(first, bytes, "{} sends two snapshots up to {last:?}", node.id);
+            }
+            Body::Fetched { prev, entries } if prev.index.plus(entries.len() as u64) > message.committed => {
+                assert!(node.disk.promised >= message.ballot, "{} sends its log before its promise", node.id);
+            }
+            _ => {}
+        }
+    }
+
+    /// Applies an event to the node's application.
+    pub(super) fn check_event(&mut self, node: &mut Node, event: &Event) {
+        match event {
+            Event::Role { role: Role::Leader, ballot, .. } => self.check_leader(node.log.machine(), *ballot),
+            Event::Committed { first, entries } => {
+                assert_eq!(*first, node.applied.next(), "entries are delivered in order");
+                for entry in entries.iter() {
+                    node.applied = node.applied.next();
+                    assert_eq!(*entry, self.chosen[&node.applied].entry, "replicas diverge");
+                }
+            }
+            Event::Restore { snapshot } => {
+                let parts = snapshot.parts();
+                assert!(parts.iter().all(|part| *part == parts[0]), "a mix of two snapshots");
+                node.applied = snapshot.last.index;
+            }
+            Event::Proposed { tag, at } => {
+                let chosen = self.chosen[&at.index].entry.payload.data();
+                assert_eq!(node.writes.get(tag), chosen, "an acknowledged write is lost");
+            }
+            Event::Readable { tag, .. } => assert!(node.applied >= node.reads[tag], "a read is stale"),
+            _ => {}
+        }
+    }
+
+    /// A new leader has all that earlier epochs and lower ballots have chosen.
+    fn check_leader(&self, log: &Log, ballot: Ballot) {
+        let own = Vote { epoch: log.status().epoch, ballot };
+        let Some((index, _)) = self.chosen.iter().rfind(|(_, chosen)| chosen.by <= own) else { return };
+        assert!(self.holds_chosen(log, *index), "the leader of {ballot} lacks the chosen entry {index:?}");
+    }
+}

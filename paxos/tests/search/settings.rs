@@ -1,0 +1,100 @@
+//! Each seed draws its own cluster and its own rates, and switches some faults off.
+
+use bytes::Bytes;
+use quorate_machine::{NodeId, Rng};
+use quorate_paxos::log::Config;
+use quorate_quorum::Voters;
+
+pub(super) struct Dice(pub(super) Rng);
+
+impl Dice {
+    pub(super) fn below(&mut self, bound: u64) -> u64 {
+        self.0.below(bound)
+    }
+
+    pub(super) fn hits(&mut self, per_mille: u64) -> bool {
+        self.below(1_000) < per_mille
+    }
+
+    /// Bytes that no other write or snapshot has.
+    pub(super) fn bytes(&mut self) -> Bytes {
+        self.0.draw().to_le_bytes().to_vec().into()
+    }
+
+    pub(super) fn position(&mut self, len: usize) -> usize {
+        usize::try_from(self.below(len as u64)).expect("it is below a length")
+    }
+
+    pub(super) fn pick<T: Copy>(&mut self, values: &[T]) -> T {
+        values[self.position(values.len())]
+    }
+}
+
+/// The cluster and its application.
+pub(super) struct Shape {
+    pub(super) voters: u64,
+    /// The voters, and the nodes that can join.
+    pub(super) nodes: u64,
+    batch_entries: usize,
+    /// Snapshots are taken at the multiples of this index, so that a restarted node takes the same ones again.
+    pub(super) compact_every: u64,
+    pub(super) chunks: usize,
+}
+
+impl Shape {
+    pub(super) fn draw(dice: &mut Dice, rates: &Rates) -> Self {
+        let voters = dice.pick(&[3, 3, 4, 5, 5, 5, 5, 5]);
+        let joining = if rates.change > 0 { dice.below(3) } else { 0 };
+        Self {
+            voters,
+            nodes: voters + joining,
+            batch_entries: dice.pick(&[1, 2, 3, 8, 64, 64]),
+            compact_every: dice.pick(&[u64::MAX, 2, 3, 8]),
+            chunks: dice.pick(&[1, 1, 2, 2, 3, 3, 18]),
+        }
+    }
+
+    pub(super) fn config(&self, id: NodeId) -> Config {
+        let voters = Voters::majority((1..=self.voters).map(NodeId)).expect("distinct ids");
+        Config {
+            joins: !voters.contains(id),
+            batch_entries_max: self.batch_entries,
+            log_keep_entries: 0,
+            ..Config::new(id, voters)
+        }
+    }
+}
+
+/// How often something happens, in a thousand opportunities. By default, nothing does.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Rates {
+    pub(super) change: u64,
+    /// A crash just after a response, while some records are not on disk.
+    pub(super) aimed_crash: u64,
+    pub(super) leader_cut_off: u64,
+    pub(super) set_aside: u64,
+    /// A node that misses the rejection of its ballot continues to use it.
+    pub(super) nudge_loss: u64,
+    /// Lost entries leave the logs with different ends. Other messages are lost a tenth as often.
+    pub(super) entries_loss: u64,
+    pub(super) delay: u64,
+    pub(super) replay: u64,
+    /// Earlier responses overtake the one that a candidate waits for.
+    pub(super) stale_responses: u64,
+}
+
+impl Rates {
+    pub(super) fn draw(dice: &mut Dice) -> Self {
+        Self {
+            change: dice.pick(&[0, 0, 10, 40]),
+            aimed_crash: dice.pick(&[0, 50, 300]),
+            leader_cut_off: dice.pick(&[0, 100, 300]),
+            set_aside: dice.pick(&[0, 300, 700, 1_000, 1_000]),
+            nudge_loss: dice.pick(&[0, 800, 1_000]),
+            entries_loss: dice.pick(&[0, 100, 600]),
+            delay: dice.pick(&[0, 300, 700]),
+            replay: dice.pick(&[0, 50, 400]),
+            stale_responses: dice.pick(&[0, 300, 900]),
+        }
+    }
+}
