@@ -109,8 +109,8 @@ pub struct Image {
     /// Its latest vote.
     pub vote: Vote,
     /// The entry before the first one in the log, with its true ballot, as [`Record::Snapshot`] gives it. Nodes
-    /// compare their logs by it: with another ballot, this node can reject all further entries, and others can
-    /// reject those that it sends.
+    /// compare their logs by it: with another ballot, this node can reject all further entries, and as the leader
+    /// it can stall the whole cluster.
     pub base: LogId,
     /// The entries of the log.
     pub entries: VecDeque<Entry>,

@@ -149,6 +149,27 @@ pub fn a_snapshot_that_ends_before_its_epoch_is_ignored() {
     assert_eq!(counters.nonsense, 1);
 }
 
+/// After a restart, the node would be in the earlier epoch again.
+#[test]
+pub fn a_snapshot_of_an_earlier_epoch_is_ignored() {
+    let mut lab = started();
+    let leader = ballot(5, 2);
+    let change = Entry { ballot: leader, payload: Payload::Voters(voters(&[1, 2]).into()) };
+    let entries = [change].into_iter().collect();
+    receive(&mut lab, 2, leader, 1, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
+    assert_eq!(lab.status(id(1)).epoch, Index(1));
+
+    let last = LogId { ballot: leader, index: Index(5) };
+    let epoch = Epoch { since: Index::ZERO, voters: voters(&[1, 2, 3]).into() };
+    let body = Body::Part { last, epoch, part: 0, parts: 1, bytes: "a".into() };
+    lab.net.send(id(2), id(1), Message { epoch: Index(1), ballot: leader, committed: last.index, body });
+    lab.pass(ELECTION / 10);
+
+    lab.crash(id(1));
+    lab.start(id(1));
+    assert_eq!(lab.status(id(1)).epoch, Index(1));
+}
+
 /// The receiver of a chunk relies on its sender to stay in its epoch.
 #[test]
 pub fn a_transfer_that_has_waited_for_its_snapshot_also_waits_for_the_epoch() {
