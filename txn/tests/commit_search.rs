@@ -70,7 +70,7 @@ fn medium_scopes_are_safe() {
 }
 
 #[test]
-fn large_scopes_are_safe() {
+fn large_searches_are_safe() {
     assert_safe_at_depth(Scope { transactions: &[&[B, C], &[B]], ..ANY_VOTE });
     assert_safe_at_depth(Scope { transactions: &[&[B, C], &[B]], ..UNCOOPERATIVE });
     assert_safe_at_depth(Scope { transactions: &[&[B, C], &[B]], replaces: true, ..ONLY_YES });
