@@ -15,7 +15,7 @@ const CHAOS: Duration = Duration::from_secs(60);
 
 #[test]
 fn swim_converges_to_exactly_the_live_members() {
-    for seed in 0..depth::scaled(300) {
+    for seed in depth::seeds(300) {
         let mut rng = Rng::new(seed);
         let all: Vec<_> = (1..=2 + rng.below(6)).map(NodeId).collect();
         let mut lab: Lab<Member> = Lab::with_seed(seed);

@@ -188,7 +188,7 @@ pub(crate) fn a_script_behaves_like_its_handwritten_plan() {
     let trip = Trip { guest: "anna".into() };
     let mut done = 0;
     let mut undone = 0;
-    for seed in 0..depth::scaled(60) {
+    for seed in depth::seeds(60) {
         let by_script = |crash| {
             let script = script();
             let start = script.start(&trip).expect("it can be stored");
@@ -210,7 +210,7 @@ pub(crate) fn a_script_behaves_like_its_handwritten_plan() {
         }
     }
     println!("{done} trips are booked, {undone} undone");
-    assert!(!depth::is_full() || done > 500 && undone > 500);
+    assert!(!depth::requires_coverage() || done > 500 && undone > 500);
 }
 
 /// The first call of a saga that begins with this command.

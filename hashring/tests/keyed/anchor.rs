@@ -69,7 +69,7 @@ impl Defined {
 /// After random histories, some of them mostly removals, every lookup agrees with the definition.
 #[test]
 pub(crate) fn anchor_matches_the_definition_of_the_paper() {
-    for seed in 0..depth::scaled(60) {
+    for seed in depth::seeds(60) {
         let mut rng = Rng::new(seed);
         let capacity = (seed % 2 == 1).then_some(130);
         let mut anchor = match capacity {

@@ -198,7 +198,7 @@ quorate_sim::value_laws!(@scaled keyed_tables, Tables; stable);
 fn only_keys_of_added_or_removed_nodes_move() {
     let hashes = hashes(7, depth::scaled(300));
     for kind in KINDS.iter().filter(|kind| kind.moves_least) {
-        for seed in 0..depth::scaled(10) {
+        for seed in depth::seeds(10) {
             let mut table = (kind.make)();
             let mut before = owners(&table, &hashes);
             for change in history(kind, seed, 80, 30) {

@@ -60,7 +60,8 @@ impl Oracle {
         for (index, entry) in (first.0..).map(Index).zip(entries.iter()) {
             let id = LogId { ballot: entry.ballot, index };
             let found = (before, entry.clone());
-            assert_eq!(*self.written.entry(id).or_insert(found.clone()), found, "logs differ before {id:?}");
+            let earlier = self.written.entry(id).or_insert(found.clone());
+            assert_eq!(*earlier, found, "logs differ before {id:?}");
             before = entry.ballot;
         }
     }

@@ -81,7 +81,7 @@ fn some_instant(rng: &mut Rng, now: u64) -> u64 {
 /// apart, and settling may take many short steps.
 #[test]
 fn the_timer_queue_is_an_ordered_set() {
-    for seed in 0..depth::scaled(400) {
+    for seed in depth::seeds(400) {
         let mut rng = Rng::new(seed);
         let mut both = Both::new();
         let mut now = if seed % 2 == 0 { 0 } else { 1 << 62 };

@@ -89,11 +89,8 @@ impl Oracle {
         }
 
         let state = State { applied, hash: hasher.draw() };
-        assert_eq!(
-            *self.history.entry(applied).or_insert(state),
-            state,
-            "two nodes deliver different entries"
-        );
+        let earlier = *self.history.entry(applied).or_insert(state);
+        assert_eq!(earlier, state, "two nodes deliver different entries");
         state
     }
 

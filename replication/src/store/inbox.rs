@@ -82,17 +82,17 @@ impl Inbox {
             return;
         }
 
-        let at = before.map_or(0, |at| at + 1);
+        let place = before.map_or(0, |at| at + 1);
         if self.reports.is_empty() {
             self.is_forked = false;
         }
-        if self.reports.get(at).is_some_and(|(_, next)| !next.state.includes(&report.state)) {
+        if self.reports.get(place).is_some_and(|(_, next)| !next.state.includes(&report.state)) {
             self.is_forked = true;
         }
 
         self.bytes += report.bytes();
         self.acks_wanted += usize::from(report.wants_ack);
-        self.reports.insert(at, (now, report));
+        self.reports.insert(place, (now, report));
     }
 
     /// Of each state, only the writes in this clock count for quorum reads from now on.

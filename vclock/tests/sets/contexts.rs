@@ -135,7 +135,7 @@ fn draw(draw: &mut impl FnMut(u64) -> u64) -> Dots {
 /// Random contexts and sets grow together, by dots and ranges.
 #[test]
 fn contexts_are_sets_of_dots() {
-    for seed in 0..depth::scaled(40) {
+    for seed in depth::seeds(40) {
         let mut rng = Rng::new(seed);
         // Sometimes use counters so far up that they are in another row.
         let mut below = |bound| rng.below(bound) + if bound == 200 && seed % 8 == 0 { 4_000 } else { 0 };

@@ -103,7 +103,7 @@ impl Invariant<Cluster> for PromisesAreKept {
                         self.promised_at.insert(step.node, step.local);
                     }
                 }
-                // A node votes for itself this early only in a leadership transfer, which also releases it.
+                // This early, a node votes for itself only after a `TimeoutNow`. The hostile search checks its term.
                 Effect::Persist { record: Record::Vote { vote: Some(own), .. }, .. } if *own == step.node => {
                     self.promised_at.remove(own);
                 }
