@@ -2,15 +2,15 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use quorate_host::Identity;
-use quorate_kv::{Node, NodeConfig, dump};
+use quorate_host::{FolderError, Identity, OpenError};
+use quorate_kv::{Node, NodeConfig, StartError, dump, rescue::rescue};
 use quorate_machine::NodeId;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
 };
 
-use crate::running::{any_port, copy, path_of, soon};
+use crate::running::{addresses, any_port, copy, path_of, soon};
 
 /// The keys that every version stored.
 const KEPT: [(&str, &str); 7] = [
@@ -99,5 +99,23 @@ async fn a_dump_is_restored() {
     soon(dump::restore(node.client_address(), &path_of("1be35dc3/store.dump"))).await.unwrap();
     assert_replies(&node, &KEPT).await;
     assert_replies(&node, &KEPT_BY_1BE35DC3).await;
+    soon(node.stop()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_node_that_has_stopped_for_a_conflict_does_not_start_and_is_rescued() {
+    let data = copy("bd1ae58f/conflict");
+    let directory = data.path().join("3");
+    let identity = Identity { cluster: "quorate".into(), node: NodeId(3) };
+    let peers = addresses([1, 2, 3]).map(|(id, address)| (NodeId(id), address.parse().unwrap()));
+    let config = NodeConfig::new(identity, directory.clone(), any_port(), BTreeMap::from(peers));
+    let error = Node::start(config.unwrap()).await.unwrap_err();
+    assert!(matches!(error, StartError::Open(OpenError::Folder(FolderError::Conflict { .. }))), "{error}");
+
+    let file = data.path().join("rescued.dump");
+    rescue(&directory, &file).unwrap();
+    let node = start(data.path(), 1).await;
+    soon(dump::restore(node.client_address(), &file)).await.unwrap();
+    assert_replies(&node, &[("GET shared", "$6\r\nbefore\r\n"), ("GET unique", "$4\r\nkept\r\n")]).await;
     soon(node.stop()).await.unwrap();
 }
