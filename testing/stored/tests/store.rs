@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use quorate_host::{FolderError, Identity, OpenError};
-use quorate_kv::{Node, NodeConfig, StartError, dump, rescue::rescue};
+use quorate_kv::{Node, NodeConfig, dump, node::StartError, rescue::rescue};
 use quorate_machine::NodeId;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
