@@ -1,4 +1,5 @@
 //! `SIM_SHIFT` gives sweeps and properties other seeds.
+#![expect(clippy::disallowed_types, reason = "the threads of a sweep record their seeds")]
 
 use std::{env, process::Output, sync::Mutex};
 
@@ -20,11 +21,10 @@ fn a_sweep_and_a_property_begin_with_the_same_seed() {
     println!("the first seed is {}.", broken.seed);
 }
 
-#[expect(clippy::disallowed_methods, reason = "only a new process can have another environment")]
 fn run_with_shift(shift: &str) -> Output {
-    let mut test = harness::command(env::current_exe().unwrap());
+    let mut test = harness::command(env::current_exe().expect("the path of this program"));
     test.args(["--exact", "--nocapture", "shift::a_sweep_and_a_property_begin_with_the_same_seed"]);
-    test.env("SIM_SHIFT", shift).output().unwrap()
+    test.env("SIM_SHIFT", shift).output().expect("this program runs")
 }
 
 #[test]
