@@ -90,26 +90,28 @@ pub fn a_node_catches_up_while_the_leader_compacts_without_pause() {
 /// A repeated request crosses the first chunks, and finds a later snapshot that waits for the disk.
 #[test]
 pub fn a_distant_node_catches_up_while_the_leader_compacts_often() {
-    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
-    lab.crash(id(3));
-    let leader = lab.elect();
-    lab.pass(ELECTION);
-    lab.net.delay_disk(leader, Duration::from_millis(45));
-    lab.net.delay(|from, to, _| Duration::from_millis(if from == id(3) || to == id(3) { 60 } else { 1 }));
+    for latency in [40, 50, 60, 70, 80].map(Duration::from_millis) {
+        let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
+        lab.crash(id(3));
+        let leader = lab.elect();
+        lab.pass(ELECTION);
+        lab.net.delay_disk(leader, Duration::from_millis(45));
+        lab.net.delay(move |from, to, _| if from == id(3) || to == id(3) { latency } else { ELECTION / 300 });
 
-    for round in 0..400 {
-        if round == 100 {
-            lab.start(id(3));
+        for round in 0..120 {
+            if round == 20 {
+                lab.start(id(3));
+            }
+            lab.propose(leader, "a");
+            if round % 5 == 0 {
+                lab.compact(leader, vec!["state".into()]);
+            }
+            lab.pass(Duration::from_millis(10));
         }
-        lab.propose(leader, "a");
-        if round % 10 == 0 {
-            lab.compact(leader, vec!["state".into()]);
-        }
-        lab.pass(Duration::from_millis(5));
+
+        assert_eq!(lab.status(id(3)).counters.installs, 1, "with a latency of {latency:?}");
+        assert!(!lab.applied(id(3)).is_empty(), "with a latency of {latency:?}");
     }
-
-    let behind = lab.status(leader).committed.distance_from(lab.status(id(3)).delivered);
-    assert!(behind < 50, "{behind} entries behind");
 }
 
 /// The only contact loses its transfers in each restart. The leader offers its log while a membership change

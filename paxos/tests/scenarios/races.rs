@@ -170,6 +170,22 @@ pub fn a_snapshot_of_an_earlier_epoch_is_ignored() {
     assert_eq!(lab.status(id(1)).epoch, Index(1));
 }
 
+#[test]
+pub fn a_transfer_that_has_waited_for_its_snapshot_needs_no_second_request() {
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    lab.pass(ELECTION / 100);
+    let leader = ballot(5, 2);
+    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[leader]), found: Index::ZERO };
+    receive(&mut lab, 2, leader, 1, accept);
+
+    lab.allow(|_, _, _| false);
+    lab.net.delay_disk(id(1), ELECTION / 10);
+    lab.compact(id(1), vec!["a".into()]);
+    receive(&mut lab, 3, leader, 0, Body::Fetch { after: Index::ZERO, held: None });
+    lab.pass(ELECTION / 2);
+    assert!(lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Part { .. })));
+}
+
 /// The receiver of a chunk relies on its sender to stay in its epoch.
 #[test]
 pub fn a_transfer_that_has_waited_for_its_snapshot_also_waits_for_the_epoch() {
