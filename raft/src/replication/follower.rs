@@ -270,6 +270,14 @@ impl Raft {
         self.counters.truncations += 1;
         self.disk.on_truncated(first);
         self.membership.truncate(first);
+        self.limit_verified();
+    }
+
+    /// The log has become shorter. Only a malformed message can have removed verified entries.
+    pub(crate) fn limit_verified(&mut self) {
+        if let State::Follower(following) = &mut self.state {
+            following.verified = following.verified.min(self.log.last_index());
+        }
     }
 
     #[inline]

@@ -304,6 +304,7 @@ impl Raft {
         self.proposals.on_truncated(self.log.base().index.next(), &self.log);
         self.disk.on_truncated(Index::ZERO);
         self.log = Log::new(last, [], self.log.limits());
+        self.limit_verified();
 
         let snapshot = Snapshot::new(last, held.into_chunks());
         self.membership.install(&snapshot);
