@@ -79,6 +79,7 @@ mod admission;
 mod anti_entropy;
 mod compact;
 mod config;
+mod debug;
 mod deliver;
 mod durable;
 mod entry;

@@ -5,6 +5,7 @@ mod full;
 mod group;
 mod invariants;
 mod overload;
+mod printing;
 mod rules;
 mod script;
 

@@ -26,6 +26,8 @@ mod logs;
 mod overload;
 #[path = "../../tests/text/parse.rs"]
 mod parse;
+#[path = "../../tests/broadcast/printing.rs"]
+mod printing;
 #[path = "../../tests/broadcast/rules.rs"]
 mod rules;
 #[path = "../../tests/text/serial.rs"]

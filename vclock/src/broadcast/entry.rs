@@ -19,7 +19,7 @@ pub struct Origin {
 }
 
 /// The content of a message.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Content {
     /// A payload of the application.
@@ -50,7 +50,7 @@ pub(super) fn entry_bytes(entry: &Entry) -> usize {
 }
 
 /// A snapshot of the application's state at a consistent cut.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Snapshot {
     /// The messages that the state includes.
