@@ -58,7 +58,8 @@ impl Anchor {
         }
 
         // If the last bucket had been removed first, it would no longer exist.
-        if let Some(&last) = removed.first().filter(|&&first| first as usize + 1 == buckets.len()) {
+        let is_last = |bucket: u32| u64::from(bucket) + 1 == buckets.len() as u64;
+        if let Some(&last) = removed.first().filter(|&&first| is_last(first)) {
             return Err(InvalidAnchor::NotRemoved { bucket: last });
         }
         for &bucket in removed {

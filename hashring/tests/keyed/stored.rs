@@ -182,3 +182,21 @@ fn malformed_input_is_rejected() {
         r#"{{"version":"anchor/1",{sip},"capacity":1,"nodes":[{a},{b}],"buckets":[0,1],"removed":[]}}"#
     ));
 }
+
+/// The number after `u32::MAX` does not fit into a `usize` of 32 bits.
+#[test]
+fn an_anchor_whose_removed_bucket_is_out_of_range_is_rejected() {
+    let mut anchor = Anchor::default();
+    for name in ["a", "b", "c"] {
+        anchor.add(Node::new(name)).unwrap();
+    }
+    anchor.remove("b").unwrap();
+
+    // The encoding ends with the list of removed buckets.
+    let mut bytes = postcard::to_allocvec(&anchor).unwrap();
+    assert_eq!(bytes.pop(), Some(1));
+    bytes.extend(postcard::to_allocvec(&u32::MAX).unwrap());
+
+    let decoded = postcard::from_bytes::<Anchor>(&bytes);
+    assert!(decoded.is_err(), "{decoded:?}");
+}
