@@ -1,11 +1,11 @@
-//! Nodes whose `log_bytes_max` is lower than that of their peers.
+//! Nodes whose `log_bytes_max` is lower than that of their peers, and sizes beyond all limits.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use core::time::Duration;
 
 use quorate_paxos::{
-    Lab, NodeId, Voters,
-    log::{Body, Command, Config, Index, Log, Role},
+    Bytes, Lab, NodeId, Voters,
+    log::{Body, Command, Config, Epoch, Event, Index, Log, LogId, Refusal, Role, Snapshot},
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -82,4 +82,27 @@ pub(crate) fn uncommitted_entries_of_the_current_ballot_do_not_exceed_a_follower
     lab.run(SECOND / 10);
     let entries = lab.node(short).unwrap().entries().count();
     assert!((10..30).contains(&entries), "{entries} entries");
+}
+
+/// Clones of one buffer, whose total size does not fit into a `usize` of 32 bits.
+fn four_gibibytes() -> Vec<Bytes> {
+    vec![Bytes::from(vec![7; 256 << 10]); 16_384]
+}
+
+#[test]
+fn a_list_of_four_gibibytes_is_too_large() {
+    let (mut lab, leader, _) = cluster();
+    lab.take_events();
+
+    lab.submit(leader, Command::ProposeAll(four_gibibytes()));
+    let refused = lab.next_event(SECOND);
+    let is_too_large = matches!(refused, Some((_, Event::Refused { refusal: Refusal::TooLarge { .. }, .. })));
+    assert!(is_too_large, "the list was not rejected for its size");
+}
+
+#[test]
+fn the_size_of_a_snapshot_does_not_wrap_around() {
+    let epoch = Epoch { since: Index::ZERO, voters: Voters::majority(IDS).unwrap().into() };
+    let snapshot = Snapshot::new(LogId::ZERO, epoch, four_gibibytes());
+    assert!(snapshot.bytes() >= u32::MAX as usize, "{snapshot:?}");
 }

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId, Tag};
 use quorate_quorum::Voters;
-use quorate_raft::{Command, Config, ConfigError, Event, Index, Raft, Refusal, Role};
+use quorate_raft::{Bytes, Command, Config, ConfigError, Event, Index, LogId, Raft, Refusal, Role, Snapshot};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
@@ -63,6 +63,26 @@ fn a_proposal_that_never_fits_is_too_large() {
     let refusal = Refusal::TooLarge { bytes: 1_043, max: 1_000 };
     assert!(matches!(refused, Some(Event::Refused { refusal: of, .. }) if of == refusal), "{refused:?}");
     assert!(!lab.node(IDS[0]).expect("it runs").needs_snapshot());
+}
+
+/// Clones of one buffer, whose total size does not fit into a `usize` of 32 bits.
+fn four_gibibytes() -> Vec<Bytes> {
+    vec![Bytes::from(vec![7; 256 << 10]); 16_384]
+}
+
+#[test]
+fn a_list_of_four_gibibytes_is_too_large() {
+    let mut lab = cluster(&IDS[..1], |_| {});
+    let tag = lab.submit(IDS[0], Command::ProposeAll(four_gibibytes()));
+    let refused = outcome(&mut lab, tag);
+    let is_too_large = matches!(refused, Some(Event::Refused { refusal: Refusal::TooLarge { .. }, .. }));
+    assert!(is_too_large, "the list was not rejected for its size");
+}
+
+#[test]
+fn the_size_of_a_snapshot_does_not_wrap_around() {
+    let snapshot = Snapshot::new(LogId::ZERO, four_gibibytes());
+    assert!(snapshot.bytes() >= u32::MAX as usize, "{snapshot:?}");
 }
 
 #[test]

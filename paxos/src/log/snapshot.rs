@@ -44,7 +44,7 @@ impl Snapshot {
 
     /// The total size of the chunks, in bytes.
     pub fn bytes(&self) -> usize {
-        self.parts.iter().map(Bytes::len).sum()
+        self.parts.iter().map(Bytes::len).fold(0, usize::saturating_add)
     }
 
     pub(crate) fn count(&self) -> u32 {

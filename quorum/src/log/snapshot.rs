@@ -16,7 +16,7 @@ pub struct Assembly<T, const OVERHEAD: usize> {
 impl<T: AsRef<[u8]>, const OVERHEAD: usize> Assembly<T, OVERHEAD> {
     /// Creates an assembly that already has the first `chunks` of the snapshot, which may be none.
     pub fn new(chunks: Vec<T>) -> Self {
-        let bytes = chunks.iter().map(|chunk| OVERHEAD + chunk.as_ref().len()).sum();
+        let bytes = chunks.iter().map(|chunk| OVERHEAD + chunk.as_ref().len()).fold(0, usize::saturating_add);
         Self { chunks, bytes, early: BTreeMap::new() }
     }
 
@@ -96,31 +96,68 @@ impl<T: AsRef<[u8]> + Clone, const OVERHEAD: usize> Writer<T, OVERHEAD> {
     ///
     /// Call it once for each batch: it stores `log_bytes` to measure the growth until the next call.
     pub fn pace(&mut self, log_bytes: usize, log_bytes_max: usize) -> usize {
-        let grown = log_bytes.saturating_sub(self.log_bytes);
+        let grown = log_bytes.saturating_sub(self.log_bytes) as u64;
         self.log_bytes = log_bytes;
 
         // At this rate, the log uses up `capacity` in `capacity / grown` batches, which must carry all
         // remaining chunks. Counting only half of the free space leaves a margin if the log grows faster.
         let capacity = log_bytes_max.saturating_sub(log_bytes) / 2;
-        let remaining = self.chunks.len() - self.written;
-        remaining.saturating_mul(grown) / capacity.max(1)
+        let remaining = (self.chunks.len() - self.written) as u64;
+        let chunks = remaining.saturating_mul(grown) / capacity.max(1) as u64;
+        usize::try_from(chunks).unwrap_or(usize::MAX)
     }
 
     /// Returns the next chunks with their numbers, and counts them as written. The batch has at least
     /// `bytes_min` bytes and `chunks_min` chunks, or else all remaining chunks.
     pub fn next_batch(&mut self, bytes_min: usize, chunks_min: usize) -> Vec<(u32, T)> {
         let mut batch = Vec::new();
-        let mut bytes = 0;
+        let mut bytes: usize = 0;
         let first = u32::try_from(self.written).unwrap_or(u32::MAX);
         for (number, chunk) in (first..).zip(&self.chunks[self.written..]) {
             if bytes >= bytes_min && batch.len() >= chunks_min {
                 break;
             }
-            bytes += OVERHEAD + chunk.as_ref().len();
+            bytes = bytes.saturating_add(OVERHEAD + chunk.as_ref().len());
             batch.push((number, chunk.clone()));
         }
 
         self.written += batch.len();
         batch
+    }
+}
+
+/// The sizes in these tests exceed a `usize` of 32 bits.
+#[cfg(test)]
+mod tests {
+    use alloc::{vec, vec::Vec};
+
+    use super::{Assembly, Writer};
+
+    const MIB: usize = 1 << 20;
+    const CHUNKS: usize = 8_192;
+
+    /// Chunks of 8 GiB in total, which share their memory.
+    fn chunks() -> Vec<&'static [u8]> {
+        static CHUNK: [u8; MIB] = [0; MIB];
+        vec![&CHUNK; CHUNKS]
+    }
+
+    #[test]
+    fn a_large_snapshot_exceeds_the_limit_of_an_assembly() {
+        let assembly = Assembly::<_, 0>::new(chunks());
+        assert!(assembly.excess(1, MIB).is_some());
+    }
+
+    #[test]
+    fn a_large_snapshot_can_be_written_in_one_batch() {
+        let mut writer = Writer::<_, 0>::new(chunks().into(), 0);
+        assert_eq!(writer.next_batch(MIB, usize::MAX).len(), CHUNKS);
+    }
+
+    #[test]
+    fn a_large_snapshot_keeps_pace_with_the_log() {
+        // Half of the free space lasts for 32 batches.
+        let mut writer = Writer::<_, 0>::new(chunks().into(), 0);
+        assert_eq!(writer.pace(MIB, 65 * MIB), CHUNKS / 32);
     }
 }

@@ -110,9 +110,10 @@ impl Proposal {
             Self::All(payloads) => payloads,
         };
 
-        let mut bytes = 0;
+        // Payloads can share their memory, so their sum can exceed the address space.
+        let mut bytes: usize = 0;
         for payload in payloads {
-            bytes += check_payload(payload, config.proposal_bytes_max)?;
+            bytes = bytes.saturating_add(check_payload(payload, config.proposal_bytes_max)?);
         }
 
         let max = config.entries_bytes_max();
