@@ -147,6 +147,22 @@ async fn a_stopping_host_ends_after_drain_max() {
 }
 
 #[tokio::test]
+async fn queue_limits_may_be_the_largest_numbers() {
+    let mut cluster = Cluster::new(2);
+    cluster.limits.inbox_bytes_max = u32::MAX;
+    cluster.limits.inbox_messages_max = usize::MAX;
+    cluster.limits.commands_max = usize::MAX;
+    cluster.limits.connections_max = usize::MAX;
+
+    let mut writer = cluster.start(1);
+    let other = cluster.start(2);
+    writer.write(1).await;
+
+    writer.stop().await;
+    other.stop().await;
+}
+
+#[tokio::test]
 async fn time_limits_may_be_infinite() {
     let forever = Duration::MAX;
     let mut cluster = Cluster::new(2);

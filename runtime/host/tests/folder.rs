@@ -132,3 +132,16 @@ fn limits_that_do_not_fit_together_are_rejected_before_the_directory_is_created(
     config.limits = quorate_host::Limits::default();
     assert!(matches!(config.check(), Err(ConfigError::Cluster { .. })));
 }
+
+/// With its frame, such a message does not fit into a `usize` of 32 bits.
+#[test]
+fn the_largest_message_limit_is_compared_with_the_send_queue() {
+    let limits = quorate_host::Limits {
+        message_bytes_max: u32::MAX,
+        frame_bytes_max: u32::MAX,
+        inbox_bytes_max: u32::MAX,
+        ..Default::default()
+    };
+    let error = limits.check().unwrap_err();
+    assert!(matches!(error, ConfigError::Order { larger: "peer_queue_bytes_max", .. }), "{error}");
+}
