@@ -40,7 +40,7 @@ impl Batch {
     pub(crate) fn length(&self) -> usize {
         let deferred = self.deferred.as_ref().map_or(0, |deferred| deferred.records.len());
         let encoded = usize::try_from(self.records).unwrap_or(usize::MAX).saturating_sub(deferred).max(1);
-        self.bytes.len() + self.bytes.len() / encoded * deferred
+        (self.bytes.len() / encoded).saturating_mul(deferred).saturating_add(self.bytes.len())
     }
 
     /// Whether `more` can be appended to this batch.
