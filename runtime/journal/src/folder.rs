@@ -3,12 +3,13 @@
 use std::{
     collections::BTreeSet,
     fmt,
-    fs::{self, File},
+    fs::{self, File, FileTimes},
     hash::{BuildHasher as _, Hasher as _, RandomState},
     io::{self, Write as _},
     num::NonZeroU64,
     path::{Path, PathBuf},
     sync::Arc,
+    time::SystemTime,
 };
 
 use fs4::{FileExt, TryLockError};
@@ -254,6 +255,7 @@ impl Folder {
 
         let id = read_id(&directory)?;
         let incarnation = next_incarnation(&directory)?;
+        lock.renew_times();
         Ok(Self { directory: Arc::new(directory), identity, id, incarnation, _lock: lock })
     }
 
@@ -341,6 +343,21 @@ fn create(path: &Path) -> Result<(), FolderError> {
 /// a duplicate of its descriptor until it executes its program.
 #[derive(Debug)]
 pub(crate) struct Lock(File);
+
+impl Lock {
+    /// Nothing reads or writes the file, so a cleaner of old files would delete it before all others, which stops the
+    /// node. A failure is no reason not to start.
+    fn renew_times(&self) {
+        #[allow(clippy::disallowed_methods, reason = "the times of files are those of the system's clock")]
+        let now = SystemTime::now();
+        let renewed = self.0.set_times(FileTimes::new().set_accessed(now).set_modified(now));
+
+        // Only its owner may set a file's times, but a truncation renews the modification time too.
+        if renewed.is_err() {
+            let _ = self.0.set_len(0);
+        }
+    }
+}
 
 impl Drop for Lock {
     fn drop(&mut self) {

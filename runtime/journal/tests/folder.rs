@@ -1,6 +1,10 @@
 //! Data directories, and those that are rejected. The host's tests have more of them.
 
-use std::{collections::BTreeSet, fs};
+use std::{
+    collections::BTreeSet,
+    fs::{self, File, FileTimes},
+    time::{Duration, SystemTime},
+};
 
 use quorate_journal::{Folder, FolderError, Identity, ReadOnlyFolder, conflict};
 use quorate_machine::NodeId;
@@ -44,6 +48,24 @@ pub(crate) fn a_directory_with_a_conflict_is_rejected_but_can_be_read() {
 
     fs::remove_file(data.join("CONFLICT")).unwrap();
     Folder::open(data, node(1)).unwrap();
+}
+
+/// A cleaner of old files, such as systemd-tmpfiles, would delete `LOCK`, and so stop the node.
+#[test]
+pub(crate) fn a_start_renews_the_times_of_the_lock_file() {
+    let temporary = tempfile::tempdir().unwrap();
+    let data = temporary.path();
+    drop(Folder::open(data, node(1)).unwrap());
+
+    let lock = data.join("LOCK");
+    let days_ago = |days: u64| SystemTime::now() - Duration::from_secs(days * 86_400);
+    let old = FileTimes::new().set_accessed(days_ago(11)).set_modified(days_ago(11));
+    File::options().write(true).open(&lock).unwrap().set_times(old).unwrap();
+
+    drop(Folder::open(data, node(1)).unwrap());
+    let renewed = fs::metadata(&lock).unwrap();
+    assert!(renewed.accessed().unwrap() > days_ago(10), "the access time is old");
+    assert!(renewed.modified().unwrap() > days_ago(10), "the modification time is old");
 }
 
 #[test]
