@@ -104,6 +104,27 @@ fn a_node_whose_directory_is_deleted_stops_and_says_why() {
     assert_eq!(node.wait().code(), Some(FAILURE));
 }
 
+/// `rsync -a` replaces the log in this way, and skips the unchanged `LOCK`.
+#[cfg(unix)]
+#[test]
+fn a_node_whose_log_is_replaced_acknowledges_nothing_more() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("n1");
+    let port = free_ports(1);
+    let mut node = start_single(&data, port, &[]);
+    let is_acknowledged = || {
+        let reply = Client::open(port).and_then(|mut client| client.call(&["SET", "a", "1"]));
+        reply.as_deref() == Some("OK")
+    };
+    eventually("a write", || is_acknowledged().then_some(()));
+
+    fs::copy(data.join("journal-0"), data.join("copy")).unwrap();
+    fs::rename(data.join("copy"), data.join("journal-0")).unwrap();
+    assert!(!is_acknowledged(), "a write was acknowledged in a file that no start will find");
+    node.wait_for("unmounted or replaced");
+    assert_eq!(node.wait().code(), Some(FAILURE));
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn a_flushed_store_releases_its_memory_while_it_is_idle() {

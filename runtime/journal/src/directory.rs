@@ -3,6 +3,7 @@
 
 #[cfg(not(unix))]
 mod by_path;
+mod shortcut;
 #[cfg(unix)]
 mod unix;
 
@@ -15,9 +16,10 @@ use std::{
 };
 
 #[cfg(not(unix))]
-use self::by_path::Handle;
+use self::by_path::{FileId, Handle};
+pub(crate) use self::shortcut::Shortcut;
 #[cfg(unix)]
-use self::unix::Handle;
+use self::unix::{FileId, Handle};
 
 pub(crate) const LOCK: &str = "LOCK";
 
@@ -144,6 +146,11 @@ impl Directory {
         if self.is_lost() { Err(self.lost()) } else { Ok(()) }
     }
 
+    /// Fails if `name` no longer refers to this open file.
+    pub(crate) fn check_file(&self, name: &str, file: &File) -> io::Result<()> {
+        if may_be_same(self.handle.has_file(name, file)) { Ok(()) } else { Err(self.lost()) }
+    }
+
     /// Fails if the files were deleted, since those of another directory may have been copied in.
     fn check_files(&self) -> io::Result<()> {
         if self.has_lock_file() { Ok(()) } else { Err(self.lost()) }
@@ -151,13 +158,13 @@ impl Directory {
 
     fn has_lock_file(&self) -> bool {
         let Some(lock) = &self.lock else { return true };
-        may_be_true(self.handle.has_file(LOCK, lock))
+        may_be_same(self.handle.has_file(LOCK, lock))
     }
 
     fn is_at_its_path(&self) -> bool {
         match self.handle.is_at(&self.absolute) {
-            Err(error) if is_missing(&error) => may_be_true(self.has_moved_with_working_directory()),
-            is_there => may_be_true(is_there),
+            Err(error) if is_missing(&error) => may_be_same(self.has_moved_with_working_directory()),
+            is_there => may_be_same(is_there),
         }
     }
 
@@ -173,7 +180,7 @@ impl Directory {
 }
 
 /// Whether a comparison of two files has left it possible that they are the same.
-fn may_be_true(is_same: io::Result<bool>) -> bool {
+fn may_be_same(is_same: io::Result<bool>) -> bool {
     match is_same {
         Ok(is_same) => is_same,
         Err(error) => !is_missing(&error),

@@ -24,6 +24,10 @@ pub(crate) trait Disk: Send {
     fn preallocate(&mut self, range: Range<u64>) -> io::Result<()>;
     /// Truncates the file to `length` bytes and syncs it. Appends continue there.
     fn truncate(&mut self, length: u64) -> io::Result<()>;
+    /// The open file, unless the disk is simulated.
+    fn as_file(&self) -> Option<&File> {
+        None
+    }
 }
 
 impl Disk for File {
@@ -57,12 +61,8 @@ impl Disk for File {
         self.seek(SeekFrom::Start(length))?;
         self.sync_all()
     }
-}
 
-/// The journal file that is appended to.
-pub(crate) struct Tail {
-    pub(crate) file: Box<dyn Disk>,
-    pub(crate) generation: u64,
-    /// The length of the file in bytes, without preallocated space.
-    pub(crate) length: u64,
+    fn as_file(&self) -> Option<&File> {
+        Some(self)
+    }
 }

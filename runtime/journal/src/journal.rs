@@ -334,8 +334,8 @@ mod tests {
     use super::{BATCH_BYTES_ENCODED, Journal, Sizes};
     use crate::{
         Folder, Identity, Limits,
-        disk::Tail,
         open::{self, Source},
+        tail::Tail,
         thread::JournalThread,
     };
 
@@ -359,7 +359,7 @@ mod tests {
         let opened = open::open(folder, &mut drop).unwrap();
         assert_eq!(opened.torn_bytes, 0);
         let frames = Writer::resume(&opened.header, &opened.end, Limits::default().record_bytes_max);
-        let tail = Tail { file: opened.file, generation: 0, length: opened.end.valid_length };
+        let tail = Tail::new(folder.directory(), opened.file, 0, opened.end.valid_length);
         let thread = JournalThread::start(Arc::clone(folder), tail, frames.synced(), Box::new(|_| {}));
         let sizes =
             Sizes { generation: 0, file_bytes: 0, journal_bytes: 0, checkpoint_bytes: 0, pending: None };

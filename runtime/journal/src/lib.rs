@@ -30,6 +30,7 @@ mod report;
 pub mod restore;
 mod runner;
 mod signal;
+mod tail;
 mod thread;
 mod worker;
 

@@ -7,9 +7,9 @@ use quorate_wire::{Codec, journal::Writer};
 
 use crate::{
     Folder, Journal, Limits, OpenError, Recovery, Report,
-    disk::Tail,
     journal::Sizes,
     open::{self, Opened, Source},
+    tail::Tail,
     thread::JournalThread,
 };
 
@@ -41,7 +41,7 @@ impl Journal {
         let file_bytes = end.valid_length;
         let sizes = Sizes { generation, file_bytes, journal_bytes, checkpoint_bytes, pending: None };
 
-        let tail = Tail { file, generation, length: end.valid_length };
+        let tail = Tail::new(folder.directory(), file, generation, end.valid_length);
         let thread = JournalThread::start(folder, tail, frames.synced(), Box::new(observe))
             .map_err(OpenError::Thread)?;
         Ok((machine, Self::new(frames, header.salt(), thread, sizes, limits), recovery))

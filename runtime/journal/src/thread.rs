@@ -15,9 +15,9 @@ use quorate_machine::Ticket;
 use crate::{
     Folder, Report, WriteError,
     batch::{Batch, Rotation},
-    disk::Tail,
     report::Observe,
     signal::Signal,
+    tail::Tail,
     worker::Worker,
 };
 

@@ -13,8 +13,9 @@ use crate::{
     Folder, Report, WriteError,
     batch::{BUFFER_BYTES_KEPT, Batch, Deferred, Rotation},
     checkpoint::{Checkpoint, Written},
-    disk::{PAGE_BYTES, Tail},
+    disk::PAGE_BYTES,
     files,
+    tail::Tail,
     thread::{Job, Shared},
 };
 
@@ -79,8 +80,7 @@ impl Worker {
         if batch.ticket.is_some() {
             self.preallocate()?;
             self.sync()?;
-            // Writes to an open file succeed even if the next start will not find it.
-            self.folder.directory().check().map_err(|error| self.error(error))?;
+            self.tail.check(self.folder.directory()).map_err(|error| self.error(error))?;
         }
 
         self.shared.bytes.fetch_sub(length, Ordering::Relaxed);
@@ -169,11 +169,14 @@ impl Worker {
         self.join_checkpoint();
         self.seal()?;
 
+        // The next acknowledgment covers the last records of this segment too, but checks only the new one.
+        self.tail.check_file(self.folder.directory()).map_err(|error| self.error(error))?;
+
         let Rotation { generation, header, checkpoint } = rotation;
         let path = self.folder.path().join(files::journal_name(generation));
         let file =
             files::create(self.folder.directory(), generation, &header).map_err(WriteError::at(&path))?;
-        self.tail = Tail { file: Box::new(file), generation, length: HEADER_BYTES as u64 };
+        self.tail = Tail::new(self.folder.directory(), Box::new(file), generation, HEADER_BYTES as u64);
         self.synced_length = self.tail.length;
 
         if let Some(checkpoint) = checkpoint {
@@ -223,7 +226,7 @@ impl Worker {
     }
 
     fn error(&self, error: io::Error) -> WriteError {
-        WriteError::at(&self.folder.path().join(files::journal_name(self.tail.generation)))(error)
+        WriteError::at(&self.folder.path().join(&self.tail.name))(error)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Another directory takes the place of an open one. A link stands in for a mount.
+//! An open directory, or a file in it, is deleted or replaced. A link stands in for a mount.
 #![cfg(unix)]
 
 use std::{
@@ -6,13 +6,14 @@ use std::{
     env,
     error::Error,
     ffi::OsString,
-    fs,
+    fs, io,
     os::unix::fs::symlink,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    thread,
 };
 
-use quorate_journal::{Folder, Journal, Limits, Postcard, Report, Ticket, Time, restore};
+use quorate_journal::{Folder, FolderError, Journal, Limits, Postcard, Report, Ticket, Time, restore};
 use quorate_quorum::Voters;
 use quorate_raft::{Config, Raft, Record, Term};
 use tempfile::TempDir;
@@ -42,6 +43,15 @@ impl Disks {
         let next = self.data.with_extension("next");
         symlink(directory, &next).unwrap();
         fs::rename(next, &self.data).unwrap();
+    }
+
+    /// Calls `transfer` with the path of each file of `own`, and its path in the emptied `other`.
+    fn fill_other(&self, transfer: fn(PathBuf, PathBuf) -> io::Result<()>) {
+        fs::remove_dir_all(&self.other).unwrap();
+        fs::create_dir(&self.other).unwrap();
+        for name in content(&self.own).keys() {
+            transfer(self.own.join(name), self.other.join(name)).unwrap();
+        }
     }
 
     fn open(&self) -> Arc<Folder> {
@@ -95,6 +105,36 @@ fn begin_checkpoint(raft: &Raft, journal: &mut Journal) {
     journal.checkpoint_if_due::<Raft, Postcard>(raft);
 }
 
+fn append(journal: &mut Journal, ticket: Option<Ticket>) {
+    journal.persist::<_, Postcard>(ticket, Record::Vote { term: Term(9), vote: None }).unwrap();
+    journal.flush();
+}
+
+/// Replaces a file as rsync does: it writes a copy under another name, and renames it.
+fn replace_by_copy(file: &Path) {
+    let copy = file.with_extension("copy");
+    fs::copy(file, &copy).unwrap();
+    fs::rename(copy, file).unwrap();
+}
+
+#[track_caller]
+fn assert_has_stopped(journal: &mut Journal) {
+    let error = journal.finish().expect_err("a record was acknowledged").to_string();
+    assert!(error.contains("unmounted or replaced") && !error.contains("nothing acknowledged"), "{error}");
+    assert!(journal.progress().is_err());
+}
+
+/// Asserts that an open journal acknowledges nothing after `change`.
+#[track_caller]
+fn assert_stops_after(change: impl FnOnce(&Disks)) {
+    let disks = Disks::new();
+    let (_, mut journal) = recover(&disks.open());
+
+    change(&disks);
+    append(&mut journal, Some(Ticket(1)));
+    assert_has_stopped(&mut journal);
+}
+
 #[test]
 pub(crate) fn recovery_and_checkpoints_do_not_change_the_other_directory() {
     let disks = Disks::new();
@@ -126,16 +166,102 @@ pub(crate) fn nothing_is_acknowledged_or_stored_after_a_replacement() {
     assert!(folder.write_text("NOTES", "text").is_err());
 
     // The checkpoint keeps the two records in separate batches. A mutant reaches the thread with the first.
-    let vote = || Record::Vote { term: Term(9), vote: None };
-    journal.persist::<_, Postcard>(None, vote()).unwrap();
-    journal.flush();
+    append(&mut journal, None);
     begin_checkpoint(&raft, &mut journal);
-    journal.persist::<_, Postcard>(Some(Ticket(1)), vote()).unwrap();
+    append(&mut journal, Some(Ticket(1)));
 
-    let error = journal.finish().unwrap_err().to_string();
-    assert!(error.contains("unmounted or replaced") && !error.contains("nothing acknowledged"), "{error}");
-    assert!(journal.progress().is_err());
+    assert_has_stopped(&mut journal);
     assert_eq!(content(&disks.other), before);
+}
+
+#[test]
+pub(crate) fn nothing_is_acknowledged_in_a_replaced_segment() {
+    assert_stops_after(|disks| replace_by_copy(&disks.own.join("journal-0")));
+}
+
+#[test]
+pub(crate) fn nothing_is_acknowledged_in_a_deleted_segment() {
+    assert_stops_after(|disks| fs::remove_file(disks.own.join("journal-0")).unwrap());
+}
+
+#[test]
+pub(crate) fn a_segment_is_checked_when_it_ends() {
+    let disks = Disks::new();
+    let (raft, mut journal) = recover(&disks.open());
+    replace_by_copy(&disks.own.join("journal-0"));
+
+    append(&mut journal, None);
+    begin_checkpoint(&raft, &mut journal);
+    append(&mut journal, Some(Ticket(1)));
+    assert_has_stopped(&mut journal);
+}
+
+#[test]
+pub(crate) fn a_segment_that_has_just_begun_is_checked() {
+    let disks = Disks::new();
+    let (raft, mut journal) = recover(&disks.open());
+    begin_checkpoint(&raft, &mut journal);
+    append(&mut journal, Some(Ticket(1)));
+    while journal.progress().unwrap().is_none() {
+        thread::yield_now();
+    }
+
+    replace_by_copy(&disks.own.join("journal-1"));
+    append(&mut journal, Some(Ticket(2)));
+    assert_has_stopped(&mut journal);
+}
+
+/// Another process could start, and replace the segment by a copy that lacks the record.
+#[test]
+pub(crate) fn nothing_is_acknowledged_without_the_lock_file() {
+    assert_stops_after(|disks| fs::remove_file(disks.own.join("LOCK")).unwrap());
+    assert_stops_after(|disks| replace_by_copy(&disks.own.join("LOCK")));
+
+    assert_stops_after(|disks| {
+        fs::rename(disks.own.join("journal-0"), disks.other.join("journal-0")).unwrap();
+        disks.mount(&disks.other);
+    });
+}
+
+#[test]
+pub(crate) fn a_directory_of_links_to_the_files_is_another_directory() {
+    for link in [fs::hard_link, symlink] {
+        assert_stops_after(|disks| {
+            disks.fill_other(link);
+            disks.mount(&disks.other);
+        });
+    }
+}
+
+#[test]
+pub(crate) fn a_backup_with_hard_links_does_not_stop_the_journal() {
+    let disks = Disks::new();
+    let (_, mut journal) = recover(&disks.open());
+
+    disks.fill_other(fs::hard_link);
+    append(&mut journal, Some(Ticket(1)));
+    journal.finish().unwrap();
+}
+
+#[test]
+fn no_write_is_lost_if_all_files_are_moved_to_a_new_directory_at_the_path() {
+    let disks = Disks::new();
+    let mut node = open(&disks.data, &Limits::default());
+    write(&mut node, 2).unwrap();
+
+    disks.fill_other(fs::rename);
+    disks.mount(&disks.other);
+    let second = Folder::open(&disks.data, identity());
+    assert!(matches!(second, Err(FolderError::Locked { .. })), "{second:?}");
+
+    // Only the full checks notice the move. In either case, the record is in the file that has moved.
+    let _ = write(&mut node, 3);
+    drop(node);
+
+    // The fourth write keeps this from waiting forever if the third is lost.
+    write(&mut open(&disks.data, &Limits::default()), 4).unwrap();
+    let numbers = committed_numbers(&mut open(&disks.data, &Limits::default()), 3);
+    assert!(numbers.starts_with(&[1, 2, 3]), "{numbers:?}");
 }
 
 #[test]

@@ -62,3 +62,17 @@ impl Handle {
         fs::exists(self.0.join(name))
     }
 }
+
+/// The identity of a file, which is never available here.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum FileId {}
+
+impl FileId {
+    pub(super) const fn of(_: &File) -> Option<Self> {
+        None
+    }
+
+    pub(super) const fn of_sole_link(_: &Path) -> Option<Self> {
+        None
+    }
+}

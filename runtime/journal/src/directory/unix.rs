@@ -1,6 +1,6 @@
 //! Operations relative to a directory's file descriptor.
 
-use std::{fs::File, io, path::Path};
+use std::{fs::File, io, os::unix::fs::MetadataExt as _, path::Path};
 
 use rustix::fs::{self, AtFlags, Dir, Mode, OFlags, Stat};
 
@@ -71,4 +71,42 @@ impl Handle {
 /// One of the two is open, so no other file can have taken its inode number.
 const fn is_same(one: &Stat, other: &Stat) -> bool {
     one.st_dev == other.st_dev && one.st_ino == other.st_ino
+}
+
+/// The identity of a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct FileId {
+    device: u64,
+    inode: u64,
+}
+
+impl FileId {
+    pub(super) fn of(file: &File) -> Option<Self> {
+        let file = file.metadata().ok()?;
+        Some(Self { device: file.dev(), inode: file.ino() })
+    }
+
+    /// The file at `path`, unless it has other hard links. A symbolic link at the end of the path is not followed.
+    ///
+    /// This does not ask for the file's times. Once they have been read, Linux 6.13 and later update them at the next
+    /// write, instead of once per clock tick.
+    #[cfg(target_os = "linux")]
+    pub(super) fn of_sole_link(path: &Path) -> Option<Self> {
+        let fields = fs::StatxFlags::INO | fs::StatxFlags::NLINK;
+        let file = fs::statx(fs::CWD, path, AtFlags::SYMLINK_NOFOLLOW, fields).ok()?;
+        if file.stx_nlink != 1 {
+            return None;
+        }
+        Some(Self { device: fs::makedev(file.stx_dev_major, file.stx_dev_minor), inode: file.stx_ino })
+    }
+
+    /// The file at `path`, unless it has other hard links. A symbolic link at the end of the path is not followed.
+    #[cfg(not(target_os = "linux"))]
+    pub(super) fn of_sole_link(path: &Path) -> Option<Self> {
+        let file = path.symlink_metadata().ok()?;
+        if file.nlink() != 1 {
+            return None;
+        }
+        Some(Self { device: file.dev(), inode: file.ino() })
+    }
 }

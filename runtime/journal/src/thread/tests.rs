@@ -36,7 +36,7 @@ fn start<D: Disk + 'static>(
         }
     };
 
-    let tail = Tail { file: Box::new(tail(&folder)), generation: 0, length: 0 };
+    let tail = Tail::new(folder.directory(), Box::new(tail(&folder)), 0, 0);
     (JournalThread::start(folder, tail, 0, Box::new(observe)).unwrap(), syncs, temporary)
 }
 
