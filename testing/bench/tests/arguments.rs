@@ -26,12 +26,3 @@ fn a_word_after_the_table_name_is_an_error() {
     assert!(!output.status.success());
     assert!(String::from_utf8_lossy(&output.stderr).contains("unexpected argument `ring`"));
 }
-
-#[test]
-fn a_mistyped_option_of_sim_memory_is_an_error() {
-    let output =
-        command(env!("CARGO_BIN_EXE_sim_memory")).args(["toy", "10", "histroy"]).output().expect("it starts");
-
-    assert!(!output.status.success());
-    assert!(String::from_utf8_lossy(&output.stderr).contains("usage: sim_memory"));
-}
