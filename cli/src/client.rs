@@ -92,7 +92,16 @@ fn prompt(session: &mut Session<'_>) -> Result<ExitCode, Problem> {
             let _ = write!(io::stdout(), "quorate> ").and_then(|()| io::stdout().flush());
         }
 
-        let Some(line) = lines.next().transpose()? else { return Ok(exit_code(failed && !interactive)) };
+        let line = match lines.next() {
+            Some(Ok(line)) => line,
+            Some(Err(problem)) if interactive => {
+                terminal::eprint(problem);
+                continue;
+            }
+            Some(Err(problem)) => return Err(problem),
+            None => return Ok(exit_code(failed && !interactive)),
+        };
+
         let command = match inline::split(line.as_bytes(), Quotes::AroundWords) {
             Ok(command) => command,
             Err(error) => {

@@ -92,6 +92,40 @@ fn commands_on_standard_input_are_the_same_in_each_encoding() {
     }
 }
 
+/// The standard error of `quorate gossip`. It exits only if it gets to a `leave` in the input.
+fn gossip_errors(input: &[u8]) -> String {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, input).unwrap();
+    let member = with_input(&["gossip", "--id", "1"], file.path());
+    assert!(member.status.success(), "{input:?}: {}", stderr(&member));
+    stderr(&member)
+}
+
+#[test]
+fn gossip_reads_commands_in_each_encoding() {
+    for bytes in encodings("set name Müller\nleave\n") {
+        assert_eq!(gossip_errors(&bytes), "", "{bytes:?}");
+    }
+}
+
+#[test]
+fn gossip_reports_a_line_that_is_not_utf8_and_reads_on() {
+    let errors = gossip_errors(b"set a b\nset name M\xfcller\nleave\n");
+    assert_eq!(errors, "error: standard input, line 2: this is not UTF-8\n");
+}
+
+#[test]
+fn a_script_of_the_client_stops_at_a_line_that_is_not_utf8() {
+    let nodes = Nodes::start(1);
+    let file = nodes.folder.path().join("commands");
+    fs::write(&file, b"PING\nSET name M\xfcller\nPING\n").unwrap();
+
+    let client = with_input(&["client", "--client", &nodes.address(1)], &file);
+    assert!(!client.status.success());
+    assert_eq!(stdout(&client), "PONG\n");
+    assert_eq!(stderr(&client), "error: standard input, line 2: this is not UTF-8\n");
+}
+
 #[test]
 fn a_plan_is_read_in_each_encoding() {
     let folder = tempfile::tempdir().unwrap();

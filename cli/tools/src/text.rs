@@ -1,17 +1,22 @@
 //! Reads text files in the encodings and with the line ends that editors and spreadsheets write.
 
+mod lines;
+
 use std::{
     fs,
-    io::{self, BufRead, Cursor},
+    io::{self, BufRead, Cursor, Read as _},
+    iter,
     path::Path,
 };
 
-use quorate_tls::text::{BOM, decode, is_utf16};
+use quorate_tls::text::{decode, is_utf16, without_bom};
 
 use crate::problem::{LineError, Problem};
 
 const NOT_UTF8: &str = "this is not UTF-8";
 const SAVE_AS_UTF8: &str = "save the file as UTF-8";
+/// The limit of a line of standard input, which keeps an endless one out of memory. It is that of a value in Redis.
+const LINE_BYTES_MAX: usize = 512 << 20;
 
 /// Reads a text file in UTF-8 or UTF-16.
 pub fn open(file: &Path) -> Result<String, Problem> {
@@ -87,49 +92,43 @@ fn decode_lossy(bytes: &[u8]) -> Result<(String, Option<usize>), LineError> {
 /// its end first.
 pub fn stream<'a>(mut source: impl BufRead + 'a) -> Result<Box<dyn BufRead + 'a>, LineError> {
     let unreadable = |error: io::Error| LineError { line: 1, message: error.to_string() };
-    let start = source.fill_buf().map_err(unreadable)?;
+    let start = read_start(&mut source).map_err(unreadable)?;
     if start.is_empty() {
         // Do not read again, because a terminal would wait for more input even after Ctrl-D.
         return Ok(Box::new(io::empty()));
     }
-    if let Some(message) = describe_archive(start) {
+    if let Some(message) = describe_archive(&start) {
         return Err(LineError { line: 1, message });
     }
 
     let has_mac_line_ends = start.contains(&b'\r') && !start.contains(&b'\n');
-    if is_utf16(start) || has_mac_line_ends {
-        let mut bytes = Vec::new();
+    if is_utf16(&start) || has_mac_line_ends {
+        let mut bytes = start;
         source.read_to_end(&mut bytes).map_err(unreadable)?;
         return Ok(Box::new(Cursor::new(decode_strict(&bytes)?)));
     }
 
-    if start.starts_with(BOM) {
-        source.consume(BOM.len());
-    }
-    Ok(Box::new(source))
+    Ok(Box::new(Cursor::new(without_bom(&start).to_vec()).chain(source)))
 }
 
-/// The lines of standard input. Nothing is read before the first one is asked for.
+/// The bytes of the first read. If they end in what may be half of the first CRLF, this adds the next byte.
+fn read_start(source: &mut impl BufRead) -> io::Result<Vec<u8>> {
+    let mut start = source.fill_buf()?.to_vec();
+    source.consume(start.len());
+
+    if start.ends_with(b"\r") && !start.contains(&b'\n') {
+        source.take(1).read_to_end(&mut start)?;
+    }
+    Ok(start)
+}
+
+/// The lines of standard input. Nothing is read before the first one is asked for. The caller may read on after an
+/// error: the lines end if nothing more can be read.
 pub fn input_lines() -> impl Iterator<Item = Result<String, Problem>> {
     let failed =
         |LineError { line, message }| Problem::new(format!("standard input, line {line}: {message}"));
-    let mut lines = None;
-    let mut number = 0;
-    std::iter::from_fn(move || {
-        let lines = match &mut lines {
-            Some(lines) => lines,
-            None => match stream(io::stdin().lock()) {
-                Ok(source) => lines.insert(source.lines()),
-                Err(error) => return Some(Err(failed(error))),
-            },
-        };
-        number += 1;
-        Some(match lines.next()? {
-            // Concatenated files have a byte order mark in a later line.
-            Ok(line) => Ok(line.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(line)),
-            Err(error) => Err(failed(LineError { line: number, message: error.to_string() })),
-        })
-    })
+    let lines = iter::once_with(|| lines::lines(io::stdin().lock(), LINE_BYTES_MAX)).flatten();
+    lines.map(move |line| line.map_err(failed))
 }
 
 #[cfg(test)]
