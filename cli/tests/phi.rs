@@ -80,6 +80,18 @@ fn read_reports_exact_threshold_crossings_and_a_summary() {
 }
 
 #[test]
+fn read_warns_if_most_intervals_are_too_long_to_learn() {
+    let warnings =
+        |options: &[&str], trace| stderr(&output_for(&[&["phi", "read"], options].concat(), trace));
+    let slow = "0\n300\n600\n900";
+    assert_contains(&warnings(&[], slow), "raise --longest");
+
+    assert_eq!(warnings(&["--longest", "10m"], slow), "");
+    assert_eq!(warnings(&["--model", "timeout"], slow), "", "this model learns nothing");
+    assert_eq!(warnings(&[], "0\n60\n120\n900"), "", "only one interval is too long");
+}
+
+#[test]
 fn the_every_option_samples_phi_periodically() {
     let arguments =
         ["phi", "read", "--model", "timeout", "--timeout", "1s", "--levels", "9", "--every", "500ms", "-"];

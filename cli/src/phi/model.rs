@@ -86,6 +86,13 @@ impl Parameters {
         self.interval
     }
 
+    /// The value of `--longest`, if this model uses it.
+    pub(super) fn longest(&self, name: ModelName) -> Option<Duration> {
+        use ModelName::{Decay, Exponential, Normal, Tail};
+
+        matches!(name, Normal | Decay | Tail | Exponential).then_some(self.longest)
+    }
+
     pub(super) fn build(&self, name: ModelName) -> Result<AnyModel, Problem> {
         let window = || Window::new(self.window, self.longest).map_err(Problem::new);
         let decay = || Decay::new(self.window, self.longest).map_err(Problem::new);

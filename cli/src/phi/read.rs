@@ -90,6 +90,8 @@ impl DetectorOptions {
             }
         }
 
+        self.warn_of_long_intervals(&observer);
+
         let Some(out) = &self.svg else { return Ok(()) };
         let levels: Vec<_> = self.levels.0.iter().map(Threshold::phi).collect();
         let chart = Chart {
@@ -101,6 +103,20 @@ impl DetectorOptions {
 
         let svg = chart.draw().map_err(Problem::new)?;
         fs::write(out, svg).map_err(|error| Problem::new(error).in_file(out))
+    }
+
+    /// A model that cannot learn the usual interval suspects the sender before every heartbeat.
+    fn warn_of_long_intervals(&self, observer: &Observer) {
+        /// The histogram rounds a percentile up by at most this factor.
+        const ROUNDING: f64 = 1.001;
+
+        let Some(longest) = self.parameters.longest(self.model) else { return };
+        if observer.intervals.percentile(50.0) > longest.as_secs_f64() * ROUNDING {
+            terminal::eprint(format_args!(
+                "warning: most intervals exceed {}, so the model cannot learn them: raise --longest and --interval",
+                terminal::format_duration(longest)
+            ));
+        }
     }
 }
 
