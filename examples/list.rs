@@ -9,7 +9,13 @@
 #![allow(clippy::print_stdout, reason = "it answers on the terminal")]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "this is a driver, not a machine")]
 
-use std::{env, error::Error, io::stdin, net::SocketAddr, thread};
+use std::{
+    env,
+    error::Error,
+    io::{BufRead, stdin},
+    net::SocketAddr,
+    thread,
+};
 
 use quorate_host::{
     Application, Bytes, Commands, Config, Host, Identity, Limits, Listener, NodeId, Postcard, Tag, Time,
@@ -106,8 +112,14 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
 fn lines() -> mpsc::UnboundedReceiver<String> {
     let (sender, lines) = mpsc::unbounded_channel();
     thread::spawn(move || {
-        for line in stdin().lines().map_while(Result::ok) {
-            if sender.send(line).is_err() {
+        for bytes in stdin().lock().split(b'\n').map_while(Result::ok) {
+            let Ok(text) = String::from_utf8(bytes) else {
+                println!("This line is not UTF-8, and is skipped.");
+                continue;
+            };
+
+            let line = text.trim_start_matches('\u{feff}').trim_end_matches('\r');
+            if sender.send(line.to_owned()).is_err() {
                 break;
             }
         }

@@ -8,7 +8,13 @@
 //! quorum. Each write is a compare-and-set against the version that this process last saw.
 #![allow(clippy::print_stdout, reason = "it answers on the terminal")]
 
-use std::{env, error::Error, io::stdin, net::SocketAddr, thread};
+use std::{
+    env,
+    error::Error,
+    io::{BufRead, stdin},
+    net::SocketAddr,
+    thread,
+};
 
 use quorate_host::{
     Application, Bytes, Commands, Config, Host, Identity, Limits, Listener, NodeId, Postcard, Tag, Time,
@@ -127,8 +133,14 @@ fn answer(outcome: Event, seen: u64) -> u64 {
 fn lines() -> mpsc::UnboundedReceiver<String> {
     let (sender, lines) = mpsc::unbounded_channel();
     thread::spawn(move || {
-        for line in stdin().lines().map_while(Result::ok) {
-            if sender.send(line).is_err() {
+        for bytes in stdin().lock().split(b'\n').map_while(Result::ok) {
+            let Ok(text) = String::from_utf8(bytes) else {
+                println!("This line is not UTF-8, and is skipped.");
+                continue;
+            };
+
+            let line = text.trim_start_matches('\u{feff}').trim_end_matches('\r');
+            if sender.send(line.to_owned()).is_err() {
                 break;
             }
         }

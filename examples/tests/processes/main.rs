@@ -88,6 +88,7 @@ fn main() -> ExitCode {
             "trips::a_call_that_times_out_closes_its_connection",
             trips::a_call_that_times_out_closes_its_connection
         ),
+        test("trips::a_line_that_is_not_utf8_is_skipped", trips::a_line_that_is_not_utf8_is_skipped),
         test("trips::every_trip_is_booked_or_undone", || run(trips::every_trip_is_booked_or_undone)),
         test("warehouse::survives_kills_and_rejects_bad_requests", || {
             run(warehouse::survives_kills_and_rejects_bad_requests);

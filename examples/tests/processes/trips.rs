@@ -42,6 +42,18 @@ pub(crate) fn a_call_that_times_out_closes_its_connection() {
     }
 }
 
+pub(crate) fn a_line_that_is_not_utf8_is_skipped() {
+    let folder = tempfile::tempdir().unwrap();
+    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = service.local_addr().unwrap().to_string();
+    let (orchestrator, _) = Process::server(child("trips").args([&address; 3]).current_dir(&folder));
+
+    orchestrator.send(b"M\xfcller");
+    assert_eq!(orchestrator.line(), "This line is not UTF-8, and is skipped.");
+    let reply = orchestrator.ask("ann");
+    assert!(reply.ends_with("begins."), "{reply}");
+}
+
 /// The argument is the name of the service. It chooses an address, and prints it.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run_service(arguments: &[&str]) {
