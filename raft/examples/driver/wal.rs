@@ -70,18 +70,21 @@ pub(super) fn replay(path: &str) -> Result<Image> {
     let size = rest.len();
     // The file began as a synced checkpoint, so no crash leaves only zeros.
     let zeros_start = rest.iter().rposition(|byte| *byte != 0).map_or(size, |last| last + 1);
+    let written_end = size.min(zeros_start.next_multiple_of(SECTOR_BYTES));
+
     let mut replayed = 0;
     while rest.len() >= HEADER_BYTES && replayed < zeros_start {
         let length = rest.get_u32_le();
         let has_valid_length = rest.get_u32_le() == !length;
         let checksum = rest.get_u32_le();
         let end = replayed + HEADER_BYTES + if has_valid_length { length as usize } else { 0 };
+        let is_torn = end > written_end;
 
         let record = rest.split_to(rest.len().min(length as usize));
         if has_valid_length && end <= size && crc32fast::hash(&record) == checksum {
             RaftNode::absorb(&mut image, from_bytes(&record)?)?;
             replayed = end;
-        } else if end > size.min(zeros_start.next_multiple_of(SECTOR_BYTES)) {
+        } else if is_torn {
             break;
         } else {
             return Err(format!("{path} is corrupt: set it aside, and start with `rejoin`").into());
