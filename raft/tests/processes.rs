@@ -34,6 +34,9 @@ fn main() -> ExitCode {
         test("a_peer_with_the_same_id_is_reported", same_id),
         test("a_node_that_is_rejoining_says_so", rejoining),
         test("a_node_that_has_lost_its_wal_does_not_vote", lost_wal),
+        test("a_node_that_rejoins_at_a_new_address_catches_up", new_address),
+        test("a_reply_goes_to_the_source_and_not_to_the_stored_address", moved_peer),
+        test("input_may_have_a_byte_order_mark_and_lines_that_are_not_utf8", encodings),
         test("a_follower_that_is_killed_while_it_fetches_files_resumes_from_another_node", interrupted_fetch),
     ])
 }
@@ -158,6 +161,14 @@ fn pre_vote(list: &str, from: u64, to: u64, term: u64) -> Vec<u8> {
     postcard::to_allocvec(&(crc32fast::hash(list.as_bytes()), NodeId(from), NodeId(to), message)).unwrap()
 }
 
+fn receive(socket: &UdpSocket) -> Message {
+    let mut buffer = [0; 100];
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+    let length = socket.recv(&mut buffer).unwrap();
+    let (_, _, _, message): (u32, NodeId, NodeId, Message) = postcard::from_bytes(&buffer[..length]).unwrap();
+    message
+}
+
 /// Node 3 has the address of node 2, and of node 3 of another cluster. The test plays node 1 of both.
 fn reused_address() {
     let directory = tempfile::tempdir().unwrap();
@@ -170,11 +181,21 @@ fn reused_address() {
         socket.send_to(&datagram, &address).unwrap();
     }
 
-    let mut buffer = [0; 100];
-    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
-    let length = socket.recv(&mut buffer).unwrap();
-    let (_, _, _, reply): (u32, NodeId, NodeId, Message) = postcard::from_bytes(&buffer[..length]).unwrap();
-    assert_eq!(reply.term, Term(5));
+    assert_eq!(receive(&socket).term, Term(5));
+}
+
+/// The test plays node 1, which has moved, and node 2, of which node 3 knows nothing.
+fn moved_peer() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address, stored] = free_udp_addresses();
+    let mut node = Node::start(directory.path(), &["3", &address, &stored]);
+    assert!(node.ask("are you up?").starts_with("rejected"));
+
+    for from in [1, 2] {
+        let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+        socket.send_to(&pre_vote(&stored, from, 3, 5), &address).unwrap();
+        assert_eq!(receive(&socket).term, Term(5), "the reply to node {from}");
+    }
 }
 
 fn same_id() {
@@ -219,6 +240,38 @@ fn lost_wal() {
 
     let _one = start(1, &["rejoin"]);
     assert!(two.read() >= sum);
+}
+
+/// The leader has received messages from the old address, and the new process sends none until it is contacted.
+fn new_address() {
+    let directory = tempfile::tempdir().unwrap();
+    let addresses = free_udp_addresses::<4>();
+    let initial = addresses[..3].join(",");
+    let start = |id: usize| Node::start(directory.path(), &[&id.to_string(), &addresses[id - 1], &initial]);
+    let [mut one, mut two, mut three] = [1, 2, 3].map(start);
+    one.count_to(1);
+    two.count_to(2);
+    let sum = three.count_to(3);
+    drop(three);
+
+    fs::remove_file(directory.path().join("raft-3.wal")).unwrap();
+    let mut three = Node::start(directory.path(), &["3", &addresses[3], &initial, "rejoin"]);
+    let caught_up: i64 = eventually("node 3 catches up", || {
+        one.ask(&format!("add 3 {}", addresses[3]));
+        three.ask("read").strip_prefix("sum ")?.parse().ok()
+    });
+    assert!(caught_up >= sum, "{caught_up} < {sum}");
+}
+
+fn encodings() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_udp_addresses();
+    let mut node = Node::start(directory.path(), &["1", &address, &address]);
+    assert_eq!(node.ask("\u{feff}40\r"), "sum 40");
+
+    node.process.send(b"\xfc");
+    assert_eq!(node.outcome(), "rejected: this line is not UTF-8");
+    assert_eq!(node.ask("2"), "sum 42");
 }
 
 fn corrupt_wals() {

@@ -4,10 +4,11 @@ mod wal;
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
+use std::io::{self, BufRead};
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::time::{Duration, Instant};
-use std::{error::Error, io, thread};
+use std::{error::Error, thread};
 
 use postcard::{from_bytes, to_allocvec};
 use quorate_raft::Ignored;
@@ -18,6 +19,8 @@ use self::wal::Wal;
 pub(crate) type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 const MESSAGE_BYTES_MAX: usize = 8_000;
+/// A node that has sent nothing for this long may have been replaced at another address.
+const SOURCE_AGE_MAX: Duration = Duration::from_secs(3);
 /// How often a lasting reason to ignore messages is reported.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -32,6 +35,12 @@ pub(crate) enum Output {
     Typed(String),
 }
 
+/// Where a node's last message came from, and when.
+struct Source {
+    address: SocketAddr,
+    at: Time,
+}
+
 pub(crate) struct Driver {
     /// The checksum of the list of initial members.
     cluster: u32,
@@ -40,8 +49,7 @@ pub(crate) struct Driver {
     started: Instant,
     socket: UdpSocket,
     inputs: Receiver<Input>,
-    /// Where each node's last message came from.
-    sources: HashMap<NodeId, SocketAddr>,
+    sources: HashMap<NodeId, Source>,
     wal: Wal,
     leader: Option<NodeId>,
     logged: Option<Ignored>,
@@ -109,7 +117,7 @@ impl Driver {
 
             match self.inputs.recv_timeout(self.node.timeout(self.now())) {
                 Ok(Input::Peer { source, from, message }) => {
-                    self.sources.insert(from, source);
+                    self.sources.insert(from, Source { address: source, at: self.now() });
                     self.node.receive(self.now(), from, message);
                     self.log_ignored();
                 }
@@ -119,13 +127,13 @@ impl Driver {
         }
     }
 
-    /// A node that is behind may have to reply to a leader that is not in its log yet.
+    /// A node that is behind may have to reply to a leader that has moved, or is not in its log yet. But a node
+    /// that rejoins at a new address waits to be contacted, so a source must expire.
     fn address(&self, id: NodeId) -> Option<String> {
-        if let Some(source) = self.sources.get(&id) {
-            return Some(source.to_string());
+        match self.sources.get(&id) {
+            Some(source) if self.now() < source.at + SOURCE_AGE_MAX => Some(source.address.to_string()),
+            _ => String::from_utf8(self.node.machine().address(id)?.to_vec()).ok(),
         }
-        let listed = self.node.machine().address(id)?;
-        String::from_utf8(listed.to_vec()).ok()
     }
 
     fn log_leader(&mut self, leader: Option<NodeId>) {
@@ -152,8 +160,14 @@ impl Driver {
 }
 
 fn read_lines(inputs: &SyncSender<Input>) {
-    for line in io::stdin().lines().map_while(io::Result::ok) {
-        let Ok(()) = inputs.send(Input::Typed(line)) else { return };
+    for bytes in io::stdin().lock().split(b'\n').map_while(io::Result::ok) {
+        let Ok(text) = String::from_utf8(bytes) else {
+            println!("rejected: this line is not UTF-8");
+            continue;
+        };
+
+        let line = text.trim_start_matches('\u{feff}').trim_end_matches('\r');
+        let Ok(()) = inputs.send(Input::Typed(line.to_owned())) else { return };
     }
 }
 
