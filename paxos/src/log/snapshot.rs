@@ -63,7 +63,8 @@ impl fmt::Debug for Snapshot {
 }
 
 impl Log {
-    /// Completes a snapshot whose chunks have their records.
+    /// Completes a snapshot whose chunks have their records. `keep` is whether the log keeps its entries after its
+    /// base, and `mark` is what counts as durable once the record is on disk.
     pub(crate) fn replace_snapshot(
         &mut self,
         snapshot: Snapshot,

@@ -84,7 +84,7 @@ impl SnapshotTransfer {
     /// queued on a slow link.
     pub(crate) fn retry(&mut self, now: Time, round: u64, heartbeat: Duration) {
         let was_stalled = core::mem::replace(&mut self.stalled, true);
-        if !was_stalled || self.sent_in >= Some(round) {
+        if !was_stalled || self.may_be_queued(round) {
             return;
         }
         if !self.has_begun() {
@@ -96,6 +96,11 @@ impl SnapshotTransfer {
         let missing = self.received.min(self.parts().saturating_sub(1));
         self.lost =
             self.repair.on_missing_chunk(now, missing..self.next, self.snapshot.raw_parts(), heartbeat);
+    }
+
+    /// Whether a chunk was sent in or after `round`, the latest one to which the follower has responded.
+    fn may_be_queued(&self, round: u64) -> bool {
+        self.sent_in.is_some_and(|sent_in| sent_in >= round)
     }
 
     /// Only [`retry`](Self::retry) retransmits chunks. If each late response did, the retransmissions would
