@@ -8,7 +8,7 @@ use quorate_replication::{
     store::{Command, Copies, Event, Message},
 };
 
-use crate::lab::{Envelope, KEYS, Lab, clock, has_keys, nobody, put};
+use crate::lab::{Envelope, KEYS, Lab, asks_for_gap, clock, has_keys, nobody, put};
 
 const INTERVAL: Duration = Duration::from_millis(100);
 
@@ -119,6 +119,29 @@ pub(crate) fn a_response_that_is_only_queued_is_not_requested_again() {
         lab.work(INTERVAL);
     }
     assert_eq!(lab.flight.iter().filter(|envelope| has_keys(envelope)).count(), 1);
+}
+
+#[test]
+pub(crate) fn a_gap_is_requested_again_only_when_the_disk_can_take_it() {
+    let mut lab = Lab::with(2, |config| config.requests_max = 2);
+    lab.put(1, "lost", "value", &nobody());
+    lab.flight.clear();
+    lab.put(1, "early", "value", &nobody());
+    lab.deliver(|envelope| envelope.to == 2);
+
+    // Two local writes fill the queue of the disk before the response arrives.
+    lab.delay_disk(2, INTERVAL / 10);
+    lab.submit(2, put("first", Some("value"), Copies::One, &nobody()));
+    lab.submit(2, put("second", Some("value"), Copies::One, &nobody()));
+    lab.deliver(|envelope| envelope.to == 1);
+    lab.deliver(|envelope| envelope.to == 2);
+    assert!(!lab.flight.iter().any(asks_for_gap), "the response would be dropped again");
+
+    lab.work(INTERVAL / 10);
+    assert!(lab.flight.iter().any(asks_for_gap), "the disk is idle");
+    lab.delay_disk(2, Duration::ZERO);
+    lab.deliver(|_| true);
+    assert_eq!(lab.values(2, "early"), ["value"]);
 }
 
 #[test]

@@ -115,10 +115,16 @@ impl Store {
         gaps
     }
 
+    /// While the disk is busy, each response would be dropped and cause another request, as would each duplicate.
+    fn gap_wait_min(&self) -> Duration {
+        if self.is_disk_busy() { self.check_every() } else { Duration::ZERO }
+    }
+
     /// Requests writes from their author.
     fn request_own_pushes(&mut self, now: Time, slot: usize, gaps: &[Interval], out: &mut OutboxOf<Self>) {
+        let wait_min = self.gap_wait_min();
         let peer = &mut self.peers[slot];
-        let overdue = peer.own_gaps.poll(now, gaps, Duration::ZERO, peer.responded, self.rounds.latest + 1);
+        let overdue = peer.own_gaps.poll(now, gaps, wait_min, peer.responded, self.rounds.latest + 1);
         let wants_all = peer.own_gaps.is_useful();
         self.ask_for_gaps(slot, &overdue, wants_all, out);
     }
@@ -133,7 +139,7 @@ impl Store {
     ) {
         // If no command waits, the author gets its chance as long as its writes keep arriving.
         let peer = &self.peers[slot];
-        let mut wait_min = Duration::ZERO;
+        let mut wait_min = self.gap_wait_min();
         if !self.is_urgent(peer) && !peer.relayed_gaps.is_useful() {
             wait_min = self.check_every();
             for gap in &mut gaps {

@@ -110,9 +110,14 @@ impl Store {
         })
     }
 
+    /// Whether so many records wait for the disk that the writes of peers are dropped.
+    pub(crate) fn is_disk_busy(&self) -> bool {
+        self.unsynced.len() >= self.config.requests_max
+    }
+
     /// Whether a message must be dropped, because too many records wait for the disk. Counts it if so.
     fn drops_for_disk(&mut self) -> bool {
-        let is_busy = self.unsynced.len() >= self.config.requests_max;
+        let is_busy = self.is_disk_busy();
         if is_busy {
             self.counters.dropped += 1;
         }
