@@ -126,6 +126,34 @@ impl Subject for Group {
     fn disks_lost_max(&self, plan: &Plan) -> usize {
         plan.nodes.into()
     }
+
+    /// Two partitions that stay can leave a live member whose acknowledgements no single relay can return. A
+    /// broadcast waits for it until a link is repaired, so such a plan heals all nodes.
+    fn core(&self, plan: &Plan, healthy: NodeSet, rng: &mut Rng) -> NodeSet {
+        if lasting_cuts_max(plan) > 1 {
+            return healthy;
+        }
+
+        let majority = usize::from(plan.nodes) / 2 + 1;
+        let spare = healthy.len().saturating_sub(majority);
+        let mut core = healthy;
+        for _ in 0..rng.below(spare as u64 + 1) {
+            let nth = usize::try_from(rng.below(core.len() as u64)).unwrap_or(0);
+            core = core.iter().nth(nth).map_or(core, |node| core.without(node));
+        }
+        core
+    }
+}
+
+/// How many partitions may be in effect when the liveness phase begins.
+fn lasting_cuts_max(plan: &Plan) -> usize {
+    let end = Time::ZERO + plan.safety;
+    let may_last = |(trigger, fault): &&(Trigger, Fault)| match (trigger, fault) {
+        (Trigger::At(at), Fault::Cut { span, .. }) => *at + *span >= end,
+        (_, Fault::Cut { .. }) => true,
+        _ => false,
+    };
+    plan.faults.iter().filter(may_last).count()
 }
 
 /// The nodes that all others join. Every majority includes one of them.
