@@ -4,7 +4,7 @@
 #![allow(clippy::disallowed_methods, reason = "it uses threads")]
 
 use std::net::{SocketAddr, UdpSocket};
-use std::{collections::BTreeMap, env, error::Error, io::stdin, thread};
+use std::{collections::BTreeMap, env, error::Error, io::BufRead as _, io::stdin, thread};
 
 use quorate_journal::{Codec as _, Folder, Identity, Inbox, Limits, NodeId, Output, Postcard, Runner, Tag};
 use quorate_raft::node::{Builder, Command, Event, RaftNode};
@@ -72,7 +72,7 @@ fn spawn_receiver(socket: UdpSocket, nodes: BTreeMap<NodeId, SocketAddr>, inbox:
 
 fn spawn_line_reader(inbox: Inbox<RaftNode>) {
     thread::spawn(move || {
-        for (tag, line) in (1..).zip(stdin().lines().map_while(Result::ok)) {
+        for (tag, line) in (1..).zip(stdin().lock().split(b'\n').map_while(Result::ok)) {
             if inbox.submit(Tag(tag), Command::Propose(line.into())).is_err() {
                 return; // the runner has stopped
             }
