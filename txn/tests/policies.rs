@@ -341,6 +341,55 @@ fn another_version_of_a_script_completes_a_step_that_it_has_moved() {
     assert_eq!(driver.submit(next.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap()), None);
 }
 
+/// The key of the charge is that of the approval in the next version.
+#[test]
+fn another_version_of_a_script_does_not_complete_the_step_in_the_place_of_its_own() {
+    let act =
+        |name| Act::undoable(name, |(), _: Job<()>| async { Ok(String::new()) }, |(), _| async { Ok(()) });
+    let old = Script::new("order").stage([act("approval")]).stage([act("charge")]);
+    let new = Script::new("order-2").stage([act("stock")]).stage([act("approval")]).stage([act("charge")]);
+
+    let mut driver = Driver::new(config(old.plan()));
+    driver.submit(old.begin(&()).unwrap());
+    driver.sync();
+    driver.submit(old.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap());
+    driver.sync();
+
+    let charge = driver.runs().last().unwrap().key;
+    let command = new.complete(charge, "approval", &"ann".to_owned()).unwrap();
+    assert_eq!(driver.submit(command), Some(Refusal::OtherCall));
+}
+
+/// The executor's process gets only the bytes of each message, and calls `complete` itself.
+#[test]
+fn an_approval_is_forwarded_as_its_key_and_its_result() {
+    #[derive(serde::Serialize, serde::Deserialize)]
+    struct Approval {
+        key: Key,
+        name: String,
+    }
+
+    let send = |key, name: &str| postcard::to_allocvec(&Approval { key, name: name.to_owned() }).unwrap();
+    let script = two_approvals();
+    let receive = |message: Vec<u8>| {
+        let approval: Approval = postcard::from_bytes(&message).unwrap();
+        script.complete(approval.key, "approval", &approval.name).unwrap()
+    };
+
+    let mut driver = with_pending_approvals(&script);
+    for (step, name) in [(0, "ann"), (1, "bob")] {
+        let message = send(Key { step, ..APPROVAL }, name);
+        assert_eq!(driver.submit(receive(message)), None);
+    }
+    driver.sync();
+
+    let pay = driver.runs().last().unwrap().key;
+    assert_eq!(driver.submit(receive(send(pay, "eve"))), Some(Refusal::OtherCall));
+
+    let results = driver.finish(|run| script.execute_now((), run)).unwrap();
+    assert_eq!(script.result(&results, "pay"), Ok("ann and bob".to_owned()));
+}
+
 /// Earlier releases read these bytes too.
 #[test]
 fn a_result_from_outside_is_encoded_and_stored_like_that_of_a_function() {
