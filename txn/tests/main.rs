@@ -9,6 +9,7 @@ mod compensations;
 mod costs;
 mod deployments;
 mod driver;
+mod expiry;
 mod generated;
 mod late;
 mod laws;

@@ -10,20 +10,20 @@ use quorate_txn::saga::{
 
 use crate::driver::{Driver, FIRST, config, ended, lab_with_sagas, runs, serve, succeed, time_out};
 
-const NODE: NodeId = FIRST.node;
-const SECOND: Duration = Duration::from_secs(1);
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-const APPROVAL: Key = Key { saga: FIRST, step: 0, undo: false };
+pub(crate) const NODE: NodeId = FIRST.node;
+pub(crate) const SECOND: Duration = Duration::from_secs(1);
+pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+pub(crate) const APPROVAL: Key = Key { saga: FIRST, step: 0, undo: false };
 
-fn seconds(at: Time) -> u64 {
+pub(crate) fn seconds(at: Time) -> u64 {
     at.since(Time::ZERO).as_secs()
 }
 
-fn order() -> Plan {
+pub(crate) fn order() -> Plan {
     Plan::new("order").stage([Step::undoable("approval").call_timeout(3 * DAY)]).stage([Step::pivot("pay")])
 }
 
-fn wait_for_approval(run: &Run) -> Command {
+pub(crate) fn wait_for_approval(run: &Run) -> Command {
     if run.step == "approval" && !run.key.undo { Command::Pending { key: run.key } } else { succeed(run) }
 }
 
@@ -68,89 +68,7 @@ fn a_policy_may_change_while_sagas_are_open() {
 }
 
 #[test]
-pub(crate) fn a_pending_call_is_compensated_after_one_timeout() {
-    let mut lab = lab_with_sagas(&config(order()), 1);
-    let events = serve(&mut lab, 40 * DAY, |run| Some(wait_for_approval(run)));
-
-    let calls: Vec<_> = runs(&events).map(|(at, run)| (seconds(at), run.key.undo)).collect();
-    assert_eq!(calls, [(0, false), (3 * DAY.as_secs(), false), (3 * DAY.as_secs(), true)]);
-    assert_eq!(ended(&events).unwrap().1.clone().unwrap_err().to_string(), "step approval failed");
-}
-
-/// A node with one order, whose approval has just become pending.
-fn waiting_order(attempts_max: u32) -> Driver {
-    let mut driver = Driver::started(Config { attempts_max, ..config(order()) }, "");
-    driver.submit(Command::Pending { key: APPROVAL });
-    driver
-}
-
-#[test]
-pub(crate) fn an_approval_whose_report_is_lost_is_found_when_its_wait_ends() {
-    for attempts_max in [1, 10] {
-        let mut driver = waiting_order(attempts_max);
-        driver.wait(3 * DAY);
-        driver.sync();
-        assert_eq!(driver.calls(), "approval approval");
-
-        driver.complete("approval");
-        assert_eq!(driver.calls(), "approval approval pay");
-    }
-}
-
-#[test]
-fn the_call_after_a_wait_is_retried_while_it_has_attempts() {
-    let mut driver = waiting_order(3);
-    driver.wait(3 * DAY);
-    for _ in 0..2 {
-        driver.report("approval", Report::Unknown);
-        driver.sync();
-        driver.wait(10 * SECOND);
-    }
-    assert_eq!(driver.calls(), "approval approval approval -approval");
-}
-
-#[test]
-fn a_report_or_a_cancellation_ends_the_call_after_a_wait() {
-    let approve = Command::Report { key: APPROVAL, report: Report::Done("ann".into()) };
-    for (command, next) in [(approve, "pay"), (Command::Cancel { saga: FIRST }, "-approval")] {
-        let mut driver = waiting_order(10);
-        driver.wait(3 * DAY);
-        assert_eq!(driver.submit(command), None);
-
-        driver.submit(Command::Pending { key: APPROVAL });
-        driver.sync();
-        assert_eq!(driver.calls(), format!("approval approval {next}"));
-    }
-}
-
-#[test]
-fn an_approval_with_unlimited_attempts_outlasts_outages_and_still_expires() {
-    let config = Config { attempts_max: u32::MAX, ..config(order()) };
-    let mut lab = lab_with_sagas(&config, 1);
-    serve(&mut lab, DAY, |run| Some(wait_for_approval(run)));
-
-    // The database is down at a restart, and again when the wait ends.
-    lab.start(NODE, config).unwrap();
-    let mut events = serve(&mut lab, 600 * SECOND, |run| Some(time_out(run)));
-    events.extend(serve(&mut lab, 3 * DAY, |run| Some(wait_for_approval(run))));
-    events.extend(serve(&mut lab, 600 * SECOND, |run| Some(time_out(run))));
-    assert!(runs(&events).all(|(_, run)| run.key == APPROVAL));
-
-    let events = serve(&mut lab, 60 * SECOND, |run| Some(wait_for_approval(run)));
-    assert!(matches!(ended(&events), Some((_, Err(_)))));
-}
-
-#[test]
-fn calls_after_a_wait_need_a_slot() {
-    let (config, mut lab) = orders_and_a_refund(200);
-    serve(&mut lab, DAY, |run| Some(wait_for_approval(run)));
-
-    let events = serve(&mut lab, 2 * DAY + SECOND, |_| None);
-    assert_eq!(runs(&events).filter(|(_, run)| !run.key.undo).count(), config.running_max);
-}
-
-#[test]
-fn a_pending_pivot_that_times_out_is_stuck_and_retried() {
+pub(crate) fn a_pending_pivot_that_times_out_is_stuck_and_retried() {
     let mut driver =
         Driver::started(config(Plan::new("order").stage([Step::pivot("pay").call_timeout(DAY)])), "");
     driver.submit(Command::Pending { key: APPROVAL });
@@ -177,7 +95,7 @@ fn a_restart_repeats_a_pending_call_with_a_new_timeout() {
 }
 
 /// A node with this many orders, and one slot for every hundred of them.
-fn orders_and_a_refund(orders: usize) -> (Config, Lab<Executor>) {
+pub(crate) fn orders_and_a_refund(orders: usize) -> (Config, Lab<Executor>) {
     let plans = vec![order(), Plan::new("refund").stage([Step::pivot("refund")])];
     let config = Config { running_max: orders / 100, ..Config::new(NODE, plans) };
     let lab = lab_with_sagas(&config, orders);

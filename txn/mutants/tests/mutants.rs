@@ -15,6 +15,7 @@ mod tests {
     pub(crate) mod compensations;
     pub(crate) mod deployments;
     pub(crate) mod driver;
+    pub(crate) mod expiry;
     pub(crate) mod generated;
     pub(crate) mod late;
     pub(crate) mod lost_participant;

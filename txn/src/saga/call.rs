@@ -22,14 +22,12 @@ use super::{
 
 /// A call that has not ended.
 #[derive(Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "these are independent facts about a call")]
 pub(super) struct Call {
     pub(super) undo: bool,
     pub(super) is_stuck: bool,
     /// It may have been made before a restart. Attempts are not recorded.
     pub(super) is_resumed: bool,
-    /// It was pending until its timeout, and is made once more. If it is still pending, it expires.
-    pub(super) has_waited: bool,
+    pub(super) wait: Wait,
     /// The number of attempts since the node started.
     pub(super) attempt: u32,
     pub(super) state: State,
@@ -51,16 +49,35 @@ pub(super) enum State {
     Backoff(Time),
 }
 
+/// A compensable action that is pending until its timeout is called again, because its report may have been
+/// lost. Like the attempts, this is not recorded, so a restart begins another wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Wait {
+    /// The call has not been pending until its timeout.
+    NotOver,
+    /// It has yet to be made again.
+    Over,
+    /// It has been made again, so a notice that it is pending means that it has expired.
+    CalledAgain,
+}
+
 impl Hash for Call {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (self.undo, self.is_stuck, self.is_resumed, self.has_waited, self.attempt).hash(hasher);
+        (self.undo, self.is_stuck, self.is_resumed, self.wait, self.attempt).hash(hasher);
         mem::discriminant(&self.state).hash(hasher);
     }
 }
 
 impl Call {
     const fn new(undo: bool) -> Self {
-        Self { undo, is_stuck: false, is_resumed: false, has_waited: false, attempt: 0, state: State::Queued }
+        Self {
+            undo,
+            is_stuck: false,
+            is_resumed: false,
+            wait: Wait::NotOver,
+            attempt: 0,
+            state: State::Queued,
+        }
     }
 
     pub(super) const fn resumed(undo: bool) -> Self {
@@ -79,6 +96,10 @@ impl Call {
     /// Whether it is pending, and has timed out.
     pub(super) fn is_wait_over(&self, now: Time) -> bool {
         matches!(self.state, State::Pending(at) if at <= now)
+    }
+
+    fn has_waited(&self) -> bool {
+        self.wait != Wait::NotOver
     }
 
     const fn has_slot(&self) -> bool {
@@ -158,6 +179,10 @@ impl Open {
             return;
         }
 
+        if call.wait == Wait::Over {
+            call.wait = Wait::CalledAgain;
+        }
+
         call.attempt = call.attempt.saturating_add(1);
         let Call { undo, attempt, .. } = *call;
         let until = shared.clock.latest() + self.policy(step, undo).time_in_slot(&shared.config);
@@ -231,7 +256,7 @@ impl Open {
     /// Calls a pending step again before it is abandoned, because its report may have been lost.
     fn call_after_wait(&mut self, step: usize, shared: &mut Shared) {
         if let Some(call) = &mut self.steps[step].call {
-            call.has_waited = true;
+            call.wait = Wait::Over;
         }
         self.enqueue_again(step, shared);
     }
@@ -253,6 +278,8 @@ impl Open {
     fn times_out_at(&self, step: usize, shared: &Shared) -> Option<Time> {
         let call = self.steps[step].call.as_ref()?;
         match call.state {
+            // If the step has a longer timeout than the node, that was for its wait.
+            State::Running(until) if call.has_waited() => Some(until),
             State::Running(until) => {
                 Some(until + self.policy(step, call.undo).time_after_slot(&shared.config))
             }
@@ -262,9 +289,17 @@ impl Open {
     }
 
     /// Lets a call wait for its report without a slot. If its attempt has already timed out, it is retried
-    /// as planned.
+    /// as planned, unless it has already waited.
     pub(super) fn set_pending(&mut self, key: Key, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         let step = key.step as usize;
+
+        // A compensable step waits only once. That also holds between attempts: otherwise a service that is
+        // slower than the node's timeout could be called forever.
+        if self.call_of(key).is_some_and(|call| call.wait == Wait::CalledAgain) {
+            self.expire(step, shared, out);
+            return;
+        }
+
         let Some(at) = self.times_out_at(step, shared) else { return };
 
         // Compensation does not wait for a pending action.
@@ -276,12 +311,20 @@ impl Open {
 
         self.free_slot(step, shared);
         self.set_state(step, State::Pending(at));
+    }
 
-        // A compensable step waits only once.
-        if self.steps[step].call.as_ref().is_some_and(|call| call.has_waited) {
-            self.set_state(step, State::Pending(shared.clock.latest()));
-            self.end_attempt(step, &Report::Unknown, shared, out);
+    /// Ends an action whose wait has brought no result. Its service had accepted the call, so it is compensated.
+    fn expire(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
+        self.free_slot(step, shared);
+        if self.recorded_unknown == Some(step) {
+            self.end_recorded_unknown(step, &Report::Unknown, shared, out);
+            return;
         }
+
+        if self.failure.is_none() {
+            self.failure = Some(self.failure_of(step));
+        }
+        self.end_step(step, End::Unknown, shared, out);
     }
 
     /// Frees the slot of a step's call, if it has one.
@@ -300,8 +343,13 @@ impl Open {
         shared: &mut Shared,
         out: &mut OutboxOf<Executor>,
     ) {
-        self.free_slot(step, shared);
         let Some(call) = &self.steps[step].call else { return };
+        if call.has_waited() && *report == Report::Failed {
+            self.expire(step, shared, out);
+            return;
+        }
+
+        self.free_slot(step, shared);
         if !call.undo && self.recorded_unknown == Some(step) {
             self.end_recorded_unknown(step, report, shared, out);
             return;
@@ -309,7 +357,7 @@ impl Open {
 
         let kind = self.compiled.plan.steps()[step].kind;
         let is_last_attempt = self.is_compensating || self.is_exhausted(step, call, shared);
-        let is_first_wait_over = !call.has_waited && call.is_wait_over(shared.clock.latest());
+        let is_wait_over = call.is_wait_over(shared.clock.latest());
         let end = match (call.undo, kind, report) {
             (true, _, Report::Done(_)) => End::Undone,
             (true, _, _) if call.is_blocked() => return,
@@ -317,7 +365,7 @@ impl Open {
             // Recovery treats `End::Failed` as the reason for the compensation, and the saga already has one.
             (false, Kind::Undoable, Report::Failed) if self.failure.is_some() => End::Undone,
             (false, Kind::Undoable | Kind::Pivot, Report::Failed) => End::Failed,
-            (false, Kind::Undoable, Report::Unknown) if is_first_wait_over => {
+            (false, Kind::Undoable, Report::Unknown) if is_wait_over => {
                 self.call_after_wait(step, shared);
                 return;
             }

@@ -70,8 +70,8 @@ pub enum Failure {
     /// The saga was [cancelled](super::Command::Cancel).
     #[error("the saga was cancelled")]
     Cancelled,
-    /// The saga was cancelled or a step used up its attempts, and then the node restarted. The records do not
-    /// distinguish the two.
+    /// The saga was cancelled, or a step expired or used up its attempts, and then the node restarted. The
+    /// records do not distinguish these.
     #[error("the saga was cancelled or timed out before a restart")]
     Unrecorded,
 }
