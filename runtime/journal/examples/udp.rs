@@ -73,6 +73,7 @@ fn spawn_receiver(socket: UdpSocket, nodes: BTreeMap<NodeId, SocketAddr>, inbox:
 fn spawn_line_reader(inbox: Inbox<RaftNode>) {
     thread::spawn(move || {
         for (tag, line) in (1..).zip(stdin().lock().split(b'\n').map_while(Result::ok)) {
+            let line = line.strip_suffix(b"\r").unwrap_or(&line).to_vec();
             if inbox.submit(Tag(tag), Command::Propose(line.into())).is_err() {
                 return; // the runner has stopped
             }
