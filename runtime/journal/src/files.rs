@@ -117,19 +117,6 @@ fn write_synced(name: &str, bytes: &[u8], create: &Create<'_>) -> io::Result<Box
     Ok(file)
 }
 
-/// Deletes checkpoints that were not published. If that fails, or there is no marker yet, it is up to
-/// [`open`](crate::open::open) to say so.
-pub(crate) fn discard_unfinished(folder: &Directory) {
-    let Ok(Some(marker)) = Marker::read(folder) else { return };
-
-    // The previous process may have been killed before the marker was durable. Until it is, a power failure
-    // brings back the old marker, which needs the old files.
-    let synced = folder.sync();
-    if synced.is_ok() {
-        let _ = clean(folder, marker.generation);
-    }
-}
-
 /// Deletes journals older than the published generation, and all checkpoints but its own.
 pub(crate) fn clean(folder: &Directory, published: u64) -> io::Result<()> {
     for name in folder.names()? {

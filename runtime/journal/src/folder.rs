@@ -19,7 +19,7 @@ use crate::{
     Directory,
     conflict::{self, CONFLICT},
     directory::{LOCK, unless_missing},
-    files, members, platform,
+    members, open, platform,
 };
 
 /// The format of data directories that this crate writes, and the highest that it reads.
@@ -248,7 +248,7 @@ impl Folder {
         conflict::check(&directory)?;
 
         // A checkpoint that was interrupted because it filled the disk must not keep the node from starting.
-        files::discard_unfinished(&directory);
+        open::discard_unfinished(&directory);
         if let Some(founders) = founders {
             members::check(&directory, founders)?;
         }

@@ -134,6 +134,41 @@ pub(crate) fn read_only(
     Ok((sources, dropped))
 }
 
+/// Deletes checkpoints that were not published. If that fails, or there is no marker yet, it is up to [`open`] to
+/// say so.
+pub(crate) fn discard_unfinished(folder: &Directory) {
+    let Ok(Some(marker)) = Marker::read(folder) else { return };
+
+    // If `CURRENT` was replaced by an older copy, a later checkpoint can be the only copy of its records.
+    if has_later_checkpoint(folder, &marker) && check_published(folder, &marker).is_err() {
+        return;
+    }
+
+    // The previous process may have been killed before the marker was durable. Until it is, a power failure
+    // brings back the old marker, which needs the old files.
+    let synced = folder.sync();
+    if synced.is_ok() {
+        let _ = files::clean(folder, marker.generation);
+    }
+}
+
+fn has_later_checkpoint(folder: &Directory, marker: &Marker) -> bool {
+    let Ok(names) = folder.names() else { return true };
+    let mut generations = names.iter().filter_map(|name| files::generation_in(name, "checkpoint-"));
+    generations.any(|generation| generation > marker.generation)
+}
+
+/// Checks that the published checkpoint and the journals after it have all records.
+fn check_published(folder: &Directory, marker: &Marker) -> Result<(), JournalFolderError> {
+    if marker.generation > 0 {
+        read_checkpoint(folder, marker)?;
+    }
+
+    let last = latest_generation(folder, marker.generation)?;
+    read_journals(folder, marker, last)?;
+    Ok(())
+}
+
 /// Checks a directory without `CURRENT`. That file is written before any record, so if there are records
 /// without it, it was lost, and the journal must not be treated as empty.
 fn check_empty(folder: &Directory) -> Result<(), JournalFolderError> {

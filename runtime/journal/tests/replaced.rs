@@ -89,6 +89,10 @@ fn content(directory: &Path) -> BTreeMap<OsString, Vec<u8>> {
 }
 
 fn recover(folder: &Arc<Folder>) -> (Raft, Journal) {
+    try_to_recover(folder).unwrap()
+}
+
+fn try_to_recover(folder: &Arc<Folder>) -> Result<(Raft, Journal), Box<dyn Error>> {
     let node = identity().node;
     let config = Config::new(node, Voters::majority([node]).unwrap());
     let recover = |image| Raft::recover_member(config, image, 0, Time::ZERO);
@@ -96,8 +100,8 @@ fn recover(folder: &Arc<Folder>) -> (Raft, Journal) {
     let inherit_mutant = crate::inherit_mutant();
     let observe = move |_: Report<'_>| inherit_mutant();
     let (raft, journal, _) =
-        Journal::open::<Raft, Postcard>(Arc::clone(folder), Limits::default(), recover, observe).unwrap();
-    (raft, journal)
+        Journal::open::<Raft, Postcard>(Arc::clone(folder), Limits::default(), recover, observe)?;
+    Ok((raft, journal))
 }
 
 fn begin_checkpoint(raft: &Raft, journal: &mut Journal) {
@@ -182,6 +186,35 @@ pub(crate) fn nothing_is_acknowledged_in_a_replaced_segment() {
 #[test]
 pub(crate) fn nothing_is_acknowledged_in_a_deleted_segment() {
     assert_stops_after(|disks| fs::remove_file(disks.own.join("journal-0")).unwrap());
+}
+
+/// A backup that rsync copies back has its own `CURRENT` and segment, and leaves the later files in place.
+#[test]
+pub(crate) fn a_start_with_an_older_marker_keeps_the_latest_checkpoint() {
+    for checkpoints in [1, 2] {
+        let disks = Disks::new();
+        for _ in 0..checkpoints {
+            let (raft, mut journal) = recover(&disks.open());
+            append(&mut journal, Some(Ticket(1)));
+            begin_checkpoint(&raft, &mut journal);
+            journal.finish().unwrap();
+        }
+        for name in ["CURRENT", "journal-0"] {
+            fs::copy(disks.other.join(name), disks.own.join(name)).unwrap();
+        }
+
+        assert!(try_to_recover(&disks.open()).is_err(), "the records have a gap");
+        assert!(disks.own.join(format!("checkpoint-{checkpoints}")).exists());
+    }
+}
+
+#[test]
+fn an_unfinished_checkpoint_is_deleted_before_a_start_writes_anything() {
+    let disks = Disks::new();
+    fs::write(disks.own.join("checkpoint-1"), "unfinished").unwrap();
+
+    let _folder = disks.open();
+    assert!(!disks.own.join("checkpoint-1").exists(), "it may have filled the disk");
 }
 
 #[test]
