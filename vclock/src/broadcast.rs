@@ -40,7 +40,16 @@
 //!   full store accepts up to `store_bytes_max / members_max` more from each sender.
 //! - If a disk is lost with a message that no other member has, the messages that depend on it are never
 //!   delivered. They stay in the stores, and take at most half of each.
-//! - A removed node gets no responses, and may not learn that it was removed.
+//! - A removed node gets no responses, and may not learn that it was removed. But a node that is joining, or
+//!   does not know of the removal yet, can still fetch that node's messages or snapshot. So list only current
+//!   members as [contacts](Config::contacts), and shut removed nodes down.
+//! - If the snapshots of two nodes each include dropped messages that the other node lacks, neither catches
+//!   up. Start one of them with an empty disk, which loses the messages that only it has.
+//! - An initial member that has lost its disk sees no sign of that if it is the only one, or if the others were
+//!   removed but still respond. If it reaches no contact in its first ten digest intervals, it catches up only
+//!   after a restart or the group's next broadcast.
+//! - A member ignores a contact from its removal until its new admission, so it must learn of that admission
+//!   from another node.
 //! - Members are trusted to follow the protocol. Invalid messages are ignored and counted.
 //! - A snapshot is one message and one record. Clocks keep an entry for every origin that has ever sent,
 //!   including removed ones.
@@ -79,6 +88,7 @@ mod admission;
 mod anti_entropy;
 mod compact;
 mod config;
+mod contacts;
 mod debug;
 mod deliver;
 mod durable;

@@ -1,6 +1,7 @@
 //! The broadcast state machine, in simulated groups under every fault of the fault model.
 
 mod baseline;
+mod contacts;
 mod full;
 mod group;
 mod invariants;
@@ -8,6 +9,7 @@ mod overload;
 mod printing;
 mod rules;
 mod script;
+mod succession;
 
 use group::Group;
 use quorate_sim::{depth, replay_corpus, sweep};

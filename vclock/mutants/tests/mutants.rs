@@ -8,6 +8,8 @@ extern crate quorate_vclock_mutants as quorate_vclock;
 mod bytes;
 #[path = "../../tests/clocks/checks.rs"]
 mod clocks;
+#[path = "../../tests/broadcast/contacts.rs"]
+mod contacts;
 #[path = "../../tests/sets/contexts.rs"]
 mod contexts;
 #[path = "../../tests/delivery/checks.rs"]
@@ -34,6 +36,8 @@ mod rules;
 mod serial;
 #[path = "../../tests/sets/siblings.rs"]
 mod siblings;
+#[path = "../../tests/broadcast/succession.rs"]
+mod succession;
 #[path = "../../tests/time/checks/mod.rs"]
 mod time;
 
@@ -57,6 +61,7 @@ const MACHINE: &[(&str, &[&str])] = &[
     ("InstallForgets", &["causal order"]),
     ("RemovedHoldBack", &["stuck"]),
     ("FullStoresRefuse", &["stuck"]),
+    ("IgnoresContacts", &["stuck"]),
 ];
 
 #[test]

@@ -17,8 +17,9 @@ pub(super) const RANGES_MAX: usize = 64;
 impl Broadcast {
     /// Sends a digest to each peer whose clock differs, and requests the overdue messages.
     pub(super) fn tick(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        self.forget_contacts();
         let delivered = self.buffer.delivered().clone();
-        let known = self.matrix.known();
+        let known = self.sought();
         let mut all_agree = self.is_member() && delivered.descends(&known);
         let peers = self.peers();
         self.windows.retain(|peer, _| peers.contains(peer));
@@ -44,7 +45,14 @@ impl Broadcast {
             }
         }
 
-        self.tick_at = if all_agree { None } else { Some(now + self.config.digest_interval) };
+        let is_announcing = self.announce_to_contacts(out);
+        // Messages that were kept for the contacts may be dropped now.
+        if self.is_alone() {
+            self.prune(out);
+        }
+
+        let is_idle = all_agree && !is_announcing;
+        self.tick_at = if is_idle { None } else { Some(now + self.config.digest_interval) };
     }
 
     pub(super) fn send_digest(
@@ -89,8 +97,10 @@ impl Broadcast {
 
         let before = self.matrix.stable().clone();
         self.update_own_row(out);
-        // Fails if the sender is only a contact, because then it has no row.
-        let _observed = self.matrix.observe(&Origin { node: from, birth }, delivered);
+        let observed = self.matrix.observe(&Origin { node: from, birth }, delivered);
+        if observed.is_err() {
+            self.note_contact(from, delivered);
+        }
         self.on_stable(&before, out);
 
         if self.buffer.delivered() != delivered {

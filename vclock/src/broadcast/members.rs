@@ -36,6 +36,11 @@ impl Members {
         self.changes.get(&node).is_some_and(|changes| any_admits(changes))
     }
 
+    /// Whether the node is a member, or has been removed.
+    pub(super) fn knows(&self, node: NodeId) -> bool {
+        self.changes.contains_key(&node)
+    }
+
     /// The members, sorted by id.
     pub fn iter(&self) -> impl Iterator<Item = NodeId> {
         self.changes.iter().filter(|(_, changes)| any_admits(changes)).map(|(node, _)| *node)

@@ -170,6 +170,10 @@ impl Broadcast {
         let mut candidates = self.peers();
         candidates.retain(|peer| !self.requests.contains_key(peer));
         candidates.retain(|peer| self.delivered_by(*peer, sought.actor) >= sought.first.get());
+        // A contact may have been removed, and its snapshot may include messages that the members ignore.
+        if candidates.iter().any(|peer| self.members.contains(*peer)) {
+            candidates.retain(|peer| self.members.contains(*peer));
+        }
         let peer = *candidates.get(turn.checked_rem(candidates.len())?)?;
 
         let available = |range: DotRange<Origin>| {
@@ -180,6 +184,11 @@ impl Broadcast {
         let ranges: Vec<_> = lacking.into_iter().filter_map(available).collect();
         self.requests.insert(peer, Request { ranges: ranges.clone(), ..Request::default() });
         Some((peer, Want { ranges, cut: self.cut() }))
+    }
+
+    /// Whether a peer has left a request unanswered for so long that the others are asked.
+    pub(super) fn is_repair_stalled(&self) -> bool {
+        self.requests.values().any(|request| request.idle_ticks >= IDLE_TICKS_MAX)
     }
 
     pub(super) fn is_requested(&self, dot: &Dot<Origin>) -> bool {

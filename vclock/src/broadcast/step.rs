@@ -48,6 +48,7 @@ impl Machine for Broadcast {
         }
 
         (&self.buffer, &self.matrix, &self.births, &self.digests_sent).hash(&mut hasher);
+        (&self.contact_clocks, self.announce_ticks).hash(&mut hasher);
         (&self.windows, self.unacknowledged_bytes, &self.active_links, &self.requests).hash(&mut hasher);
         (&self.announced, &self.overdue, self.turn, &self.caution, &self.replay).hash(&mut hasher);
         (self.flush_at.is_some(), self.tick_at.is_some()).hash(&mut hasher);
@@ -59,7 +60,12 @@ impl Broadcast {
         if !self.started {
             return; // messages that arrive before the first `Wake` are sent again
         }
-        if !self.is_peer(from) {
+
+        let is_contact_ahead = match &message {
+            Message::Digest { delivered, .. } => self.is_contact_ahead(from, delivered),
+            Message::Data { .. } | Message::Snapshot { .. } => false,
+        };
+        if !is_contact_ahead && !self.is_peer(from) {
             self.counters.strangers += 1;
             return;
         }

@@ -1,0 +1,105 @@
+//! Contacts: how a node catches up when the members that it knows have left the group.
+//!
+//! A contact has no row in the matrix until its admission is delivered. Until then, this node keeps the
+//! contact's last digest, and requests the messages that it names. The members come first, because their
+//! messages may remove the contact.
+
+use quorate_machine::{NodeId, OutboxOf};
+
+use super::{entry::Origin, message::Message, state::Broadcast};
+use crate::VClock;
+
+/// For how many ticks after its start a node announces itself, even if all members that it knows agree.
+pub(super) const ANNOUNCE_TICKS: u32 = 10;
+
+impl Broadcast {
+    /// Whether the node is a contact whose admission this node may have missed. A removed one is not, unless
+    /// this node is still joining: the history that it fetches may admit the contact again.
+    fn is_possible_member(&self, node: NodeId) -> bool {
+        if node == self.config.id || !self.config.contacts.contains(&node) {
+            return false;
+        }
+        self.is_joining() || !self.members.knows(node)
+    }
+
+    /// Whether the node is such a contact, and its clock has messages that this node lacks. Members send none to
+    /// a node that they have not admitted.
+    pub(super) fn is_contact_ahead(&self, node: NodeId, clock: &VClock<Origin>) -> bool {
+        self.is_possible_member(node) && !self.buffer.delivered().descends(clock)
+    }
+
+    /// Keeps the digest of a peer that has no row in the matrix, if there is anything to fetch from it.
+    pub(super) fn note_contact(&mut self, node: NodeId, clock: &VClock<Origin>) {
+        if self.is_contact_ahead(node, clock) {
+            self.contact_clocks.insert(node, clock.clone());
+        } else {
+            self.contact_clocks.remove(&node);
+        }
+    }
+
+    /// Forgets the digests of the contacts that have been admitted or removed, or are no longer ahead.
+    pub(super) fn forget_contacts(&mut self) {
+        let mut clocks = core::mem::take(&mut self.contact_clocks);
+        clocks.retain(|node, clock| !self.members.contains(*node) && self.is_contact_ahead(*node, clock));
+        self.contact_clocks = clocks;
+    }
+
+    /// The messages that this node seeks: those of the members, and then those of the contacts.
+    pub(super) fn sought(&self) -> VClock<Origin> {
+        let mut sought = self.matrix.known();
+        if self.contact_clocks.is_empty() || self.expects_from_members(&sought) {
+            return sought;
+        }
+
+        for clock in self.contact_clocks.values() {
+            sought.merge(clock);
+        }
+        sought
+    }
+
+    /// Whether some of the members' messages have yet to arrive. A member that has left never sends them.
+    fn expects_from_members(&self, known: &VClock<Origin>) -> bool {
+        let mut undelivered = known.diff(self.buffer.delivered());
+        let is_missing = undelivered.any(|range| !self.not_stored(range.cloned()).is_empty());
+        is_missing && !self.is_repair_stalled()
+    }
+
+    /// Announces this incarnation to the contacts that may be members. After a lost disk, they would otherwise
+    /// assume that it still has everything, and stay silent. Returns whether this needs another tick.
+    pub(super) fn announce_to_contacts(&mut self, out: &mut OutboxOf<Self>) -> bool {
+        self.announce_ticks = self.announce_ticks.saturating_sub(1);
+        let is_starting = self.announce_ticks > 0;
+        let has_reached_member = self.births.keys().any(|node| self.members.contains(*node));
+        if !is_starting && has_reached_member && !self.is_repair_stalled() {
+            return false;
+        }
+
+        let mut has_announced = false;
+        for &node in &self.config.contacts {
+            if self.is_possible_member(node) && !self.is_peer(node) {
+                // The digest names no messages, because this node would ignore a request for them.
+                let delivered = VClock::new();
+                out.send(
+                    node,
+                    Message::Digest { birth: self.origin.birth, delivered, answer: true, want: None },
+                );
+                has_announced = true;
+            }
+        }
+        is_starting && has_announced
+    }
+
+    /// Whether this node is the only member that it knows.
+    pub(super) fn is_alone(&self) -> bool {
+        self.members.iter().eq([self.config.id])
+    }
+
+    /// Whether this node may only seem to be alone, because it has lost its disk. Then it must keep its messages:
+    /// two snapshots that each have messages which the other lacks cannot be merged.
+    pub(super) fn may_have_lost_its_group(&self) -> bool {
+        let is_starting = self.announce_ticks > 0;
+        let is_awaited =
+            |node: &NodeId| self.is_peer(*node) || (is_starting && self.is_possible_member(*node));
+        self.is_alone() && self.config.contacts.iter().any(is_awaited)
+    }
+}
