@@ -198,6 +198,7 @@ impl Broadcast {
             if self.has_entry(&entry.dot) {
                 self.counters.repeated += 1;
                 self.caution.on_duplicate();
+                self.note_duplicate(from, entry.dot);
                 continue;
             }
 

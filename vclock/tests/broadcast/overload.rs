@@ -1,6 +1,9 @@
 //! Links of finite rate: a group recovers from bursts and outages, and sends little more than it must.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use quorate_machine::{Chance, Lab, NodeId, Rng, Tag};
@@ -332,4 +335,78 @@ fn repeated_requests(has_earlier_message: bool) -> usize {
 pub(crate) fn a_request_that_may_bring_a_snapshot_is_repeated_less_often() {
     assert_eq!(repeated_requests(true), 8);
     assert!(repeated_requests(false) <= 3);
+}
+
+/// By how many messages a member lags at most, 15 to 20 s after a burst. The steady load is half of a link.
+fn lag_after_a_burst_on_streams(seed: u64) -> u64 {
+    let scenario = Scenario { seed, clients: Clients::OnLeader, ..Scenario::lan(48.0, 240_000) };
+    let mut cluster = Cluster::<Causal>::start(Scenario { transport: Transport::Streams, ..scenario });
+    let load = scenario.link_capacity() / 2.0;
+    cluster.offer(load, 2 * SECOND);
+    for _ in 0..25 {
+        cluster.submit();
+    }
+    cluster.offer(load, 15 * SECOND);
+
+    let mut lag_max = 0;
+    for _ in 0..10 {
+        cluster.offer(load, SECOND / 2);
+        let slowest = cluster.progress().min().expect("the nodes run");
+        lag_max = lag_max.max(cluster.calls.len() as u64 - slowest);
+    }
+    lag_max
+}
+
+/// A late original looks like the response to its own request, so the next request follows immediately. Unless
+/// the duplicates end that, every later message is sent two or three times.
+#[test]
+pub(crate) fn a_group_recovers_from_a_burst_that_digests_overtake() {
+    let lags: Vec<_> = depth::seeds(10).map(lag_after_a_burst_on_streams).collect();
+    assert!(lags.iter().all(|lag| *lag <= 12), "a member lags by more than a second: {lags:?}");
+}
+
+/// The network delivers each message twice, the second time after `delay`. It loses one, while the sender keeps
+/// sending. Returns by how many messages the receiver lags a second later.
+fn lag_with_duplicates(delay: Duration) -> u64 {
+    const STEP: Duration = Duration::from_millis(5);
+    let mut lab = Lab::new();
+    for id in IDS {
+        Causal::default().start(&mut lab, id);
+    }
+    lab.run(SECOND);
+
+    // The loop carries the messages.
+    lab.lose(|_, _, _| true);
+    let mut has_lost = false;
+    let mut copies = VecDeque::new();
+    for step in 0..300 {
+        if step % 4 == 0 {
+            lab.submit(SENDER, Command::Broadcast("hello".into()));
+        }
+        lab.run(STEP);
+
+        for (from, to, message) in lab.lost() {
+            if step >= 100 && !has_lost && to == RECEIVER && matches!(message, Message::Data { .. }) {
+                has_lost = true;
+                continue;
+            }
+            lab.send(from, to, message.clone());
+            copies.push_back((lab.now() + delay, from, to, message));
+        }
+        while copies.front().is_some_and(|(at, ..)| *at <= lab.now()) {
+            let (_, from, to, message) = copies.pop_front().expect("it has a first one");
+            lab.send(from, to, message);
+        }
+    }
+
+    assert!(has_lost);
+    let progress = |id| Causal::progress(lab.node(id).expect("it runs"));
+    progress(SENDER) - progress(RECEIVER)
+}
+
+#[test]
+pub(crate) fn a_loss_is_repaired_although_every_message_arrives_twice() {
+    for delay in [0, 50, 200, 220, 240].map(Duration::from_millis) {
+        assert_eq!(lag_with_duplicates(delay), 0, "with copies that are {delay:?} late");
+    }
 }
