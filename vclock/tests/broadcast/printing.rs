@@ -11,7 +11,8 @@ use quorate_vclock::{
 
 fn batch(len: usize, payload: Bytes) -> Vec<Arc<Entry>> {
     let dot = Dot::new(Origin { node: NodeId(1), birth: 1 }, 1).expect("counted from 1");
-    vec![Arc::new(Entry { dot, after: VClock::new(), payload: Content::Payload(payload) }); len]
+    let entry = Arc::new(Entry { dot, after: VClock::new(), payload: Content::Payload(payload) });
+    vec![entry; len]
 }
 
 #[test]
