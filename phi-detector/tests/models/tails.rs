@@ -2,14 +2,14 @@
 
 use std::f64::consts::LN_10;
 
-use quorate_machine::Rng;
+use quorate_machine::{Rng, Time};
 use quorate_phi_detector::{
-    Model as _, Sample, Threshold,
+    Detector, Model as _, Sample, Stamp, Threshold,
     model::{Normal, Tail, TailStats},
 };
 use quorate_sim::depth;
 
-use super::kinds::{Peer, Trace, ms, window};
+use super::kinds::{Peer, Trace, ms, thresholds, window};
 
 fn tail(samples: u16) -> Tail {
     Tail::new(window(samples, ms(10_000)), ms(1), ms(100)).expect("a model")
@@ -241,5 +241,48 @@ fn lengths_of_runs_are_nearly_kept() {
         };
         assert!(near, "{length} are {kept}");
         assert_eq!(stats.runs(), run);
+    }
+}
+
+/// A detector after 200 heartbeats of a trace.
+fn detector_after(trace: Trace, rng: &mut Rng) -> Detector<Tail> {
+    const HEARTBEATS: usize = 200;
+    let mut peer = Detector::new(tail(100));
+    let mut now = 0;
+    let mut sequence = 0;
+
+    for nth in 0..HEARTBEATS {
+        let sample = trace.sample(rng, nth, HEARTBEATS);
+        now += sample.interval;
+        sequence += u64::from(sample.missed) + 1;
+        peer.stamped(Time::from_nanos(now), Stamp { generation: 1, sequence });
+    }
+    peer
+}
+
+/// `is_available` has a shortcut, which ignores outliers and losses.
+#[test]
+pub(crate) fn a_peer_is_available_exactly_until_its_deadline() {
+    let mut rng = Rng::new(5);
+    for trace in [Trace::Perfect, Trace::Jitter, Trace::Losses, Trace::Shift] {
+        let peer = detector_after(trace, &mut rng);
+        let last = peer.last().expect("a heartbeat");
+
+        // A threshold that equals φ at some instant makes the rounding decide at that instant.
+        let mut thresholds = thresholds();
+        for _ in 0..1_000 {
+            let silence = Trace::INTERVAL * 9 / 10 + rng.below(Trace::INTERVAL / 5);
+            let phi = peer.phi(Time::from_nanos(last.as_nanos() + silence));
+            thresholds.extend(Threshold::new(phi));
+        }
+
+        for threshold in thresholds {
+            let deadline = peer.deadline(&threshold).expect("a deadline");
+            let before = Time::from_nanos(deadline.as_nanos() - 1);
+            for now in [last, before, deadline, Time::MAX] {
+                let is_available = peer.is_available(now, &threshold);
+                assert_eq!(is_available, now < deadline, "{trace:?}, {threshold:?}, at {now:?}");
+            }
+        }
     }
 }
