@@ -41,8 +41,11 @@
 //! - If a disk is lost with a message that no other member has, the messages that depend on it are never
 //!   delivered. They stay in the stores, and take at most half of each.
 //! - A removed node gets no responses, and may not learn that it was removed. But a node that is joining, or
-//!   does not know of the removal yet, can still fetch that node's messages or snapshot. So list only current
+//!   does not know of the removal yet, can still fetch that node's messages or snapshot. If it is a member or a
+//!   contact of one, the whole group then delivers them, including membership changes. So list only current
 //!   members as [contacts](Config::contacts), and shut removed nodes down.
+//! - If a contact reports new messages and then fails permanently, a node keeps asking it, and a sole member
+//!   stops dropping messages. A restart ends that.
 //! - If the snapshots of two nodes each include dropped messages that the other node lacks, neither catches
 //!   up. Start one of them with an empty disk, which loses the messages that only it has.
 //! - An initial member that has lost its disk sees no sign of that if it is the only one, or if the others were
@@ -95,6 +98,7 @@ mod durable;
 mod entry;
 mod event;
 mod flow_control;
+mod late;
 mod loss;
 mod members;
 mod message;

@@ -25,6 +25,7 @@ impl Broadcast {
         self.windows.retain(|peer, _| peers.contains(peer));
         self.unacknowledged_bytes = 0;
 
+        self.advance_repairs();
         self.detect_losses(known);
         let mut wants = self.probes();
         if let Some((peer, want)) = self.next_request() {

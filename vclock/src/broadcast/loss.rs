@@ -32,37 +32,28 @@ pub(super) struct ActiveLink {
     lag_ticks: u32,
     /// The counter of the peer's latest message at the last tick, according to its own digests.
     sent: u64,
-    /// Whether such a digest has overtaken the last message that arrived without a request, or a run of
-    /// requested ones.
+    /// Whether such a digest has overtaken the last message that arrived without a request, or a duplicate.
     is_overtaken: bool,
-    /// How many messages of the peer have arrived while they were requested, since the last one that was not.
-    requested_in_a_row: u64,
 }
 
 impl Broadcast {
     pub(super) fn note_new_data(&mut self, from: NodeId, dot: Dot<Origin>) {
         if self.is_requested(&dot) {
-            if let Some(link) = self.active_links.get_mut(&dot.actor.node) {
-                link.requested_in_a_row = link.requested_in_a_row.saturating_add(1);
-            }
+            self.repairs.entry(dot.actor.node).or_default();
             return;
         }
 
+        self.repairs.remove(&from);
         let link = self.active_links.entry(from).or_default();
         link.idle_ticks = 0;
-        link.requested_in_a_row = 0;
         link.is_overtaken = dot.actor.node == from && dot.counter.get() <= link.sent;
     }
 
-    /// A late original looks like the response to its request, until the response arrives as a duplicate. If that
-    /// follows a run of requested messages, the next ones are probably only late too. Other duplicates come from
-    /// probes or from the network, and must not delay a repair.
-    pub(super) fn note_duplicate(&mut self, from: NodeId, dot: Dot<Origin>) {
-        let Some(link) = self.active_links.get_mut(&from) else { return };
-        let follows_digest = dot.actor.node == from && dot.counter.get() <= link.sent;
-        if follows_digest && link.requested_in_a_row > RANGE_MIN {
-            link.is_overtaken = true;
-        }
+    /// Notes that a peer's link is active, and that digests overtake its messages.
+    pub(super) fn note_overtaken(&mut self, peer: NodeId) {
+        let link = self.active_links.entry(peer).or_default();
+        link.idle_ticks = 0;
+        link.is_overtaken = true;
     }
 
     /// The last message of an origin that may count as lost while its link is active.

@@ -361,7 +361,8 @@ fn lag_after_a_burst_on_streams(seed: u64) -> u64 {
 /// the duplicates end that, every later message is sent two or three times.
 #[test]
 pub(crate) fn a_group_recovers_from_a_burst_that_digests_overtake() {
-    let lags: Vec<_> = depth::seeds(10).map(lag_after_a_burst_on_streams).collect();
+    // With the last seed, the first duplicate arrives only after the link has ceased to count as active.
+    let lags: Vec<_> = depth::seeds(10).chain([111]).map(lag_after_a_burst_on_streams).collect();
     assert!(lags.iter().all(|lag| *lag <= 12), "a member lags by more than a second: {lags:?}");
 }
 
@@ -405,8 +406,52 @@ fn lag_with_duplicates(delay: Duration) -> u64 {
 }
 
 #[test]
-pub(crate) fn a_loss_is_repaired_although_every_message_arrives_twice() {
-    for delay in [0, 50, 200, 220, 240].map(Duration::from_millis) {
+fn a_loss_is_repaired_although_every_message_arrives_twice() {
+    for delay in [0, 50, 200, 220, 240, 600].map(Duration::from_millis) {
         assert_eq!(lag_with_duplicates(delay), 0, "with copies that are {delay:?} late");
+    }
+}
+
+/// The receiver misses 200 messages, and a part of the second response is lost too. Returns
+/// how many round trips it takes to catch up.
+fn round_trips_after_an_outage(latency: Duration) -> u32 {
+    let mut lab = Lab::new();
+    lab.delay(move |_, _, _| latency);
+    for id in IDS {
+        Causal::default().start(&mut lab, id);
+    }
+    lab.run(SECOND);
+    lab.submit(SENDER, Command::Broadcast("earlier".into()));
+    lab.run(latency);
+
+    lab.lose(|_, to, _| to == RECEIVER);
+    for _ in 0..200 {
+        lab.submit(SENDER, Command::Broadcast(vec![0; 10_000].into()));
+    }
+    lab.run(SECOND / 50);
+
+    let mut has_lost = false;
+    lab.lose(move |_, to, message| {
+        let Message::Data { entries } = message else { return false };
+        let has_message = entries.iter().any(|entry| entry.dot.counter.get() == 12);
+        let loses = to == RECEIVER && has_message && !has_lost;
+        has_lost |= loses;
+        loses
+    });
+
+    let mut round_trips = 0;
+    while Causal::progress(lab.node(RECEIVER).expect("it runs")) < 201 && round_trips < 100 {
+        lab.run(2 * latency);
+        round_trips += 1;
+    }
+    round_trips
+}
+
+/// On such links, probes cause duplicates of the first response.
+#[test]
+pub(crate) fn the_duplicates_of_probes_do_not_delay_a_repair() {
+    for latency in [30, 40].map(Duration::from_millis) {
+        let round_trips = round_trips_after_an_outage(latency);
+        assert!(round_trips <= 12, "{round_trips} round trips with a latency of {latency:?}");
     }
 }
