@@ -53,6 +53,7 @@
 //!   after a restart or the group's next broadcast.
 //! - A member ignores a contact from its removal until its new admission, so it must learn of that admission
 //!   from another node.
+//! - Copies that the network delivers over ten digest intervals late can double the time of a long repair.
 //! - Members are trusted to follow the protocol. Invalid messages are ignored and counted.
 //! - A snapshot is one message and one record. Clocks keep an entry for every origin that has ever sent,
 //!   including removed ones.

@@ -53,6 +53,9 @@ impl Broadcast {
         }
 
         let is_idle = all_agree && !is_announcing;
+        if is_idle {
+            self.repairs.clear(); // without ticks, they would not end
+        }
         self.tick_at = if is_idle { None } else { Some(now + self.config.digest_interval) };
     }
 

@@ -11,10 +11,10 @@ use quorate_machine::NodeId;
 use super::{entry::Origin, loss::IDLE_TICKS_MAX, state::Broadcast};
 use crate::Dot;
 
-/// A time in which all new messages of a peer have arrived while they were requested.
+/// A time in which an origin has sent no new message that was not requested.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Repair {
-    /// How many of the peer's messages were delivered at each of the last ticks, oldest first.
+    /// How many of the origin's messages were delivered at each of the last ticks, oldest first.
     delivered: VecDeque<u64>,
 }
 
@@ -29,8 +29,8 @@ impl Repair {
 impl Broadcast {
     /// Advances the repairs by a tick, and ends those that have made no progress.
     pub(super) fn advance_repairs(&mut self) {
-        for (peer, mut repair) in core::mem::take(&mut self.repairs) {
-            let delivered = self.buffer.delivered().get(&self.origin_of(peer));
+        for (origin, mut repair) in core::mem::take(&mut self.repairs) {
+            let delivered = self.buffer.delivered().get(&origin);
             if let Some(long_ago) = repair.delivered_long_ago() {
                 if long_ago == delivered {
                     continue;
@@ -39,17 +39,17 @@ impl Broadcast {
             }
 
             repair.delivered.push_back(delivered);
-            self.repairs.insert(peer, repair);
+            self.repairs.insert(origin, repair);
         }
     }
 
-    /// Stops requesting a peer's messages if this duplicate is late. That ends the repair, so stale copies from
-    /// the network can only pause the next one.
+    /// Pauses new requests for a peer's messages if this duplicate is late. A stale copy from the network has the
+    /// same effect, so the next pause needs another long repair.
     pub(super) fn note_duplicate(&mut self, from: NodeId, dot: Dot<Origin>) {
-        let Some(repair) = self.repairs.get(&from) else { return };
+        let Some(repair) = self.repairs.get(&dot.actor) else { return };
         let is_late = repair.delivered_long_ago().is_some_and(|delivered| dot.counter.get() <= delivered);
         if is_late && dot.actor.node == from {
-            self.repairs.remove(&from);
+            self.repairs.remove(&dot.actor);
             self.note_overtaken(from);
         }
     }

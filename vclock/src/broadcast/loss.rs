@@ -32,18 +32,22 @@ pub(super) struct ActiveLink {
     lag_ticks: u32,
     /// The counter of the peer's latest message at the last tick, according to its own digests.
     sent: u64,
-    /// Whether such a digest has overtaken the last message that arrived without a request, or a duplicate.
+    /// Whether such a digest has overtaken the last message that arrived without a request. A late
+    /// duplicate sets it too.
     is_overtaken: bool,
 }
 
 impl Broadcast {
     pub(super) fn note_new_data(&mut self, from: NodeId, dot: Dot<Origin>) {
         if self.is_requested(&dot) {
-            self.repairs.entry(dot.actor.node).or_default();
+            self.repairs.entry(dot.actor).or_default();
             return;
         }
 
-        self.repairs.remove(&from);
+        if dot.actor.node == from {
+            self.repairs.remove(&dot.actor);
+        }
+
         let link = self.active_links.entry(from).or_default();
         link.idle_ticks = 0;
         link.is_overtaken = dot.actor.node == from && dot.counter.get() <= link.sent;

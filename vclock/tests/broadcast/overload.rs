@@ -412,9 +412,8 @@ fn a_loss_is_repaired_although_every_message_arrives_twice() {
     }
 }
 
-/// The receiver misses 200 messages, and a part of the second response is lost too. Returns
-/// how many round trips it takes to catch up.
-fn round_trips_after_an_outage(latency: Duration) -> u32 {
+/// Starts a group in which the receiver misses 200 messages, and will lose a part of the second response too.
+fn after_an_outage(latency: Duration) -> Lab<Broadcast> {
     let mut lab = Lab::new();
     lab.delay(move |_, _, _| latency);
     for id in IDS {
@@ -430,17 +429,26 @@ fn round_trips_after_an_outage(latency: Duration) -> u32 {
     }
     lab.run(SECOND / 50);
 
+    lose_once(&mut lab, 12);
+    lab
+}
+
+/// Loses the next batch to the receiver that has the message with this counter.
+fn lose_once(lab: &mut Lab<Broadcast>, counter: u64) {
     let mut has_lost = false;
     lab.lose(move |_, to, message| {
         let Message::Data { entries } = message else { return false };
-        let has_message = entries.iter().any(|entry| entry.dot.counter.get() == 12);
+        let has_message = entries.iter().any(|entry| entry.dot.counter.get() == counter);
         let loses = to == RECEIVER && has_message && !has_lost;
         has_lost |= loses;
         loses
     });
+}
 
+/// How many round trips the receiver takes to deliver `count` messages, but at most 100.
+fn round_trips_until(lab: &mut Lab<Broadcast>, count: u64, latency: Duration) -> u32 {
     let mut round_trips = 0;
-    while Causal::progress(lab.node(RECEIVER).expect("it runs")) < 201 && round_trips < 100 {
+    while Causal::progress(lab.node(RECEIVER).expect("it runs")) < count && round_trips < 100 {
         lab.run(2 * latency);
         round_trips += 1;
     }
@@ -451,7 +459,28 @@ fn round_trips_after_an_outage(latency: Duration) -> u32 {
 #[test]
 pub(crate) fn the_duplicates_of_probes_do_not_delay_a_repair() {
     for latency in [30, 40].map(Duration::from_millis) {
-        let round_trips = round_trips_after_an_outage(latency);
+        let round_trips = round_trips_until(&mut after_an_outage(latency), 201, latency);
         assert!(round_trips <= 12, "{round_trips} round trips with a latency of {latency:?}");
     }
+}
+
+#[test]
+pub(crate) fn a_stale_copy_after_a_long_repair_does_not_delay_the_next_one() {
+    let latency = Duration::from_millis(150);
+    let [without, with] = [false, true].map(|has_copy| {
+        let mut lab = after_an_outage(latency);
+        let mut lost = lab.lost().into_iter().map(|(.., message)| message);
+        let copy = lost.find(|message| matches!(message, Message::Data { .. })).expect("the first batch");
+        lab.run(10 * SECOND);
+
+        if has_copy {
+            lab.send(SENDER, RECEIVER, copy);
+        }
+        lab.run(SECOND);
+
+        lose_once(&mut lab, 202);
+        lab.submit(SENDER, Command::Broadcast("lost".into()));
+        round_trips_until(&mut lab, 202, latency)
+    });
+    assert!(with == without && with < 10, "{with} round trips instead of {without}");
 }
