@@ -1,0 +1,76 @@
+//! The Paxos log, which is compacted while a node is down, and the registers.
+
+use alloc::vec;
+
+use quorate_machine::{Durable, NodeId, Time};
+use quorate_paxos::{
+    Voters,
+    log::{self, Log},
+    registers::{self, Registers},
+};
+
+use crate::{
+    cluster::{self, Application, IDS, Image, payload},
+    digest::Digest,
+};
+
+pub(crate) fn log(digest: &mut Digest) {
+    let tally = cluster::run::<Writer>(digest);
+    tally.assert_at_least(20, "Lost");
+    tally.assert_at_least(50, "Proposed");
+    tally.assert_at_least(10, "Readable");
+    tally.assert_at_least(1, "Restore");
+}
+
+pub(crate) fn registers(digest: &mut Digest) {
+    let tally = cluster::run::<Swapper>(digest);
+    tally.assert_at_least(20, "Lost");
+    tally.assert_at_least(50, "Value");
+    tally.assert_at_least(10, "Stale");
+}
+
+#[derive(Default)]
+struct Writer;
+
+impl Application for Writer {
+    type Machine = Log;
+
+    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> Log {
+        let defaults = log::Config::new(id, Voters::majority(IDS).unwrap());
+        let config = log::Config { log_bytes_max: 1_500, log_keep_entries: 4, ..defaults };
+        Log::recover(config, image, seed, now).unwrap()
+    }
+
+    fn command(number: u64) -> log::Command {
+        if number % 5 == 0 { log::Command::Read } else { log::Command::Propose(payload(number)) }
+    }
+
+    fn react(&mut self, event: log::Event) -> Option<log::Command> {
+        match event {
+            log::Event::Committed { first, .. } if first.0 % 4 == 0 => {
+                Some(log::Command::Compact { upto: first, parts: vec![payload(first.0); 3] })
+            }
+            _ => None,
+        }
+    }
+}
+
+#[derive(Default)]
+struct Swapper;
+
+impl Application for Swapper {
+    type Machine = Registers;
+
+    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> Registers {
+        let config = registers::Config::new(id, Voters::majority(IDS).unwrap());
+        Registers::recover(config, image, seed, now).unwrap()
+    }
+
+    fn command(number: u64) -> registers::Command {
+        let key = payload(number % 16);
+        match number % 3 {
+            0 => registers::Command::Read { key },
+            _ => registers::Command::Swap { key, version: number / 32, value: Some(payload(number)) },
+        }
+    }
+}

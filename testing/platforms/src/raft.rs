@@ -1,0 +1,52 @@
+//! Raft, with a log so short that the node that was down needs a snapshot of several chunks.
+
+use alloc::vec;
+
+use quorate_machine::{NodeId, Time};
+use quorate_raft::node::{Builder, Change, Command, Event, RaftNode};
+
+use crate::{
+    cluster::{self, Application, IDS, Image, payload},
+    digest::Digest,
+};
+
+pub(crate) fn run(digest: &mut Digest) {
+    let tally = cluster::run::<Writer>(digest);
+    tally.assert_at_least(20, "Lost");
+    tally.assert_at_least(50, "Proposed");
+    tally.assert_at_least(10, "Readable");
+    tally.assert_at_least(1, "Restore");
+    tally.assert_at_least(1, "Membership");
+}
+
+#[derive(Default)]
+struct Writer;
+
+impl Application for Writer {
+    type Machine = RaftNode;
+
+    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> RaftNode {
+        let builder = Builder::new(id, IDS.map(|id| (id, "address"))).unwrap().configure(|config| {
+            config.log_bytes_max = 2_000;
+            config.log_keep_entries = 4;
+            config.snapshot_part_bytes_max = 300;
+        });
+        builder.start(image, seed, now).unwrap()
+    }
+
+    fn command(number: u64) -> Command {
+        match number {
+            20..23 => Command::TransferLeadership(None),
+            230..233 => {
+                Command::ChangeMembership(vec![Change::AddLearner { id: NodeId(4), address: "new".into() }])
+            }
+            _ if number % 5 == 0 => Command::Read,
+            _ => Command::Propose(payload(number)),
+        }
+    }
+
+    fn react(&mut self, event: Event) -> Option<Command> {
+        let Event::SnapshotNeeded { upto } = event else { return None };
+        Some(Command::Compact { upto, state: payload(upto.0).repeat(100).into() })
+    }
+}
