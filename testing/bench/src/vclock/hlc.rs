@@ -1,35 +1,43 @@
 //! Hybrid logical clocks. `SystemHlc` and `uhlc` take a lock, and `Hlc` does not. The physical clock is an
-//! atomic integer, except in the contest that reads the system clock.
+//! atomic integer, except in the contest that reads the system clock. `SystemHlc` and `uhlc` both get it as a
+//! `SystemTime`, and convert it as they do the system clock.
 
 use core::{
     hint::black_box,
     sync::atomic::{AtomicU64, Ordering},
     time::Duration,
 };
-use std::time::UNIX_EPOCH;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use quorate_vclock::{Hlc, HlcStamp, SystemHlc};
 use uhlc::{HLC, HLCBuilder, ID, NTP64, Timestamp};
 
 use crate::contest::{Contest, Entrant};
 
-/// The physical clock. It is global, because `uhlc` takes a plain function as its clock.
+/// The physical clock, in milliseconds. It is global, because `uhlc` takes a plain function as its clock.
 static PHYSICAL: AtomicU64 = AtomicU64::new(0);
 
-/// `uhlc` stores its counter in the four lowest bits of the time, so physical time moves in steps of this
-/// size.
-const STEP: u64 = 16;
+/// How far the physical clock moves between two timestamps.
+const STEP: u64 = 1;
 
-const DRIFT_MAX: Duration = Duration::from_secs(3_600);
+/// `uhlc` has 2³² units per second.
+const UNITS_PER_MILLISECOND: u64 = (1_u64 << 32).div_ceil(1_000);
 
-fn physical_time() -> NTP64 {
-    NTP64(PHYSICAL.load(Ordering::Relaxed))
+/// More than the received timestamps get ahead in the longest turn.
+const DRIFT_MAX: Duration = Duration::from_secs(100_000);
+
+fn physical_time() -> SystemTime {
+    UNIX_EPOCH + Duration::from_millis(PHYSICAL.load(Ordering::Relaxed))
+}
+
+fn physical_ntp_time() -> NTP64 {
+    physical_time().duration_since(UNIX_EPOCH).unwrap_or_default().into()
 }
 
 fn new_uhlc() -> HLC {
     PHYSICAL.store(STEP, Ordering::Relaxed);
     let id = ID::try_from([1]).unwrap_or_else(|_| ID::rand());
-    HLCBuilder::new().with_id(id).with_clock(physical_time).with_max_delta(DRIFT_MAX).build()
+    HLCBuilder::new().with_id(id).with_clock(physical_ntp_time).with_max_delta(DRIFT_MAX).build()
 }
 
 fn new_hlc() -> Hlc {
@@ -39,9 +47,7 @@ fn new_hlc() -> Hlc {
 
 fn new_system_hlc() -> SystemHlc {
     PHYSICAL.store(STEP, Ordering::Relaxed);
-    SystemHlc::with_clock(Duration::MAX, || {
-        UNIX_EPOCH + Duration::from_millis(PHYSICAL.load(Ordering::Relaxed))
-    })
+    SystemHlc::with_clock(Duration::MAX, physical_time)
 }
 
 /// Advances the physical clock and returns its time.
@@ -149,7 +155,7 @@ fn received() -> Contest {
 
     let peer = Entrant::new("uhlc", move |times| {
         let clock = new_uhlc();
-        let stamp = |time: u64| Timestamp::new(NTP64(time + 3), *clock.get_id());
+        let stamp = |time: u64| Timestamp::new(NTP64(time * UNITS_PER_MILLISECOND + 3), *clock.get_id());
         let (accepted, last) =
             receive_all(times, |time| black_box(&clock).update_with_timestamp(&stamp(time)).is_ok());
         accepted + u64::from(clock.new_timestamp() > stamp(last))
