@@ -2,7 +2,7 @@
 # Runs the workload natively and on emulated targets, and fails unless all print the same digests.
 #
 #   run.sh [wasm32 | cortex-m4]...   compares these targets with the native run; the default is both
-#   run.sh --sizes                   prints the flash, heap and stack that the Cortex-M4 needs
+#   run.sh --sizes                   prints the heap and stack of each scenario on the Cortex-M4, and the size of the program
 #
 # It installs what it lacks, for which it needs root on Debian. Debian serves our oldest compiler with the sources of its library.
 set -euo pipefail
@@ -20,7 +20,9 @@ install() { # packages
 
 # The emulator is only unpacked, because installing it would remove a newer qemu-utils.
 unpack_qemu() (
-  mkdir -p "$qemu" && cd "$qemu" && rm -f ./*.deb
+  mkdir -p "$qemu"
+  cd "$qemu"
+  rm -f ./*.deb
   apt-get update -qq
   apt-get download -qq qemu-system-arm
   apt-get satisfy -y -qq --no-remove --no-install-recommends "$(dpkg-deb --field ./*.deb Depends | sed 's/, qemu-[^,]*//g')" >/dev/null
@@ -47,13 +49,13 @@ prepare() { # target
     cortex-m4)
       "$qemu/usr/bin/qemu-system-arm" --version >/dev/null 2>&1 || unpack_qemu
       compile thumbv7em-none-eabihf -Zbuild-std=core,alloc --config 'profile.dev.opt-level="z"' -- -Clink-arg=-Tlink.x -L$here
-      command=("$qemu/usr/bin/qemu-system-arm" -machine mps2-an386 -nodefaults -display none -semihosting -kernel "$program") ;;
+      command=("$qemu/usr/bin/qemu-system-arm" -machine mps2-an386 -nodefaults -display none -semihosting -kernel "${program#"$PWD"/}") ;;
     *) echo "there is no target '$1'; the targets are wasm32 and cortex-m4" >&2 && exit 2 ;;
   esac
 }
 
 # A hard fault on the board is an endless loop. QEMU warns that the board has no network.
-execute() { timeout 900 "${command[@]}" "$@" </dev/null 2> >(grep -v "has no peer" >&2); }
+execute() { timeout --foreground 900 "${command[@]}" "$@" </dev/null 2> >(grep -v "has no peer" >&2); }
 
 compare() { # targets
   local status=0 target
@@ -87,7 +89,11 @@ print(f"{sys.argv[1]:20} heap {len(heap):9,} stack {len(stack):6,}")' "$scenario
   size "$program"
 }
 
-install {rustc-web,cargo-web,libstd-rust-web-dev,rust-web-src}"=$oldest.*" lld-19
+if ! $RUSTC --version 2>/dev/null | grep -q "^rustc $oldest\."; then
+  apt-get update -qq
+  apt-get install -y -qq --allow-downgrades {rustc-web,cargo-web,libstd-rust-web-dev,rust-web-src}"=$oldest.*" >/dev/null
+fi
+install {cargo-web,rust-web-src}"=$oldest.*" lld-19
 case $* in
   --sizes) sizes ;;
   '') compare wasm32 cortex-m4 ;;

@@ -41,6 +41,9 @@ pub(crate) trait Application: Default {
         None
     }
 
+    /// Adds the payloads that the `Debug` of an event shortens.
+    fn digest(_event: &Event<Self>, _digest: &mut Digest) {}
+
     /// The node that a message to `id` reaches.
     fn resolve(&self, id: NodeId) -> NodeId {
         id
@@ -199,6 +202,7 @@ impl<A: Application> Cluster<'_, A> {
                 Effect::Emit(event) => {
                     let text = format!("{event:?}");
                     self.digest.bytes(text.as_bytes());
+                    A::digest(&event, self.digest);
                     self.tally.add(&text);
                     if let Some(command) = application.react(event) {
                         stepper.submit(self.now, command);

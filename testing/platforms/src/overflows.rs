@@ -18,13 +18,15 @@ const SECOND: Duration = Duration::from_secs(1);
 pub(crate) fn raft(digest: &mut Digest) {
     let builder = node::Builder::new(ID, [(ID, "address")]).unwrap();
     let event = respond::<node::RaftNode>(digest, builder, node::Command::ProposeAll(four_gibibytes()));
-    assert!(matches!(event, node::Event::Rejected { .. }), "Raft must reject a list of 4 GiB");
+    let node::Event::Rejected { error, .. } = event else { unreachable!("Raft must reject a list of 4 GiB") };
+    assert!(matches!(error.reason, node::Refusal::TooLarge { .. }), "{error}");
 }
 
 pub(crate) fn paxos(digest: &mut Digest) {
     let config = log::Config::new(ID, Voters::majority([ID]).unwrap());
     let event = respond::<log::Log>(digest, config, log::Command::ProposeAll(four_gibibytes()));
-    assert!(matches!(event, log::Event::Refused { .. }), "Paxos must reject a list of 4 GiB");
+    let is_too_large = matches!(event, log::Event::Refused { refusal: log::Refusal::TooLarge { .. }, .. });
+    assert!(is_too_large, "Paxos must reject a list of 4 GiB");
 }
 
 pub(crate) fn anchor(digest: &mut Digest) {

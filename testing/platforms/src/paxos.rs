@@ -45,6 +45,14 @@ impl Application for Writer {
         if number % 5 == 0 { log::Command::Read } else { log::Command::Propose(payload(number)) }
     }
 
+    fn digest(event: &log::Event, digest: &mut Digest) {
+        match event {
+            log::Event::Committed { entries, .. } => drop(digest.encode(entries)),
+            log::Event::Restore { snapshot } => drop(digest.encode(&snapshot.parts().to_vec())),
+            _ => {}
+        }
+    }
+
     fn react(&mut self, event: log::Event) -> Option<log::Command> {
         match event {
             log::Event::Committed { first, .. } if first.0 % 4 == 0 => {

@@ -45,6 +45,14 @@ impl Application for Writer {
         }
     }
 
+    fn digest(event: &Event, digest: &mut Digest) {
+        match event {
+            Event::Committed { entries, .. } => drop(digest.encode(entries)),
+            Event::Restore { snapshot } => drop(digest.encode(&snapshot.parts().to_vec())),
+            _ => {}
+        }
+    }
+
     fn react(&mut self, event: Event) -> Option<Command> {
         let Event::SnapshotNeeded { upto } = event else { return None };
         Some(Command::Compact { upto, state: payload(upto.0).repeat(100).into() })

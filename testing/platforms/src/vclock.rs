@@ -45,6 +45,14 @@ impl Application for Sender {
         }
     }
 
+    fn digest(event: &Event, digest: &mut Digest) {
+        match event {
+            Event::Delivered { entries, .. } => drop(digest.encode(entries)),
+            Event::Restored { snapshot } => drop(digest.encode(snapshot)),
+            _ => {}
+        }
+    }
+
     fn react(&mut self, event: Event) -> Option<Command> {
         let Event::Delivered { delivered, .. } = event else { return None };
         self.deliveries += 1;
