@@ -1,6 +1,7 @@
 //! Hybrid logical clocks. `SystemHlc` and `uhlc` take a lock, and `Hlc` does not. The physical clock is an
 //! atomic integer, except in the contest that reads the system clock. `SystemHlc` and `uhlc` both get it as a
 //! `SystemTime`, and convert it as they do the system clock.
+#![expect(clippy::disallowed_types, reason = "the clocks under test take a `SystemTime`")]
 
 use core::{
     hint::black_box,
