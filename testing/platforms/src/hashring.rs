@@ -1,4 +1,4 @@
-//! The tables of consistent hashing: where keys go, also after a node is lost and the table is stored and loaded.
+//! Consistent hashing: the placement of keys, also after a node is removed and the placement is stored and loaded.
 
 use alloc::{format, vec::Vec};
 use core::num::NonZeroU32;
