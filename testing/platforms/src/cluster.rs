@@ -44,6 +44,11 @@ pub(crate) trait Application: Default {
     /// Adds the payloads that the `Debug` of an event shortens.
     fn digest(_event: &Event<Self>, _digest: &mut Digest) {}
 
+    /// A name for the tally, if the variant of the event does not show what has happened.
+    fn label(_event: &Event<Self>) -> Option<&'static str> {
+        None
+    }
+
     /// The node that a message to `id` reaches.
     fn resolve(&self, id: NodeId) -> NodeId {
         id
@@ -55,7 +60,7 @@ pub(crate) fn payload(number: u64) -> Bytes {
     format!("value {:x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (number % 60)).into()
 }
 
-/// How often each variant of `Event` has been emitted, and how often a message was `Lost`.
+/// How often each label or variant of `Event` has been emitted, and how often a message was `Lost`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally(BTreeMap<String, u64>);
 
@@ -203,7 +208,7 @@ impl<A: Application> Cluster<'_, A> {
                     let text = format!("{event:?}");
                     self.digest.bytes(text.as_bytes());
                     A::digest(&event, self.digest);
-                    self.tally.add(&text);
+                    self.tally.add(A::label(&event).unwrap_or(&text));
                     if let Some(command) = application.react(event) {
                         stepper.submit(self.now, command);
                     }

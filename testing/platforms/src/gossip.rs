@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use core::time::Duration;
 
 use bytes::Bytes;
-use quorate_gossip::{Builder, Command, Event, Gossip};
+use quorate_gossip::{Builder, Command, Event, Gossip, Why};
 use quorate_machine::{NodeId, Time};
 
 use crate::{
@@ -18,7 +18,7 @@ pub(crate) fn run(digest: &mut Digest) {
     tally.assert_at_least(50, "Set");
     tally.assert_at_least(20, "Told");
     tally.assert_at_least(6, "Up");
-    tally.assert_at_least(2, "Gone");
+    tally.assert_at_least(2, "CrashDetected");
 }
 
 #[derive(Default)]
@@ -46,6 +46,10 @@ impl Application for Member {
             _ if number % 5 == 0 => Command::Set { key: payload(number % 7), value: None },
             _ => Command::Set { key: payload(number % 7), value: Some(payload(number)) },
         }
+    }
+
+    fn label(event: &Event) -> Option<&'static str> {
+        matches!(event, Event::Gone { why: Why::Silent { .. }, .. }).then_some("CrashDetected")
     }
 
     fn react(&mut self, event: Event) -> Option<Command> {

@@ -10,13 +10,15 @@ use crate::{
     digest::Digest,
 };
 
+const LEARNER: NodeId = NodeId(4);
+
 pub(crate) fn run(digest: &mut Digest) {
     let tally = cluster::run::<Writer>(digest);
     tally.assert_at_least(20, "Lost");
     tally.assert_at_least(50, "Proposed");
     tally.assert_at_least(10, "Readable");
     tally.assert_at_least(1, "Restore");
-    tally.assert_at_least(1, "Membership");
+    tally.assert_at_least(1, "LearnerAdded");
 }
 
 #[derive(Default)]
@@ -38,7 +40,7 @@ impl Application for Writer {
         match number {
             20..23 => Command::TransferLeadership(None),
             230..233 => {
-                Command::ChangeMembership(vec![Change::AddLearner { id: NodeId(4), address: "new".into() }])
+                Command::ChangeMembership(vec![Change::AddLearner { id: LEARNER, address: "new".into() }])
             }
             _ if number % 5 == 0 => Command::Read,
             _ => Command::Propose(payload(number)),
@@ -51,6 +53,11 @@ impl Application for Writer {
             Event::Restore { snapshot } => drop(digest.encode(&snapshot.parts().to_vec())),
             _ => {}
         }
+    }
+
+    fn label(event: &Event) -> Option<&'static str> {
+        let Event::Membership(members) = event else { return None };
+        members.learners().contains(&LEARNER).then_some("LearnerAdded")
     }
 
     fn react(&mut self, event: Event) -> Option<Command> {

@@ -19,7 +19,9 @@ use crate::{
 
 pub(crate) fn saga(digest: &mut Digest) {
     let tally = cluster::run::<Services>(digest);
-    tally.assert_at_least(100, "Ended");
+    tally.assert_at_least(50, "Completed");
+    tally.assert_at_least(10, "Compensated");
+    tally.assert_at_least(10, "Retry");
 }
 
 pub(crate) fn two_phase_commit(digest: &mut Digest) {
@@ -46,6 +48,15 @@ impl Application for Services {
 
     fn command(number: u64) -> executor::Command {
         executor::Command::Start { plan: "trip", input: payload(number) }
+    }
+
+    fn label(event: &executor::Event) -> Option<&'static str> {
+        match event {
+            executor::Event::Run(run) if run.attempt > 1 => Some("Retry"),
+            executor::Event::Ended { outcome: Ok(_), .. } => Some("Completed"),
+            executor::Event::Ended { outcome: Err(_), .. } => Some("Compensated"),
+            _ => None,
+        }
     }
 
     /// An executor sends no messages, so it is the responses of the services that are lost.
