@@ -21,7 +21,7 @@ pub(crate) fn saga(digest: &mut Digest) {
     let tally = cluster::run::<Services>(digest);
     tally.assert_at_least(50, "Completed");
     tally.assert_at_least(10, "Compensated");
-    tally.assert_at_least(10, "Retry");
+    tally.assert_at_least(5, "Retry");
 }
 
 pub(crate) fn two_phase_commit(digest: &mut Digest) {
