@@ -91,7 +91,7 @@ print(f"{sys.argv[1]:20} heap {len(heap):9,} stack {len(stack):6,}")' "$scenario
 
 if ! $RUSTC --version 2>/dev/null | grep -q "^rustc $oldest\."; then
   apt-get update -qq
-  apt-get install -y -qq --allow-downgrades {rustc-web,cargo-web,libstd-rust-web-dev,rust-web-src}"=$oldest.*" >/dev/null
+  apt-get install -y -qq --no-remove --allow-downgrades {rustc-web,cargo-web,libstd-rust-web-dev,rust-web-src}"=$oldest.*" >/dev/null
 fi
 install {cargo-web,rust-web-src}"=$oldest.*" lld-19
 case $* in
