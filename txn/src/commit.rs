@@ -21,6 +21,8 @@ mod node;
 mod participant;
 mod record;
 mod retransmit;
+#[cfg(test)]
+pub mod rollover;
 mod step;
 mod termination;
 mod timer;

@@ -37,7 +37,7 @@ use quorate_subjects::txn::{
     three_phase::{Sites, crashes},
     transfers, trips, vms,
 };
-use quorate_txn::mutants;
+use quorate_txn::{commit::rollover, mutants};
 
 use self::tests::*;
 

@@ -12,7 +12,7 @@ use super::message::{Outcome, Txn};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
     /// The node has started for the n-th time. The numbers of its transactions begin above those of earlier
-    /// starts.
+    /// starts. A node that has used up the four billion numbers of one start records another.
     Started(u64),
     /// As coordinator: this transaction is committed.
     Committed {
@@ -55,7 +55,7 @@ pub enum Record {
 /// The state from which a node recovers, built from the records of its write-ahead log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Image {
-    /// How many times the node has started.
+    /// The number in the latest [`Record::Started`].
     pub starts: u64,
     /// The committed transactions that this node coordinates, with the participants that must be notified.
     pub committed: BTreeMap<u64, Vec<NodeId>>,

@@ -58,7 +58,7 @@ impl Commit {
 
         let promised = self.image.held.iter().map(|(txn, held)| (*txn, held.share.clone())).collect();
         out.emit(Event::Recovered { promised });
-        self.persist(Record::Started(self.image.starts + 1), AfterSync::Begin, out);
+        self.record_start(out);
 
         self.resume_branches(now, out);
         for &number in self.unacknowledged.keys() {
