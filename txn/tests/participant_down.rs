@@ -136,3 +136,36 @@ pub(crate) fn a_participant_that_was_down_is_not_asked_to_forget_the_commit() {
     let sent: Vec<_> = lab.lost().into_iter().filter(|(_, to, _)| *to == DOWN).collect();
     assert!(!sent.is_empty() && sent.iter().all(|(_, _, message)| message.oldest <= message.txn.number));
 }
+
+/// `HEALTHY` remembers more transactions than its limit of twice `open_max`, and then misses some during a restart.
+#[test]
+pub(crate) fn one_phase_transactions_end_while_an_unrelated_participant_is_down() {
+    let config = |id| Config { open_max: 20, ..Config::new(id) };
+    let mut lab: Lab<Commit> = Lab::new();
+    for id in [COORDINATOR, HEALTHY, DOWN] {
+        lab.start(id, config(id)).expect("an empty disk");
+    }
+
+    lab.lose(|_, to, message: &Message| to == DOWN && matches!(message.body, Body::Finish(_)));
+    begin(&mut lab, &[HEALTHY, DOWN]);
+    serve(&mut lab, Duration::from_millis(50));
+    lab.crash(DOWN);
+    for _ in 0..50 {
+        transact(&mut lab, &[HEALTHY]);
+    }
+
+    lab.crash(HEALTHY);
+    for _ in 0..10 {
+        begin(&mut lab, &[HEALTHY]);
+    }
+    lab.run(Duration::from_secs(10));
+    assert_eq!(lab.node(COORDINATOR).expect("it runs").open(), 11);
+
+    lab.start(HEALTHY, config(HEALTHY)).expect("the journal can be read");
+    serve(&mut lab, Duration::from_secs(60));
+    assert_eq!(
+        lab.node(COORDINATOR).expect("it runs").open(),
+        1,
+        "only one commit waits for the node that is down"
+    );
+}

@@ -102,7 +102,7 @@ impl Commit {
     }
 
     fn on_body(&mut self, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
-        let Message { oldest, txn, body } = message;
+        let Message { txn, body, .. } = message;
         let is_own = txn.node == self.config.id;
         let is_coordinator = txn.node == from;
 
@@ -115,7 +115,7 @@ impl Commit {
             Body::Finish(outcome) => self.on_finish(from, txn, outcome, out),
             Body::Finished if is_own => self.on_finished(from, txn.number, out),
             Body::Ask => self.on_inquiry(from, txn, out),
-            Body::Withdraw if is_coordinator => self.on_withdraw(txn, oldest, out),
+            Body::Withdraw if is_coordinator => self.on_withdraw(txn, out),
             Body::Prepare { .. } | Body::Voted(_) | Body::Finished | Body::Withdraw => {
                 self.counters.nonsense += 1;
             }
