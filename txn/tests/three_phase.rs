@@ -5,7 +5,7 @@ use core::time::Duration;
 use quorate_sim::{Verdict, depth, run, sweep};
 use quorate_subjects::txn::three_phase::{Sites, crashes, split};
 use quorate_txn::three_phase::{Command, Config, Event, Message, Site, State};
-use quorate_txn::{Lab, NodeId};
+use quorate_txn::{Lab, NodeId, commit::Outcome};
 
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -91,4 +91,26 @@ fn a_partition_splits_the_transaction() {
     let report = run(&Sites, &split());
     let Verdict::Violated { invariant, why, .. } = &report.verdict else { panic!("{:?}", report.verdict) };
     assert_eq!(*invariant, "same outcome", "{why}");
+}
+
+#[test]
+pub(crate) fn nodes_with_the_largest_timeout_commit() {
+    let mut lab = Lab::<Site>::new();
+    for id in NODES {
+        lab.start(id, Config { id, nodes: NODES.into(), timeout: Duration::MAX })
+            .expect("a valid configuration");
+    }
+    lab.submit(NODES[0], Command::Begin("payload".into()));
+
+    let mut outcomes = Vec::new();
+    while let Some((id, event)) = lab.next_event(TIMEOUT) {
+        match event {
+            Event::Prepare(_) => {
+                lab.submit(id, Command::Vote(true));
+            }
+            Event::Finish(outcome) => outcomes.push(outcome),
+            Event::Noted { .. } => {}
+        }
+    }
+    assert_eq!(outcomes, [Outcome::Commit; 3]);
 }

@@ -68,7 +68,8 @@ pub enum Command {
 /// An event for the local caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Prepare this payload, and respond with [`Command::Vote`].
+    /// Prepare this payload, and respond with [`Command::Vote`]. If the node restarts in [`State::Initial`],
+    /// roll back: no outcome may come.
     Prepare(Bytes),
     /// The transaction has ended on this node. This event comes again after a restart.
     Finish(Outcome),

@@ -258,7 +258,7 @@ impl Site {
     /// The timeout before taking over. It grows with the node's position in the list.
     fn takeover_timeout(&self) -> Duration {
         let rank = u32::try_from(self.rank(self.config.id)).unwrap_or(0);
-        self.config.timeout * (4 + 4 * rank)
+        self.config.timeout.saturating_mul(4 + 4 * rank)
     }
 
     /// A node's position in the list.
