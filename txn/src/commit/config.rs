@@ -19,7 +19,7 @@ use thiserror::Error;
 pub struct Config {
     /// This node's id. A node that has lost its disk needs a new one, since it has forgotten its votes and
     /// the transaction numbers that it has used. [`Commit::give_up_on`](super::Commit::give_up_on) resolves
-    /// the transactions that wait for the old id.
+    /// the transactions that wait for the old id as a participant, but not those that it has coordinated.
     pub id: NodeId,
     /// How long participants may take to vote. A transaction that still lacks a vote then is aborted.
     /// Default: 5 s.
