@@ -4,8 +4,12 @@
 use core::time::Duration;
 
 use quorate_paxos::{
-    Bytes, Lab, NodeId, Voters,
-    log::{Body, Command, Config, Epoch, Event, Index, Log, LogId, Refusal, Role, Snapshot},
+    Bytes, Durable, Effect, Lab, NodeId, Stepper, Time, Voters,
+    log::{
+        Body, Command, Config, Entries, Entry, Epoch, Event, Image, Index, Log, LogId, Message, Payload,
+        Refusal, Role, Snapshot,
+    },
+    synod::Ballot,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -105,4 +109,79 @@ fn the_size_of_a_snapshot_does_not_wrap_around() {
     let epoch = Epoch { since: Index::ZERO, voters: Voters::majority(IDS).unwrap().into() };
     let snapshot = Snapshot::new(LogId::ZERO, epoch, four_gibibytes());
     assert!(snapshot.bytes() >= u32::MAX as usize, "{snapshot:?}");
+}
+
+/// The records of the follower's entries do not show their commit, and the leader's heartbeats lie beyond its log. The third
+/// node is down, so the leader needs this follower.
+#[test]
+pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
+    let [leader, small, _] = IDS;
+    let voters = Voters::majority(IDS).unwrap();
+    let small_config = Config { log_bytes_max: 2 << 20, ..Config::new(small, voters.clone()) };
+    let mut lab = Lab::<Log>::new();
+    lab.lose(move |from, _, message| from == small && message.body == Body::Ask);
+    lab.start(leader, Config::new(leader, voters)).unwrap();
+    lab.start(small, small_config.clone()).unwrap();
+    lab.run(2 * SECOND);
+
+    for _ in 0..60 {
+        lab.submit(leader, Command::Propose(vec![0; 100_000].into()));
+    }
+
+    // The follower crashes while it takes its first snapshot.
+    let mut has_restarted = false;
+    for _ in 0..1_000 {
+        lab.run(SECOND / 100);
+        if !lab.node(small).unwrap().should_compact() {
+            continue;
+        }
+
+        if has_restarted {
+            compact(&mut lab, small);
+        } else {
+            has_restarted = true;
+            lab.start(small, small_config.clone()).unwrap();
+        }
+    }
+
+    assert!(has_restarted);
+    assert_eq!(lab.node(small).unwrap().status().delivered, Index(60));
+}
+
+/// Delivers an accept with this many entries, from a leader that has committed the first entry of the log. Returns the
+/// highest index that the node acknowledges.
+fn accept(node: &mut Stepper<Log>, ballot: Ballot, prev: LogId, count: usize, found: Index) -> Index {
+    let entry = Entry { ballot, payload: Payload::Data(vec![0; 100].into()) };
+    let body = Body::Accept { prev, entries: Entries::from(vec![entry; count]), found };
+    node.receive(Time::ZERO, ballot.node, Message { epoch: Index::ZERO, ballot, committed: Index(1), body });
+
+    let mut acknowledged = Index::ZERO;
+    while let Some(effect) = node.poll(Time::ZERO) {
+        if let Effect::Persist { ticket: Some(ticket), .. } = effect {
+            node.persisted(Time::ZERO, ticket);
+        } else if let Effect::Send { message: Message { body: Body::Accepted { upto }, .. }, .. } = effect {
+            acknowledged = upto;
+        }
+    }
+    acknowledged
+}
+
+/// The leader would count them for a commit, while the follower still reports its old vote to the next candidate.
+#[test]
+pub(crate) fn a_full_follower_acknowledges_no_entries_without_a_vote() {
+    let old = Ballot { round: 1, node: IDS[0] };
+    let new = Ballot { round: 2, node: IDS[2] };
+    let config = Config { log_bytes_max: 500, ..Config::new(IDS[1], Voters::majority(IDS).unwrap()) };
+    let mut node = Stepper::new(Log::recover(config, Image::default(), 7, Time::ZERO).unwrap());
+    assert_eq!(accept(&mut node, old, LogId::ZERO, 10, Index::ZERO), Index(10));
+
+    // The next leader has found those ten entries, and adds one. Its heartbeat follows.
+    let after_entry = accept(&mut node, new, LogId { ballot: old, index: Index(10) }, 1, Index(10));
+    let after_heartbeat = accept(&mut node, new, LogId { ballot: new, index: Index(11) }, 0, Index(10));
+
+    let status = node.machine().status();
+    assert_eq!(status.counters.full, 1);
+    assert_eq!(status.vote.ballot, old);
+    assert_eq!(status.committed, Index(1));
+    assert!(after_entry.max(after_heartbeat) <= status.committed, "{after_entry} and {after_heartbeat}");
 }

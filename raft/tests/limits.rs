@@ -263,3 +263,60 @@ pub(crate) fn uncommitted_entries_of_the_current_term_do_not_exceed_a_followers_
     let entries = lab.node(short).expect("it runs").entries().count();
     assert!((10..25).contains(&entries), "{entries} entries");
 }
+
+fn with_a_small_log(id: NodeId) -> Config {
+    Config { log_bytes_max: 2 << 20, ..config(&IDS, id) }
+}
+
+/// A cluster whose leader has just got a burst that exceeds the log of its first follower. Returns it with the followers.
+fn burst_beyond_a_followers_log() -> (Lab<Raft>, Vec<NodeId>) {
+    let mut lab = cluster(&IDS, |_| {});
+    let leader = lab.node(IDS[0]).and_then(Raft::leader).expect("an elected leader");
+    let followers: Vec<NodeId> = IDS.into_iter().filter(|id| *id != leader).collect();
+    lab.start(followers[0], with_a_small_log(followers[0])).expect("a valid disk");
+    lab.run(Duration::from_secs(1));
+
+    for _ in 0..60 {
+        lab.submit(leader, Command::Propose(vec![0; 100_000].into()));
+    }
+    (lab, followers)
+}
+
+#[test]
+pub(crate) fn a_full_follower_commits_only_the_entries_that_it_has() {
+    let (mut lab, followers) = burst_beyond_a_followers_log();
+    lab.run(Duration::from_secs(2));
+    assert_eq!(delivered(&lab, followers[1]), Index(61));
+
+    let status = lab.node(followers[0]).expect("it runs").status();
+    assert!(status.last.index < Index(61), "its log is not full");
+    assert_eq!(status.committed, status.last.index);
+}
+
+/// The records of the follower's entries do not show their commit, and the leader's heartbeats lie beyond its log. The third
+/// node is down, so the leader needs this follower.
+#[test]
+pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
+    let (mut lab, followers) = burst_beyond_a_followers_log();
+    let small = followers[0];
+    lab.crash(followers[1]);
+
+    // The follower crashes while it takes its first snapshot.
+    let mut has_restarted = false;
+    for _ in 0..1_000 {
+        lab.run(Duration::from_millis(10));
+        if !lab.node(small).expect("it runs").needs_snapshot() {
+            continue;
+        }
+
+        if has_restarted {
+            lab.submit(small, Command::Compact { upto: delivered(&lab, small), parts: vec!["state".into()] });
+        } else {
+            has_restarted = true;
+            lab.start(small, with_a_small_log(small)).expect("a valid disk");
+        }
+    }
+
+    assert!(has_restarted);
+    assert_eq!(delivered(&lab, small), Index(61));
+}

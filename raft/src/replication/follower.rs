@@ -92,7 +92,13 @@ impl Raft {
         let wrote = match self.accept(prev, entries, committed, out) {
             Accepted::Written => true,
             Accepted::Known => false,
-            Accepted::Ignored => return,
+            Accepted::Ignored => {
+                // A full log must deliver its entries before it can take more. After a restart, only an append like this
+                // one shows that they match the leader's.
+                self.verify(prev.index);
+                self.commit_verified(now, out);
+                return;
+            }
         };
         self.verify(end);
         if has_gap && wrote {
