@@ -20,12 +20,14 @@ use crate::shared::timeout::{Retry, oldest};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reads {
     /// Oldest first: the reads that have an index, those of the open request, and those that no request
-    /// includes yet.
+    /// includes yet. The indices never decrease from one read to the next.
     waiting: VecDeque<Waiting>,
     /// How many of them have an index.
     confirmed: usize,
     /// The number of the latest request.
     sequence: u64,
+    /// When the latest request began.
+    asked_at: Time,
     query: Option<Query>,
 }
 
@@ -39,7 +41,7 @@ struct Waiting {
 
 #[derive(Clone, Debug)]
 struct Query {
-    /// How many reads it is for.
+    /// How many reads without an index it is for. A request for none can still lower the indices of earlier reads.
     reads: usize,
     responses: Tally,
     /// The highest index in any response.
@@ -105,15 +107,20 @@ impl Log {
         Ok(())
     }
 
-    /// Queries all voters, unless the last request is still open. This node's own response counts like any
-    /// other.
+    /// Queries all voters, unless reads without an index still wait for the last request. This node's own
+    /// response counts like any other.
     pub(crate) fn start_quorum_read(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let reads = self.reads.waiting.len() - self.reads.confirmed;
-        if reads == 0 || self.reads.query.is_some() || !self.disk.is_incarnation_durable {
+        let is_open = self.reads.query.as_ref().is_some_and(|query| query.reads > 0);
+        if reads == 0 || is_open || !self.disk.is_incarnation_durable {
             return;
         }
+        self.start_query(now, reads, out);
+    }
 
+    fn start_query(&mut self, now: Time, reads: usize, out: &mut OutboxOf<Self>) {
         self.reads.sequence += 1;
+        self.reads.asked_at = now;
         let retry = Retry::new(now, self.config.heartbeat);
         self.reads.query = Some(Query { reads, responses: Tally::default(), upto: Index::ZERO, retry });
         self.send_query(out);
@@ -128,9 +135,23 @@ impl Log {
 
     /// Retransmits the open request if a response is overdue.
     pub(crate) fn retransmit_query(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let Some(query) = &mut self.reads.query else { return };
+        let Some(query) = &mut self.reads.query else {
+            self.query_again(now, out);
+            return;
+        };
         if query.retry.is_due(now) {
             self.send_query(out);
+        }
+    }
+
+    /// Starts another request if the oldest read waits for entries that have not arrived. They may be those of a
+    /// former leader, which had promised the new ballot but not dropped them yet.
+    fn query_again(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        let Some(Waiting { index: Some(index), .. }) = self.reads.waiting.front().copied() else { return };
+        let lacks_entries = index > self.slots.last_index();
+        let is_overdue = self.reads.asked_at + self.config.heartbeat <= now;
+        if lacks_entries && is_overdue {
+            self.start_query(now, 0, out);
         }
     }
 
@@ -190,6 +211,14 @@ impl Log {
             read.index = Some(index);
         }
         self.reads.confirmed += reads;
+
+        // The request began after the earlier reads too, so its index is enough for them.
+        for read in self.reads.waiting.range_mut(..confirmed).rev() {
+            if read.index <= Some(index) {
+                break;
+            }
+            read.index = Some(index);
+        }
 
         self.flush_soon(now); // others may wait for the next query
         self.complete_reads(out);

@@ -119,3 +119,62 @@ pub fn the_only_voter_commits_with_a_slow_disk() {
         assert_eq!(lab.status(id(1)).counters.elections, 1);
     }
 }
+
+/// The leader is cut off and gets two more writes, and its successor gets one. Then the partition heals, and the former
+/// leader is the nearest peer of the new one, which is returned.
+fn heal_with_a_longer_log_on_the_former_leader(lab: &mut Lab) -> NodeId {
+    let former = lab.elect();
+    lab.pass(ELECTION);
+    lab.net.lose(move |from, to, _| from == former || to == former);
+    lab.propose(former, "a");
+    lab.propose(former, "b");
+    lab.pass(7 * ELECTION);
+
+    let leader = lab.elect();
+    lab.propose(leader, "c");
+    lab.pass(ELECTION / 3);
+
+    lab.net.lose(|_, _, _| false);
+    lab.net
+        .delay(move |from, to, _| Duration::from_millis(if from == former || to == former { 1 } else { 2 }));
+    leader
+}
+
+/// For one round trip, the former leader has promised the new ballot, but still reports the end of its own log.
+#[test]
+pub fn steady_reads_do_not_wait_for_the_entries_of_a_former_leader() {
+    let mut lab = Lab::new(3);
+    let leader = heal_with_a_longer_log_on_the_former_leader(&mut lab);
+
+    let mut reads = Vec::new();
+    for _ in 0..300 {
+        reads.push(lab.net.submit(leader, Command::Read));
+        lab.pass(Duration::from_millis(1));
+    }
+    lab.pass(Duration::from_millis(10));
+
+    for read in reads {
+        assert_eq!(outcome(&lab, leader, read), Some("readable"));
+    }
+}
+
+/// No later read starts the request that lowers the index.
+#[test]
+pub fn a_single_read_does_not_wait_for_the_entries_of_a_former_leader() {
+    let mut slowed = 0;
+    for millis in 0..120 {
+        let mut lab = Lab::new(3);
+        let leader = heal_with_a_longer_log_on_the_former_leader(&mut lab);
+        lab.pass(Duration::from_millis(millis));
+
+        let read = lab.net.submit(leader, Command::Read);
+        lab.pass(Duration::from_millis(10));
+        if outcome(&lab, leader, read).is_none() {
+            slowed += 1;
+        }
+
+        lab.pass(ELECTION / 2);
+        assert_eq!(outcome(&lab, leader, read), Some("readable"), "{millis} ms after the partition");
+    }
+    assert!(slowed > 0, "no read has met the entries of the former leader");
+}
