@@ -695,3 +695,16 @@ pub(crate) fn a_durable_reservation_does_not_cover_the_next_one() {
     }
     assert!(!prepared(&lab).is_empty());
 }
+
+/// If each ignored message raised the receiver's rounds, the two would drift so far apart that they ignore each other.
+#[test]
+pub(crate) fn a_node_with_absurd_rounds_does_not_divide_the_others() {
+    let mut lab = Lab::new(3);
+    for nth in 0..100 {
+        lab.send(3, 1, Body::Request(Request::Prepare { ballot: ballot((1 << 62) + nth, 3) }));
+    }
+    assert_eq!(lab.status(1).counters.leaps, 100);
+
+    assert!(matches!(lab.run(1, swap(0, "x"), &[1, 2]), Event::Value { .. }));
+    assert_eq!(lab.status(2).counters.leaps, 0);
+}

@@ -36,7 +36,8 @@ pub struct Counters {
     pub strangers: u64,
     /// Invalid messages, which no correct node sends.
     pub nonsense: u64,
-    /// Messages with a round far above all others, which would use up the rounds.
+    /// Messages with a round more than 2⁴⁰ above all others, which would use up the rounds. Each swap takes a round, so
+    /// a node that has missed that many (four months at 100,000 a second) ignores its peers permanently.
     pub leaps: u64,
     /// Responses that arrived too late or twice.
     pub late: u64,
