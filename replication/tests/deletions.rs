@@ -2,12 +2,13 @@
 
 use core::time::Duration;
 
+use quorate_machine::NodeId;
 use quorate_replication::{
     Seen,
-    store::{Copies, Message, Refusal},
+    store::{Config, Copies, Message, Refusal, Store},
 };
 
-use crate::lab::{KEYS, Lab, get, nobody, put, refusal, stored};
+use crate::lab::{KEYS, Lab, get, got, nobody, put, refusal, stored};
 
 #[test]
 pub(crate) fn a_deletion_without_a_read_is_rejected() {
@@ -287,4 +288,69 @@ pub(crate) fn steady_deletions_on_all_nodes_leave_few_tombstones() {
         lab.pass();
         assert!(lab.status(1).deleted <= 9, "{} tombstones in round {round}", lab.status(1).deleted);
     }
+}
+
+/// One read would see a deletion without a concurrent write, and another one that write without the deletion.
+#[test]
+pub(crate) fn a_purge_does_not_complete_an_open_read() {
+    let [reader, second, third] = [1, 2, 3];
+    let mut lab = Lab::new(3);
+    let seen = lab.put(reader, "key", "old", &nobody());
+    lab.meet(&[1, 2, 3]);
+
+    // The second node responds to the read before it has the tombstone.
+    lab.submit(reader, put("key", None, Copies::Majority, &seen));
+    let open_read = lab.submit(reader, get("key", Copies::Majority, &nobody()));
+    lab.deliver(|envelope| envelope.from == reader && envelope.to == second);
+    lab.deliver(|envelope| envelope.from == second && envelope.to == reader);
+
+    // The two others order a write before the deletion. Its push to the reader is lost.
+    lab.submit(third, put("key", Some("new"), Copies::Majority, &nobody()));
+    lab.flight.retain(|envelope| envelope.from != third || envelope.to != reader);
+    let other_read = lab.submit(third, get("key", Copies::Majority, &nobody()));
+    lab.deliver(|envelope| envelope.from != reader && envelope.to != reader);
+    assert_eq!(got(lab.outcome(other_read).expect("a majority has responded")).0, ["old", "new"]);
+
+    // Both acknowledge the tombstone. The reader's anti-entropy is due before it has fetched the write.
+    lab.deliver(|envelope| envelope.from == reader);
+    lab.deliver(|envelope| envelope.to == reader);
+    lab.work(Duration::from_millis(100));
+    lab.meet(&[1, 2, 3]);
+    assert_eq!(
+        got(lab.outcome(open_read).expect("all have responded")).0,
+        ["new"],
+        "the key was never empty"
+    );
+}
+
+/// One link is much longer than the others, so the clocks of the third node always wait for writes on that link.
+#[test]
+fn tombstones_are_purged_although_an_inbox_is_never_empty() {
+    let millis = Duration::from_millis;
+    let ids = [1, 2, 3].map(NodeId);
+    let mut lab = quorate_machine::Lab::<Store>::new();
+    lab.delay(move |from, to, _| if from.0 + to.0 == 3 { millis(80) } else { millis(5) });
+    for id in ids {
+        lab.start(id, Config::new(id, ids)).expect("a valid node");
+    }
+    lab.run(millis(1_000));
+
+    // Each node deletes a key every 10 ms, and always has pending reads.
+    let mut tombstones_max = 0;
+    for round in 0..100 {
+        for id in ids {
+            let key = format!("{id} {round}");
+            lab.submit(id, get("other", Copies::All, &nobody()));
+            let write = lab.submit(id, put(key.clone(), Some("value"), Copies::One, &nobody()));
+            lab.run(millis(2));
+
+            let mut events = lab.take_events().into_iter().map(|(_, event)| event);
+            let outcome = events.find(|event| event.tag() == Some(write));
+            let seen = stored(outcome.expect("the write is on disk"));
+            lab.submit(id, put(key, None, Copies::One, &seen));
+            tombstones_max = tombstones_max.max(lab.node(id).expect("it runs").status().deleted);
+        }
+        lab.run(millis(4));
+    }
+    assert!((1..=90).contains(&tombstones_max), "a node had {tombstones_max} of the 300 tombstones");
 }

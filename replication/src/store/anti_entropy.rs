@@ -92,9 +92,11 @@ impl Store {
             return;
         }
 
+        // A read does not wait for a purged tombstone. So this node must first have all the writes that its peers had
+        // when they stored the tombstone.
         let mut stable = self.disk.seen.clone();
         for peer in &self.peers {
-            stable.intersect(&peer.known);
+            stable.intersect(&peer.included);
         }
 
         for last in stable.iter() {
