@@ -83,6 +83,16 @@ impl Lab {
         self.work(Duration::ZERO);
     }
 
+    /// Freezes a process. Its inputs wait until it resumes.
+    pub(crate) fn pause(&mut self, id: u64) {
+        self.net.pause(NodeId(id));
+    }
+
+    pub(crate) fn resume(&mut self, id: u64) {
+        self.net.resume(NodeId(id));
+        self.work(Duration::ZERO);
+    }
+
     /// The records that wait for the disk.
     pub(crate) fn unsynced(&self, id: u64) -> impl Iterator<Item = &Record> {
         self.net.unsynced(NodeId(id))

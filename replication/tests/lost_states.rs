@@ -7,10 +7,10 @@ use core::time::Duration;
 use quorate_machine::Tag;
 use quorate_replication::{
     Clock,
-    store::{Copies, Message},
+    store::{Copies, Event, Message, Refusal},
 };
 
-use crate::lab::{Envelope, Lab, get, got, has_keys, nobody, put};
+use crate::lab::{Envelope, Lab, get, got, has_keys, nobody, put, refusal};
 
 const READER: u64 = 1;
 const WRITER: u64 = 2;
@@ -221,4 +221,45 @@ pub(crate) fn a_lost_state_does_not_count_if_that_of_an_earlier_disk_waits_behin
     lab.receive(THIRD, READER, push);
     assert_eq!(lab.values(READER, "key").len(), 2);
     assert_eq!(lab.outcome(read), None, "no other node has both values");
+}
+
+/// Returns the outcome of a read, during which another read returns "b" and a disk is lost. The node of that disk is silent
+/// for twice `give_up_after`, which is more than the checklist for drivers demands.
+fn read_while_a_disk_is_replaced(is_reader_stalled: bool) -> Event {
+    let [reader, neighbor, wiped, fourth, fifth] = [1, 2, 3, 4, 5];
+    let mut lab = Lab::new(5);
+
+    // Two nodes have "a". A third one responds to the read, but lacks that value.
+    lab.put(reader, "key", "a", &nobody());
+    lab.deliver_among(&[reader, neighbor]);
+    let read = lab.submit(reader, get("key", Copies::Majority, &nobody()));
+    lab.deliver(|envelope| envelope.from == reader && [neighbor, wiped].contains(&envelope.to));
+    lab.deliver(|envelope| envelope.to == reader);
+    lab.flight.clear();
+    if is_reader_stalled {
+        lab.pause(reader);
+    }
+
+    lab.put(fourth, "key", "b", &nobody());
+    let other_read = lab.run(fourth, get("key", Copies::Majority, &nobody()), &[wiped, fourth, fifth]);
+    assert_eq!(got(other_read).0, ["b"]);
+
+    lab.work(Duration::from_secs(6));
+    lab.flight.clear();
+    lab.wipe(wiped);
+    for _ in 0..5 {
+        lab.work(Duration::from_millis(100));
+        lab.deliver_among(&[reader, neighbor, wiped]);
+    }
+
+    lab.resume(reader);
+    lab.outcome(read).expect("the read is overdue")
+}
+
+#[test]
+pub(crate) fn the_wait_after_a_lost_disk_protects_even_a_stalled_reader() {
+    for is_reader_stalled in [false, true] {
+        let outcome = read_while_a_disk_is_replaced(is_reader_stalled);
+        assert_eq!(refusal(&outcome), Some(Refusal::NoAnswer), "{outcome:?}");
+    }
 }

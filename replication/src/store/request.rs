@@ -116,7 +116,7 @@ impl Store {
 
     /// Advances a command as far as possible. Returns whether it has completed.
     fn proceed(&mut self, now: Time, request: &mut Request, out: &mut OutboxOf<Self>) -> bool {
-        let Request { tag, round, stage, admission, .. } = request;
+        let Request { tag, due, round, stage, admission } = request;
         if matches!(*admission, Admission::Held(level) if self.window(level).is_full()) {
             return false;
         }
@@ -133,6 +133,9 @@ impl Store {
                 }
                 is_stored
             }
+            // After a stall, inputs arrive before the wake that ends an overdue command. They must not complete it, because
+            // a peer that has responded may have another disk by now.
+            Stage::Waiting { .. } if *due <= now => false,
             Stage::Waiting { command, .. } if !self.disk.seen.includes(&command.seen().clock) => false,
             Stage::Waiting { command: Command::Get { key, copies, seen }, is_repairing } => {
                 let copies = copies.of(self.config.members.len());
