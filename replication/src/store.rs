@@ -16,6 +16,7 @@ mod image;
 mod inbox;
 mod interval;
 mod keys;
+mod later;
 mod loss;
 mod message;
 mod pending;

@@ -263,3 +263,23 @@ pub(crate) fn the_wait_after_a_lost_disk_protects_even_a_stalled_reader() {
         assert_eq!(refusal(&outcome), Some(Refusal::NoAnswer), "{outcome:?}");
     }
 }
+
+/// States wait for the disk in the order of their arrival, so the newest one need not include the others.
+#[test]
+pub(crate) fn a_read_does_not_count_a_lost_state_behind_an_overtaken_one() {
+    let mut lab = Lab::new(3);
+    lab.delay_disk(READER, Duration::from_secs(1));
+    lab.put(WRITER, "key", "early", &nobody());
+    deliver_link(&mut lab, WRITER, READER);
+    let read = start_read(&mut lab);
+
+    // An old clock waits for a later sync. Then the writer sends a request from an empty disk.
+    lab.work(Duration::from_millis(500));
+    lab.submit(READER, put("other", Some("value"), Copies::One, &nobody()));
+    lab.receive(WRITER, READER, Message::Have { seen: Clock::default() });
+    lab.receive(WRITER, READER, Message::Ask { seen: Clock::default(), after: None, round: 1 });
+
+    lab.work(Duration::from_millis(600));
+    assert_eq!(lab.values(READER, "key"), ["early"]);
+    assert_eq!(lab.outcome(read), None, "no other node has the value");
+}

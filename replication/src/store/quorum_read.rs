@@ -56,9 +56,7 @@ impl Store {
         surviving.merge(&self.disk.seen);
 
         peer.inbox.count_only(&surviving);
-        for later in &mut peer.later {
-            later.state.intersect(&surviving);
-        }
+        peer.later.limit(&surviving);
     }
 
     /// Read repair: pushes this node's clock to each peer that lacks some of these writes. The peer fetches

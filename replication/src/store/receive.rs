@@ -8,7 +8,7 @@ use super::{
     interval::Interval,
     message::{Changes, Message},
     record::Record,
-    state::{LaterState, Store, Unsynced},
+    state::{Store, Unsynced},
 };
 use crate::clock::Clock;
 
@@ -190,15 +190,10 @@ impl Store {
             return;
         };
 
-        match peer.later.back_mut() {
-            // Duplicates need not wait for later records.
-            None if peer.included == state && answered <= peer.answered => {}
-            Some(last) if last.ticket == ticket => {
-                last.state = state;
-                last.answered = last.answered.max(answered);
-            }
-            Some(last) if last.state == state && answered <= last.answered => {}
-            _ => peer.later.push_back(LaterState { ticket, state, answered }),
+        // A duplicate need not wait for later records.
+        let is_duplicate = peer.later.is_empty() && peer.included == state && answered <= peer.answered;
+        if !is_duplicate {
+            peer.later.push(ticket, state, answered);
         }
     }
 

@@ -14,6 +14,7 @@ use super::{
     image::Image,
     inbox::Inbox,
     interval::Interval,
+    later::LaterStates,
     message::Version,
     pending::Pending,
     push::Unacked,
@@ -135,8 +136,7 @@ pub(crate) struct Peer {
     /// The latest round whose response this node's disk includes, if the peer counts towards read quorums. 0
     /// if there is none.
     pub(crate) answered: u64,
-    /// Oldest first.
-    pub(crate) later: VecDeque<LaterState>,
+    pub(crate) later: LaterStates,
     /// Whether it is owed an acknowledgement.
     pub(crate) is_ack_due: bool,
     /// When its last message arrived.
@@ -155,14 +155,6 @@ pub(crate) struct Peer {
     pub(crate) upload: Option<Upload>,
 }
 
-/// What [`Peer::included`] and [`Peer::answered`] become once a record is durable.
-#[derive(Clone)]
-pub(crate) struct LaterState {
-    pub(crate) ticket: Ticket,
-    pub(crate) state: Clock,
-    pub(crate) answered: u64,
-}
-
 impl fmt::Debug for Peer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Peer")
@@ -179,9 +171,7 @@ impl Hash for Peer {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.id, &self.known, &self.included, self.answered, self.is_ack_due).hash(state);
         (&self.inbox, self.needs_transfer, &self.upload).hash(state);
-        for later in &self.later {
-            (&later.state, later.answered).hash(state);
-        }
+        self.later.hash(state);
     }
 }
 
@@ -221,7 +211,7 @@ impl Peer {
             known: Clock::default(),
             included: Clock::default(),
             answered: 0,
-            later: VecDeque::new(),
+            later: LaterStates::default(),
             is_ack_due: false,
             heard_at: None,
             responded: 0,

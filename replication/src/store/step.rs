@@ -216,7 +216,7 @@ impl Store {
 
         // The peers' states that waited for these records now count as included.
         for peer in &mut self.peers {
-            while let Some(later) = pop_front_if(&mut peer.later, |later| later.ticket <= upto) {
+            while let Some(later) = peer.later.pop_durable(upto) {
                 peer.include(later.state, later.answered);
             }
         }
