@@ -34,7 +34,7 @@ impl Application for Outcomes {
     type Codec = Postcard;
 
     fn on_event(&mut self, _: Time, event: Event, _: &mut Commands<Command>) {
-        // This is not a command's outcome: the process has run before, and has lost its directory.
+        // This is not a command's outcome: the directory is an old copy. With an empty one, the host stops.
         if matches!(event, Event::DiskLost) {
             return;
         }
@@ -60,7 +60,8 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
         data: format!("quorate-data/list-{}", node.0).into(),
         peers: nodes.into_iter().zip(addresses).filter(|(id, _)| *id != node).collect(),
         seed: 42,
-        limits: Limits::default(),
+        // The whole list must fit: each process may add 32 items of 64 KiB while it is offline.
+        limits: Limits { record_bytes_max: 7 << 20, message_bytes_max: 7 << 20, ..Limits::default() },
     };
 
     let listener = Listener::bind(addresses[usize::try_from(node.0)? - 1])?;
