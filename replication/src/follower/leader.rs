@@ -64,7 +64,8 @@ pub enum Reply<E> {
 }
 
 impl Leader {
-    /// Starts to lead a log in this epoch.
+    /// Starts to lead a log in this epoch. **Each start needs a new epoch.** If a leader has lost its log, this
+    /// function cannot detect that it reuses an epoch. Its followers would then keep entries that differ from its own.
     ///
     /// # Errors
     /// If the log has entries of this epoch or a later one, which means that another leader was appointed.
