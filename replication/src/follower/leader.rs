@@ -124,9 +124,14 @@ impl Leader {
         end.epoch == last.epoch && last.index <= end.index
     }
 
-    /// The replication lag, in entries, of the follower that sent this request.
+    /// The replication lag, in entries, of the follower that sent this request. The result is never too low. If
+    /// the follower's last entry is from an epoch that this log lacks, the result is the length of the whole log, until
+    /// the follower has truncated its own.
     pub fn lag(&self, question: &Question) -> u64 {
-        self.epochs.last().index.saturating_sub(question.last.index)
+        let last = question.last;
+        let end = self.epochs.end_of(last.epoch);
+        let common = if end.epoch == last.epoch { last.index.min(end.index) } else { 0 };
+        self.epochs.last().index.saturating_sub(common)
     }
 
     /// Stops leading. Use the result to follow the next leader.
