@@ -42,10 +42,12 @@
 //!   delivered. They stay in the stores, and take at most half of each.
 //! - A removed node gets no responses, and may not learn that it was removed. But a node that is joining, or
 //!   does not know of the removal yet, can still fetch that node's messages or snapshot. If it is a member or a
-//!   contact of one, the whole group then delivers them, including membership changes. So list only current
-//!   members as [contacts](Config::contacts), and shut removed nodes down.
-//! - If a contact reports new messages and then fails permanently, a node keeps asking it, and a sole member
-//!   stops dropping messages. A restart ends that.
+//!   contact of one, the others then deliver them too, including membership changes. A removal among them can
+//!   also split the group, because its target may never learn of it. A removed node offers its messages to the
+//!   members that it knows, and to a listed contact that it admits itself. So list only current members as
+//!   [contacts](Config::contacts), and shut removed nodes down.
+//! - If a contact reports new messages and then fails permanently, a node keeps asking it. If it is the sole
+//!   member, or knows of no membership change, it also stops dropping messages. A restart ends that.
 //! - If the snapshots of two nodes each include dropped messages that the other node lacks, neither catches
 //!   up. Start one of them with an empty disk, which loses the messages that only it has.
 //! - An initial member that has lost its disk sees no sign of that if it is the only one, or if the others were

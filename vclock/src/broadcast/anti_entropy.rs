@@ -48,7 +48,7 @@ impl Broadcast {
 
         let is_announcing = self.announce_to_contacts(out);
         // Messages that were kept for the contacts may be dropped now.
-        if self.is_alone() {
+        if self.may_be_apart() {
             self.prune(out);
         }
 

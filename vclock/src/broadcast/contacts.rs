@@ -28,6 +28,12 @@ impl Broadcast {
         self.is_possible_member(node) && !self.buffer.delivered().descends(clock)
     }
 
+    /// Whether this node offers its messages to a peer. From a contact that it has not admitted, it only fetches.
+    /// This node may have been removed without knowing it, and a joining contact would not know that yet either.
+    pub(super) fn may_share_with(&self, peer: NodeId) -> bool {
+        self.is_joining() || self.members.contains(peer)
+    }
+
     /// Keeps the digest of a peer that has no row in the matrix, if there is anything to fetch from it.
     pub(super) fn note_contact(&mut self, node: NodeId, clock: &VClock<Origin>) {
         if self.is_contact_ahead(node, clock) {
@@ -89,17 +95,23 @@ impl Broadcast {
         is_starting && has_announced
     }
 
-    /// Whether this node is the only member that it knows.
-    pub(super) fn is_alone(&self) -> bool {
-        self.members.iter().eq([self.config.id])
+    /// Whether the members that this node knows could agree without the rest of their group: it is the only one, or
+    /// they are the initial ones, which may all have lost their disks.
+    pub(super) fn may_be_apart(&self) -> bool {
+        if self.config.contacts.is_empty() {
+            return false;
+        }
+
+        let is_alone = self.members.iter().eq([self.config.id]);
+        is_alone || self.members.are_initial()
     }
 
-    /// Whether this node may only seem to be alone, because it has lost its disk. Then it must keep its messages:
+    /// Whether this node waits for a contact that may be in the rest of its group. Then it must keep its messages:
     /// two snapshots that each have messages which the other lacks cannot be merged.
     pub(super) fn may_have_lost_its_group(&self) -> bool {
         let is_starting = self.announce_ticks > 0;
         let is_awaited =
-            |node: &NodeId| self.is_peer(*node) || (is_starting && self.is_possible_member(*node));
-        self.is_alone() && self.config.contacts.iter().any(is_awaited)
+            |node: &NodeId| self.is_possible_member(*node) && (is_starting || self.is_peer(*node));
+        !self.is_joining() && self.may_be_apart() && self.config.contacts.iter().any(is_awaited)
     }
 }

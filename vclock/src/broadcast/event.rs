@@ -52,7 +52,7 @@ pub enum Event {
     },
     /// Every member has these messages on disk. No later broadcast is concurrent with them, but an earlier
     /// one may still be on its way. Neither guarantee holds for a member that loses its disk, or whose
-    /// admission this node has not delivered yet.
+    /// admission this node has not delivered yet, nor for a removed node that still runs.
     Stable {
         /// The clock of the stable messages.
         clock: VClock<Origin>,

@@ -41,6 +41,11 @@ impl Members {
         self.changes.contains_key(&node)
     }
 
+    /// Whether no change has been applied.
+    pub(super) fn are_initial(&self) -> bool {
+        self.changes.values().flatten().all(|change| change.by.is_none())
+    }
+
     /// The members, sorted by id.
     pub fn iter(&self) -> impl Iterator<Item = NodeId> {
         self.changes.iter().filter(|(_, changes)| any_admits(changes)).map(|(node, _)| *node)

@@ -2,6 +2,7 @@
 
 use std::{cell::Cell, collections::BTreeMap, rc::Rc, sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use quorate_machine::{Lab, NodeId};
 use quorate_vclock::broadcast::{Broadcast, Command, Config, Content, Entry, Event, Image, Message};
 
@@ -71,10 +72,16 @@ impl Group {
         self.submit(id, Command::Broadcast(text.into()));
     }
 
-    fn compact(&mut self, id: u64) {
+    /// Submits a snapshot, and lets no time pass.
+    fn begin_compaction(&mut self, id: u64) {
         let cut = self.node(id).delivered().clone();
         let state = self.texts[&id].join("\n").into();
-        self.submit(id, Command::Compact { cut, state });
+        self.lab.submit(NodeId(id), Command::Compact { cut, state });
+    }
+
+    fn compact(&mut self, id: u64) {
+        self.begin_compaction(id);
+        self.run(2 * SECOND);
     }
 
     /// The member admits a new node, which has it as its contact.
@@ -310,6 +317,8 @@ pub(crate) fn a_node_that_knows_of_its_removal_sends_its_contacts_no_messages() 
 
     group.start(4, &[1, 3]);
     group.assert_texts(&[4], &NOTHING);
+    group.assert_silent(3);
+
     group.submit(1, Command::Admit(NodeId(4)));
     group.assert_texts(&[1, 4], &["early"]);
 }
@@ -390,4 +399,105 @@ pub(crate) fn a_contact_delivers_nothing_until_it_is_admitted() {
 
     group.submit(1, Command::Admit(NodeId(2)));
     group.assert_texts(&[2], &["first", "second"]);
+}
+
+/// Node 3 is removed while it is down. It returns with the current contacts, gets no responses, and evicts the other two.
+/// Then node 4 joins, which counts node 3 as a member until it has fetched the history.
+#[test]
+pub(crate) fn a_removed_node_cannot_evict_the_members_through_a_joining_node() {
+    // Without the rule, the shorter history splits the group, and the longer one removes both members.
+    for messages in [400, 1_000] {
+        let mut group = Group::new(3, &[1, 2, 3]);
+        group.lab.delay(|_, _, _| SECOND / 20);
+        group.lab.crash(NodeId(3));
+        let payload = Bytes::from(vec![0; 64 << 10]);
+        for _ in 0..messages {
+            group.lab.submit(NodeId(1), Command::Broadcast(payload.clone()));
+        }
+        group.lab.run(3 * SECOND);
+        group.lab.take_events(); // as texts, they would be copied
+        group.submit(1, Command::Remove(NodeId(3)));
+
+        group.launch(3, 1, &[1, 2, 4]);
+        group.submit(3, Command::Remove(NodeId(1)));
+        group.submit(3, Command::Remove(NodeId(2)));
+
+        group.submit(1, Command::Admit(NodeId(4)));
+        group.launch(4, 1, &[1, 2, 4]);
+        group.lab.run(20 * SECOND);
+        for id in [1, 2, 4] {
+            assert_eq!(group.node(id).status().members, [1, 2, 4].map(NodeId), "on node {id}");
+        }
+    }
+}
+
+/// Node 1 is cut off when it removes node 3, which admits node 4 meanwhile. Then node 2 retires. So all that node 1 lacks is
+/// from a node that it has removed, and from a contact.
+#[test]
+fn a_member_catches_up_from_a_contact_that_a_removed_node_has_admitted() {
+    let contacts = [1, 2, 3, 4];
+    let mut group = Group::new(3, &contacts);
+    group.isolate(1);
+    group.submit(1, Command::Remove(NodeId(3)));
+    group.launch(4, 1, &contacts);
+    group.submit(3, Command::Admit(NodeId(4)));
+    group.retire(4, 2);
+    group.lab.crash(NodeId(3));
+
+    group.heal();
+    group.run(10 * SECOND);
+    for id in [1, 4] {
+        assert_eq!(group.node(id).status().members, [NodeId(1), NodeId(4)], "on node {id}");
+    }
+}
+
+/// Node 4 is listed, but never admitted. The members compact during their first digest intervals, and are then idle.
+#[test]
+pub(crate) fn a_contact_that_is_no_member_does_not_keep_messages_in_the_stores() {
+    for nodes in [3, 4] {
+        let mut group = Group { founders: [1, 2, 3].map(NodeId).to_vec(), ..Group::default() };
+        for id in 1..=nodes {
+            group.launch(id, 1, &[1, 2, 3, 4]);
+        }
+        group.lab.submit(NodeId(1), Command::Broadcast("hello".into()));
+        group.run(SECOND / 4);
+        for id in 1..=3 {
+            group.begin_compaction(id);
+        }
+
+        group.run(3 * SECOND);
+        for id in 1..=3 {
+            assert_eq!(group.node(id).status().store_entries, 0, "on node {id}");
+        }
+    }
+}
+
+/// The initial members acknowledge each other, and could drop a message that the rest of the group lacks. Nodes 3 and 4 are
+/// in another zone, and have responded only before the later of the two broadcasts.
+#[test]
+pub(crate) fn initial_members_that_lose_their_disks_together_return_to_their_group() {
+    let all = [1, 2, 3, 4];
+    for delay in [SECOND / 100, SECOND * 15 / 100] {
+        let mut group = Group::new(2, &all);
+        group.lab.delay(|from, to, _| if (from.0 > 2) == (to.0 > 2) { SECOND / 1_000 } else { SECOND / 20 });
+        for id in [3, 4] {
+            group.submit(1, Command::Admit(NodeId(id)));
+            group.start(id, &all);
+        }
+        group.say(1, "early");
+        for id in all {
+            group.compact(id);
+        }
+
+        group.wipe(1, &all);
+        group.wipe(2, &all);
+        group.run(delay);
+        group.lab.submit(NodeId(1), Command::Broadcast("hasty".into()));
+        group.run(SECOND / 100);
+        group.begin_compaction(1);
+        group.begin_compaction(2);
+
+        group.run(20 * SECOND);
+        group.assert_texts(&all, &["early", "hasty"]);
+    }
 }
