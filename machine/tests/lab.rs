@@ -106,6 +106,14 @@ fn an_unbounded_wait_ends_when_the_lab_is_idle() {
 }
 
 #[test]
+fn a_step_with_an_end_in_the_past_does_not_move_the_clock_back() {
+    let mut lab = lab();
+    lab.run(SECOND * 2);
+    assert_eq!(lab.next_step(Time::ZERO + SECOND), None);
+    assert_eq!(lab.now(), Time::ZERO + SECOND * 2);
+}
+
+#[test]
 fn another_constructor_starts_from_the_same_disk() {
     let mut lab = lab();
     lab.submit(ANN, (BOB, "a"));
