@@ -247,3 +247,20 @@ pub(crate) fn a_replica_that_forgot_does_not_repeat_a_dot() {
     assert_eq!(Some(dot), Dot::new(new, 1));
     assert_eq!(left, [&"v6"]);
 }
+
+#[test]
+fn siblings_can_be_read_after_a_context_with_the_greatest_counter() {
+    let mut key = Siblings::new();
+    key.update(&VClock::from([("b", u64::MAX)]), "a", "value").unwrap();
+    assert_eq!(key.last_by(Ord::cmp).map(|(_, value)| *value), Some("value"));
+}
+
+#[test]
+fn siblings_can_be_read_after_the_last_write_of_an_actor() {
+    let mut key = Siblings::new();
+    key.discard(&VClock::from([("a", u64::MAX - 1)]));
+    key.update(&VClock::new(), "a", "value").unwrap();
+
+    let counters: Vec<u64> = key.iter().map(|(dot, _)| dot.counter.get()).collect();
+    assert_eq!(counters, [u64::MAX]);
+}
