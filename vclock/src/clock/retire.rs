@@ -54,9 +54,11 @@ pub enum NotRetired {
 }
 
 impl<A: Ord> VClock<A> {
-    /// Safely removes the entry of an actor that has left. Clocks without the entry compare with each other
-    /// as before. To compare with a clock that still has it, remove it there, or
-    /// [`reinstate`](Self::reinstate) it here.
+    /// Safely removes the entry of an actor that has left. Clocks from which it was removed, and their
+    /// descendants, compare with each other as before. To compare with a clock that still has it, remove it
+    /// there, or [`reinstate`](Self::reinstate) it here. Also reinstate it to compare with a clock from
+    /// before the actor's first event, such as that of a stored version: a concurrent one could otherwise
+    /// look newer.
     ///
     /// # Errors
     /// If the clock has not seen exactly the events that the proof states.
