@@ -317,7 +317,13 @@ pub(crate) fn a_node_that_knows_of_its_removal_sends_its_contacts_no_messages() 
 
     group.start(4, &[1, 3]);
     group.assert_texts(&[4], &NOTHING);
-    group.assert_silent(3);
+
+    // It does not even send digests.
+    group.lab.lost();
+    group.lab.lose(|from, to, _| from == NodeId(3) && to == NodeId(4));
+    group.run(2 * SECOND);
+    assert_eq!(group.lab.lost(), []);
+    group.heal();
 
     group.submit(1, Command::Admit(NodeId(4)));
     group.assert_texts(&[1, 4], &["early"]);
