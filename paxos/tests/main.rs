@@ -1,6 +1,7 @@
 //! All tests of Paxos in one program, so that what they share is compiled and linked once.
 
 mod baseline;
+mod design;
 mod embedding;
 mod laws;
 mod log;

@@ -8,6 +8,7 @@ mod commit_search;
 mod compensations;
 mod costs;
 mod deployments;
+mod design;
 mod driver;
 mod expiry;
 mod generated;

@@ -1,0 +1,10 @@
+//! The design page describes the code as it is.
+
+#[path = "../../testing/subjects/tests/pages/functions.rs"]
+mod functions;
+
+#[test]
+fn the_design_page_names_existing_functions() {
+    let count = functions::count_existing("docs/design/two-phase-commit.md", "src/commit");
+    assert!(count >= 20, "only {count} functions were found");
+}
