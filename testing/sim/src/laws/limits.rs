@@ -92,7 +92,8 @@ const CANDIDATES: usize = 16;
 /// How often it then repeats that message.
 const REPEATS: usize = 1_000;
 
-/// Each command gets at most one response, and there is no response without a command.
+/// Each command gets at most one response, and there is no response without a command. A state machine that never
+/// responds passes too, because a script may end before any response is due.
 ///
 /// # Errors
 /// Returns the unexpected response.
