@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use quorate_raft::{
-    Bytes, Effect, Image, Index, Lab, Members, MembersError, NodeId, QuorumError, Refusal, Role, Stepper,
-    Tag, Time,
+    Body, Bytes, Effect, Image, Index, Lab, Members, MembersError, NodeId, QuorumError, Refusal, Role,
+    Stepper, Tag, Time,
     node::{Builder, Change, Command, Event, RaftNode},
 };
 
@@ -355,4 +355,28 @@ fn polling_at_the_last_instant_ends() {
     node.submit(Time::ZERO, Command::Read);
     let effects = std::iter::from_fn(|| node.poll(Time::MAX));
     assert!((1..100).contains(&effects.take(100).count()));
+}
+
+/// A follower turns its edits into a whole membership, based on the one that it knows. A new learner, and the first entry
+/// of any other change, leave the voters as they are. So only the index shows that the leader's membership is newer.
+#[test]
+pub(crate) fn a_change_does_not_undo_one_that_its_node_has_not_seen() {
+    let add_learner = Change::AddLearner { id: D, address: "d".into() };
+    let add_voter = Change::AddVoter { id: D, address: "d".into() };
+    for first in [add_learner, add_voter] {
+        let mut lab = cluster(|builder| builder);
+        lab.crash(D);
+        lab.lose(|_, to, message| to == C && matches!(message.body, Body::Append { .. }));
+        let confirmed = outcome(&mut lab, A, Command::ChangeMembership(vec![first]));
+        assert!(matches!(confirmed, Event::Proposed { .. }), "{confirmed:?}");
+
+        let second = Change::AddLearner { id: NodeId(5), address: "e".into() };
+        lab.submit(C, Command::ChangeMembership(vec![second]));
+        lab.run(20 * MILLI);
+        lab.lose(|_, _, _| false);
+        lab.run(SECOND);
+
+        let members = node(&lab, A).members();
+        assert!(members.addresses().contains_key(&D), "{members:?}");
+    }
 }

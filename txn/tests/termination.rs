@@ -87,3 +87,60 @@ pub(crate) fn a_frozen_process_answers_nothing_for_its_successor() {
         assert!(!out.drain().any(|effect| matches!(effect, Effect::Send { .. })));
     }
 }
+
+/// The participant that votes read-only, after the others have voted.
+const READER: NodeId = NodeId(4);
+
+/// Lets all participants vote, for this many milliseconds. Returns the outcomes of `wanted` that the nodes apply.
+fn outcomes_of(lab: &mut Lab<Commit>, wanted: Txn, millis: u64) -> Vec<(NodeId, Outcome)> {
+    let end = lab.now() + Duration::from_millis(millis);
+    let mut outcomes = Vec::new();
+    while let Some((id, event)) = lab.next_event(end.since(lab.now())) {
+        match event {
+            Event::Prepare { txn, .. } if id == READER => {
+                lab.submit_after(Duration::from_millis(20), id, Command::Vote { txn, vote: Vote::ReadOnly });
+            }
+            Event::Prepare { txn, .. } => {
+                lab.submit(id, Command::Vote { txn, vote: Vote::Yes });
+            }
+            Event::Finish { txn, outcome } => {
+                if txn == wanted {
+                    outcomes.push((id, outcome));
+                }
+                lab.submit(id, Command::Done { txn });
+            }
+            Event::Recovered { .. } | Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {
+            }
+        }
+    }
+    outcomes
+}
+
+/// A commit record that names its last participant twice marks a transaction without cooperative termination. With that
+/// mark, one participant would forget the commit, and then report an abort to the other.
+#[test]
+pub(crate) fn a_duplicate_vote_does_not_turn_a_commit_into_an_abort() {
+    let mut lab: Lab<Commit> = Lab::new();
+    for id in [COORDINATOR, IN_DOUBT, INFORMED, READER] {
+        lab.start(id, Config::new(id)).expect("an empty disk");
+    }
+    lab.node_mut(INFORMED).expect("it runs").forget_at_once();
+    lab.lose(|from, to, message| {
+        from == COORDINATOR && to == IN_DOUBT && matches!(message.body, Body::Finish(_))
+    });
+    lab.run(Duration::from_millis(10));
+
+    let txn = Txn { node: COORDINATOR, number: lab.node(COORDINATOR).expect("it runs").oldest() };
+    let shares = [IN_DOUBT, INFORMED, READER].map(|id| (id, "".into())).to_vec();
+    lab.submit(COORDINATOR, Command::Begin { shares });
+    assert_eq!(outcomes_of(&mut lab, txn, 10), []);
+
+    // The network delivers the last yes twice.
+    let oldest = lab.node(INFORMED).expect("it runs").oldest();
+    lab.send(INFORMED, COORDINATOR, Message { oldest, txn, body: Body::Voted(Vote::Yes) });
+    assert_eq!(outcomes_of(&mut lab, txn, 40), [(INFORMED, Outcome::Commit)]);
+
+    // The next transaction carries the coordinator's watermark.
+    lab.submit(COORDINATOR, Command::Begin { shares: vec![(INFORMED, "".into())] });
+    assert_eq!(outcomes_of(&mut lab, txn, 10_000), [(IN_DOUBT, Outcome::Commit)]);
+}

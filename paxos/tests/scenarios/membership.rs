@@ -389,3 +389,38 @@ pub fn a_node_that_was_replaced_while_down_learns_of_it_while_its_replacement_le
         assert!(matches!(end, Some(Event::Refused { refusal: Refusal::NotAMember, .. })), "{end:?}");
     }
 }
+
+/// A node can enter two epochs within one sync of its disk. The caller stops the old voter once the change is confirmed.
+#[test]
+pub fn a_change_is_confirmed_only_once_its_own_epoch_is_durable() {
+    let [old, new] = [id(1), id(2)];
+    let mut lab = Lab::with(&[1, 2], &[1], |_| {});
+    lab.pass(7 * ELECTION);
+
+    // The joining node learns of a first change, and half a sync later of the one that makes it the voter.
+    lab.net.delay_disk(new, Duration::from_secs(1));
+    lab.net.submit(old, Command::ChangeVoters(voters(&[1])));
+    pass_until(&mut lab, |lab| lab.net.unsynced(new).next().is_some());
+    lab.pass(Duration::from_millis(500));
+    let change = lab.net.submit(old, Command::ChangeVoters(voters(&[2])));
+    pass_until(&mut lab, |lab| outcome(lab, old, change) == Some("proposed"));
+
+    lab.crash(old);
+    lab.crash(new);
+    lab.net.delay_disk(new, Duration::from_millis(1));
+    lab.start(new);
+    let write = lab.propose(new, "x");
+    lab.pass(7 * ELECTION);
+    assert_eq!(outcome(&lab, new, write), Some("proposed"), "the new voter must know the confirmed change");
+}
+
+#[track_caller]
+fn pass_until(lab: &mut Lab, is_reached: impl Fn(&Lab) -> bool) {
+    for _ in 0..1_000 {
+        if is_reached(lab) {
+            return;
+        }
+        lab.pass(Duration::from_millis(10));
+    }
+    panic!("the condition does not hold within ten seconds");
+}

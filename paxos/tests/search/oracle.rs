@@ -68,6 +68,11 @@ impl Oracle {
 
     /// These responses do harm only after several further faults, so they are checked when they are sent.
     pub(super) fn check_message(&mut self, node: &Node, message: &Message) {
+        // A membership change counts these as proof that their sender stays in its epoch.
+        if matches!(message.body, Body::Fetched { .. } | Body::Part { .. }) {
+            assert!(node.disk.committed >= message.epoch, "{} confirms an epoch before its record", node.id);
+        }
+
         match &message.body {
             Body::Part { last, part, bytes, .. } => {
                 let first = self.chunks.entry((node.id, *last, *part)).or_insert(bytes.clone());

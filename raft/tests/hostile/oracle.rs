@@ -7,8 +7,8 @@ use std::{
 
 use quorate_machine::{NodeId, Rng, Tag};
 use quorate_raft::{
-    Body, Bytes, Entry, Index, LogId, Message, Refusal, Role, Term,
-    node::{Command, Event},
+    Body, Bytes, Entry, Index, LogId, Members, Message, Refusal, Role, Term,
+    node::{Change, Command, Event},
 };
 
 use super::node::{Node, Pending, State, number_in};
@@ -25,6 +25,8 @@ pub(super) struct Oracle {
     positions: BTreeMap<Bytes, Index>,
     rejected: BTreeSet<Bytes>,
     leaders: BTreeMap<Term, NodeId>,
+    /// Each committed membership, by its index.
+    memberships: BTreeMap<Index, Members>,
     /// The content of each chunk that was sent, by term, snapshot and number.
     chunks: BTreeMap<(Term, LogId, u32), Bytes>,
 }
@@ -70,6 +72,9 @@ impl Oracle {
                 self.count("a candidate wins after a later one", *term < self.latest_term());
                 assert_eq!(self.leaders.insert(*term, id), None, "{id} is the second leader of {term:?}");
             }
+            Event::Membership(members) => {
+                self.memberships.insert(members.at(), members.clone());
+            }
             _ => {}
         }
 
@@ -94,6 +99,22 @@ impl Oracle {
         state
     }
 
+    /// A change affects only the nodes that it names, so it undoes no other one.
+    fn check_change(&self, at: Index, changes: &[Change]) {
+        let Some((_, before)) = self.memberships.range(..at).next_back() else { return };
+        let after = &self.memberships[&at];
+        let role = |members: &Members, id| (members.target().contains(id), members.learners().contains(id));
+
+        for id in before.addresses().keys().chain(after.addresses().keys()) {
+            let is_named = changes.iter().any(|change| {
+                matches!(change, Change::AddVoter { id: named, .. }
+                    | Change::AddLearner { id: named, .. }
+                    | Change::Remove { id: named } if named == id)
+            });
+            assert!(is_named || role(before, id) == role(after, id), "{changes:?} affects {id}");
+        }
+    }
+
     fn on_outcome(&mut self, node: &mut Node, tag: Tag, event: &Event) {
         let Pending { command, delivered } = node.pending.remove(&tag).expect("a command has one outcome");
         let payloads = match &command {
@@ -105,6 +126,9 @@ impl Oracle {
         match event {
             Event::Readable { .. } => assert!(node.state.applied >= delivered, "a read is stale"),
             Event::Proposed { at, .. } => {
+                if let Command::ChangeMembership(changes) = &command {
+                    self.check_change(at.index, changes);
+                }
                 for (payload, index) in payloads.iter().rev().zip((1..=at.index.0).rev()) {
                     assert_eq!(
                         self.positions.get(payload),
