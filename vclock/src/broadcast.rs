@@ -44,8 +44,9 @@
 //!   does not know of the removal yet, can still fetch that node's messages or snapshot. If it is a member or a
 //!   contact of one, the others then deliver them too, including membership changes. A removal among them can
 //!   also split the group, because its target may never learn of it. A removed node offers its messages to the
-//!   members that it knows, and to a listed contact that it admits itself. So list only current members as
-//!   [contacts](Config::contacts), and shut removed nodes down.
+//!   members that it knows, which include a node that was admitted before its removal, or that it admits itself.
+//!   So list only current members as [contacts](Config::contacts), remove a node before you admit its successor,
+//!   and shut removed nodes down.
 //! - If a contact reports new messages and then fails permanently, a node keeps asking it. If it is the sole
 //!   member, or knows of no membership change, it also stops dropping messages. A restart ends that.
 //! - If the snapshots of two nodes each include dropped messages that the other node lacks, neither catches
