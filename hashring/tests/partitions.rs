@@ -4,9 +4,11 @@
 mod loads;
 mod plans;
 mod range_model;
+mod range_progress;
 mod ranges;
 mod rebalancing;
 mod slots;
+mod sources;
 mod stored;
 mod tables;
 mod waves;

@@ -44,9 +44,11 @@ mod partitions {
     pub(crate) mod loads;
     pub(crate) mod plans;
     pub(crate) mod range_model;
+    pub(crate) mod range_progress;
     pub(crate) mod ranges;
     pub(crate) mod rebalancing;
     pub(crate) mod slots;
+    pub(crate) mod sources;
     pub(crate) mod stored;
     pub(crate) mod tables;
     pub(crate) mod waves;

@@ -25,10 +25,11 @@ impl Moved {
     }
 }
 
-/// Looks up hashes in two tables and counts those whose nodes have different names.
+/// Looks up hashes in two tables and counts those whose nodes have different names. Both tables must have the
+/// same hash function and hash key. Otherwise most keys move, and the result does not show it.
 ///
 /// For [`Maglev`](crate::Maglev) tables of `m` slots, pass [`KeyHash::first_scaled`] of each slot to get
-/// exact numbers.
+/// exact numbers. For Envoy's tables, pass the hashes from 0 to `m - 1`.
 ///
 /// ```
 /// use quorate_hashring::{Elastic as _, Hashing, KeyHash, ModN, Node, plan::moved_keys};

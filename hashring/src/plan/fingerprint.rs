@@ -18,7 +18,7 @@ use crate::{
 /// A 64-bit hash of a table: the names, weights and failure domains of its nodes, its hash function, and its
 /// regions with their nodes. Equal tables have equal fingerprints on every platform, whatever the node
 /// indexes. Different tables collide with a probability of 2⁻⁶⁴. It does not protect against deliberate
-/// collisions.
+/// collisions. For range maps, see [`Plan::between_keyed_ranges`](super::Plan::between_keyed_ranges).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Fingerprint(u64);

@@ -11,7 +11,8 @@ use super::{
 };
 
 /// The stage of each move of a plan. This is plain data: store it whenever a step starts or ends, and another
-/// process can resume the plan.
+/// process can resume the plan. Delete it when the plan is done: if the same change is made again later, its
+/// plan has the same fingerprint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Progress {
     pub(super) plan: Fingerprint,

@@ -45,7 +45,7 @@ pub struct MoveLimitsError;
 pub enum Action {
     /// Create it.
     Add,
-    /// Drop it.
+    /// Drop it. If its node is permanently gone, report the step as finished.
     Drop,
 }
 
@@ -60,8 +60,9 @@ pub struct Step<R> {
     pub region: R,
     /// The node on which the replica is created or dropped.
     pub node: Arc<str>,
-    /// For a new replica, the node to read the data from: preferably the one that will lose its replica.
-    /// `None` if no node has the region yet.
+    /// For a new replica, the node to read the data from: the one that will lose its replica, if there is
+    /// one. A failure does not change it: see [`Schedule::without_sources`]. `None` if no node has the region
+    /// yet.
     pub source: Option<Arc<str>>,
     /// Whether the step completes its move.
     pub(super) is_whole: bool,
@@ -73,6 +74,10 @@ pub struct Step<R> {
 /// the number of complete replicas of a region never falls below the smaller of the old and new numbers, and
 /// exceeds the larger by at most one. This holds for any order of the steps within a wave, even if some of
 /// them fail.
+///
+/// A placement rule holds before and after the plan, but not always during it: if several replicas of a
+/// region move, the region may be in fewer zones for a while. To avoid that, change the nodes of one zone per
+/// plan.
 #[derive(Clone, Debug)]
 pub struct Schedule<'a, R> {
     plan: &'a Plan<R>,
@@ -137,6 +142,24 @@ impl<'a, R: Region> Schedule<'a, R> {
         limits: MoveLimits,
         size: impl Fn(&R) -> u64,
     ) -> Result<Self, MoveLimitsError> {
+        Self::without_sources(plan, limits, size, &[])
+    }
+
+    /// Like [`Schedule::new`], but reads from other replicas instead of the `dead` nodes. A region that has
+    /// no other replica keeps its dead source. The progress of any schedule of the same plan stays valid.
+    ///
+    /// The other replica may lack what only some replicas have. After quorum writes, repair the region from
+    /// all its [live](Plan::live) replicas; with erasure coding, compute the lost fragment.
+    ///
+    /// # Errors
+    ///
+    /// A limit is 0.
+    pub fn without_sources(
+        plan: &'a Plan<R>,
+        limits: MoveLimits,
+        size: impl Fn(&R) -> u64,
+        dead: &[&str],
+    ) -> Result<Self, MoveLimitsError> {
         let MoveLimits { per_source, per_target, in_all, size_in_all } = limits;
         if per_source == 0 || per_target == 0 || in_all == 0 || size_in_all == 0 {
             return Err(MoveLimitsError);
@@ -152,7 +175,10 @@ impl<'a, R: Region> Schedule<'a, R> {
             })
         };
 
+        let mut substitutes = Substitutes { dead, reads: BTreeMap::new() };
         for (position, change) in plan.changes().iter().enumerate() {
+            // The nodes with a complete replica before each move.
+            let mut holders = change.old().to_vec();
             let size = size(change.region());
             let mut keeper = change.kept().next().or(change.old().first()).cloned();
             for step in change.moves() {
@@ -160,6 +186,10 @@ impl<'a, R: Region> Schedule<'a, R> {
                     Some(_) => step.from.clone().or_else(|| keeper.clone()),
                     None => None,
                 };
+                let source = source.map(|preferred| substitutes.choose(preferred, &holders));
+                holders.retain(|name| Some(name) != step.from.as_ref());
+                holders.extend(step.to.clone());
+
                 // If no node had the region, the first new replica is the source of the others.
                 if keeper.is_none() {
                     keeper.clone_from(&step.to);
@@ -323,6 +353,28 @@ impl<'a, R: Region> Schedule<'a, R> {
             source,
             is_whole: task.from.is_none() || task.to.is_none(),
         })
+    }
+}
+
+/// Chooses sources in place of dead nodes.
+struct Substitutes<'a> {
+    dead: &'a [&'a str],
+    /// How often each node was chosen.
+    reads: BTreeMap<Arc<str>, u32>,
+}
+
+impl Substitutes<'_> {
+    /// The preferred node if it is alive, or else the live holder that was chosen least often. Without a live
+    /// holder, the preferred node remains.
+    fn choose(&mut self, preferred: Arc<str>, holders: &[Arc<str>]) -> Arc<str> {
+        if !self.dead.contains(&&*preferred) {
+            return preferred;
+        }
+
+        let live = holders.iter().filter(|name| !self.dead.contains(&name.as_ref()));
+        let Some(source) = live.min_by_key(|name| self.reads.get(*name)) else { return preferred };
+        *self.reads.entry(Arc::clone(source)).or_default() += 1;
+        Arc::clone(source)
     }
 }
 

@@ -54,10 +54,14 @@ impl Rule {
         self
     }
 
-    /// Keeps the position of every replica while other nodes are down: a replacement takes the position of
-    /// the replica that it replaces, and a position without a node stays empty. Use this for erasure coding,
-    /// where each position stores a different fragment. By default, later replicas move up, which suits
-    /// primary-backup replication. (Both are modes of CRUSH, Weil et al. 2006, section 3.2.2.)
+    /// Keeps each replica in its position while other nodes are down. Replacements fill the gaps from the
+    /// left, and a position without a node stays empty. Use this for erasure coding, where each node stores a
+    /// different fragment. By default, later replicas move up, which suits primary-backup replication. (Both
+    /// are modes of CRUSH, Weil et al. 2006, section 3.2.2.)
+    ///
+    /// **Store each fragment with its number**, and do not infer that from the position. A replacement may
+    /// get another position when a second node goes down or returns. Adding or removing a node shifts the
+    /// later positions, but a [`Plan`](crate::Plan) moves only the fragment of the node that loses the key.
     #[must_use]
     pub const fn positional(mut self) -> Self {
         self.positional = true;

@@ -249,6 +249,13 @@ fn a_plan_has_the_fingerprints_of_both_tables() {
 
 type Owners = Vec<Arc<str>>;
 
+fn range_plan(
+    old: &RangeMap<u8, Owners>,
+    new: &RangeMap<u8, Owners>,
+) -> Result<Plan<KeySpan<u8>>, PlanError> {
+    Plan::between_keyed_ranges(old, new, |key| vec![*key])
+}
+
 fn owners(names: &[&str]) -> Owners {
     names.iter().map(|name| Arc::from(*name)).collect()
 }
@@ -275,7 +282,7 @@ fn ranges_are_compared_piece_by_piece() {
             }
         }
 
-        let plan = Plan::between_ranges(&old, &map).unwrap();
+        let plan = range_plan(&old, &map).unwrap();
         for key in 0..=255_u8 {
             let within = |span: &KeySpan<u8>| {
                 span.start.is_none_or(|start| start <= key) && span.end.is_none_or(|end| key < end)
@@ -292,7 +299,7 @@ fn ranges_are_compared_piece_by_piece() {
                 (Some(_), Some(_)) => panic!("key {key} is in two changes"),
             }
         }
-        assert!(Plan::between_ranges(&map, &map).unwrap().is_empty(), "nothing moves to itself");
+        assert!(range_plan(&map, &map).unwrap().is_empty(), "nothing moves to itself");
     }
 }
 
@@ -428,12 +435,12 @@ pub(crate) fn a_plan_that_drops_the_last_replica_of_a_key_is_rejected() {
     new.split(whole.id, 7, whole.epoch).unwrap();
     let upper = new.locate(&7);
     new.assign(upper.id, owners(&[]), upper.epoch).unwrap();
-    assert_eq!(Plan::between_ranges(&old, &new).err(), rejected);
+    assert_eq!(range_plan(&old, &new).err(), rejected);
 
     // Keys that had no replica lose nothing.
-    assert!(Plan::between_ranges(&new, &new).unwrap().is_empty());
+    assert!(range_plan(&new, &new).unwrap().is_empty());
     assert!(Plan::between_spreads(&all_down, &all_down).unwrap().is_empty());
-    assert_eq!(Plan::between_ranges(&new, &old).unwrap().move_count(), 1);
+    assert_eq!(range_plan(&new, &old).unwrap().move_count(), 1);
 }
 
 #[test]

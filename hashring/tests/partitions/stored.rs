@@ -98,7 +98,7 @@ fn ranges_and_counts_round_trip() {
 
         returns(&map);
         returns(&keys);
-        returns(&Plan::between_ranges(&before, &map).unwrap());
+        returns(&Plan::between_keyed_ranges(&before, &map, |key| vec![*key]).unwrap());
     }
 
     returns(&LoadLimits::default());

@@ -227,7 +227,9 @@ fn check_coverage(map: &RangeMap<u16, Vec<Arc<str>>>) {
         assert!(range.end == Some(key) || map.locate(key).id == range.id);
     }
 
-    let plan = Plan::between_ranges(map, &RangeMap::new(vec!["a".into()])).expect("there are few ranges");
+    let single = RangeMap::new(vec!["a".into()]);
+    let plan = Plan::between_keyed_ranges(map, &single, |key| key.to_be_bytes().to_vec());
+    let plan = plan.expect("there are few ranges");
     check_round_trip(&plan);
     check_execution(&plan);
 }

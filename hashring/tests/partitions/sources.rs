@@ -1,0 +1,146 @@
+//! Checks the nodes from which a schedule copies replicas.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use quorate_hashring::{
+    Node, Plan, Ring, Rule, SlotSpec, Slots, Spread,
+    plan::{Action, Change, HashSpan, MoveLimits, Progress, Schedule},
+};
+
+use super::tables::table;
+
+const DEAD: &str = "dead";
+
+fn slots(copies: u32, names: &[&str]) -> Slots {
+    let spec = SlotSpec { count: 24, copies, ..SlotSpec::default() };
+    table(spec, names.iter().map(|name| Node::new(*name)))
+}
+
+/// Executes a plan whose node `DEAD` dies after some waves, until no step succeeds. Every source must have a
+/// complete replica, and be alive if any such node is.
+fn execute_with_dead_node(plan: &Plan<u32>, healthy_waves: usize) -> Progress {
+    let healthy = Schedule::new(plan, MoveLimits::default(), |_| 1).unwrap();
+    let degraded = Schedule::without_sources(plan, MoveLimits::default(), |_| 1, &[DEAD]).unwrap();
+    let mut progress = Progress::new(plan);
+
+    for wave in 0.. {
+        let is_dead = wave >= healthy_waves;
+        let schedule = if is_dead { &degraded } else { &healthy };
+        let mut sources = BTreeSet::new();
+        let mut has_advanced = false;
+
+        for step in schedule.ready(&progress).unwrap() {
+            progress.start(&step).unwrap();
+            if let Some(source) = &step.source {
+                let change =
+                    plan.changes().iter().position(|change| *change.region() == step.region).unwrap();
+                let live = plan.live(&progress, change).unwrap().unwrap();
+                assert!(live.contains(source), "{step:?} has no source among {live:?}");
+                assert!(sources.insert(Arc::clone(source)), "{step:?} exceeds the limit of its source");
+
+                if is_dead && &**source == DEAD {
+                    assert_eq!(live.len(), 1, "{step:?} could read from one of {live:?}");
+                    progress.fail(&step).unwrap();
+                    continue;
+                }
+            }
+            progress.finish(&step).unwrap();
+            has_advanced = true;
+        }
+
+        if !has_advanced {
+            break;
+        }
+    }
+    progress
+}
+
+#[test]
+pub(crate) fn a_plan_finishes_without_its_dead_source() {
+    let lists = [["a", "b", "c", "d", "e"], ["a", "b", "c", "x", "y"], ["v", "w", "x", "y", "z"]];
+    for (copies_before, copies_after) in [(1, 1), (2, 2), (3, 3), (2, 3), (3, 2), (1, 3)] {
+        let old = slots(copies_before, &["a", "b", "c", "d", DEAD, "e"]);
+        for names in lists {
+            let plan = Plan::between(&old, &slots(copies_after, &names), 3).unwrap();
+            for healthy_waves in [0, 3] {
+                let progress = execute_with_dead_node(&plan, healthy_waves);
+                // A single replica is lost with its node.
+                assert!(progress.is_done() || copies_before == 1, "{copies_before} replicas, {names:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_other_nodes_share_the_reads_of_a_dead_one() {
+    let old = slots(3, &["a", "b", "c", "d", "e", DEAD]);
+    let plan = Plan::between(&old, &old.drained(&[DEAD]).unwrap(), 3).unwrap();
+    let waves =
+        |dead| Schedule::without_sources(&plan, MoveLimits::default(), |_| 1, dead).unwrap().waves().count();
+
+    // The node that leaves sends its 12 replicas one after the other, and then drops the last one.
+    assert_eq!(waves(&[]), 13);
+    assert!(waves(&[DEAD]) <= 6, "{}", waves(&[DEAD]));
+}
+
+/// What each node has of a region.
+type Contents = BTreeMap<Arc<str>, usize>;
+
+/// Adds a node to a ring of six, and returns what the nodes of each changed region have afterwards. Each copy
+/// fails once, for example because its target restarts.
+fn after_retried_copies(rule: &Rule, contents: impl Fn(&Change<HashSpan>) -> Contents) -> Vec<Vec<usize>> {
+    let ring = |count| (0..count).map(|number| format!("node-{number}")).collect::<Ring>();
+    let [old, new] = [6, 7].map(|count| Spread::new(ring(count), rule.clone()).unwrap());
+    let plan = Plan::between_spreads(&old, &new).unwrap();
+    let mut regions: BTreeMap<_, _> =
+        plan.changes().iter().map(|change| (*change.region(), contents(change))).collect();
+
+    let limits = MoveLimits { per_source: 1_000, per_target: 1_000, ..MoveLimits::default() };
+    let schedule = Schedule::new(&plan, limits, |_| 1).unwrap();
+    let mut progress = Progress::new(&plan);
+    for step in schedule.ready(&progress).unwrap() {
+        progress.start(&step).unwrap();
+        progress.fail(&step).unwrap();
+    }
+
+    while !progress.is_done() {
+        let steps = schedule.ready(&progress).unwrap();
+        assert!(!steps.is_empty(), "the plan is stuck");
+        for step in steps {
+            progress.start(&step).unwrap();
+            let region = regions.get_mut(&step.region).unwrap();
+            match step.action {
+                Action::Add => region.insert(Arc::clone(&step.node), region[step.source.as_ref().unwrap()]),
+                Action::Drop => region.remove(&step.node),
+            };
+            progress.finish(&step).unwrap();
+        }
+    }
+    regions.into_values().map(|region| region.into_values().collect()).collect()
+}
+
+/// Replicas need not be equal, so only a copy of the one that leaves preserves what the region has.
+#[test]
+pub(crate) fn a_quorum_still_has_each_write_after_a_retried_copy() {
+    // One of the replicas that stay lacks the latest write.
+    let versions = |change: &Change<HashSpan>| {
+        let stale = change.kept().next();
+        change.old().iter().map(|name| (Arc::clone(name), usize::from(Some(name) != stale))).collect()
+    };
+
+    for versions in after_retried_copies(&Rule::copies(3), versions) {
+        assert_eq!(versions.iter().sum::<usize>(), 2, "{versions:?}");
+    }
+}
+
+#[test]
+fn each_fragment_still_exists_after_a_retried_copy() {
+    let fragments = |change: &Change<HashSpan>| change.old().iter().cloned().zip(0..).collect();
+    for mut fragments in after_retried_copies(&Rule::copies(4).positional(), fragments) {
+        fragments.sort_unstable();
+        assert_eq!(fragments, [0, 1, 2, 3]);
+    }
+}
