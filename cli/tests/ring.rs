@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use quorate_sim::depth;
 use serde_json::Value;
 
 use crate::{
@@ -91,6 +92,153 @@ fn a_plan_lists_the_moves_in_waves() {
 
     let modulo = ring(&["plan", &before, &after, "--by", "mod-n", "--keys", "10000"]);
     assert_contains(&modulo, "of 10,000 keys move; the minimum for a perfect balance is 25.00 %");
+}
+
+const SIX_NODES: &str = "a in=z0\nb in=z0\nc in=z1\nd in=z1\ne in=z2\nf in=z2\n";
+
+/// The share of the replicas of many keys that `ring place` puts on other nodes after a change of the list.
+fn share_placed_elsewhere(before: &str, after: &str, options: &[&str]) -> f64 {
+    let keys: Vec<String> = (0..1_000).map(|number| format!("k{number}")).collect();
+    let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
+    let [old, new] = [before, after].map(|list| ring(&[&["place", list], options, &keys].concat()));
+
+    let mut replicas = 0_u32;
+    let mut moved = 0_u32;
+    for (old, new) in old.lines().zip(new.lines()) {
+        for node in new.split_whitespace().skip(1) {
+            replicas += 1;
+            if !old.split_whitespace().any(|old_node| old_node == node) {
+                moved += 1;
+            }
+        }
+    }
+    f64::from(moved) / f64::from(replicas)
+}
+
+/// Asserts that a plan from `SIX_NODES` to each list moves what two runs of `ring place` show.
+fn assert_plans_match_placements(options: &[&str], changed_lists: &[String]) {
+    const PLAN_KEYS: &str = "2000";
+
+    let lists = Files::new();
+    let before = lists.write("before.txt", SIX_NODES);
+    for text in changed_lists {
+        let after = lists.write("after.txt", text);
+        let plan = json(&[&["plan", &before, &after, "--keys", PLAN_KEYS], options].concat());
+        let planned = plan["moved"].as_f64().unwrap();
+        let placed = share_placed_elsewhere(&before, &after, options);
+
+        // Four standard deviations of the difference between samples of 1,000 and of 2,000 keys.
+        let share = f64::midpoint(planned, placed);
+        let tolerance = 4.0 * (share * (1.0 - share) * (1.0 / 1_000.0 + 1.0 / 2_000.0)).sqrt();
+        assert!((planned - placed).abs() <= tolerance, "{options:?}: {planned}, not {placed}, for\n{text}");
+    }
+}
+
+fn lists_with_other_nodes() -> Vec<String> {
+    let reversed: Vec<&str> = SIX_NODES.lines().rev().collect();
+    vec![
+        format!("{SIX_NODES}g in=z0\n"),
+        SIX_NODES.replace("b in=z0\n", ""),
+        SIX_NODES.replace("c in=z1", "x in=z1"),
+        reversed.join("\n"),
+    ]
+}
+
+fn list_with_another_weight() -> String {
+    SIX_NODES.replace("c in=z1", "c weight=3 in=z1")
+}
+
+fn list_with_another_zone() -> String {
+    SIX_NODES.replace("b in=z0", "b in=z1")
+}
+
+#[test]
+fn a_plan_moves_what_place_shows_for_other_nodes_weights_and_zones() {
+    let unweighted = ["jump", "jump-back", "mod-n", "libmemcached"];
+    let weighted = [
+        "ring",
+        "hrw",
+        "maglev",
+        "libketama",
+        "libmemcached-weighted",
+        "spymemcached",
+        "twemproxy",
+        "envoy-ring",
+        "envoy-maglev",
+    ];
+
+    for algorithm in unweighted.into_iter().chain(weighted) {
+        let mut lists = lists_with_other_nodes();
+        lists.push(list_with_another_zone());
+        if weighted.contains(&algorithm) {
+            lists.push(list_with_another_weight());
+        }
+
+        // The quick tier takes one change for each algorithm.
+        if !depth::is_full() {
+            lists = vec![lists.swap_remove(algorithm.len() % lists.len())];
+        }
+        assert_plans_match_placements(&["--by", algorithm, "--size", "1009"], &lists);
+    }
+}
+
+#[test]
+fn a_plan_with_a_placement_rule_moves_what_place_shows() {
+    let mut lists = vec![list_with_another_zone()];
+    if depth::is_full() {
+        lists.push(list_with_another_weight());
+        lists.extend(lists_with_other_nodes());
+    }
+
+    for algorithm in ["ring", "libketama"] {
+        for rule in ["--strict", "--even"] {
+            assert_plans_match_placements(&["--by", algorithm, "--copies", "3", rule, "0"], &lists);
+        }
+    }
+}
+
+#[test]
+fn a_plan_fails_if_replicas_are_missing_afterwards() {
+    let lists = Files::new();
+    let before = lists.write("before.txt", SIX_NODES);
+    let two_zones = lists.write("two-zones.txt", SIX_NODES.replace("e in=z2\nf in=z2\n", ""));
+    let seven = lists.write("seven.txt", format!("{SIX_NODES}g in=z0\n"));
+
+    let lost_zone =
+        output(&["ring", "plan", &before, &two_zones, "--copies", "3", "--strict", "0", "--json"]);
+    assert_eq!(lost_zone.status.code(), Some(FAILURE));
+    assert_contains(&stderr(&lost_zone), "replicas are missing afterwards");
+
+    // The nodes of the lost zone had a third of all replicas.
+    let plan: Value = serde_json::from_str(&stdout(&lost_zone)).unwrap();
+    let gives = |node: &str| plan["nodes"][node]["gives"].as_f64().unwrap();
+    assert!((gives("e") + gives("f") - 1.0 / 3.0).abs() < 1e-9, "{}", plan["nodes"]);
+
+    // A plan that restores the missing replicas succeeds.
+    ring(&["plan", &two_zones, &before, "--copies", "3", "--strict", "0"]);
+
+    let even_slots = ["--by", "slots", "--slots", "64", "--copies", "3", "--even", "0"];
+    let uneven = output(&[&["ring", "plan", &before, &seven][..], &even_slots].concat());
+    assert_eq!(uneven.status.code(), Some(FAILURE));
+    assert_contains(&stderr(&uneven), "only --strict separates their replicas");
+
+    let empty = lists.write("empty.txt", "");
+    let no_nodes = output(&["ring", "plan", &before, &empty, "--by", "maglev", "--size", "101"]);
+    assert_eq!(no_nodes.status.code(), Some(BAD_INPUT));
+    assert_contains(&stderr(&no_nodes), "there are no nodes");
+}
+
+#[test]
+fn a_plan_warns_if_its_table_depends_on_its_history() {
+    let lists = Files::new();
+    let before = lists.write("before.txt", SIX_NODES);
+    let after = lists.write("after.txt", SIX_NODES.replace("b in=z0\n", ""));
+    for (algorithm, warns) in [("slots", true), ("anchor", true), ("ring", false), ("hrw", false)] {
+        let plan =
+            output(&["ring", "plan", &before, &after, "--by", algorithm, "--keys", "10", "--slots", "64"]);
+        assert!(plan.status.success(), "{algorithm}");
+        assert_eq!(stderr(&plan).contains("depends on its history"), warns, "{algorithm}");
+    }
 }
 
 #[test]
