@@ -71,8 +71,9 @@ impl<K, V> Report<K, V> {
     }
 
     /// Whether the report has no anomaly that the model forbids. `Some(false)` is always a real violation.
-    /// `Some(true)` proves serializability only for lists whose appends were all read; otherwise it means
-    /// that no violation was observed. Returns `None` if the report is truncated and has no such anomaly.
+    /// `Some(true)` proves serializability for lists, with or without sessions and real time; otherwise it
+    /// means that no violation was observed. Returns `None` if the report is truncated and has no such
+    /// anomaly.
     pub fn holds(&self, model: Model) -> Option<bool> {
         match (self.violated().has(model), self.is_truncated) {
             (true, _) => Some(false),

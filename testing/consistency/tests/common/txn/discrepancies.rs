@@ -67,8 +67,28 @@ fn is_version_order_known(history: &Lists) -> bool {
     ops(Status::Unknown).next().is_none() && unseen.values().all(|count| *count < 2)
 }
 
-/// Describes the list checker's error, if it disagrees with the oracles. If the order of all versions is
-/// known, it must find every violation.
+/// Whether each acknowledged read ends with the last value that its transaction has appended to the list.
+fn reads_own_appends(history: &Lists) -> bool {
+    for txn in history.transactions().iter().filter(|txn| txn.status == Status::Committed) {
+        let mut last_appends = BTreeMap::new();
+        for op in &txn.ops {
+            match op {
+                ListOp::Append(key, value) => {
+                    last_appends.insert(key, value);
+                }
+                ListOp::Read(key, values) => {
+                    if last_appends.get(key).is_some_and(|own| values.last() != Some(own)) {
+                        return false;
+                    }
+                }
+            }
+        }
+    }
+    true
+}
+
+/// Describes the list checker's error, if it disagrees with the oracles. It must find every violation of
+/// serializability, and every violation of snapshot isolation if the order of all versions is known.
 pub fn list_discrepancy(history: &Lists, options: Options) -> Option<&'static str> {
     let is_version_order_known = is_version_order_known(history);
     let report = check_list_append(history, options).unwrap();
@@ -79,6 +99,23 @@ pub fn list_discrepancy(history: &Lists, options: Options) -> Option<&'static st
     let accept_any_read = |_: &[ListOp<u8, u32>], _, _| true;
     if !cycles_are_closed(history, &report, appends, accept_any_read) {
         return Some("an invalid cycle");
+    }
+
+    let is_serializable = serial_oracle(history, Order::Any);
+    for (model, holds) in [
+        (Model::Serializable, is_serializable),
+        (Model::StrongSessionSerializable, serial_oracle(history, Order::Session)),
+        (Model::StrictSerializable, serial_oracle(history, Order::RealTime)),
+    ] {
+        if report.holds(model) != Some(holds) {
+            return Some("`serial_oracle`: another verdict");
+        }
+    }
+
+    // Without predicates, repeatable read is serializability. But a read that misses an own append is only an
+    // internal anomaly, which a report does not count against that level.
+    if reads_own_appends(history) && report.holds(Model::RepeatableRead) != Some(is_serializable) {
+        return Some("`serial_oracle`: another verdict for repeatable read");
     }
     oracle_discrepancy(history, &report, is_version_order_known)
 }
