@@ -19,6 +19,8 @@ mod unseen;
 use alloc::vec::Vec;
 use core::hash::Hash;
 
+#[cfg(feature = "formats")]
+pub(crate) use self::multi_register::{parse_accesses, parse_reads};
 pub use self::{
     bag::{Bag, BagOp, BagRet},
     cas_register::{CasOp, CasRegister, CasRet},

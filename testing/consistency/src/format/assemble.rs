@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-use super::{Entry, FormatError, Kind, Mistake, Recorded};
+use super::{Entry, FormatError, Kind, Mistake, Recorded, need::same_key};
 use crate::{History, HistoryBuilder, Malformed, OpId};
 
 /// What a `:fail` of a compare-and-set means.
@@ -60,6 +60,9 @@ pub fn assemble<M: Recorded>(
         let invocation = open.remove(&process).map(|index| &entries[index]);
         if invocation.is_some_and(|invocation| invocation.f != entry.f) {
             return Err(with_line(Mistake::OtherOperation));
+        }
+        if let (Kind::Ok, Some(invocation)) = (entry.kind, invocation) {
+            same_key(invocation, entry).map_err(with_line)?;
         }
         let op = invocation.map(|invocation| model.op(invocation)).transpose().map_err(with_line)?;
 

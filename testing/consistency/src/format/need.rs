@@ -31,6 +31,15 @@ pub(crate) fn boolean(entry: &Entry) -> Result<bool, Mistake> {
     need(entry, "true or false", if let Value::Bool(boolean) = entry.value { Some(boolean) } else { None })
 }
 
+/// A completion may omit the key of its invocation, but must not name another one.
+pub(crate) fn same_key(invocation: &Entry, completion: &Entry) -> Result<(), Mistake> {
+    let is_same = match (&invocation.key, &completion.key) {
+        (None, _) | (_, None | Some(Value::Nil)) => true,
+        (Some(requested), Some(returned)) => requested == returned,
+    };
+    need(completion, "the key that was asked for", is_same.then_some(()))
+}
+
 /// `nil` means that there is no value.
 pub(crate) fn optional(value: &Value) -> Option<Value> {
     (*value != Value::Nil).then(|| value.clone())

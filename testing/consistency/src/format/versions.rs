@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-use super::{Entry, FormatError, Kind, Mistake, Value};
+use super::{Entry, FormatError, Kind, Mistake, Value, need::same_key};
 use crate::{SessionAction, SessionOp};
 
 /// The session operations of a store whose responses report versions, with the lines on which they were
@@ -55,7 +55,11 @@ pub fn assemble_versions(entries: &[Entry]) -> Result<Versions, FormatError> {
             return error(Mistake::OtherOperation);
         }
         match entry.kind {
-            Kind::Ok => call.completion = Some(entry),
+            Kind::Ok => {
+                same_key(call.invocation, entry)
+                    .map_err(|mistake| FormatError { line: entry.line, mistake })?;
+                call.completion = Some(entry);
+            }
             Kind::Fail => call.has_failed = true,
             Kind::Info | Kind::Invoke => {}
         }

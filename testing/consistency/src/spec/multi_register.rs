@@ -39,23 +39,23 @@ pub enum Access<K, V> {
     Write(K, V),
 }
 
-impl<K: Clone + Ord + Hash, V: Clone + Eq + Hash> Spec for MultiRegister<K, V> {
-    type Op = Vec<Access<K, V>>;
-    /// The values of all reads, in order.
-    type Ret = Vec<Option<V>>;
-    type State = BTreeMap<K, V>;
-    type Key = ();
-
-    fn init(&self, (): &()) -> Self::State {
-        self.initial.clone()
-    }
-
-    fn step(&self, state: &Self::State, op: &Self::Op, ret: Option<&Self::Ret>) -> Option<Self::State> {
+impl<K: Clone + Ord, V: Clone + Eq> MultiRegister<K, V> {
+    /// The step function. A write of a value for which `is_removal` holds leaves its register without a
+    /// value.
+    pub(crate) fn step_with_removal(
+        state: &BTreeMap<K, V>,
+        op: &[Access<K, V>],
+        ret: Option<&Vec<Option<V>>>,
+        is_removal: impl Fn(&V) -> bool,
+    ) -> Option<BTreeMap<K, V>> {
         let mut next = state.clone();
         // The results of the reads that are still to come, or `None` if the call's result is unknown.
         let mut observed = ret.map(|ret| ret.iter());
         for access in op {
             match access {
+                Access::Write(key, value) if is_removal(value) => {
+                    next.remove(key);
+                }
                 Access::Write(key, value) => {
                     next.insert(key.clone(), value.clone());
                 }
@@ -72,6 +72,22 @@ impl<K: Clone + Ord + Hash, V: Clone + Eq + Hash> Spec for MultiRegister<K, V> {
         let has_extra_results = observed.is_some_and(|mut results| results.next().is_some());
         if has_extra_results { None } else { Some(next) }
     }
+}
+
+impl<K: Clone + Ord + Hash, V: Clone + Eq + Hash> Spec for MultiRegister<K, V> {
+    type Op = Vec<Access<K, V>>;
+    /// The values of all reads, in order.
+    type Ret = Vec<Option<V>>;
+    type State = BTreeMap<K, V>;
+    type Key = ();
+
+    fn init(&self, (): &()) -> Self::State {
+        self.initial.clone()
+    }
+
+    fn step(&self, state: &Self::State, op: &Self::Op, ret: Option<&Self::Ret>) -> Option<Self::State> {
+        Self::step_with_removal(state, op, ret, |_| false)
+    }
 
     fn key(&self, _: &Self::Op) {}
 
@@ -85,41 +101,33 @@ impl<K: Clone + Ord + Hash, V: Clone + Eq + Hash> Spec for MultiRegister<K, V> {
 }
 
 /// `txn [[:r K nil] [:w K V] …]`, or `read` and `write` with a map of keys and values, as in Knossos.
+///
+/// A read of `nil` does not say whether the register has no value or holds `nil`. So only a register with an
+/// initial value, which may be `nil`, accepts a write of `nil`. An [`Object`](crate::format::Object) has no
+/// such limit.
 #[cfg(feature = "formats")]
 impl Recorded for MultiRegister<Value, Value> {
     fn op(&self, entry: &Entry) -> Result<Vec<Access<Value, Value>>, Mistake> {
-        match (entry.f.as_str(), &entry.value) {
-            ("txn", _) => {
-                list(entry)?.iter().map(|part| parse_access(entry, part).map(|(access, _)| access)).collect()
+        let accesses = parse_accesses(entry)?;
+        for access in &accesses {
+            if matches!(access, Access::Write(key, Value::Nil) if !self.initial.contains_key(key)) {
+                return need(
+                    entry,
+                    "an initial value, such as nil, for a register to which it writes nil",
+                    None,
+                );
             }
-            ("read", Value::Map(map)) => Ok(map.iter().map(|(key, _)| Access::Read(key.clone())).collect()),
-            ("write", Value::Map(map)) => {
-                Ok(map.iter().map(|(key, value)| Access::Write(key.clone(), value.clone())).collect())
-            }
-            ("read" | "write", _) => need(entry, "a map", None),
-            _ => unknown(entry),
         }
+        Ok(accesses)
     }
 
     fn ret(&self, op: &Vec<Access<Value, Value>>, entry: &Entry) -> Result<Vec<Option<Value>>, Mistake> {
-        // Each access of the completion, with the value that it read.
-        let parts: Vec<(Access<Value, Value>, Option<Value>)> = match (entry.f.as_str(), &entry.value) {
-            ("txn", _) => {
-                list(entry)?.iter().map(|part| parse_access(entry, part)).collect::<Result<_, _>>()?
-            }
-            ("read", Value::Map(map)) => {
-                map.iter().map(|(key, value)| (Access::Read(key.clone()), optional(value))).collect()
-            }
-            _ => op.iter().map(|access| (access.clone(), None)).collect(),
-        };
-
-        // The completion must list the same accesses as the invocation.
-        let is_same =
-            parts.len() == op.len() && parts.iter().zip(op).all(|((part, _), access)| part == access);
-        need(entry, "what it was invoked with", is_same.then_some(()))?;
-
-        let reads = parts.into_iter().filter(|(access, _)| matches!(access, Access::Read(_)));
-        Ok(reads.map(|(_, value)| value).collect())
+        let mut results = Vec::new();
+        for (key, value) in parse_reads(op, entry)? {
+            let holds_nil = value.is_none() && self.initial.contains_key(&key);
+            results.push(if holds_nil { Some(Value::Nil) } else { value });
+        }
+        Ok(results)
     }
 
     fn shown(&self, state: &Self::State) -> Value {
@@ -129,6 +137,48 @@ impl Recorded for MultiRegister<Value, Value> {
     fn noun(&self) -> &'static str {
         "the multi-register"
     }
+}
+
+/// Parses the accesses of an invocation.
+#[cfg(feature = "formats")]
+pub(crate) fn parse_accesses(entry: &Entry) -> Result<Vec<Access<Value, Value>>, Mistake> {
+    match (entry.f.as_str(), &entry.value) {
+        ("txn", _) => {
+            list(entry)?.iter().map(|part| parse_access(entry, part).map(|(access, _)| access)).collect()
+        }
+        ("read", Value::Map(map)) => Ok(map.iter().map(|(key, _)| Access::Read(key.clone())).collect()),
+        ("write", Value::Map(map)) => {
+            Ok(map.iter().map(|(key, value)| Access::Write(key.clone(), value.clone())).collect())
+        }
+        ("read" | "write", _) => need(entry, "a map", None),
+        _ => unknown(entry),
+    }
+}
+
+/// Parses the key and the result of each read of a completion. The result `nil` becomes `None`.
+#[cfg(feature = "formats")]
+pub(crate) fn parse_reads(
+    op: &[Access<Value, Value>],
+    entry: &Entry,
+) -> Result<Vec<(Value, Option<Value>)>, Mistake> {
+    // Each access of the completion, with the value that it read.
+    let parts: Vec<(Access<Value, Value>, Option<Value>)> = match (entry.f.as_str(), &entry.value) {
+        ("txn", _) => list(entry)?.iter().map(|part| parse_access(entry, part)).collect::<Result<_, _>>()?,
+        ("read", Value::Map(map)) => {
+            map.iter().map(|(key, value)| (Access::Read(key.clone()), optional(value))).collect()
+        }
+        _ => op.iter().map(|access| (access.clone(), None)).collect(),
+    };
+
+    // The completion must list the same accesses as the invocation.
+    let is_same = parts.len() == op.len() && parts.iter().zip(op).all(|((part, _), access)| part == access);
+    need(entry, "what it was invoked with", is_same.then_some(()))?;
+
+    let reads = parts.into_iter().filter_map(|(access, value)| match access {
+        Access::Read(key) => Some((key, value)),
+        Access::Write(..) => None,
+    });
+    Ok(reads.collect())
 }
 
 /// Parses `[:r K V]` or `[:w K V]`. Also returns the value that was read, if there is one.

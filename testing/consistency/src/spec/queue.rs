@@ -20,8 +20,8 @@ use crate::linear::shortcut::{
 
 /// A FIFO queue, initially empty.
 ///
-/// If no value is enqueued twice, a check takes O(n log n), unless the verdict depends on what a pending
-/// dequeue has removed.
+/// If no value is enqueued twice, a check takes O(n log n), unless a dequeue is pending in a history that is
+/// not linearizable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FifoQueue<V>(PhantomData<V>);
 
@@ -98,8 +98,8 @@ impl<V: Clone + Ord + Hash> Spec for FifoQueue<V> {
 ///
 /// The specification is nondeterministic: a pending dequeue may have removed any element.
 ///
-/// If no value is enqueued twice, a check takes O(n log n), unless the verdict depends on what a pending
-/// dequeue has removed.
+/// If no value is enqueued twice, a check takes O(n log n), unless a dequeue is pending in a history that is
+/// not linearizable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UnorderedQueue<V>(PhantomData<V>);
 

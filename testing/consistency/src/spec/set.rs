@@ -7,7 +7,7 @@ use super::{Call, Decision, Growth, Spec};
 #[cfg(feature = "formats")]
 use crate::format::{
     Entry, Mistake, Recorded, Value,
-    need::{boolean, list, unknown},
+    need::{boolean, list, need, unknown},
 };
 use crate::linear::shortcut::{
     growing_set::{self, Access},
@@ -129,7 +129,8 @@ impl<V: Clone + Ord + Hash> Spec for Set<V> {
     }
 }
 
-/// `add V`, `remove V`, `contains V` that returns true or false, `read` that returns a set or a list.
+/// `add V`, `remove V`, `contains V` that returns true or false, `read` that returns a set or a list
+/// without duplicates.
 #[cfg(feature = "formats")]
 impl Recorded for Set<Value> {
     fn op(&self, entry: &Entry) -> Result<SetOp<Value>, Mistake> {
@@ -147,7 +148,12 @@ impl Recorded for Set<Value> {
             (SetOp::Add(_) | SetOp::Remove(_), _) => Ok(SetRet::Done),
             (SetOp::Contains(_), _) => boolean(entry).map(SetRet::Contains),
             (SetOp::Read, Value::Set(elements)) => Ok(SetRet::Elements(elements.clone())),
-            (SetOp::Read, _) => Ok(SetRet::Elements(list(entry)?.iter().cloned().collect())),
+            (SetOp::Read, _) => {
+                let values = list(entry)?;
+                let elements: BTreeSet<Value> = values.iter().cloned().collect();
+                let is_set = elements.len() == values.len();
+                need(entry, "a list without duplicates", is_set.then_some(SetRet::Elements(elements)))
+            }
         }
     }
 

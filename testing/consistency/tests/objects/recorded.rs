@@ -379,3 +379,33 @@ fn other_models_parse_their_operations() {
     assert!(check_entries(&Set::new(), &entries(&set("#{1}")), FailedCas::NotDone).is_linearizable);
     assert!(!check_entries(&Set::new(), &entries(&set("#{1 2}")), FailedCas::NotDone).is_linearizable);
 }
+
+#[test]
+fn a_multi_register_with_an_initial_value_reads_the_nil_that_was_written() {
+    let entries = |txns: &[&str]| {
+        let mut text = String::new();
+        for ops in txns {
+            for kind in ["invoke", "ok"] {
+                writeln!(text, "{{:process 0 :type :{kind} :f :txn :value {ops}}}").unwrap();
+            }
+        }
+        read(&text, Format::Edn).unwrap()
+    };
+
+    let multi = MultiRegister::new([(Value::Word("x".to_owned()), Value::Nil)].into());
+    for (txns, expected) in [
+        (&["[[:r :x nil] [:r :y nil]]"][..], true),
+        (&["[[:w :x 1]]", "[[:w :x nil]]", "[[:r :x nil]]"], true),
+        (&["[[:w :x 1]]", "[[:r :x nil]]"], false),
+    ] {
+        assert_eq!(
+            check_entries(&multi, &entries(txns), FailedCas::NotDone).is_linearizable,
+            expected,
+            "{txns:?}"
+        );
+    }
+
+    // Without an initial value, a later read of nil would be a false violation.
+    let error = assemble(&multi, &entries(&["[[:w :y nil]]"]), FailedCas::NotDone).unwrap_err();
+    assert!(error.to_string().contains("needs an initial value"), "{error}");
+}
