@@ -174,3 +174,61 @@ fn the_error_for_a_compressed_history_says_to_decompress_it() {
         assert!(!errors.contains("UTF-8"), "{errors}");
     }
 }
+
+/// The invocation and the completion of an operation of process 0.
+fn operation(f: &str, argument: &str, result: &str) -> String {
+    format!(
+        "{{:process 0 :type :invoke :f :{f} :value {argument}}}\n{{:process 0 :type :ok :f :{f} :value {result}}}\n"
+    )
+}
+
+#[test]
+fn registers_without_real_time_are_not_called_linearizable() {
+    let history = "{:process 0 :type :ok :f :write :value 1}\n{:process 1 :type :ok :f :read :value 1}\n";
+    assert_eq!(check("timeless.edn", history, &["--weakest"]).verdict, "sequential");
+}
+
+#[test]
+fn a_multi_register_reads_the_nil_that_was_written() {
+    for (txns, init, expected) in [
+        (&["[[:w :x 1]]", "[[:w :x nil]]", "[[:r :x nil]]"][..], "{}", "true"),
+        (&["[[:w :x 1]]", "[[:w :x nil] [:r :x nil]]"], "{}", "true"),
+        (&["[[:r :x nil]]"], "{:x nil}", "true"),
+        (&["[[:w :x 1]]", "[[:w :x nil]]", "[[:r :x 1]]"], "{}", "false"),
+        (&["[[:w :x 1]]", "[[:r :x nil]]"], "{}", "false"),
+    ] {
+        let history: String = txns.iter().map(|ops| operation("txn", ops, ops)).collect();
+        let outcome = check("multi.edn", history, &["--model", "multi-register", "--init", init]);
+        assert_eq!(outcome.verdict, expected, "{txns:?}");
+    }
+}
+
+#[test]
+fn a_set_that_is_read_with_a_duplicate_is_rejected() {
+    let history = |read| operation("add", "1", "1") + &operation("read", "nil", read);
+    assert_eq!(check("set.edn", history("[1]"), &["--model", "set"]).verdict, "true");
+
+    let Outcome { exit_code, errors, .. } = check("set.edn", history("[1 1]"), &["--model", "set"]);
+    assert_eq!(exit_code, Some(BAD_INPUT));
+    assert!(errors.contains("line 4: `read` needs a list without duplicates"), "{errors}");
+}
+
+#[test]
+fn a_read_that_completes_with_another_key_is_rejected() {
+    for (model, history) in [
+        ("register", operation("read", "[:x nil]", "[:y nil]")),
+        ("register", operation("read", "nil :key :x", "nil :key :y")),
+        ("kv", operation("get", "nil :key :x", "nil :key :y")),
+        ("versioned-sessions", operation("read", "nil :key :x", "[] :key :y")),
+    ] {
+        let Outcome { exit_code, errors, .. } = check("keys.edn", &history, &["--model", model]);
+        assert_eq!(exit_code, Some(BAD_INPUT), "{history}");
+        assert!(errors.contains("line 2: ") && errors.contains("the key that was asked for"), "{errors}");
+    }
+
+    // A completion need not repeat the key.
+    for result in ["nil", "nil :key nil", "nil :key :x"] {
+        let history = operation("get", "nil :key :x", result);
+        assert_eq!(check("keys.edn", history, &["--model", "kv"]).verdict, "true", "{result}");
+    }
+}

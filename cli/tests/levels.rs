@@ -174,3 +174,15 @@ fn options_that_do_not_fit_the_model_are_rejected() {
         assert_eq!(stdout(&rejected), "");
     }
 }
+
+#[test]
+fn without_a_level_json_names_only_one_that_was_shown() {
+    let files = Files::new();
+    let stale = files.write("stale.edn", sequential(&["[[:w :x 1]]", "[[:w :x 2]]", "[[:r :x 1]]"]));
+    let line: serde_json::Value = serde_json::from_str(&check(&["--json", &stale]).stdout).unwrap();
+    assert_eq!(line["level"], "causal");
+    assert_eq!(line["holds"], true);
+
+    assert_eq!(check(&["--level", "causal", &stale]).exit_code, Some(SUCCESS));
+    assert_eq!(check(&["--level", "strict-serializable", &stale]).exit_code, Some(VIOLATION));
+}

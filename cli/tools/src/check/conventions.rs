@@ -1,4 +1,4 @@
-//! Reads that other checkers accept by convention, and this one does not.
+//! Results that other checkers accept by convention, and this one does not.
 
 use quorate_consistency::format::{Entry, Value};
 
@@ -19,6 +19,10 @@ pub(super) fn hint(model: ModelName, completion: &Entry) -> Option<&'static str>
         ),
         (ModelName::Kv, "get", Value::Text(text)) if text.is_empty() => Some(
             "here a missing key reads as nil. Porcupine's stores read it as \"\": use --init '\"\"', or --format porcupine-kv",
+        ),
+        (ModelName::CasRegister | ModelName::Kv, "cas", Value::Nil | Value::Text(_) | Value::Map(_)) => Some(
+            "here a cas that returns has swapped, unless its result is false. If it timed out, record it as :info, or \
+             with Porcupine's greatest Return, 9223372036854775807",
         ),
         _ => None,
     }

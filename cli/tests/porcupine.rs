@@ -1,0 +1,124 @@
+//! Tests `quorate check` on Porcupine's operations.
+
+use std::process::Output;
+
+use serde_json::{Value, json};
+
+use crate::common::{Files, assert_contains, output, stderr, stdout};
+
+/// The return time of an operation that never returned.
+const NEVER: i64 = i64::MAX;
+
+fn check(model: &str, operations: &[Value]) -> Output {
+    let files = Files::new();
+    output(&["check", "--model", model, &files.write("history.json", json!(operations).to_string())])
+}
+
+fn verdict(model: &str, operations: &[Value]) -> String {
+    stdout(&check(model, operations)).trim_end().rsplit('\t').next().unwrap().to_owned()
+}
+
+fn write(client: u64, key: &str, value: u64, [call, returned]: [i64; 2]) -> Value {
+    let input = json!({"f": "write", "key": key, "value": value});
+    json!({"ClientId": client, "Input": input, "Call": call, "Return": returned})
+}
+
+/// A read that finds no value.
+fn read_nil(client: u64, key: &str, [call, returned]: [i64; 2]) -> Value {
+    json!({"ClientId": client, "Input": {"f": "read", "key": key}, "Call": call, "Return": returned})
+}
+
+#[test]
+fn a_tie_or_a_timeout_does_not_end_the_sessions() {
+    let stale_read = read_nil(0, "x", [20, 30]);
+    for (name, others, expected) in [
+        ("another client has a tie", vec![read_nil(1, "x", [0, 5]), read_nil(1, "x", [5, 8])], "false"),
+        (
+            "another client has a timeout",
+            vec![write(1, "x", 2, [0, NEVER]), read_nil(1, "x", [5, 8])],
+            "false",
+        ),
+        ("another client overlaps itself", vec![read_nil(1, "x", [0, 6]), read_nil(1, "x", [5, 8])], "false"),
+        ("the client has a timeout", vec![write(0, "y", 2, [12, NEVER])], "false"),
+        ("the client has a timeout at a tie", vec![write(0, "y", 2, [10, NEVER])], "false"),
+        ("all clients have the id 0", vec![read_nil(0, "x", [5, 25])], "true"),
+    ] {
+        let operations = [vec![write(0, "x", 1, [0, 10]), stale_read.clone()], others].concat();
+        for model in ["sequential", "causal", "pram", "sessions"] {
+            assert_eq!(verdict(model, &operations), expected, "{model}: {name}");
+        }
+    }
+}
+
+#[test]
+fn equal_times_order_only_the_operations_of_one_client() {
+    for (reader, expected) in [(0, "false"), (1, "true")] {
+        let operations = [write(0, "x", 1, [0, 10]), read_nil(reader, "x", [10, 30])];
+        for model in ["linearizable", "sequential", "causal"] {
+            assert_eq!(verdict(model, &operations), expected, "{model}, client {reader}");
+        }
+    }
+
+    // Each read overlaps the write of the other client.
+    let two_ties = [
+        write(0, "x", 1, [0, 10]),
+        read_nil(0, "y", [10, 20]),
+        write(1, "y", 1, [0, 10]),
+        read_nil(1, "x", [10, 20]),
+    ];
+    assert_eq!(verdict("linearizable", &two_ties), "true");
+
+    // The order of the file says nothing about two operations that take no time.
+    assert_eq!(verdict("linearizable", &[write(0, "x", 1, [5, 5]), read_nil(0, "x", [5, 5])]), "true");
+}
+
+#[test]
+fn a_model_that_holds_for_lack_of_sessions_gets_a_warning() {
+    let warning = "there are no sessions to check";
+    let without_sessions = [write(0, "x", 1, [0, 10]), read_nil(0, "x", [5, 25]), read_nil(0, "x", [20, 30])];
+    assert_contains(&stderr(&check("causal", &without_sessions)), warning);
+
+    let with_session = [read_nil(0, "x", [0, 10]), write(0, "x", 1, [20, 30])];
+    assert_eq!(stderr(&check("causal", &with_session)), "");
+}
+
+/// Writes "a", tries to replace `expected` by "b", and then reads `found`.
+fn swap(model: &str, expected: &str, result: &Value, returned: i64, found: &str) -> [Value; 3] {
+    let (write, read) = if model == "kv" { ("put", "get") } else { ("write", "read") };
+    let cas = json!({"f": "cas", "key": "k", "value": [expected, "b"]});
+    [
+        json!({"Input": {"f": write, "key": "k", "value": "a"}, "Call": 0, "Return": 10}),
+        json!({"Input": cas, "Call": 20, "Output": result, "Return": returned}),
+        json!({"Input": {"f": read, "key": "k"}, "Call": 40, "Output": found, "Return": 50}),
+    ]
+}
+
+#[test]
+fn a_cas_that_returns_false_has_not_swapped() {
+    for (name, expected, result, found, is_legal) in [
+        ("a real mismatch", "c", json!(false), "a", true),
+        ("a swap that was denied", "a", json!(false), "b", false),
+        ("a mismatch that is none", "a", json!(false), "a", false),
+        ("a swap", "a", json!(true), "b", true),
+        ("a swap without an output", "a", Value::Null, "b", true),
+    ] {
+        for model in ["cas-register", "kv"] {
+            let operations = swap(model, expected, &result, 30, found);
+            assert_eq!(verdict(model, &operations), is_legal.to_string(), "{model}: {name}");
+        }
+    }
+}
+
+#[test]
+fn a_cas_that_timed_out_needs_the_greatest_return_time() {
+    for result in [Value::Null, json!(false), json!("timeout")] {
+        for found in ["a", "b"] {
+            let operations = swap("cas-register", "a", &result, NEVER, found);
+            assert_eq!(verdict("cas-register", &operations), "true", "{result}, {found}");
+        }
+    }
+
+    let returned = check("cas-register", &swap("cas-register", "c", &json!("timeout"), 30, "a"));
+    assert_contains(&stdout(&returned), "\tfalse");
+    assert_contains(&stderr(&returned), "If it timed out");
+}
