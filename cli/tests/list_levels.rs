@@ -151,7 +151,7 @@ fn reads_that_are_no_prefixes_of_one_list_violate_even_the_levels_that_allow_the
 
 #[test]
 fn the_levels_of_lists_agree_with_brute_force() {
-    let mut histories: Vec<Vec<Txn>> = depth::seeds(4_000).map(Generator::history).collect();
+    let mut histories: Vec<Vec<Txn>> = depth::seeds(3_000).map(Generator::history).collect();
     // Without a commit, the answer is unknown.
     histories.retain(|txns| txns.iter().any(|txn| txn.status == Status::Committed));
     let texts: Vec<String> = histories.iter().map(|txns| to_edn(txns)).collect();

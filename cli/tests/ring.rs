@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use quorate_machine::Rng;
 use quorate_sim::depth;
 use serde_json::Value;
 
@@ -98,7 +99,9 @@ const SIX_NODES: &str = "a in=z0\nb in=z0\nc in=z1\nd in=z1\ne in=z2\nf in=z2\n"
 
 /// The share of the replicas of many keys that `ring place` puts on other nodes after a change of the list.
 fn share_placed_elsewhere(before: &str, after: &str, options: &[&str]) -> f64 {
-    let keys: Vec<String> = (0..1_000).map(|number| format!("k{number}")).collect();
+    // Similar keys are no random sample for twemproxy's hash function.
+    let mut rng = Rng::new(0);
+    let keys: Vec<String> = (0..1_000).map(|_| format!("{:x}", rng.draw())).collect();
     let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
     let [old, new] = [before, after].map(|list| ring(&[&["place", list], options, &keys].concat()));
 
