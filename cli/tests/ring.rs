@@ -170,7 +170,7 @@ fn a_plan_moves_what_place_shows_for_other_nodes_weights_and_zones() {
         "envoy-maglev",
     ];
 
-    for algorithm in unweighted.into_iter().chain(weighted) {
+    for (index, algorithm) in unweighted.into_iter().chain(weighted).enumerate() {
         let mut lists = lists_with_other_nodes();
         lists.push(list_with_another_zone());
         if weighted.contains(&algorithm) {
@@ -179,7 +179,7 @@ fn a_plan_moves_what_place_shows_for_other_nodes_weights_and_zones() {
 
         // The quick tier takes one change for each algorithm.
         if !depth::is_full() {
-            lists = vec![lists.swap_remove(algorithm.len() % lists.len())];
+            lists = vec![lists.swap_remove(index % lists.len())];
         }
         assert_plans_match_placements(&["--by", algorithm, "--size", "1009"], &lists);
     }

@@ -25,14 +25,10 @@ pub(super) fn check_read_atomic(views: &Views<'_>) -> Outcome {
 
 /// Searches the causal past of each transaction. A step follows one edge to a transaction that is seen.
 pub(super) fn check_causal(views: &Views<'_>, mut steps: u64) -> Outcome {
-    let txn_count = views.by_txn.len();
-    // The index of each transaction in `views.committed`.
-    let mut ranks = vec![0; txn_count];
     let mut earlier_appends = EarlierAppends::default();
-    let mut visited_by = vec![None; txn_count];
+    let mut visited_by = vec![None; views.by_txn.len()];
 
     for (rank, &reader) in views.committed.iter().enumerate() {
-        ranks[reader] = rank;
         let first_missed = earlier_appends.first_missed_rank(&views.by_txn[reader].snapshot);
         for append in views.appends(reader) {
             earlier_appends.add(append.key, RankedAppend { position: views.position(append), rank });
@@ -42,13 +38,15 @@ pub(super) fn check_causal(views: &Views<'_>, mut steps: u64) -> Outcome {
         let Some(first_missed) = first_missed else { continue };
         let mut stack = vec![reader];
         while let Some(txn) = stack.pop() {
-            for &writer in &views.by_txn[txn].seen {
+            let seen = &views.by_txn[txn].seen;
+            let start = seen.partition_point(|writer| views.ranks[*writer] < first_missed);
+            for &writer in &seen[start..] {
                 if steps == 0 {
                     return Outcome::Unknown;
                 }
                 steps -= 1;
 
-                if ranks[writer] < first_missed || visited_by[writer] == Some(reader) {
+                if visited_by[writer] == Some(reader) {
                     continue;
                 }
                 if let Some(append) = missed_append(views, reader, writer) {

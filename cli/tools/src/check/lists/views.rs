@@ -19,7 +19,7 @@ pub(super) struct Append<'a> {
 /// The reads of one transaction.
 #[derive(Default)]
 pub(super) struct View<'a> {
-    /// The other transactions that it sees.
+    /// The other transactions that it sees, by rank.
     pub(super) seen: Vec<usize>,
     /// The lists that it reads, by key, without its own values.
     pub(super) snapshot: BTreeMap<&'a Value, &'a [Value]>,
@@ -35,6 +35,8 @@ pub(super) struct Views<'a> {
     /// The committed transactions, each after those that it sees. One of unknown outcome has committed if it
     /// is seen.
     pub(super) committed: Vec<usize>,
+    /// The rank of each committed transaction, which is its index in `committed`.
+    pub(super) ranks: Vec<usize>,
     /// The index of each value in its list, if it was read.
     positions: BTreeMap<Append<'a>, usize>,
 }
@@ -73,7 +75,14 @@ impl<'a> Views<'a> {
         }
 
         let committed = committed_in_order(history, &by_txn);
-        Self { history, by_txn, committed, positions }
+        let mut ranks = vec![0; by_txn.len()];
+        for (rank, txn) in committed.iter().enumerate() {
+            ranks[*txn] = rank;
+        }
+        for view in &mut by_txn {
+            view.seen.sort_unstable_by_key(|txn| ranks[*txn]);
+        }
+        Self { history, by_txn, committed, ranks, positions }
     }
 
     pub(super) fn appends(&self, txn: usize) -> impl Iterator<Item = Append<'a>> + use<'a> {
