@@ -61,6 +61,7 @@ impl Execution<'_> {
     }
 
     /// The visible sets with which the level lets this transaction commit next.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "most levels have no oracle")]
     fn explanations(&self, txn: usize, remaining: Set) -> Vec<Set> {
         let prefixes = self.prefixes();
         let all = *prefixes.last().unwrap();

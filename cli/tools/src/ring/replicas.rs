@@ -3,8 +3,6 @@
 use clap::Args;
 use quorate_hashring::Rule;
 
-use super::algorithm::AnyTable;
-
 /// The replication factor, and rules for failure domains.
 #[derive(Debug, Args)]
 pub(super) struct Replicas {
@@ -29,17 +27,6 @@ impl Replicas {
             rule = rule.strict(*level);
         }
         rule
-    }
-
-    /// Why replicas may be missing in this table.
-    pub(super) const fn shortage(&self, table: &AnyTable) -> &'static str {
-        match table {
-            AnyTable::Slots(_) => {
-                "the placement rule leaves too few nodes. Slots replace no replica for --even or --down; \
-                 only --strict separates their replicas"
-            }
-            _ => "the placement rule leaves too few nodes",
-        }
     }
 
     /// The widest level at which each domain has at most one replica.
