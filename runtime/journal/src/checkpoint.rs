@@ -34,7 +34,6 @@ type NextFrame =
 /// The records of a checkpoint. They are encoded while they are written, so that the driver does not have to
 /// wait for it.
 pub(crate) struct Checkpoint {
-    record_bytes_max: u32,
     next_frame: Box<NextFrame>,
 }
 
@@ -46,7 +45,7 @@ pub(crate) struct Written {
 }
 
 impl Checkpoint {
-    pub(crate) fn new<R, C>(record_bytes_max: u32, records: Vec<R>) -> Self
+    pub(crate) fn new<R, C>(records: Vec<R>) -> Self
     where
         R: Send + 'static,
         C: Codec<R>,
@@ -57,7 +56,7 @@ impl Checkpoint {
             let appended = frames.append(bytes, |body| C::encode(&record, body));
             Some(appended.map(drop).map_err(Into::into))
         };
-        Self { record_bytes_max, next_frame: Box::new(next_frame) }
+        Self { next_frame: Box::new(next_frame) }
     }
 
     /// Writes the checkpoint, makes it count, and deletes the files that it replaces.
@@ -80,7 +79,8 @@ impl Checkpoint {
     fn write(mut self, folder: &Directory, generation: u64) -> io::Result<Written> {
         let mut file = folder.create(&files::checkpoint_name(generation))?;
         let header: Header = files::new_header(1);
-        let mut frames = Writer::new(&header, 0, self.record_bytes_max);
+        // A record may combine several that were accepted. Rejecting it would stop the node at every checkpoint.
+        let mut frames = Writer::new(&header, 0, u32::MAX);
         let mut piece = header.encode().to_vec();
 
         let mut bytes = 0;

@@ -255,7 +255,7 @@ impl Journal {
         if is_due {
             let mut records = Vec::new();
             machine.checkpoint(&mut |record| records.push(record));
-            self.rotate(Some(Checkpoint::new::<_, C>(self.limits.record_bytes_max, records)));
+            self.rotate(Some(Checkpoint::new::<_, C>(records)));
         } else {
             self.rotate(None);
         }

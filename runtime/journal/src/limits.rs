@@ -3,7 +3,7 @@
 #[non_exhaustive]
 pub struct Limits {
     /// The maximum size of an encoded record, in bytes. A larger one stops the node, since the state machine
-    /// relies on every record being written.
+    /// relies on every record being written. The records of a checkpoint may be larger.
     pub record_bytes_max: u32,
     /// A checkpoint is written once the write-ahead log is longer than both this many bytes and the previous
     /// checkpoint.

@@ -17,6 +17,7 @@ mod readme;
 mod recovery;
 mod replaced;
 mod runner;
+mod text;
 
 /// In the program of the mutants, this passes the current one on to the journal's thread.
 fn inherit_mutant() -> impl Fn() + Send + Sync {

@@ -1,15 +1,18 @@
-//! Recovery from a checkpoint whose checksums are valid, but whose records cannot be decoded.
+//! Recovery from a checkpoint whose checksums are valid, but whose records are very large or cannot be decoded.
 
 use std::{convert::Infallible, fs, path::Path};
 
 use bytes::Bytes;
 use quorate_journal::{
-    Codec, Journal, JournalFolderError, Limits, NodeId, OpenError, Postcard, Time, read_image,
+    Codec, Journal, JournalFolderError, Limits, NodeId, OpenError, Postcard, ReadOnlyFolder, Time, read_image,
 };
 use quorate_quorum::Voters;
 use quorate_raft::{Config, Raft, Record, RecoverError};
 
-use super::read_only::{open, write};
+use super::{
+    read_only::{open, write},
+    text::{Node, Text},
+};
 
 /// Writes a variant that `Record` does not have.
 struct UnknownVariant;
@@ -78,4 +81,28 @@ fn a_corrupt_or_missing_segment_is_reported_before_an_undecodable_checkpoint() {
     fs::remove_file(data.join("journal-1")).unwrap();
     let error = start_error(data);
     assert!(matches!(error, OpenError::Journal(JournalFolderError::Missing { .. })), "{error}");
+}
+
+/// The leaderless store combines the siblings of a key in this way.
+#[test]
+pub(crate) fn a_checkpoint_may_combine_records_beyond_their_size_limit() {
+    let temporary = tempfile::tempdir().unwrap();
+    let data = temporary.path();
+    let piece = "x".repeat(Limits::default().record_bytes_max as usize / 2);
+
+    let mut node = Node::open(data, Limits::default()).unwrap();
+    node.append(&piece);
+    node.append(&piece);
+    node.journal.request_checkpoint();
+    node.checkpoint_if_due();
+    drop(node);
+    assert!(!data.join("journal-0").exists());
+
+    let text = piece.repeat(2);
+    assert!(Node::open(data, Limits::default()).unwrap().text() == text);
+
+    let folder = ReadOnlyFolder::open(data).unwrap().unwrap();
+    let (pieces, dropped) = folder.read_image::<Text, Postcard>().unwrap();
+    assert!(pieces == [text]);
+    assert_eq!(dropped, None);
 }

@@ -19,6 +19,7 @@ mod tests {
     pub(crate) mod recovery;
     pub(crate) mod replaced;
     pub(crate) mod runner;
+    pub(crate) mod text;
 }
 
 use quorate_journal::mutants::{self, inherit_mutant};

@@ -103,7 +103,7 @@ fn append(writer: &mut Writer, bytes: &mut Vec<u8>, number: u64) {
 }
 
 fn checkpoint(number: u64) -> Checkpoint {
-    Checkpoint::new::<u64, Number>(MAX, vec![number])
+    Checkpoint::new::<u64, Number>(vec![number])
 }
 
 /// After a crash at this moment, the journal holds all numbers, and can be continued.
