@@ -92,6 +92,17 @@ async fn a_store_with_conditional_writes_keeps_its_keys() {
     assert_keys_are_kept("1be35dc3/store", 2, &KEPT_BY_1BE35DC3).await;
 }
 
+/// `CURRENT` does not say which segment is the last.
+#[tokio::test]
+async fn a_store_with_several_segments_keeps_its_keys() {
+    assert_keys_are_kept(
+        "6d0e687d/store",
+        1,
+        &[("GET writes", "$2\r\n32\r\n"), ("STRLEN filler", ":4000\r\n")],
+    )
+    .await;
+}
+
 #[tokio::test]
 async fn a_dump_is_restored() {
     let data = tempfile::tempdir().unwrap();
