@@ -7,6 +7,9 @@ use std::{
 
 use quorate_machine::{Machine, NodeId, Tag, Time};
 
+/// The largest capacity of an inbox. Its channel allocates all slots when it is created.
+const CAPACITY_MAX: usize = 1 << 20;
+
 /// Passes messages and commands to a [`Runner`](crate::Runner) from other threads. Cheap to clone.
 ///
 /// Its methods block while [`Limits::inputs_max`](crate::Limits::inputs_max) inputs are queued, so the
@@ -36,7 +39,7 @@ pub(crate) enum Request<M: Machine> {
 }
 
 pub(crate) fn inbox<M: Machine>(inputs_max: usize) -> (Inbox<M>, Receiver<Request<M>>) {
-    let (sender, receiver) = sync_channel(inputs_max.max(1));
+    let (sender, receiver) = sync_channel(inputs_max.clamp(1, CAPACITY_MAX));
     (Inbox(sender), receiver)
 }
 

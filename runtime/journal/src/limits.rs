@@ -11,7 +11,7 @@ pub struct Limits {
     /// The number of bytes queued for the disk above which a [`Runner`](crate::Runner) takes no more inputs.
     pub queue_bytes_max: usize,
     /// The capacity of a [`Runner`](crate::Runner)'s [`Inbox`](crate::Inbox). When it is full, other threads
-    /// block.
+    /// block. It is allocated at the start, and a value above 2²⁰ counts as 2²⁰.
     pub inputs_max: usize,
 }
 

@@ -290,3 +290,11 @@ fn other_threads_submit_commands_look_at_the_machine_and_stop_it() {
     assert_eq!(inbox.stop(), Err(Ended));
     assert_eq!(open(&data, &limits).recovery().incarnation, 2);
 }
+
+#[test]
+fn the_largest_inbox_is_accepted() {
+    let temporary = tempfile::tempdir().unwrap();
+    let mut limits = Limits::default();
+    limits.inputs_max = usize::MAX;
+    write(&mut open(temporary.path(), &limits), 1).unwrap();
+}
