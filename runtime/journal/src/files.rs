@@ -1,8 +1,8 @@
 //! The names of the journal's files, and how they are created, published and deleted.
 //!
 //! `CURRENT` names a generation `g`. The journal then consists of `checkpoint-g` (which generation 0 does not
-//! have), `journal-g`, and `journal-(g+1)` and so on, if there are any: they were begun for checkpoints that
-//! were not completed. All other files are leftovers.
+//! have), `journal-g`, and `journal-(g+1)` and so on, if there are any: they were begun because the previous one was
+//! long, or for checkpoints that were not completed. All other files are leftovers.
 
 use std::{
     fs::File,
@@ -28,6 +28,9 @@ pub(crate) struct Marker {
     pub(crate) checkpoint_frames: u64,
     /// The sequence number of the first frame of `journal-<generation>`.
     pub(crate) journal_first: u64,
+    /// The last journal that is known to exist. Without it, the earlier ones would look like a complete log. Older
+    /// versions ignore this line, so there may be later journals.
+    pub(crate) journal_last: u64,
 }
 
 impl Marker {
@@ -44,20 +47,38 @@ impl Marker {
 
     fn parse(text: &str) -> Option<Self> {
         let number = |name| folder::field(text, name)?.parse().ok();
+        let generation = number("generation")?;
         Some(Self {
-            generation: number("generation")?,
+            generation,
             checkpoint_frames: number("checkpoint_frames")?,
             journal_first: number("journal_first")?,
+            journal_last: number("journal_last").unwrap_or(generation).max(generation),
         })
     }
 
     pub(crate) fn publish(&self, folder: &Directory) -> io::Result<()> {
-        let Self { generation, checkpoint_frames, journal_first } = self;
-        let text = format!(
+        let Self { generation, checkpoint_frames, journal_first, journal_last } = self;
+        let mut text = format!(
             "generation {generation}\ncheckpoint_frames {checkpoint_frames}\njournal_first {journal_first}\n"
         );
+        if journal_last > generation {
+            text = format!("{text}journal_last {journal_last}\n");
+        }
         folder::publish(folder, CURRENT, &text)
     }
+}
+
+/// Records that this journal exists and has a synced header, before anything in it is acknowledged. No checkpoint
+/// may be in progress.
+pub(crate) fn record_last(folder: &Directory, journal_last: u64) -> io::Result<()> {
+    let bytes = folder.read(CURRENT)?.unwrap_or_default();
+    // No start succeeds with a missing or corrupt marker, and the next checkpoint replaces it.
+    let Some(marker) = Marker::parse(&String::from_utf8_lossy(&bytes)) else { return Ok(()) };
+
+    if marker.journal_last < journal_last {
+        Marker { journal_last, ..marker }.publish(folder)?;
+    }
+    Ok(())
 }
 
 pub(crate) fn journal_name(generation: u64) -> String {
@@ -117,12 +138,16 @@ fn write_synced(name: &str, bytes: &[u8], create: &Create<'_>) -> io::Result<Box
     Ok(file)
 }
 
-/// Deletes journals older than the published generation, and all checkpoints but its own.
+/// Whether this is a journal from before the published generation, or the checkpoint of another generation.
+pub(crate) fn is_leftover(name: &str, published: u64) -> bool {
+    generation_in(name, "journal-").is_some_and(|found| found < published)
+        || generation_in(name, "checkpoint-").is_some_and(|found| found != published)
+}
+
+/// Deletes the [leftovers](is_leftover).
 pub(crate) fn clean(folder: &Directory, published: u64) -> io::Result<()> {
     for name in folder.names()? {
-        let stale_journal = generation_in(&name, "journal-").is_some_and(|found| found < published);
-        let stale_checkpoint = generation_in(&name, "checkpoint-").is_some_and(|found| found != published);
-        if stale_journal || stale_checkpoint {
+        if is_leftover(&name, published) {
             folder.remove(&name)?;
         }
     }

@@ -91,7 +91,7 @@ fn open_with(
         checkpoint_bytes = bytes;
     }
 
-    let last = latest_generation(folder, marker.generation)?;
+    let last = latest_generation(folder, marker.journal_last)?;
     let journals = read_journals(folder, &marker, last)?;
     let journal_bytes = journals.iter().map(JournalFile::valid_bytes).sum();
     let Some((tail, complete)) = journals.split_last() else {
@@ -106,13 +106,15 @@ fn open_with(
         journal.rewrite(folder, create)?;
     }
     let (file, header, end) = tail.resume(folder, create)?;
+    files::record_last(folder, last).map_err(JournalFolderError::io(&folder.path().join(CURRENT)))?;
 
     let torn_bytes = tail.torn_bytes();
     let sources = journals.into_iter().filter_map(JournalFile::into_source).collect();
     Ok(Opened { sources, generation: last, file, header, end, torn_bytes, journal_bytes, checkpoint_bytes })
 }
 
-/// Checks all files as [`open`] does, and writes nothing.
+/// Checks all files as [`open`] does, and writes nothing. If the last journals are lost, this only reports it, because
+/// a rescue is then the only way to get the records of the others.
 pub(crate) fn read_only(
     folder: &Directory,
 ) -> Result<(Vec<Source>, Option<DroppedTail>), JournalFolderError> {
@@ -127,20 +129,40 @@ pub(crate) fn read_only(
         sources.push(checkpoint);
     }
 
+    let remaining = Marker { journal_last: marker.generation, ..marker };
     let last = latest_generation(folder, marker.generation)?;
-    let journals = read_journals(folder, &marker, last)?;
-    let dropped = journals.last().and_then(JournalFile::dropped_tail);
+    let journals = read_journals(folder, &remaining, last)?;
+
+    let torn = journals.last().and_then(JournalFile::dropped_tail);
+    let dropped = lost_journal(folder, &marker, &journals).or(torn);
     sources.extend(journals.into_iter().filter_map(JournalFile::into_source));
     Ok((sources, dropped))
 }
 
-/// Deletes checkpoints that were not published. If that fails, or there is no marker yet, it is up to [`open`] to
-/// say so.
+/// Reports the first journal that the marker has recorded, but that is missing or has no header.
+fn lost_journal(folder: &Directory, marker: &Marker, journals: &[JournalFile]) -> Option<DroppedTail> {
+    let last = journals.last()?;
+    let mut generation = last.generation;
+    let mut bytes = last.bytes.len() as u64;
+    if last.read.is_some() {
+        generation += 1;
+        bytes = 0;
+    }
+    if generation > marker.journal_last {
+        return None;
+    }
+
+    let path = folder.path().join(files::journal_name(generation));
+    Some(DroppedTail { path, offset: 0, bytes, intact_records: 0, is_segment_lost: true })
+}
+
+/// Deletes checkpoints that were not published, and files that a checkpoint has replaced. If that fails, or there is
+/// no marker yet, it is up to [`open`] to say so.
 pub(crate) fn discard_unfinished(folder: &Directory) {
     let Ok(Some(marker)) = Marker::read(folder) else { return };
 
-    // If `CURRENT` was replaced by an older copy, a later checkpoint can be the only copy of its records.
-    if has_later_checkpoint(folder, &marker) && check_published(folder, &marker).is_err() {
+    // If `CURRENT` is corrupt or was replaced, the files of another generation can be the only copy of their records.
+    if has_leftovers(folder, &marker) && check_published(folder, &marker).is_err() {
         return;
     }
 
@@ -152,10 +174,9 @@ pub(crate) fn discard_unfinished(folder: &Directory) {
     }
 }
 
-fn has_later_checkpoint(folder: &Directory, marker: &Marker) -> bool {
+fn has_leftovers(folder: &Directory, marker: &Marker) -> bool {
     let Ok(names) = folder.names() else { return true };
-    let mut generations = names.iter().filter_map(|name| files::generation_in(name, "checkpoint-"));
-    generations.any(|generation| generation > marker.generation)
+    names.iter().any(|name| files::is_leftover(name, marker.generation))
 }
 
 /// Checks that the published checkpoint and the journals after it have all records.
@@ -164,7 +185,7 @@ fn check_published(folder: &Directory, marker: &Marker) -> Result<(), JournalFol
         read_checkpoint(folder, marker)?;
     }
 
-    let last = latest_generation(folder, marker.generation)?;
+    let last = latest_generation(folder, marker.journal_last)?;
     read_journals(folder, marker, last)?;
     Ok(())
 }
@@ -198,7 +219,8 @@ fn initialize(folder: &Directory) -> Result<Marker, JournalFolderError> {
     let header = files::new_header(1);
     files::create(folder, 0, &header).map_err(io(&folder.path().join(files::journal_name(0))))?;
 
-    let marker = Marker { generation: 0, checkpoint_frames: 0, journal_first: header.first() };
+    let marker =
+        Marker { generation: 0, checkpoint_frames: 0, journal_first: header.first(), journal_last: 0 };
     marker.publish(folder).map_err(io(&folder.path().join(CURRENT)))?;
     Ok(marker)
 }
@@ -228,9 +250,9 @@ fn read_checkpoint(folder: &Directory, marker: &Marker) -> Result<(Source, u64),
     Ok((Source { path, scan, is_checkpoint: true }, bytes))
 }
 
-/// The highest generation that has a journal, but at least the published one.
-fn latest_generation(folder: &Directory, published: u64) -> Result<u64, JournalFolderError> {
-    let mut latest = published;
+/// The highest generation that has a journal, but at least the recorded one.
+fn latest_generation(folder: &Directory, recorded: u64) -> Result<u64, JournalFolderError> {
+    let mut latest = recorded;
     for name in folder.names().map_err(JournalFolderError::io(folder.path()))? {
         if let Some(generation) = files::generation_in(&name, "journal-") {
             latest = latest.max(generation);
@@ -278,7 +300,8 @@ fn read_journals(
 
         first = journal.sequence_next();
         journals.push(journal);
-        synced = None;
+        // A header is synced before `CURRENT` records its journal.
+        synced = if generation < marker.journal_last { Some(first.saturating_sub(1)) } else { None };
         let Some(next) = next else { break };
         file = next;
     }
@@ -353,7 +376,7 @@ impl JournalFile {
             Some(read) => Salvage::new(self.bytes.clone(), read.scan.header(), offset).count() as u64,
             None => 0,
         };
-        Some(DroppedTail { path: self.path.clone(), offset, bytes, intact_records })
+        Some(DroppedTail { path: self.path.clone(), offset, bytes, intact_records, is_segment_lost: false })
     }
 
     fn valid_bytes(&self) -> u64 {

@@ -41,6 +41,9 @@ pub struct ReadOnlyFolder {
 ///
 /// A write that was interrupted by a crash was never acknowledged. But corruption of the last synced records
 /// looks the same, and those may have been.
+///
+/// This also reports that the last segment is missing or has been emptied, which keeps its node from starting. The
+/// offset is then 0, the file may not exist, and the message says that acknowledged records are probably lost.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct DroppedTail {
@@ -53,6 +56,8 @@ pub struct DroppedTail {
     /// How many intact records these bytes contain. They cannot be applied without the unreadable one before
     /// them.
     pub intact_records: u64,
+    /// Whether the whole segment is lost, although `CURRENT` has recorded it.
+    pub(crate) is_segment_lost: bool,
 }
 
 impl ReadOnlyFolder {
@@ -81,7 +86,7 @@ impl ReadOnlyFolder {
     ///
     /// # Errors
     /// [`OpenError`], as at a start of the node. Corruption of a record that is known to have been synced is
-    /// an error, not a dropped tail.
+    /// an error, not a dropped tail. A lost last segment is a dropped tail, although it fails a start.
     #[allow(clippy::type_complexity, reason = "an alias would hide the pair from the documentation")]
     pub fn read_image<M, C>(&self) -> Result<(M::Image, Option<DroppedTail>), OpenError<M::Error>>
     where
@@ -97,7 +102,16 @@ impl ReadOnlyFolder {
 
 impl fmt::Display for DroppedTail {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { path, offset, bytes, intact_records } = self;
+        let Self { path, offset, bytes, intact_records, is_segment_lost } = self;
+        if *is_segment_lost {
+            return write!(
+                f,
+                "{} is missing or has been emptied, so the log ends before that segment. \
+                 Acknowledged records are probably lost",
+                path.display()
+            );
+        }
+
         write!(
             f,
             "{}: dropped {bytes} bytes from byte {offset} on (intact records among them: {intact_records}). \

@@ -179,6 +179,9 @@ impl Worker {
         self.tail = Tail::new(self.folder.directory(), Box::new(file), generation, HEADER_BYTES as u64);
         self.synced_length = self.tail.length;
 
+        let marker = self.folder.path().join(files::CURRENT);
+        files::record_last(self.folder.directory(), generation).map_err(WriteError::at(&marker))?;
+
         if let Some(checkpoint) = checkpoint {
             self.start_checkpoint(generation, header.first(), checkpoint)?;
         }

@@ -10,6 +10,7 @@
     reason = "a test with files, which fails by panicking"
 )]
 
+mod damaged_files;
 mod folder;
 mod power_failure;
 mod read_only;

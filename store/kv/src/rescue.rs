@@ -39,7 +39,7 @@ pub struct Rescued {
 pub struct Report {
     /// What the dump contains.
     pub rescued: Rescued,
-    /// A torn or corrupt end of the write-ahead log (WAL), which the dump does not include.
+    /// A torn, corrupt or missing end of the write-ahead log (WAL), which the dump does not include.
     pub dropped_tail: Option<DroppedTail>,
 }
 

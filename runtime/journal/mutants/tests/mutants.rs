@@ -13,6 +13,7 @@ extern crate quorate_journal_mutants as quorate_journal;
 
 #[path = "../../tests"]
 mod tests {
+    pub(crate) mod damaged_files;
     pub(crate) mod folder;
     pub(crate) mod power_failure;
     pub(crate) mod read_only;
