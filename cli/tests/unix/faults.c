@@ -1,10 +1,12 @@
-// A preloaded library that plays a faulty resolver and a faulty disk. It sends no DNS query.
+// A preloaded library that plays a faulty resolver, a faulty disk and a wrong clock. It sends no DNS query.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 int getaddrinfo(const char *name, const char *port, const struct addrinfo *hints, struct addrinfo **found) {
@@ -30,4 +32,18 @@ int fdatasync(int file) {
         usleep(10000);
     }
     return fsync(file);
+}
+
+int clock_gettime(clockid_t clock, struct timespec *time) {
+    static typeof(&clock_gettime) original;
+    if (original == NULL) {
+        original = dlsym(RTLD_NEXT, "clock_gettime");
+    }
+
+    int result = original(clock, time);
+    const char *offset = getenv("CLOCK_OFFSET_SECONDS");
+    if (clock == CLOCK_REALTIME && offset != NULL) {
+        time->tv_sec += atol(offset);
+    }
+    return result;
 }

@@ -1,6 +1,6 @@
 //! Lasting faults of the resolver, the disk and the process: the log names them, and the node recovers.
 
-use std::{fs, io::Write as _, net::TcpStream, process::Command};
+use std::{fs, io::Write as _, net::TcpStream, path::Path, process::Command};
 
 use rustix::{
     fs::{Mode, OFlags, open},
@@ -16,6 +16,14 @@ use crate::{
     },
 };
 
+/// Compiles `faults.c` to `faults.so` in this directory.
+pub(super) fn compile_library(directory: &Path) {
+    fs::write(directory.join("faults.c"), include_str!("faults.c")).unwrap();
+    let arguments = ["-shared", "-fPIC", "faults.c", "-ldl", "-o", "faults.so"];
+    let status = Command::new("cc").args(arguments).current_dir(directory).status().unwrap();
+    assert!(status.success());
+}
+
 /// Nodes that run with `faults.c`. Their host name, or a file in their working directory, selects a fault.
 struct FaultyCluster {
     directory: TempDir,
@@ -28,11 +36,7 @@ struct FaultyCluster {
 impl FaultyCluster {
     fn new(size: u16, host: &'static str) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        fs::write(directory.path().join("faults.c"), include_str!("faults.c")).unwrap();
-        let arguments = ["-shared", "-fPIC", "faults.c", "-ldl", "-o", "faults.so"];
-        let status = Command::new("cc").args(arguments).current_dir(&directory).status().unwrap();
-        assert!(status.success());
-
+        compile_library(directory.path());
         Self { directory, host, size, port: free_ports(size) }
     }
 

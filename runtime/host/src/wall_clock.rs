@@ -32,7 +32,12 @@ impl WallClock {
         self.with(|clocks, at| clocks.median(at, system()))
     }
 
-    /// Like [`now`](Self::now), once peers have had time to confirm a forward jump of the local clock.
+    /// Like [`now`](Self::now), if it includes the clock of a peer.
+    pub(crate) fn shared(&self) -> Option<Duration> {
+        self.with(|clocks, at| clocks.has_reports(at).then(|| clocks.median(at, system())))
+    }
+
+    /// Like [`now`](Self::now), once peers have had time to report the clocks that could change it.
     pub(crate) async fn settled(&self) -> Duration {
         loop {
             if let Some(now) = self.with(|clocks, at| clocks.settled(at, system())) {
@@ -45,6 +50,10 @@ impl WallClock {
     /// What this host reports to its peers.
     pub(crate) fn own(&self) -> Duration {
         self.with(|clocks, at| clocks.own(at, system()))
+    }
+
+    pub(crate) fn has_reports(&self) -> bool {
+        self.with(|clocks, at| clocks.has_reports(at))
     }
 
     pub(crate) fn record_report(&self, peer: NodeId, wall: Duration) {

@@ -12,23 +12,83 @@ use quorate_quorum::Voters;
 /// The correct wall clock time at the start of a test.
 const START_MS: u64 = 1_700_000_000_000;
 const DAY_MS: u64 = 86_400_000;
+const NODES: [u64; 3] = [1, 2, 3];
 
 /// Three nodes, and the wall clock that their clients see.
 struct TestCluster {
     lab: Lab<Core>,
     wall_ms: u64,
+    memory_bytes_max: u64,
 }
 
 impl TestCluster {
     fn new() -> Self {
-        let mut lab = Lab::new();
-        let voters = Voters::majority([1, 2, 3].map(NodeId)).unwrap();
-        for node in [1, 2, 3].map(NodeId) {
-            lab.start(node, Config::new(quorate_raft::Config::new(node, voters.clone()))).unwrap();
+        Self::with_memory(u64::MAX)
+    }
+
+    fn with_memory(memory_bytes_max: u64) -> Self {
+        let mut cluster = Self { lab: Lab::new(), wall_ms: START_MS, memory_bytes_max };
+        for node in NODES {
+            cluster.start(node);
         }
-        let mut cluster = Self { lab, wall_ms: START_MS };
         cluster.advance(5_000);
         cluster
+    }
+
+    /// Starts or restarts a node.
+    fn start(&mut self, node: u64) {
+        let voters = Voters::majority(NODES.map(NodeId)).unwrap();
+        let mut config = Config::new(quorate_raft::Config::new(NodeId(node), voters));
+        config.memory_bytes_max = self.memory_bytes_max;
+        self.lab.start(NodeId(node), config).unwrap();
+    }
+
+    fn leader(&self) -> u64 {
+        self.lab.node(NodeId(1)).unwrap().raft().status().leader.unwrap().0
+    }
+
+    fn follower(&self) -> u64 {
+        self.leader() % 3 + 1
+    }
+
+    fn log_end(&self) -> u64 {
+        self.lab.node(NodeId(self.leader())).unwrap().raft().status().last.index.0
+    }
+
+    /// Whichever node leads, it gets the time now and then.
+    fn report_time(&mut self) {
+        for node in NODES {
+            self.submit(node, Command::Clock { at_ms: self.wall_ms });
+        }
+    }
+
+    /// Writes while the clocks are a day ahead, and then corrects them.
+    fn put_the_log_ahead(&mut self) {
+        self.wall_ms += DAY_MS;
+        self.write(1, Operation::Tick);
+        self.advance(100); // the followers apply it with the next heartbeat
+        self.wall_ms -= DAY_MS;
+        self.report_time();
+    }
+
+    /// Executes a transaction on a follower, and returns the replies to its steps.
+    fn transact(&mut self, writes: Vec<Operation>) -> Reply {
+        let steps = writes.into_iter().map(Step::Write).collect();
+        let follower = NodeId(self.follower());
+        let now = self.lab.now();
+        let tag = Tag(1 << 40);
+        let mut out = OutboxOf::<Core>::new();
+        let core = self.lab.node_mut(follower).unwrap();
+        core.transact(now, tag, self.wall_ms, Transaction { unchanged: Vec::new(), steps }, &mut out);
+
+        for effect in out.drain() {
+            match effect {
+                Effect::Send { to, message } => self.lab.send(follower, to, message),
+                Effect::Emit(Event::Answered { mut replies, .. }) => return replies.remove(0),
+                _ => {}
+            }
+        }
+        self.replies(follower.0, tag).remove(0)
     }
 
     fn advance(&mut self, duration_ms: u64) {
@@ -112,35 +172,83 @@ pub(crate) fn a_ttl_stays_accurate_after_the_clocks_were_ahead() {
 #[test]
 fn transactions_follow_the_same_clock() {
     let mut cluster = TestCluster::new();
-    cluster.wall_ms += DAY_MS;
-    cluster.write(1, Operation::Tick);
-    cluster.advance(100); // the followers apply it with the next heartbeat
-    cluster.wall_ms -= DAY_MS;
-
-    // Whichever node leads, it gets the time now and then.
-    for node in [1, 2, 3] {
-        cluster.submit(node, Command::Clock { at_ms: cluster.wall_ms });
-    }
+    cluster.put_the_log_ahead();
 
     let end = i64::try_from(cluster.wall_ms).unwrap() + 2_000;
-    let steps = vec![Step::Write(set("time", Expiry::Ends(End::AtMs(end))))];
-    let now = cluster.lab.now();
-    let tag = Tag(1 << 40);
-    let mut out = OutboxOf::<Core>::new();
-    let leader = cluster.lab.node(NodeId(1)).unwrap().raft().status().leader.unwrap();
-    let follower = NodeId(leader.0 % 3 + 1);
-    let core = cluster.lab.node_mut(follower).unwrap();
-    core.transact(now, tag, cluster.wall_ms, Transaction { unchanged: Vec::new(), steps }, &mut out);
-
-    for effect in out.drain() {
-        if let Effect::Send { to, message } = effect {
-            cluster.lab.send(follower, to, message);
-        }
-    }
-
-    assert_eq!(cluster.replies(follower.0, tag), [Reply::Array(vec![Reply::OK])]);
+    let replies = cluster.transact(vec![set("time", Expiry::Ends(End::AtMs(end)))]);
+    assert_eq!(replies, Reply::Array(vec![Reply::OK]));
     for keys in [1, 0] {
         cluster.advance(1_500);
         assert_eq!(cluster.read(2, Query::DbSize), Reply::Integer(keys));
     }
+}
+
+#[test]
+pub(crate) fn keys_with_an_absolute_expiry_need_memory_while_the_log_is_ahead() {
+    let mut cluster = TestCluster::with_memory(300); // enough for one key
+    cluster.put_the_log_ahead();
+
+    let expiry = Expiry::Ends(End::AtMs(i64::try_from(cluster.wall_ms).unwrap() + 60_000));
+    let replies = cluster.transact(vec![set("one", expiry), set("two", expiry)]);
+    assert!(matches!(&replies, Reply::Array(steps) if !steps.contains(&Reply::OK)), "{replies:?}");
+    assert_eq!(cluster.read(1, Query::DbSize), Reply::Integer(0));
+}
+
+#[test]
+pub(crate) fn a_restart_shortens_no_ttl_while_the_log_is_ahead() {
+    let mut cluster = TestCluster::new();
+    cluster.put_the_log_ahead();
+    cluster.advance(20_000);
+
+    let restarted = cluster.follower();
+    cluster.start(restarted);
+    cluster.read(restarted, Query::DbSize);
+    assert_eq!(cluster.write(restarted, set("lock", Expiry::Ends(End::AfterMs(6_000)))), Reply::OK);
+
+    cluster.advance(4_500);
+    assert_eq!(cluster.read(restarted, Query::DbSize), Reply::Integer(1));
+    cluster.advance(2_000);
+    assert_eq!(cluster.read(restarted, Query::DbSize), Reply::Integer(0));
+}
+
+/// The restarted nodes continue the log's time from where it stood, so the third one must not count the outage.
+#[test]
+pub(crate) fn a_node_that_outlasts_an_outage_shortens_no_ttl_while_the_log_is_ahead() {
+    let mut cluster = TestCluster::new();
+    cluster.put_the_log_ahead();
+    let survivor = cluster.follower();
+    let others: Vec<u64> = NODES.into_iter().filter(|node| *node != survivor).collect();
+    for &node in &others {
+        cluster.lab.crash(NodeId(node));
+    }
+    cluster.advance(20_000);
+
+    // One of the restarted nodes becomes the leader.
+    cluster.lab.lose(move |from, _, _| from == NodeId(survivor));
+    for &node in &others {
+        cluster.start(node);
+    }
+    cluster.advance(5_000);
+    cluster.lab.lose(|_, _, _| false);
+    cluster.report_time();
+    cluster.advance(3_000);
+
+    assert_eq!(cluster.write(others[0], set("lock", Expiry::Ends(End::AfterMs(6_000)))), Reply::OK);
+    assert_eq!(cluster.write(survivor, set("other", Expiry::Never)), Reply::OK);
+    assert_eq!(cluster.read(survivor, Query::DbSize), Reply::Integer(2));
+}
+
+#[test]
+fn an_idle_log_grows_only_while_it_is_ahead_and_by_one_entry_a_second() {
+    let mut cluster = TestCluster::new();
+    cluster.write(1, set("key", Expiry::Ends(End::AfterMs(60_000))));
+    cluster.report_time();
+    let before = cluster.log_end();
+    cluster.advance(10_000);
+    assert_eq!(cluster.log_end(), before);
+
+    cluster.put_the_log_ahead();
+    let before = cluster.log_end();
+    cluster.advance(10_000);
+    assert!(cluster.log_end() - before <= 10, "{} entries", cluster.log_end() - before);
 }

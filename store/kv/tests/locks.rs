@@ -20,7 +20,7 @@ const NOT_LOADED: &str = "-NOSCRIPT No matching script. Please use EVAL.";
 
 /// Sends each command by itself, and expects its reply. A space in a reply stands for a line break, except
 /// in an error.
-async fn expect_replies(client: &mut TcpStream, calls: &[(&str, &str)]) {
+pub(crate) async fn expect_replies(client: &mut TcpStream, calls: &[(&str, &str)]) {
     for (sent, expected) in calls {
         let expected =
             if expected.starts_with('-') { (*expected).to_owned() } else { expected.replace(' ', "\r\n") };

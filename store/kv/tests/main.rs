@@ -16,6 +16,7 @@ mod inline;
 mod large_commands;
 mod laws;
 mod locks;
+mod memory_limit;
 mod operation;
 #[cfg(unix)]
 mod redis;

@@ -17,6 +17,7 @@ mod tests {
     pub(crate) mod clock;
     pub(crate) mod disk;
     pub(crate) mod locks;
+    pub(crate) mod memory_limit;
     pub(crate) mod rescue;
     pub(crate) mod server;
     pub(crate) mod session;

@@ -80,6 +80,27 @@ pub(crate) async fn only_a_part_of_a_large_burst_is_deferred_to_the_end_of_the_t
     assert!(entries > 60, "{entries}");
 }
 
+/// The number of log entries for these transactions of two `SET`s, if they arrive in one turn.
+async fn entries_for_transactions(clients: usize, value_bytes: usize) -> u64 {
+    let (node, _directory) = start(|config| config.host.turn_max = Duration::from_secs(60)).await;
+    let request = format!("MULTI\r\nSET a 1\r\nSET b {}\r\nEXEC\r\n", "x".repeat(value_bytes));
+    for mut client in send_concurrently(&node, &vec![request; clients]).await {
+        expect(&mut client, b"", b"+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n").await;
+    }
+
+    let entries = node.handle().inspect(|core, _| core.counters().entries).await.unwrap();
+    node.stop().await.unwrap();
+    entries
+}
+
+#[tokio::test]
+async fn concurrent_transactions_share_log_entries_even_if_they_need_several_turns() {
+    for value_bytes in [1, 8_000] {
+        let entries = entries_for_transactions(100, value_bytes).await;
+        assert!(entries < 50, "{entries}");
+    }
+}
+
 #[tokio::test]
 async fn a_shared_log_entry_adds_no_more_expiring_keys_than_an_entry_removes() {
     let entries = entries_for(&vec!["SET k v EX 1000\r\n".repeat(143); 7]).await;

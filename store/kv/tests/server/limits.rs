@@ -102,3 +102,17 @@ async fn unfinished_commands_take_bounded_memory() {
     clients.shutdown().await;
     node.stop().await.unwrap();
 }
+
+#[tokio::test]
+async fn the_largest_connection_limits_are_accepted() {
+    let (node, _directory) = start(|config| {
+        config.host.connections_max = usize::MAX;
+        config.clients.connections_max = usize::MAX;
+    })
+    .await;
+
+    for mut client in [connect(&node).await, connect(&node).await] {
+        expect(&mut client, b"PING\r\n", b"+PONG\r\n").await;
+    }
+    node.stop().await.unwrap();
+}
