@@ -12,6 +12,7 @@
 extern crate alloc;
 
 mod archive;
+mod barriers;
 mod baseline;
 mod behind;
 mod cluster;
@@ -25,6 +26,7 @@ mod limits;
 mod members;
 mod misread;
 mod on_leader;
+mod on_leader_records;
 mod operating;
 mod overload;
 mod overload_clients;

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Role};
+use quorate_raft::{Body, Entry, Message, Payload, Role};
 use quorate_replica::{Change, Command, Config, Event, Failure};
 
 use crate::lab::{TextLab, Texts};
@@ -185,4 +185,28 @@ pub(crate) fn a_follower_with_a_slower_disk_is_catching_up_only_if_it_falls_behi
         }
         assert_eq!(has_reported, falls_behind, "with syncs of {sync:?}");
     }
+}
+
+/// The follower stops at an entry that it cannot decode, after it has forwarded the change.
+#[test]
+pub(crate) fn a_change_whose_node_breaks_has_an_unknown_outcome() {
+    let (mut lab, leader, follower) = start_three_nodes();
+    let other = IDS.into_iter().find(|id| *id != leader && *id != follower).unwrap();
+    lab.lose(|_, _, message| matches!(message.body, Body::Forwarded { .. }));
+    let add = Change { add: vec![(NodeId(4), "four".into())], remove: vec![] };
+    let change = lab.submit(follower, Command::Change(add));
+    lab.run(Duration::from_millis(100));
+    assert!(lab.node(other).unwrap().raft().members().target().contains(&NodeId(4)));
+
+    let status = lab.node(follower).unwrap().raft().status();
+    let entry = Entry { term: status.term, payload: Payload::Data(vec![0xFF].into()) };
+    let committed = status.last.index.next();
+    let body =
+        Body::Append { prev: status.last, entries: [entry].into_iter().collect(), committed, round: 0 };
+    lab.send(leader, follower, Message { term: status.term, body });
+    lab.run(Duration::from_millis(10));
+    assert!(lab.node(follower).unwrap().is_broken());
+
+    let (_, outcome) = lab.take_events().into_iter().find(|(_, event)| event.tag() == Some(change)).unwrap();
+    assert!(matches!(outcome, Event::Failed { failure: Failure::Unknown, .. }), "{outcome:?}");
 }

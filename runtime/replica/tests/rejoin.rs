@@ -62,6 +62,41 @@ fn a_write_that_waits_on_a_held_node_is_applied_after_the_release() {
     }
 }
 
+/// Submits more writes than the admission window of 8 MiB takes, so that some wait in its queue.
+fn submit_burst(lab: &mut TextLab, id: NodeId) -> Vec<Tag> {
+    (0..12).map(|_| lab.submit(id, Command::Write("x".repeat(1_000_000)))).collect()
+}
+
+#[test]
+pub(crate) fn all_writes_of_a_burst_end_on_a_held_node() {
+    let mut lab = TextLab::new();
+    start_held(&mut lab, ALL[0]);
+    let tags = submit_burst(&mut lab, ALL[0]);
+    lab.run(20 * SECOND);
+
+    let events = lab.take_events();
+    let has_failed =
+        |event: &NodeEvent<Texts>| matches!(event, Event::Failed { failure: Failure::NoLeader, .. });
+    assert_eq!(events.iter().filter(|(_, event)| has_failed(event)).count(), tags.len());
+}
+
+#[test]
+fn a_burst_on_a_held_node_is_applied_after_the_release() {
+    let mut lab = TextLab::new();
+    start(&mut lab, ALL[0]);
+    start(&mut lab, ALL[1]);
+    start_held(&mut lab, ALL[2]);
+    lab.run(2 * SECOND);
+
+    let tags = submit_burst(&mut lab, ALL[2]);
+    lab.run(SECOND / 2);
+    release(&mut lab, ALL[2], None);
+    lab.run(5 * SECOND);
+
+    let events = lab.take_events();
+    assert_eq!(events.iter().filter(|(_, event)| matches!(event, Event::Applied { .. })).count(), tags.len());
+}
+
 #[test]
 pub(crate) fn a_rejoining_node_is_shown_and_does_not_count_until_it_has_caught_up() {
     let mut lab = TextLab::new();

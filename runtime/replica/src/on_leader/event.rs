@@ -59,7 +59,8 @@ pub enum Event<C, E> {
     /// so that its state does not diverge from the others'. Upgrade and restart it.
     ///
     /// A node that can read the records, but cannot recover the state machine from them, keeps following and
-    /// postpones log compaction. It stops when it is elected, or when its log is full.
+    /// postpones log compaction. It stops when it is elected, or when its log is full. One whose checkpoint has a
+    /// [`RecordError`](super::RecordError) also stops when its log is full.
     ///
     /// A node also stops if its committed entries conflict with its leader's log, which
     /// [`Raft::last_ignored`](quorate_raft::Raft::last_ignored) then reports. Keep its write-ahead log.

@@ -8,7 +8,9 @@ use core::hash::{Hash, Hasher};
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Effect, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use super::encoding::encode_entry;
 
 /// The maximum overhead of an entry in a message.
 const ENTRY_OVERHEAD_BYTES: usize = 64;
@@ -44,6 +46,8 @@ pub(super) struct Instance<M: Machine> {
     /// The tickets of its records that are not committed.
     awaited: VecDeque<Option<Ticket>>,
     open: BTreeSet<Tag>,
+    /// Whether it has issued a record that cannot be read back, and so must end.
+    has_failed: bool,
 }
 
 impl<M: Machine<Message: Clone, Record: Clone, Event: Clone> + Clone> Clone for Instance<M> {
@@ -62,7 +66,7 @@ impl<M: Machine<Message: Clone, Record: Clone, Event: Clone> + Clone> Clone for 
 /// The messages and events of one step of an instance.
 pub(super) type Effects<M> = Vec<Effect<<M as Machine>::Message, (), <M as Machine>::Event>>;
 
-impl<M: Durable<Record: Serialize>> Instance<M> {
+impl<M: Durable<Record: Serialize + DeserializeOwned>> Instance<M> {
     pub(super) fn new(machine: M, begun_at: u64) -> Self {
         Self {
             machine,
@@ -73,7 +77,12 @@ impl<M: Durable<Record: Serialize>> Instance<M> {
             unproposed_bytes: 0,
             awaited: VecDeque::new(),
             open: BTreeSet::new(),
+            has_failed: false,
         }
+    }
+
+    pub(super) const fn has_failed(&self) -> bool {
+        self.has_failed
     }
 
     pub(super) const fn unproposed_bytes(&self) -> usize {
@@ -129,7 +138,10 @@ impl<M: Durable<Record: Serialize>> Instance<M> {
                 }
                 Effect::Persist { ticket, record } => {
                     let entry = Entry::Record { instance: self.begun_at, number: self.written, record };
-                    let entry = encode(&entry);
+                    let Some(entry) = encode_entry(&entry) else {
+                        self.has_failed = true;
+                        continue;
+                    };
                     self.unproposed_bytes += entry.len() + ENTRY_OVERHEAD_BYTES;
                     self.unproposed.push_back(entry);
                     self.written += 1;
@@ -156,8 +168,4 @@ impl<M: Machine> Instance<M> {
         (self.begun_at, self.written, self.unproposed.len(), &self.awaited).hash(&mut hasher);
         self.machine.digest(hasher);
     }
-}
-
-pub(super) fn encode(value: &impl Serialize) -> Bytes {
-    postcard::to_allocvec(value).unwrap_or_else(|_| unreachable!("an encoding has no limit")).into()
 }

@@ -1,5 +1,6 @@
 use alloc::{collections::VecDeque, vec::Vec};
 use core::{
+    any::type_name,
     fmt,
     hash::{Hash, Hasher},
 };
@@ -12,8 +13,9 @@ use quorate_raft::{
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
+    encoding::{RecordError, encode_entry, encode_for_snapshot},
     event::{Config, Event, Message, RecoverError},
-    instance::{Applied, Entry, Instance, encode},
+    instance::{Applied, Entry, Instance},
 };
 use crate::compaction::deliverable;
 
@@ -42,9 +44,10 @@ pub struct OnLeader<M: Durable> {
     since_compaction: u64,
     bytes_since_compaction: usize,
     is_compacting: bool,
-    /// Whether the last compaction was skipped, because this version could not recover the image.
+    /// Whether the last compaction was skipped, because this version could not recover or encode the image.
     is_compaction_postponed: bool,
     instance: Option<Instance<M>>,
+    last_record_error: Option<RecordError>,
     is_broken: bool,
 }
 
@@ -85,6 +88,7 @@ where
             is_compacting: false,
             is_compaction_postponed: false,
             instance: None,
+            last_record_error: None,
             is_broken: false,
         })
     }
@@ -194,6 +198,12 @@ where
         self.instance.as_ref().map(|instance| &instance.machine)
     }
 
+    /// The latest record since this node's start that was not written, because it cannot be read back. Check this
+    /// after [`Event::Runs`] with `false`, and after [`Event::Broken`].
+    pub const fn last_record_error(&self) -> Option<RecordError> {
+        self.last_record_error
+    }
+
     /// Wakes Raft last, so that it sends the instance's new records in the same step.
     fn on_wake(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.wakes_from = now.next();
@@ -285,7 +295,9 @@ where
     /// known by then.
     fn begin_instance(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let entry = Entry::<M::Record>::Begin { node: self.config.raft.id };
-        self.submit(now, RaftCommand::Propose(encode(&entry)), out);
+        if let Some(entry) = encode_entry(&entry) {
+            self.submit(now, RaftCommand::Propose(entry), out);
+        }
     }
 
     fn end_instance(&mut self, out: &mut OutboxOf<Self>) {
@@ -349,6 +361,7 @@ where
         let effects = instance.step(now, input, self.config.tag_of);
         let waiting_bytes_max = self.config.raft.log_bytes_max.max(self.config.raft.batch_bytes_max);
         let is_too_fast = waiting_bytes >= waiting_bytes_max && instance.unproposed_bytes() > waiting_bytes;
+        let has_failed = instance.has_failed();
 
         for effect in effects {
             match effect {
@@ -358,7 +371,10 @@ where
             }
         }
 
-        if is_too_fast {
+        if has_failed {
+            self.last_record_error = Some(RecordError::InStep { type_name: type_name::<M::Record>() });
+        }
+        if is_too_fast || has_failed {
             self.restart_instance(now, out);
         }
     }
@@ -413,9 +429,9 @@ where
 
         self.since_compaction = 0;
         self.bytes_since_compaction = 0;
-        let recovered = M::recover(self.config.machine.clone(), self.applied.image.clone(), 0, now);
-        self.is_compaction_postponed = recovered.is_err();
-        let Ok(machine) = recovered else {
+        let parts = self.snapshot(now);
+        self.is_compaction_postponed = parts.is_none();
+        let Some(parts) = parts else {
             // The image may hold work that only a newer version can run. Until that work ends, this node still
             // counts for the quorum, unless its log has no capacity left.
             if is_full {
@@ -425,8 +441,17 @@ where
         };
 
         self.is_compacting = true;
-        let parts = write(&machine, &self.applied, self.config.raft.snapshot_part_bytes_max);
         self.submit(now, RaftCommand::Compact { upto: self.upto, parts }, out);
+    }
+
+    /// The chunks of a snapshot; `None` if the image cannot be recovered or encoded.
+    fn snapshot(&mut self, now: Time) -> Option<Vec<Bytes>> {
+        let machine = M::recover(self.config.machine.clone(), self.applied.image.clone(), 0, now).ok()?;
+        let parts = write(&machine, &self.applied, self.config.raft.snapshot_part_bytes_max);
+        if parts.is_none() {
+            self.last_record_error = Some(RecordError::InCheckpoint { type_name: type_name::<M::Record>() });
+        }
+        parts
     }
 
     fn restore(&mut self, snapshot: &Snapshot, out: &mut OutboxOf<Self>) {
@@ -455,12 +480,12 @@ impl<M: Durable<Image: fmt::Debug>> fmt::Debug for OnLeader<M> {
 }
 
 /// The chunks of a snapshot. A record is split only if it is longer than a chunk, because older releases
-/// cannot read split records.
-fn write<M: Durable<Record: Serialize>>(
+/// cannot read split records. `None` if a record cannot be read back.
+fn write<M: Durable<Record: Serialize + DeserializeOwned>>(
     machine: &M,
     applied: &Applied<M::Image>,
     part_bytes_max: usize,
-) -> Vec<Bytes> {
+) -> Option<Vec<Bytes>> {
     let mut parts = Vec::new();
     let mut close = |open: &mut Vec<u8>| {
         let mut part = Bytes::from(core::mem::take(open));
@@ -472,18 +497,22 @@ fn write<M: Durable<Record: Serialize>>(
         }
     };
 
-    let mut open = encode(&(applied.instance, applied.records)).to_vec();
+    let mut open = encode_for_snapshot(&(applied.instance, applied.records))?.to_vec();
     close(&mut open);
 
+    let mut is_readable = true;
     machine.checkpoint(&mut |record| {
-        let record = encode(&record);
+        let Some(record) = encode_for_snapshot(&record) else {
+            is_readable = false;
+            return;
+        };
         if open.len() + record.len() > part_bytes_max {
             close(&mut open);
         }
         open.extend_from_slice(&record);
     });
     close(&mut open);
-    parts
+    is_readable.then_some(parts)
 }
 
 /// Replays a snapshot; `None` if it cannot be read.
