@@ -10,8 +10,8 @@ use std::{
 use quorate_tls::Authority;
 
 use crate::common::{
-    Files, PEER_PORT_OFFSET, Process, assert_contains, free_ports, output, quorate, start_single, stderr,
-    stdout, success,
+    Files, PEER_PORT_OFFSET, Process, assert_contains, content, free_ports, output, quorate, start_single,
+    stderr, stdout, success,
 };
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -131,4 +131,53 @@ fn the_connection_limit_is_named_to_a_client_with_tls_and_in_the_log() {
     assert_contains(&second, "ERR max number of clients reached");
     assert_contains(&second, "raise --connections-max");
     node.wait_for("the connection limit is reached connections_max=1");
+}
+
+#[test]
+fn a_renewal_without_the_key_of_the_ca_changes_nothing() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = |name: &str| directory.path().join(name);
+    let certify =
+        |folder: &str| output(&["certificate", "1=node-a", "--folder", file(folder).to_str().unwrap()]);
+    assert!(certify("missing").status.success());
+    assert!(certify("other").status.success());
+    fs::rename(file("missing/ca.key"), file("other/ca.key")).unwrap();
+
+    let cases =
+        [("missing", "the key of the existing CA is missing"), ("other", "not the CA certificate of ca.key")];
+    for (folder, error) in cases {
+        let before = content(&file(folder).join("node-1"));
+        let rejected = certify(folder);
+        assert!(!rejected.status.success());
+        assert_contains(&stderr(&rejected), error);
+        assert!(content(&file(folder).join("node-1")) == before, "{folder}");
+    }
+    assert!(!file("missing/ca.key").exists());
+}
+
+#[test]
+fn certificates_are_renewed_in_each_step_of_a_rotation() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = |folder: &str, name: &str| directory.path().join(folder).join(name);
+    let read = |folder: &str, name: &str| fs::read_to_string(file(folder, name)).unwrap();
+    let renew = |folder: &str| {
+        let before = fs::read_to_string(file(folder, "node-1/tls.crt")).unwrap_or_default();
+        success("certificate", &["1=node-a", "--folder", directory.path().join(folder).to_str().unwrap()]);
+        assert_ne!(read(folder, "node-1/tls.crt"), before);
+        assert_eq!(read(folder, "node-1/ca.crt"), read(folder, "ca.crt"));
+        assert_eq!(content(&file(folder, "node-1")).len(), 3);
+    };
+    renew("old");
+    renew("new");
+
+    // During a rotation, the file has both CA certificates, and the own one may be the second.
+    let both = read("old", "ca.crt") + &read("new", "ca.crt");
+    for folder in ["old", "new"] {
+        fs::write(file(folder, "ca.crt"), &both).unwrap();
+        renew(folder);
+    }
+
+    // A missing CA certificate is issued again for the same key.
+    fs::remove_file(file("new", "ca.crt")).unwrap();
+    renew("new");
 }
