@@ -122,6 +122,7 @@ fn a_node_whose_log_is_replaced_acknowledges_nothing_more() {
     fs::rename(data.join("copy"), data.join("journal-0")).unwrap();
     assert!(!is_acknowledged(), "a write was acknowledged in a file that no start will find");
     node.wait_for("unmounted or replaced");
+    node.wait_for("If files in it were deleted or replaced, do not start the node from it");
     assert_eq!(node.wait().code(), Some(FAILURE));
 }
 
