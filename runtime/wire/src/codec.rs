@@ -35,6 +35,9 @@ pub trait Codec<T> {
 /// or tags.
 ///
 /// It identifies fields and variants by their position. Adding, removing or moving one changes the format.
+///
+/// **Some values can be written, but not read back**: `serde_json::Value`, and types with serde's `tag`,
+/// `untagged` or `skip_serializing_if`. A node cannot restart from a log with such a record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Postcard;
 
