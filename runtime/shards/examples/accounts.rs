@@ -1,7 +1,7 @@
 //! Accounts with transfers, in 64 shards on three nodes. Run it with 1, 2 and 3 in three terminals.
 #![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a program")]
 
-use std::{collections::BTreeMap, error::Error, process, thread};
+use std::{collections::BTreeMap, error::Error, io::BufRead as _, process, thread};
 
 use quorate_shards::{
     Config, Ended, Part, Shards, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, block_on,
@@ -64,7 +64,7 @@ async fn run(bank: &Shards<Accounts>, line: &str) -> Result<Vec<i64>, Box<dyn Er
 
 fn main() -> Result<(), Box<dyn Error>> {
     tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(std::io::stderr).init();
-    let nodes = [(1, "127.0.0.1:9301"), (2, "127.0.0.1:9302"), (3, "127.0.0.1:9303")];
+    let nodes = [(1, "127.0.0.1:9401"), (2, "127.0.0.1:9402"), (3, "127.0.0.1:9403")];
     let id = std::env::args().nth(1).ok_or("which node? Run it with 1, 2 or 3")?.parse()?;
     let config = Config::new("bank", id, format!("quorate-data/bank-{id}"), nodes)?;
     let bank = Shards::start(config)?;
@@ -79,8 +79,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
     });
 
-    for line in std::io::stdin().lines() {
-        match block_on(run(&bank, &line?)) {
+    for line in std::io::stdin().lock().split(b'\n') {
+        let Ok(line) = String::from_utf8(line?) else {
+            println!("This line is not UTF-8, and is skipped.");
+            continue;
+        };
+        match block_on(run(&bank, &line)) {
             Ok(balances) => println!("{balances:?}"),
             Err(error) => println!("{error}"),
         }
