@@ -27,6 +27,7 @@ mod members;
 mod misread;
 mod on_leader;
 mod on_leader_records;
+mod on_leader_txn;
 mod operating;
 mod overload;
 mod overload_clients;

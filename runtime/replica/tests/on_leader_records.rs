@@ -112,15 +112,29 @@ fn start(lab: &mut WriterLab, checkpoint: &Record) -> NodeId {
     }
 }
 
-/// Returns whether the record is reported as durable.
-fn write(lab: &mut WriterLab, leader: NodeId, record: Record) -> bool {
+#[derive(Debug, PartialEq, Eq)]
+enum Fate {
+    Durable,
+    InstanceRestarted,
+    Pending,
+}
+
+fn write(lab: &mut WriterLab, leader: NodeId, record: Record) -> Fate {
     lab.submit(leader, record);
     lab.run(SECOND);
-    lab.take_events().iter().any(|(_, event)| matches!(event, Event::Machine(())))
+
+    let events = lab.take_events();
+    if events.iter().any(|(_, event)| matches!(event, Event::Machine(()))) {
+        Fate::Durable
+    } else if events.iter().any(|(_, event)| matches!(event, Event::Runs(true))) {
+        Fate::InstanceRestarted
+    } else {
+        Fate::Pending
+    }
 }
 
 struct Outcome {
-    is_durable: bool,
+    fate: Fate,
     error: Option<RecordError>,
 }
 
@@ -128,13 +142,13 @@ struct Outcome {
 fn write_and_restart(record: Record, checkpoint: &Record) -> Outcome {
     let mut lab = WriterLab::new();
     let leader = start(&mut lab, checkpoint);
-    let is_durable = write(&mut lab, leader, record);
+    let fate = write(&mut lab, leader, record);
     let error = lab.node(leader).unwrap().last_record_error();
-    assert!(write(&mut lab, leader, Record::Plain));
+    assert_eq!(write(&mut lab, leader, Record::Plain), Fate::Durable);
 
     let leader = start(&mut lab, checkpoint);
-    assert!(write(&mut lab, leader, Record::Plain));
-    Outcome { is_durable, error }
+    assert_eq!(write(&mut lab, leader, Record::Plain), Fate::Durable);
+    Outcome { fate, error }
 }
 
 fn unreadable_records() -> [Record; 3] {
@@ -148,8 +162,8 @@ fn unreadable_records() -> [Record; 3] {
 #[test]
 pub(crate) fn an_unreadable_record_restarts_the_instance_and_is_reported() {
     for record in unreadable_records() {
-        let Outcome { is_durable, error } = write_and_restart(record.clone(), &Record::Plain);
-        assert!(!is_durable, "{record:?}");
+        let Outcome { fate, error } = write_and_restart(record.clone(), &Record::Plain);
+        assert_eq!(fate, Fate::InstanceRestarted, "{record:?}");
         assert!(matches!(error, Some(RecordError::InStep { .. })), "{record:?}: {error:?}");
         assert!(error.unwrap().to_string().contains("on_leader_records::Record"));
     }
@@ -159,8 +173,8 @@ pub(crate) fn an_unreadable_record_restarts_the_instance_and_is_reported() {
 pub(crate) fn an_unreadable_checkpoint_postpones_the_compaction_and_is_reported() {
     let partly_read = Record::Ended { text: "done".into() };
     for checkpoint in unreadable_records().into_iter().chain([partly_read]) {
-        let Outcome { is_durable, error } = write_and_restart(Record::Plain, &checkpoint);
-        assert!(is_durable, "{checkpoint:?}");
+        let Outcome { fate, error } = write_and_restart(Record::Plain, &checkpoint);
+        assert_eq!(fate, Fate::Durable, "{checkpoint:?}");
         assert!(matches!(error, Some(RecordError::InCheckpoint { .. })), "{checkpoint:?}: {error:?}");
     }
 }
@@ -171,13 +185,12 @@ fn unusual_records_that_can_be_read_back_are_written() {
     for record in
         [Record::Table(table.collect()), Record::Ratio(f64::NAN), Record::Note { text: Some("x".into()) }]
     {
-        let Outcome { is_durable, error } = write_and_restart(record.clone(), &record);
-        assert!(is_durable, "{record:?}");
+        let Outcome { fate, error } = write_and_restart(record.clone(), &record);
+        assert_eq!(fate, Fate::Durable, "{record:?}");
         assert_eq!(error, None);
     }
 
-    let Outcome { is_durable, error } =
-        write_and_restart(Record::Ended { text: "done".into() }, &Record::Plain);
-    assert!(is_durable);
+    let Outcome { fate, error } = write_and_restart(Record::Ended { text: "done".into() }, &Record::Plain);
+    assert_eq!(fate, Fate::Durable);
     assert_eq!(error, None);
 }

@@ -203,7 +203,16 @@ pub(crate) fn a_restart_shortens_no_ttl_while_the_log_is_ahead() {
     let restarted = cluster.follower();
     cluster.start(restarted);
     cluster.read(restarted, Query::DbSize);
-    assert_eq!(cluster.write(restarted, set("lock", Expiry::Ends(End::AfterMs(6_000)))), Reply::OK);
+
+    // The other follower puts its own time into the log right after the lock.
+    let other = NODES.into_iter().find(|node| *node != restarted && *node != cluster.leader()).unwrap();
+    let lock = set("lock", Expiry::Ends(End::AfterMs(6_000)));
+    for (node, operation) in [(restarted, lock), (other, Operation::Tick)] {
+        cluster
+            .lab
+            .submit(NodeId(node), Command::Write { at_ms: cluster.wall_ms, operations: vec![operation] });
+        cluster.lab.run(Duration::from_micros(100));
+    }
 
     cluster.advance(4_500);
     assert_eq!(cluster.read(restarted, Query::DbSize), Reply::Integer(1));

@@ -90,7 +90,7 @@ pub(crate) async fn concurrent_transactions_are_not_applied_in_part() {
 
 /// A follower applies a deletion only with the leader's next message.
 #[tokio::test]
-pub(crate) async fn a_deletion_on_one_node_frees_memory_for_a_transaction_on_another() {
+async fn a_deletion_on_one_node_frees_memory_for_a_transaction_on_another() {
     let folder = tempfile::tempdir().unwrap();
     let mut nodes = Vec::new();
     let mut clients = Vec::new();

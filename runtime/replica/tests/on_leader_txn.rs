@@ -1,0 +1,90 @@
+//! The records and checkpoints of `quorate-txn` can be read back, so `OnLeader` restarts none of its instances.
+
+use core::time::Duration;
+
+use quorate_machine::{Durable, Lab, NodeId};
+use quorate_quorum::Voters;
+use quorate_replica::on_leader::{Config, Event, OnLeader};
+use quorate_txn::{
+    commit::{self, Commit, Outcome, Vote},
+    saga::{self, Act, Executor, Job, NotDone, Script, executor},
+};
+use serde::{Serialize, de::DeserializeOwned};
+
+const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+/// The id of the instance.
+const OWN: NodeId = NodeId(9);
+const COMMANDS: usize = 20;
+
+/// Submits the commands, and the responses to their events. Returns the events of the instance.
+fn run<M>(
+    machine: &M::Config,
+    command: impl Fn() -> M::Command,
+    respond: impl Fn(&M::Event) -> Option<M::Command>,
+) -> Vec<M::Event>
+where
+    M: Durable<Message: Clone, Record: Clone + Serialize + DeserializeOwned, Event: Clone, Config: Clone>,
+{
+    let mut lab = Lab::<OnLeader<M>>::new();
+    for id in IDS {
+        let mut raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
+        raft.log_keep_entries = 0;
+        let config = Config { raft, machine: machine.clone(), tag_of: |_| None, records_max: 3 };
+        assert!(lab.start(id, config).is_ok());
+    }
+
+    let Some((leader, Event::Runs(true))) = lab.next_event(Duration::from_secs(10)) else {
+        panic!("no leader")
+    };
+    for _ in 0..COMMANDS {
+        lab.submit(leader, command());
+    }
+
+    let mut events = Vec::new();
+    while let Some((id, event)) = lab.next_event(Duration::from_secs(1)) {
+        let Event::Machine(event) = event else { panic!("the instance has ended") };
+        if let Some(response) = respond(&event) {
+            lab.submit(id, response);
+        }
+        events.push(event);
+    }
+
+    for id in IDS {
+        assert!(lab.disk(id).unwrap().base.index.0 > COMMANDS as u64, "the log was not compacted");
+        assert_eq!(lab.node(id).unwrap().last_record_error(), None);
+    }
+    events
+}
+
+#[test]
+fn transactions_commit() {
+    let begin = || commit::Command::Begin { shares: vec![(OWN, "x".into())] };
+    let events = run::<Commit>(&commit::Config::new(OWN), begin, |event| match *event {
+        commit::Event::Prepare { txn, .. } => Some(commit::Command::Vote { txn, vote: Vote::Yes }),
+        commit::Event::Finish { txn, .. } => Some(commit::Command::Done { txn }),
+        _ => None,
+    });
+
+    let is_commit =
+        |event: &&commit::Event| matches!(event, commit::Event::Decided { outcome: Outcome::Commit, .. });
+    assert_eq!(events.iter().filter(is_commit).count(), COMMANDS);
+}
+
+#[test]
+fn sagas_end() {
+    let book = async |(): (), _: Job<u32>| Ok(120_u32);
+    let cancel = async |(): (), _: Job<u32, Option<u32>>| Ok(());
+    let charge = async |(): (), _: Job<u32>| Err::<(), _>(NotDone::Refused);
+    let trip =
+        Script::new("trip").stage([Act::undoable("hotel", book, cancel)]).stage([Act::pivot("card", charge)]);
+
+    let config = saga::Config::new(OWN, vec![trip.plan()]);
+    let begin = || trip.begin(&100).unwrap();
+    let events = run::<Executor>(&config, begin, |event| match event {
+        executor::Event::Run(run) => Some(trip.execute_now((), run)),
+        _ => None,
+    });
+
+    let ended = events.iter().filter(|event| matches!(event, executor::Event::Ended { .. }));
+    assert_eq!(ended.count(), COMMANDS);
+}
