@@ -1,4 +1,5 @@
 //! `OnLeader` writes only records that it can read back. Any other would stop every node permanently.
+#![allow(clippy::disallowed_types, reason = "the order of a hash table changes when it is read back")]
 
 use core::{convert::Infallible, hash::Hasher, time::Duration};
 use std::collections::HashMap;
@@ -25,7 +26,6 @@ struct Details {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Record {
     Plain,
-    #[allow(clippy::disallowed_types, reason = "its order changes when it is read back")]
     Table(HashMap<u32, Reason>),
     Ratio(f64),
     Flat {
