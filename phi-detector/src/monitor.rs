@@ -36,8 +36,8 @@
 //!
 //! # Limits
 //! - The list of watched peers is not persisted; submit it again after a restart. A node that has lost its
-//!   disk starts at generation 1 again, and peers that know a later generation ignore it until they forget
-//!   it.
+//!   disk starts at generation 1 again, so its stamps repeat, even if it had never restarted. Its peers suspect
+//!   it until they [forget](Command::Forget) and watch it again. [`Monitor::new`] with the time avoids that.
 //! - A clock that jumps forward by more than `stall` looks like a pause. One that jumps back delays all
 //!   deadlines until it has caught up. Use a monotonic clock.
 //! - A pause counts from the instant at which the monitor should have been woken; the silence before that
@@ -96,6 +96,7 @@ mod check;
 mod config;
 mod durable;
 mod event;
+mod extra;
 mod message;
 mod pause;
 mod peers;

@@ -1,6 +1,7 @@
 //! The monitor, by itself and in simulated clusters under every fault of the fault model.
 
 mod cluster;
+mod extra;
 mod invariants;
 mod poller;
 mod rounds;

@@ -26,6 +26,7 @@ mod models {
 #[path = "../../tests/monitor"]
 mod monitor {
     pub(crate) mod cluster;
+    pub(crate) mod extra;
     pub(crate) mod invariants;
     pub(crate) mod poller;
     pub(crate) mod rounds;

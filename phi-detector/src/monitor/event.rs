@@ -23,6 +23,10 @@ pub enum Command {
     },
     /// Record a heartbeat that arrived out of band: a message of another protocol, or one relayed by another
     /// node.
+    ///
+    /// [`Chen`](crate::model::Chen) does not learn one without a stamp if the peer's other heartbeats have
+    /// stamps. It only postpones the suspicion, to one interval plus the margin from now. If no heartbeat
+    /// has a stamp, `Chen` needs exactly one per interval.
     #[doc(alias = "heartbeat")]
     Heard {
         /// The peer.

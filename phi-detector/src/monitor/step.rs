@@ -49,6 +49,7 @@ impl<M: Model> Machine for Monitor<M> {
                 .hash(&mut hasher);
             (peer.awaits_check(), &peer.stats, ring).hash(&mut hasher);
         }
+        self.extras.digest(hasher);
         if let Some(beats) = &self.beats {
             beats.digest(hasher);
         }

@@ -54,6 +54,7 @@ impl<M: Model> Monitor<M> {
         if peer.expects_heartbeats() != before.is_some_and(Duty::expects_heartbeats) {
             // The monitor starts or stops expecting heartbeats.
             let old_timer = peer.timer_at();
+            self.extras.remove(number);
             self.peers.renew(number, &self.config.model, self.clock.latest());
             if let Some((peer, _)) = self.peers.get_mut(number) {
                 peer.schedule(&self.config, self.stall);

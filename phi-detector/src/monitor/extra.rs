@@ -1,0 +1,95 @@
+//! Extra heartbeats: those without a stamp, from a peer whose other heartbeats are numbered.
+//!
+//! They are not on the sender's schedule, so a model that tracks the schedule must not learn them. They only
+//! postpone the suspicion: each counts like the first heartbeat of a peer, and the later deadline applies.
+
+use alloc::{collections::BTreeMap, vec};
+use core::hash::{Hash, Hasher};
+
+use super::{config::Config, peers::Peer};
+use crate::Model;
+
+/// What the deadlines of a peer are computed from.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Basis<S> {
+    /// The start of the silence on the monitor's clock.
+    pub(super) last: u64,
+    pub(super) stats: S,
+}
+
+impl<S: Copy> Basis<S> {
+    pub(super) const fn of(peer: &Peer<S>) -> Self {
+        Self { last: peer.last, stats: peer.stats }
+    }
+
+    /// The instant of the first level.
+    fn due<M: Model<Stats = S>>(&self, config: &Config<M>) -> u64 {
+        let horizon = config.levels.first().map_or(0, |level| config.model.horizon(&self.stats, level));
+        self.last.saturating_add(horizon)
+    }
+}
+
+/// The last heartbeat of each kind from one peer. The [`Peer`] has a copy of the one with the later deadline.
+#[derive(Clone, Copy, Debug)]
+struct Mixed<S> {
+    numbered: Basis<S>,
+    extra: Basis<S>,
+}
+
+/// The peers that have extra heartbeats. There are none unless the model tracks the schedule.
+#[derive(Clone, Debug)]
+pub(super) struct Extras<M: Model> {
+    /// The statistics of a peer before its second heartbeat.
+    initial_stats: M::Stats,
+    /// By the number of the peer.
+    peers: BTreeMap<u32, Mixed<M::Stats>>,
+}
+
+impl<M: Model> Extras<M> {
+    pub(super) fn new(model: &M) -> Self {
+        Self { initial_stats: model.start(&mut vec![0; model.slots()]), peers: BTreeMap::new() }
+    }
+
+    /// Records an extra heartbeat. If it is the peer's first, `before` is that of its numbered heartbeats.
+    pub(super) fn insert(&mut self, number: u32, at: u64, before: Basis<M::Stats>) {
+        let extra = Basis { last: at, stats: self.initial_stats };
+        let mixed = self.peers.entry(number).or_insert(Mixed { numbered: before, extra });
+        mixed.extra = extra;
+    }
+
+    pub(super) fn remove(&mut self, number: u32) {
+        self.peers.remove(&number);
+    }
+
+    /// The last numbered heartbeat of a peer that has extra ones.
+    #[inline]
+    pub(super) fn numbered(&self, number: u32) -> Option<Basis<M::Stats>> {
+        self.peers.get(&number).map(|mixed| mixed.numbered)
+    }
+
+    /// Call this when a peer has taken a heartbeat. If it has extra ones, it gets the later of its deadlines.
+    #[inline]
+    pub(super) fn postpone(
+        &mut self,
+        config: &Config<M>,
+        number: u32,
+        peer: &mut Peer<M::Stats>,
+        is_numbered: bool,
+    ) {
+        let Some(mixed) = self.peers.get_mut(&number) else { return };
+        if is_numbered {
+            mixed.numbered = Basis::of(peer);
+        }
+
+        let is_extra_later = mixed.extra.due(config) > mixed.numbered.due(config);
+        let later = if is_extra_later { mixed.extra } else { mixed.numbered };
+        peer.last = later.last;
+        peer.stats = later.stats;
+    }
+
+    pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
+        for (number, mixed) in &self.peers {
+            (number, &mixed.numbered.stats).hash(&mut hasher);
+        }
+    }
+}

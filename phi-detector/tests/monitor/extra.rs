@@ -1,0 +1,128 @@
+//! Heartbeats without a stamp show that a peer is alive, but do not change the schedule that `Chen` expects.
+
+use std::time::Duration;
+
+use quorate_machine::Rng;
+use quorate_phi_detector::{
+    Lab, NodeId, Threshold,
+    model::Chen,
+    monitor::{Command, Config, Duty, Event, Monitor},
+};
+
+const SECOND: Duration = Duration::from_secs(1);
+const WATCHER: NodeId = NodeId(1);
+const PEER: NodeId = NodeId(2);
+const WATCH: Command = Command::Watch { peer: PEER, duty: Duty::Hear };
+
+type Pair = Lab<Monitor<Chen>>;
+
+/// The model promises to detect a crash within 1.5 s.
+fn start(lab: &mut Pair, id: NodeId) {
+    let model = Chen::new(100, SECOND, SECOND / 2).expect("usable");
+    let levels = vec![Threshold::new(1.0).expect("usable")];
+    lab.start(id, Config::new(id, model, levels)).expect("usable");
+
+    let command = if id == WATCHER { WATCH } else { Command::Watch { peer: WATCHER, duty: Duty::Beat } };
+    lab.submit(id, command);
+}
+
+fn pair() -> Pair {
+    let mut lab = Lab::new();
+    start(&mut lab, WATCHER);
+    start(&mut lab, PEER);
+    lab.run(100 * SECOND + SECOND / 3);
+    lab
+}
+
+fn submit_extras(lab: &mut Pair, count: u32, every: Duration) {
+    for _ in 0..count {
+        lab.submit(WATCHER, Command::Heard { peer: PEER, stamp: None });
+        lab.run(every);
+    }
+}
+
+fn has_suspected(lab: &mut Pair) -> bool {
+    lab.take_events().iter().any(|(_, event)| matches!(event, Event::Reached { .. }))
+}
+
+fn assert_that_a_crash_is_detected(mut lab: Pair) {
+    assert!(!has_suspected(&mut lab), "the live peer was suspected");
+    lab.crash(PEER);
+    lab.run(SECOND * 16 / 10);
+    assert!(has_suspected(&mut lab), "the crash was not detected in time");
+}
+
+#[test]
+pub(crate) fn a_crash_is_detected_in_time() {
+    for per_second in [1, 10] {
+        let mut lab = pair();
+        submit_extras(&mut lab, 100 * per_second, SECOND / per_second);
+        assert_that_a_crash_is_detected(lab);
+    }
+}
+
+#[test]
+pub(crate) fn they_prevent_a_suspicion_while_numbered_heartbeats_are_lost() {
+    let mut lab = pair();
+    lab.lose(|_, _, _| true);
+    submit_extras(&mut lab, 200, SECOND / 2);
+    lab.lose(|_, _, _| false);
+    lab.run(200 * SECOND);
+    assert!(!has_suspected(&mut lab));
+}
+
+#[test]
+pub(crate) fn a_crash_is_detected_in_time_after_lost_heartbeats() {
+    let mut lab = pair();
+    lab.lose(|_, _, _| true);
+    submit_extras(&mut lab, 24, SECOND / 2);
+    lab.lose(|_, _, _| false);
+    lab.run(SECOND * 9 / 10);
+    assert_that_a_crash_is_detected(lab);
+}
+
+#[test]
+pub(crate) fn those_before_the_first_numbered_heartbeat_are_not_learned() {
+    let mut lab = Lab::new();
+    start(&mut lab, WATCHER);
+    submit_extras(&mut lab, 50, SECOND / 10);
+    start(&mut lab, PEER);
+    lab.run(10 * SECOND);
+    assert_that_a_crash_is_detected(lab);
+}
+
+#[test]
+fn a_crash_is_detected_in_time_after_a_restart_of_the_peer() {
+    let mut lab = pair();
+    submit_extras(&mut lab, 10, SECOND / 10);
+    start(&mut lab, PEER);
+    submit_extras(&mut lab, 100, SECOND / 10);
+    assert_that_a_crash_is_detected(lab);
+}
+
+#[test]
+pub(crate) fn a_peer_that_is_watched_again_starts_afresh() {
+    let mut lab = pair();
+    submit_extras(&mut lab, 10, SECOND / 10);
+    lab.submit(WATCHER, Command::Forget { peer: PEER });
+    lab.run(5 * SECOND);
+
+    lab.submit(WATCHER, WATCH);
+    lab.run(10 * SECOND);
+    let status = lab.node(WATCHER).and_then(|monitor| monitor.status(PEER)).expect("a watched peer");
+    assert_eq!(status.stats.arrivals(), 10);
+    assert_that_a_crash_is_detected(lab);
+}
+
+/// A model that started again at each of them would treat the delay of one heartbeat as the usual one.
+#[test]
+pub(crate) fn rare_ones_cause_no_suspicion_under_jitter() {
+    let mut lab = pair();
+    let mut rng = Rng::new(1);
+    lab.delay(move |_, _, _| Duration::from_millis(rng.below(750)));
+    lab.run(200 * SECOND);
+    lab.take_events();
+
+    submit_extras(&mut lab, 1_000, SECOND * 71 / 10);
+    assert!(!has_suspected(&mut lab));
+}
