@@ -111,14 +111,15 @@ impl Gossip {
 
     /// Requests the missing changes of `node` from `source`, unless a request is already pending.
     pub(crate) fn want_keys(&mut self, now: Time, source: NodeId, node: NodeId, out: &mut OutboxOf<Self>) {
-        let lacks =
-            self.table.get(node).is_some_and(|row| row.status.is_live() && row.keys > self.known_keys(node));
+        let Some(row) = self.table.get(node) else { return };
+        let lacks = row.status.is_live() && row.keys > self.known_keys(node);
         let involves_self = node == self.config.id || source == self.config.id;
         if !lacks || involves_self || self.key_requests.contains_key(&node) {
             return;
         }
 
-        let after = self.published.entry(node).or_default().upto();
+        let published = self.published.entry(node).or_default();
+        let after = published.wanted_after(row.keys, self.config.state_bytes_max);
         let due = now + self.config.probe_timeout;
         self.key_requests.insert(node, KeyRequest { source, due });
         self.timers.add(due, Timer::Want(node));
@@ -185,7 +186,7 @@ impl Gossip {
         }
     }
 
-    /// Merges a page of the changes of `node`, and requests the next one if some are still missing.
+    /// Merges or searches a page of the changes of `node`, and requests the next one if some are still missing.
     pub(crate) fn on_keys(
         &mut self,
         now: Time,
@@ -200,15 +201,16 @@ impl Gossip {
             return;
         }
         let Some(published) = self.published.get_mut(&node) else { return };
-        if !published.is_continued_by(&page) {
-            return;
-        }
 
         let bytes_max = self.config.state_bytes_max.saturating_mul(2);
         let mut notify = |key, value| out.emit(Event::Set { node, key, value });
-        let merged = published.merge(page, row.keys, bytes_max, &mut notify);
-        if merged.is_err() {
-            self.counters.nonsense += 1;
+        if published.is_continued_by(&page) {
+            let merged = published.merge(&page, row.keys, bytes_max, &mut notify);
+            if merged.is_err() && !published.search(page, &mut notify) {
+                self.counters.nonsense += 1;
+                return;
+            }
+        } else if !published.search(page, &mut notify) {
             return;
         }
 

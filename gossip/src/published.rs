@@ -9,6 +9,8 @@
 //! A member accepts only versions above those that it has. So a stale member cannot bring a key back, and
 //! safety does not depend on timing.
 
+mod search;
+
 use alloc::{
     boxed::Box,
     collections::{BTreeMap, btree_map},
@@ -17,6 +19,7 @@ use alloc::{
 
 use bytes::Bytes;
 
+use self::search::Search;
 use crate::message::Entry;
 
 /// The keys and values of one process.
@@ -26,7 +29,7 @@ pub(crate) struct Published {
     /// but stay visible until their next change arrives or the resync ends.
     entries: BTreeMap<Bytes, Change>,
     /// Every key whose latest change is above the watermark and up to this version has its entry. At least
-    /// the watermark.
+    /// the watermark. Only a search adds entries above it.
     upto: u64,
     bytes: usize,
     watermark: u64,
@@ -37,6 +40,7 @@ pub(crate) struct Published {
     visible_from: u64,
     /// Set from when the publisher was considered dead until its keys are fetched as far as before.
     former: Option<Box<Former>>,
+    search: Search,
 }
 
 /// An [`Entry`] without its key.
@@ -80,7 +84,7 @@ pub(crate) struct Page {
     pub(crate) entries: Vec<Entry>,
 }
 
-/// A page would take more memory than a correct publisher can cause.
+/// A page would exceed the memory limit.
 #[derive(Debug)]
 pub(crate) struct Overflow;
 
@@ -121,7 +125,8 @@ impl Published {
     /// The changes that a member lacks if it has all changes up to `after`.
     pub(crate) fn page_after(&self, after: u64) -> Page {
         let after = after.max(self.watermark);
-        Page { watermark: self.watermark, after, upto: self.upto, entries: self.changes(|at| at > after) }
+        let entries = self.changes(|at| at > after && at <= self.upto);
+        Page { watermark: self.watermark, after, upto: self.upto, entries }
     }
 
     /// The changes with the wanted versions, oldest first.
@@ -196,7 +201,13 @@ impl Published {
             Box::new(Former { upto: self.upto, versions: values.map(|entry| entry.at).collect() })
         });
         let visible_from = self.visible_from.max(self.upto);
+        let found = self.changes(|at| at > self.upto);
         *self = Self { visible_from, former: Some(former), ..Self::default() };
+
+        // `former` does not cover what a search has found.
+        for entry in found {
+            self.insert(entry);
+        }
     }
 
     /// Whether a value from a stale member is known to be replaced. The key's latest change may be on a page
@@ -204,6 +215,12 @@ impl Published {
     fn is_replaced(&self, entry: &Entry) -> bool {
         let Some(former) = &self.former else { return false };
         entry.value.is_some() && entry.at <= former.upto && former.versions.binary_search(&entry.at).is_err()
+    }
+
+    /// Whether a change is later than all that this member knows of its key.
+    fn is_new(&self, entry: &Entry) -> bool {
+        let is_later = self.entries.get(&entry.key).is_none_or(|known| entry.at > known.at);
+        entry.at > self.upto && is_later && !self.is_replaced(entry)
     }
 
     /// Whether a page has new changes, and leaves no gap before them.
@@ -215,7 +232,7 @@ impl Published {
     /// publisher's last known change.
     pub(crate) fn merge(
         &mut self,
-        page: Page,
+        page: &Page,
         latest: u64,
         bytes_max: usize,
         notify: Notify<'_>,
@@ -236,7 +253,7 @@ impl Published {
 
     fn apply(
         &mut self,
-        page: Page,
+        page: &Page,
         latest: u64,
         bytes_max: usize,
         notify: Notify<'_>,
@@ -251,8 +268,7 @@ impl Published {
             self.raise_watermark(page.watermark);
         }
 
-        let mut new: Vec<_> = page.entries.into_iter().filter(|entry| entry.at > self.upto).collect();
-        new.retain(|entry| !self.is_replaced(entry));
+        let new: Vec<_> = page.entries.iter().filter(|entry| self.is_new(entry)).cloned().collect();
         if self.bytes_with(&new) > bytes_max {
             self.delete_outdated(self.watermark, notify);
             if self.bytes_with(&new) > bytes_max {
@@ -260,6 +276,7 @@ impl Published {
             }
         }
 
+        self.search.note_merge(&new, page.upto, bytes_max);
         for entry in new {
             let is_rewrite = |old: Entry| old.at <= self.watermark && old.value == entry.value;
             if !self.get(&entry.key).is_some_and(is_rewrite) {
