@@ -16,6 +16,7 @@ mod claim;
 mod config;
 #[cfg(feature = "serde")]
 mod config_file;
+mod confirmation;
 mod dissemination;
 mod event;
 #[cfg(any(doc, doctest))]
@@ -29,9 +30,11 @@ mod mass_failure;
 mod member_table;
 mod membership;
 pub mod message;
+mod newest;
 mod node;
 mod probe;
 mod published;
+mod received;
 mod refutation;
 mod step;
 mod summary;

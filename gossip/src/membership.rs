@@ -129,7 +129,7 @@ impl Gossip {
         let Some(row) = self.table.get(claim.node) else { return };
         let before = Before { was_live: row.status.is_live(), is_same: row.is_process_of(claim) };
         self.table.update(claim);
-        self.on_changed(now, claim, before, out);
+        self.on_changed(now, claim, before, channel, out);
         self.propagate(now, source, claim, channel, out);
     }
 
@@ -174,7 +174,7 @@ impl Gossip {
         }
         self.is_full = false;
         self.table.insert(&claim);
-        self.on_changed(now, &claim, Before { was_live: false, is_same: false }, out);
+        self.on_changed(now, &claim, Before { was_live: false, is_same: false }, channel, out);
         self.propagate(now, source, &claim, channel, out);
     }
 
@@ -195,14 +195,21 @@ impl Gossip {
     }
 
     /// Reports a change to the caller, and starts or ends the suspicion.
-    fn on_changed(&mut self, now: Time, claim: &Claim, before: Before, out: &mut OutboxOf<Self>) {
+    fn on_changed(
+        &mut self,
+        now: Time,
+        claim: &Claim,
+        before: Before,
+        channel: Channel,
+        out: &mut OutboxOf<Self>,
+    ) {
         let id = claim.node;
         let Before { was_live, is_same } = before;
         self.reset_keys(claim, was_live, is_same);
 
         let stays_up = was_live && is_same && claim.status.is_live();
         if was_live && !stays_up {
-            self.newest.retain(|known| *known != id);
+            self.newest.remove(id);
             let why = match claim.status {
                 _ if !is_same => Why::Restarted,
                 Status::Left => Why::Left,
@@ -212,7 +219,7 @@ impl Gossip {
         }
         if claim.status.is_live() && !stays_up {
             self.gone.remove(&id);
-            self.note_newest(id);
+            self.newest.insert(now, id, channel);
             if let Some(row) = self.table.get(id) {
                 out.emit(Event::Up(row.member()));
             }

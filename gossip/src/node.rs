@@ -6,7 +6,7 @@ use quorate_machine::{Agenda, Aside, Clock, Durable, NodeId, OutboxOf, Rng, Time
 use crate::{
     absence::Stale,
     anti_entropy::Comparison,
-    broadcast::{Broadcast, Errand, Progress, Received, Window},
+    broadcast::{Broadcast, Errand, Progress, Window},
     builder::{Builder, Tuning},
     claim::{Claim, Status, Version},
     config::{Config, ConfigError},
@@ -19,8 +19,10 @@ use crate::{
     member_table::Table,
     membership::Gone,
     message::{Body, Message},
+    newest::Newest,
     probe::{IndirectProbe, Probe},
     published::Published,
+    received::Received,
     summary::Counters,
     suspicion::Suspicion,
     timer::Timer,
@@ -102,7 +104,7 @@ pub struct Gossip {
     pub(crate) presence: Presence,
 
     /// The keys of each live node, including this one. For a node that is gone, only the versions that were
-    /// known.
+    /// known, and the changes that a search has found.
     pub(crate) published: BTreeMap<NodeId, Published>,
     /// The pending request for each publisher's keys. Each has exactly one [`Timer::Want`].
     pub(crate) key_requests: BTreeMap<NodeId, KeyRequest>,
@@ -114,8 +116,7 @@ pub struct Gossip {
     pub(crate) broadcasts: BTreeMap<Errand, Broadcast>,
     pub(crate) broadcast_progress: BTreeMap<NodeId, Progress>,
     pub(crate) received: BTreeMap<NodeId, Received>,
-    /// The live members that joined most recently, the newest last.
-    pub(crate) newest: Vec<NodeId>,
+    pub(crate) newest: Newest,
 
     pub(crate) is_full: bool,
     pub(crate) counters: Aside<Counters>,
@@ -223,7 +224,7 @@ impl Gossip {
             broadcasts: BTreeMap::new(),
             broadcast_progress: BTreeMap::new(),
             received: BTreeMap::new(),
-            newest: Vec::new(),
+            newest: Newest::default(),
             is_full: false,
             counters: Aside::new(Counters::default()),
         }

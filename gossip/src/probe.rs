@@ -45,6 +45,7 @@ pub(crate) struct IndirectProbe {
 
 impl Gossip {
     pub(crate) fn on_probe_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        self.newest.expire(now, self.config.probe_every);
         self.evaluate_probe(now, out);
         self.timers.add(now + self.scaled_by_health(self.config.probe_every), Timer::Probe);
 

@@ -115,6 +115,11 @@ impl Gossip {
             if matches!(body, Body::Compared { .. }) { Channel::AntiEntropy } else { Channel::Gossip };
         for claim in claims {
             self.apply_claim(now, from, claim, channel, out);
+            if matches!(self.presence, Presence::Gone) {
+                // This process was replaced, so it reports and sends nothing more.
+                self.contact = None;
+                return;
+            }
         }
 
         if self.table.get(from).is_some() {
@@ -144,7 +149,7 @@ impl Gossip {
                 self.on_keys(now, from, node, life, Page::decode(after, upto, entries), out);
             }
             Body::Tell { errand, message } => self.on_tell(now, from, sum, errand, message, out),
-            Body::Told(subrange) => self.on_told(now, from, subrange, out),
+            Body::Told(subrange) => self.on_told(now, from, sum, subrange, out),
         }
     }
 

@@ -1,0 +1,54 @@
+//! Confirmation of a broadcast with the members that have just joined.
+//!
+//! A relay acknowledges for its whole range, even for a member of which it has not heard yet. So if the tables
+//! differ, the origin afterwards sends the broadcast directly to its recent members. To do that immediately
+//! would more than double the first burst, and could fill a narrow link until the origin is declared dead.
+
+use alloc::vec::Vec;
+
+use crate::broadcast::Errand;
+
+/// How many members are asked together. A burst is then no larger than the first one.
+const BATCH_MAX: usize = 128;
+
+/// The state of the confirmation of one broadcast. The default has nothing to confirm.
+#[derive(Clone, Debug, Default, Hash)]
+pub(crate) struct Confirmation {
+    /// A sorted subrange for each recent member that has not been sent the broadcast directly.
+    remaining: Vec<Errand>,
+    /// The checksum of the origin's table when the broadcast began.
+    sum: u64,
+    /// Whether an acknowledgement came from a member with another table.
+    is_needed: bool,
+    has_begun: bool,
+}
+
+impl Confirmation {
+    pub(crate) fn new(mut subranges: Vec<Errand>, sum: u64) -> Self {
+        subranges.sort_unstable();
+        Self { remaining: subranges, sum, is_needed: false, has_begun: false }
+    }
+
+    /// Notes the checksum of a member that has acknowledged, and the origin's current one.
+    pub(crate) const fn note_ack(&mut self, sum: u64, own_sum: u64) {
+        if sum != self.sum && sum != own_sum {
+            self.is_needed = true;
+        }
+    }
+
+    /// Whether only acknowledgements of single members count. One for a wider range is a late duplicate.
+    pub(crate) const fn has_begun(&self) -> bool {
+        self.has_begun
+    }
+
+    /// The subranges to send when all earlier ones are acknowledged; none if the broadcast is complete.
+    pub(crate) fn next_batch(&mut self) -> Vec<Errand> {
+        if !self.is_needed {
+            return Vec::new();
+        }
+
+        self.has_begun = true;
+        let count = self.remaining.len().min(BATCH_MAX);
+        self.remaining.drain(..count).collect()
+    }
+}
