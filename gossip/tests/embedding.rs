@@ -110,6 +110,27 @@ pub(crate) fn lab(nodes: u64, builder: impl Fn(NodeId, String) -> Builder) -> La
     lab
 }
 
+/// Starts or restarts a node of a [`lab`] with the LAN preset, and joins node 1.
+pub(crate) fn start(lab: &mut Lab<Gossip>, id: u64) {
+    let id = NodeId(id);
+    lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).expect("valid");
+    lab.submit(id, Command::Join(vec!["n1".into()]));
+}
+
+/// Adds up `weight(sender, message)` for the messages that are sent from now on.
+pub(crate) fn count_messages(
+    lab: &mut Lab<Gossip>,
+    weight: impl Fn(NodeId, &Message) -> usize + 'static,
+) -> Rc<Cell<usize>> {
+    let count = Rc::new(Cell::new(0));
+    let shared = Rc::clone(&count);
+    lab.lose(move |from, _, message| {
+        shared.set(shared.get() + weight(from, message));
+        false
+    });
+    count
+}
+
 fn next_gone(lab: &mut Lab<Gossip>) -> Option<Why> {
     let mut events = core::iter::from_fn(|| lab.next_event(100 * SECOND));
     events.find_map(|(_, event)| if let Event::Gone { why, .. } = event { Some(why) } else { None })
@@ -466,4 +487,17 @@ fn a_member_that_refutes_a_suspicion_is_no_suspect() {
 
     receive(&mut node, claim(3, 1, "address"), Body::News, Vec::new());
     assert_eq!(node.machine().suspects().next(), None);
+}
+
+#[test]
+pub(crate) fn a_replaced_process_reports_and_sends_nothing_more() {
+    let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
+    receive(&mut node, claim(2, 0, "address"), Body::News, vec![claim(1, 1, "elsewhere")]);
+    sent_at(&mut node, 0);
+
+    // The node has overtaken another process with its id, which now responds.
+    let claims = vec![claim(1, 1 << 30, "elsewhere"), claim(3, 0, "address")];
+    receive(&mut node, claim(2, 0, "address"), Body::Ping(1), claims);
+    let effects: Vec<_> = core::iter::from_fn(|| node.poll(Time::ZERO)).collect();
+    assert_eq!(effects, [Effect::Emit(Event::Replaced { by: "elsewhere".into() })]);
 }

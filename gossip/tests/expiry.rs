@@ -16,7 +16,7 @@ const PUBLISHER: NodeId = NodeId(1);
 
 /// A node whose timers never run.
 #[derive(Clone)]
-struct Peer {
+pub(crate) struct Peer {
     gossip: Gossip,
     now: Time,
     /// Its latest request for keys.
@@ -28,7 +28,7 @@ struct Peer {
 
 impl Peer {
     /// Only the publisher has a TTL.
-    fn new(id: u64, state_bytes_max: usize) -> Self {
+    pub(crate) fn new(id: u64, state_bytes_max: usize) -> Self {
         let builder = Builder::lan(NodeId(id), id.to_string())
             .configure(|config| config.state_bytes_max = state_bytes_max);
         let builder = if NodeId(id) == PUBLISHER { builder.tombstone_ttl(TTL) } else { builder };
@@ -61,7 +61,7 @@ impl Peer {
         sent
     }
 
-    fn receive(&mut self, message: Message) -> Vec<Message> {
+    pub(crate) fn receive(&mut self, message: Message) -> Vec<Message> {
         self.step(Input::Receive { from: message.sender.node, message })
     }
 
@@ -72,7 +72,7 @@ impl Peer {
         self.refusal.take().map_or(Ok(()), Err)
     }
 
-    fn set(&mut self, keys: &[&str], bytes: Option<usize>) {
+    pub(crate) fn set(&mut self, keys: &[&str], bytes: Option<usize>) {
         for key in keys {
             assert_eq!(self.try_set(key, bytes), Ok(()), "{key}");
         }
@@ -99,7 +99,7 @@ impl Peer {
     }
 
     /// A message with this node's current claim about itself.
-    fn ping(&mut self) -> Message {
+    pub(crate) fn ping(&mut self) -> Message {
         self.step(Input::Submit { tag: Tag(0), command: Command::Join(vec!["0".into()]) }).remove(0)
     }
 
@@ -108,12 +108,12 @@ impl Peer {
         responses.into_iter().find(|message| matches!(message.body, Body::Keys { .. }))
     }
 
-    fn fetch_page(&mut self, from: &mut Self) {
+    pub(crate) fn fetch_page(&mut self, from: &mut Self) {
         let page = from.page_for(self).expect("it has newer keys");
         self.receive(page);
     }
 
-    fn fetch_all(&mut self, from: &mut Self) {
+    pub(crate) fn fetch_all(&mut self, from: &mut Self) {
         self.receive(from.ping());
         for _ in 0..20 {
             if self.want.is_some() && from.page_for(self).is_some() {
@@ -123,16 +123,16 @@ impl Peer {
     }
 
     /// Receives a third member's claim that the publisher is gone. A verdict would take effect only later.
-    fn lose(&mut self, publisher: Claim, third: &mut Self) {
+    pub(crate) fn lose(&mut self, publisher: Claim, third: &mut Self) {
         self.receive(Message { claims: vec![Claim { status: Status::Left, ..publisher }], ..third.ping() });
         assert!(self.gossip.members().all(|member| member.id != PUBLISHER));
     }
 
-    fn keys(&self) -> Vec<String> {
+    pub(crate) fn keys(&self) -> Vec<String> {
         self.gossip.published(PUBLISHER).map(|(key, _)| text(key)).collect()
     }
 
-    fn take_changes(&mut self) -> Vec<String> {
+    pub(crate) fn take_changes(&mut self) -> Vec<String> {
         core::mem::take(&mut self.changes)
     }
 }

@@ -1,6 +1,7 @@
 //! All tests of gossip in one program, so that what they share is compiled and linked once.
 
 mod baseline;
+mod broadcasts;
 mod checksums;
 mod churn;
 mod deployments;
@@ -11,6 +12,7 @@ mod fleet;
 mod groups;
 mod incidents;
 mod laws;
+mod memory_limit;
 mod overload;
 mod promises;
 mod scenarios;

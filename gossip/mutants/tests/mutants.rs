@@ -9,12 +9,14 @@ mod hunt;
 
 #[path = "../../tests"]
 mod tests {
+    pub(crate) mod broadcasts;
     pub(crate) mod churn;
     pub(crate) mod deployments;
     pub(crate) mod embedding;
     pub(crate) mod expiry;
     pub(crate) mod fleet;
     pub(crate) mod incidents;
+    pub(crate) mod memory_limit;
     pub(crate) mod promises;
     pub(crate) mod scenarios;
 }

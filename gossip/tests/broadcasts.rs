@@ -1,0 +1,222 @@
+//! A broadcast reaches each member once, even if members have just joined or its sender has restarted.
+
+use core::{ops::Range, time::Duration};
+use std::collections::BTreeSet;
+
+use quorate_gossip::{
+    Body, Builder, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Stepper, Time,
+};
+
+use super::embedding::{claim, count_messages, lab, lan, receive, start};
+
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+/// A group whose members all know each other, and have no updates left to gossip.
+fn settled_group(members: u64) -> Lab<Gossip> {
+    let mut lab = lab(1, Builder::lan);
+    for id in 2..=members {
+        start(&mut lab, id);
+        lab.run(ms(1));
+    }
+    lab.run(ms(12_000));
+    lab
+}
+
+/// Broadcasts until that completes, and returns the members that the sender knew but has not reached.
+fn missed_by_broadcast(lab: &mut Lab<Gossip>, sender: u64) -> BTreeSet<NodeId> {
+    let sender = NodeId(sender);
+    let members = lab.node(sender).expect("a running node").members();
+    let known: BTreeSet<_> = members.map(|member| member.id).collect();
+    let mut reached = BTreeSet::new();
+    lab.take_events();
+
+    let tag = lab.submit(sender, Command::Tell("flush caches".into()));
+    loop {
+        let (id, event) = lab.next_event(ms(20_000)).expect("the broadcast completes");
+        assert!(!matches!(event, Event::Gone { .. }), "{id} reports {event:?}");
+        if matches!(event, Event::Told { .. }) {
+            assert!(reached.insert(id), "{id} has received it twice");
+        }
+        if event == (Event::Done { tag }) {
+            return &known - &reached;
+        }
+    }
+}
+
+/// A message of a broadcast: its receiver, and the range to which that must deliver it.
+type Delegation = (NodeId, Errand);
+
+/// A node that has just been told by gossip of the members with these ids.
+fn node_after_mass_join(ids: Range<u64>) -> Stepper<Gossip> {
+    let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
+    let claims = ids.map(|id| claim(id, 0, "address")).collect();
+    receive(&mut node, claim(2, 0, "address"), Body::News, claims);
+    node
+}
+
+fn take_burst(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Delegation> {
+    let mut burst = Vec::new();
+    while let Some(effect) = node.poll(Time::ZERO + ms(millis)) {
+        let Effect::Send { to, message } = effect else { continue };
+        if let Body::Tell { errand, .. } = message.body {
+            burst.push((to, errand));
+        }
+    }
+    burst
+}
+
+fn first_burst(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Delegation> {
+    node.submit(Time::ZERO + ms(millis), Command::Tell("hello".into()));
+    take_burst(node, millis)
+}
+
+/// Acknowledges a burst with a checksum that differs, and returns the next one.
+fn acknowledge(node: &mut Stepper<Gossip>, millis: u64, burst: &[Delegation]) -> Vec<Delegation> {
+    for &(from, errand) in burst {
+        let sender = claim(from.0, 0, "address");
+        let message = Message { sender, sum: 0, body: Body::Told(errand), claims: Vec::new() };
+        node.receive(Time::ZERO + ms(millis), from, message);
+    }
+    take_burst(node, millis)
+}
+
+/// Completes a broadcast, and returns the members that got a range of their own.
+fn served_directly(node: &mut Stepper<Gossip>, millis: u64) -> BTreeSet<u64> {
+    let mut served = BTreeSet::new();
+    let mut burst = first_burst(node, millis);
+    while !burst.is_empty() {
+        assert!(burst.len() <= 2 * 64 + 5, "a burst of {} messages", burst.len());
+        served.extend(burst.iter().filter(|(_, errand)| errand.first == errand.last).map(|(to, _)| to.0));
+        burst = acknowledge(node, millis, &burst);
+    }
+    served
+}
+
+/// A relay that has not heard of a member acknowledges for it all the same.
+#[test]
+pub(crate) fn an_old_member_reaches_a_hundred_that_have_just_joined() {
+    let mut lab = settled_group(40);
+    for id in 41..=140 {
+        start(&mut lab, id);
+        lab.run(ms(1));
+    }
+    lab.run(ms(20));
+    assert_eq!(missed_by_broadcast(&mut lab, 1), BTreeSet::new());
+}
+
+/// The sender cannot tell which rows of the table that it fetches are new.
+#[test]
+pub(crate) fn a_sender_that_has_just_joined_reaches_the_members_that_joined_before_it() {
+    let mut lab = settled_group(80);
+    for id in 81..=90 {
+        start(&mut lab, id);
+        lab.run(ms(10));
+    }
+    for sender in 81..=90 {
+        assert_eq!(missed_by_broadcast(&mut lab, sender), BTreeSet::new(), "sender {sender}");
+    }
+}
+
+#[test]
+pub(crate) fn a_large_table_displaces_no_member_that_is_known_to_be_new() {
+    let mut node = node_after_mass_join(2..50);
+    let claims = (50..500).map(|id| claim(id, 0, "address")).collect();
+    receive(&mut node, claim(2, 0, "address"), Body::Compared { more: false }, claims);
+    assert_eq!(served_directly(&mut node, 0), (2..50).chain(500 - 192..500).collect());
+}
+
+#[test]
+pub(crate) fn at_most_256_members_are_served_directly() {
+    let mut node = node_after_mass_join(2..500);
+    assert_eq!(served_directly(&mut node, 0), (500 - 256..500).collect());
+}
+
+#[test]
+pub(crate) fn only_64_members_are_served_directly_after_two_probe_intervals() {
+    let mut node = node_after_mass_join(2..200);
+    assert_eq!(served_directly(&mut node, 2_000), (200 - 64..200).collect());
+}
+
+#[test]
+pub(crate) fn a_late_acknowledgement_of_a_relay_confirms_no_member() {
+    let mut node = node_after_mass_join(2..82);
+    let first = first_burst(&mut node, 0);
+    let confirmation = acknowledge(&mut node, 0, &first);
+    assert_eq!(confirmation.len(), 16);
+
+    assert_eq!(acknowledge(&mut node, 0, &first), []);
+    assert_eq!(take_burst(&mut node, 600).len(), 16, "all are retried");
+}
+
+#[test]
+pub(crate) fn a_confirmation_is_retried_after_its_own_timeout() {
+    let mut node = node_after_mass_join(2..82);
+    let first = first_burst(&mut node, 0);
+    acknowledge(&mut node, 500, &first);
+    assert_eq!(take_burst(&mut node, 1_099), []);
+    assert_eq!(take_burst(&mut node, 1_100).len(), 16);
+}
+
+#[test]
+pub(crate) fn a_sender_that_has_just_joined_a_quiet_group_needs_no_confirmation() {
+    let mut lab = settled_group(80);
+    let direct = count_messages(&mut lab, |from, message| {
+        let Body::Tell { errand, .. } = message.body else { return 0 };
+        usize::from(from == errand.origin && errand.first == errand.last)
+    });
+
+    start(&mut lab, 81);
+    lab.run(ms(100));
+    assert_eq!(missed_by_broadcast(&mut lab, 81), BTreeSet::new());
+    assert_eq!(direct.get(), 64);
+}
+
+/// A relay that has just started would not acknowledge for others, so the broadcast would have to wait.
+#[test]
+fn a_sender_that_has_just_joined_a_small_group_needs_no_relay() {
+    let mut lab = lab(1, Builder::lan);
+    for id in 2..=41 {
+        start(&mut lab, id);
+        lab.run(ms(100));
+    }
+
+    let relayed = count_messages(&mut lab, |from, message| {
+        usize::from(from != NodeId(41) && matches!(message.body, Body::Tell { .. }))
+    });
+    let tag = lab.submit(NodeId(41), Command::Tell("hello".into()));
+    lab.run(ms(10));
+    assert!(lab.take_events().contains(&(NodeId(41), Event::Done { tag })));
+    assert_eq!(relayed.get(), 0);
+}
+
+/// Two nodes restart together and meet first, so the sender has not overtaken its predecessor's version yet.
+#[test]
+pub(crate) fn a_late_broadcast_of_a_predecessor_causes_no_duplicate() {
+    let [sender, receiver] = [1, 2].map(NodeId);
+    let mut lab = lab(2, Builder::lan);
+    for value in ["a", "b", "c"] {
+        lab.submit(sender, Command::Set { key: "key".into(), value: Some(value.into()) });
+    }
+    lab.run(ms(5_000));
+
+    // The last datagram of the old process takes 200 ms.
+    lab.delay(|_, _, _| ms(200));
+    lab.submit(sender, Command::Tell("old".into()));
+    lab.run(ms(1));
+    lab.delay(|_, _, _| ms(1));
+    start(&mut lab, 1);
+    start(&mut lab, 2);
+    lab.run(ms(100));
+
+    // One acknowledgement is lost.
+    lab.lose(|_, _, message| matches!(message.body, Body::Told(_)));
+    lab.submit(sender, Command::Tell("new".into()));
+    lab.run(ms(10));
+    lab.lose(|_, _, _| false);
+    lab.run(ms(10_000));
+
+    let told = (receiver, Event::Told { from: sender, message: "new".into() });
+    assert_eq!(lab.take_events().iter().filter(|event| **event == told).count(), 1);
+}

@@ -1,0 +1,191 @@
+//! A member that reaches its memory limit for a publisher's keys catches up, at a bounded cost.
+
+use core::time::Duration;
+
+use quorate_gossip::{Body, Builder, Command, Event, Gossip, Lab, Message, NodeId};
+
+use super::{
+    embedding::{count_messages, lab, start},
+    expiry::Peer,
+};
+
+const PUBLISHER: NodeId = NodeId(1);
+
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+fn set(lab: &mut Lab<Gossip>, job: usize, value: String) {
+    lab.submit(PUBLISHER, Command::Set { key: format!("job{job}").into(), value: Some(value.into()) });
+}
+
+/// Node 2 is 50 ms away from the publisher, which queues a job with a description of 1 kB every 80 ms. That is
+/// a little more than the member can fetch. After 40 more steps the job starts, and its value is a short
+/// progress report, which is updated once a second. There are 250 jobs.
+fn lab_after_busy_steps(steps: usize) -> Lab<Gossip> {
+    let mut lab = lab(2, Builder::lan);
+    lab.delay(|_, _, _| ms(50));
+    lab.run(ms(5_000));
+
+    for step in 0..steps {
+        for job in 0..step.saturating_sub(39) {
+            let age = step - 40 - job;
+            if age % 12 == 0 {
+                set(&mut lab, job, format!("{}%", age / 12));
+            }
+        }
+        if step < 250 {
+            set(&mut lab, step, "x".repeat(1_000));
+        }
+        lab.run(ms(80));
+    }
+    lab
+}
+
+fn has_all_keys(lab: &Lab<Gossip>, member: u64) -> bool {
+    let keys_at = |id| lab.node(id).expect("a running node").published(PUBLISHER);
+    keys_at(NodeId(member)).eq(keys_at(PUBLISHER))
+}
+
+fn assert_no_refusal_or_deletion(lab: &mut Lab<Gossip>) {
+    for (id, event) in lab.take_events() {
+        assert!(!matches!(event, Event::Refused { .. } | Event::Set { value: None, .. }), "{id}: {event:?}");
+    }
+}
+
+#[test]
+pub(crate) fn a_member_catches_up_after_large_values_were_replaced_by_small_ones() {
+    // After 290 steps, no large value is left.
+    for steps in [250, 290] {
+        let mut lab = lab_after_busy_steps(steps);
+        lab.run(ms(15_000));
+        assert!(has_all_keys(&lab, 2), "after {steps} steps");
+        assert_no_refusal_or_deletion(&mut lab);
+    }
+}
+
+/// It first fetches the outdated values of node 2.
+#[test]
+fn a_node_that_joins_through_a_lagging_member_gets_the_keys() {
+    let mut lab = lab_after_busy_steps(250);
+    lab.delay(|from, to, _| if from == PUBLISHER || to == PUBLISHER { ms(50) } else { ms(1) });
+
+    let id = NodeId(3);
+    lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).expect("valid");
+    lab.submit(id, Command::Join(vec!["n2".into()]));
+    lab.run(ms(60_000));
+    assert!(has_all_keys(&lab, 3));
+}
+
+/// The limits differ, as during a rolling change, and the publisher has more than the member can hold.
+fn lab_with_an_oversized_publisher() -> Lab<Gossip> {
+    let mut lab =
+        lab(1, |id, address| Builder::lan(id, address).configure(|config| config.state_bytes_max = 1 << 20));
+    start(&mut lab, 2);
+    lab.run(ms(5_000));
+    for job in 0..200 {
+        set(&mut lab, job, "x".repeat(1_000));
+    }
+    lab
+}
+
+#[test]
+pub(crate) fn a_quiet_publisher_with_a_higher_limit_causes_no_loop() {
+    let mut lab = lab_with_an_oversized_publisher();
+    lab.run(ms(5_000));
+
+    let pages = count_messages(&mut lab, |_, message| usize::from(matches!(message.body, Body::Keys { .. })));
+    lab.run(ms(30_000));
+    assert!(pages.get() <= 101, "{} pages", pages.get());
+}
+
+/// The publisher writes 700 kB in all.
+#[test]
+pub(crate) fn a_busy_publisher_with_a_higher_limit_causes_no_loop() {
+    let mut lab = lab_with_an_oversized_publisher();
+    let bytes = count_messages(&mut lab, |_, message| {
+        if matches!(message.body, Body::Keys { .. }) { message.bytes_bound() } else { 0 }
+    });
+
+    for step in 0..600 {
+        set(&mut lab, step * 7 % 200, "y".repeat(500 + step * 37 % 700));
+        lab.run(ms(100));
+    }
+    assert_no_refusal_or_deletion(&mut lab);
+    assert!(bytes.get() < 3_000_000, "{} bytes", bytes.get());
+}
+
+/// The member holds two large values, and has no space for a third.
+fn group_with_a_full_member() -> [Peer; 3] {
+    let mut publisher = Peer::new(1, 10_000);
+    let mut member = Peer::new(2, 1_000);
+    publisher.set(&["a", "b"], Some(900));
+    member.fetch_all(&mut publisher);
+    assert_eq!(member.take_changes(), ["+a", "+b"]);
+    [publisher, member, Peer::new(3, 10_000)]
+}
+
+/// The member has found the deletion of `a` by a search. The third member still has a value of that key, whose
+/// version the member has not reached yet.
+fn group_after_a_search() -> [Peer; 3] {
+    let [mut publisher, mut member, mut stale] = group_with_a_full_member();
+    publisher.set(&["c"], Some(900));
+    publisher.set(&["a"], Some(10));
+    stale.fetch_all(&mut publisher);
+
+    publisher.set(&["a"], None);
+    publisher.set(&["b"], Some(1));
+    member.receive(publisher.ping());
+    member.fetch_page(&mut publisher);
+    assert_eq!(member.take_changes(), ["-a", "+b"]);
+    [publisher, member, stale]
+}
+
+#[test]
+pub(crate) fn a_stale_member_undoes_no_change_that_a_search_has_found() {
+    let [mut publisher, mut member, mut stale] = group_after_a_search();
+    member.fetch_all(&mut stale);
+    member.fetch_all(&mut publisher);
+    assert_eq!(member.take_changes(), ["+c"]);
+}
+
+#[test]
+pub(crate) fn a_deletion_that_a_search_has_found_outlasts_the_absence_of_the_publisher() {
+    let [mut publisher, mut member, mut stale] = group_after_a_search();
+    member.lose(publisher.ping().sender, &mut stale);
+    publisher.set(&["d"], Some(500));
+    member.receive(publisher.ping());
+    member.fetch_all(&mut stale);
+
+    // The keys become visible one page before the latest change of `a`.
+    publisher.set(&["a"], Some(900));
+    member.fetch_page(&mut publisher);
+    assert_eq!(member.keys(), ["b", "c", "d"]);
+}
+
+/// If such a page were truncated, it would claim to cover the changes that the search has skipped.
+#[test]
+pub(crate) fn a_member_does_not_pass_on_what_a_search_has_found() {
+    let [_, mut member, mut third] = group_after_a_search();
+    let want = Message { body: Body::Want { node: PUBLISHER, after: 0 }, ..third.ping() };
+    let response = member.receive(want).remove(0);
+    let Body::Keys { upto, entries, .. } = response.body else { panic!("{response:?}") };
+    assert_eq!(upto, 2);
+    assert_eq!(entries, []);
+}
+
+#[test]
+pub(crate) fn a_member_searches_again_after_it_has_fetched_more_outdated_values() {
+    let [mut publisher, mut member, mut stale] = group_with_a_full_member();
+    publisher.set(&["c", "d", "e"], Some(900));
+    stale.fetch_all(&mut publisher);
+    publisher.set(&["f"], Some(900));
+    publisher.set(&["a", "b", "c", "d", "e"], Some(1));
+
+    // The first search passes the replacements of keys that the member does not have yet.
+    member.receive(publisher.ping());
+    member.fetch_page(&mut publisher);
+    member.fetch_all(&mut stale);
+    member.fetch_all(&mut publisher);
+    assert_eq!(member.keys(), ["a", "b", "c", "d", "e", "f"]);
+}
