@@ -109,12 +109,15 @@ pub(crate) fn an_old_member_reaches_a_hundred_that_have_just_joined() {
 /// The sender cannot tell which rows of the table that it fetches are new.
 #[test]
 pub(crate) fn a_sender_that_has_just_joined_reaches_the_members_that_joined_before_it() {
-    let mut lab = settled_group(80);
-    for id in 81..=90 {
-        start(&mut lab, id);
-        lab.run(ms(10));
-    }
-    for sender in 81..=90 {
+    let mut lab = settled_group(100);
+
+    // The relays learn of new members only slowly.
+    lab.lose(|_, _, message| message.body == Body::News);
+    for sender in (103..=112).step_by(3) {
+        for id in sender - 2..=sender {
+            start(&mut lab, id);
+            lab.run(ms(10));
+        }
         assert_eq!(missed_by_broadcast(&mut lab, sender), BTreeSet::new(), "sender {sender}");
     }
 }

@@ -107,10 +107,12 @@ pub(crate) fn a_peer_that_is_watched_again_starts_afresh() {
     lab.submit(WATCHER, Command::Forget { peer: PEER });
     lab.run(5 * SECOND);
 
+    // At first, no numbered heartbeat arrives.
+    lab.lose(|_, _, _| true);
     lab.submit(WATCHER, WATCH);
-    lab.run(10 * SECOND);
-    let status = lab.node(WATCHER).and_then(|monitor| monitor.status(PEER)).expect("a watched peer");
-    assert_eq!(status.stats.arrivals(), 10);
+    submit_extras(&mut lab, 5, SECOND);
+    lab.lose(|_, _, _| false);
+    submit_extras(&mut lab, 10, SECOND);
     assert_that_a_crash_is_detected(lab);
 }
 
