@@ -41,6 +41,12 @@ pub(crate) enum Request {
     Snapshot(oneshot::Sender<BTreeMap<NodeId, MemberState>>),
 }
 
+/// A caller that waits for a pending command.
+struct Caller {
+    reply: oneshot::Sender<Result<(), Refusal>>,
+    is_broadcast: bool,
+}
+
 pub(crate) struct EventLoop {
     gossip: Gossip,
     out: OutboxOf<Gossip>,
@@ -50,8 +56,7 @@ pub(crate) struct EventLoop {
     /// The addresses of the live members, including this one.
     addresses: BTreeMap<NodeId, SocketAddr>,
     requests: mpsc::Receiver<Request>,
-    /// The callers that wait for a pending command.
-    callers: BTreeMap<Tag, oneshot::Sender<Result<(), Refusal>>>,
+    callers: BTreeMap<Tag, Caller>,
     commands: u64,
     events: mpsc::Sender<Event>,
     /// Events that do not fit into the channel.
@@ -142,10 +147,11 @@ impl EventLoop {
 
     fn on_request(&mut self, request: Request) {
         match request {
-            Request::Command(command, caller) => {
+            Request::Command(command, reply) => {
                 self.commands += 1;
                 let tag = Tag(self.commands);
-                self.callers.insert(tag, caller);
+                let is_broadcast = matches!(command, Command::Tell(_));
+                self.callers.insert(tag, Caller { reply, is_broadcast });
                 self.step(Input::Submit { tag, command });
             }
             Request::Snapshot(caller) => {
@@ -217,7 +223,7 @@ impl EventLoop {
             }
             From::Full => Event::Full,
             From::Done { tag } => {
-                self.reply(tag, Ok(()));
+                self.on_done(tag);
                 return;
             }
             From::Refused { tag, refusal, .. } => {
@@ -229,9 +235,19 @@ impl EventLoop {
         self.unread.push_back(event);
     }
 
+    /// A member that stops also ends its pending broadcasts, even if no other member has received them.
+    fn on_done(&mut self, tag: Tag) {
+        let is_broadcast = self.callers.get(&tag).is_some_and(|caller| caller.is_broadcast);
+        if is_broadcast && !self.gossip.summary().is_member {
+            self.reply(tag, Err(Refusal::Gone));
+        } else {
+            self.reply(tag, Ok(()));
+        }
+    }
+
     fn reply(&mut self, tag: Tag, outcome: Result<(), Refusal>) {
         if let Some(caller) = self.callers.remove(&tag) {
-            let _ = caller.send(outcome); // fails if the caller has dropped its future
+            let _ = caller.reply.send(outcome); // fails if the caller has dropped its future
         }
     }
 

@@ -56,6 +56,19 @@ async fn members_find_each_other_through_any_of_them() {
 }
 
 #[tokio::test]
+async fn a_broadcast_fails_if_its_sender_leaves_before_it_is_acknowledged() {
+    let [(one, _events), (two, mut events_of_two)] = pair().await;
+
+    // The other member stops without notice, and is still considered alive.
+    drop(two);
+    while events_of_two.recv().await.is_some() {}
+
+    let (told, left) = tokio::join!(one.tell("hello"), one.leave());
+    assert!(matches!(told, Err(Error::Refused(Refusal::Gone))), "{told:?}");
+    left.unwrap();
+}
+
+#[tokio::test]
 async fn a_host_is_found_by_its_name() {
     let (one, mut events) = start(1, "secret").await;
     let (two, _) = start(2, "secret").await;
