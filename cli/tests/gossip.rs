@@ -1,6 +1,7 @@
 //! Tests `quorate gossip` with members that leave, are killed, and send control characters.
+#![allow(clippy::disallowed_methods, reason = "a slow link needs a thread that waits")]
 
-use std::net::UdpSocket;
+use std::{net::UdpSocket, thread, time::Duration};
 
 use quorate_sim::ports::free_udp_addresses;
 use serde_json::{Value, json};
@@ -22,8 +23,12 @@ impl Member {
     }
 
     fn with_flags(id: u64, join: &[&str], flags: &[&str]) -> Self {
+        Self::with_interval(id, "200ms", join, flags)
+    }
+
+    fn with_interval(id: u64, interval: &str, join: &[&str], flags: &[&str]) -> Self {
         let id = id.to_string();
-        let mut command = quorate(&["gossip", "--json", "--interval", "200ms", "--id", &id]);
+        let mut command = quorate(&["gossip", "--json", "--interval", interval, "--id", &id]);
         command.args(join.iter().flat_map(|other| ["--join", other])).args(flags);
         let mut member = Self { process: Process::interactive(&mut command), address: String::new() };
         let ready = member.next("ready");
@@ -68,6 +73,48 @@ fn members_see_joins_values_broadcasts_failures_and_departures() {
     second.process.send("leave");
     assert!(second.process.wait().success());
     assert_eq!(first.next("gone"), json!({ "event": "gone", "id": 2, "why": "left" }));
+}
+
+/// Returns the address of a link that forwards datagrams to `to` with a latency, until it has been idle for long.
+fn slow_link(to: String) -> String {
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+    let address = socket.local_addr().unwrap().to_string();
+    thread::spawn(move || {
+        let mut datagram = [0; 1_500];
+        while let Ok(length) = socket.recv(&mut datagram) {
+            thread::sleep(Duration::from_millis(10));
+            let _ = socket.send_to(&datagram[..length], &to); // fails if the member has left
+        }
+    });
+    address
+}
+
+#[test]
+fn a_piped_broadcast_reaches_all_members() {
+    let first = Member::start(1, &[]);
+    let others = [2, 3].map(|id| Member::start(id, &[&first.address]));
+
+    // Each write takes a round of gossip. After those, the first member has no update about the others left to
+    // add to its first response.
+    for round in 0..10 {
+        first.process.send(&format!("set round {round}"));
+        for other in &others {
+            other.next("set");
+        }
+    }
+
+    let [listen] = free_udp_addresses();
+    let flags = ["--listen", &listen, "--advertise", &slow_link(listen.clone())];
+    let mut sender = Member::with_interval(4, "10s", &[&first.address], &flags);
+    sender.process.send("tell hello\nleave");
+    assert!(sender.process.wait().success());
+
+    // This broadcast ends the wait of a member that has missed the other one.
+    first.process.send("tell end");
+    for member in others.iter().chain([&first]) {
+        assert_eq!(member.next("told")["message"], "hello");
+    }
 }
 
 #[test]
