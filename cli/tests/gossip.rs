@@ -98,7 +98,7 @@ fn a_piped_broadcast_reaches_all_members() {
     // Each write takes a round of gossip. After those, the first member has no update about the others left to
     // add to its first response.
     for round in 0..10 {
-        first.process.send(&format!("set round {round}"));
+        first.process.send(format!("set round {round}"));
         for other in &others {
             other.next("set");
         }
