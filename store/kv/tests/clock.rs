@@ -261,3 +261,22 @@ fn an_idle_log_grows_only_while_it_is_ahead_and_by_one_entry_a_second() {
     cluster.advance(10_000);
     assert!(cluster.log_end() - before <= 10, "{} entries", cluster.log_end() - before);
 }
+
+/// The follower applies an entry only once it is on its own disk.
+#[test]
+pub(crate) fn a_lagging_follower_shortens_no_expiry_while_the_log_is_ahead() {
+    let mut cluster = TestCluster::new();
+    cluster.put_the_log_ahead();
+    let leader = cluster.leader();
+    let follower = cluster.follower();
+    cluster.lab.delay_disk(NodeId(follower), Duration::from_secs(3));
+    cluster.advance(10_000);
+
+    let end = i64::try_from(cluster.wall_ms).unwrap() + 4_000;
+    let operations = vec![set("key", Expiry::Ends(End::AtMs(end)))];
+    cluster.lab.submit(NodeId(follower), Command::Write { at_ms: cluster.wall_ms, operations });
+    cluster.advance(3_500);
+    assert_eq!(cluster.read(leader, Query::DbSize), Reply::Integer(1));
+    cluster.advance(1_000);
+    assert_eq!(cluster.read(leader, Query::DbSize), Reply::Integer(0));
+}

@@ -1,0 +1,120 @@
+//! Extrapolates the log's time between the entries that this node applies.
+
+use core::time::Duration;
+
+use quorate_machine::Time;
+use quorate_raft::Term;
+
+/// An entry that is applied up to this much later than expected still confirms the extrapolated time.
+const LATE_MS_MAX: u64 = 1_000;
+/// Two late entries show a new time of the log if they are applied at least this far apart, which is a little less than
+/// the interval of an idle leader's ticks.
+const AGREEMENT_INTERVAL: Duration = Duration::from_millis(900);
+/// Their delays may differ by this much.
+const AGREEMENT_MS_MAX: u64 = 250;
+
+/// A reading of a clock, from which its later times can be extrapolated.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reading {
+    /// The node's time when the clock was read.
+    pub(super) at: Time,
+    /// What the clock showed, in milliseconds since the Unix epoch.
+    pub(super) ms: u64,
+}
+
+impl Reading {
+    /// What the clock shows now.
+    pub(super) fn extrapolate(self, now: Time) -> u64 {
+        let elapsed_ms = u64::try_from(now.since(self.at).as_millis()).unwrap_or(u64::MAX);
+        self.ms.saturating_add(elapsed_ms)
+    }
+
+    /// The node's time when the clock shows `ms`, or the time of the reading if that is later.
+    pub(super) fn time_of(self, ms: u64) -> Time {
+        self.at + Duration::from_millis(ms.saturating_sub(self.ms))
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct LogClock {
+    /// The reading from which the log's time is extrapolated.
+    pub(super) reading: Option<Reading>,
+    /// The log's time when this node last saw it advance.
+    pub(super) advanced: Option<Reading>,
+    /// The latest term in which an entry has confirmed `reading`.
+    confirmed_in: Term,
+    /// An entry of a later term that was late, and that the entries since then agree with.
+    late: Option<Reading>,
+}
+
+impl LogClock {
+    pub(super) fn has_observed(&self, log_ms: u64) -> bool {
+        log_ms == self.advanced.map_or(0, |advanced| advanced.ms)
+    }
+
+    /// Records that the log's time has advanced.
+    ///
+    /// After an outage, the nodes that have restarted continue the log's time from where it stood. A node that has kept
+    /// running follows them, or its next write would expire their keys early. But entries also look late if commits are
+    /// slow, or if this node lags. So the clock goes back only in a new term, and only for a steady delay.
+    pub(super) fn observe(&mut self, entry: Reading, term: Term) {
+        self.advanced = Some(entry);
+        let expected_ms = self.reading.map_or(0, |reading| reading.extrapolate(entry.at));
+        let is_late = expected_ms > entry.ms.saturating_add(LATE_MS_MAX);
+        if is_late && (term == self.confirmed_in || !self.is_delay_steady(entry)) {
+            return;
+        }
+
+        if is_late || entry.ms > expected_ms {
+            self.reading = Some(entry);
+        }
+        self.confirmed_in = term;
+        self.late = None;
+    }
+
+    /// Notes a late entry. Returns whether one that was applied a while ago was as late, which is not so during a catch-up.
+    fn is_delay_steady(&mut self, entry: Reading) -> bool {
+        if let Some(earlier) = self.late {
+            if earlier.extrapolate(entry.at).abs_diff(entry.ms) <= AGREEMENT_MS_MAX {
+                return entry.at.since(earlier.at) >= AGREEMENT_INTERVAL;
+            }
+        }
+
+        self.late = Some(entry);
+        false
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Observes entries, each as this node's time and the log's. Returns the extrapolated time at the last of them.
+    fn time_after(term: Term, entries: &[[u64; 2]]) -> u64 {
+        let mut clock = LogClock::default();
+        clock.observe(Reading { at: Time::ZERO, ms: 100_000 }, Term(1));
+
+        let mut now = Time::ZERO;
+        for &[now_ms, ms] in entries {
+            now = Time::ZERO + Duration::from_millis(now_ms);
+            clock.observe(Reading { at: now, ms }, term);
+        }
+        clock.reading.expect("it has observed entries").extrapolate(now)
+    }
+
+    #[test]
+    fn a_steady_delay_sets_the_clock_back_only_in_a_new_term() {
+        let entries = [[20_000, 101_000], [21_000, 102_000]];
+        assert_eq!(time_after(Term(1), &entries), 121_000);
+        assert_eq!(time_after(Term(2), &entries), 102_000);
+    }
+
+    #[test]
+    fn a_catch_up_in_a_new_term_does_not_set_the_clock_back() {
+        let fast = [[20_000, 101_000], [20_001, 101_010], [20_002, 105_000]];
+        assert_eq!(time_after(Term(2), &fast), 120_002);
+
+        let slow = [[20_000, 101_000], [21_000, 104_000], [22_000, 107_000]];
+        assert_eq!(time_after(Term(2), &slow), 122_000);
+    }
+}
