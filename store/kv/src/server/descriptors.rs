@@ -17,8 +17,8 @@ pub(super) fn clients_max(wanted: usize, peers: usize) -> usize {
 }
 
 fn fitting(wanted: usize, peers: usize, open_max: usize) -> usize {
-    // Without a limit on the connections of peers, they would get all descriptors.
-    let peers = peers.min(open_max / 2);
+    // If the limit on the connections of peers is out of reach, they would get all descriptors.
+    let peers = if peers < open_max.saturating_sub(RESERVED) { peers } else { open_max / 2 };
     wanted.min(open_max.saturating_sub(RESERVED + peers).max(1))
 }
 
@@ -28,6 +28,7 @@ mod tests {
     fn the_node_keeps_descriptors_for_itself() {
         assert_eq!(super::fitting(10_000, 67, usize::MAX), 10_000);
         assert_eq!(super::fitting(10_000, 67, 1_024), 1_024 - 128 - 67);
+        assert_eq!(super::fitting(10_000, 600, 1_024), 1_024 - 128 - 600);
         assert_eq!(super::fitting(10_000, 67, 100), 1);
         assert_eq!(super::fitting(10_000, usize::MAX, 1_024), 512 - 128);
     }
