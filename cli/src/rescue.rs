@@ -25,7 +25,7 @@ so keep all dumps. Give the new cluster another name (`quorate serve --cluster-i
 an old node that is started by mistake makes the new nodes stop.
 
 The data directory is only read, so its disk may be full or read-only, and the dump must go elsewhere. A torn or corrupt end of \
-the write-ahead log is left out, with a warning. A missing last segment gets a warning, too.";
+the write-ahead log is left out, with a warning. So is the last of several segments if it is missing.";
 
 /// Dump a stopped node after its cluster has lost its quorum
 #[derive(Debug, Args)]

@@ -42,8 +42,9 @@ pub struct ReadOnlyFolder {
 /// A write that was interrupted by a crash was never acknowledged. But corruption of the last synced records
 /// looks the same, and those may have been.
 ///
-/// This also reports that the last segment is missing or has been emptied, which keeps its node from starting. The
-/// offset is then 0, the file may not exist, and the message says that acknowledged records are probably lost.
+/// This also reports that the last of several segments is missing or has been emptied, which keeps its node from
+/// starting. The offset is then 0, the file may not exist, and the message says that acknowledged records are
+/// probably lost.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct DroppedTail {
@@ -86,7 +87,8 @@ impl ReadOnlyFolder {
     ///
     /// # Errors
     /// [`OpenError`], as at a start of the node. Corruption of a record that is known to have been synced is
-    /// an error, not a dropped tail. A lost last segment is a dropped tail, although it fails a start.
+    /// an error, not a dropped tail. If the last of several segments is lost, that is a dropped tail, although
+    /// it fails a start.
     #[allow(clippy::type_complexity, reason = "an alias would hide the pair from the documentation")]
     pub fn read_image<M, C>(&self) -> Result<(M::Image, Option<DroppedTail>), OpenError<M::Error>>
     where
