@@ -36,6 +36,11 @@ impl Confirmation {
         }
     }
 
+    /// The subranges that may still be sent.
+    pub(crate) fn remaining(&self) -> &[Errand] {
+        &self.remaining
+    }
+
     /// Whether only acknowledgements of single members count. One for a wider range is a late duplicate.
     pub(crate) const fn has_begun(&self) -> bool {
         self.has_begun

@@ -106,6 +106,37 @@ pub(crate) fn an_old_member_reaches_a_hundred_that_have_just_joined() {
     assert_eq!(missed_by_broadcast(&mut lab, 1), BTreeSet::new());
 }
 
+/// The confirmation waits until the crash is detected. By then, the new members must not have received so many later
+/// broadcasts that they treat the first one as a duplicate.
+#[test]
+pub(crate) fn a_crash_and_steady_broadcasts_do_not_defeat_the_confirmation() {
+    let mut lab = settled_group(40);
+    for id in 41..=140 {
+        start(&mut lab, id);
+        lab.run(ms(1));
+    }
+    lab.run(ms(20));
+    lab.crash(NodeId(140));
+    lab.take_events();
+
+    let first = lab.submit(NodeId(1), Command::Tell("first".into()));
+    for nth in 1..=80 {
+        lab.submit_after(ms(40 * nth), NodeId(1), Command::Tell("later".into()));
+    }
+
+    let mut reached = 0;
+    loop {
+        let (_, event) = lab.next_event(ms(20_000)).expect("the broadcast completes");
+        if matches!(&event, Event::Told { message, .. } if message == "first") {
+            reached += 1;
+        }
+        if event == (Event::Done { tag: first }) {
+            break;
+        }
+    }
+    assert_eq!(reached, 138);
+}
+
 /// The sender cannot tell which rows of the table that it fetches are new.
 #[test]
 pub(crate) fn a_sender_that_has_just_joined_reaches_the_members_that_joined_before_it() {
