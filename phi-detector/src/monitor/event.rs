@@ -26,7 +26,8 @@ pub enum Command {
     ///
     /// [`Chen`](crate::model::Chen) does not learn one without a stamp if the peer's other heartbeats have
     /// stamps. It only postpones the suspicion, to one interval plus the margin from now. If no heartbeat
-    /// has a stamp, `Chen` needs exactly one per interval.
+    /// has a stamp, `Chen` needs at most one per interval. With both kinds, the silence that an event reports
+    /// may count from the last heartbeat of either kind.
     #[doc(alias = "heartbeat")]
     Heard {
         /// The peer.

@@ -34,6 +34,9 @@ impl<S: Copy> Basis<S> {
 struct Mixed<S> {
     numbered: Basis<S>,
     extra: Basis<S>,
+    /// The highest `Peer::level` since the last numbered heartbeat. An extra one ends the suspicion, but the next
+    /// numbered interval still includes the outage.
+    level: u8,
 }
 
 /// The peers that have extra heartbeats. There are none unless the model tracks the schedule.
@@ -51,10 +54,16 @@ impl<M: Model> Extras<M> {
     }
 
     /// Records an extra heartbeat. If it is the peer's first, `before` is that of its numbered heartbeats.
-    pub(super) fn insert(&mut self, number: u32, at: u64, before: Basis<M::Stats>) {
+    pub(super) fn insert(&mut self, number: u32, at: u64, before: Basis<M::Stats>, level: u8) {
         let extra = Basis { last: at, stats: self.initial_stats };
-        let mixed = self.peers.entry(number).or_insert(Mixed { numbered: before, extra });
+        let mixed = self.peers.entry(number).or_insert(Mixed { numbered: before, extra, level });
+        mixed.level = mixed.level.max(level);
         mixed.extra = extra;
+    }
+
+    #[inline]
+    pub(super) fn level(&self, number: u32) -> u8 {
+        self.peers.get(&number).map_or(0, |mixed| mixed.level)
     }
 
     pub(super) fn remove(&mut self, number: u32) {
@@ -79,6 +88,7 @@ impl<M: Model> Extras<M> {
         let Some(mixed) = self.peers.get_mut(&number) else { return };
         if is_numbered {
             mixed.numbered = Basis::of(peer);
+            mixed.level = 0;
         }
 
         let is_extra_later = mixed.extra.due(config) > mixed.numbered.due(config);
@@ -89,7 +99,7 @@ impl<M: Model> Extras<M> {
 
     pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
         for (number, mixed) in &self.peers {
-            (number, &mixed.numbered.stats).hash(&mut hasher);
+            (number, &mixed.numbered.stats, mixed.level).hash(&mut hasher);
         }
     }
 }

@@ -17,10 +17,14 @@ const WATCH: Command = Command::Watch { peer: PEER, duty: Duty::Hear };
 type Pair = Lab<Monitor<Chen>>;
 
 /// The model promises to detect a crash within 1.5 s.
-fn start(lab: &mut Pair, id: NodeId) {
+fn config(id: NodeId) -> Config<Chen> {
     let model = Chen::new(100, SECOND, SECOND / 2).expect("usable");
     let levels = vec![Threshold::new(1.0).expect("usable")];
-    lab.start(id, Config::new(id, model, levels)).expect("usable");
+    Config::new(id, model, levels)
+}
+
+fn start(lab: &mut Pair, id: NodeId) {
+    lab.start(id, config(id)).expect("usable");
 
     let command = if id == WATCHER { WATCH } else { Command::Watch { peer: WATCHER, duty: Duty::Beat } };
     lab.submit(id, command);
@@ -127,4 +131,23 @@ pub(crate) fn rare_ones_cause_no_suspicion_under_jitter() {
 
     submit_extras(&mut lab, 1_000, SECOND * 71 / 10);
     assert!(!has_suspected(&mut lab));
+}
+
+#[test]
+pub(crate) fn an_outage_that_one_of_them_ends_is_not_learned() {
+    let mut lab = Lab::new();
+    lab.start(WATCHER, Config { unlearned: Some(0), ..config(WATCHER) }).expect("usable");
+    lab.submit(WATCHER, WATCH);
+    start(&mut lab, PEER);
+    lab.run(100 * SECOND + SECOND / 3);
+
+    lab.pause(PEER);
+    lab.run(5 * SECOND);
+    assert!(has_suspected(&mut lab));
+
+    submit_extras(&mut lab, 1, SECOND / 100);
+    lab.resume(PEER);
+    lab.run(100 * SECOND);
+    assert_eq!(lab.node(WATCHER).expect("it runs").counts().unlearned, 1);
+    assert_that_a_crash_is_detected(lab);
 }
