@@ -51,11 +51,16 @@ fn a_tie_or_a_timeout_does_not_end_the_sessions() {
 }
 
 #[test]
-fn equal_times_order_only_the_operations_of_one_client() {
+fn equal_times_order_only_the_session_of_one_client() {
     for (reader, expected) in [(0, "false"), (1, "true")] {
         let operations = [write(0, "x", 1, [0, 10]), read_nil(reader, "x", [10, 30])];
-        for model in ["linearizable", "sequential", "causal"] {
+        for model in ["sequential", "causal"] {
             assert_eq!(verdict(model, &operations), expected, "{model}, client {reader}");
+        }
+
+        // For linearizability, equal times overlap, as in Porcupine.
+        for model in ["linearizable", "register"] {
+            assert_eq!(verdict(model, &operations), "true", "{model}, client {reader}");
         }
     }
 
@@ -69,7 +74,7 @@ fn equal_times_order_only_the_operations_of_one_client() {
     assert_eq!(verdict("linearizable", &two_ties), "true");
 
     // The order of the file says nothing about two operations that take no time.
-    assert_eq!(verdict("linearizable", &[write(0, "x", 1, [5, 5]), read_nil(0, "x", [5, 5])]), "true");
+    assert_eq!(verdict("sequential", &[write(0, "x", 1, [5, 5]), read_nil(0, "x", [5, 5])]), "true");
 }
 
 #[test]

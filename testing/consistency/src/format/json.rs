@@ -53,7 +53,7 @@ pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, Format
             entries.extend(parse_entry(line, json, reader)?);
         } else if is_list("events") || is_list("operations") {
             let value = convert(json).map_err(|mistake| FormatError { line, mistake })?;
-            entries.extend(porcupine::entries(line, &value)?);
+            entries.extend(porcupine::entries(line, &value, reader.orders_ties)?);
         } else if json.get("Call").is_some() {
             porcupine_operations
                 .push((line, convert(json).map_err(|mistake| FormatError { line, mistake })?));
@@ -69,7 +69,7 @@ pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, Format
 
     let porcupine_operations: Vec<_> =
         porcupine_operations.iter().map(|(line, operation)| (*line, operation)).collect();
-    entries.extend(porcupine::operations(&porcupine_operations)?);
+    entries.extend(porcupine::operations(&porcupine_operations, reader.orders_ties)?);
     Ok(entries)
 }
 

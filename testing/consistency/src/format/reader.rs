@@ -22,6 +22,8 @@ use super::{
 pub struct Reader {
     /// The caller's override of what a failed compare-and-set means.
     failed_cas: Option<FailedCas>,
+    /// Whether a Porcupine call at the time of its client's last return follows that return.
+    pub(super) orders_ties: bool,
     /// The number of skipped entries of each named process.
     skipped: BTreeMap<String, usize>,
     /// The clients that have a name, with their provisional numbers, which count up from
@@ -37,6 +39,17 @@ impl Reader {
     #[must_use]
     pub const fn with_failed_cas(mut self, failed_cas: FailedCas) -> Self {
         self.failed_cas = Some(failed_cas);
+        self
+    }
+
+    /// Puts a Porcupine call at the time of its client's last return after that return, so that it stays in
+    /// its session. Porcupine lets the two overlap, so this is only for models that ignore real time.
+    ///
+    /// This is for the `quorate` command, and not a part of the stable API.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_ordered_ties(mut self) -> Self {
+        self.orders_ties = true;
         self
     }
 

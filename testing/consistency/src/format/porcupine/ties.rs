@@ -1,7 +1,7 @@
 //! Orders the calls and returns of `porcupine.Operation`s that have equal times.
 //!
-//! Operations of different clients overlap if their times are equal. But a client that calls at the time of
-//! its last return has seen that return. A list of entries can express both for only one client per time.
+//! Operations with equal times overlap, as in Porcupine. But for models that ignore real time, a client's
+//! call can follow its return of the same time. A list of entries can express that for one client per time.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -41,16 +41,16 @@ impl Timing {
     }
 }
 
-/// Puts each call after the last return of its client. An operation for which that is impossible loses its
-/// client, so that the others remain a session.
-pub(super) fn order(timings: &mut [Timing]) {
+/// Puts each call after the last return of its client, at an equal time only if `orders_ties` is set. An
+/// operation for which that is impossible loses its client, so that the others remain a session.
+pub(super) fn order(timings: &mut [Timing], orders_ties: bool) {
     let mut timings: Vec<&mut Timing> = timings.iter_mut().filter(|timing| timing.client.is_some()).collect();
     timings.sort_by_key(|timing| (timing.client, timing.called, timing.returned));
 
     let mut tied_times = BTreeSet::new();
     for of_client in timings.chunk_by_mut(|one, other| one.client == other.client) {
         if !has_overlap(of_client) {
-            order_session(of_client, &mut tied_times);
+            order_session(of_client, orders_ties, &mut tied_times);
         }
     }
 }
@@ -62,11 +62,14 @@ fn has_overlap(timings: &[&mut Timing]) -> bool {
 }
 
 /// `tied_times` has the times at which a call already follows a return.
-fn order_session(timings: &mut [&mut Timing], tied_times: &mut BTreeSet<i64>) {
+fn order_session(timings: &mut [&mut Timing], orders_ties: bool, tied_times: &mut BTreeSet<i64>) {
     let mut last_returned: Option<&mut Timing> = None;
     for timing in timings {
         if let Some(previous) = &mut last_returned {
-            let is_ordered = previous.returned < timing.called || order_tie(previous, timing, tied_times);
+            let mut is_ordered = previous.returned < timing.called;
+            if !is_ordered && orders_ties {
+                is_ordered = order_tie(previous, timing, tied_times);
+            }
             if !is_ordered {
                 timing.client = None;
                 continue;
