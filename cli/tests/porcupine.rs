@@ -127,3 +127,39 @@ fn a_cas_that_timed_out_needs_the_greatest_return_time() {
     assert_contains(&stdout(&returned), "\tfalse");
     assert_contains(&stderr(&returned), "If it timed out");
 }
+
+#[test]
+fn a_document_may_have_a_field_called_key() {
+    let document = json!({"key": "a", "n": 1});
+    let operations = [
+        json!({"Input": {"f": "write", "key": "x", "value": document}, "Call": 0, "Return": 5}),
+        json!({"Input": {"f": "read", "key": "x"}, "Call": 6, "Output": document, "Return": 9}),
+    ];
+    assert_eq!(verdict("register", &operations), "true");
+}
+
+#[test]
+fn an_output_may_leave_its_key_unset_but_not_name_another() {
+    for (key, returned_key, is_accepted) in [
+        (json!("x"), json!(""), true),
+        (json!(7), json!(0), true),
+        (json!(0), json!(0), true),
+        (json!("x"), json!("y"), false),
+    ] {
+        let call = json!({"f": "read", "key": key});
+        let result = json!({"f": "read", "key": returned_key});
+        let operations = json!([{"Input": call, "Call": 0, "Output": result, "Return": 5}]);
+        let events = json!({"events": [
+            {"Id": 0, "Kind": false, "Value": call},
+            {"Id": 0, "Kind": true, "Value": result},
+        ]});
+
+        let files = Files::new();
+        for history in [operations, events] {
+            let file = files.write("history.json", history.to_string());
+            let checked = output(&["check", "--model", "register", &file]);
+            assert_eq!(checked.status.success(), is_accepted, "{history}");
+            assert_eq!(stderr(&checked).contains("the key that was asked for"), !is_accepted, "{history}");
+        }
+    }
+}
