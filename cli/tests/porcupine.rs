@@ -2,6 +2,7 @@
 
 use std::process::Output;
 
+use quorate_machine::Rng;
 use serde_json::{Value, json};
 
 use crate::common::{Files, assert_contains, output, stderr, stdout};
@@ -161,5 +162,42 @@ fn an_output_may_leave_its_key_unset_but_not_name_another() {
             assert_eq!(checked.status.success(), is_accepted, "{history}");
             assert_eq!(stderr(&checked).contains("the key that was asked for"), !is_accepted, "{history}");
         }
+    }
+}
+
+/// A correct history of five clients with a coarse clock. Each operation takes effect at its call.
+fn history_with_ties(seed: u64) -> Vec<Value> {
+    let mut rng = Rng::new(seed);
+    let mut registers = [None; 2];
+    let mut free_at = [0; 5];
+    let mut operations = Vec::new();
+
+    for value in 0..100 {
+        let client = (0..free_at.len()).min_by_key(|client| free_at[*client]).unwrap();
+        let call = free_at[client];
+        let returned = call + rng.draw() % 4;
+        free_at[client] = returned + rng.draw() % 2;
+
+        let key = usize::from(rng.draw() % 10 < 5);
+        let f = if rng.draw() % 10 < 5 { "read" } else { "write" };
+        if f == "write" {
+            registers[key] = Some(value);
+        }
+        let input = json!({"f": f, "key": key, "value": value});
+        let result = registers[key];
+        operations.push(
+            json!({"ClientId": client, "Input": input, "Call": call, "Output": result, "Return": returned}),
+        );
+    }
+    operations
+}
+
+#[test]
+fn a_linearizable_history_with_ties_is_sequential_without_a_long_search() {
+    let files = Files::new();
+    for seed in 0..5 {
+        let file = files.write("history.json", json!(history_with_ties(seed)).to_string());
+        let checked = output(&["check", "--model", "sequential", "--steps", "1000", &file]);
+        assert!(checked.status.success(), "seed {seed}: {}{}", stdout(&checked), stderr(&checked));
     }
 }
