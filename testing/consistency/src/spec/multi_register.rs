@@ -102,30 +102,28 @@ impl<K: Clone + Ord + Hash, V: Clone + Eq + Hash> Spec for MultiRegister<K, V> {
 
 /// `txn [[:r K nil] [:w K V] …]`, or `read` and `write` with a map of keys and values, as in Knossos.
 ///
-/// A read of `nil` does not say whether the register has no value or holds `nil`. So only a register with an
-/// initial value, which may be `nil`, accepts a write of `nil`. An [`Object`](crate::format::Object) has no
-/// such limit.
+/// A read of `nil` after another operation has written `nil` is a false violation, unless the register has an
+/// initial value, which may be `nil`. An [`Object`](crate::format::Object) has no such limit.
 #[cfg(feature = "formats")]
 impl Recorded for MultiRegister<Value, Value> {
     fn op(&self, entry: &Entry) -> Result<Vec<Access<Value, Value>>, Mistake> {
-        let accesses = parse_accesses(entry)?;
-        for access in &accesses {
-            if matches!(access, Access::Write(key, Value::Nil) if !self.initial.contains_key(key)) {
-                return need(
-                    entry,
-                    "an initial value, such as nil, for a register to which it writes nil",
-                    None,
-                );
-            }
-        }
-        Ok(accesses)
+        parse_accesses(entry)
     }
 
     fn ret(&self, op: &Vec<Access<Value, Value>>, entry: &Entry) -> Result<Vec<Option<Value>>, Mistake> {
+        let mut values = parse_reads(op, entry)?.into_iter();
+        let mut written = Vec::new();
         let mut results = Vec::new();
-        for (key, value) in parse_reads(op, entry)? {
-            let holds_nil = value.is_none() && self.initial.contains_key(&key);
-            results.push(if holds_nil { Some(Value::Nil) } else { value });
+        for access in op {
+            match access {
+                Access::Write(key, _) => written.push(key),
+                Access::Read(key) => {
+                    // If the register certainly has a value, `nil` is that value.
+                    let has_value = self.initial.contains_key(key) || written.contains(&key);
+                    let value = values.next().flatten();
+                    results.push(if has_value { Some(value.unwrap_or(Value::Nil)) } else { value });
+                }
+            }
         }
         Ok(results)
     }
@@ -155,12 +153,9 @@ pub(crate) fn parse_accesses(entry: &Entry) -> Result<Vec<Access<Value, Value>>,
     }
 }
 
-/// Parses the key and the result of each read of a completion. The result `nil` becomes `None`.
+/// Parses the result of each read of a completion. The result `nil` becomes `None`.
 #[cfg(feature = "formats")]
-pub(crate) fn parse_reads(
-    op: &[Access<Value, Value>],
-    entry: &Entry,
-) -> Result<Vec<(Value, Option<Value>)>, Mistake> {
+pub(crate) fn parse_reads(op: &[Access<Value, Value>], entry: &Entry) -> Result<Vec<Option<Value>>, Mistake> {
     // Each access of the completion, with the value that it read.
     let parts: Vec<(Access<Value, Value>, Option<Value>)> = match (entry.f.as_str(), &entry.value) {
         ("txn", _) => list(entry)?.iter().map(|part| parse_access(entry, part)).collect::<Result<_, _>>()?,
@@ -174,11 +169,8 @@ pub(crate) fn parse_reads(
     let is_same = parts.len() == op.len() && parts.iter().zip(op).all(|((part, _), access)| part == access);
     need(entry, "what it was invoked with", is_same.then_some(()))?;
 
-    let reads = parts.into_iter().filter_map(|(access, value)| match access {
-        Access::Read(key) => Some((key, value)),
-        Access::Write(..) => None,
-    });
-    Ok(reads.collect())
+    let reads = parts.into_iter().filter(|(access, _)| matches!(access, Access::Read(_)));
+    Ok(reads.map(|(_, value)| value).collect())
 }
 
 /// Parses `[:r K V]` or `[:w K V]`. Also returns the value that was read, if there is one.

@@ -381,7 +381,7 @@ fn other_models_parse_their_operations() {
 }
 
 #[test]
-fn a_multi_register_with_an_initial_value_reads_the_nil_that_was_written() {
+fn a_multi_register_reads_the_nil_that_was_written() {
     let entries = |txns: &[&str]| {
         let mut text = String::new();
         for ops in txns {
@@ -397,6 +397,13 @@ fn a_multi_register_with_an_initial_value_reads_the_nil_that_was_written() {
         (&["[[:r :x nil] [:r :y nil]]"][..], true),
         (&["[[:w :x 1]]", "[[:w :x nil]]", "[[:r :x nil]]"], true),
         (&["[[:w :x 1]]", "[[:r :x nil]]"], false),
+        // The register `:y` has no initial value.
+        (&["[[:w :y nil]]", "[[:w :y 1]]", "[[:r :y 1]]"], true),
+        (&["[[:w :y 1]]", "[[:w :y nil]]", "[[:r :y 1]]"], false),
+        (&["[[:r :y nil] [:w :y nil] [:r :y nil]]"], true),
+        (&["[[:w :y 1] [:r :y nil]]"], false),
+        // This false violation is the documented limit.
+        (&["[[:w :y nil]]", "[[:r :y nil]]"], false),
     ] {
         assert_eq!(
             check_entries(&multi, &entries(txns), FailedCas::NotDone).is_linearizable,
@@ -404,8 +411,4 @@ fn a_multi_register_with_an_initial_value_reads_the_nil_that_was_written() {
             "{txns:?}"
         );
     }
-
-    // Without an initial value, a later read of nil would be a false violation.
-    let error = assemble(&multi, &entries(&["[[:w :y nil]]"]), FailedCas::NotDone).unwrap_err();
-    assert!(error.to_string().contains("needs an initial value"), "{error}");
 }
