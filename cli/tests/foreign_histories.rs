@@ -204,13 +204,15 @@ fn a_multi_register_reads_the_nil_that_was_written() {
 }
 
 #[test]
-fn a_set_that_is_read_with_a_duplicate_is_rejected() {
-    let history = |read| operation("add", "1", "1") + &operation("read", "nil", read);
-    assert_eq!(check("set.edn", history("[1]"), &["--model", "set"]).verdict, "true");
-
-    let Outcome { exit_code, errors, .. } = check("set.edn", history("[1 1]"), &["--model", "set"]);
-    assert_eq!(exit_code, Some(BAD_INPUT));
-    assert!(errors.contains("line 4: `read` needs a list without duplicates"), "{errors}");
+fn a_set_that_is_read_with_a_duplicate_is_a_violation() {
+    let adds = operation("add", "1", "1") + &operation("add", "2", "2");
+    // A removal makes the check search.
+    for removal in [String::new(), operation("remove", "3", "3")] {
+        for (read, expected) in [("[2 1]", "true"), ("[1 1]", "false"), ("[1 2 1]", "false")] {
+            let history = format!("{adds}{removal}{}", operation("read", "nil", read));
+            assert_eq!(check("set.edn", &history, &["--model", "set"]).verdict, expected, "{history}");
+        }
+    }
 }
 
 #[test]

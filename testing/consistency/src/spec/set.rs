@@ -7,7 +7,7 @@ use super::{Call, Decision, Growth, Spec};
 #[cfg(feature = "formats")]
 use crate::format::{
     Entry, Mistake, Recorded, Value,
-    need::{boolean, list, need, unknown},
+    need::{boolean, list, unknown},
 };
 use crate::linear::shortcut::{
     growing_set::{self, Access},
@@ -122,6 +122,7 @@ impl<V: Clone + Ord + Hash> Spec for Set<V> {
                 Some(Access::Add(value))
             }
             (SetOp::Read, Some(SetRet::Elements(observed))) => Some(Access::Read(observed)),
+            (SetOp::Read, Some(SetRet::Done)) => Some(Access::Illegal),
             (SetOp::Read | SetOp::Contains(_), None) => Some(Access::Nothing),
             (SetOp::Add(_) | SetOp::Remove(_) | SetOp::Contains(_) | SetOp::Read, _) => None,
         });
@@ -129,8 +130,8 @@ impl<V: Clone + Ord + Hash> Spec for Set<V> {
     }
 }
 
-/// `add V`, `remove V`, `contains V` that returns true or false, `read` that returns a set or a list
-/// without duplicates.
+/// `add V`, `remove V`, `contains V` that returns true or false, `read` that returns a set or a list. A
+/// list with duplicates is a violation.
 #[cfg(feature = "formats")]
 impl Recorded for Set<Value> {
     fn op(&self, entry: &Entry) -> Result<SetOp<Value>, Mistake> {
@@ -151,8 +152,11 @@ impl Recorded for Set<Value> {
             (SetOp::Read, _) => {
                 let values = list(entry)?;
                 let elements: BTreeSet<Value> = values.iter().cloned().collect();
-                let is_set = elements.len() == values.len();
-                need(entry, "a list without duplicates", is_set.then_some(SetRet::Elements(elements)))
+                if elements.len() < values.len() {
+                    // No set has duplicates, and no read may return this result.
+                    return Ok(SetRet::Done);
+                }
+                Ok(SetRet::Elements(elements))
             }
         }
     }

@@ -22,6 +22,8 @@ pub(crate) enum Access<'a, V> {
     Read(&'a BTreeSet<V>),
     /// A read without a result.
     Nothing,
+    /// A read with a result that no state explains.
+    Illegal,
 }
 
 /// Checks the calls, which are ordered by invocation. Returns `None` if a value is added twice.
@@ -36,7 +38,7 @@ pub(crate) fn decide<V: Ord>(calls: &[Span<Access<'_, V>>]) -> Option<Decision> 
                 }
             }
             Access::Read(elements) if span.returned.is_some() => reads.push((call, elements)),
-            Access::Read(_) | Access::Nothing => {}
+            Access::Read(_) | Access::Nothing | Access::Illegal => {}
         }
     }
     reads.sort_by_key(|(_, elements)| elements.len());
@@ -52,6 +54,10 @@ fn linearize<V: Ord>(
     reads: &[(usize, &BTreeSet<V>)],
     until: usize,
 ) -> Option<Vec<usize>> {
+    if calls.iter().any(|span| matches!(span.access, Access::Illegal) && span.returned_by(until).is_some()) {
+        return None;
+    }
+
     let mut order = Vec::with_capacity(calls.len());
     let mut is_observed = vec![false; calls.len()];
     let mut previous_elements = &BTreeSet::new();
