@@ -226,9 +226,11 @@ fn a_plan_fails_if_replicas_are_missing_afterwards() {
     assert_contains(&stderr(&uneven), "only --strict separates their replicas");
 
     let empty = lists.write("empty.txt", "");
-    let no_nodes = output(&["ring", "plan", &before, &empty, "--by", "maglev", "--size", "101"]);
-    assert_eq!(no_nodes.status.code(), Some(BAD_INPUT));
-    assert_contains(&stderr(&no_nodes), "there are no nodes");
+    let no_nodes =
+        output(&["ring", "plan", &before, &empty, "--by", "maglev", "--size", "101", "--keys", "10"]);
+    assert_eq!(no_nodes.status.code(), Some(FAILURE));
+    assert_contains(&stdout(&no_nodes), "100.00 % of 10 keys move");
+    assert_contains(&stderr(&no_nodes), "replicas are missing afterwards");
 }
 
 #[test]
