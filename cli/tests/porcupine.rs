@@ -201,3 +201,20 @@ fn a_linearizable_history_with_ties_is_sequential_without_a_long_search() {
         assert!(checked.status.success(), "seed {seed}: {}{}", stdout(&checked), stderr(&checked));
     }
 }
+
+#[test]
+fn a_tie_stays_in_its_session_for_the_weakest_model_and_for_transactions() {
+    let files = Files::new();
+    let operations = [write(0, "x", 1, [0, 10]), read_nil(0, "x", [10, 20])];
+    let registers = files.write("registers.json", json!(operations).to_string());
+    assert_contains(&stdout(&output(&["check", "--weakest", &registers])), "\tnone");
+
+    let transaction = |access: Value, call: u64| {
+        let payload = json!({"f": "txn", "value": [access]});
+        json!({"ClientId": 0, "Input": payload, "Output": payload, "Call": call, "Return": call + 10})
+    };
+    let operations = [transaction(json!(["w", "x", 1]), 0), transaction(json!(["r", "x", null]), 10)];
+    let transactions = files.write("transactions.json", json!(operations).to_string());
+    let checked = output(&["check", "--model", "rw-register", "--level", "causal", &transactions]);
+    assert_contains(&stdout(&checked), "\tfalse");
+}

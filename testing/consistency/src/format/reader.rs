@@ -43,7 +43,7 @@ impl Reader {
     }
 
     /// Puts a Porcupine call at the time of its client's last return after that return, so that it stays in
-    /// its session. Porcupine lets the two overlap, so this is only for models that ignore real time.
+    /// its session. Porcupine lets the two overlap, so this is only for checks that need sessions.
     ///
     /// This is for the `quorate` command, and not a part of the stable API.
     #[doc(hidden)]

@@ -1,6 +1,6 @@
 //! Orders the calls and returns of `porcupine.Operation`s that have equal times.
 //!
-//! Operations with equal times overlap, as in Porcupine. But for models that ignore real time, a client's
+//! Operations with equal times overlap, as in Porcupine. But for checks that need sessions, a client's
 //! call can follow its return of the same time. A list of entries can express that for one client per time.
 
 use alloc::{collections::BTreeSet, vec::Vec};
