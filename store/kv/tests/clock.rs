@@ -262,21 +262,48 @@ fn an_idle_log_grows_only_while_it_is_ahead_and_by_one_entry_a_second() {
     assert!(cluster.log_end() - before <= 10, "{} entries", cluster.log_end() - before);
 }
 
-/// The follower applies an entry only once it is on its own disk.
-#[test]
-pub(crate) fn a_lagging_follower_shortens_no_expiry_while_the_log_is_ahead() {
+/// A cluster whose log is ahead, and a follower that applies each entry three seconds late, once it is on its disk.
+fn with_a_lagging_follower() -> (TestCluster, u64) {
     let mut cluster = TestCluster::new();
     cluster.put_the_log_ahead();
-    let leader = cluster.leader();
     let follower = cluster.follower();
     cluster.lab.delay_disk(NodeId(follower), Duration::from_secs(3));
     cluster.advance(10_000);
+    (cluster, follower)
+}
 
+fn assert_that_an_absolute_expiry_is_accurate(mut cluster: TestCluster, node: u64) {
     let end = i64::try_from(cluster.wall_ms).unwrap() + 4_000;
     let operations = vec![set("key", Expiry::Ends(End::AtMs(end)))];
-    cluster.lab.submit(NodeId(follower), Command::Write { at_ms: cluster.wall_ms, operations });
+    cluster.lab.submit(NodeId(node), Command::Write { at_ms: cluster.wall_ms, operations });
+
+    let leader = cluster.leader();
     cluster.advance(3_500);
     assert_eq!(cluster.read(leader, Query::DbSize), Reply::Integer(1));
     cluster.advance(1_000);
     assert_eq!(cluster.read(leader, Query::DbSize), Reply::Integer(0));
+}
+
+#[test]
+pub(crate) fn a_lagging_follower_shortens_no_expiry_while_the_log_is_ahead() {
+    let (cluster, follower) = with_a_lagging_follower();
+    assert_that_an_absolute_expiry_is_accurate(cluster, follower);
+}
+
+#[test]
+pub(crate) fn a_lagging_follower_shortens_no_expiry_after_an_election() {
+    let (mut cluster, follower) = with_a_lagging_follower();
+    let term = |cluster: &TestCluster| cluster.lab.node(NodeId(follower)).unwrap().raft().status().term;
+    let before = term(&cluster);
+
+    // The other two nodes elect a leader again, and the follower does not take part.
+    cluster.lab.lose(|_, _, _| true);
+    cluster.advance(2_000);
+    cluster.lab.lose(move |from, _, _| from == NodeId(follower));
+    cluster.advance(3_000);
+    cluster.lab.lose(|_, _, _| false);
+    cluster.advance(15_000);
+
+    assert!(term(&cluster) > before);
+    assert_that_an_absolute_expiry_is_accurate(cluster, follower);
 }

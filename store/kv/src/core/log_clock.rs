@@ -5,7 +5,7 @@ use core::time::Duration;
 use quorate_machine::Time;
 use quorate_raft::Term;
 
-/// An entry that is applied up to this much later than expected still confirms the extrapolated time.
+/// The delay of entries may grow by this much without setting the clock back.
 const LATE_MS_MAX: u64 = 1_000;
 /// Two late entries show a new time of the log if they are applied at least this far apart, which is a little less than
 /// the interval of an idle leader's ticks.
@@ -41,8 +41,10 @@ pub(super) struct LogClock {
     pub(super) reading: Option<Reading>,
     /// The log's time when this node last saw it advance.
     pub(super) advanced: Option<Reading>,
-    /// The latest term in which an entry has confirmed `reading`.
-    confirmed_in: Term,
+    /// The latest term whose entries `reading` follows.
+    term: Term,
+    /// By how much the last entry of that term was behind the extrapolated time when this node applied it.
+    delay_ms: u64,
     /// An entry of a later term that was late, and that the entries since then agree with.
     late: Option<Reading>,
 }
@@ -56,19 +58,25 @@ impl LogClock {
     ///
     /// After an outage, the nodes that have restarted continue the log's time from where it stood. A node that has kept
     /// running follows them, or its next write would expire their keys early. But entries also look late if commits are
-    /// slow, or if this node lags. So the clock goes back only in a new term, and only for a steady delay.
+    /// slow, or if this node lags. So the clock goes back only in a new term, and only by a steady growth of the delay.
     pub(super) fn observe(&mut self, entry: Reading, term: Term) {
         self.advanced = Some(entry);
         let expected_ms = self.reading.map_or(0, |reading| reading.extrapolate(entry.at));
-        let is_late = expected_ms > entry.ms.saturating_add(LATE_MS_MAX);
-        if is_late && (term == self.confirmed_in || !self.is_delay_steady(entry)) {
+        let delay_ms = expected_ms.saturating_sub(entry.ms);
+
+        let has_delay_grown = delay_ms > self.delay_ms.saturating_add(LATE_MS_MAX);
+        if term == self.term || !has_delay_grown {
+            self.delay_ms = delay_ms;
+            if entry.ms > expected_ms {
+                self.reading = Some(entry);
+            }
+        } else if self.is_delay_steady(entry) {
+            self.reading = Some(Reading { at: entry.at, ms: entry.ms.saturating_add(self.delay_ms) });
+        } else {
             return;
         }
 
-        if is_late || entry.ms > expected_ms {
-            self.reading = Some(entry);
-        }
-        self.confirmed_in = term;
+        self.term = term;
         self.late = None;
     }
 
