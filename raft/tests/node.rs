@@ -162,7 +162,7 @@ pub(crate) fn a_transfer_to_a_node_that_dies_is_not_done() {
     lab.crash(B);
     let tag = lab.submit(A, Command::TransferLeadership(Some(B)));
     // `A` has stepped down, and its messages are lost until `C` leads.
-    lab.lose(|from, _, message| from == A && matches!(message.body, quorate_raft::Body::PreVote { .. }));
+    lab.lose(|from, _, message| from == A && matches!(message.body, Body::PreVote { .. }));
     let event = wait_for(&mut lab, tag);
     assert_eq!(node(&lab, A).status().leader, Some(C));
     assert_eq!(event, Event::Unknown { tag });

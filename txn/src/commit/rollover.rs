@@ -87,6 +87,7 @@ pub fn no_number_is_used_twice() {
     }
 }
 
+/// A transaction that is being committed must not be asked to vote again.
 #[test]
 pub fn open_transactions_outlast_the_numbers_of_a_start() {
     for starts in [1, 2] {
