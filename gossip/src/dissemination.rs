@@ -44,6 +44,7 @@ impl Updates {
             self.order.remove(&(before, id));
         }
         self.order.insert((sent, id));
+        debug_assert_eq!(self.order.len(), self.sent.len(), "the two orders of the updates disagree");
     }
 
     pub(crate) fn remove(&mut self, id: NodeId) {

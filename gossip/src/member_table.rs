@@ -30,11 +30,14 @@ pub(crate) struct Row {
     pub(crate) status: Status,
 }
 
+/// The rows, and what is derived from them. [`Table::reindex`] keeps that up to date after each change of a row.
 #[derive(Clone, Debug)]
 pub(crate) struct Table {
     own: NodeId,
+    /// The first is this node's, which is never removed. Row numbers have 32 bits; only `members_max` and the
+    /// memory keep them in that range.
     rows: Vec<Row>,
-    /// Finds the row of an id.
+    /// Finds the row of an id. It has exactly one entry for each row.
     index: HashTable<u32>,
     /// The rows of all live nodes but this one. The first `probed` were probed in this round.
     live: Vec<u32>,
@@ -226,6 +229,11 @@ impl Table {
             self.rows[row].place = UNLISTED;
         }
 
+        let place = self.rows[row].place;
+        debug_assert!(
+            place == UNLISTED || self.live[place as usize] as usize == row,
+            "a row and the list of live nodes disagree"
+        );
         self.update_successor(row);
     }
 
@@ -297,6 +305,16 @@ impl Table {
             chosen.push(if chosen.contains(&id) { candidate(last) } else { id });
         }
         chosen
+    }
+
+    pub(crate) fn check(&self) {
+        debug_assert_eq!(self.rows[0].id, self.own, "this node's row has moved");
+        debug_assert_eq!(self.index.len(), self.rows.len(), "the index and the rows disagree");
+        debug_assert!(self.probed <= self.live.len(), "more nodes were probed than are live");
+        debug_assert!(
+            self.successor.is_none_or(|id| self.get(id).is_some_and(|row| row.status == Status::Up)),
+            "the successor is not up"
+        );
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {

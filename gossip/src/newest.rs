@@ -36,6 +36,8 @@ struct Recent {
 impl Newest {
     /// Records a member that has just come up.
     pub(crate) fn insert(&mut self, now: Time, id: NodeId, channel: Channel) {
+        debug_assert!(!self.last.contains(&id), "a member has come up twice without going");
+
         if self.last.len() == NEWEST_MAX {
             self.last.remove(0);
         }

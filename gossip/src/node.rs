@@ -55,7 +55,7 @@ pub struct Gossip {
     pub(crate) started_at: Time,
     pub(crate) rng: Rng,
     pub(crate) timers: Agenda<Timer>,
-    /// The member table, including this node.
+    /// The member table, including this node. It has at most `members_max` rows.
     pub(crate) table: Table,
     pub(crate) updates: Updates,
     /// Whether a [`Timer::Gossip`] is pending. There is at most one, since each schedules the next.
@@ -72,6 +72,7 @@ pub struct Gossip {
     /// Whether no message has arrived since a probe began that then failed, or that had only seed addresses.
     pub(crate) is_isolated: bool,
     pub(crate) outage: Outage,
+    /// One for each other node whose status is `Suspect`.
     pub(crate) suspicions: BTreeMap<NodeId, Suspicion>,
     pub(crate) stale: Stale,
     /// The claims that wait for an indirect probe before they are applied, by the number of its request.
@@ -81,7 +82,7 @@ pub struct Gossip {
     pub(crate) seed_addresses: Vec<Bytes>,
     /// The addresses of dead nodes that were forgotten, most recent last. Also kept for rejoining.
     pub(crate) forgotten: Vec<Bytes>,
-    /// Nodes that are down or have left.
+    /// Exactly those other nodes in the table that are down or have left.
     pub(crate) gone: BTreeMap<NodeId, Gone>,
     /// The earliest time for the next anti-entropy comparison.
     pub(crate) compare_at: Time,
@@ -315,5 +316,19 @@ impl Gossip {
         if row.status.is_live() && row.address != address {
             out.emit(Event::Contact { id: row.id, address: row.address.clone() });
         }
+    }
+
+    /// Asserts in debug builds those invariants of the fields that take constant time to check.
+    pub(crate) fn check(&self) {
+        self.table.check();
+
+        debug_assert!(self.table.len() <= self.config.members_max, "the table exceeds its limit");
+        debug_assert_eq!(
+            self.table.len(),
+            1 + self.table.live() + self.gone.len(),
+            "each other node must be either live or gone"
+        );
+        debug_assert!(self.suspicions.len() <= self.table.live(), "a node that is not live is suspected");
+        debug_assert!(self.window.exempt <= self.broadcast_number, "a future broadcast is exempt");
     }
 }

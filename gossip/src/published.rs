@@ -31,6 +31,7 @@ pub(crate) struct Published {
     /// Every key whose latest change is above the watermark and up to this version has its entry. At least
     /// the watermark. Only a search adds entries above it.
     upto: u64,
+    /// The sum of the sizes of the entries.
     bytes: usize,
     watermark: u64,
     /// Set while outdated values may belong to keys whose tombstones were missed.
@@ -147,6 +148,7 @@ impl Published {
         if let Some((key, Change { at, value })) = self.entries.remove_entry(key) {
             self.bytes -= Entry { at, key, value }.bytes();
         }
+        debug_assert_eq!(self.bytes == 0, self.entries.is_empty(), "the size and the entries disagree");
     }
 
     /// The entries at or below the watermark, oldest first.
@@ -285,6 +287,7 @@ impl Published {
             self.insert(entry);
         }
 
+        debug_assert!(page.upto >= self.upto, "a page would take the keys back to an earlier version");
         self.upto = page.upto;
         if self.former.as_ref().is_some_and(|former| former.upto <= page.upto) {
             self.former = None;

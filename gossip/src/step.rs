@@ -42,6 +42,7 @@ impl Machine for Gossip {
                 }
             }
         }
+        self.check();
     }
 
     fn deadline(&self) -> Option<Time> {

@@ -36,6 +36,7 @@ impl Report {
 pub(crate) struct Inbox {
     /// In the order of their states, with the times of their arrival.
     reports: VecDeque<(Time, Report)>,
+    /// The sum of their sizes.
     bytes: usize,
     /// How many of them want an acknowledgement.
     acks_wanted: usize,
@@ -124,6 +125,12 @@ impl Inbox {
         let (_, report) = pop_front_if(&mut self.reports, |(_, report)| condition(&report.state))?;
         self.bytes -= report.bytes();
         self.acks_wanted -= usize::from(report.wants_ack);
+
+        debug_assert_eq!(self.bytes == 0, self.reports.is_empty(), "the size and the reports disagree");
+        debug_assert!(
+            self.acks_wanted <= self.reports.len(),
+            "a removed report still wants an acknowledgement"
+        );
         Some(report)
     }
 }

@@ -27,7 +27,7 @@ const OVERHEAD: usize = 128;
 /// The current versions of all keys.
 #[derive(Clone, Default)]
 pub(crate) struct Keys {
-    /// Entries without versions are free.
+    /// Each entry is either in `index`, or has no versions and is in `free`.
     entries: Vec<Entry>,
     free: Vec<u32>,
     /// Finds the entry of a key. Here and below, a `u32` is a position in `entries`.
@@ -196,6 +196,11 @@ impl Keys {
             self.remove(key);
         }
         self.prune_dots();
+        debug_assert_eq!(
+            self.index.len() + self.free.len(),
+            self.entries.len(),
+            "an entry is neither used nor free"
+        );
     }
 
     /// Removes replaced versions from the index of dots, once they are most of it.

@@ -24,6 +24,7 @@ pub(crate) const ACK_TIMEOUT: Duration = Duration::from_secs(4);
 pub(crate) struct Unacked {
     /// The last write and the size of each.
     pushes: VecDeque<(Dot, usize)>,
+    /// The sum of their sizes.
     bytes: usize,
     waits_since: Time,
 }
@@ -47,6 +48,7 @@ impl Unacked {
             self.bytes -= bytes;
             self.waits_since = now;
         }
+        debug_assert!(!self.pushes.is_empty() || self.bytes == 0, "an acknowledged push still counts");
     }
 }
 

@@ -18,6 +18,7 @@ const KIND_SHIFT: u32 = 61;
 const NUMBER_MASK: u64 = (1 << 56) - 1;
 
 /// A request for a gap has the low bits of its number, and above them as many for the number of writes.
+/// The number wraps around, and a longer gap is cut to the most writes that fit.
 const HALF_SHIFT: u32 = 28;
 const HALF_MASK: u64 = (1 << HALF_SHIFT) - 1;
 
@@ -128,6 +129,7 @@ const fn flag(is_set: bool, bit: u64) -> u64 {
 pub(crate) struct Rounds {
     /// Random, so that a response to an earlier process cannot be mistaken for a current one.
     first: u64,
+    /// It must fit into 56 bits. `first` has at most 55, which leaves 1,000 years at a million rounds per second.
     pub(crate) latest: u64,
 }
 
@@ -143,6 +145,7 @@ impl Rounds {
 
     pub(crate) const fn advance(&mut self) -> u64 {
         self.latest += 1;
+        debug_assert!(self.latest <= NUMBER_MASK, "a request number has spilled into the flags");
         self.latest
     }
 

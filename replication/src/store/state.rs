@@ -78,12 +78,13 @@ pub struct Store {
     pub(crate) early: Deltas,
     /// The durable pushes of all nodes that a peer may still request.
     pub(crate) recent: Deltas,
+    /// The writes among the `unsynced` records.
     pub(crate) pending: Pending,
     /// Whether a new incarnation or a membership change is not durable yet.
     pub(crate) is_origin_pending: bool,
     pub(crate) download: Option<Download>,
     /// Admission control for writes. Each level has its own window, because a single slow node delays only
-    /// those that wait for all.
+    /// those that wait for all. The bytes in a window are those of the `requests` that it has admitted.
     pub(crate) majority_writes: Window,
     pub(crate) all_writes: Window,
     /// Sorted by id.
@@ -284,5 +285,17 @@ impl Store {
     pub(crate) fn issue(&mut self, record: Record, out: &mut OutboxOf<Self>) {
         let ticket = out.persist(record.clone());
         self.unsynced.push_back(Unsynced { ticket, at: self.time.latest(), record });
+    }
+
+    /// Asserts in debug builds that the totals are zero whenever what they count is empty.
+    pub(crate) fn check(&self) {
+        debug_assert!(
+            !self.unsynced.is_empty() || self.pending.bytes == 0,
+            "a durable write still counts as pending"
+        );
+        debug_assert!(
+            !self.requests.is_empty() || self.majority_writes.in_flight() + self.all_writes.in_flight() == 0,
+            "a completed write still occupies a window"
+        );
     }
 }

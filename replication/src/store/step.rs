@@ -37,6 +37,7 @@ impl Machine for Store {
             Input::Persisted(ticket) => self.on_persisted(now, ticket, out),
             Input::Wake => self.on_wake(now, out),
         }
+        self.check();
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -213,6 +214,10 @@ impl Store {
             }
         }
         self.push(now, &batch, out);
+        debug_assert!(
+            !self.unsynced.is_empty() || self.issued == self.disk.seen,
+            "all records are durable, but the disk's clock is not the issued one"
+        );
 
         // The peers' states that waited for these records now count as included.
         for peer in &mut self.peers {

@@ -79,6 +79,10 @@ impl Upload {
         for (_, sent) in self.in_flight.drain(..=last) {
             self.window.on_ack(now, sent);
         }
+        debug_assert!(
+            !self.in_flight.is_empty() || self.window.in_flight() == 0,
+            "an acknowledged chunk still occupies the window"
+        );
 
         let acknowledged = upto.map_or(0, Clock::total);
         self.chunks.trim(|chunk| chunk.interval.last <= acknowledged);

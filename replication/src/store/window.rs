@@ -17,6 +17,8 @@ pub(crate) const LIMIT_MAX: usize = 16 << 20;
 #[derive(Clone, Debug)]
 pub(crate) struct Window {
     limit: usize,
+    /// The bytes of each [`Sent`] that has not come back through `on_ack` or `on_timeout`. The last one that
+    /// was admitted can take this beyond the limit.
     in_flight: usize,
     target: Duration,
     /// The latency without a queue.

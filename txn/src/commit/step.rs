@@ -28,6 +28,7 @@ impl Machine for Commit {
             Input::Wake => self.on_wake(now, out),
         }
         self.on_local(out);
+        self.check();
     }
 
     fn deadline(&self) -> Option<Time> {

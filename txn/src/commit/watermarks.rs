@@ -31,6 +31,10 @@ impl Watermarks {
         self.0.remove(&(needed, number));
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// The oldest transaction that `node` must remember.
     pub(super) fn oldest(&self, node: NodeId) -> Option<u64> {
         let first = |needed| self.0.range((needed, 0)..=(needed, u64::MAX)).next().map(|(_, number)| *number);

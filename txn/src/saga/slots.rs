@@ -5,6 +5,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Slots {
+    /// The number of running calls: the sum of `taken` over all queues.
     taken: usize,
     /// The number of calls ever queued, which orders them by age.
     waited: u64,
@@ -56,6 +57,11 @@ impl Slots {
         if self.waiting == 0 {
             return None;
         }
+        debug_assert_eq!(
+            self.waiting,
+            self.queues.values().map(|queue| queue.waiting.len()).sum::<usize>(),
+            "the count and the queues disagree"
+        );
         self.waiting -= 1;
 
         let queues = self.queues.values_mut().filter(|queue| !queue.waiting.is_empty());

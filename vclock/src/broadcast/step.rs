@@ -23,6 +23,7 @@ impl Machine for Broadcast {
             Input::Persisted(ticket) => self.on_persisted(ticket, out),
             Input::Wake => self.on_wake(now, out),
         }
+        self.check();
     }
 
     fn deadline(&self) -> Option<Time> {

@@ -5,7 +5,8 @@ use crate::memory::VALUE_BITS;
 /// A heartbeat as it was recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Slot {
-    /// The interval in units, divided by the number of heartbeats that were sent in it.
+    /// The interval in units, divided by the number of heartbeats that were sent in it. `Window::in_units`
+    /// limits it to 26 bits.
     pub(super) value: u32,
     /// The number of lost heartbeats before it, rounded by [`round_losses`].
     pub(super) lost: u32,
@@ -16,6 +17,8 @@ pub(super) struct Slot {
 impl Slot {
     /// From the lowest bit: 26 bits of the value, 5 bits of the code of `lost`, and the outlier flag.
     pub(super) const fn pack(self) -> u32 {
+        debug_assert!(self.value >> VALUE_BITS == 0, "the value would spill into the losses");
+
         let lost = code(self.lost) << VALUE_BITS;
         let outlier = (self.is_outlier as u32) << (u32::BITS - 1);
         self.value | lost | outlier
