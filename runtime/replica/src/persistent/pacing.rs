@@ -69,7 +69,7 @@ impl Pacing {
 
         let is_queued = round_trip.saturating_sub(self.shortest_round_trip) > self.delay_max;
         let window = if is_queued { self.window.saturating_sub(bytes / 2) } else { self.window + bytes };
-        self.window = window.min(WINDOW_CHUNKS * self.chunk_bytes_max).max(WINDOW_MIN);
+        self.window = window.min(WINDOW_CHUNKS.saturating_mul(self.chunk_bytes_max)).max(WINDOW_MIN);
 
         if self.window > WINDOW_MIN {
             self.minimal_since = None;

@@ -160,8 +160,9 @@ impl Sender {
             out.send(from, StreamMessage::Sent { stream: id, upto: stream.sent, attempt: stream.attempt });
         }
 
-        let wanted = stream.allowed.min(stream.acknowledged + WINDOW_CHUNKS * self.chunk_bytes_max);
-        while stream.read + stream.reading * self.chunk_bytes_max < wanted {
+        let window = WINDOW_CHUNKS.saturating_mul(self.chunk_bytes_max);
+        let wanted = stream.allowed.min(stream.acknowledged.saturating_add(window));
+        while stream.read.saturating_add(stream.reading.saturating_mul(self.chunk_bytes_max)) < wanted {
             stream.reading += 1;
             out.emit(Task::Read { stream: id });
         }
