@@ -1,7 +1,8 @@
-//! Opens data that released versions wrote. README.md describes how it was created.
+//! Opens data that released versions wrote (README.md describes how), and tries extreme settings.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod counter;
+mod extreme_settings;
 #[path = "../../../runtime/service/examples/seats/hall.rs"]
 mod hall;
 mod list;
