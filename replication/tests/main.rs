@@ -2,6 +2,7 @@
 #![allow(clippy::panic, reason = "the message says why the test failed")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
+mod aimed;
 mod backups;
 mod bad_node;
 mod baseline;

@@ -9,6 +9,7 @@ mod hunt;
 
 #[path = "../../tests"]
 mod tests {
+    pub(crate) mod aimed;
     pub(crate) mod bad_node;
     pub(crate) mod deletions;
     pub(crate) mod disks;
@@ -39,6 +40,8 @@ const CLUSTER: Cluster = Cluster { copies: Copies::Majority };
 const SIMULATIONS: &[hunt::Simulation] = &[
     ("plans", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER)),
     ("durability", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by("what is sent is durable")),
+    ("values", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by("the values match the clock")),
+    ("aimed", 200, aimed::plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by("linearizable")),
 ];
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod durability;
 mod responses;
+mod values;
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,14 +13,14 @@ use quorate_consistency::spec::Spec;
 use quorate_machine::{Effect, NodeId, Rng, Tag};
 use quorate_replication::{
     Origin, Seen,
-    store::{Command, Config, Copies, Event, Record, Refusal, Store},
+    store::{Command, Config, Copies, Event, Record, Refusal, Store, Version},
 };
 use quorate_sim::{
-    Answers, App, Bandwidth, Bounds, Call, Invariant, Marks, Plan, Portrait, Step, StepKind, Subject, View,
-    generate,
+    Answers, App, Bandwidth, Bounds, Call, Invariant, Marks, Node, Plan, Portrait, Step, StepKind, Subject,
+    View, generate,
 };
 
-use self::{durability::SentIsDurable, responses::Responses};
+use self::{durability::SentIsDurable, responses::Responses, values::ValuesMatchClock};
 use crate::streams;
 
 /// Nodes of a store, each with clients.
@@ -89,7 +90,15 @@ impl Subject for Cluster {
         MARKS
     }
 
-    fn mark(&self, _: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
+    fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
+        if let (StepKind::Wake, Some(node)) = (step.kind, view.node(step.node)) {
+            for op in node.app().pending.values() {
+                if matches!(op, Op::Read { key } if is_purge_risky(view, node, key)) {
+                    marks.hit(RISKY_PURGE);
+                }
+            }
+        }
+
         let follows_sync = matches!(step.kind, StepKind::Persisted(_));
         for effect in step.effects {
             match effect {
@@ -122,9 +131,12 @@ impl Subject for Cluster {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut invariants: Vec<Box<dyn Invariant<Self>>> =
-            vec![Box::new(NoResurrection::default()), Box::new(SentIsDurable::default())];
-        if self.copies == Copies::Majority {
+        let mut invariants: Vec<Box<dyn Invariant<Self>>> = vec![
+            Box::new(NoResurrection::default()),
+            Box::new(SentIsDurable::default()),
+            Box::new(ValuesMatchClock::default()),
+        ];
+        if self.copies != Copies::One {
             invariants.push(Box::new(Responses::default()));
         }
         invariants
@@ -151,6 +163,24 @@ impl Subject for Cluster {
     }
 }
 
+/// Whether all nodes have a tombstone of the key, and only the reader lacks one of its values. Without the
+/// tombstone, an open read could return a state that no quorum ever had.
+fn is_purge_risky(view: &View<'_, Cluster>, reader: &Node<Cluster>, key: &[u8]) -> bool {
+    let has = |node: &Node<Cluster>, version: &Version| node.image().versions(key).contains(version);
+    let mut has_tombstone = false;
+    let mut lacks_value = false;
+
+    for version in view.nodes().iter().flat_map(|node| node.image().versions(key)) {
+        let replicas = view.nodes().iter().filter(|node| has(node, version)).count();
+        if version.value.is_none() {
+            has_tombstone |= replicas == view.nodes().len();
+        } else {
+            lacks_value |= replicas == view.nodes().len() - 1 && !has(reader, version);
+        }
+    }
+    has_tombstone && lacks_value
+}
+
 pub(super) fn name(key: u64) -> Bytes {
     key.to_string().into()
 }
@@ -172,6 +202,9 @@ const CHUNKS: &str = "changes came in several parts";
 const FULL_STATE: &str = "a node got all keys";
 const MARKS: &[&str] =
     &[UNKNOWN, NO_ANSWER, SIBLINGS, FULL, UNREAD, LAGGED, SEVERAL, LOST, PURGED, CHUNKS, FULL_STATE];
+
+/// This mark is not in [`MARKS`], because only aimed fault schedules reach it reliably.
+const RISKY_PURGE: &str = "a purge could have completed a read";
 
 /// The simulator's random fault schedules, half of them with many short faults.
 pub fn plan(seed: u64) -> Plan {

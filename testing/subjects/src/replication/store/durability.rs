@@ -7,7 +7,7 @@ use quorate_replication::{
     Clock,
     store::{Changes, Config, Image, Message, Record, Store},
 };
-use quorate_sim::{Invariant, Step, View};
+use quorate_sim::{Invariant, Node, Step, View};
 
 use super::Cluster;
 
@@ -28,9 +28,7 @@ impl Invariant<Cluster> for SentIsDurable {
         for effect in step.effects {
             let Effect::Send { message, .. } = effect else { continue };
             if self.disks.get(&step.node).is_none_or(|disk| disk.image != *node.image()) {
-                let members = (1..=u64::from(view.plan().nodes)).map(NodeId);
-                let disk = Disk::recover(Config::new(step.node, members), node.image())?;
-                self.disks.insert(step.node, disk);
+                self.disks.insert(step.node, Disk::recover(view, node)?);
             }
 
             let disk = &self.disks[&step.node];
@@ -48,15 +46,17 @@ impl Invariant<Cluster> for SentIsDurable {
 
 /// What a node would know after a crash.
 #[derive(Debug)]
-struct Disk {
+pub(super) struct Disk {
     image: Image,
-    seen: Clock,
+    pub(super) seen: Clock,
     vouches: bool,
 }
 
 impl Disk {
-    fn recover(config: Config, image: &Image) -> Result<Self, String> {
-        let id = config.id;
+    pub(super) fn recover(view: &View<'_, Cluster>, node: &Node<Cluster>) -> Result<Self, String> {
+        let id = node.id();
+        let image = node.image();
+        let config = Config::new(id, view.nodes().iter().map(Node::id));
         let node = Store::recover(config, image.clone(), 0, Time::ZERO).map_err(|error| error.to_string())?;
 
         // A checkpoint has the node's state as changes from the node itself.
