@@ -10,6 +10,7 @@ mod expiry;
 mod files;
 mod fleet;
 mod groups;
+mod hostile;
 mod incidents;
 mod laws;
 mod memory_limit;

@@ -15,6 +15,7 @@ mod tests {
     pub(crate) mod embedding;
     pub(crate) mod expiry;
     pub(crate) mod fleet;
+    pub(crate) mod hostile;
     pub(crate) mod incidents;
     pub(crate) mod memory_limit;
     pub(crate) mod promises;

@@ -1,0 +1,39 @@
+//! Random searches on real nodes for faults of keys and broadcasts. They check what the guide promises.
+#![expect(clippy::wildcard_enum_match_arm, reason = "the searches ignore irrelevant variants")]
+
+mod cluster;
+mod mass_join;
+mod network;
+mod oracle;
+mod small_group;
+
+use std::{collections::BTreeSet, panic::catch_unwind};
+
+use quorate_sim::depth;
+
+/// The rare situations that a run has reached.
+type Marks = BTreeSet<&'static str>;
+
+fn search(seeds: u64, run: fn(u64) -> Marks, required: &[&str]) {
+    let mut reached = Vec::new();
+    for seed in depth::seeds(seeds) {
+        let marks = catch_unwind(|| run(seed));
+        assert!(marks.is_ok(), "seed {seed} fails; `SIM_SHIFT={seed}` makes it the first one");
+        reached.extend(marks.unwrap_or_default());
+    }
+
+    for mark in required {
+        let runs = reached.iter().filter(|other| *other == mark).count();
+        assert!(runs >= 5 || !depth::requires_coverage(), "only {runs} runs reach this: {mark}");
+    }
+}
+
+#[test]
+pub(crate) fn small_groups_keep_the_invariants() {
+    search(300, small_group::run, &[oracle::READS_AHEAD, oracle::RESYNCS, oracle::BACKLOG]);
+}
+
+#[test]
+pub(crate) fn broadcasts_reach_all_members_during_a_mass_join() {
+    search(21, mass_join::run, &[mass_join::RELAY_LAGS, oracle::BACKLOG]);
+}

@@ -1,0 +1,160 @@
+//! Real nodes on the hostile network. Each step is checked.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use quorate_gossip::{Builder, Command, Event, Gossip, Lab, Message, NodeId, Time};
+use quorate_machine::Rng;
+
+use super::oracle::{BACKLOG, Broadcast, Oracle};
+use super::{Marks, network::Network};
+
+pub(super) struct Cluster {
+    pub(super) rng: Rng,
+    pub(super) lab: Lab<Gossip>,
+    pub(super) network: Network,
+    pub(super) marks: Marks,
+    state_bytes_max: usize,
+    pub(super) tombstone_ttl: Option<Duration>,
+    /// The messages and their receivers, by their time of arrival.
+    in_flight: BTreeMap<Time, Vec<(NodeId, Message)>>,
+    /// The oracle of each node's latest process.
+    oracles: BTreeMap<NodeId, Oracle>,
+    serial: u64,
+}
+
+impl Cluster {
+    pub(super) fn new(rng: Rng, state_bytes_max: usize, tombstone_ttl: Option<Duration>) -> Self {
+        // The lab drops every message, and `after_step` passes it to the network.
+        let mut lab = super::super::embedding::lab(0, Builder::lan);
+        lab.lose(|_, _, _| true);
+
+        let network = Network::default();
+        let marks = Marks::new();
+        let in_flight = BTreeMap::new();
+        let oracles = BTreeMap::new();
+        Self { rng, lab, network, marks, state_bytes_max, tombstone_ttl, in_flight, oracles, serial: 0 }
+    }
+
+    pub(super) fn start(&mut self, id: NodeId, contacts: &[NodeId]) {
+        let mut builder = Builder::lan(id, id.to_string());
+        builder = builder.configure(|config| config.state_bytes_max = self.state_bytes_max);
+        if let Some(ttl) = self.tombstone_ttl {
+            builder = builder.tombstone_ttl(ttl);
+        }
+
+        self.lab.start_with(id, |(), _, now| builder.start(self.rng.draw(), now)).expect("valid settings");
+        self.oracles.insert(id, Oracle::default());
+        self.submit(id, Command::Join(contacts.iter().map(|contact| contact.to_string().into()).collect()));
+    }
+
+    /// The node, unless it has crashed, left or been replaced.
+    pub(super) fn member(&self, id: NodeId) -> Option<&Gossip> {
+        self.lab.node(id).filter(|gossip| gossip.summary().is_member)
+    }
+
+    fn life(&self, id: NodeId) -> Option<u32> {
+        Some(self.member(id)?.summary().version.life)
+    }
+
+    /// A value or a broadcast. It begins with the process id and a serial number, so later ones are greater.
+    pub(super) fn payload(&mut self, id: NodeId, size: usize) -> Bytes {
+        self.serial += 1;
+        let life = self.life(id).unwrap_or_default();
+        let mut bytes = [&life.to_be_bytes()[..], &self.serial.to_be_bytes()].concat();
+        bytes.resize(bytes.len().max(size), 0);
+        bytes.into()
+    }
+
+    pub(super) fn submit(&mut self, id: NodeId, command: Command) {
+        let mut broadcast = None;
+        if let (Command::Tell(message), Some(gossip)) = (&command, self.member(id)) {
+            let receivers = gossip.members().map(|member| (member.id, member.life)).collect();
+            broadcast = Some(Broadcast { message: message.clone(), receivers });
+        }
+
+        let tag = self.lab.submit(id, command);
+        self.oracles.entry(id).or_default().open.insert(tag, broadcast);
+        self.run(0);
+        if self.oracles[&id].open.len() > 64 {
+            self.marks.insert(BACKLOG);
+        }
+    }
+
+    pub(super) fn broadcast(&mut self, id: NodeId) {
+        let message = self.payload(id, 0);
+        self.submit(id, Command::Tell(message));
+    }
+
+    pub(super) fn run(&mut self, millis: u64) {
+        let end = self.lab.now() + Duration::from_millis(millis);
+        loop {
+            let arrival = self.in_flight.keys().next().copied().unwrap_or(Time::MAX);
+            if let Some(id) = self.lab.next_step(arrival.min(end)) {
+                self.after_step(id);
+            } else if arrival <= end {
+                for (to, message) in self.in_flight.remove(&arrival).unwrap_or_default() {
+                    self.lab.send(message.sender.node, to, message);
+                }
+            } else {
+                return;
+            }
+        }
+    }
+
+    fn after_step(&mut self, id: NodeId) {
+        let oracle = self.oracles.entry(id).or_default();
+        let events = self.lab.take_events();
+        let mut completed = Vec::new();
+        for (_, event) in &events {
+            completed.extend(oracle.on_event(event, self.tombstone_ttl.is_some()));
+        }
+        for (_, to, message) in self.lab.lost() {
+            oracle.on_send(&message, &mut self.marks);
+            for delay in self.network.delays(to, &message, &mut self.rng) {
+                self.in_flight.entry(self.lab.now() + delay).or_default().push((to, message.clone()));
+            }
+        }
+
+        // A node that has left or was replaced abandons its broadcasts.
+        let Some(gossip) = self.member(id) else { return };
+        for (_, event) in events {
+            if let Event::Set { node, .. } | Event::Gone { id: node, .. } = event {
+                let values = &self.oracles[&id].views[&node].values;
+                assert!(gossip.published(node).eq(values), "the keys of {node} differ from the events");
+                let bytes: usize = values.values().map(Bytes::len).sum();
+                assert!(bytes <= 2 * self.state_bytes_max, "{id} holds {bytes} bytes for {node}");
+            }
+        }
+        for Broadcast { message, receivers } in completed {
+            for (receiver, life) in receivers {
+                let has_received = self.oracles[&receiver].received.contains(&message);
+                assert!(has_received || self.life(receiver) != Some(life), "{id} has missed {receiver}");
+            }
+        }
+    }
+
+    /// Runs until every command has its outcome, and all members have reported exactly the others and their keys.
+    pub(super) fn converge(&mut self) {
+        let end = self.lab.now() + Duration::from_secs(300);
+        while let Some(id) = self.oracles.keys().find(|id| !self.has_converged(**id)) {
+            assert!(self.lab.now() < end, "{id} has an open command, or wrong members or keys");
+            self.run(1_000);
+        }
+    }
+
+    fn has_converged(&self, id: NodeId) -> bool {
+        let oracle = &self.oracles[&id];
+        if self.member(id).is_none() {
+            return self.lab.node(id).is_none() || oracle.open.is_empty();
+        }
+
+        let is_right = |other: &NodeId| {
+            let view = oracle.views.get(other).filter(|view| view.is_up);
+            let keys = self.member(*other).into_iter().flat_map(|gossip| gossip.published(*other));
+            view.map(|view| view.life) == self.life(*other) && view.is_none_or(|view| keys.eq(&view.values))
+        };
+        oracle.open.is_empty() && self.oracles.keys().filter(|other| **other != id).all(is_right)
+    }
+}
