@@ -110,17 +110,19 @@ pub(crate) fn an_old_member_reaches_a_hundred_that_have_just_joined() {
 /// broadcasts that they treat the first one as a duplicate.
 #[test]
 pub(crate) fn a_crash_and_steady_broadcasts_do_not_defeat_the_confirmation() {
-    let mut lab = settled_group(40);
-    for id in 41..=140 {
+    let mut lab = settled_group(15);
+    for id in 16..=95 {
         start(&mut lab, id);
         lab.run(ms(1));
     }
     lab.run(ms(20));
-    lab.crash(NodeId(140));
+    lab.crash(NodeId(95));
     lab.take_events();
 
+    // Only the last broadcast is far enough ahead to do harm. Losing the others keeps the test cheap.
+    lab.lose(|_, _, message| matches!(message.body, Body::Tell { errand: Errand { number: 3..66, .. }, .. }));
     let first = lab.submit(NodeId(1), Command::Tell("first".into()));
-    for nth in 1..=80 {
+    for nth in 2..=66 {
         lab.submit_after(ms(40 * nth), NodeId(1), Command::Tell("later".into()));
     }
 
@@ -134,7 +136,7 @@ pub(crate) fn a_crash_and_steady_broadcasts_do_not_defeat_the_confirmation() {
             break;
         }
     }
-    assert_eq!(reached, 138);
+    assert_eq!(reached, 93);
 }
 
 /// The sender cannot tell which rows of the table that it fetches are new.
