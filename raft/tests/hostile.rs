@@ -3,13 +3,20 @@
 //! Any message can be lost, delayed, or delivered again at any later time. Disks stall, and nodes crash with
 //! unsynced records, alone or all together. Each snapshot has its own bytes. A candidate gets the responses
 //! to its earlier campaigns, or is set aside until the others have committed. All nodes share one perfect clock,
-//! and none loses its disk. The search checks only safety.
+//! and none loses its disk. The simulation's specification, which includes the rules of durability, must allow
+//! each step. The only check of progress is that a full follower learns which entries are committed.
 #![expect(clippy::wildcard_enum_match_arm, reason = "the search ignores irrelevant variants")]
 
 mod cluster;
 mod network;
 mod node;
 mod oracle;
+
+#[path = "../../testing/subjects/src"]
+#[expect(dead_code, unexpected_cfgs, reason = "the specification also serves its own crate")]
+mod subjects {
+    pub(super) mod raft_spec;
+}
 
 use std::panic::catch_unwind;
 
@@ -19,14 +26,25 @@ use self::{cluster::Cluster, oracle::Coverage};
 
 #[test]
 pub(crate) fn nodes_stay_safe() {
+    search(800, false);
+}
+
+/// Each node draws its limits at every start. Proposals come in bursts, and the application is slow to compact.
+#[test]
+pub(crate) fn nodes_with_small_limits_stay_safe() {
+    search(200, true);
+}
+
+#[expect(clippy::panic, reason = "this is the body of two tests")]
+fn search(runs: u64, has_small_limits: bool) {
     let mut coverage = Coverage::new();
-    for seed in depth::seeds(800) {
-        let run = catch_unwind(|| Cluster::new(seed).run());
+    for seed in depth::seeds(runs) {
+        let run = catch_unwind(|| Cluster::new(seed, has_small_limits).run());
         for (situation, count) in run.unwrap_or_else(|_| panic!("SIM_SHIFT={seed} replays this seed first")) {
             *coverage.entry(situation).or_default() += count;
         }
     }
 
-    let is_covered = coverage.values().all(|count| *count >= 20);
+    let is_covered = coverage.values().all(|count| *count >= runs / 40);
     assert!(is_covered || !depth::requires_coverage(), "a situation is too rare: {coverage:#?}");
 }

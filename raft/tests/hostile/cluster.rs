@@ -2,16 +2,21 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_machine::{Chance, Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, Rng, Tag, Time};
+use quorate_machine::{
+    Chance, Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId, Outbox, Rng, Tag, Time,
+};
+use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Bytes, Image, Index, Message, Record, Role, Term,
+    Body, Bytes, Config, Image, Index, Message, Record, Role, Term,
     node::{Builder, Change, Command, Event, RaftNode},
 };
+use quorate_sim::StepKind;
 
 use super::{
     network::{Network, Packet},
     node::{Node, Pending, State},
     oracle::{Coverage, Oracle},
+    subjects::raft_spec::{Observed, Report, Spec},
 };
 
 const STEPS: u32 = 2_000;
@@ -28,6 +33,7 @@ struct Settings {
     has_checkpoints: bool,
     has_durable_state: bool,
     changes_members: bool,
+    has_small_limits: bool,
     // The odds in each step.
     crash: Chance,
     stall: Chance,
@@ -72,6 +78,7 @@ pub(super) struct Cluster {
     /// The last number that was used for a tag or a payload.
     serial: u64,
     oracle: Oracle,
+    spec: Spec,
 }
 
 fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
@@ -82,8 +89,30 @@ fn per_mille(rng: &mut Rng, choices: &[u32]) -> Chance {
     Chance::ppm(1_000 * pick(rng, choices))
 }
 
+/// What the specification sees of an event.
+const fn report(event: &Event) -> Option<Report<'_>> {
+    match event {
+        Event::Committed { first, entries } => Some(Report::Delivered(*first, entries)),
+        Event::Restore { snapshot } => Some(Report::Reached(snapshot.last)),
+        Event::Proposed { at, .. } => Some(Report::Reached(*at)),
+        Event::Readable { tag, index } => Some(Report::Readable(*tag, *index)),
+        _ => None,
+    }
+}
+
+/// An entry takes 40 bytes of the log. The size of messages is not drawn, because all nodes must agree on it.
+fn draw_limits(rng: &mut Rng, config: &mut Config) {
+    config.log_bytes_max = pick(rng, &[100, 200, 600, 1 << 20]);
+    config.log_keep_entries = pick(rng, &[0, 2, 4_096]);
+    config.batch_entries_max = pick(rng, &[1, 2, 64]);
+    config.inflight_messages_max = pick(rng, &[1, 4, 64]);
+    config.inflight_bytes_max = pick(rng, &[1, 300, 1 << 20]);
+    config.outstanding_max = pick(rng, &[4, 1_000, 1_000]);
+    config.snapshot_part_bytes_max = pick(rng, &[120, 200]);
+}
+
 impl Cluster {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(super) fn new(seed: u64, has_small_limits: bool) -> Self {
         let mut rng = Rng::new(seed);
         let settings = Settings {
             nodes: pick(&mut rng, &[3, 3, 4, 5]),
@@ -92,6 +121,7 @@ impl Cluster {
             has_checkpoints: rng.below(2) == 0,
             has_durable_state: rng.below(2) == 0,
             changes_members: rng.below(3) == 0,
+            has_small_limits,
             crash: per_mille(&mut rng, &[0, 3, 10]),
             stall: per_mille(&mut rng, &[0, 3, 10]),
             isolation: per_mille(&mut rng, &[3, 10, 20]),
@@ -103,7 +133,9 @@ impl Cluster {
             blackout: per_mille(&mut rng, &[0, 100, 300]),
         };
 
+        let voters = Voters::majority((0..settings.nodes).map(NodeId)).expect("distinct ids");
         Self {
+            spec: Spec::new(voters, settings.has_leases.then_some(ELECTION_TIMEOUT)),
             rng,
             settings,
             now: Time::ZERO,
@@ -172,6 +204,9 @@ impl Cluster {
             config.batch_entries_max = self.settings.batch_entries_max;
             config.log_keep_entries = 0;
             config.applied = state.applied;
+            if self.settings.has_small_limits {
+                draw_limits(&mut self.rng, config);
+            }
         });
 
         let mut raft = builder.start(disk.clone(), self.rng.draw(), self.now).expect("a node recovers");
@@ -179,6 +214,7 @@ impl Cluster {
             raft.expect_checkpoints();
         }
         self.nodes.insert(id, Node::new(raft, disk, state));
+        self.check_step(id, StepKind::Started, None, &[]);
     }
 
     /// Restarts a node. Some of its unsynced records may have reached the disk.
@@ -189,16 +225,20 @@ impl Cluster {
         }
         self.oracle.count("a crash undoes a term", node.disk.term < node.raft.status().term);
         self.oracle.count("a node restarts with some chunks", node.disk.partial.is_some());
+        if self.settings.has_small_limits {
+            self.oracle.count("a node restarts with a full log", node.raft.needs_snapshot());
+        }
 
         let state = if self.settings.has_durable_state { node.state } else { State::default() };
         self.start(id, node.disk, state);
     }
 
     fn disturb(&mut self, id: NodeId) {
-        // A crash is more likely while it undoes something, or interrupts a snapshot.
+        // A crash is more likely while it undoes something, interrupts a snapshot, or leaves a full log.
         let node = &self.nodes[&id];
         let is_exposed = !node.unsynced.is_empty() || node.disk.partial.is_some();
-        if self.rng.chance(self.settings.crash) || (is_exposed && self.rng.below(40) == 0) {
+        let crashes_full = node.raft.needs_snapshot() && self.rng.below(20) == 0;
+        if crashes_full || self.rng.chance(self.settings.crash) || (is_exposed && self.rng.below(40) == 0) {
             self.crash(id);
         }
         if self.rng.chance(self.settings.stall) {
@@ -219,6 +259,13 @@ impl Cluster {
     }
 
     fn submit_random(&mut self, id: NodeId) {
+        if self.settings.has_small_limits && self.rng.below(50) == 0 {
+            for _ in 0..self.rng.below(20) {
+                let command = Command::Propose(self.new_payload());
+                self.submit(id, command);
+            }
+        }
+
         let member = NodeId(self.rng.below(self.settings.nodes));
         let change = |change| Command::ChangeMembership(vec![change]);
         let command = match self.rng.below(200) {
@@ -249,7 +296,7 @@ impl Cluster {
         self.feed(id, Input::Submit { tag, command });
     }
 
-    /// Lets a node's disk make progress, and runs its timers.
+    /// Lets a node's disk and application make progress, and runs its timers.
     fn work(&mut self, id: NodeId) {
         if self.blackout_at.is_none() && self.nodes[&id].stalled_until <= self.now {
             let takes_checkpoint = self.rng.below(150) == 0;
@@ -261,6 +308,11 @@ impl Cluster {
             }
         }
 
+        if self.nodes[&id].owes_snapshot && self.rng.below(20) == 0 {
+            self.node(id).owes_snapshot = false;
+            self.compact(id, self.nodes[&id].state.applied);
+        }
+
         if self.nodes[&id].raft.deadline().is_some_and(|deadline| deadline <= self.now) {
             self.feed(id, Input::Wake);
         }
@@ -269,6 +321,10 @@ impl Cluster {
     fn deliver(&mut self, Packet { from, to, message, .. }: Packet) {
         let term = message.term;
         let is_from_leader = matches!(message.body, Body::Append { .. } | Body::Snapshot { .. });
+        let proven = match message.body {
+            Body::Append { prev, committed, .. } => committed.min(prev.index),
+            _ => Index::ZERO,
+        };
         let before = self.nodes[&to].raft.status();
         self.feed(to, Input::Receive { from, message });
 
@@ -281,6 +337,12 @@ impl Cluster {
             self.probe_promise(to, from);
         }
         self.oracle.count("a snapshot is installed", after.counters.installs > before.counters.installs);
+
+        // An append that finds the log full has matched it, so it proves a commit. The follower needs that to compact.
+        if after.counters.full > before.counters.full {
+            assert!(after.committed >= proven, "{to} learns no commit from an append that it ignores");
+            self.oracle.count("only an ignored append proves a commit", before.committed < proven);
+        }
     }
 
     /// The leader whose lease may depend on this node not to vote in `later`. Only a later leader can make its
@@ -313,6 +375,13 @@ impl Cluster {
     }
 
     fn feed(&mut self, id: NodeId, input: InputOf<RaftNode>) {
+        let (kind, received) = match &input {
+            Input::Receive { from, message } => (StepKind::Receive(*from), Some((*from, message.clone()))),
+            Input::Submit { tag, .. } => (StepKind::Submit(*tag), None),
+            Input::Persisted(ticket) => (StepKind::Persisted(*ticket), None),
+            Input::Wake => (StepKind::Wake, None),
+        };
+
         let now = self.now;
         let node = self.node(id);
         let before = node.state.applied;
@@ -320,6 +389,7 @@ impl Cluster {
         assert_eq!(node.raft.conflict(), None, "{id} stops");
 
         let effects: Vec<_> = node.out.drain().collect();
+        self.check_step(id, kind, received, &effects);
         for effect in effects {
             match effect {
                 Effect::Send { to, message } => self.send(Packet { from: id, to, message, due: now }),
@@ -333,13 +403,29 @@ impl Cluster {
             }
         }
 
-        // All nodes take their snapshots at the same indices, but with different bytes.
+        // All nodes take their snapshots at the same indices, but with different bytes. That would keep small logs
+        // from filling up.
         let applied = self.nodes[&id].state.applied;
-        if before.0 / SNAPSHOT_EVERY < applied.0 / SNAPSHOT_EVERY {
-            let upto = Index(applied.0 - applied.0 % SNAPSHOT_EVERY);
-            let state = self.oracle.history[&upto].encode(self.rng.draw());
-            self.submit(id, Command::Compact { upto, state });
+        if !self.settings.has_small_limits && before.0 / SNAPSHOT_EVERY < applied.0 / SNAPSHOT_EVERY {
+            self.compact(id, Index(applied.0 - applied.0 % SNAPSHOT_EVERY));
         }
+    }
+
+    fn check_step(
+        &mut self,
+        id: NodeId,
+        kind: StepKind,
+        received: Option<(NodeId, Message)>,
+        effects: &[EffectOf<RaftNode>],
+    ) {
+        let Node { raft, disk, .. } = &self.nodes[&id];
+        let observed = Observed { raft, disk, local: self.now, kind, received };
+        assert_eq!(self.spec.check(observed, effects, report), Ok(()), "{kind:?} causes {effects:?}");
+    }
+
+    fn compact(&mut self, id: NodeId, upto: Index) {
+        let state = self.oracle.history[&upto].encode(self.rng.draw());
+        self.submit(id, Command::Compact { upto, state });
     }
 
     fn on_event(&mut self, id: NodeId, event: &Event) {

@@ -16,6 +16,8 @@ pub(super) struct Node {
     pub(super) state: State,
     /// The commands without an outcome.
     pub(super) pending: BTreeMap<Tag, Pending>,
+    /// Whether the application has yet to respond to a request for a snapshot.
+    pub(super) owes_snapshot: bool,
     pub(super) stalled_until: Time,
     pub(super) isolated_until: Time,
 }
@@ -58,6 +60,7 @@ impl Node {
             unsynced: VecDeque::new(),
             state,
             pending: BTreeMap::new(),
+            owes_snapshot: false,
             stalled_until: Time::ZERO,
             isolated_until: Time::ZERO,
         }

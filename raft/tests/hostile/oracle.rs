@@ -72,6 +72,7 @@ impl Oracle {
                 self.count("a candidate wins after a later one", *term < self.latest_term());
                 assert_eq!(self.leaders.insert(*term, id), None, "{id} is the second leader of {term:?}");
             }
+            Event::SnapshotNeeded { .. } => node.owes_snapshot = true,
             Event::Membership(members) => {
                 self.memberships.insert(members.at(), members.clone());
             }
