@@ -11,10 +11,11 @@ use super::{
     network::{Envelope, Network, SetAside},
     node::Node,
     oracle::Oracle,
-    settings::{Dice, Rates, Shape},
+    settings::{Dice, Limits, Rates, Shape},
 };
 
 const HOSTILE_STEPS: u64 = 1_000;
+const BURST_STEPS: u64 = 150;
 const RECOVERY_STEPS: u64 = 4_000;
 
 pub(super) struct Cluster<'a> {
@@ -33,10 +34,10 @@ fn position(id: NodeId) -> usize {
 }
 
 impl<'a> Cluster<'a> {
-    pub(super) fn new(seed: u64, coverage: &'a mut Coverage) -> Self {
+    pub(super) fn new(seed: u64, limits: Limits, coverage: &'a mut Coverage) -> Self {
         let mut dice = Dice(Rng::new(seed));
-        let rates = Rates::draw(&mut dice);
-        let shape = Shape::draw(&mut dice, &rates);
+        let rates = Rates::draw(&mut dice, limits);
+        let shape = Shape::draw(&mut dice, &rates, limits);
         let start = |id| Node::start(NodeId(id), &shape, Image::default(), &mut dice);
         let nodes = (1..=shape.nodes).map(start).collect();
         let network = Network::default();
@@ -48,9 +49,29 @@ impl<'a> Cluster<'a> {
             let at = self.dice.position(self.nodes.len());
             self.disturb_network(at);
             self.disturb_node(at);
+            if self.shape.limits == Limits::Tight {
+                self.disturb_log(at);
+            }
             self.advance();
         }
         self.recover();
+
+        if self.shape.limits == Limits::Tight {
+            self.overfill();
+            self.recover();
+        }
+    }
+
+    /// Fills the logs, without the other faults and the periodic snapshots: the next election, or a snapshot from
+    /// the leader, would free a follower that is stuck. Full nodes crash, so one with a large log soon leads.
+    fn overfill(&mut self) {
+        self.shape.compact_every = u64::MAX;
+        self.rates = Rates { burst: 500, full_crash: 800, ..Rates::default() };
+        for _ in 0..BURST_STEPS {
+            let at = self.dice.position(self.nodes.len());
+            self.disturb_log(at);
+            self.advance();
+        }
     }
 
     /// All voters must deliver a new entry.
@@ -135,12 +156,42 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// Draws bursts and checkpoints.
+    fn disturb_log(&mut self, at: usize) {
+        let node = &mut self.nodes[at];
+        if node.log.machine().role() == Role::Leader && self.dice.hits(self.rates.burst) {
+            for _ in 0..self.dice.below(40) {
+                node.propose(&mut self.dice);
+            }
+        }
+        if self.step >= node.stalled_until && self.dice.hits(self.rates.checkpoint) {
+            node.checkpoint();
+        }
+    }
+
+    /// The application takes a snapshot soon after the log asks for one, unless the node crashes first.
+    fn compact_if_due(&mut self, at: usize) {
+        let node = &mut self.nodes[at];
+        if !node.log.machine().should_compact() {
+            return;
+        }
+
+        if node.log.machine().needs_snapshot() && self.dice.hits(self.rates.full_crash) {
+            node.crashes_at = Some(self.step);
+        } else if self.dice.hits(500) {
+            node.compact(node.applied, &self.shape, &mut self.dice);
+        }
+    }
+
     /// One step of all clocks, disks and links.
     fn advance(&mut self) {
         self.step += 1;
         for at in 0..self.nodes.len() {
             let node = &mut self.nodes[at];
             if node.crashes_at.is_some_and(|step| step <= self.step) {
+                if self.shape.limits == Limits::Tight {
+                    coverage::count_crash(self.coverage, node);
+                }
                 *node = Node::start(node.id, &self.shape, node.disk.clone(), &mut self.dice);
                 self.network.on_crash(node.id);
             }
@@ -148,6 +199,7 @@ impl<'a> Cluster<'a> {
             node.now += Duration::from_millis(self.dice.below(millis_max));
             self.execute_effects(at);
             self.sync(at);
+            self.compact_if_due(at);
         }
 
         for envelope in self.network.arrivals(self.step, &mut self.dice) {
@@ -178,8 +230,10 @@ impl<'a> Cluster<'a> {
         if after.committed > before.committed {
             self.network.on_informed(envelope.to, self.step);
         }
-        if before.role == Role::Candidate {
-            coverage::count(self.coverage, envelope, &before, &after, self.oracle.last_vote());
+        if self.shape.limits == Limits::Tight {
+            coverage::count_limits(self.coverage, &before, &after);
+        } else if before.role == Role::Candidate {
+            coverage::count_candidate(self.coverage, envelope, &before, &after, self.oracle.last_vote());
         }
         self.execute_effects(position(envelope.to));
     }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use quorate_paxos::log::{Body, Role, Status, Vote};
 
-use super::network::Envelope;
+use super::{network::Envelope, node::Node};
 
-/// How often a candidate has been in each situation.
+/// How often a node has been in each situation.
 pub(super) type Coverage = BTreeMap<&'static str, u64>;
 
 /// A candidate has handled a message. `latest` is the epoch and the ballot of the cluster's latest commit.
-pub(super) fn count(
+pub(super) fn count_candidate(
     coverage: &mut Coverage,
     envelope: &Envelope,
     before: &Status,
@@ -47,7 +47,31 @@ pub(super) fn count(
         ("gets a response of a later epoch", envelope.is_response() && message.epoch > before.epoch),
         ("enters a later epoch", after.epoch > before.epoch),
     ];
-    for (name, is_reached) in situations {
+    add(coverage, &situations);
+}
+
+/// A node with tight limits has handled a message.
+pub(super) fn count_limits(coverage: &mut Coverage, before: &Status, after: &Status) {
+    let is_full = after.counters.full > before.counters.full;
+    let situations = [
+        ("ignores entries because its log is full", is_full),
+        ("learns of a commit from ignored entries", is_full && after.committed > before.committed),
+    ];
+    add(coverage, &situations);
+}
+
+/// A node with tight limits crashes.
+pub(super) fn count_crash(coverage: &mut Coverage, node: &Node) {
+    let situations = [
+        ("crashes with a full log", node.log.machine().needs_snapshot()),
+        ("crashes after a checkpoint", node.has_checkpoint),
+        ("crashes after a checkpoint, in mid-snapshot", node.has_checkpoint && !node.disk.parts.is_empty()),
+    ];
+    add(coverage, &situations);
+}
+
+fn add(coverage: &mut Coverage, situations: &[(&'static str, bool)]) {
+    for &(name, is_reached) in situations {
         *coverage.entry(name).or_default() += u64::from(is_reached);
     }
 }

@@ -8,6 +8,8 @@
 
 mod cluster;
 mod coverage;
+#[path = "../../../testing/subjects/src/paxos/log/durability.rs"]
+mod durability;
 mod network;
 mod node;
 mod oracle;
@@ -17,13 +19,22 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use quorate_sim::depth;
 
-use self::{cluster::Cluster, coverage::Coverage};
+use self::{cluster::Cluster, coverage::Coverage, settings::Limits};
 
 #[test]
 pub(crate) fn hostile_runs_keep_the_invariants() {
+    search(1_500, Limits::Ample);
+}
+
+#[test]
+pub(crate) fn hostile_runs_with_full_logs_keep_the_invariants() {
+    search(400, Limits::Tight);
+}
+
+fn search(runs: u64, limits: Limits) {
     let mut coverage = Coverage::new();
-    for seed in depth::seeds(1_500) {
-        let result = catch_unwind(AssertUnwindSafe(|| Cluster::new(seed, &mut coverage).run()));
+    for seed in depth::seeds(runs) {
+        let result = catch_unwind(AssertUnwindSafe(|| Cluster::new(seed, limits, &mut coverage).run()));
         assert!(result.is_ok(), "seed {seed} fails; `SIM_SHIFT={seed}` makes it the first one");
     }
 

@@ -1,5 +1,6 @@
 //! A node with its clock, its disk and its application.
 
+use core::convert::Infallible;
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
@@ -14,6 +15,8 @@ pub(super) struct Node {
     pub(super) now: Time,
     pub(super) disk: Image,
     pub(super) unsynced: VecDeque<(Option<Ticket>, Record)>,
+    /// Whether the node has written a checkpoint since its start.
+    pub(super) has_checkpoint: bool,
     /// The step until which the disk completes no write.
     pub(super) stalled_until: u64,
     pub(super) crashes_at: Option<u64>,
@@ -25,13 +28,14 @@ pub(super) struct Node {
 
 impl Node {
     pub(super) fn start(id: NodeId, shape: &Shape, disk: Image, dice: &mut Dice) -> Self {
-        let log = Log::recover(shape.config(id), disk.clone(), dice.0.draw(), Time::ZERO);
+        let log = Log::recover(shape.config(id, dice), disk.clone(), dice.0.draw(), Time::ZERO);
         Self {
             id,
             log: Stepper::new(log.expect("a node recovers from its own records")),
             now: Time::ZERO,
             disk,
             unsynced: VecDeque::new(),
+            has_checkpoint: false,
             stalled_until: 0,
             crashes_at: None,
             applied: Index::ZERO,
@@ -48,5 +52,20 @@ impl Node {
 
     pub(super) fn compact(&mut self, upto: Index, shape: &Shape, dice: &mut Dice) {
         self.log.submit(self.now, Command::Compact { upto, parts: vec![dice.bytes(); shape.chunks] });
+    }
+
+    /// Replaces the disk by a checkpoint, which covers the unsynced records too.
+    pub(super) fn checkpoint(&mut self) {
+        self.disk = Image::default();
+        self.unsynced.clear();
+        self.has_checkpoint = true;
+
+        let Ok(ticket) = self.log.checkpoint(|records| {
+            for record in records {
+                Log::absorb(&mut self.disk, record).expect("the records of a checkpoint fit together");
+            }
+            Ok::<(), Infallible>(())
+        });
+        self.log.persisted(self.now, ticket);
     }
 }

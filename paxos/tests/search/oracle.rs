@@ -9,7 +9,7 @@ use quorate_paxos::{
     synod::Ballot,
 };
 
-use super::node::Node;
+use super::{durability, node::Node};
 
 struct Chosen {
     entry: Entry,
@@ -66,22 +66,15 @@ impl Oracle {
         }
     }
 
-    /// These responses do harm only after several further faults, so they are checked when they are sent.
+    /// A premature message does harm only after several further faults, so it is checked when it is sent.
     pub(super) fn check_message(&mut self, node: &Node, message: &Message) {
-        // A membership change counts these as proof that their sender stays in its epoch.
-        if matches!(message.body, Body::Fetched { .. } | Body::Part { .. }) {
-            assert!(node.disk.committed >= message.epoch, "{} confirms an epoch before its record", node.id);
-        }
+        // No application persists its state here, so only the disk can justify an epoch.
+        let is_durable = durability::is_durable(message, node.log.machine(), &node.disk, Index::ZERO);
+        assert!(is_durable, "{} sends {message:?}, but its disk has {:?}", node.id, node.disk);
 
-        match &message.body {
-            Body::Part { last, part, bytes, .. } => {
-                let first = self.chunks.entry((node.id, *last, *part)).or_insert(bytes.clone());
-                assert_eq!(first, bytes, "{} sends two snapshots up to {last:?}", node.id);
-            }
-            Body::Fetched { prev, entries } if prev.index.plus(entries.len() as u64) > message.committed => {
-                assert!(node.disk.promised >= message.ballot, "{} sends its log before its promise", node.id);
-            }
-            _ => {}
+        if let Body::Part { last, part, bytes, .. } = &message.body {
+            let first = self.chunks.entry((node.id, *last, *part)).or_insert(bytes.clone());
+            assert_eq!(first, bytes, "{} sends two snapshots up to {last:?}", node.id);
         }
     }
 

@@ -30,8 +30,17 @@ impl Dice {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Limits {
+    /// All nodes have the same limits, and no log fills up.
+    Ample,
+    /// A node draws its own limits at each start, and mostly small ones. These runs also have bursts and checkpoints.
+    Tight,
+}
+
 /// The cluster and its application.
 pub(super) struct Shape {
+    pub(super) limits: Limits,
     pub(super) voters: u64,
     /// The voters, and the nodes that can join.
     pub(super) nodes: u64,
@@ -42,10 +51,11 @@ pub(super) struct Shape {
 }
 
 impl Shape {
-    pub(super) fn draw(dice: &mut Dice, rates: &Rates) -> Self {
+    pub(super) fn draw(dice: &mut Dice, rates: &Rates, limits: Limits) -> Self {
         let voters = dice.pick(&[3, 3, 4, 5, 5, 5, 5, 5]);
         let joining = if rates.change > 0 { dice.below(3) } else { 0 };
         Self {
+            limits,
             voters,
             nodes: voters + joining,
             batch_entries: dice.pick(&[1, 2, 3, 8, 64, 64]),
@@ -54,13 +64,26 @@ impl Shape {
         }
     }
 
-    pub(super) fn config(&self, id: NodeId) -> Config {
+    pub(super) fn config(&self, id: NodeId, dice: &mut Dice) -> Config {
         let voters = Voters::majority((1..=self.voters).map(NodeId)).expect("distinct ids");
-        Config {
+        let ample = Config {
             joins: !voters.contains(id),
             batch_entries_max: self.batch_entries,
             log_keep_entries: 0,
             ..Config::new(id, voters)
+        };
+        if self.limits == Limits::Ample {
+            return ample;
+        }
+
+        // An entry counts as 40 bytes. The limit on messages makes a snapshot of 18 chunks take two batches.
+        Config {
+            log_bytes_max: dice.pick(&[200, 200, 600, ample.log_bytes_max]),
+            log_keep_entries: dice.pick(&[0, 2, 4_096]),
+            batch_entries_max: dice.pick(&[1, 3, 8, 64]),
+            inflight_bytes_max: dice.pick(&[1, 200, 8 << 20, 8 << 20]),
+            outstanding_max: dice.pick(&[4, 65_536, 65_536, 65_536]),
+            ..ample.with_max_message_bytes(1_600)
         }
     }
 }
@@ -81,11 +104,16 @@ pub(super) struct Rates {
     pub(super) replay: u64,
     /// Earlier responses overtake the one that a candidate waits for.
     pub(super) stale_responses: u64,
+    /// A leader gets more proposals at once than a small log holds.
+    pub(super) burst: u64,
+    /// A node with a full log crashes before it takes its snapshot.
+    pub(super) full_crash: u64,
+    pub(super) checkpoint: u64,
 }
 
 impl Rates {
-    pub(super) fn draw(dice: &mut Dice) -> Self {
-        Self {
+    pub(super) fn draw(dice: &mut Dice, limits: Limits) -> Self {
+        let mut rates = Self {
             change: dice.pick(&[0, 0, 10, 40]),
             aimed_crash: dice.pick(&[0, 50, 300]),
             leader_cut_off: dice.pick(&[0, 100, 300]),
@@ -95,6 +123,14 @@ impl Rates {
             delay: dice.pick(&[0, 300, 700]),
             replay: dice.pick(&[0, 50, 400]),
             stale_responses: dice.pick(&[0, 300, 900]),
+            ..Self::default()
+        };
+
+        if limits == Limits::Tight {
+            rates.burst = dice.pick(&[0, 50, 200]);
+            rates.full_crash = dice.pick(&[0, 100, 500]);
+            rates.checkpoint = dice.pick(&[0, 20, 200]);
         }
+        rates
     }
 }

@@ -155,7 +155,7 @@ impl Protocol for Cluster {
     }
 
     fn protocol_invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        [invariants::all(*self), acceptors::all(), durability::all(), changes::all(), joins::all(*self)]
+        [invariants::all(*self), acceptors::all(), changes::all(), joins::all(*self)]
             .into_iter()
             .flatten()
             .collect()

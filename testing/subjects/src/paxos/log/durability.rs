@@ -3,42 +3,18 @@
 //! In every header, the commit index is on the disks of a quorum, as the specification checks. The ballot and the
 //! epoch may not be on disk. Unless a rule here says otherwise, they only make the receiver step down, catch up or
 //! ignore the message.
+//!
+//! The hostile search in `paxos/tests/search` includes this file too, so it must use nothing else of this crate.
 
-use litemap::LiteMap;
-use quorate_machine::{Effect, NodeId};
 use quorate_paxos::log::{Body, Image, Index, Log, LogId, Message};
-use quorate_sim::{Invariant, StepKind, View, invariant};
-
-use super::{Cluster, cluster::entry_on_disk};
 
 /// From this sequence number on, a [`Body::AnsweredRead`] is a notice.
 const FIRST_NOTICE: u64 = 1 << 63;
 const MISSING_RANGE: u64 = u64::MAX - 1;
 
-pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
-    // The application's own disk may contribute to the epoch in which a node starts.
-    let mut first_epochs = LiteMap::<NodeId, Index>::new();
-    vec![invariant("messages are on disk", move |view: &View<'_, Cluster>, step| {
-        let Some(node) = view.node(step.node) else { return Ok(()) };
-        let Some(log) = node.machine() else { return Ok(()) };
-        if step.kind == StepKind::Started {
-            first_epochs.insert(step.node, log.status().epoch);
-        }
-
-        let image = node.image();
-        let first_epoch = first_epochs.get(&step.node).copied().unwrap_or_default();
-        for effect in step.effects {
-            let Effect::Send { message, .. } = effect else { continue };
-            if !is_durable(message, log, image, first_epoch) {
-                return Err(format!("{} says {message:?}; on disk there is {image:?}", step.node));
-            }
-        }
-        Ok(())
-    })]
-}
-
+/// Whether a node with this disk may send the message. It has started in `first_epoch`.
 #[expect(clippy::match_same_arms, reason = "each kind has its own reason")]
-fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Index) -> bool {
+pub(super) fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Index) -> bool {
     let has_promise = image.promised >= message.ballot;
     let has_epoch = image.committed.max(first_epoch) >= message.epoch;
     match &message.body {
@@ -74,10 +50,13 @@ fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Index) -
 
 /// Whether the disk has the log up to `upto`. Entries that are compacted, in memory or on disk, are committed.
 fn has_entries(log: &Log, image: &Image, upto: Index) -> bool {
-    let in_memory = log.ballot_at(upto);
-    let on_disk = entry_on_disk(image, upto).map(|entry| entry.ballot);
-    let agrees_with_memory = in_memory.is_none() || on_disk == in_memory;
-    upto <= image.base.index || (on_disk.is_some() && agrees_with_memory)
+    if upto <= image.base.index {
+        return true;
+    }
+
+    let nth = usize::try_from(upto.0 - image.base.index.0 - 1).unwrap_or(usize::MAX);
+    let Some(on_disk) = image.entries.get(nth) else { return false };
+    log.ballot_at(upto).is_none_or(|in_memory| in_memory == on_disk.ballot)
 }
 
 /// Whether the disk has this chunk, or a later snapshot. Either way, the node takes no other one up to `last`.

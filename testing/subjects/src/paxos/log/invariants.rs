@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
 use quorate_machine::{Effect, NodeId};
 use quorate_paxos::{
     log::{Entry, Index, Payload, Record, Role, Status},
@@ -18,13 +19,14 @@ use super::{
         committed::{self, CommitRule},
         holds,
     },
+    durability::is_durable,
     spec::Refinement,
 };
 
 pub(super) fn all(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
     let refinement = Refinement::new(|log| log, move |plan| cluster.first_voters(plan));
     let committed = committed::invariant(EpochsCommit { cluster, voters: BTreeMap::new() });
-    vec![Box::new(refinement), committed, no_overfilling(cluster)]
+    vec![Box::new(refinement), committed, no_overfilling(cluster), messages_are_on_disk()]
 }
 
 /// A leader keeps its log after the snapshot within the limit, even with proposals that have waited for its
@@ -50,6 +52,28 @@ fn no_overfilling(cluster: Cluster) -> Box<dyn Invariant<Cluster>> {
         }
 
         Err(format!("{} extends its log to {bytes} bytes, more than {}", step.node, config.log_bytes_max))
+    })
+}
+
+fn messages_are_on_disk() -> Box<dyn Invariant<Cluster>> {
+    // The application's own disk may contribute to the epoch in which a node starts.
+    let mut first_epochs = LiteMap::<NodeId, Index>::new();
+    invariant("messages are on disk", move |view: &View<'_, Cluster>, step| {
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        let Some(log) = node.machine() else { return Ok(()) };
+        if step.kind == StepKind::Started {
+            first_epochs.insert(step.node, log.status().epoch);
+        }
+
+        let image = node.image();
+        let first_epoch = first_epochs.get(&step.node).copied().unwrap_or_default();
+        for effect in step.effects {
+            let Effect::Send { message, .. } = effect else { continue };
+            if !is_durable(message, log, image, first_epoch) {
+                return Err(format!("{} says {message:?}; on disk there is {image:?}", step.node));
+            }
+        }
+        Ok(())
     })
 }
 
