@@ -148,6 +148,34 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
     assert_eq!(lab.node(small).unwrap().status().delivered, Index(60));
 }
 
+/// The follower fetches from its commit index, so each response has its own entries again, followed by new ones.
+#[test]
+#[expect(deprecated, reason = "the change must not wait for the follower")]
+pub(crate) fn a_full_follower_that_has_missed_a_membership_change_catches_up() {
+    let [leader, small, _] = IDS;
+    let voters = Voters::majority(IDS).unwrap();
+    let mut lab = Lab::<Log>::new();
+    lab.lose(move |from, _, message| from != leader && message.body == Body::Ask);
+    for id in IDS {
+        lab.start(id, Config::new(id, voters.clone())).unwrap();
+    }
+    lab.run(2 * SECOND);
+
+    lab.submit(leader, Command::ProposeAll(vec![vec![7; 1_000].into(); 30]));
+    lab.run(SECOND);
+    lab.crash(small);
+    lab.submit(leader, Command::ChangeVoters(voters));
+    lab.run(SECOND);
+
+    lab.start(small, config(small, 10_000)).unwrap();
+    lab.run(2 * SECOND);
+    assert!(lab.node(small).unwrap().should_compact(), "it has delivered nothing");
+
+    compact(&mut lab, small);
+    lab.run(2 * SECOND);
+    assert_eq!(lab.node(small).unwrap().status().delivered, Index(31));
+}
+
 /// Delivers an accept with this many entries, from a leader that has committed the first entry of the log. Returns the
 /// highest index that the node acknowledges.
 fn accept(node: &mut Stepper<Log>, ballot: Ballot, prev: LogId, count: usize, found: Index) -> Index {
