@@ -176,6 +176,35 @@ pub(crate) fn a_full_follower_that_has_missed_a_membership_change_catches_up() {
     assert_eq!(lab.node(small).unwrap().status().delivered, Index(31));
 }
 
+/// The leader has missed the acknowledgement, and each retransmission joins the follower's entries with a new one. The
+/// third node is down, so the leader commits nothing without that acknowledgement.
+#[test]
+pub(crate) fn a_full_follower_acknowledges_its_entries_again_after_a_restart() {
+    let [leader, small, _] = IDS;
+    let voters = Voters::majority(IDS).unwrap();
+    let small_config = Config { log_bytes_max: 10_000, ..Config::new(small, voters.clone()) };
+    let mut lab = Lab::<Log>::new();
+    lab.lose(move |from, _, message| from == small && message.body == Body::Ask);
+    lab.start(leader, Config::new(leader, voters)).unwrap();
+    lab.start(small, small_config.clone()).unwrap();
+    lab.run(2 * SECOND);
+
+    lab.lose(move |from, _, _| from == small);
+    lab.submit(leader, Command::ProposeAll(vec![vec![7; 1_000].into(); 30]));
+    lab.run(SECOND / 100);
+    lab.submit(leader, Command::Propose("x".into()));
+    lab.run(SECOND / 100);
+
+    lab.lose(|_, _, _| false);
+    lab.start(small, small_config).unwrap();
+    lab.run(10 * SECOND);
+    assert!(lab.node(small).unwrap().should_compact(), "it has delivered nothing");
+
+    compact(&mut lab, small);
+    lab.run(2 * SECOND);
+    assert_eq!(lab.node(small).unwrap().status().delivered, Index(31));
+}
+
 /// Delivers an accept with this many entries, from a leader that has committed the first entry of the log. Returns the
 /// highest index that the node acknowledges.
 fn accept(node: &mut Stepper<Log>, ballot: Ballot, prev: LogId, count: usize, found: Index) -> Index {
