@@ -63,7 +63,8 @@ impl<'a> Cluster<'a> {
     }
 
     /// Fills the logs, without the other faults and the periodic snapshots: the next election, or a snapshot from
-    /// the leader, would free a follower that is stuck. Full nodes crash, so one with a large log soon leads.
+    /// the leader, would free a follower that is stuck. A full node crashes and draws new limits, so the leader soon
+    /// has a higher limit than some followers.
     fn overfill(&mut self) {
         self.shape.compact_every = u64::MAX;
         self.rates = Rates { burst: 500, full_crash: 800, ..Rates::default() };

@@ -339,9 +339,10 @@ impl Cluster {
         self.oracle.count("a snapshot is installed", after.counters.installs > before.counters.installs);
 
         // An append that finds the log full has matched it, so it proves a commit. The follower needs that to compact.
-        if after.counters.full > before.counters.full {
-            assert!(after.committed >= proven, "{to} learns no commit from an append that it ignores");
-            self.oracle.count("only an ignored append proves a commit", before.committed < proven);
+        let is_full = after.counters.full > before.counters.full;
+        assert!(!is_full || after.committed >= proven, "{to} learns no commit from an ignored append");
+        if self.settings.has_small_limits {
+            self.oracle.count("only an ignored append proves a commit", is_full && before.committed < proven);
         }
     }
 
@@ -403,8 +404,8 @@ impl Cluster {
             }
         }
 
-        // All nodes take their snapshots at the same indices, but with different bytes. That would keep small logs
-        // from filling up.
+        // All nodes take their snapshots at the same indices, but with different bytes. Runs with small limits omit
+        // these snapshots, so that their logs fill up.
         let applied = self.nodes[&id].state.applied;
         if !self.settings.has_small_limits && before.0 / SNAPSHOT_EVERY < applied.0 / SNAPSHOT_EVERY {
             self.compact(id, Index(applied.0 - applied.0 % SNAPSHOT_EVERY));
