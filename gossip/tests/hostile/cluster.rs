@@ -123,7 +123,9 @@ impl Cluster {
             if let Event::Set { node, .. } | Event::Gone { id: node, .. } = event {
                 let values = &self.oracles[&id].views[&node].values;
                 assert!(gossip.published(node).eq(values), "the keys of {node} differ from the events");
-                let bytes: usize = values.values().map(Bytes::len).sum();
+
+                // Tombstones count towards the limit too, but they are not visible.
+                let bytes: usize = values.iter().map(|(key, value)| key.len() + value.len()).sum();
                 assert!(bytes <= 2 * self.state_bytes_max, "{id} holds {bytes} bytes for {node}");
             }
         }

@@ -107,7 +107,8 @@ impl View {
         let previous = self.latest.insert(key.clone(), value.clone());
         assert!(previous.as_ref() <= Some(value), "{key:?} has an overwritten value again");
 
-        // After a missed expiry, a key that still exists can be reported as deleted.
+        // After a missed expiry, a key that still exists can be reported as deleted. So with a TTL, only the final
+        // comparison finds a deleted value that has returned.
         assert!(has_ttl || !self.deleted_values.contains(value), "{key:?} has a deleted value again");
         self.values.insert(key.clone(), value.clone());
     }

@@ -59,6 +59,7 @@ impl LogClock {
     /// After an outage, the nodes that have restarted continue the log's time from where it stood. A node that has kept
     /// running follows them, or its next write would expire their keys early. But entries also look late if commits are
     /// slow, or if this node lags. So the clock goes back only in a new term, and only by a steady growth of the delay.
+    /// If the last entry of the old term was late, that much of an outage counts as lag: the node cannot tell them apart.
     pub(super) fn observe(&mut self, entry: Reading, term: Term) {
         self.advanced = Some(entry);
         let expected_ms = self.reading.map_or(0, |reading| reading.extrapolate(entry.at));
