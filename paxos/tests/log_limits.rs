@@ -205,6 +205,21 @@ pub(crate) fn a_full_follower_acknowledges_its_entries_again_after_a_restart() {
     assert_eq!(lab.node(small).unwrap().status().delivered, Index(31));
 }
 
+/// As a leader, the node would run out of indices, and write records from which it cannot recover.
+#[test]
+fn a_snapshot_near_the_highest_index_is_ignored() {
+    let mut node = Stepper::new(Log::recover(config(IDS[0], 500), Image::default(), 7, Time::ZERO).unwrap());
+    let last = LogId { ballot: Ballot { round: 1, node: IDS[1] }, index: Index::END.previous() };
+    let epoch = Epoch { since: Index::ZERO, voters: Voters::majority(IDS).unwrap().into() };
+    let body = Body::Part { last, epoch, part: 0, parts: 1, bytes: "state".into() };
+    let message = Message { epoch: Index::ZERO, ballot: last.ballot, committed: last.index, body };
+    node.receive(Time::ZERO, IDS[1], message);
+    while node.poll(Time::ZERO).is_some() {}
+
+    let status = node.machine().status();
+    assert_eq!((status.counters.nonsense, status.committed), (1, Index::ZERO));
+}
+
 /// Delivers an accept with this many entries, from a leader that has committed the first entry of the log. Returns the
 /// highest index that the node acknowledges.
 fn accept(node: &mut Stepper<Log>, ballot: Ballot, prev: LogId, count: usize, found: Index) -> Index {

@@ -26,6 +26,10 @@ impl Index {
     /// faulty peer or in a corrupt file.
     pub const END: Self = Self(u64::MAX);
 
+    /// A received snapshot must end below this index, so that its node can never run out of indices as a leader. A
+    /// log begins in the lower half of the range, and takes 100,000 years to get here at a million entries a second.
+    pub(crate) const SNAPSHOT_END: Self = Self(3 << 62);
+
     /// The next index.
     #[must_use]
     pub const fn next(self) -> Self {

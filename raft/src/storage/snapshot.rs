@@ -226,7 +226,7 @@ impl Raft {
     ) {
         let Chunk { last, part, parts, bytes } = chunk;
         let is_valid =
-            part < parts && parts < u32::MAX && last.index < Index::END && last.term <= self.term();
+            part < parts && parts < u32::MAX && last.index < Index::SNAPSHOT_END && last.term <= self.term();
         if !is_valid {
             self.ignore_invalid(from, IgnoreReason::Malformed);
             return;

@@ -303,7 +303,7 @@ pub(crate) fn a_long_recovered_log_has_capacity() {
     assert!(lab.disk(id(1)).entries.len() > 60); // all of them
 }
 
-/// No entry could follow one at the highest index, so an append that puts one there comes from a faulty peer.
+/// No entry could follow one at the highest index, so a message that takes the log there or nearly there is invalid.
 #[test]
 pub(crate) fn the_last_index_is_never_used() {
     let mut lab = three();
@@ -315,7 +315,7 @@ pub(crate) fn the_last_index_is_never_used() {
         lab.feed(id(1), Input::Receive { from: id(2), message: Message { term: Term(1), body } });
         lab.run();
     }
-    assert_eq!(lab.status(id(1)).last, last);
+    assert_eq!(lab.status(id(1)).counters.nonsense, 2);
 }
 
 /// The node with the longest log has the lowest term, and only this node asks for votes. The nodes that
