@@ -27,13 +27,15 @@ pub struct Config {
     /// How long a command may take. After that it ends as unknown if it may have changed the register, and is
     /// rejected otherwise.
     pub outcome_timeout: Duration,
-    /// The longest key.
+    /// The longest key. Must be the same on every node.
     pub key_bytes_max: usize,
-    /// The largest value.
+    /// The largest value. Must be the same on every node. If you lower it, a register with a larger value can be
+    /// neither read nor replaced.
     pub value_bytes_max: usize,
     /// The maximum number of registers. Deleted ones count, because their version remains. Must be the same
     /// on every node. A node stores up to twice as many, to allow for registers that other nodes create
-    /// concurrently, and for those that were prepared but never written.
+    /// concurrently, and for those that were prepared but never written. Those are never freed, and a node that
+    /// has reached twice the limit counts as down for all other keys. So allow for every key that clients try to create.
     pub registers_max: usize,
     /// How many commands may wait for their outcome on this node.
     pub outstanding_max: usize,

@@ -28,6 +28,10 @@ pub enum Command {
     /// stamps. It only postpones the suspicion, to one interval plus the margin from now. If no heartbeat
     /// has a stamp, `Chen` needs at most one per interval. With both kinds, the silence that an event reports
     /// may count from the last heartbeat of either kind.
+    ///
+    /// The other models learn every interval. After a burst of messages, they may therefore suspect a peer whose
+    /// heartbeats are punctual. If you report such traffic, use `Chen` or
+    /// [`Normal::for_interval`](crate::model::Normal::for_interval).
     #[doc(alias = "heartbeat")]
     Heard {
         /// The peer.

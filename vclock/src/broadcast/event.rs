@@ -58,7 +58,7 @@ pub enum Event {
         clock: VClock<Origin>,
     },
     /// The broadcast or membership change is on this node's disk and is being sent. Every member will deliver
-    /// it.
+    /// it, unless this node is removed first. So before a planned removal, wait until its messages are stable.
     Done {
         /// The tag of the command.
         tag: Tag,
