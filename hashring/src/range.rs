@@ -190,6 +190,28 @@ impl<K: Ord + Clone, V> RangeMap<K, V> {
         core::iter::successors(has_keys.then_some(first), next)
     }
 
+    /// A map with the same ranges, ids and epochs, and with converted values. Use it to compute a
+    /// [`Plan`](crate::Plan) if your values are not lists of `Arc<str>`.
+    ///
+    /// ```
+    /// use std::sync::Arc;
+    /// use quorate_hashring::RangeMap;
+    ///
+    /// let map: RangeMap<u64, Vec<String>> = RangeMap::new(vec!["a".to_owned()]);
+    /// let names: RangeMap<u64, Vec<Arc<str>>> =
+    ///     map.map_values(|nodes| nodes.iter().map(|node| node.as_str().into()).collect());
+    /// assert_eq!(*names.locate(&7).value, ["a".into()]);
+    /// ```
+    pub fn map_values<U>(&self, mut convert: impl FnMut(&V) -> U) -> RangeMap<K, U> {
+        let mut entry = |old: &Entry<V>| Entry { id: old.id, epoch: old.epoch, value: convert(&old.value) };
+        RangeMap {
+            first: entry(&self.first),
+            rest: self.rest.iter().map(|(start, old)| (start.clone(), entry(old))).collect(),
+            starts: self.starts.clone(),
+            next: self.next,
+        }
+    }
+
     /// The id of the next new range.
     #[cfg(feature = "serde")]
     pub(crate) const fn next_id(&self) -> RangeId {

@@ -31,6 +31,13 @@ impl Ticket {
     pub const NONE: Self = Self(0);
 }
 
+// The opposite conversion is `NodeId(number)`. A `From<u64>` would break `NodeId::from(text.parse()?)`.
+impl From<NodeId> for u64 {
+    fn from(id: NodeId) -> Self {
+        id.0
+    }
+}
+
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "n{}", self.0)

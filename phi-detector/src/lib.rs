@@ -52,5 +52,5 @@ pub use crate::{
     detector::{Counts, Detector},
     model::{Learned, Model, Sample},
     stamp::{Beat, Stamp},
-    threshold::{Threshold, ThresholdError},
+    threshold::{ParseThresholdError, Threshold, ThresholdError},
 };

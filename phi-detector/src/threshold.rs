@@ -1,4 +1,4 @@
-use core::f64::consts::LN_10;
+use core::{f64::consts::LN_10, fmt, str::FromStr};
 
 use thiserror::Error;
 
@@ -70,6 +70,29 @@ impl Default for Threshold {
         Self { phi: 8.0, deviations: 5.612_001_244_174_789, nats: 8.0 * LN_10 }
     }
 }
+
+/// Writes the value of φ.
+impl fmt::Display for Threshold {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.phi, f)
+    }
+}
+
+/// Parses a value of φ, such as `8` or `12.5`.
+impl FromStr for Threshold {
+    type Err = ParseThresholdError;
+
+    fn from_str(text: &str) -> Result<Self, ParseThresholdError> {
+        let phi = text.parse().map_err(|_| ParseThresholdError)?;
+        Self::new(phi).map_err(|_| ParseThresholdError)
+    }
+}
+
+/// The error when a string is not a valid [`Threshold`].
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("expected a threshold: a number from {} to {}", Threshold::PHI_MIN, Threshold::PHI_MAX)]
+#[non_exhaustive]
+pub struct ParseThresholdError;
 
 /// The threshold is out of range.
 #[derive(Clone, Copy, Debug, PartialEq, Error)]

@@ -12,7 +12,7 @@ use crate::{
 
 /// A command for the low-level [`Raft`](crate::Raft). Each ends in exactly one event with its tag.
 /// Applications use [`node::Command`](crate::node::Command).
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Command {
     /// Replicates one proposal. Works on any node: a follower forwards it to the leader.
     Propose(Bytes),
@@ -34,7 +34,7 @@ pub enum Command {
 
 /// An event of the low-level [`Raft`](crate::Raft). Handle events in order. Applications use
 /// [`node::Event`](crate::node::Event).
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// These entries are committed and on this node's disk: apply them in order. One instance delivers every
     /// entry exactly once, or a snapshot that includes it.
@@ -117,6 +117,7 @@ impl Event {
 /// The role of a node in its term (Raft §5.1).
 #[doc(alias("StateRole", "ServerState"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub enum Role {
     /// Follows the leader, or waits for one.
     Follower,

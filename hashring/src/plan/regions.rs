@@ -1,6 +1,9 @@
 //! Tables that consist of regions: all keys of a region are on the same nodes.
 
-use core::fmt::Debug;
+use core::{
+    fmt::Debug,
+    ops::{Bound, RangeBounds},
+};
 
 use super::fingerprint::probes;
 use crate::{hash::KeyHash, place::Place, ring::Ring, slots::Slots};
@@ -187,6 +190,25 @@ pub struct KeySpan<K> {
     pub start: Option<K>,
     /// The first key after the range; `None` if the range has no upper bound.
     pub end: Option<K>,
+}
+
+impl<K> KeySpan<K> {
+    /// The span as a standard range, to scan an ordered map or to test a key.
+    ///
+    /// ```
+    /// use std::{collections::BTreeSet, ops::RangeBounds};
+    ///
+    /// let span = quorate_hashring::plan::KeySpan { start: Some(2), end: Some(4) };
+    /// assert!(BTreeSet::from([1, 2, 3, 4]).range(span.as_range()).eq(&[2, 3]));
+    /// assert!(!span.as_range().contains(&4));
+    /// ```
+    // `KeySpan` cannot implement the trait itself, because users may have done so for their own key types.
+    #[doc(alias("bounds", "contains"))]
+    pub fn as_range(&self) -> impl RangeBounds<K> {
+        let start = self.start.as_ref().map_or(Bound::Unbounded, Bound::Included);
+        let end = self.end.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
+        (start, end)
+    }
 }
 
 impl<K: Clone + Debug + Ord> Region for KeySpan<K> {

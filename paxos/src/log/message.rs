@@ -11,7 +11,7 @@ use super::{
 use crate::synod::Ballot;
 
 /// A message between nodes.
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Message {
     /// The index of the entry that set the sender's current voters. Only nodes in the same epoch vote
@@ -35,7 +35,7 @@ pub(crate) struct Header {
 }
 
 /// The kinds of message. Requests are named in the imperative, responses in the past tense.
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Body {
     /// Pre-vote: asks whether the receiver has no live leader either. A node begins a ballot only if a quorum

@@ -29,7 +29,7 @@ pub struct Vote {
 
 /// A record for the node's write-ahead log (WAL).
 #[doc(alias = "WAL")]
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
     /// The node has started for the n-th time.

@@ -14,7 +14,7 @@ pub enum Command {
         key: Bytes,
     },
     /// Compare-and-swap: replaces the value if it still has this version. The new value has the next version.
-    #[doc(alias("cas", "compare_and_swap"))]
+    #[doc(alias("cas", "compare_and_swap", "CompareAndSwap"))]
     Swap {
         /// The register.
         key: Bytes,

@@ -2,6 +2,7 @@ use crate::Origin;
 
 /// The status of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub struct Status {
     /// The origin of this node's writes. `None` until its first record is durable. It changes if the disk is
@@ -26,6 +27,7 @@ pub struct Status {
 
 /// Counts of the messages that a node has ignored since it started.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub struct Counters {
     /// Messages from nodes that are not members.

@@ -8,7 +8,7 @@ use super::entry::{Entry, Origin, Snapshot};
 use crate::{Dot, VClock};
 
 /// A command of the application. Each command ends in exactly one event with its tag.
-#[derive(Clone, PartialEq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub enum Command {
     /// Delivers this payload on every member, after all messages that have been delivered here.
     Broadcast(Bytes),
@@ -30,7 +30,7 @@ pub enum Command {
 }
 
 /// An event for the application. Handle events in the order in which they are emitted.
-#[derive(Clone, PartialEq)]
+#[derive(Clone, PartialEq, Eq)]
 pub enum Event {
     /// New messages. They and all their causes are on this node's disk. Each message is delivered once to
     /// each instance of the application.

@@ -4,7 +4,7 @@ use super::entry::{Entry, Origin, Snapshot};
 use crate::{DotRange, VClock};
 
 /// A message between members.
-#[derive(Clone, PartialEq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message {
     /// Broadcast messages, from their sender or from any other member that has them.

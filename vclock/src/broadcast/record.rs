@@ -6,7 +6,7 @@ use super::entry::{Entry, Origin, Snapshot};
 use crate::{Dot, VClock};
 
 /// A record for stable storage.
-#[derive(Clone, PartialEq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
     /// The node's id and incarnation.

@@ -7,6 +7,7 @@ use crate::VClock;
 
 /// A summary of a node's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Status {
     /// The node's id and incarnation.
     pub origin: Origin,
@@ -30,6 +31,7 @@ pub struct Status {
 
 /// How often messages were ignored, and how many requests were sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Counters {
     /// Messages from nodes that are not members.
     #[doc(alias = "non_members")]

@@ -20,8 +20,8 @@ use crate::saga::{
 };
 
 impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
-    /// Calls the act at `position`. The job has the key of the call, the stored input, and no results if one is
-    /// settled. Only a compensation gets `own_result`.
+    /// Calls the act at `position`. The job has the stored input, and no results if one is settled. Only a
+    /// compensation gets `own_result`.
     pub(super) fn call(
         &self,
         context: C,
@@ -29,7 +29,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         job: Job<&[u8], Option<Vec<u8>>>,
         own_result: Option<&Bytes>,
     ) -> Result<BoxFuture, NotDone> {
-        let Job { key, index, input, takes, attempt } = job;
+        let Job { key, call_key, index, input, takes, attempt } = job;
         let input = input.strip_prefix(&*self.label);
         let act = position.and_then(|at| self.acts.get(at));
         let (Some(input), Some(StagedAct { functions, argument })) = (input, act) else {
@@ -37,12 +37,12 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         };
 
         let input = decode(input)?;
-        let mut job = Job { key: Key { undo: false, ..key }, index, input, takes: Vec::new(), attempt };
-        if functions.reads_takes(key) {
+        let mut job = Job { key, call_key, index, input, takes: Vec::new(), attempt };
+        if functions.reads_takes(call_key) {
             job.takes = takes.ok_or("an operator has settled the step whose result is taken")?;
             argument.check_values(&job.takes)?;
         }
-        if !key.undo {
+        if !call_key.undo {
             return (functions.act)(context, job);
         }
 
