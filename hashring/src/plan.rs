@@ -4,7 +4,8 @@
 //! A [`Plan`] is the exact difference between two tables that consist of regions: arcs of a ring, slots, or
 //! key ranges. A [`Schedule`] groups its moves into waves, so that no node is overloaded and no replica is
 //! dropped before its replacement exists. [`Progress`] records what is done; store it, and any process can
-//! resume the plan. For tables without regions, [`moved_keys`] compares individual keys.
+//! resume the plan after [`Progress::restart`]. For tables without regions, [`moved_keys`] compares individual
+//! keys.
 //!
 //! ```
 //! use quorate_hashring::plan::{MoveLimits, Progress, Schedule};
