@@ -1,6 +1,7 @@
 //! All tests of gossip in one program, so that what they share is compiled and linked once.
 
 mod baseline;
+mod broadcast_window;
 mod broadcasts;
 mod checksums;
 mod churn;

@@ -9,6 +9,7 @@ mod hunt;
 
 #[path = "../../tests"]
 mod tests {
+    pub(crate) mod broadcast_window;
     pub(crate) mod broadcasts;
     pub(crate) mod churn;
     pub(crate) mod deployments;
