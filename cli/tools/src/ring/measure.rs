@@ -104,7 +104,13 @@ pub(super) fn minimum_moved(before: &[Node], after: &[Node]) -> f64 {
     };
     let before = weight_fractions(before);
     let after = weight_fractions(after);
-    after.iter().map(|(name, fraction)| (fraction - before.get(name).copied().unwrap_or(0.0)).max(0.0)).sum()
+
+    // `Iterator::sum` would return -0.0 if there are no nodes.
+    let mut growth = 0.0;
+    for (name, fraction) in &after {
+        growth += (fraction - before.get(name).copied().unwrap_or(0.0)).max(0.0);
+    }
+    growth
 }
 
 /// Measures the time in nanoseconds from the bytes of a key to its node, for sequential lookups. Returns the
