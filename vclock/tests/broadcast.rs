@@ -7,6 +7,7 @@ mod group;
 mod invariants;
 mod overload;
 mod printing;
+mod removal;
 mod rules;
 mod script;
 mod succession;
@@ -31,4 +32,16 @@ fn a_group_delivers_everything_in_causal_order() {
         sweep(&Group, 0..depth::scaled(2_000), group::plan).unwrap_or_else(|failure| panic!("{failure}"));
     println!("{tally}");
     depth::assert_marks(&tally);
+}
+
+#[test]
+fn a_blocked_group_removes_its_dead_member() {
+    let tally =
+        sweep(&Group, 0..depth::scaled(200), removal::plan).unwrap_or_else(|failure| panic!("{failure}"));
+    println!("{tally}");
+
+    let missed = tally.marks.missed();
+    for mark in ["a window was used up", "a store was full", "a full store took the next message"] {
+        assert!(!depth::requires_coverage() || !missed.contains(&mark), "no run reached the mark: {mark}");
+    }
 }

@@ -30,6 +30,8 @@ mod overload;
 mod parse;
 #[path = "../../tests/broadcast/printing.rs"]
 mod printing;
+#[path = "../../tests/broadcast/removal.rs"]
+mod removal;
 #[path = "../../tests/broadcast/rules.rs"]
 mod rules;
 #[path = "../../tests/text/serial.rs"]

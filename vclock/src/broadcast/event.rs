@@ -15,7 +15,8 @@ pub enum Command {
     /// Adds the node to the group.
     #[doc(alias("add_member", "join"))]
     Admit(NodeId),
-    /// Removes the node from the group, until it is added again.
+    /// Removes the node from the group, until it is added again. A full window or store does not prevent the
+    /// removal of a member. But a peer with a full store may be unable to receive it, so submit it there too.
     Remove(NodeId),
     /// Compacts the message store: provides a snapshot of the application's state, so that the messages in it
     /// can be dropped. Compact after [`Event::Stable`], and not only after a number of deliveries: if the

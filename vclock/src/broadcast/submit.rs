@@ -53,14 +53,15 @@ impl Broadcast {
 
     /// Assigns a dot to the message and records its causes. It is sent once it is on disk.
     fn send(&mut self, content: Content) -> Result<Dot<Origin>, Refusal> {
-        self.may_send()?;
+        let is_exempt = self.is_first_removal(&content);
+        self.may_send(is_exempt)?;
 
         let after = self.buffer.delivered().clone();
         let dot = self.used.checked_add(1).and_then(|counter| Dot::new(self.origin, counter));
         let dot = dot.ok_or(Refusal::Overflow)?;
         let entry = Entry { dot, after, payload: content };
         let bytes = entry_bytes(&entry);
-        if !self.has_capacity_to_send(bytes) {
+        if !is_exempt && !self.has_capacity_to_send(bytes) {
             return Err(Refusal::Full);
         }
 
@@ -69,7 +70,33 @@ impl Broadcast {
         Ok(dot)
     }
 
-    fn may_send(&self) -> Result<(), Refusal> {
+    /// Whether this removes a member that this node is not removing already. Such a message may exceed the window
+    /// and the store: a dead member keeps both full, so they would otherwise reject their only remedy.
+    ///
+    /// For example, nodes 1 to 4 have a window of 2, and node 4 is dead. Node 1 gets these commands before the
+    /// first is on its disk:
+    ///
+    /// ```text
+    /// command     unstable messages   outcome
+    /// Broadcast   0                   message 1
+    /// Broadcast   1                   message 2
+    /// Broadcast   2                   rejected: the window is full
+    /// Remove(9)   2                   rejected: node 9 is not a member
+    /// Remove(4)   2                   message 3
+    /// Remove(4)   3                   rejected: message 3 is pending
+    /// ```
+    ///
+    /// Node 1 delivers message 3 as soon as that is on disk, and node 4 is then no longer a member. So each
+    /// admission of a node allows one extra message. All three are stable once nodes 2 and 3 have them.
+    fn is_first_removal(&self, content: &Content) -> bool {
+        let Content::Remove(node) = content else { return false };
+        let mut own_pending = self.pending.values().filter(|entry| entry.dot.actor == self.origin);
+        let is_pending = own_pending.any(|entry| entry.payload == *content);
+        self.members.contains(*node) && !is_pending
+    }
+
+    /// Checks that this node may send another message. The window does not apply to one that `is_exempt`.
+    fn may_send(&self, is_exempt: bool) -> Result<(), Refusal> {
         let window = self.config.window_max;
         let origins = self.config.origins_max;
         if self.has_impostor {
@@ -80,7 +107,7 @@ impl Broadcast {
         }
 
         let settled = self.matrix.stable().get(&self.origin).max(self.base.get(&self.origin));
-        if self.used.saturating_sub(settled) >= window {
+        if !is_exempt && self.used.saturating_sub(settled) >= window {
             return Err(Refusal::Window { max: window });
         }
         if self.used == 0 && self.buffer.delivered().len() >= origins {

@@ -1,4 +1,4 @@
-//! Full stores reject broadcasts for a while, but never block a group.
+//! Full stores and windows reject broadcasts for a while, but never block a group.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -10,6 +10,8 @@ use quorate_vclock::{
 };
 
 const MEMBERS: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
+const SURVIVORS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+const DEAD: NodeId = NodeId(4);
 const SECOND: Duration = Duration::from_secs(1);
 const STORE: usize = 100_000;
 
@@ -215,4 +217,65 @@ pub(crate) fn first_messages_fit_into_full_clocks() {
     group.work(10);
     group.assert_converged();
     assert_eq!(group.lab.node(MEMBERS[0]).unwrap().delivered().len(), MEMBERS.len());
+}
+
+/// This is the example in `submit.rs`.
+#[test]
+pub(crate) fn a_full_window_accepts_one_removal_of_a_member() {
+    let mut group = Group::new(|config| config.window_max = 2);
+    let sender = MEMBERS[0];
+    group.lab.crash(DEAD);
+
+    // All of these arrive before the first one is on disk.
+    let broadcast = Command::Broadcast("update".into());
+    let commands = [
+        broadcast.clone(),
+        broadcast.clone(),
+        broadcast,
+        Command::Remove(NodeId(9)),
+        Command::Remove(DEAD),
+        Command::Remove(DEAD),
+    ];
+    group.lab.delay_disk(sender, Duration::from_millis(5));
+    let tags = commands.map(|command| group.lab.submit(sender, command));
+
+    let mut counters = BTreeMap::new();
+    while let Some(event) = group.next_event(SECOND) {
+        if let Event::Done { tag, dot } = event {
+            counters.insert(tag, dot.counter.get());
+        }
+    }
+    assert_eq!(tags.map(|tag| counters.remove(&tag)), [Some(1), Some(2), None, None, Some(3), None]);
+
+    for id in SURVIVORS {
+        let status = group.lab.node(id).unwrap().status();
+        assert_eq!(status.members, SURVIVORS);
+        assert_eq!(status.stable.total(), 3);
+    }
+    assert_eq!(group.fill_with(sender, 2), 2);
+}
+
+/// Together, the survivors have sent more than a store holds, so each must submit the removal itself.
+#[test]
+pub(crate) fn full_stores_accept_a_removal_and_then_empty() {
+    let mut group = Group::new(|_| ());
+    group.lab.crash(DEAD);
+    group.lab.lose(|_, _, _| true);
+    for id in SURVIVORS {
+        group.fill(id);
+    }
+    group.lab.lose(|_, _, _| false);
+    group.work(5);
+
+    for id in SURVIVORS {
+        assert_eq!(group.fill(id), 0);
+        assert!(group.accepts(id, Command::Remove(DEAD)), "{id} rejects the removal");
+    }
+    group.work(20);
+
+    for id in SURVIVORS {
+        let status = group.lab.node(id).unwrap().status();
+        assert_eq!(status.members, SURVIVORS);
+        assert_eq!(status.store_entries, 0);
+    }
 }

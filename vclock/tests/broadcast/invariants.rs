@@ -11,10 +11,10 @@ use quorate_machine::{Effect, NodeId, Tag};
 use quorate_sim::{Invariant, Step, StepKind, View};
 use quorate_vclock::{
     Dot, VClock,
-    broadcast::{Content, Entry, Event, Image, Message, Origin, Record},
+    broadcast::{Command, Content, Entry, Event, Image, Message, Origin, Record, Refusal},
 };
 
-use super::group::Group;
+use super::{group::Group, removal};
 
 pub(crate) fn all() -> Vec<Box<dyn Invariant<Group>>> {
     vec![
@@ -23,6 +23,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant<Group>>> {
         Box::new(DeliveredIsKept),
         Box::new(SentIsDurable),
         Box::new(StableIsEverywhere::default()),
+        Box::new(RemovalIsAccepted::default()),
     ]
 }
 
@@ -250,6 +251,44 @@ impl Invariant<Group> for StableIsEverywhere {
                 if let Some(dot) = new.find(|dot| !node.image().holds(dot)) {
                     return Err(format!("{dot} is stable for {} and not on the disk of {member}", step.node));
                 }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A full window or store does not reject the removal of a member, unless the same removal may still be open.
+#[derive(Default)]
+struct RemovalIsAccepted {
+    /// The commands of each node that have no response yet.
+    open: BTreeMap<NodeId, BTreeSet<Tag>>,
+}
+
+impl Invariant<Group> for RemovalIsAccepted {
+    fn name(&self) -> &'static str {
+        "a removal is accepted"
+    }
+
+    fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
+        let open = self.open.entry(step.node).or_default();
+        if step.kind == StepKind::Started {
+            open.clear();
+        }
+        if let StepKind::Submit(tag) = step.kind {
+            open.insert(tag);
+        }
+        for tag in events(step).filter_map(Event::tag) {
+            open.remove(&tag);
+        }
+
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        for event in events(step) {
+            let Event::Refused { command: Command::Remove(target), refusal, .. } = event else { continue };
+            let is_backpressure = matches!(refusal, Refusal::Window { .. } | Refusal::Full);
+            // In the schedules of `removal`, no node submits a second one.
+            let is_first = open.is_empty() || removal::is_scheduled(view.plan());
+            if is_backpressure && is_first && node.app().members.contains(target) {
+                return Err(format!("{} rejects the removal of {target}: {refusal}", step.node));
             }
         }
         Ok(())
