@@ -38,6 +38,7 @@ mod change;
 mod count;
 mod fingerprint;
 mod fraction;
+mod holders;
 mod progress;
 mod regions;
 #[cfg(feature = "serde")]

@@ -11,8 +11,10 @@ use super::{
 };
 
 /// The stage of each move of a plan. This is plain data: store it whenever a step starts or ends, and another
-/// process can resume the plan. Delete it when the plan is done: if the same change is made again later, its
-/// plan has the same fingerprint.
+/// process can resume the plan. **Call [`Progress::restart`] after loading it**, or the interrupted steps count
+/// as running forever. The guide has [an example](crate::guide#resume-a-plan-after-a-crash).
+///
+/// Delete it when the plan is done: if the same change is made again later, its plan has the same fingerprint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Progress {
     pub(super) plan: Fingerprint,
@@ -71,7 +73,7 @@ pub enum StepError {
 
 impl<R: Region> Plan<R> {
     /// The nodes that have a complete replica of the region of this change, without replicas that are being
-    /// dropped. `None` if there is no such change.
+    /// dropped. Dead nodes are listed too. `None` if there is no such change.
     ///
     /// # Errors
     ///

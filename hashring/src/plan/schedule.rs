@@ -1,10 +1,14 @@
 //! Schedules: which moves of a plan run at the same time.
+//!
+//! A *move* takes one replica to another node. The caller executes it as up to two *steps*: it adds the new
+//! replica, and then drops the old one. A *task* is a move with what the schedule has decided about it.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec, vec::Vec};
 use core::cmp::Reverse;
 
 use super::{
     Plan,
+    holders::{Holders, Substitutes},
     progress::{OtherPlan, Progress, Stage},
     regions::Region,
 };
@@ -96,6 +100,8 @@ struct Task {
     from: Option<u32>,
     to: Option<u32>,
     source: Option<u32>,
+    /// Whether the drop is safe despite the dead nodes. If not, the move never finishes in this schedule.
+    may_drop: bool,
     size: u64,
 }
 
@@ -151,6 +157,14 @@ impl<'a, R: Region> Schedule<'a, R> {
     /// The other replica may lack what only some replicas have. After quorum writes, repair the region from
     /// all its [live](Plan::live) replicas; with erasure coding, compute the lost fragment.
     ///
+    /// The schedule does not drop a replica whose replacement is on a dead node, nor the last live replica of a
+    /// region. Such a move waits, with the later ones of its region, and [`Schedule::waves`] ends without them.
+    /// To [finish the plan](crate::guide#if-the-dead-node-is-in-the-new-table), restore the node, and continue
+    /// with a schedule that does not name it.
+    ///
+    /// **A name that the plan does not have is ignored**, because a dead node need not take part in it. So a
+    /// misspelled name protects nothing.
+    ///
     /// # Errors
     ///
     /// A limit is 0.
@@ -175,31 +189,22 @@ impl<'a, R: Region> Schedule<'a, R> {
             })
         };
 
-        let mut substitutes = Substitutes { dead, reads: BTreeMap::new() };
+        let mut substitutes = Substitutes::new(dead);
         for (position, change) in plan.changes().iter().enumerate() {
-            // The nodes with a complete replica before each move.
-            let mut holders = change.old().to_vec();
             let size = size(change.region());
-            let mut keeper = change.kept().next().or(change.old().first()).cloned();
-            for step in change.moves() {
-                let source = match step.to {
-                    Some(_) => step.from.clone().or_else(|| keeper.clone()),
-                    None => None,
-                };
-                let source = source.map(|preferred| substitutes.choose(preferred, &holders));
-                holders.retain(|name| Some(name) != step.from.as_ref());
-                holders.extend(step.to.clone());
-
-                // If no node had the region, the first new replica is the source of the others.
-                if keeper.is_none() {
-                    keeper.clone_from(&step.to);
-                }
+            let mut holders = Holders::before(change);
+            for next in change.moves() {
+                let preferred = holders.preferred_source(&next);
+                let source = preferred.map(|preferred| substitutes.choose(preferred, &holders));
+                let may_drop = holders.may_drop(&next, dead);
+                holders.apply(&next);
 
                 let task = Task {
                     change: position,
-                    from: step.from.map(&mut number_of),
-                    to: step.to.map(&mut number_of),
+                    from: next.from.map(&mut number_of),
+                    to: next.to.map(&mut number_of),
                     source: source.map(&mut number_of),
+                    may_drop,
                     size,
                 };
                 schedule.tasks.push(task);
@@ -230,7 +235,8 @@ impl<'a, R: Region> Schedule<'a, R> {
         self.plan
     }
 
-    /// The steps that can start now, in addition to those that are running.
+    /// The steps that can start now, in addition to those that are running. Moves that have failed less often
+    /// come first, so one that always fails does not use up the limits of its nodes.
     ///
     /// # Errors
     ///
@@ -240,7 +246,17 @@ impl<'a, R: Region> Schedule<'a, R> {
         if !self.allows(&progress.stages) {
             return Err(progress.mismatch(self.plan));
         }
-        Ok(self.choose(&progress.stages, &self.order))
+
+        let failures = &progress.failures;
+        if failures.is_empty() {
+            return Ok(self.choose(&progress.stages, &self.order));
+        }
+
+        let (mut failed, mut order): (Vec<u32>, Vec<u32>) =
+            self.order.iter().partition(|number| failures.contains_key(number));
+        failed.sort_by_cached_key(|number| failures.get(number));
+        order.append(&mut failed);
+        Ok(self.choose(&progress.stages, &order))
     }
 
     /// Whether these stages are possible: the moves of each region are made one after the other.
@@ -264,8 +280,8 @@ impl<'a, R: Region> Schedule<'a, R> {
         Waves { schedule: self, stages: vec![Stage::Waiting; self.tasks.len()], order: self.order.clone() }
     }
 
-    /// A lower bound for the number of waves: the steps of the busiest node, or of the region with the most
-    /// steps.
+    /// A lower bound for the number of waves that finish the plan: the steps of the busiest node, or of the
+    /// region with the most steps.
     pub fn waves_min(&self) -> usize {
         let mut steps = vec![0_usize; self.plan.changes().len()];
         for task in &self.tasks {
@@ -332,8 +348,8 @@ impl<'a, R: Region> Schedule<'a, R> {
                     busy.begin(task);
                     steps.extend(self.step(number, task, Action::Add));
                 }
-                Some(Action::Drop) => steps.extend(self.step(number, task, Action::Drop)),
-                Some(Action::Add) | None => {}
+                Some(Action::Drop) if task.may_drop => steps.extend(self.step(number, task, Action::Drop)),
+                Some(Action::Add | Action::Drop) | None => {}
             }
         }
         steps
@@ -353,28 +369,6 @@ impl<'a, R: Region> Schedule<'a, R> {
             source,
             is_whole: task.from.is_none() || task.to.is_none(),
         })
-    }
-}
-
-/// Chooses sources in place of dead nodes.
-struct Substitutes<'a> {
-    dead: &'a [&'a str],
-    /// How often each node was chosen.
-    reads: BTreeMap<Arc<str>, u32>,
-}
-
-impl Substitutes<'_> {
-    /// The preferred node if it is alive, or else the live holder that was chosen least often. Without a live
-    /// holder, the preferred node remains.
-    fn choose(&mut self, preferred: Arc<str>, holders: &[Arc<str>]) -> Arc<str> {
-        if !self.dead.contains(&&*preferred) {
-            return preferred;
-        }
-
-        let live = holders.iter().filter(|name| !self.dead.contains(&name.as_ref()));
-        let Some(source) = live.min_by_key(|name| self.reads.get(*name)) else { return preferred };
-        *self.reads.entry(Arc::clone(source)).or_default() += 1;
-        Arc::clone(source)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Checks the nodes from which a schedule copies replicas.
+//! Checks the nodes from which a schedule copies replicas, and what it does while a node is dead.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -84,6 +84,111 @@ fn the_other_nodes_share_the_reads_of_a_dead_one() {
     // The node that leaves sends its 12 replicas one after the other, and then drops the last one.
     assert_eq!(waves(&[]), 13);
     assert!(waves(&[DEAD]) <= 6, "{}", waves(&[DEAD]));
+}
+
+/// Executes the steps that are ready. Copies to the `dead` nodes fail.
+fn execute_wave(schedule: &Schedule<'_, u32>, progress: &mut Progress, dead: &[&str]) {
+    for step in schedule.ready(progress).unwrap() {
+        progress.start(&step).unwrap();
+        if step.action == Action::Add && dead.contains(&&*step.node) {
+            progress.fail(&step).unwrap();
+        } else {
+            progress.finish(&step).unwrap();
+        }
+    }
+}
+
+fn schedule_without<'a>(plan: &'a Plan<u32>, dead: &[&str]) -> Schedule<'a, u32> {
+    Schedule::without_sources(plan, MoveLimits::default(), |_| 1, dead).unwrap()
+}
+
+#[test]
+pub(crate) fn a_dead_target_does_not_stop_the_moves_to_other_nodes() {
+    let old = slots(3, &["a", "b", "c", "d", "e", "f"]);
+    let plan = Plan::between(&old, &old.drained(&["f"]).unwrap(), 3).unwrap();
+
+    let targets = ["a", "b", "c", "d", "e"];
+    for dead in targets {
+        let possible = plan.moves().filter(|planned| planned.to.as_deref() != Some(dead)).count();
+        // The caller may not know that the node is dead.
+        for schedule in [schedule_without(&plan, &[dead]), schedule_without(&plan, &[])] {
+            let mut progress = Progress::new(&plan);
+            // At first, every copy fails once.
+            for _ in 0..plan.move_count() {
+                execute_wave(&schedule, &mut progress, &targets);
+            }
+            for _ in 0..=plan.move_count() {
+                execute_wave(&schedule, &mut progress, &[dead]);
+            }
+            assert_eq!(progress.done(), possible, "{dead} is dead");
+        }
+    }
+}
+
+/// The nodes that drop their replica of a single region, if the `dead` nodes fail after its copy.
+fn drops(old: &[&str], new: &[&str], dead: &[&str]) -> Vec<String> {
+    let [old, new] = [old, new].map(|names| {
+        let spec = SlotSpec { count: 1, copies: u32::try_from(names.len()).unwrap(), ..SlotSpec::default() };
+        table(spec, names.iter().map(|name| Node::new(*name)))
+    });
+    let plan = Plan::between(&old, &new, 3).unwrap();
+    let mut progress = Progress::new(&plan);
+    if plan.moves().any(|planned| planned.to.is_some()) {
+        execute_wave(&schedule_without(&plan, &[]), &mut progress, &[]);
+    }
+
+    let steps = schedule_without(&plan, dead).ready(&progress).unwrap();
+    assert!(steps.iter().all(|step| step.action == Action::Drop), "{steps:?}");
+    steps.iter().map(|step| step.node.to_string()).collect()
+}
+
+/// This is the example in `holders.rs`.
+#[test]
+pub(crate) fn a_drop_waits_while_its_replacement_or_all_other_replicas_are_dead() {
+    assert_eq!(drops(&["a", "b"], &["b", "c"], &["a"]), ["a"]);
+    assert_eq!(drops(&["a", "b"], &["b", "c"], &["b"]), ["a"]);
+    assert!(drops(&["a", "b"], &["b", "c"], &["c"]).is_empty());
+
+    assert_eq!(drops(&["a", "b", "c"], &["b", "c"], &["b"]), ["a"]);
+    assert!(drops(&["a", "b", "c"], &["b", "c"], &["b", "c"]).is_empty());
+}
+
+/// Whether each region of the plan has a complete replica on a node that is not `dead`.
+fn availability(plan: &Plan<u32>, progress: &Progress, dead: &[&str]) -> Vec<bool> {
+    let holders = (0..plan.changes().len()).map(|change| plan.live(progress, change).unwrap().unwrap());
+    holders.map(|names| names.iter().any(|name| !dead.contains(&name.as_ref()))).collect()
+}
+
+#[test]
+pub(crate) fn no_region_loses_its_last_live_replica() {
+    let dead = ["c", "x"];
+    for (copies_before, copies_after) in [(1, 1), (2, 2), (3, 1), (3, 2), (1, 2)] {
+        let old = slots(copies_before, &["a", "b", "c", "d"]);
+        let plan = Plan::between(&old, &slots(copies_after, &["c", "d", "x", "y"]), 3).unwrap();
+        let healthy = schedule_without(&plan, &[]);
+        let degraded = schedule_without(&plan, &dead);
+
+        for healthy_waves in 0..4 {
+            let mut progress = Progress::new(&plan);
+            for _ in 0..healthy_waves {
+                execute_wave(&healthy, &mut progress, &[]);
+            }
+
+            let before = availability(&plan, &progress, &dead);
+            for _ in 0..2 * plan.move_count() {
+                execute_wave(&degraded, &mut progress, &dead);
+            }
+            let after = availability(&plan, &progress, &dead);
+            let lost = before.into_iter().zip(after).filter(|&(before, after)| before && !after).count();
+            assert_eq!(lost, 0, "from {copies_before} to {copies_after} replicas, wave {healthy_waves}");
+
+            // The plan finishes when the nodes return.
+            for _ in 0..2 * plan.move_count() {
+                execute_wave(&healthy, &mut progress, &[]);
+            }
+            assert!(progress.is_done());
+        }
+    }
 }
 
 /// What each node has of a region.
