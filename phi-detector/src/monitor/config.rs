@@ -42,13 +42,35 @@ pub struct Config<M> {
     #[doc(alias = "heartbeat_interval")]
     pub beat: Option<Duration>,
     /// The number of heartbeats that are due at the same instant. Further batches are spread over the
-    /// interval. A late wake sends all batches that are due.
+    /// interval. A late wake sends all batches that are due, but at most one heartbeat to each peer.
     pub batch: usize,
     /// How late a step may be before the monitor assumes a [local pause](super#local-pauses). Its clock
     /// then omits the delay, and it reports no level for this time, which allows it to read the backlog.
     /// `None` disables pause detection. Choose it well above the delays of a busy scheduler; twice the
     /// interval between heartbeats is usual. If it is longer than the time to the first level, a crash
-    /// directly after a pause is detected later than usual.
+    /// directly after a pause is detected later than usual. A caller that knows of its pauses can report them
+    /// with [`Command::Paused`](super::Command::Paused) instead.
+    ///
+    /// An overdue peer is checked halfway between the expected heartbeat and the first level, or a quarter of
+    /// `stall` after that heartbeat if this is sooner. For a [`Timeout`](crate::model::Timeout) with a first
+    /// level of at most 1, the heartbeat is expected after half of the time to that level.
+    ///
+    /// Intervals that include a pause are not learned. If `stall` is at least twice the interval and no peer is
+    /// overdue yet, that holds for every pause longer than `stall`. A model that tracks the sender's schedule,
+    /// such as [`Chen`](crate::model::Chen), needs consecutive intervals, so it starts again from the next
+    /// heartbeat.
+    ///
+    /// Pause detection has these limits:
+    ///
+    /// - A pause counts from the instant at which the monitor should have been woken. The silence before that
+    ///   instant still counts.
+    /// - A pause shorter than `stall` may be learned as jitter, which slows down detection until it has left
+    ///   the model's memory. Heartbeats that are lost during it count like any other losses.
+    /// - A check postpones a level once. A peer may be suspected if a second pause begins before its heartbeat
+    ///   is read.
+    /// - If `stall` is more than twice the interval, `Chen` may find the backlog of a shorter pause overdue.
+    ///   Pass in all waiting heartbeats before the next wake.
+    /// - A peer that has not sent a heartbeat yet gets no check if its first level is due within `stall`.
     #[doc(alias = "max_local_pause")]
     pub stall: Option<Duration>,
     /// Treats an interval during which this level (counted from 0) was reached as an outage, and does not
@@ -58,9 +80,14 @@ pub struct Config<M> {
     /// The maximum number of watched peers.
     pub peers_max: usize,
     /// The number of peers for which memory is allocated at the start. More memory is allocated when needed.
+    /// The memory of forgotten peers is kept for new ones, and each batch of heartbeats also scans it.
     pub peers_reserved: usize,
     /// The maximum number of levels that one step reports. The remaining ones follow in the next step, 1 ns
-    /// later. One step can postpone the deadlines of sixteen times as many peers.
+    /// later.
+    ///
+    /// A heartbeat only stores the new deadline of its peer, and its timer is corrected when it comes first in
+    /// the queue. One step corrects sixteen times `fires_max` timers. If more deadlines have moved within the
+    /// same few milliseconds, the monitor asks to be woken again immediately, without an event to report.
     pub fires_max: usize,
 }
 

@@ -36,7 +36,8 @@ pub enum Command {
     Heard {
         /// The peer.
         peer: NodeId,
-        /// The stamp of the heartbeat, if it has one.
+        /// The stamp of the heartbeat, if it has one. It is trusted: if the peer has not sent this stamp yet,
+        /// its real heartbeats are ignored until they pass it.
         stamp: Option<Stamp>,
     },
     /// The whole node was paused until now and received nothing. Do not use it with

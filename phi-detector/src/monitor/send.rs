@@ -8,6 +8,9 @@ use quorate_machine::{OutboxOf, Time};
 use super::{message::Message, state::Monitor};
 use crate::{Model, Stamp};
 
+/// The highest phase. If it is done, no slot of this round is left.
+const END_OF_ROUND: u32 = u32::MAX;
+
 /// The schedule of heartbeats.
 ///
 /// Peers are assigned to slots by their number, `batch` peers to each. The times of the slots are 0, ½, ¼, ¾,
@@ -23,7 +26,7 @@ pub(super) struct Schedule {
     /// The start of the current round.
     round_start: Time,
     round: u64,
-    /// The phase of the last slot of this round that has been handled.
+    /// The phase of the last slot of this round that has been handled, or [`END_OF_ROUND`].
     done: Option<u32>,
     next: Option<Next>,
 }
@@ -132,7 +135,7 @@ impl Schedule {
         // No slot of this round comes before the one that was next.
         let Some(next) = self.next else { return };
         if next.phase == slot.reverse_bits() {
-            self.done = Some(if next.is_of_next_round { u32::MAX } else { next.phase });
+            self.done = Some(if next.is_of_next_round { END_OF_ROUND } else { next.phase });
             self.next = self.next_slot();
         }
     }
@@ -171,13 +174,19 @@ impl Schedule {
 
     /// The time by which the schedule moves if its next slot is this late. Rounds that were missed completely
     /// are skipped, because their heartbeats would be redundant. Every slot is then due exactly once.
+    ///
+    /// For that, the next slot must remain late by less than an interval, or it would be due twice. It must
+    /// also remain late by at least the time from the first slot to the last, or that one would not be due.
+    /// The schedule moves by whole intervals if that satisfies both. For example, four slots in a second span
+    /// 0.75 s. If the next is 3.9 s late, the schedule moves by 3 s. If it is 3.1 s late, it moves by 2.35 s.
     fn skipped(&self, late: u64) -> u64 {
         if late < self.interval {
             return 0;
         }
 
         let first_to_last_slot = self.interval - (self.interval >> self.phase_bits());
-        late - (late % self.interval).max(first_to_last_slot)
+        let remaining_delay = (late % self.interval).max(first_to_last_slot);
+        late - remaining_delay
     }
 
     /// The phases of all slots differ only in this number of their highest bits.

@@ -15,7 +15,13 @@ use crate::{Dot, DotRange, VClock};
 pub(super) const RANGES_MAX: usize = 64;
 
 impl Broadcast {
-    /// Sends a digest to each peer whose clock differs, and requests the overdue messages.
+    /// Does the periodic work, once per digest interval:
+    ///
+    /// 1. It forgets the state of nodes that are no longer peers.
+    /// 2. It decides which missing messages count as lost, and which peer to ask for them.
+    /// 3. It sends a digest to each peer whose clock may differ. The requests travel in these digests.
+    /// 4. It announces a recent start to the contacts, and drops the messages that it has kept for them.
+    /// 5. It schedules the next tick, unless all members agree and there is nothing to announce.
     pub(super) fn tick(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.forget_contacts();
         let delivered = self.buffer.delivered().clone();
