@@ -1,5 +1,6 @@
 //! Nodes that run transactions and sagas.
 
+mod endings;
 mod orders;
 mod samples;
 pub mod three_phase;

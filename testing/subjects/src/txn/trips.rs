@@ -12,7 +12,7 @@ use quorate_sim::{
 };
 use quorate_txn::saga::{Command, Config, End, Event, Key, Record, Report, Run, Saga, Sagas, Step as Call};
 
-use super::orders;
+use super::{endings::SagasEnd, orders};
 use crate::observe::{events, image};
 
 /// Nodes that run sagas.
@@ -74,7 +74,12 @@ impl Subject for Trips {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(AllOrCompensated), Box::new(CompensatesCalls::default()), Box::new(SameValues)]
+        vec![
+            Box::new(AllOrCompensated),
+            Box::new(CompensatesCalls::default()),
+            Box::new(SameValues),
+            Box::new(SagasEnd::default()),
+        ]
     }
 
     fn marks(&self) -> &'static [&'static str] {

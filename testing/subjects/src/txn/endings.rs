@@ -1,0 +1,117 @@
+//! The check that every saga ends, which both saga simulations share. It follows the events, because a node that
+//! has lost a saga no longer lists it as open.
+#![allow(deprecated, reason = "it also checks `Sagas`")]
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_sim::{Invariant, Step, StepKind, Subject, View};
+use quorate_txn::saga::{Saga, executor, legacy};
+
+use super::{trips::Trips, vms::Vms};
+use crate::observe::events;
+
+const NAME: &str = "each saga ends in one way";
+
+/// Each saga that has started or made a call ends. Only a restart repeats its outcome, and none changes it.
+#[derive(Debug, Default)]
+pub(super) struct SagasEnd {
+    open: BTreeSet<Saga>,
+    /// For each saga that has ended, whether it has completed or was compensated.
+    has_completed: BTreeMap<Saga, bool>,
+    /// The sagas that have ended since the latest start of their node.
+    ended_since_start: BTreeSet<Saga>,
+}
+
+impl SagasEnd {
+    fn on_started(&mut self, saga: Saga) -> Result<(), String> {
+        if self.open.contains(&saga) || self.has_completed.contains_key(&saga) {
+            return Err(format!("the id of the new saga {saga} is already in use"));
+        }
+
+        self.open.insert(saga);
+        Ok(())
+    }
+
+    /// A crash can precede `Started` although the saga is durable. It then resumes with a call.
+    fn on_call(&mut self, saga: Saga) {
+        if !self.has_completed.contains_key(&saga) {
+            self.open.insert(saga);
+        }
+    }
+
+    fn on_ended(&mut self, saga: Saga, has_completed: bool) -> Result<(), String> {
+        if self.ended_since_start.contains(&saga) {
+            return Err(format!("{saga} has ended twice without a restart"));
+        }
+        if self.has_completed.get(&saga).is_some_and(|before| *before != has_completed) {
+            return Err(format!("{saga} has ended both as completed and as compensated"));
+        }
+
+        self.open.remove(&saga);
+        self.has_completed.insert(saga, has_completed);
+        self.ended_since_start.insert(saga);
+        Ok(())
+    }
+
+    /// No other node takes over the sagas of one that stays down.
+    fn check_all_ended<S: Subject>(&self, view: &View<'_, S>) -> Result<(), String> {
+        for saga in &self.open {
+            if view.node(saga.node).is_some_and(|node| node.machine().is_some()) {
+                return Err(format!("{saga} has started, but never ended"));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Invariant<Vms> for SagasEnd {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn after(&mut self, _: &View<'_, Vms>, step: &Step<'_, Vms>) -> Result<(), String> {
+        if step.kind == StepKind::Started {
+            self.ended_since_start.retain(|saga| saga.node != step.node);
+        }
+
+        for event in events(step) {
+            match event {
+                executor::Event::Started { saga, .. } => self.on_started(*saga)?,
+                executor::Event::Run(run) => self.on_call(run.key.saga),
+                executor::Event::Ended { saga, outcome, .. } => self.on_ended(*saga, outcome.is_ok())?,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn at_rest(&mut self, view: &View<'_, Vms>) -> Result<(), String> {
+        self.check_all_ended(view)
+    }
+}
+
+impl Invariant<Trips> for SagasEnd {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn after(&mut self, _: &View<'_, Trips>, step: &Step<'_, Trips>) -> Result<(), String> {
+        if step.kind == StepKind::Started {
+            self.ended_since_start.retain(|saga| saga.node != step.node);
+        }
+
+        for event in events(step) {
+            match event {
+                legacy::Event::Started { saga, .. } => self.on_started(*saga)?,
+                legacy::Event::Run(run) => self.on_call(run.key.saga),
+                legacy::Event::Ended { saga, is_done } => self.on_ended(*saga, *is_done)?,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn at_rest(&mut self, view: &View<'_, Trips>) -> Result<(), String> {
+        self.check_all_ended(view)
+    }
+}
