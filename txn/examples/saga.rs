@@ -32,14 +32,28 @@ struct Trip {
 /// Simulates the three services.
 #[derive(Default)]
 struct Sales {
-    /// What was sold, or `None` if that was compensated.
+    /// Whether the request with each idempotency key has succeeded. A retry only gets this response again.
+    responses: BTreeMap<Key, bool>,
+    /// What each step has sold, or `None` if that was compensated.
     by_key: BTreeMap<Key, Option<String>>,
     requests: u32,
+}
+
+/// `sale` is the `job.key` of a step, which its action and its compensation share.
+enum Request {
+    Sell { sale: Key, what: String },
+    Cancel { sale: Key },
 }
 
 type Services = Arc<Mutex<Sales>>;
 
 fn main() -> Result<(), Box<dyn Error>> {
+    book_trips()?;
+    Ok(())
+}
+
+/// Returns what is sold in the end.
+pub(crate) fn book_trips() -> Result<Vec<String>, Box<dyn Error>> {
     let trip = Script::new("trip")
         .stage([Act::undoable("hotel", book_hotel, cancel), Act::undoable("flight", book_flight, cancel)])
         .stage([Act::undoable("card", charge_card, cancel).takes("hotel").takes("flight")]);
@@ -75,16 +89,18 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut sold: Vec<_> = lock(&services)?.by_key.values().flatten().cloned().collect();
     sold.sort();
     println!("After {} crashes there is {}.", events / 5, sold.join(", "));
-    Ok(())
+    Ok(sold)
 }
 
 async fn book_hotel(services: Services, job: Job<Trip>) -> Result<u32, NotDone> {
-    sell(&services, job.key, format!("a room for {}", job.input.guest))?;
+    let what = format!("a room for {}", job.input.guest);
+    send(&services, job.call_key, Request::Sell { sale: job.key, what })?;
     Ok(120)
 }
 
 async fn book_flight(services: Services, job: Job<Trip>) -> Result<u32, NotDone> {
-    sell(&services, job.key, format!("a seat for {}", job.input.guest))?;
+    let what = format!("a seat for {}", job.input.guest);
+    send(&services, job.call_key, Request::Sell { sale: job.key, what })?;
     Ok(200)
 }
 
@@ -95,32 +111,49 @@ async fn charge_card(services: Services, job: Job<Trip, (u32, u32)>) -> Result<u
     if total > job.input.budget {
         return Err(NotDone::Refused);
     }
-    sell(&services, job.key, format!("{total} from {}", job.input.guest))?;
+    let what = format!("{total} from {}", job.input.guest);
+    send(&services, job.call_key, Request::Sell { sale: job.key, what })?;
     Ok(total)
 }
 
+/// With `job.key` as its idempotency key, the service would treat this request as a retry of the sale.
 async fn cancel(services: Services, job: Job<Trip, Option<u32>>) -> Result<(), NotDone> {
-    request(&services)?.by_key.insert(job.key, None);
-    Ok(())
+    send(&services, job.call_key, Request::Cancel { sale: job.key })
 }
 
-/// Sells at most once per idempotency key, and rejects a key that was already cancelled.
-fn sell(services: &Services, key: Key, what: String) -> Result<(), NotDone> {
-    let mut sales = request(services)?;
-    let is_sold = sales.by_key.entry(key).or_insert(Some(what)).is_some();
-    if sales.requests % 5 == 0 {
-        return Err("the answer is lost".into());
-    }
-    if is_sold { Ok(()) } else { Err(NotDone::Refused) }
-}
-
-fn request(services: &Services) -> Result<MutexGuard<'_, Sales>, NotDone> {
+/// Calls a service over a network that loses some requests and responses.
+fn send(services: &Services, idempotency_key: Key, request: Request) -> Result<(), NotDone> {
     let mut sales = lock(services)?;
     sales.requests += 1;
     if sales.requests % 4 == 0 {
         return Err("the request is lost".into());
     }
-    Ok(sales)
+
+    let has_succeeded = sales.handle(idempotency_key, request);
+    if sales.requests % 5 == 0 {
+        return Err("the response is lost".into());
+    }
+    if has_succeeded { Ok(()) } else { Err(NotDone::Refused) }
+}
+
+impl Sales {
+    /// Acts once per idempotency key, and rejects a sale whose cancellation came first. Returns whether the request
+    /// has succeeded.
+    fn handle(&mut self, idempotency_key: Key, request: Request) -> bool {
+        if let Some(has_succeeded) = self.responses.get(&idempotency_key) {
+            return *has_succeeded;
+        }
+
+        let has_succeeded = match request {
+            Request::Sell { sale, what } => self.by_key.entry(sale).or_insert(Some(what)).is_some(),
+            Request::Cancel { sale } => {
+                self.by_key.insert(sale, None);
+                true
+            }
+        };
+        self.responses.insert(idempotency_key, has_succeeded);
+        has_succeeded
+    }
 }
 
 fn lock(services: &Services) -> Result<MutexGuard<'_, Sales>, &'static str> {

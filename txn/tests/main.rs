@@ -12,6 +12,7 @@ mod design;
 mod driver;
 mod expiry;
 mod generated;
+mod idempotency;
 mod late;
 mod laws;
 mod lost_participant;

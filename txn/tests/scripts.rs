@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex},
 };
 
@@ -70,31 +70,31 @@ fn call<T>(services: &Services, key: Key, undo: bool, step: &'static str, result
 }
 
 async fn book_hotel(services: Services, job: Job<Trip>) -> Result<u32, NotDone> {
-    call(&services, job.key, false, "hotel", 120)
+    call(&services, job.key, job.call_key.undo, "hotel", 120)
 }
 
 async fn cancel_hotel(services: Services, job: Job<Trip, Option<u32>>) -> Result<(), NotDone> {
     assert!(job.takes.is_none_or(|price| price == 120));
-    call(&services, job.key, true, "hotel", ())
+    call(&services, job.key, job.call_key.undo, "hotel", ())
 }
 
 async fn book_flight(services: Services, job: Job<Trip>) -> Result<String, NotDone> {
-    call(&services, job.key, false, "flight", format!("a seat for {}", job.input.guest))
+    call(&services, job.key, job.call_key.undo, "flight", format!("a seat for {}", job.input.guest))
 }
 
 async fn cancel_flight(services: Services, job: Job<Trip, Option<String>>) -> Result<(), NotDone> {
     assert!(job.takes.is_none_or(|seat| seat == "a seat for anna"));
-    call(&services, job.key, true, "flight", ())
+    call(&services, job.key, job.call_key.undo, "flight", ())
 }
 
 async fn charge_card(services: Services, job: Job<Trip, (u32, String)>) -> Result<(), NotDone> {
     assert_eq!(job.takes, (120, "a seat for anna".to_owned()));
-    call(&services, job.key, false, "card", ())
+    call(&services, job.key, job.call_key.undo, "card", ())
 }
 
 async fn send_mail(services: Services, job: Job<Trip, u32>) -> Result<(), NotDone> {
     assert_eq!(job.takes, 120);
-    call(&services, job.key, false, "mail", ())
+    call(&services, job.key, job.call_key.undo, "mail", ())
 }
 
 fn script() -> Script<Services, Trip> {
@@ -154,9 +154,13 @@ fn play(
     lab.submit(NODE, start);
 
     let mut events = 0;
+    let mut outcomes = BTreeSet::new();
     while let Some((_, event)) = lab.next_event(Duration::from_secs(600)) {
         let crash = crash.filter(|(nth, _)| *nth == events).map(|(_, moment)| moment);
         events += 1;
+        if let Event::Ended { is_done, .. } = event {
+            outcomes.insert(is_done);
+        }
         if let (Event::Run(run), Some(1..) | None) = (event, crash) {
             let command = answer(&services, &run);
             match rng.below(12) {
@@ -178,7 +182,9 @@ fn play(
 
     assert_eq!(lab.node(NODE).expect("it runs").open(), 0);
     let world = services.lock().expect("no panic");
-    let booked = world.booked.iter().filter(|(_, is_booked)| **is_booked).map(|(key, _)| *key).collect();
+    let booked: Vec<_> =
+        world.booked.iter().filter(|(_, is_booked)| **is_booked).map(|(key, _)| *key).collect();
+    assert_eq!(outcomes, BTreeSet::from([!booked.is_empty()]), "seed {seed}, crash {crash:?}");
     Past { calls: world.calls.clone(), booked, events }
 }
 
