@@ -3,7 +3,9 @@
 use core::time::Duration;
 
 use quorate_machine::{Durable, Lab, NodeId};
-use quorate_txn::commit::{Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Vote};
+use quorate_txn::commit::{
+    Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Txn, Vote,
+};
 
 const COORDINATOR: NodeId = NodeId(1);
 const HEALTHY: NodeId = NodeId(2);
@@ -37,11 +39,17 @@ fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) {
     serve(lab, Duration::from_secs(1));
 }
 
-fn assert_remembers_few(lab: &Lab<Commit>, id: NodeId, first: &[NodeId]) {
+/// The ended transactions that this node remembers.
+fn remembered(lab: &Lab<Commit>, id: NodeId) -> Vec<Txn> {
     let mut image = Image::default();
     let node = lab.node(id).expect("it runs");
     node.checkpoint(&mut |record| Commit::absorb(&mut image, record).expect("it can be read"));
-    assert!(image.ended.len() < 70, "{id} remembers {} after {first:?}", image.ended.len());
+    image.ended.into_keys().collect()
+}
+
+fn assert_remembers_few(lab: &Lab<Commit>, id: NodeId, first: &[NodeId]) {
+    let count = remembered(lab, id).len();
+    assert!(count < 70, "{id} remembers {count} after {first:?}");
 }
 
 fn start_coordinator(lab: &mut Lab<Commit>, is_cooperative: bool) {
@@ -168,4 +176,46 @@ pub(crate) fn one_phase_transactions_end_while_an_unrelated_participant_is_down(
         1,
         "only one commit waits for the node that is down"
     );
+}
+
+/// The worked example of `docs/design/two-phase-commit.md`, with one paragraph for each of its rows.
+#[test]
+fn the_watermark_waits_for_the_last_acknowledgement() {
+    // The upper half of a number counts the starts.
+    let txn = |nth: u64| Txn { node: COORDINATOR, number: (1 << 32) | nth };
+    let watermark = |lab: &Lab<Commit>| lab.node(COORDINATOR).expect("it runs").oldest();
+    let mut lab: Lab<Commit> = Lab::new();
+    for id in [COORDINATOR, HEALTHY, DOWN] {
+        lab.start(id, Config::new(id)).expect("an empty disk");
+    }
+    lab.node_mut(HEALTHY).expect("it runs").forget_at_once();
+
+    transact(&mut lab, &[HEALTHY, DOWN]);
+    assert_eq!(watermark(&lab), txn(2).number);
+    assert_eq!(remembered(&lab, HEALTHY), [txn(1)]);
+
+    lab.lose(|_, to, message| to == DOWN && matches!(message.body, Body::Finish(_)));
+    transact(&mut lab, &[HEALTHY, DOWN]);
+    lab.crash(DOWN);
+    assert_eq!(watermark(&lab), txn(2).number);
+    assert_eq!(remembered(&lab, HEALTHY), [txn(2)]);
+
+    transact(&mut lab, &[HEALTHY]);
+    assert_eq!(watermark(&lab), txn(2).number);
+    assert_eq!(remembered(&lab, HEALTHY), [txn(2), txn(3)]);
+
+    lab.lose(|from, to, _| from == COORDINATOR && to == DOWN);
+    lab.start(DOWN, Config::new(DOWN)).expect("the journal can be read");
+    assert_eq!(serve(&mut lab, Duration::from_secs(30)), [Outcome::Commit]);
+    assert_eq!(watermark(&lab), txn(4).number);
+    assert_eq!(remembered(&lab, HEALTHY), [txn(2), txn(3)]);
+
+    transact(&mut lab, &[HEALTHY]);
+    assert_eq!(watermark(&lab), txn(5).number);
+    assert_eq!(remembered(&lab, HEALTHY), [txn(4)]);
+
+    let body = Body::Prepare { share: "".into(), others: Vec::new() };
+    lab.send(COORDINATOR, HEALTHY, Message { oldest: txn(2).number, txn: txn(3), body });
+    assert_eq!(lab.next_event(Duration::from_secs(1)), None);
+    assert_eq!(remembered(&lab, HEALTHY), [txn(4)]);
 }

@@ -35,7 +35,8 @@ pub struct Config {
     ///
     /// While more than 64 KiB are in flight, a payload may only be queued. It is then retransmitted once the
     /// participant has voted on a later one, or shows that it lacks this one, or else singly and with
-    /// backoff.
+    /// backoff. Under such a load, a one-phase transaction can time out if its request is lost while all other
+    /// transactions at its participant wait for locks.
     #[cfg_attr(feature = "serde", serde(default = "default::resend_after"))]
     pub resend_after: Duration,
     /// The maximum size of a participant's payload, in bytes. It must be the same on all nodes. Default: 1

@@ -8,6 +8,9 @@ use crate::id::{self, ParseIdError};
 
 /// The id of a transaction. It is never reused, not even after a crash.
 ///
+/// That holds for 2³² − 1 starts of a node, which take 136 years at one start per second. After that, the node needs a
+/// new id and an empty disk. Every four billion transactions without a restart count as one more start.
+///
 /// ```
 /// use quorate_txn::{NodeId, commit::Txn};
 ///
@@ -61,6 +64,9 @@ pub enum Vote {
     /// The branch cannot be committed, so the transaction must abort.
     No,
     /// The branch changes nothing, so this participant needs no second phase.
+    ///
+    /// This vote is not synced, so after a power loss an old request can look new. If you then vote [`Yes`](Self::Yes),
+    /// your outcome can differ from the others'. So vote `ReadOnly` only for a payload that can never write.
     ReadOnly,
 }
 

@@ -1,4 +1,5 @@
-//! Tracks which transactions of a coordinator each participant must still remember.
+//! Tracks which transactions of a coordinator each participant must still remember. `docs/design/two-phase-commit.md`
+//! has a worked example.
 
 use alloc::collections::BTreeSet;
 
