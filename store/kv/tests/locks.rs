@@ -109,6 +109,43 @@ async fn the_lock_scripts_of_client_libraries_are_emulated() {
     node.stop().await.unwrap();
 }
 
+/// The scripts of redis-py 8.2 skip PEXPIRE if no time would be left. Those of valkey-py do not.
+#[tokio::test]
+pub(crate) async fn a_renewal_for_no_time_keeps_the_lock_if_its_script_does() {
+    let (node, _directory) = start(|_| {}).await;
+    let mut client = connect(&node).await;
+    let extend = "EVALSHA f335028e570b0f7f958d558097d9857b8dd9b09b 1 lock";
+    let renew = "EVALSHA 86adac77e1e4eac7090cbbe12386ad98a2b4124c 1 lock";
+    let valkey_extend = "EVALSHA a4e8783852e6b949f9ef3a97212805108459a890 1 lock";
+    let valkey_renew = "EVALSHA 1cac51482acf5858da00f6d685d68f886cd6b6b2 1 lock";
+
+    let calls = [
+        (&*format!("{renew} me 0"), ":0"),
+        ("SET lock me NX", "+OK"),
+        (&format!("{renew} you 0"), ":0"),
+        (&format!("{renew} me 0"), ":1"),
+        ("PTTL lock", ":-1"),
+        ("PEXPIREAT lock 9999999999000", ":1"),
+        (&format!("{renew} me -1"), ":1"),
+        (&format!("{extend} me 0 1"), ":1"),
+        (&format!("{extend} me -9999999990000 0"), ":1"),
+        ("PEXPIRETIME lock", ":9999999999000"),
+        (&format!("{extend} me -1000 0"), ":1"),
+        ("PEXPIRETIME lock", ":9999999998000"),
+    ];
+    expect_replies(&mut client, &calls).await;
+
+    for release in [
+        format!("{valkey_renew} me 0"),
+        format!("{valkey_extend} me 0 1"),
+        format!("{valkey_extend} me -700000 0"),
+    ] {
+        let calls = [("SET lock me PX 600000", "+OK"), (&release, ":1"), ("EXISTS lock", ":0")];
+        expect_replies(&mut client, &calls).await;
+    }
+    node.stop().await.unwrap();
+}
+
 /// Users paste the script into their programs, so each copy has another hash.
 #[tokio::test]
 pub(crate) async fn the_release_script_of_the_manual_is_accepted_in_any_layout() {
