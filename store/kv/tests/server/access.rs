@@ -96,9 +96,8 @@ pub(crate) async fn commands_are_rejected_until_the_client_authenticates() {
     node.stop().await.unwrap();
 }
 
-#[tokio::test]
-async fn beyond_loopback_clients_need_tls_and_a_password() {
-    let folder = tempfile::tempdir().unwrap();
+/// Writes a certificate for `localhost`, which a new certificate authority has signed.
+pub(super) fn certificate(folder: &tempfile::TempDir) -> Files {
     let authority = Authority::new(&new_key().unwrap()).unwrap();
     let until = std::time::SystemTime::now() + Duration::from_secs(3600);
     let files = Files::in_folder(folder.path());
@@ -106,6 +105,13 @@ async fn beyond_loopback_clients_need_tls_and_a_password() {
     std::fs::write(&files.authority, authority.certificate(until).unwrap()).unwrap();
     std::fs::write(&files.certificate, authority.sign(&key, &["localhost".into()], until).unwrap()).unwrap();
     std::fs::write(&files.key, key).unwrap();
+    files
+}
+
+#[tokio::test]
+async fn beyond_loopback_clients_need_tls_and_a_password() {
+    let folder = tempfile::tempdir().unwrap();
+    let files = certificate(&folder);
 
     let all_interfaces = SocketAddr::from(([0, 0, 0, 0], 0));
     let mut network = Network::default();

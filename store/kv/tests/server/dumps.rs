@@ -1,9 +1,34 @@
 //! Restarts, dumps and restores.
 
-use quorate_kv::{Node, dump};
+use quorate_kv::{Network, Node, dump};
+use quorate_tls::Client;
 use tokio::io::AsyncWriteExt as _;
 
-use super::{config, connect, expect, start};
+use super::{access::certificate, config, connect, expect, start};
+
+#[tokio::test]
+async fn a_dump_names_the_cause_of_a_failed_connection() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut network = Network::default();
+    network.client_certificate = Some(certificate(&folder));
+    let secured = Node::start_on(network, config(&folder)).await.unwrap();
+
+    let (plain, other_folder) = start(|_| {}).await;
+    let other_authority = Client::open(&certificate(&other_folder).authority).unwrap();
+
+    for (node, tls, cause) in [
+        (&secured, Some(other_authority.clone()), "certificate authority"),
+        (&plain, Some(other_authority), "does not use TLS"),
+        (&secured, None, "requires TLS"),
+    ] {
+        let server = dump::Server { address: node.client_address().to_string(), tls, password: None };
+        let error = dump::dump_from(server, &folder.path().join("dump")).await.unwrap_err();
+        assert!(error.to_string().contains(cause), "{cause}: {error}");
+    }
+
+    secured.stop().await.unwrap();
+    plain.stop().await.unwrap();
+}
 
 /// The node writes each dump in many steps, and answers other clients in between.
 #[tokio::test]
