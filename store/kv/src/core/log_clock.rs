@@ -57,9 +57,21 @@ impl LogClock {
     /// Records that the log's time has advanced.
     ///
     /// After an outage, the nodes that have restarted continue the log's time from where it stood. A node that has kept
-    /// running follows them, or its next write would expire their keys early. But entries also look late if commits are
-    /// slow, or if this node lags. So the clock goes back only in a new term, and only by a steady growth of the delay.
-    /// If the last entry of the old term was late, that much of an outage counts as lag: the node cannot tell them apart.
+    /// running must set its clock back too, or its next write would expire their keys early. But entries also look late
+    /// if commits are slow, or if this node lags.
+    ///
+    /// An entry's *delay* is how far its time is behind this clock. The clock goes back only in a new term, and only
+    /// if the delay has grown and then stays the same. Suppose, as the tests below do, that two entries are applied when
+    /// the clock shows 120 s and 121 s, and that earlier ones had no delay:
+    ///
+    /// ```text
+    /// term   their times   delays   treated as            the clock then shows
+    /// same   101, 102      19, 19   slow commits or lag   121
+    /// new    101, 104      19, 17   a catch-up            121
+    /// new    101, 102      19, 19   an outage             102
+    /// ```
+    ///
+    /// Any delay of the old term's last entry still counts as lag, so the clock goes back by that much less.
     pub(super) fn observe(&mut self, entry: Reading, term: Term) {
         self.advanced = Some(entry);
         let expected_ms = self.reading.map_or(0, |reading| reading.extrapolate(entry.at));
@@ -124,6 +136,7 @@ mod tests {
         assert_eq!(time_after(Term(2), &fast), 120_002);
 
         let slow = [[20_000, 101_000], [21_000, 104_000], [22_000, 107_000]];
+        assert_eq!(time_after(Term(2), &slow[..2]), 121_000);
         assert_eq!(time_after(Term(2), &slow), 122_000);
     }
 }
