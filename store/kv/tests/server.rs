@@ -6,6 +6,7 @@ pub(crate) mod commands;
 pub(crate) mod dumps;
 pub(crate) mod limits;
 pub(crate) mod operations;
+pub(crate) mod read_ahead;
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 

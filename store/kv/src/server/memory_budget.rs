@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 /// The memory that a client may use without being counted. Ordinary commands need less.
-const FREE_BYTES: usize = 64 << 10;
+pub(super) const FREE_BYTES: usize = 64 << 10;
 /// The limit, in commands of the greatest length.
 const COMMANDS: usize = 256;
 
@@ -27,6 +27,10 @@ pub(super) struct Reservation {
 impl MemoryBudget {
     pub(super) const fn new(command_bytes_max: usize) -> Self {
         Self { bytes_max: command_bytes_max.saturating_mul(COMMANDS), taken: AtomicUsize::new(0) }
+    }
+
+    pub(super) const fn bytes_max(&self) -> usize {
+        self.bytes_max
     }
 }
 

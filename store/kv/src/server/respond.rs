@@ -23,6 +23,14 @@ impl<W: AsyncWrite + Unpin> Output<W> {
         Self { socket: BufWriter::with_capacity(buffer_bytes, socket), line: Vec::new(), protocol: 2 }
     }
 
+    pub(super) fn socket_mut(&mut self) -> &mut W {
+        self.socket.get_mut()
+    }
+
+    pub(super) fn into_socket(self) -> W {
+        self.socket.into_inner()
+    }
+
     /// Writes a reply. Nested replies use an explicit stack, so they can be of any depth.
     pub(super) async fn write(&mut self, reply: Reply) -> io::Result<()> {
         let mut first = Some(reply);

@@ -1,0 +1,126 @@
+//! The bytes that a [socket](super::socket) has read ahead, and that wait to be decoded.
+
+use std::{
+    collections::VecDeque,
+    pin::pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+};
+
+use bytes::BytesMut;
+use tokio::io::{AsyncRead, AsyncReadExt as _};
+
+use super::memory_budget::{MemoryBudget, Reservation};
+
+/// Memory is reserved and released in chunks of this size.
+const CHUNK_BYTES: usize = 16 << 10;
+
+pub(super) struct Backlog {
+    /// No chunk is empty, and all but the last are full.
+    chunks: VecDeque<BytesMut>,
+    /// Whether the stream has ended or failed after those chunks.
+    has_ended: bool,
+    /// Half of the budget, so that one client cannot take all of it.
+    bytes_max: usize,
+    memory: Reservation,
+}
+
+impl Backlog {
+    pub(super) fn new(budget: Arc<MemoryBudget>) -> Self {
+        let bytes_max = budget.bytes_max() / 2;
+        Self { chunks: VecDeque::new(), has_ended: false, bytes_max, memory: Reservation::of(budget) }
+    }
+
+    /// Whether it holds neither bytes nor the end of the stream.
+    pub(super) fn is_empty(&self) -> bool {
+        self.chunks.is_empty() && !self.has_ended
+    }
+
+    /// The memory of its chunks.
+    pub(super) fn bytes(&self) -> usize {
+        self.chunks.len() * CHUNK_BYTES
+    }
+
+    /// Moves the oldest chunk to the end of `buffer`. Returns its length, or 0 at the end of the stream.
+    pub(super) fn pop_into(&mut self, buffer: &mut BytesMut) -> usize {
+        let chunk = self.chunks.pop_front().unwrap_or_default();
+        buffer.extend_from_slice(&chunk);
+
+        self.memory.resize(self.bytes());
+        if self.chunks.is_empty() {
+            self.chunks.shrink_to_fit();
+        }
+        chunk.len()
+    }
+
+    /// Reads what has arrived. It is ready only if the backlog is full.
+    pub(super) fn poll_fill(
+        &mut self,
+        context: &mut Context<'_>,
+        stream: &mut (impl AsyncRead + Unpin),
+    ) -> Poll<()> {
+        while !self.has_ended {
+            let Some(mut chunk) = self.take_open_chunk() else { return Poll::Ready(()) };
+            let read = pin!(stream.read_buf(&mut chunk)).poll(context);
+            if !chunk.is_empty() {
+                self.chunks.push_back(chunk);
+            }
+
+            self.has_ended = matches!(ready!(read), Ok(0) | Err(_));
+        }
+
+        Poll::Pending
+    }
+
+    /// Takes the last chunk if it has space left, or else a new one. Returns `None` at a limit.
+    fn take_open_chunk(&mut self) -> Option<BytesMut> {
+        if self.chunks.back().is_some_and(|last| last.len() < CHUNK_BYTES) {
+            return self.chunks.pop_back();
+        }
+
+        let bytes = self.bytes() + CHUNK_BYTES;
+        if bytes > self.bytes_max.max(CHUNK_BYTES) {
+            return None;
+        }
+
+        let fits = self.memory.resize(bytes);
+        if !fits {
+            self.memory.resize(self.bytes());
+            return None;
+        }
+        Some(BytesMut::with_capacity(CHUNK_BYTES))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::Waker;
+
+    use super::{super::memory_budget::FREE_BYTES, *};
+
+    /// Fills the backlog from an endless stream, and returns its size.
+    fn fill(backlog: &mut Backlog) -> usize {
+        let mut context = Context::from_waker(Waker::noop());
+        assert!(backlog.poll_fill(&mut context, &mut tokio::io::repeat(b'x')).is_ready());
+        backlog.bytes()
+    }
+
+    #[test]
+    fn backlogs_share_a_budget_and_release_it() {
+        let budget = Arc::new(MemoryBudget::new(1 << 10));
+        let half = budget.bytes_max() / 2;
+        let [mut first, mut second, mut third] = std::array::from_fn(|_| Backlog::new(Arc::clone(&budget)));
+        assert_eq!(fill(&mut first), half);
+        assert_eq!(fill(&mut second), half);
+        assert_eq!(fill(&mut third), FREE_BYTES);
+
+        while !first.is_empty() {
+            first.pop_into(&mut BytesMut::new());
+        }
+        assert_eq!(fill(&mut third), half);
+        assert_eq!(fill(&mut first), FREE_BYTES);
+
+        drop(second);
+        assert_eq!(fill(&mut first), half);
+    }
+}

@@ -1,0 +1,149 @@
+//! A client's socket, which keeps receiving requests while its replies are blocked.
+//!
+//! Blocking clients send a whole pipeline before they read a reply. If the node stopped reading once the socket's
+//! buffers were full, each side would wait for the other forever. So a blocked write reads ahead into a [`Backlog`].
+//!
+//! A full backlog leaves only backpressure, which is enough for a client that reads slowly. A client that reads
+//! nothing is then in a deadlock, and is disconnected.
+
+use std::{
+    io,
+    pin::Pin,
+    task::{Context, Poll, ready},
+    time::Duration,
+};
+
+use bytes::BytesMut;
+use quorate_tls::Stream;
+use socket2::SockRef;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWrite},
+    task::yield_now,
+    time::{Sleep, sleep},
+};
+use tokio_rustls::TlsStream;
+
+use super::backlog::Backlog;
+
+/// A client with a full backlog is disconnected after this many checks without progress. Counting checks instead of
+/// time keeps a pause of the node from being blamed on the client. Each check also tries to read ahead again, since
+/// other clients may have released memory.
+const STALLED_CHECKS_MAX: u32 = 32;
+
+pub(super) struct Socket {
+    stream: Stream,
+    backlog: Backlog,
+    /// Only an authenticated client may use the memory of a backlog.
+    pub(super) is_authenticated: bool,
+    check_interval: Duration,
+    next_check: Option<Pin<Box<Sleep>>>,
+    /// The number of checks since a write last made progress.
+    stalled_checks: u32,
+}
+
+impl Socket {
+    /// `stall_max` is how long a client with a full backlog may read nothing.
+    pub(super) fn new(stream: Stream, backlog: Backlog, stall_max: Duration) -> Self {
+        let check_interval = stall_max / STALLED_CHECKS_MAX;
+        Self { stream, backlog, is_authenticated: false, check_interval, next_check: None, stalled_checks: 0 }
+    }
+
+    /// Appends the client's next bytes, and returns their number. It can be cancelled without losing any.
+    pub(super) async fn read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
+        if self.backlog.is_empty() {
+            return self.stream.read_buf(buffer).await;
+        }
+
+        // Unlike a socket, the backlog would never make this task give way to others.
+        yield_now().await;
+        Ok(self.backlog.pop_into(buffer))
+    }
+
+    pub(super) fn into_stream(self) -> Stream {
+        self.stream
+    }
+
+    /// Handles a blocked write of `bytes`, which are empty for a flush. It is ready with the number of those that
+    /// were written after all. That is 0 if only buffered TLS records were, and the caller must then try again.
+    fn poll_blocked(&mut self, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        if !self.is_authenticated {
+            return Poll::Pending;
+        }
+        ready!(self.backlog.poll_fill(context, &mut self.stream));
+
+        while self.stalled_checks < STALLED_CHECKS_MAX {
+            let check = self.next_check.get_or_insert_with(|| Box::pin(sleep(self.check_interval)));
+            ready!(check.as_mut().poll(context));
+
+            // After a success, the check stays due until the send buffer is full again.
+            let written = write_directly(&mut self.stream, bytes);
+            let is_blocked = matches!(&written, Err(error) if error.kind() == io::ErrorKind::WouldBlock);
+            if !is_blocked {
+                self.stalled_checks = 0;
+                return Poll::Ready(written);
+            }
+
+            self.stalled_checks += 1;
+            self.next_check = None;
+        }
+
+        tracing::warn!(
+            client = self.stream.socket().peer_addr().ok().map(tracing::field::display),
+            waiting_bytes = self.backlog.bytes(),
+            "disconnecting a client that reads no replies while its waiting commands are at their memory limit; \
+             a part of its pipeline has run. Send shorter pipelines"
+        );
+        Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
+    }
+}
+
+/// Writes without waiting until the socket is reported as writable. Linux reports that only when a third of the send
+/// buffer is free, which can be more than a megabyte, so a slow reader would seem to read nothing.
+///
+/// With TLS, it writes buffered records instead of `bytes`, and returns 0.
+fn write_directly(stream: &mut Stream, bytes: &[u8]) -> io::Result<usize> {
+    let tls = match stream {
+        Stream::Plain(socket) => return SockRef::from(&*socket).send(bytes),
+        Stream::Secured(tls) => tls,
+    };
+    let TlsStream::Server(tls) = &mut **tls else { return Err(io::ErrorKind::Unsupported.into()) };
+
+    let (socket, session) = tls.get_mut();
+    session.write_tls(&mut &*SockRef::from(&*socket))?;
+    Ok(0)
+}
+
+impl AsyncWrite for Socket {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        loop {
+            let written = Pin::new(&mut self.stream).poll_write(context, bytes);
+            if written.is_ready() {
+                self.stalled_checks = 0;
+                return written;
+            }
+
+            let written = ready!(self.poll_blocked(context, bytes))?;
+            if written > 0 {
+                return Poll::Ready(Ok(written));
+            }
+        }
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while Pin::new(&mut self.stream).poll_flush(context)?.is_pending() {
+            ready!(self.poll_blocked(context, &[]))?;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while Pin::new(&mut self.stream).poll_shutdown(context)?.is_pending() {
+            ready!(self.poll_blocked(context, &[]))?;
+        }
+        Poll::Ready(Ok(()))
+    }
+}
