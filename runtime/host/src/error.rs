@@ -62,7 +62,7 @@ pub enum RunError {
     /// The write-ahead log (WAL) could not be written.
     #[error(transparent)]
     Journal(#[from] Arc<WriteError>),
-    /// The WAL thread has panicked.
+    /// The WAL thread has exited. A panic is reported as [`Journal`](Self::Journal).
     #[error("the WAL thread has exited unexpectedly")]
     JournalThread,
     /// The state machine issued a record that is too long or cannot be encoded.

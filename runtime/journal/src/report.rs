@@ -3,7 +3,7 @@ use std::{io, time::Duration};
 use crate::WriteError;
 
 /// A notification from a journal, for wake-ups, logs and metrics. The callback runs on any of the journal's
-/// threads, and blocks it.
+/// threads, and blocks it. If it panics there, the journal fails, as after a failed write.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Report<'a> {

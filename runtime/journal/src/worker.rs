@@ -2,6 +2,7 @@
 
 use std::{
     io, mem,
+    panic::{AssertUnwindSafe, catch_unwind},
     sync::{Arc, atomic::Ordering},
     thread::{self, JoinHandle},
     time::Instant,
@@ -16,7 +17,7 @@ use crate::{
     disk::PAGE_BYTES,
     files,
     tail::Tail,
-    thread::{Job, Shared},
+    thread::{Job, Progress, Shared},
 };
 
 /// How much of `Batch::deferred` is encoded before it is written.
@@ -47,13 +48,22 @@ impl Worker {
         Self { folder, tail, synced_length, preallocated_length: 0, shared, checkpointing: None }
     }
 
-    /// Works until the queue is closed and empty, or until a write fails.
+    /// Works until the queue is closed and empty, or until a write fails or panics.
     pub(crate) fn run(mut self) {
-        if let Err(error) = self.work() {
-            self.abort(error);
-        }
+        let outcome = catch_unwind(AssertUnwindSafe(|| {
+            if let Err(error) = self.work() {
+                self.abort(error);
+            }
+        }));
         self.join_checkpoint();
-        self.shared.progress(|progress| progress.ended = true);
+
+        // This is one update, because the callback that follows it may panic again.
+        self.shared.progress(|progress| {
+            progress.ended = true;
+            if outcome.is_err() {
+                record_panic(&self.folder, progress);
+            }
+        });
     }
 
     fn work(&mut self) -> Result<(), WriteError> {
@@ -197,15 +207,14 @@ impl Worker {
     ) -> Result<(), WriteError> {
         let folder = Arc::clone(&self.folder);
         let shared = Arc::clone(&self.shared);
-        let write = move || match checkpoint.complete(folder.directory(), generation, first) {
-            Ok(Written { bytes, .. }) => {
-                (shared.observe)(Report::CheckpointDone { generation, bytes });
-                shared.progress(|progress| {
-                    progress.published = generation;
-                    progress.checkpoint_bytes = bytes;
-                });
+        let write = move || {
+            let outcome = catch_unwind(AssertUnwindSafe(|| {
+                let written = checkpoint.complete(folder.directory(), generation, first);
+                report_checkpoint(&shared, generation, written);
+            }));
+            if outcome.is_err() {
+                shared.progress(|progress| record_panic(&folder, progress));
             }
-            Err(error) => fail(&shared, error),
         };
 
         let thread = thread::Builder::new().name("quorate-checkpoint".into()).spawn(write);
@@ -223,7 +232,7 @@ impl Worker {
     /// memory, and a restarted node would treat them as durable.
     fn abort(&mut self, error: WriteError) {
         if let Err(error) = self.tail.file.truncate(self.synced_length) {
-            (self.shared.observe)(Report::NotCut(&error));
+            report_error(&self.shared, Report::NotCut(&error));
         }
         fail(&self.shared, error);
     }
@@ -233,9 +242,35 @@ impl Worker {
     }
 }
 
+fn report_checkpoint(shared: &Shared, generation: u64, written: Result<Written, WriteError>) {
+    match written {
+        Ok(Written { bytes, .. }) => {
+            (shared.observe)(Report::CheckpointDone { generation, bytes });
+            shared.progress(|progress| {
+                progress.published = generation;
+                progress.checkpoint_bytes = bytes;
+            });
+        }
+        Err(error) => fail(shared, error),
+    }
+}
+
 fn fail(shared: &Shared, error: WriteError) {
-    (shared.observe)(Report::Failed(&error));
+    report_error(shared, Report::Failed(&error));
     shared.progress(|progress| {
         progress.failure.get_or_insert_with(|| Arc::new(error));
     });
+}
+
+/// A callback that logs to the same full disk can panic, which must not hide the error.
+fn report_error(shared: &Shared, report: Report<'_>) {
+    let _ = catch_unwind(AssertUnwindSafe(|| (shared.observe)(report)));
+}
+
+/// The caller's codec and callback can panic. Without a failure, the driver would wait forever.
+fn record_panic(folder: &Folder, progress: &mut Progress) {
+    if progress.failure.is_none() {
+        let error = WriteError::at(folder.path())(io::Error::other("a thread of the WAL has panicked"));
+        progress.failure = Some(Arc::new(error));
+    }
 }

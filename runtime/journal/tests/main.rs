@@ -12,6 +12,7 @@
 
 mod damaged_files;
 mod folder;
+mod panics;
 mod power_failure;
 mod read_only;
 mod readme;
