@@ -191,7 +191,7 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// Creates the directory if it does not exist, locks it, and increments its incarnation, durably.
+    /// Creates the directory and its parents if they do not exist, locks it, and increments its incarnation, durably.
     ///
     /// # Errors
     /// [`FolderError`]. Its variants say what has changed on disk.
@@ -328,15 +328,28 @@ fn reject_foreign_files(directory: &Directory) -> Result<(), FolderError> {
     Ok(())
 }
 
+/// Durably creates the directory and its missing parents.
 fn create(path: &Path) -> Result<(), FolderError> {
     if path.is_dir() {
         return Ok(());
     }
 
-    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    fs::create_dir_all(parent).map_err(FolderError::unwritable(path))?;
+    let missing: Vec<_> = path
+        .ancestors()
+        .take_while(|ancestor| !ancestor.as_os_str().is_empty() && !ancestor.exists())
+        .collect();
+    fs::create_dir_all(parent_of(path)).map_err(FolderError::unwritable(path))?;
     platform::create_private_directory(path).map_err(FolderError::unwritable(path))?;
-    platform::sync_directory(parent).map_err(FolderError::unwritable(parent))
+
+    for created in missing {
+        let parent = parent_of(created);
+        platform::sync_directory(parent).map_err(FolderError::unwritable(parent))?;
+    }
+    Ok(())
+}
+
+fn parent_of(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// A locked file. Closing it is not enough to unlock it: a child process that another thread is starting has
