@@ -15,6 +15,7 @@ mod error;
 mod files;
 mod folder;
 #[cfg(doc)]
+/// [an old copy]: quorate_machine::recovery#an-old-copy-of-a-disk
 #[doc = include_str!("../docs/data-directory.md")]
 pub mod guide {}
 mod inbox;
