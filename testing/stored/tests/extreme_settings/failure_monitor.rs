@@ -1,0 +1,45 @@
+//! The monitor of the failure detector, which must suspect the node that crashes.
+
+use quorate_machine::{Lab, NodeId};
+use quorate_phi_detector::{
+    Threshold,
+    model::Normal,
+    monitor::{Command, Config, Duty, Event, Monitor},
+};
+
+use super::{INTERVAL, NODES, Started, Trial, Workload, check};
+
+#[derive(Default)]
+struct Cluster;
+
+impl Workload for Cluster {
+    type Machine = Monitor<Normal>;
+
+    fn start(&mut self, lab: &mut Lab<Self::Machine>, id: NodeId, trial: &mut Trial) -> Started {
+        let mut config = Config::for_interval(id, trial.get("interval").unwrap_or(INTERVAL))?;
+        config.levels = vec![Threshold::new(trial.get("phi").unwrap_or(8.0))?];
+        config.beat = trial.get("beat").or(config.beat);
+        config.stall = trial.get("stall").or(config.stall);
+        config.unlearned = trial.get("unlearned");
+        trial.vary("batch", &mut config.batch);
+        trial.vary("peers_max", &mut config.peers_max);
+        trial.vary("peers_reserved", &mut config.peers_reserved);
+        trial.vary("fires_max", &mut config.fires_max);
+
+        lab.start(id, config)?;
+        Ok(())
+    }
+
+    fn commands(_: &Self::Machine, _: usize) -> Vec<Command> {
+        NODES.map(|peer| Command::Watch { peer, duty: Duty::Both }).into()
+    }
+
+    fn is_success(_: NodeId, event: &Event) -> bool {
+        matches!(event, Event::Reached { peer: NodeId(1), .. })
+    }
+}
+
+#[test]
+fn settings_are_rejected_or_cause_no_panic() {
+    check::<Cluster>();
+}

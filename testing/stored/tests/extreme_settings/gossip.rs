@@ -1,0 +1,59 @@
+//! Gossip.
+
+use quorate_gossip::{Builder, Command, Config, Event, Gossip};
+use quorate_machine::{Lab, NodeId};
+
+use super::{INTERVAL, NODES, Started, Trial, Workload, check, payload};
+
+const SEED_NODE: NodeId = NODES[1];
+
+#[derive(Default)]
+struct Cluster;
+
+impl Workload for Cluster {
+    type Machine = Gossip;
+
+    fn start(&mut self, lab: &mut Lab<Self::Machine>, id: NodeId, trial: &mut Trial) -> Started {
+        let mut config = Config::new(id, id.to_string());
+        config.probe_timeout = INTERVAL;
+        config.probe_every = 2 * INTERVAL;
+
+        trial.vary("probe_every", &mut config.probe_every);
+        trial.vary("probe_timeout", &mut config.probe_timeout);
+        trial.vary("gossip_every", &mut config.gossip_every);
+        trial.vary("heal_every", &mut config.heal_every);
+        trial.vary("forget_after", &mut config.forget_after);
+        trial.vary("message_bytes_max", &mut config.message_bytes_max);
+        trial.vary("members_max", &mut config.members_max);
+        trial.vary("state_bytes_max", &mut config.state_bytes_max);
+        let builder = Builder::from(config)
+            .fanout(trial.get("fanout").unwrap_or(3))
+            .indirect_probes(trial.get("indirect_probes").unwrap_or(3))
+            .suspicion_multiplier(trial.get("suspicion_multiplier").unwrap_or(4))
+            .tombstone_ttl(trial.get("tombstone_ttl").unwrap_or(10 * INTERVAL));
+
+        lab.resolve(
+            |event| if let Event::Contact { id, .. } = event { Some((*id, SEED_NODE)) } else { None },
+        );
+        lab.start_with(id, |(), seed, now| builder.start(seed, now))?;
+        Ok(())
+    }
+
+    fn commands(_: &Self::Machine, number: usize) -> Vec<Command> {
+        let value = if number % 4 == 0 { None } else { Some(payload(number)) };
+        vec![
+            Command::Join(vec![SEED_NODE.to_string().into()]),
+            Command::Tell(payload(number)),
+            Command::Set { key: payload(number % 3), value },
+        ]
+    }
+
+    fn is_success(id: NodeId, event: &Event) -> bool {
+        matches!(event, Event::Told { from, .. } if *from != id)
+    }
+}
+
+#[test]
+fn settings_are_rejected_or_cause_no_panic() {
+    check::<Cluster>();
+}

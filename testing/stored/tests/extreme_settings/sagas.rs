@@ -1,0 +1,60 @@
+//! The saga executor.
+
+use quorate_machine::{Lab, NodeId};
+use quorate_txn::saga::{
+    Config, Plan, Report, Step,
+    executor::{Command, Event, Executor},
+};
+
+use super::{INTERVAL, Started, Trial, Workload, check, payload};
+
+#[derive(Default)]
+struct Cluster;
+
+impl Workload for Cluster {
+    type Machine = Executor;
+
+    fn start(&mut self, lab: &mut Lab<Self::Machine>, id: NodeId, trial: &mut Trial) -> Started {
+        let first = Step::undoable("first")
+            .call_timeout(trial.get("step's call_timeout").unwrap_or(INTERVAL))
+            .retry_after(trial.get("step's retry_after").unwrap_or(INTERVAL))
+            .attempts_max(trial.get("step's attempts_max").unwrap_or(3));
+        let plan = Plan::new("plan").stage([first]).stage([Step::undoable("second")]);
+
+        let mut config = Config { call_timeout: INTERVAL, ..Config::new(id, vec![plan]) };
+        trial.vary("call_timeout", &mut config.call_timeout);
+        trial.vary("retry_after", &mut config.retry_after);
+        trial.vary("attempts_max", &mut config.attempts_max);
+        trial.vary("running_max", &mut config.running_max);
+        trial.vary("sagas_max", &mut config.sagas_max);
+        trial.vary("data_bytes_max", &mut config.data_bytes_max);
+
+        lab.start(id, config)?;
+        Ok(())
+    }
+
+    fn commands(_: &Self::Machine, number: usize) -> Vec<Command> {
+        vec![Command::Start { plan: "plan", input: payload(number) }]
+    }
+
+    fn is_success(_: NodeId, event: &Event) -> bool {
+        matches!(event, Event::Ended { .. })
+    }
+
+    fn respond(&mut self, lab: &mut Lab<Self::Machine>, id: NodeId, event: Event) {
+        let Event::Run(run) = event else { return };
+
+        // The size of a saga's payload decides which of its steps fails, and how.
+        let report = match (run.input.len(), run.step) {
+            (0, "second") => Report::Failed,
+            (2, "first") | (30, "second") => return, // the call times out
+            _ => Report::Done(run.input),
+        };
+        lab.submit(id, Command::Report { key: run.key, report });
+    }
+}
+
+#[test]
+fn settings_are_rejected_or_cause_no_panic() {
+    check::<Cluster>();
+}
