@@ -1,6 +1,8 @@
-//! Opens data that released versions wrote (README.md describes how), and tries extreme settings.
+//! Opens data that released versions wrote (README.md describes how). It also has the other tests that need
+//! all crates: released programs, standard traits and extreme settings.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod conventions;
 mod counter;
 mod extreme_settings;
 #[path = "../../../runtime/service/examples/seats/hall.rs"]
@@ -9,6 +11,7 @@ mod list;
 mod persistent;
 mod primitives;
 mod rejoin;
+mod released_programs;
 mod runner;
 mod running;
 mod sagas;
