@@ -9,6 +9,21 @@ use quorate_gossip::{
 
 use super::embedding::{claim, count_messages, lab, lan, receive, start};
 
+// These mirror private constants of the crate.
+/// How many of the newest members get a broadcast directly.
+const NEWEST: u64 = 64;
+/// How many recent members get it directly if it needs a confirmation, including the newest.
+const RECENT: u64 = 256;
+/// How many of those may come from another member's table.
+const FETCHED: u64 = RECENT - NEWEST;
+/// A member discards a broadcast if it has received one that is more than this far ahead.
+const WINDOW: u64 = 64;
+
+/// The ring is split into four ranges. Each of the newest members splits one and adds its own, and the sender splits one.
+const BURST_MAX: u64 = 4 + 2 * NEWEST + 1;
+/// How many members of [`node_that_must_confirm`] are not among the newest.
+const UNCONFIRMED: usize = 16;
+
 const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
@@ -56,6 +71,10 @@ fn node_after_mass_join(ids: Range<u64>) -> Stepper<Gossip> {
     node
 }
 
+fn node_that_must_confirm() -> Stepper<Gossip> {
+    node_after_mass_join(2..2 + NEWEST + UNCONFIRMED as u64)
+}
+
 fn take_burst(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Delegation> {
     let mut burst = Vec::new();
     while let Some(effect) = node.poll(Time::ZERO + ms(millis)) {
@@ -87,7 +106,7 @@ fn served_directly(node: &mut Stepper<Gossip>, millis: u64) -> BTreeSet<u64> {
     let mut served = BTreeSet::new();
     let mut burst = first_burst(node, millis);
     while !burst.is_empty() {
-        assert!(burst.len() <= 2 * 64 + 5, "a burst of {} messages", burst.len());
+        assert!(burst.len() as u64 <= BURST_MAX, "a burst of {} messages", burst.len());
         served.extend(burst.iter().filter(|(_, errand)| errand.first == errand.last).map(|(to, _)| to.0));
         burst = acknowledge(node, millis, &burst);
     }
@@ -110,19 +129,25 @@ pub(crate) fn an_old_member_reaches_a_hundred_that_have_just_joined() {
 /// broadcasts that they treat the first one as a duplicate.
 #[test]
 pub(crate) fn a_crash_and_steady_broadcasts_do_not_defeat_the_confirmation() {
+    const MEMBERS: u64 = 95;
+    /// The number of the first broadcast that makes a member discard number 1.
+    const LAST: u64 = 2 + WINDOW;
+
     let mut lab = settled_group(15);
-    for id in 16..=95 {
+    for id in 16..=MEMBERS {
         start(&mut lab, id);
         lab.run(ms(1));
     }
     lab.run(ms(20));
-    lab.crash(NodeId(95));
+    lab.crash(NodeId(MEMBERS));
     lab.take_events();
 
     // Only the last broadcast is far enough ahead to do harm. Losing the others keeps the test cheap.
-    lab.lose(|_, _, message| matches!(message.body, Body::Tell { errand: Errand { number: 3..66, .. }, .. }));
+    lab.lose(|_, _, message| {
+        matches!(message.body, Body::Tell { errand: Errand { number: 3..LAST, .. }, .. })
+    });
     let first = lab.submit(NodeId(1), Command::Tell("first".into()));
-    for nth in 2..=66 {
+    for nth in 2..=LAST {
         lab.submit_after(ms(40 * nth), NodeId(1), Command::Tell("later".into()));
     }
 
@@ -136,7 +161,7 @@ pub(crate) fn a_crash_and_steady_broadcasts_do_not_defeat_the_confirmation() {
             break;
         }
     }
-    assert_eq!(reached, 93);
+    assert_eq!(reached, MEMBERS - 2, "all but the sender and the crashed member");
 }
 
 /// The sender cannot tell which rows of the table that it fetches are new.
@@ -160,39 +185,39 @@ pub(crate) fn a_large_table_displaces_no_member_that_is_known_to_be_new() {
     let mut node = node_after_mass_join(2..50);
     let claims = (50..500).map(|id| claim(id, 0, "address")).collect();
     receive(&mut node, claim(2, 0, "address"), Body::Compared { more: false }, claims);
-    assert_eq!(served_directly(&mut node, 0), (2..50).chain(500 - 192..500).collect());
+    assert_eq!(served_directly(&mut node, 0), (2..50).chain(500 - FETCHED..500).collect());
 }
 
 #[test]
 pub(crate) fn at_most_256_members_are_served_directly() {
     let mut node = node_after_mass_join(2..500);
-    assert_eq!(served_directly(&mut node, 0), (500 - 256..500).collect());
+    assert_eq!(served_directly(&mut node, 0), (500 - RECENT..500).collect());
 }
 
 #[test]
 pub(crate) fn only_64_members_are_served_directly_after_two_probe_intervals() {
     let mut node = node_after_mass_join(2..200);
-    assert_eq!(served_directly(&mut node, 2_000), (200 - 64..200).collect());
+    assert_eq!(served_directly(&mut node, 2_000), (200 - NEWEST..200).collect());
 }
 
 #[test]
 pub(crate) fn a_late_acknowledgement_of_a_relay_confirms_no_member() {
-    let mut node = node_after_mass_join(2..82);
+    let mut node = node_that_must_confirm();
     let first = first_burst(&mut node, 0);
     let confirmation = acknowledge(&mut node, 0, &first);
-    assert_eq!(confirmation.len(), 16);
+    assert_eq!(confirmation.len(), UNCONFIRMED);
 
     assert_eq!(acknowledge(&mut node, 0, &first), []);
-    assert_eq!(take_burst(&mut node, 600).len(), 16, "all are retried");
+    assert_eq!(take_burst(&mut node, 600).len(), UNCONFIRMED, "all are retried");
 }
 
 #[test]
 pub(crate) fn a_confirmation_is_retried_after_its_own_timeout() {
-    let mut node = node_after_mass_join(2..82);
+    let mut node = node_that_must_confirm();
     let first = first_burst(&mut node, 0);
     acknowledge(&mut node, 500, &first);
     assert_eq!(take_burst(&mut node, 1_099), []);
-    assert_eq!(take_burst(&mut node, 1_100).len(), 16);
+    assert_eq!(take_burst(&mut node, 1_100).len(), UNCONFIRMED);
 }
 
 #[test]
@@ -206,7 +231,7 @@ pub(crate) fn a_sender_that_has_just_joined_a_quiet_group_needs_no_confirmation(
     start(&mut lab, 81);
     lab.run(ms(100));
     assert_eq!(missed_by_broadcast(&mut lab, 81), BTreeSet::new());
-    assert_eq!(direct.get(), 64);
+    assert_eq!(direct.get() as u64, NEWEST);
 }
 
 /// A relay that has just started would not acknowledge for others, so the broadcast would have to wait.

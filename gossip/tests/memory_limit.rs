@@ -96,7 +96,8 @@ pub(crate) fn a_quiet_publisher_with_a_higher_limit_causes_no_loop() {
 
     let pages = count_messages(&mut lab, |_, message| usize::from(matches!(message.body, Body::Keys { .. })));
     lab.run(ms(30_000));
-    assert!(pages.get() <= 101, "{} pages", pages.get());
+    // The member retries once per `probe_timeout`, which is 300 ms.
+    assert!(pages.get() <= 30_000 / 300 + 1, "{} pages", pages.get());
 }
 
 /// The publisher writes 700 kB in all.
@@ -115,7 +116,7 @@ pub(crate) fn a_busy_publisher_with_a_higher_limit_causes_no_loop() {
     assert!(bytes.get() < 3_000_000, "{} bytes", bytes.get());
 }
 
-/// The member holds two large values, and has no space for a third.
+/// The member holds two large values, `a` at version 1 and `b` at version 2, and has no space for a third.
 fn group_with_a_full_member() -> [Peer; 3] {
     let mut publisher = Peer::new(1, 10_000);
     let mut member = Peer::new(2, 1_000);
@@ -126,7 +127,17 @@ fn group_with_a_full_member() -> [Peer; 3] {
 }
 
 /// The member has found the deletion of `a` by a search. The third member still has a value of that key, whose
-/// version the member has not reached yet.
+/// version the member has not reached yet. The writes, in the order of their versions, and who holds each in the end:
+///
+/// ```text
+/// write          publisher   member              stale
+/// a = 900 bytes
+/// b = 900 bytes              (fetched to here)   yes
+/// c = 900 bytes  yes         had no space        yes
+/// a = 10 bytes                                   yes
+/// a deleted      yes         found by search
+/// b = 1 byte     yes         found by search
+/// ```
 fn group_after_a_search() -> [Peer; 3] {
     let [mut publisher, mut member, mut stale] = group_with_a_full_member();
     publisher.set(&["c"], Some(900));
@@ -144,6 +155,8 @@ fn group_after_a_search() -> [Peer; 3] {
 #[test]
 pub(crate) fn a_stale_member_undoes_no_change_that_a_search_has_found() {
     let [mut publisher, mut member, mut stale] = group_after_a_search();
+
+    // The stale member sends `c`, and the value of `a` from before the deletion.
     member.fetch_all(&mut stale);
     member.fetch_all(&mut publisher);
     assert_eq!(member.take_changes(), ["+c"]);
@@ -152,6 +165,8 @@ pub(crate) fn a_stale_member_undoes_no_change_that_a_search_has_found() {
 #[test]
 pub(crate) fn a_deletion_that_a_search_has_found_outlasts_the_absence_of_the_publisher() {
     let [mut publisher, mut member, mut stale] = group_after_a_search();
+
+    // The publisher is gone and returns. Its keys stay hidden until the member has fetched `d`.
     member.lose(publisher.ping().sender, &mut stale);
     publisher.set(&["d"], Some(500));
     member.receive(publisher.ping());
@@ -170,8 +185,8 @@ pub(crate) fn a_member_does_not_pass_on_what_a_search_has_found() {
     let want = Message { body: Body::Want { node: PUBLISHER, after: 0 }, ..third.ping() };
     let response = member.receive(want).remove(0);
     let Body::Keys { upto, entries, .. } = response.body else { panic!("{response:?}") };
-    assert_eq!(upto, 2);
-    assert_eq!(entries, []);
+    assert_eq!(upto, 2, "the member has fetched only the first two writes");
+    assert_eq!(entries, [], "the search has replaced both");
 }
 
 #[test]
@@ -185,6 +200,8 @@ pub(crate) fn a_member_searches_again_after_it_has_fetched_more_outdated_values(
     // The first search passes the replacements of keys that the member does not have yet.
     member.receive(publisher.ping());
     member.fetch_page(&mut publisher);
+
+    // The stale member fills it with the large values of those keys, so only a second search makes space for `f`.
     member.fetch_all(&mut stale);
     member.fetch_all(&mut publisher);
     assert_eq!(member.keys(), ["a", "b", "c", "d", "e", "f"]);
