@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use quorate_gossip::Refusal;
+use quorate_gossip::{Command, Event, Refusal, Tag, Why};
 use quorate_sim::depth;
 
-use super::fleet::Fleet;
+use super::fleet::{Fleet, Process, SECOND};
 
 /// The situations that some history must reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,6 +18,7 @@ enum Mark {
     ZombieRemembered,
     ZombieForgotten,
     StateFull,
+    SuccessorDuringLeave,
 }
 
 struct History {
@@ -28,12 +29,23 @@ struct History {
 
 impl History {
     fn run(seed: u64) -> BTreeSet<Mark> {
-        let fleet = Fleet::new(seed, 3 + seed % 4, |config| config.state_bytes_max = 400);
+        let fleet = Fleet::checked(seed, 3 + seed % 4, |config| config.state_bytes_max = 400);
         let mut history = Self { fleet, seed, marks: BTreeSet::new() };
-        let incidents: [fn(&mut Self); 5] =
-            [Self::churn, Self::replace, Self::partition, Self::zombie, Self::write_keys];
+        for member in history.fleet.members.clone() {
+            history.set_initial_keys(member);
+        }
+        history.converge_within(10, "the first writes");
+
+        let incidents: [fn(&mut Self); 6] = [
+            Self::churn,
+            Self::replace,
+            Self::replace_during_leave,
+            Self::partition,
+            Self::zombie,
+            Self::write_keys,
+        ];
         for _ in 0..8 {
-            let incident = incidents[history.below(5) as usize];
+            let incident = incidents[history.below(6) as usize];
             incident(&mut history);
             assert!(history.fleet.crowd.around.replaced.is_empty(), "seed {seed}: a member was replaced");
         }
@@ -68,8 +80,48 @@ impl History {
         if !leave && id != old.id && address == old.address {
             self.marks.insert(Mark::AddressReusedByAnotherId);
         }
-        self.fleet.start(id, address);
+        let successor = self.fleet.start(id, address);
+        self.set_initial_keys(successor);
         self.converge_within(40, "a replacement");
+    }
+
+    /// These keys are set only once, so no later write repairs a member that has missed one.
+    fn set_initial_keys(&mut self, process: Process) {
+        for nth in 0..self.below(8) {
+            let value = process.number.to_string();
+            assert_eq!(self.fleet.set(process, &format!("initial {nth}"), Some(&value)), Ok(()));
+        }
+    }
+
+    /// The successor has the same id, and starts while its predecessor waits for a member that is cut off.
+    fn replace_during_leave(&mut self) {
+        self.fleet.run(10); // earlier suspicions end
+        let old = self.fleet.any_member();
+        self.fleet.members.retain(|member| *member != old);
+        self.fleet.crowd.around.cut_off.insert(self.fleet.members[1].number);
+        self.fleet.crowd.around.changes.clear();
+        self.fleet.crowd.submit(old.number, Tag(0), Command::Leave);
+
+        let address = self.fleet.unused();
+        let successor = self.fleet.start(old.id, address);
+        self.set_initial_keys(successor);
+        self.fleet.crowd.run_for(SECOND / 2);
+        if self.fleet.gossip(old).summary().is_member {
+            self.marks.insert(Mark::SuccessorDuringLeave);
+        }
+
+        self.fleet.crowd.around.cut_off.clear();
+        self.fleet.run(1);
+        assert!(!self.fleet.gossip(old).summary().is_member, "seed {}: the leave does not end", self.seed);
+        self.fleet.crash(old);
+        self.converge_within(40, "a replacement during a leave");
+        for (_, _, event) in &self.fleet.crowd.around.changes {
+            assert!(
+                !matches!(event, Event::Gone { why: Why::Silent { .. }, .. }),
+                "seed {}: {event:?}",
+                self.seed
+            );
+        }
     }
 
     fn partition(&mut self) {
@@ -142,6 +194,35 @@ pub(crate) fn views_converge_after_any_history() {
         Mark::ZombieRemembered,
         Mark::ZombieForgotten,
         Mark::StateFull,
+        Mark::SuccessorDuringLeave,
     ];
     assert!(!depth::requires_coverage() || marks == all, "only these situations occurred: {marks:?}");
+}
+
+/// More nodes join than the tables hold. Then some stop, and the others must find each other.
+#[test]
+pub(crate) fn views_converge_after_the_tables_were_full() {
+    for seed in depth::seeds(40) {
+        let mut fleet = Fleet::checked(seed, 3, |config| config.members_max = 6);
+        for _ in 0..3 {
+            fleet.crowd.around.full_tables = 0;
+            for _ in 0..4 {
+                let name = fleet.unused();
+                let process = fleet.start(name, name);
+                assert_eq!(fleet.set(process, "role", Some("cache")), Ok(()));
+            }
+            fleet.run(5);
+            assert!(fleet.crowd.around.full_tables > 0, "seed {seed}: no table is full");
+
+            // The oldest member stays, because the others join through it.
+            while fleet.members.len() > 3 {
+                let process = fleet.any_member();
+                let leave = fleet.rng.below(2) == 0;
+                if process != fleet.members[0] {
+                    fleet.stop(&[process], leave);
+                }
+            }
+            fleet.converge_within(300, &format!("full tables with seed {seed}"));
+        }
+    }
 }

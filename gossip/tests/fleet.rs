@@ -29,6 +29,8 @@ pub(crate) struct Network {
     pub(crate) undelivered: (usize, usize),
     /// Each `Event::Up` and `Event::Gone`, with its time and process.
     pub(crate) changes: Vec<(Time, usize, Event)>,
+    /// How often a process has reported `Event::Full`.
+    pub(crate) full_tables: usize,
     refusal: Option<Refusal>,
 }
 
@@ -47,6 +49,8 @@ impl Around<Driven> for Network {
     fn on_event(&mut self, now: Time, process: usize, event: Event) {
         if let Event::Refused { refusal, .. } = event {
             self.refusal = Some(refusal);
+        } else if event == Event::Full {
+            self.full_tables += 1;
         } else if matches!(event, Event::Replaced { .. }) {
             self.replaced.push(process);
         } else if matches!(event, Event::Up(_) | Event::Gone { .. }) {
@@ -69,21 +73,34 @@ pub(crate) struct Fleet {
     pub(crate) members: Vec<Process>,
     pub(crate) rng: Rng,
     adjust: fn(&mut Config),
+    is_checked: bool,
     last_name: u64,
 }
 
 impl Fleet {
     pub(crate) fn new(seed: u64, size: u64, adjust: fn(&mut Config)) -> Self {
+        Self::empty(seed, adjust).with_members(size)
+    }
+
+    /// A fleet in which the reference model checks each step. It takes about twice as long.
+    pub(crate) fn checked(seed: u64, size: u64, adjust: fn(&mut Config)) -> Self {
+        Self { is_checked: true, ..Self::empty(seed, adjust) }.with_members(size)
+    }
+
+    fn empty(seed: u64, adjust: fn(&mut Config)) -> Self {
         let latency = Duration::from_millis(1)..Duration::from_millis(10);
         let crowd = Crowd::new(seed, latency, Chance::NEVER, Network::default());
-        let mut fleet =
-            Self { crowd, members: Vec::new(), rng: Rng::new(seed).fork(1), adjust, last_name: 0 };
+        let rng = Rng::new(seed).fork(1);
+        Self { crowd, members: Vec::new(), rng, adjust, is_checked: false, last_name: 0 }
+    }
+
+    fn with_members(mut self, size: u64) -> Self {
         for _ in 0..size {
-            let name = fleet.unused();
-            fleet.start(name, name);
+            let name = self.unused();
+            self.start(name, name);
         }
-        fleet.run(10);
-        fleet
+        self.run(10);
+        self
     }
 
     /// A number that has been neither an id nor an address.
@@ -107,7 +124,13 @@ impl Fleet {
     pub(crate) fn start_alone(&mut self, id: u64, address: u64) -> Process {
         let mut config = Config::new(NodeId(id), address.to_string());
         (self.adjust)(&mut config);
-        let machine = Driven::recover(config, (), self.rng.below(u64::MAX), self.crowd.now());
+        let seed = self.rng.below(u64::MAX);
+        let machine = if self.is_checked {
+            Driven::checked(config, None, seed, self.crowd.now())
+        } else {
+            Driven::recover(config, (), seed, self.crowd.now())
+        };
+
         let number = self.crowd.start(NodeId(id), machine.expect("a valid configuration"));
         self.crowd.around.listeners.insert(address, number);
         self.members.push(Process { number, id, address });

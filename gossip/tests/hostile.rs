@@ -1,18 +1,25 @@
-//! Random searches on real nodes for faults of keys and broadcasts. They check what the guide promises.
+//! Random searches on real nodes that check what the guide promises. The reference model of `quorate-subjects`
+//! checks each step of each process, and the oracle what only a view of the whole group can show.
 #![expect(clippy::wildcard_enum_match_arm, reason = "the searches ignore irrelevant variants")]
 
 mod cluster;
 mod mass_join;
 mod network;
+mod one_node;
 mod oracle;
 mod small_group;
 
 use std::{collections::BTreeSet, panic::catch_unwind};
 
+use quorate_machine::Rng;
 use quorate_sim::depth;
 
 /// The rare situations that a run has reached.
 type Marks = BTreeSet<&'static str>;
+
+fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {
+    choices[usize::try_from(rng.below(choices.len() as u64)).expect("an index")].clone()
+}
 
 fn search(seeds: u64, run: fn(u64) -> Marks, required: &[&str]) {
     let mut reached = Vec::new();
@@ -36,4 +43,9 @@ pub(crate) fn small_groups_keep_the_invariants() {
 #[test]
 pub(crate) fn broadcasts_reach_all_members_during_a_mass_join() {
     search(21, mass_join::run, &[mass_join::RELAY_LAGS, oracle::BACKLOG]);
+}
+
+#[test]
+pub(crate) fn one_node_matches_the_model_whatever_its_peers_do() {
+    search(1_200, one_node::run, one_node::MARKS);
 }

@@ -41,7 +41,7 @@ struct Schedule {
 
 impl Schedule {
     fn run(seed: u64) -> BTreeSet<Mark> {
-        let fleet = Fleet::new(seed, 6 + seed % 13, |_| {});
+        let fleet = Fleet::checked(seed, 6 + seed % 13, |_| {});
         let mut schedule = Self {
             fleet,
             seed,

@@ -4,15 +4,16 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_gossip::{Builder, Command, Event, Gossip, Lab, Message, NodeId, Time};
+use quorate_gossip::{Command, Config, Gossip, Lab, Message, NodeId, Time};
 use quorate_machine::Rng;
+use quorate_subjects::gossip::Driven;
 
 use super::oracle::{BACKLOG, Broadcast, Oracle};
 use super::{Marks, network::Network};
 
 pub(super) struct Cluster {
     pub(super) rng: Rng,
-    pub(super) lab: Lab<Gossip>,
+    pub(super) lab: Lab<Driven>,
     pub(super) network: Network,
     pub(super) marks: Marks,
     state_bytes_max: usize,
@@ -27,7 +28,7 @@ pub(super) struct Cluster {
 impl Cluster {
     pub(super) fn new(rng: Rng, state_bytes_max: usize, tombstone_ttl: Option<Duration>) -> Self {
         // The lab drops every message, and `after_step` passes it to the network.
-        let mut lab = super::super::embedding::lab(0, Builder::lan);
+        let mut lab = Lab::new();
         lab.lose(|_, _, _| true);
 
         let network = Network::default();
@@ -38,20 +39,17 @@ impl Cluster {
     }
 
     pub(super) fn start(&mut self, id: NodeId, contacts: &[NodeId]) {
-        let mut builder = Builder::lan(id, id.to_string());
-        builder = builder.configure(|config| config.state_bytes_max = self.state_bytes_max);
-        if let Some(ttl) = self.tombstone_ttl {
-            builder = builder.tombstone_ttl(ttl);
-        }
+        let config = Config { state_bytes_max: self.state_bytes_max, ..Config::new(id, id.0.to_string()) };
+        let start = |(), _, now| Driven::checked(config, self.tombstone_ttl, self.rng.draw(), now);
+        self.lab.start_with(id, start).expect("valid settings");
 
-        self.lab.start_with(id, |(), _, now| builder.start(self.rng.draw(), now)).expect("valid settings");
         self.oracles.insert(id, Oracle::default());
-        self.submit(id, Command::Join(contacts.iter().map(|contact| contact.to_string().into()).collect()));
+        self.submit(id, Command::Join(contacts.iter().map(|contact| contact.0.to_string().into()).collect()));
     }
 
     /// The node, unless it has crashed, left or been replaced.
     pub(super) fn member(&self, id: NodeId) -> Option<&Gossip> {
-        self.lab.node(id).filter(|gossip| gossip.summary().is_member)
+        self.lab.node(id).map(Driven::gossip).filter(|gossip| gossip.summary().is_member)
     }
 
     fn life(&self, id: NodeId) -> Option<u32> {
@@ -69,8 +67,9 @@ impl Cluster {
 
     pub(super) fn submit(&mut self, id: NodeId, command: Command) {
         let mut broadcast = None;
-        if let (Command::Tell(message), Some(gossip)) = (&command, self.member(id)) {
-            let receivers = gossip.members().map(|member| (member.id, member.life)).collect();
+        if let Command::Tell(message) = &command {
+            let members = self.oracles[&id].views.iter().filter(|(_, view)| view.is_up);
+            let receivers = members.map(|(member, view)| (*member, view.life)).collect();
             broadcast = Some(Broadcast { message: message.clone(), receivers });
         }
 
@@ -118,16 +117,8 @@ impl Cluster {
         }
 
         // A node that has left or was replaced abandons its broadcasts.
-        let Some(gossip) = self.member(id) else { return };
-        for (_, event) in events {
-            if let Event::Set { node, .. } | Event::Gone { id: node, .. } = event {
-                let values = &self.oracles[&id].views[&node].values;
-                assert!(gossip.published(node).eq(values), "the keys of {node} differ from the events");
-
-                // Tombstones count towards the limit too, but they are not visible.
-                let bytes: usize = values.iter().map(|(key, value)| key.len() + value.len()).sum();
-                assert!(bytes <= 2 * self.state_bytes_max, "{id} holds {bytes} bytes for {node}");
-            }
+        if self.member(id).is_none() {
+            return;
         }
         for Broadcast { message, receivers } in completed {
             for (receiver, life) in receivers {

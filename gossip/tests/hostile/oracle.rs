@@ -103,6 +103,12 @@ impl View {
             return;
         };
 
+        // An empty value has neither a process id nor a serial number.
+        if value.is_empty() {
+            self.deleted_values.extend(self.values.insert(key.clone(), Bytes::new()));
+            return;
+        }
+
         assert!(value.starts_with(&self.life.to_be_bytes()), "{key:?} has a value of another process");
         let previous = self.latest.insert(key.clone(), value.clone());
         assert!(previous.as_ref() <= Some(value), "{key:?} has an overwritten value again");

@@ -2,19 +2,15 @@
 
 use core::time::Duration;
 
-use quorate_gossip::{Command, NodeId};
+use quorate_gossip::{Bytes, Command, NodeId};
 use quorate_machine::Rng;
 
-use super::{Marks, cluster::Cluster, network::Network};
+use super::{Marks, cluster::Cluster, network::Network, pick};
 
 const KEYS: u64 = 8;
 /// A message has space for a large value, but not for a small one as well.
 const LARGE: usize = 1_200;
 const SMALL: usize = 90;
-
-fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
-    choices[usize::try_from(rng.below(choices.len() as u64)).expect("an index")]
-}
 
 pub(super) fn run(seed: u64) -> Marks {
     let mut rng = Rng::new(seed);
@@ -62,14 +58,27 @@ fn act(cluster: &mut Cluster, id: NodeId, ids: &[NodeId], may_stop: bool) {
         18 | 19 => cluster.network.cuts.extend(ids.iter().map(|other| (*other, id))),
         20 => cluster.network.cuts.clear(),
         21 | 22 if may_stop => cluster.lab.crash(id),
-        23 if may_stop => cluster.submit(id, Command::Leave),
+        23 if may_stop => leave(cluster, id),
         _ => {}
     }
 }
 
+/// The node must reject whatever follows its `Leave`.
+fn leave(cluster: &mut Cluster, id: NodeId) {
+    cluster.submit(id, Command::Leave);
+    set(cluster, id, 1, Some(SMALL));
+    cluster.broadcast(id);
+    cluster.submit(id, Command::Leave);
+}
+
+/// The first key is empty.
+fn key_name(key: u64) -> Bytes {
+    if key == 0 { Bytes::new() } else { format!("key {key}").into() }
+}
+
 fn set(cluster: &mut Cluster, id: NodeId, key: u64, size: Option<usize>) {
     let value = size.map(|size| cluster.payload(id, size));
-    cluster.submit(id, Command::Set { key: format!("key {key}").into(), value });
+    cluster.submit(id, Command::Set { key: key_name(key), value });
 }
 
 /// Each move puts the large value before all other changes. So a member that fetches one page per move collects
@@ -90,6 +99,9 @@ fn move_a_large_value(cluster: &mut Cluster, id: NodeId) {
 }
 
 fn write_and_delete(cluster: &mut Cluster, id: NodeId) {
+    let key = key_name(cluster.rng.below(KEYS));
+    cluster.submit(id, Command::Set { key, value: Some(Bytes::new()) });
+
     for _ in 0..=cluster.rng.below(20) {
         let key = cluster.rng.below(KEYS);
         let size = pick(&mut cluster.rng, &[None, None, Some(0), Some(SMALL), Some(600), Some(LARGE)]);

@@ -6,6 +6,7 @@ pub mod curves;
 mod driver;
 mod invariants;
 mod keys;
+mod model;
 mod options;
 mod samples;
 mod steady;
@@ -24,7 +25,7 @@ use quorate_sim::{
 pub use self::driver::Driven;
 use self::{
     bridged::{FewFalsePositives, is_bridged},
-    invariants::{Agreement, Broadcasts, Events, MessageSize, NoFalsePositives},
+    invariants::{Agreement, Broadcasts, Events, MatchesModel, MessageSize, NoFalsePositives},
     keys::Keys,
     steady::{Detected, Steady, Traffic},
 };
@@ -75,12 +76,16 @@ impl Subject for Group {
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
-        let key = Bytes::from(rng.below(6).to_string());
+        let key = match rng.below(6) {
+            0 => Bytes::new(),
+            number => number.to_string().into(),
+        };
         match rng.below(16) {
             0 => Command::Leave,
             1..8 => Command::Tell(k.to_string().into()),
             8 => Command::Set { key, value: None },
             9 | 10 => Command::Set { key, value: Some(vec![b'x'; 700].into()) },
+            11 => Command::Set { key, value: Some(Bytes::new()) },
             _ => Command::Set { key, value: Some(k.to_string().into()) },
         }
     }
@@ -91,6 +96,7 @@ impl Subject for Group {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         vec![
+            Box::new(MatchesModel::default()),
             Box::new(Events::default()),
             Box::new(Broadcasts::default()),
             Box::new(Keys::default()),

@@ -1,9 +1,11 @@
-use core::hash::Hasher;
+use core::{hash::Hasher, time::Duration};
 
 use bytes::Bytes;
 use litemap::LiteMap;
 use quorate_gossip::{Command, Config, ConfigError, Event, Gossip, Message};
 use quorate_machine::{Durable, Effect, InputOf, Machine, NodeId, Outbox, OutboxOf, Time};
+
+use super::{model::Model, options};
 
 /// A member with its driver, which sends only to addresses that the machine has reported. An address is a
 /// number, which replaces the receiver's id.
@@ -16,6 +18,7 @@ pub struct Driven {
     routes: LiteMap<NodeId, Bytes>,
     /// The addresses of the members that are up, to check the routes.
     addresses: LiteMap<NodeId, Bytes>,
+    model: Option<Box<Model>>,
 }
 
 /// The simulated node that listens at this address.
@@ -25,6 +28,24 @@ fn node_at(address: &Bytes) -> NodeId {
 }
 
 impl Driven {
+    /// Starts a member that panics if a step contradicts the reference model. Its messages must be well-formed.
+    #[doc(hidden)]
+    pub fn checked(
+        mut config: Config,
+        tombstone_ttl: Option<Duration>,
+        seed: u64,
+        now: Time,
+    ) -> Result<Self, ConfigError> {
+        if let Some(ttl) = tombstone_ttl {
+            config =
+                options::with(config, "tombstone_ttl_ms", ttl.as_millis().try_into().unwrap_or(u64::MAX));
+        }
+
+        let mut driven = Self::recover(config.clone(), (), seed, now)?;
+        driven.model = Some(Box::new(Model::new(config, driven.gossip.summary().version.life, now)));
+        Ok(driven)
+    }
+
     pub const fn gossip(&self) -> &Gossip {
         &self.gossip
     }
@@ -37,12 +58,20 @@ impl Machine for Driven {
     type Event = Event;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
-        let Self { gossip, own, routes, addresses } = self;
+        let Self { gossip, own, routes, addresses, model } = self;
         // The latest `Event::Contact` of this step. It gives the address of a node that need not be a member.
         let mut contact: Option<(NodeId, Bytes)> = None;
         out.embed(
             &mut Outbox::new(),
-            |inner| gossip.step(now, input, inner),
+            |inner| match model {
+                Some(model) => {
+                    gossip.step(now, input.clone(), inner);
+                    if let Err(violation) = model.check(now, &input, inner.effects(), gossip) {
+                        panic!("{violation}");
+                    }
+                }
+                None => gossip.step(now, input, inner),
+            },
             |effect, out| match effect {
                 Effect::Send { to, message } => {
                     let contact = contact.as_ref().filter(|(id, _)| *id == to).map(|(_, address)| address);
@@ -101,12 +130,12 @@ impl Durable for Driven {
     }
 
     fn recover(config: Config, (): (), seed: u64, now: Time) -> Result<Self, ConfigError> {
-        let builder = super::options::builder(config);
+        let builder = options::builder(config);
         let address = builder.config().address.clone();
         let gossip = builder.start(seed, now)?;
         let routes = LiteMap::new();
         let addresses = LiteMap::new();
-        Ok(Self { gossip, own: node_at(&address), routes, addresses })
+        Ok(Self { gossip, own: node_at(&address), routes, addresses, model: None })
     }
 
     fn checkpoint(&self, each: &mut dyn FnMut(())) {

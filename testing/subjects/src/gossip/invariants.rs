@@ -4,14 +4,46 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use litemap::LiteMap;
 use quorate_gossip::{Body, Event, Gossip, Refusal, Why};
-use quorate_machine::{Effect, NodeId, Tag};
-use quorate_sim::{Invariant, Marks, NetworkPlan, Plan, Step, StepKind, View};
+use quorate_machine::{Effect, InputOf, NodeId, Tag};
+use quorate_sim::{Invariant, Marks, NetworkPlan, Plan, Step, StepKind, Subject, View};
 
 use super::{
     Driven, Group, SMALL_MESSAGE_BYTES_MAX, address, bridged::has_bridge, forgets_soon, message_bytes_max,
-    seed_nodes,
+    model::Model, seed_nodes,
 };
 use crate::observe::events;
+
+/// Each step of each process agrees with its [`Model`]. So the other invariants may rely on a process's queries.
+#[derive(Debug, Default)]
+pub(super) struct MatchesModel {
+    models: LiteMap<NodeId, Model>,
+    /// The input of the current step.
+    input: Option<InputOf<Driven>>,
+}
+
+impl Invariant<Group> for MatchesModel {
+    fn name(&self) -> &'static str {
+        "each step matches the model"
+    }
+
+    fn before(&mut self, _: NodeId, input: &InputOf<Driven>) {
+        self.input = Some(input.clone());
+    }
+
+    fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        let Some(gossip) = node.machine().map(Driven::gossip) else { return Ok(()) };
+        if step.kind == StepKind::Started {
+            let config = Group.config(step.node, view.plan(), node.app());
+            self.models.insert(step.node, Model::new(config, gossip.summary().version.life, step.local));
+            return Ok(());
+        }
+
+        let input = self.input.take().ok_or("a step has no input")?;
+        let model = self.models.get_mut(&step.node).ok_or("a node has not started")?;
+        model.check(step.local, &input, step.effects, gossip)
+    }
+}
 
 /// What one process has learned about the others.
 #[derive(Clone, Debug, Default)]

@@ -22,12 +22,11 @@ pub(super) fn job(k: u64, nth: u64) -> Bytes {
 struct Mirror {
     /// The publisher's process to which the keys belong.
     life: u32,
-    values: LiteMap<Bytes, Bytes>,
     /// The jobs that it has seen end.
     deleted: BTreeSet<Bytes>,
 }
 
-/// Events match [`Gossip::published`], and a member that has seen a deletion never sees the key again.
+/// A member that has seen a deletion never sees the key again.
 #[derive(Debug, Default)]
 pub(super) struct Keys {
     /// One mirror for each observer and publisher.
@@ -39,18 +38,13 @@ fn gossip<'a>(view: &View<'a, Group>, id: NodeId) -> Option<&'a Gossip> {
 }
 
 impl Keys {
-    /// Applies an event of `observer`, and returns whose keys it is about.
-    fn apply(
-        &mut self,
-        view: &View<'_, Group>,
-        observer: NodeId,
-        event: &Event,
-    ) -> Result<Option<NodeId>, String> {
+    /// Applies an event of `observer`.
+    fn apply(&mut self, view: &View<'_, Group>, observer: NodeId, event: &Event) -> Result<(), String> {
         let (Event::Up(quorate_gossip::Member { id, .. })
         | Event::Gone { id, .. }
         | Event::Set { node: id, .. }) = event
         else {
-            return Ok(None);
+            return Ok(());
         };
 
         let mirror = self.mirrors.entry((observer, *id)).or_default();
@@ -61,15 +55,10 @@ impl Keys {
             Event::Gone { why, .. } if *why == Why::Restarted || forgets_soon(view.plan()) => {
                 *mirror = Mirror::default();
             }
-            Event::Gone { .. } => mirror.values.clear(),
             Event::Set { key, value: Some(_), .. } if mirror.deleted.contains(key) => {
                 return Err(format!("{observer} sees {key:?} of {id} again"));
             }
-            Event::Set { key, value: Some(value), .. } => {
-                mirror.values.insert(key.clone(), value.clone());
-            }
             Event::Set { key, value: None, .. } => {
-                mirror.values.remove(key);
                 // A resync may remove a key that still exists, until its next page arrives.
                 let publisher =
                     gossip(view, *id).filter(|publisher| publisher.summary().version.life == mirror.life);
@@ -82,7 +71,7 @@ impl Keys {
             _ => {}
         }
 
-        Ok(Some(*id))
+        Ok(())
     }
 }
 
@@ -96,17 +85,8 @@ impl Invariant<Group> for Keys {
             self.mirrors.retain(|(observer, _), _| *observer != step.node);
         }
 
-        let mut changed = BTreeSet::new();
         for event in events(step) {
-            changed.extend(self.apply(view, step.node, event)?);
-        }
-
-        let Some(observer) = gossip(view, step.node) else { return Ok(()) };
-        for id in changed {
-            let mirror = &self.mirrors[&(step.node, id)];
-            if !observer.published(id).eq(mirror.values.iter()) {
-                return Err(format!("the events of {} do not match the keys that it has of {id}", step.node));
-            }
+            self.apply(view, step.node, event)?;
         }
         Ok(())
     }

@@ -10,6 +10,13 @@ pub(super) fn with(mut config: Config, option: &str, value: u64) -> Config {
     config
 }
 
+pub(super) fn get(config: &Config, option: &str) -> Option<u64> {
+    let settings = std::str::from_utf8(&config.address).ok()?.split(';');
+    let (_, value) =
+        settings.filter_map(|setting| setting.split_once('=')).find(|(name, _)| *name == option)?;
+    value.parse().ok()
+}
+
 pub(super) fn builder(mut config: Config) -> Builder {
     let end = config.address.iter().position(|byte| *byte == b';').unwrap_or(config.address.len());
     let options = config.address.split_off(end);

@@ -1,0 +1,299 @@
+//! One real node, whose peers the search plays. Their claims arrive in any order, and their responses are late,
+//! repeated or lost. So a short run has combinations that a real group rarely produces. The reference model is the
+//! only check.
+
+use core::time::Duration;
+
+use quorate_gossip::{
+    Body, Bytes, Claim, Command, Config, Effect, Errand, Event, Input, InputOf, Machine, Message, NodeId,
+    Outbox, Refusal, Status, Tag, Time, Version, Why,
+};
+use quorate_machine::Rng;
+use quorate_subjects::gossip::Driven;
+
+use super::{Marks, pick};
+
+const FULL_AGAIN: &str = "the table is full a second time";
+const VERDICT: &str = "another node's verdict is accepted";
+const REPLACED: &str = "the node is replaced";
+const RIVAL_WHILE_LEAVING: &str = "a leaving node learns of its successor";
+const REJECTS_WHILE_LEAVING: &str = "a leaving node rejects a command";
+const TOO_LARGE: &str = "a command is too large";
+const RELAYS: &str = "the node acknowledges a range of a large group";
+pub(super) const MARKS: &[&str] =
+    &[FULL_AGAIN, VERDICT, REPLACED, RIVAL_WHILE_LEAVING, REJECTS_WHILE_LEAVING, TOO_LARGE, RELAYS];
+
+const OWN: NodeId = NodeId(1);
+/// The addresses of a node are its id plus a multiple of this.
+const ADDRESS_STRIDE: u64 = 1_000;
+/// In a group of this size, most members are too old to get a broadcast directly.
+const LARGE_GROUP: u64 = 200;
+
+struct Search {
+    rng: Rng,
+    node: Driven,
+    now: Time,
+    /// The latest claim of each peer about itself.
+    peers: Vec<Claim>,
+    /// Earlier claims, which can still arrive.
+    history: Vec<Claim>,
+    /// The responses that have not arrived yet.
+    responses: Vec<Message>,
+    /// The ranges of the latest broadcast that the node was asked to serve.
+    ranges: Vec<Errand>,
+    commands: u64,
+    was_full: bool,
+    is_leaving: bool,
+    marks: Marks,
+}
+
+pub(super) fn run(seed: u64) -> Marks {
+    let mut search = Search::new(seed);
+    for peer in search.peers.clone() {
+        search.receive(search.message(peer, Body::News));
+    }
+    for _ in 0..300 {
+        search.act();
+    }
+
+    if search.rng.below(3) > 0 {
+        search.submit(Command::Leave);
+        search.is_leaving = true;
+    }
+    for _ in 0..10 {
+        search.announce_rival();
+        search.act();
+        search.act();
+    }
+    search.wait(2_000);
+    search.marks
+}
+
+fn up(node: NodeId, version: Version) -> Claim {
+    // Every other restart changes the address.
+    let address = node.0 + u64::from(version.life / 2) * ADDRESS_STRIDE;
+    Claim { node, version, status: Status::Up, by: NodeId(0), keys: 0, address: address.to_string().into() }
+}
+
+impl Search {
+    fn new(seed: u64) -> Self {
+        let mut rng = Rng::new(seed);
+        let size = if seed % 8 == 1 { LARGE_GROUP } else { pick(&mut rng, &[2, 4, 8, 12]) };
+        let peers: Vec<_> = (2..=size).map(|id| up(NodeId(id), Version { number: 1, life: 1 })).collect();
+
+        let mut config = Config::new(OWN, "1");
+        config.state_bytes_max = pick(&mut rng, &[100, 2_000]);
+        config.forget_after = Duration::from_secs(pick(&mut rng, &[15, 3_600]));
+        if size < LARGE_GROUP {
+            config.members_max = pick(&mut rng, &[3, 6, 100, 100]);
+        }
+        let tombstone_ttl = pick(&mut rng, &[None, Some(Duration::from_secs(1))]);
+
+        Self {
+            node: Driven::checked(config, tombstone_ttl, rng.draw(), Time::ZERO).expect("valid settings"),
+            rng,
+            now: Time::ZERO,
+            history: peers.clone(),
+            peers,
+            responses: Vec::new(),
+            ranges: Vec::new(),
+            commands: 0,
+            was_full: false,
+            is_leaving: false,
+            marks: Marks::new(),
+        }
+    }
+
+    fn act(&mut self) {
+        match self.rng.below(16) {
+            0..3 => self.change_peer(),
+            3 => {
+                let claim = pick(&mut self.rng, &self.history);
+                self.pass_on(claim);
+            }
+            4 => self.accuse_node(),
+            5 => self.request(),
+            6 | 7 => self.delegate_broadcast(),
+            8 | 9 => self.command(),
+            10..13 => self.deliver_responses(),
+            _ => {
+                let millis = pick(&mut self.rng, &[10, 100, 400, 1_000, 4_000]);
+                self.wait(millis);
+            }
+        }
+    }
+
+    /// A peer may refute or restart, and the node learns only of what became of it afterwards.
+    fn change_peer(&mut self) {
+        let Claim { node, mut version, .. } = pick(&mut self.rng, &self.peers);
+        match self.rng.below(4) {
+            0 => version = Version { number: version.number + 100, life: version.life + 1 },
+            1 | 2 => version.number += 1,
+            _ => {}
+        }
+        let mut claim = up(node, version);
+        self.peers.retain(|peer| peer.node != node);
+        self.peers.push(claim.clone());
+
+        claim.status =
+            pick(&mut self.rng, &[Status::Up, Status::Up, Status::Suspect, Status::Down, Status::Left]);
+        if matches!(claim.status, Status::Suspect | Status::Down) {
+            claim.by = pick(&mut self.rng, &self.peers).node;
+        }
+        self.history.push(claim.clone());
+        self.pass_on(claim);
+    }
+
+    fn accuse_node(&mut self) {
+        let version = self.node.gossip().summary().version;
+        let status = pick(&mut self.rng, &[Status::Suspect, Status::Down]);
+        self.pass_on(Claim { node: OWN, version, status, by: NodeId(2), keys: 0, address: "1".into() });
+    }
+
+    /// Another process with the node's id overtakes its version.
+    fn announce_rival(&mut self) {
+        let summary = self.node.gossip().summary();
+        if self.is_leaving && summary.is_member {
+            self.marks.insert(RIVAL_WHILE_LEAVING);
+        }
+        self.pass_on(up(OWN, Version { number: summary.version.number + 100, life: 2 }));
+    }
+
+    /// A peer sends a claim, as gossip or as a row of its table.
+    fn pass_on(&mut self, claim: Claim) {
+        let sender = pick(&mut self.rng, &self.peers);
+        let body = pick(&mut self.rng, &[Body::News, Body::News, Body::Compared { more: false }]);
+        if sender.node != claim.node {
+            self.receive(Message { claims: vec![claim], ..self.message(sender, body) });
+        } else if matches!(claim.status, Status::Up | Status::Left) {
+            self.receive(self.message(claim, Body::Ping(1)));
+        }
+    }
+
+    fn request(&mut self) {
+        let sender = pick(&mut self.rng, &self.peers);
+        let target = pick(&mut self.rng, &self.peers).node;
+        let number = self.rng.draw();
+        let bodies = [Body::Ping(number), Body::Relay { number, target }, Body::Compare(vec![1; 64])];
+        let body = pick(&mut self.rng, &bodies);
+        self.receive(self.message(sender, body));
+    }
+
+    /// Asks the node to serve a new broadcast, or half of an earlier range, as a retry does.
+    fn delegate_broadcast(&mut self) {
+        let sender = pick(&mut self.rng, &self.peers);
+        if self.ranges.is_empty() || self.rng.below(4) == 0 {
+            let origin = pick(&mut self.rng, &self.peers);
+            let number = pick(&mut self.rng, &[1, 2, 3, 64, 65, 66, 67, 130]);
+            let first = self.rng.below(32) << 59;
+            let last = first + (u64::MAX >> 5);
+            self.ranges =
+                vec![Errand { origin: origin.node, life: origin.version.life, number, first, last }];
+        }
+
+        let errand = pick(&mut self.rng, &self.ranges);
+        let middle = errand.first + (errand.last - errand.first) / 2;
+        self.ranges.extend([Errand { last: middle, ..errand }, Errand { first: middle + 1, ..errand }]);
+        let message = format!("{} {} {}", errand.origin, errand.life, errand.number).into();
+        self.receive(self.message(sender, Body::Tell { errand, message }));
+    }
+
+    fn command(&mut self) {
+        let key = Bytes::from("k".repeat(pick(&mut self.rng, &[0, 1, 2, 30, 40])));
+        let payload = Bytes::from(vec![b'x'; pick(&mut self.rng, &[0, 0, 1, 40, 700, 1_240, 1_280, 1_350])]);
+        let command = match self.rng.below(8) {
+            0 if self.is_leaving => Command::Leave,
+            0 => {
+                let width = pick(&mut self.rng, &[1, 260, 261]);
+                Command::Join(vec![format!("{:0width$}", 2).into(); pick(&mut self.rng, &[0, 1, 32, 33])])
+            }
+            1 => Command::Tell(payload),
+            2 | 3 => Command::Set { key, value: None },
+            _ => Command::Set { key, value: Some(payload) },
+        };
+        self.submit(command);
+    }
+
+    /// Each response is lost, delayed, duplicated or delivered.
+    fn deliver_responses(&mut self) {
+        for response in core::mem::take(&mut self.responses) {
+            match self.rng.below(8) {
+                0 => {}
+                1 | 2 => self.responses.push(response),
+                3 => {
+                    self.responses.push(response.clone());
+                    self.receive(response);
+                }
+                _ => self.receive(response),
+            }
+        }
+    }
+
+    fn wait(&mut self, millis: u64) {
+        let end = self.now + Duration::from_millis(millis);
+        while let Some(due) = self.node.deadline().filter(|due| *due <= end) {
+            self.now = self.now.max(due);
+            self.step(Input::Wake);
+        }
+        self.now = end;
+    }
+
+    fn message(&self, sender: Claim, body: Body) -> Message {
+        Message { sender, sum: self.node.gossip().summary().sum, body, claims: Vec::new() }
+    }
+
+    fn receive(&mut self, message: Message) {
+        self.step(Input::Receive { from: message.sender.node, message });
+    }
+
+    fn submit(&mut self, command: Command) {
+        self.commands += 1;
+        self.step(Input::Submit { tag: Tag(self.commands), command });
+    }
+
+    fn step(&mut self, input: InputOf<Driven>) {
+        let mut out = Outbox::new();
+        self.node.step(self.now, input, &mut out);
+        for effect in out.drain() {
+            match effect {
+                Effect::Send { to, message } => self.respond(NodeId(to.0 % ADDRESS_STRIDE), &message.body),
+                Effect::Emit(event) => self.mark(&event),
+                Effect::Persist { .. } => {}
+            }
+        }
+    }
+
+    fn respond(&mut self, peer: NodeId, request: &Body) {
+        let body = match *request {
+            Body::Ping(number) => Body::Pong(number),
+            Body::Relay { number, .. } => pick(&mut self.rng, &[Body::Pong(number), Body::Silent(number)]),
+            Body::Tell { errand, .. } => Body::Told(errand),
+            Body::Told(_) if self.peers.len() as u64 + 1 == LARGE_GROUP => {
+                self.marks.insert(RELAYS);
+                return;
+            }
+            _ => return,
+        };
+        if let Some(sender) = self.peers.iter().find(|other| other.node == peer) {
+            self.responses.push(self.message(sender.clone(), body));
+        }
+    }
+
+    fn mark(&mut self, event: &Event) {
+        let mark = match event {
+            Event::Full if self.was_full => FULL_AGAIN,
+            Event::Full => {
+                self.was_full = true;
+                return;
+            }
+            Event::Gone { why: Why::Silent { by }, .. } if *by != OWN => VERDICT,
+            Event::Replaced { .. } => REPLACED,
+            Event::Refused { refusal: Refusal::Gone, .. } if self.node.gossip().summary().is_member => {
+                REJECTS_WHILE_LEAVING
+            }
+            Event::Refused { refusal: Refusal::TooLarge { .. }, .. } => TOO_LARGE,
+            _ => return,
+        };
+        self.marks.insert(mark);
+    }
+}

@@ -1,0 +1,168 @@
+//! Broadcasts: each is delivered once and unchanged, and an acknowledgement covers only members that have it.
+
+use core::ops::RangeInclusive;
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use quorate_gossip::{Body, Errand, Event};
+use quorate_machine::{NodeId, Tag};
+
+use super::{Check, Members, Step};
+
+/// This many broadcasts may always be in flight, and may overtake an earlier one.
+const WINDOW: u64 = 64;
+const IN_FLIGHT_MAX: usize = 1_024;
+/// Of how many processes with one id a member deduplicates the broadcasts.
+const PROCESSES_MAX: usize = 2;
+
+/// The position of an id in the ranges of an [`Errand`]. It is part of the wire format.
+const fn position(id: NodeId) -> u64 {
+    let mixed = (id.0 ^ (id.0 >> 32)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let mixed = (mixed ^ (mixed >> 29)).wrapping_mul(0xd6e8_feb8_6659_fd93);
+    mixed ^ (mixed >> 32)
+}
+
+/// The same broadcast for all members.
+const fn whole(errand: Errand) -> Errand {
+    Errand { first: 0, last: u64::MAX, ..errand }
+}
+
+#[derive(Clone, Debug, Default)]
+struct Broadcast {
+    message: Bytes,
+    /// Whether the process has the message, or may discard it as too old.
+    is_settled: bool,
+    /// The ranges that other nodes have acknowledged.
+    acked: Vec<RangeInclusive<u64>>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Broadcasts {
+    /// The latest broadcast of this process.
+    latest: Errand,
+    open: BTreeMap<Tag, Errand>,
+    /// All broadcasts that the process has seen, by their [`whole`] range.
+    seen: BTreeMap<Errand, Broadcast>,
+    /// The ranges that it was asked to serve, each with [`Members::admissions`] at the first request.
+    requested: BTreeMap<Errand, u64>,
+    /// The numbers that it has delivered, by origin and process id.
+    delivered: BTreeMap<NodeId, BTreeMap<u32, BTreeSet<u64>>>,
+}
+
+impl Broadcasts {
+    pub(super) const fn new(origin: NodeId, life: u32) -> Self {
+        Self {
+            latest: Errand { origin, life, number: 0, first: 0, last: u64::MAX },
+            open: BTreeMap::new(),
+            seen: BTreeMap::new(),
+            requested: BTreeMap::new(),
+            delivered: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    pub(super) fn may_be_busy(&self) -> bool {
+        self.open.values().any(|open| open.number + WINDOW <= self.latest.number + 1)
+    }
+
+    /// Applies an accepted command.
+    pub(super) fn begin(&mut self, tag: Tag, message: &Bytes, members: &Members) -> Check {
+        ensure!(self.open.len() < IN_FLIGHT_MAX, "too many broadcasts are in flight");
+        self.latest.number += 1;
+        self.open.insert(tag, self.latest);
+        self.seen
+            .insert(self.latest, Broadcast { message: message.clone(), is_settled: true, acked: Vec::new() });
+        self.requested.insert(self.latest, members.admissions());
+        Ok(())
+    }
+
+    /// Checks the completion of a command. A process that has stopped abandons its broadcasts.
+    pub(super) fn end(&mut self, tag: Tag, has_stopped: bool, members: &Members) -> Check {
+        let Some(errand) = self.open.remove(&tag) else { return Err(format!("{tag:?} is no open command")) };
+        if has_stopped { Ok(()) } else { self.check_ack(errand, members) }
+    }
+
+    pub(super) fn on_step(&mut self, step: &Step<'_>, members: &Members) -> Check {
+        for id in members.forgotten() {
+            self.delivered.remove(id);
+        }
+
+        let body = step.received().map(|message| &message.body);
+        match body {
+            Some(Body::Tell { errand, message }) => self.on_request(*errand, message, members),
+            Some(Body::Told(errand)) => {
+                if let Some(broadcast) = self.seen.get_mut(&whole(*errand)) {
+                    broadcast.acked.push(errand.first..=errand.last);
+                }
+            }
+            _ => {}
+        }
+
+        for event in step.events() {
+            let Event::Told { from, message: delivered } = event else { continue };
+            let Some(Body::Tell { errand, message }) = body else {
+                return Err("it invents a broadcast".into());
+            };
+            ensure!(*from == errand.origin && delivered == message, "it changes the origin or the message");
+            self.on_delivery(*errand, members)?;
+        }
+
+        for (_, sent) in step.sent() {
+            match &sent.body {
+                Body::Tell { errand, message } => {
+                    let known = self.seen.get(&whole(*errand)).map(|broadcast| &broadcast.message);
+                    ensure!(known == Some(message), "it sends another message than {known:?}");
+                }
+                Body::Told(errand) => self.check_ack(*errand, members)?,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn on_request(&mut self, errand: Errand, message: &Bytes, members: &Members) {
+        self.requested.entry(errand).or_insert(members.admissions());
+
+        let numbers = self.delivered.get(&errand.origin).and_then(|processes| processes.get(&errand.life));
+        let newest = numbers.and_then(BTreeSet::last).copied().unwrap_or(0);
+        let broadcast = self.seen.entry(whole(errand)).or_default();
+        broadcast.message.clone_from(message);
+        broadcast.is_settled |= newest > errand.number + WINDOW;
+    }
+
+    fn on_delivery(&mut self, errand: Errand, members: &Members) -> Check {
+        let is_up = members.live(errand.origin).is_some_and(|row| row.version.life == errand.life);
+        ensure!(is_up, "it delivers a broadcast of a process that is not up");
+
+        let processes = self.delivered.entry(errand.origin).or_default();
+        let is_new = processes.entry(errand.life).or_default().insert(errand.number);
+        ensure!(is_new || processes.len() > PROCESSES_MAX, "it delivers a broadcast twice");
+        self.seen.entry(whole(errand)).or_default().is_settled = true;
+        Ok(())
+    }
+
+    /// The process has the message, and an acknowledgement for each member of the range that was up throughout.
+    fn check_ack(&self, errand: Errand, members: &Members) -> Check {
+        let Some(&admissions) = self.requested.get(&errand) else {
+            return Err(format!("it acknowledges {errand:?} without a request"));
+        };
+        let broadcast = &self.seen[&whole(errand)];
+        ensure!(broadcast.is_settled, "it acknowledges {errand:?} without delivering it");
+
+        let is_acked = |at: u64| broadcast.acked.iter().any(|range| range.contains(&at));
+        if errand.first == errand.last {
+            let is_own = errand.first == position(self.latest.origin);
+            ensure!(is_own || is_acked(errand.first), "it acknowledges {errand:?} for another node");
+            return Ok(());
+        }
+
+        for id in members.up_since(admissions) {
+            let is_due = (errand.first..=errand.last).contains(&position(id));
+            ensure!(!is_due || is_acked(position(id)), "it acknowledges {errand:?}, but {id} has not");
+        }
+        Ok(())
+    }
+}

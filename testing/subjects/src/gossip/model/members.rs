@@ -1,0 +1,373 @@
+//! The member table: the newest claim about each node, and the events that must report its changes.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, VecDeque};
+
+use quorate_gossip::{Body, Claim, Config, Event, Gossip, Member, Status, Summary, Why};
+use quorate_machine::{NodeId, Time};
+
+use super::{Check, Step};
+
+/// A larger table is compared row by row only in the steps that change it.
+const SMALL_TABLE: usize = 8;
+
+/// The membership events of a step that the model has not explained yet.
+type Events<'a> = VecDeque<&'a Event>;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    /// A recent claim: gossip, the sender's own, or one that a probe has verified.
+    Update,
+    /// A row of another member's table, which can be of any age.
+    Table,
+}
+
+#[derive(Clone, Debug)]
+struct Live {
+    claim: Claim,
+    /// How many `Up` events preceded that of this member.
+    admission: u64,
+    /// When it got its version and status.
+    since: Time,
+    /// The first ping since then.
+    pinged_at: Option<Time>,
+    /// The nodes that are said to have declared this version dead.
+    declared_by: Vec<NodeId>,
+}
+
+#[derive(Clone, Debug)]
+struct Departed {
+    claim: Claim,
+    since: Time,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Members {
+    config: Config,
+    suspicion_min: Duration,
+    live: BTreeMap<NodeId, Live>,
+    departed: BTreeMap<NodeId, Departed>,
+    admissions: u64,
+    suspects: usize,
+    has_reported_full: bool,
+    /// The old and the new claim of each row that the current step has changed.
+    changes: Vec<Claim>,
+    /// The nodes that the current step has forgotten.
+    forgotten: Vec<NodeId>,
+}
+
+fn member(claim: &Claim) -> Member {
+    Member { id: claim.node, address: claim.address.clone(), life: claim.version.life }
+}
+
+fn is_same_process(one: &Claim, other: &Claim) -> bool {
+    one.version.life == other.version.life && one.address == other.address
+}
+
+fn expect(events: &mut Events<'_>, expected: &Event) -> Check {
+    let event = events.pop_front();
+    ensure!(event == Some(expected), "it reports {event:?} instead of {expected:?}");
+    Ok(())
+}
+
+impl Members {
+    pub(super) const fn new(config: Config, suspicion_min: Duration) -> Self {
+        Self {
+            config,
+            suspicion_min,
+            live: BTreeMap::new(),
+            departed: BTreeMap::new(),
+            admissions: 0,
+            suspects: 0,
+            has_reported_full: false,
+            changes: Vec::new(),
+            forgotten: Vec::new(),
+        }
+    }
+
+    /// The claim about a member that is up or suspect.
+    pub(super) fn live(&self, id: NodeId) -> Option<&Claim> {
+        Some(&self.live.get(&id)?.claim)
+    }
+
+    /// The claim about a live or departed node.
+    pub(super) fn row(&self, id: NodeId) -> Option<&Claim> {
+        self.live(id).or_else(|| Some(&self.departed.get(&id)?.claim))
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.live.len()
+    }
+
+    /// The number of `Up` events so far.
+    pub(super) const fn admissions(&self) -> u64 {
+        self.admissions
+    }
+
+    /// The members that have been up ever since [`admissions`](Self::admissions) had this value.
+    pub(super) fn up_since(&self, admissions: u64) -> impl Iterator<Item = NodeId> {
+        self.live.values().filter(move |live| live.admission < admissions).map(|live| live.claim.node)
+    }
+
+    pub(super) fn changed(&self) -> impl Iterator<Item = NodeId> {
+        self.changes.iter().map(|claim| claim.node)
+    }
+
+    pub(super) fn forgotten(&self) -> &[NodeId] {
+        &self.forgotten
+    }
+
+    /// Explains each membership event. `verified` is a claim whose indirect probe this step's message answers, and
+    /// `remembered` is the number of departed nodes that the process reports.
+    pub(super) fn on_step(&mut self, step: &Step<'_>, verified: Option<Claim>, remembered: usize) -> Check {
+        self.changes.clear();
+        self.forgotten.clear();
+        let is_relevant = |event: &&Event| {
+            matches!(event, Event::Up(_) | Event::Gone { .. } | Event::Full | Event::Replaced { .. })
+        };
+        let mut events: Events<'_> = step.events().filter(is_relevant).collect();
+
+        if step.is_wake() {
+            self.explain_verdicts(step.now, &mut events)?;
+            self.forget_expired(step.now, remembered);
+        } else {
+            self.on_message(step, verified, &mut events)?;
+        }
+
+        events.retain(|event| !matches!(event, Event::Replaced { .. }));
+        ensure!(events.is_empty(), "it has no reason for {events:?}");
+        Ok(())
+    }
+
+    fn on_message(&mut self, step: &Step<'_>, verified: Option<Claim>, events: &mut Events<'_>) -> Check {
+        let Some(message) = step.received() else { return Ok(()) };
+        if message.sender.node == self.config.id {
+            return Ok(());
+        }
+
+        self.apply(step.now, &message.sender, Source::Update, events)?;
+        let source =
+            if matches!(message.body, Body::Compared { .. }) { Source::Table } else { Source::Update };
+        for claim in &message.claims {
+            if claim.node != self.config.id {
+                self.apply(step.now, claim, source, events)?;
+            } else if matches!(events.front(), Some(Event::Replaced { .. })) {
+                return Ok(());
+            }
+        }
+
+        match verified {
+            Some(claim) if self.row(message.sender.node).is_some() => {
+                self.apply(step.now, &claim, Source::Update, events)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn apply(&mut self, now: Time, claim: &Claim, source: Source, events: &mut Events<'_>) -> Check {
+        if let Some(row) = self.row(claim.node) {
+            if (claim.version, claim.status) <= (row.version, row.status) {
+                return Ok(());
+            }
+        } else if !claim.status.is_live() && (source == Source::Table || claim.address == self.config.address)
+        {
+            return Ok(()); // such departures would otherwise circulate forever
+        } else if self.live.len() + 1 >= self.config.members_max {
+            if !self.has_reported_full {
+                expect(events, &Event::Full)?;
+            }
+            self.has_reported_full = true;
+            return Ok(());
+        }
+
+        let is_member = self.live(claim.node).is_some_and(|row| is_same_process(row, claim));
+        match claim.status {
+            Status::Down if is_member => self.on_verdict(now, claim, events),
+            Status::Suspect if !is_member => Ok(()),
+            // The process may choose to probe it first.
+            Status::Up
+                if !is_member && source == Source::Table && !events.contains(&&Event::Up(member(claim))) =>
+            {
+                Ok(())
+            }
+            _ => self.replace(now, claim, events),
+        }
+    }
+
+    /// Another node's verdict makes a member a suspect. The process may also accept it immediately.
+    fn on_verdict(&mut self, now: Time, verdict: &Claim, events: &mut Events<'_>) -> Check {
+        let row = &self.live[&verdict.node].claim;
+        if row.version != verdict.version || row.status != Status::Suspect {
+            self.replace(now, &Claim { status: Status::Suspect, ..verdict.clone() }, events)?;
+        }
+        if let Some(live) = self.live.get_mut(&verdict.node) {
+            live.declared_by.push(verdict.by);
+        }
+
+        match events.front() {
+            Some(Event::Gone { id, why: Why::Silent { .. } }) if *id == verdict.node => {
+                self.declare_dead(now, verdict, events)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn explain_verdicts(&mut self, now: Time, events: &mut Events<'_>) -> Check {
+        while let Some(&&Event::Gone { id, why: Why::Silent { by } }) = events.front() {
+            let Some(row) = self.live(id) else { break };
+            self.declare_dead(now, &Claim { status: Status::Down, by, ..row.clone() }, events)?;
+        }
+        Ok(())
+    }
+
+    fn declare_dead(&mut self, now: Time, verdict: &Claim, events: &mut Events<'_>) -> Check {
+        let Claim { node, by, .. } = *verdict;
+        let live = &self.live[&node];
+        let has_ignored_ping = live.pinged_at.is_some_and(|at| now.since(at) >= self.config.probe_timeout);
+        ensure!(live.claim.status == Status::Suspect, "{node} is declared dead, but was no suspect");
+        ensure!(has_ignored_ping, "{node} is declared dead, but this version has ignored no ping");
+
+        if !live.declared_by.contains(&by) {
+            ensure!(by == self.config.id, "{by} has not declared {node} dead");
+            ensure!(now.since(live.since) >= self.suspicion_min, "{node} had too little time to refute");
+        }
+        self.replace(now, verdict, events)
+    }
+
+    /// Changes a row, and requires the events that report the change.
+    fn replace(&mut self, now: Time, claim: &Claim, events: &mut Events<'_>) -> Check {
+        let id = claim.node;
+        match self.row(id) {
+            Some(old) => self.changes.push(old.clone()),
+            None => self.make_space(),
+        }
+        self.changes.push(claim.clone());
+
+        let mut admission = self.admissions;
+        if let Some(old) = self.live.remove(&id) {
+            self.suspects -= usize::from(old.claim.status == Status::Suspect);
+            let gone = |why| Event::Gone { id, why };
+            match claim.status {
+                _ if !is_same_process(&old.claim, claim) => expect(events, &gone(Why::Restarted))?,
+                Status::Left => expect(events, &gone(Why::Left))?,
+                Status::Down => expect(events, &gone(Why::Silent { by: claim.by }))?,
+                Status::Up | Status::Suspect => admission = old.admission,
+            }
+        }
+
+        let departed = self.departed.remove(&id);
+        let claim = claim.clone();
+        if !claim.status.is_live() {
+            let since = departed.map_or(now, |departed| departed.since);
+            self.departed.insert(id, Departed { claim, since });
+            return Ok(());
+        }
+
+        if admission == self.admissions {
+            expect(events, &Event::Up(member(&claim)))?;
+            self.admissions += 1;
+        }
+        self.suspects += usize::from(claim.status == Status::Suspect);
+        self.live.insert(id, Live { claim, admission, since: now, pinged_at: None, declared_by: Vec::new() });
+        Ok(())
+    }
+
+    /// A table at its limit forgets the oldest departure.
+    fn make_space(&mut self) {
+        self.has_reported_full = false;
+        if 1 + self.live.len() + self.departed.len() < self.config.members_max {
+            return;
+        }
+        if let Some(oldest) = self.departed.values().min_by_key(|departed| departed.since) {
+            self.forget(oldest.claim.node);
+        }
+    }
+
+    /// A departure may be forgotten after `forget_after`, and must be at most `heal_every` later.
+    fn forget_expired(&mut self, now: Time, remembered: usize) {
+        let mut age = self.config.forget_after;
+        if remembered == self.departed.len() {
+            age += self.config.heal_every;
+        }
+        if now.since(Time::ZERO) < age {
+            return;
+        }
+
+        let expired = self.departed.values().filter(|departed| now.since(departed.since) >= age);
+        let expired: Vec<_> = expired.map(|departed| departed.claim.node).collect();
+        for id in expired {
+            self.forget(id);
+        }
+    }
+
+    fn forget(&mut self, id: NodeId) {
+        if let Some(departed) = self.departed.remove(&id) {
+            self.changes.push(departed.claim);
+            self.forgotten.push(id);
+        }
+    }
+
+    /// Applies a suspicion that the process has raised itself.
+    pub(super) fn suspect(&mut self, now: Time, id: NodeId) -> Check {
+        let claim = Claim { status: Status::Suspect, ..self.live[&id].claim.clone() };
+        self.replace(now, &claim, &mut Events::new())
+    }
+
+    pub(super) fn note_ping(&mut self, now: Time, id: NodeId) {
+        if let Some(live) = self.live.get_mut(&id) {
+            live.pinged_at.get_or_insert(now);
+        }
+    }
+
+    /// The process passes on only what its table says.
+    pub(super) fn check_sent(&self, step: &Step<'_>) -> Check {
+        for (_, message) in step.sent() {
+            for claim in message.claims.iter().filter(|claim| claim.node != self.config.id) {
+                let is_source = |row: &Claim| {
+                    (row.node, row.version, row.status, row.keys)
+                        == (claim.node, claim.version, claim.status, claim.keys)
+                        && row.address == claim.address
+                };
+                let row = self.row(claim.node);
+                let is_known = row.is_some_and(is_source) || self.changes.iter().any(is_source);
+                ensure!(is_known, "it sends {claim:?}, but knows {row:?}");
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn compare(&self, gossip: &Gossip, summary: &Summary) -> Check {
+        ensure!(
+            summary.live == self.live.len(),
+            "it counts {} members, not {}",
+            summary.live,
+            self.live.len()
+        );
+        ensure!(
+            summary.suspects == self.suspects,
+            "it counts {} suspects, not {}",
+            summary.suspects,
+            self.suspects
+        );
+        ensure!(
+            summary.gone == self.departed.len(),
+            "it counts {} departures of {:?}",
+            summary.gone,
+            self.departed
+        );
+        if self.changes.is_empty() && summary.live + summary.gone > SMALL_TABLE {
+            return Ok(());
+        }
+
+        let mut members: Vec<_> = gossip.members().collect();
+        members.sort_unstable_by_key(|member| member.id);
+        let rows = || self.live.values().map(|live| &live.claim);
+        let expected = rows().map(|row| (row.node, row.version.life, &row.address));
+        let listed = members.iter().map(|member| (member.id, member.life, &member.address));
+        ensure!(listed.eq(expected), "`members` differs from the events: {members:?}");
+
+        let suspects = rows().filter(|row| row.status == Status::Suspect).take(self.suspects);
+        ensure!(gossip.suspects().eq(suspects.map(member)), "`suspects` differs from the suspicions");
+        Ok(())
+    }
+}

@@ -1,0 +1,142 @@
+//! Probes: each ping is answered, each acknowledgement is true, and only a failed probe raises a suspicion.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_gossip::{Body, Claim, Event, Message, Status, Version};
+use quorate_machine::{NodeId, Time};
+
+use super::{Check, Members, Step};
+
+#[derive(Clone, Debug)]
+struct Ping {
+    target: NodeId,
+    version: Version,
+    at: Time,
+}
+
+/// Another node's request for an indirect probe.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Request {
+    from: NodeId,
+    number: u64,
+    target: NodeId,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Probes {
+    probe_every: Duration,
+    /// The pings to members that are not acknowledged, by number.
+    unanswered: BTreeMap<u64, Ping>,
+    requests: BTreeSet<Request>,
+    /// The rows of other tables that wait for an indirect probe, by its number.
+    candidates: BTreeMap<u64, Claim>,
+}
+
+impl Probes {
+    pub(super) const fn new(probe_every: Duration) -> Self {
+        Self {
+            probe_every,
+            unanswered: BTreeMap::new(),
+            requests: BTreeSet::new(),
+            candidates: BTreeMap::new(),
+        }
+    }
+
+    /// The candidate that this step's message shows to be up.
+    pub(super) fn verified(&self, step: &Step<'_>) -> Option<Claim> {
+        let Body::Pong(number) = step.received()?.body else { return None };
+        Some(Claim { status: Status::Up, ..self.candidates.get(&number)?.clone() })
+    }
+
+    pub(super) fn on_step(&mut self, step: &Step<'_>, members: &mut Members) -> Check {
+        // A process ignores the requests and responses of a node for which its table has no space.
+        if let Some(message) = step.received().filter(|message| members.row(message.sender.node).is_some()) {
+            self.on_received(step, message)?;
+        }
+
+        for (to, message) in step.sent() {
+            if step.is_wake() {
+                self.check_suspicions(step.now, message, members)?;
+            }
+            match message.body {
+                Body::Ping(number) => self.on_ping(step.now, to, number, members),
+                Body::Pong(number) => {
+                    ensure!(
+                        self.may_acknowledge(step, to, number),
+                        "it acknowledges a probe without a response"
+                    );
+                }
+                Body::Relay { number, target } => {
+                    let mut claims = step.received().into_iter().flat_map(|received| &received.claims);
+                    if let Some(claim) = claims.find(|claim| claim.node == target) {
+                        self.candidates.insert(number, claim.clone());
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn on_received(&mut self, step: &Step<'_>, message: &Message) -> Check {
+        let from = message.sender.node;
+        match message.body {
+            Body::Ping(number) => {
+                let is_answered = step.sent().any(|(to, sent)| to == from && sent.body == Body::Pong(number));
+                let is_replaced = step.events().any(|event| matches!(event, Event::Replaced { .. }));
+                ensure!(is_answered || is_replaced, "it ignores a ping");
+            }
+            Body::Pong(number) => {
+                self.candidates.remove(&number);
+                if self.unanswered.get(&number).is_some_and(|ping| ping.target == from) {
+                    self.unanswered.remove(&number);
+                }
+            }
+            Body::Silent(number) => {
+                self.candidates.remove(&number);
+            }
+            Body::Relay { number, target } => {
+                self.requests.insert(Request { from, number, target });
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn on_ping(&mut self, now: Time, target: NodeId, number: u64, members: &mut Members) {
+        let Some(row) = members.live(target) else { return };
+        self.unanswered.entry(number).or_insert(Ping { target, version: row.version, at: now });
+        members.note_ping(now, target);
+    }
+
+    fn may_acknowledge(&self, step: &Step<'_>, to: NodeId, number: u64) -> bool {
+        let Some(received) = step.received() else { return false };
+        match received.body {
+            Body::Ping(asked) => asked == number,
+            Body::Pong(_) => {
+                self.requests.contains(&Request { from: to, number, target: received.sender.node })
+            }
+            _ => false,
+        }
+    }
+
+    /// No event reports a suspicion, but the process sends a new one to the suspect immediately.
+    fn check_suspicions(&self, now: Time, message: &Message, members: &mut Members) -> Check {
+        for claim in message.claims.iter().filter(|claim| claim.status == Status::Suspect) {
+            if members.live(claim.node).is_none_or(|row| row.status == Status::Suspect) {
+                continue;
+            }
+
+            let has_failed = |ping: &Ping| {
+                ping.target == claim.node
+                    && ping.version == claim.version
+                    && now.since(ping.at) >= self.probe_every
+            };
+            ensure!(self.unanswered.values().rev().any(has_failed), "{} has failed no probe", claim.node);
+            ensure!(claim.by == message.sender.node, "its own suspicion names {}", claim.by);
+            members.suspect(now, claim.node)?;
+        }
+        Ok(())
+    }
+}
