@@ -127,6 +127,13 @@ impl Builder {
     /// Any `ttl` above zero is safe: a member that has missed a dropped tombstone still deletes the key. A
     /// shorter one allows more deletions per second, and costs more traffic. **Upgrade all members to 0.1.1
     /// first.** The [guide](crate::guide#short-lived-keys) has the details.
+    ///
+    /// While a member catches up after it has missed an expiry, a key that still exists can be reported as
+    /// deleted and then set again. That happens if the keys take several messages, and the publisher has
+    /// overwritten that key meanwhile or the member has reached its memory limit. For the same reasons, or if
+    /// the member fetches from one that lags itself, a key can be missing from the first reports after
+    /// [`Event::Up`](crate::Event::Up). Rarely, both also occur if a value nearly fills a message and the
+    /// network loses or reorders messages.
     #[doc(alias = "marked_for_deletion_grace_period", alias = "gc", alias = "garbage_collection")]
     pub const fn tombstone_ttl(mut self, ttl: Duration) -> Self {
         self.tuning.tombstone_ttl = Some(ttl);
@@ -149,6 +156,8 @@ impl Builder {
     ///
     /// **The seed identifies the process, so draw a new random one at every start.** With a constant seed a
     /// restart goes unnoticed: the others keep the old keys, and discard new broadcasts as duplicates.
+    /// Different nodes may have equal seeds, but then tend to probe the same members, and can take longer to
+    /// detect a crash.
     ///
     /// ```
     /// use std::hash::{BuildHasher, RandomState};

@@ -47,6 +47,9 @@ pub struct Config {
     pub heal_every: Duration,
     /// How long a node that is dead or has left is remembered. It should exceed the longest message delay and
     /// the longest pause of a node. Default: 24 hours.
+    ///
+    /// So that no old value returns with that node, a member keeps 8 bytes for each of its values for this
+    /// long, and any changes that it has read ahead.
     #[doc(alias = "remove_down_after", alias = "dead_node_grace_period")]
     pub forget_after: Duration,
     /// The maximum size of an encoded message in bytes. The lowest allowed value is 1,100, which fits into a
@@ -60,10 +63,13 @@ pub struct Config {
     #[doc(alias = "UDPBufferSize", alias = "max_packet_size", alias = "mtu")]
     pub message_bytes_max: usize,
     /// The maximum number of nodes in the member table, including those that are gone but not forgotten.
-    /// Default: 100,000.
+    /// At this limit, a new node replaces the one that has been gone longest. Default: 100,000.
     pub members_max: usize,
     /// The maximum size in bytes of the keys and values that one node publishes, including the tombstones of
     /// deleted keys. Default: 64 KiB.
+    ///
+    /// A member holds at most twice as much for each publisher. At that limit, it reads ahead for the changes
+    /// that free memory, and reports those first.
     pub state_bytes_max: usize,
 }
 
