@@ -1,5 +1,5 @@
-//! How a node that has lost its WAL returns under its old id. [The guide](crate::rejoining) explains why these
-//! rules are safe.
+//! How a node that has lost its WAL returns under its old id. [The guide](crate::rejoining) has an example,
+//! and explains why these rules are safe.
 //!
 //! 1. The node neither votes nor acknowledges. It responds to each append with a request for a *barrier*.
 //! 2. The leader appends a new no-op as the barrier, and responds once the others have committed it.

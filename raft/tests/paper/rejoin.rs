@@ -64,8 +64,8 @@ pub(crate) fn a_wiped_follower_catches_up_and_can_lead() {
     lab.elect(id(3));
 }
 
-#[test]
-pub(crate) fn a_wiped_node_does_not_elect_a_leader_that_lacks_a_write() {
+/// Nodes 1 and 3 have committed "b". Then node 1 has crashed, and node 3 has lost its WAL.
+fn cluster_with_forgotten_write() -> Lab {
     let mut lab = cluster(3);
     lab.isolate(id(2));
     let write = lab.propose(id(1), "b");
@@ -75,6 +75,12 @@ pub(crate) fn a_wiped_node_does_not_elect_a_leader_that_lacks_a_write() {
     lab.crash(id(1), usize::MAX);
     lab.wipe(id(3), 1);
     lab.heal();
+    lab
+}
+
+#[test]
+pub(crate) fn a_wiped_node_does_not_elect_a_leader_that_lacks_a_write() {
+    let mut lab = cluster_with_forgotten_write();
     lab.campaign(id(2));
     lab.campaign(id(2));
     assert_eq!(lab.role(id(2)), Role::PreCandidate);
@@ -83,6 +89,26 @@ pub(crate) fn a_wiped_node_does_not_elect_a_leader_that_lacks_a_write() {
     lab.elect(id(1));
     lab.run_heartbeats(id(1), 6);
     assert_eq!(lab.applied(id(3)), ["a", "b"]);
+}
+
+/// The example in `docs/design/rejoining.md`.
+#[test]
+pub(crate) fn a_barrier_covers_the_write_that_a_wiped_node_has_forgotten() {
+    let mut lab = cluster_with_forgotten_write();
+    assert_eq!(lab.log(id(2)), [1, 1]);
+
+    lab.lose(|packet| packet.to == id(3) && carries_entries(packet));
+    lab.restart(id(1));
+    lab.elect(id(1));
+    lab.run_heartbeats(id(1), 6);
+    assert_eq!(lab.log(id(1)), [1, 1, 1, 2, 2]);
+    assert_eq!(lab.log(id(2)), [1, 1, 1, 2, 2]);
+    assert!(lab.log(id(3)).is_empty());
+
+    // After a restart, the node knows no live leader that would keep it from voting.
+    lab.restart_with(id(3), |_| {});
+    assert!(!grants_vote(&mut lab, 3, at(2, 4)));
+    assert!(grants_vote(&mut lab, 4, at(2, 5)));
 }
 
 #[test]
