@@ -29,15 +29,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! What the caller must know:
-//! - A node that has lost its write-ahead log (WAL) must not return under its id, because it has forgotten
-//!   its votes.
-//! - A read takes one round trip if a majority agrees, and a swap takes two. A node runs the commands for one
-//!   register one after the other; consecutive reads share one result.
-//! - A deleted register keeps its version, so that an old value cannot come back. It counts towards
-//!   [`registers_max`](Config::registers_max).
-//! - After [`Event::Unknown`], read the register before you try again.
-//! - There is no membership change.
+#![doc = include_str!("links.md")]
+#![doc = include_str!("../docs/registers.md")]
 
 mod acceptor;
 mod attempt;

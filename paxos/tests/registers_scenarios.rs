@@ -708,3 +708,32 @@ pub(crate) fn a_node_with_absurd_rounds_does_not_divide_the_others() {
     assert!(matches!(lab.run(1, swap(0, "x"), &[1, 2]), Event::Value { .. }));
     assert_eq!(lab.status(2).counters.leaps, 0);
 }
+
+/// Only node 1 has voted for the swap. The retry finds that vote, and so completes the first attempt.
+#[test]
+pub(crate) fn an_unknown_swap_can_take_effect_after_a_read_has_missed_it() {
+    let mut lab = Lab::new(3);
+    let tag = lab.submit(1, swap(0, "x"));
+    lab.deliver(|_, _, body| !is_accept(body));
+    while lab.outcome(tag).is_none() {
+        lab.pass();
+        lab.in_flight.clear();
+    }
+    assert_eq!(lab.outcome(tag), Some(Event::Unknown { tag }));
+    assert_eq!(lab.read(2, &[2, 3]), (0, None));
+
+    let retry = lab.run(2, swap(0, "x"), &[1, 2]);
+    assert!(matches!(retry, Event::Stale { version: 1, .. }), "{retry:?}");
+    assert_eq!(lab.read(3, &[2, 3]), (1, Some("x".into())));
+}
+
+#[test]
+pub(crate) fn any_majority_swaps_and_reads() {
+    let mut lab = Lab::new(3);
+    for (version, majority) in (0..).zip([[1, 2], [3, 1], [2, 3]]) {
+        let [writer, reader] = majority;
+        let outcome = lab.run(writer, swap(version, "x"), &majority);
+        assert!(matches!(outcome, Event::Value { .. }), "{outcome:?}");
+        assert_eq!(lab.read(reader, &majority), (version + 1, Some("x".into())));
+    }
+}

@@ -1,6 +1,6 @@
 //! Leader election: a node leads if a quorum has no live leader and promises it a ballot, regardless of its
 //! log. It then adopts the log of the quorum's highest vote, as
-//! [`Proposer::propose`](crate::synod::Proposer::propose) adopts a value.
+//! [`Proposer::propose`](crate::synod::Proposer::propose) adopts a value. `docs/design/log.md` has an example.
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 use quorate_quorum::{Outcome, Tally};

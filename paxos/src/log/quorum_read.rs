@@ -1,6 +1,6 @@
 //! Linearizable quorum reads on any voter, with or without a leader. The node asks a quorum how far their
 //! logs reach. Everything that was committed before the request is on one of their disks, so the read may be
-//! served once that much is delivered here.
+//! served once that much is delivered here. `docs/design/log.md` has an example.
 
 use alloc::collections::VecDeque;
 use core::hash::{Hash, Hasher};

@@ -55,7 +55,8 @@ pub enum Event {
         /// The value, if there is one.
         value: Option<Bytes>,
     },
-    /// The swap may or may not have taken effect, or may still do so. Read the register before you try again.
+    /// The swap may or may not have taken effect, or may still do so, even after a read has missed it.
+    /// [Retry it with the same version](super#after-an-unknown-outcome).
     Unknown {
         /// The caller's tag.
         tag: Tag,

@@ -178,3 +178,15 @@ pub fn a_single_read_does_not_wait_for_the_entries_of_a_former_leader() {
     }
     assert!(slowed > 0, "no read has met the entries of the former leader");
 }
+
+/// The guide recommends this to choose the first leader.
+#[test]
+pub fn a_node_with_a_much_shorter_election_timeout_leads_first() {
+    for preferred in [1, 2, 3].map(id) {
+        let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| {
+            config.election_timeout = if config.id == preferred { ELECTION } else { 3 * ELECTION };
+        });
+        lab.pass(7 * ELECTION);
+        assert_eq!(lab.leader(), Some(preferred));
+    }
+}

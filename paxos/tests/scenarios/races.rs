@@ -2,7 +2,7 @@
 //! others.
 
 use quorate_paxos::{
-    log::{Body, Command, Entries, Entry, Epoch, Index, LogId, Message, Payload, Role, Vote},
+    log::{Body, Command, Entries, Entry, Epoch, Event, Index, LogId, Message, Payload, Role, Vote},
     synod::Ballot,
 };
 
@@ -80,6 +80,62 @@ pub fn a_candidate_adopts_only_the_log_of_the_highest_vote() {
     assert_eq!(lab.status(id(1)).role, Role::Candidate);
     receive(&mut lab, 2, own, 0, fetched(&[ballot(5, 2)]));
     assert_eq!(lab.status(id(1)).last.ballot, ballot(5, 2));
+}
+
+/// Node 1 wins a pre-vote with the help of node 2, which has promised `seen`. Returns the new ballot.
+fn campaign(lab: &mut Lab, seen: Ballot) -> Ballot {
+    lab.allow(|_, _, _| false);
+    lab.intercept(1, 2, |body| *body == Body::Ask);
+    receive(lab, 2, seen, 0, Body::Answered { free: true });
+    lab.status(id(1)).ballot
+}
+
+/// The example of adoption in `docs/design/log.md`.
+#[test]
+pub fn a_higher_vote_outranks_a_longer_log_with_later_entries() {
+    let mut lab = started();
+    let first = campaign(&mut lab, ballot(1, 3));
+    receive(&mut lab, 2, first, 0, Body::Promised { vote: Vote::default(), last: Index::ZERO });
+    lab.net.submit(id(1), Command::ProposeAll(vec!["b".into(); 3]));
+    lab.pass(ELECTION / 100);
+    assert_eq!(lab.status(id(1)).last, LogId { ballot: ballot(2, 1), index: Index(3) });
+
+    let second = campaign(&mut lab, ballot(5, 2));
+    let vote = Vote { epoch: Index::ZERO, ballot: ballot(5, 2) };
+    receive(&mut lab, 2, second, 0, Body::Promised { vote, last: Index(1) });
+    assert_eq!(lab.status(id(1)).role, Role::Candidate);
+
+    receive(&mut lab, 2, second, 0, fetched(&[ballot(1, 3)]));
+    let status = lab.status(id(1));
+    assert_eq!(status.last, LogId { ballot: ballot(1, 3), index: Index(1) });
+    assert_eq!(status.vote.ballot, ballot(6, 1));
+    assert_eq!(status.committed, Index::ZERO);
+
+    receive(&mut lab, 2, second, 0, Body::Accepted { upto: Index(1) });
+    assert_eq!(lab.status(id(1)).committed, Index(1));
+}
+
+/// The example of a quorum read in `docs/design/log.md`.
+#[test]
+pub fn a_read_waits_for_the_highest_log_end_that_may_be_committed() {
+    let leader = ballot(5, 2);
+    for (promised, log_end, awaited) in [(leader, 0, 1), (leader, 3, 3), (ballot(1, 3), 3, 1)] {
+        let mut lab = started();
+        follow(&mut lab);
+        receive(&mut lab, 2, leader, 1, Body::Commit);
+
+        let tag = lab.net.submit(id(1), Command::Read);
+        lab.pass(ELECTION / 100);
+        let response = Body::AnsweredRead { incarnation: 1, sequence: 1, upto: Index(log_end) };
+        receive(&mut lab, 3, promised, 0, response);
+        assert_eq!(outcome(&lab, id(1), tag).is_some(), awaited == 1, "{promised}, up to {log_end}");
+
+        let prev = lab.status(id(1)).last;
+        let accept = Body::Accept { prev, entries: entries(&[leader, leader]), found: Index(1) };
+        receive(&mut lab, 2, leader, 3, accept);
+        let readable = Event::Readable { tag, index: Index(awaited) };
+        assert!(lab.events(id(1)).contains(&readable), "{promised}, up to {log_end}");
+    }
 }
 
 #[test]
