@@ -191,10 +191,21 @@ pub fn mayflies(seed: u64) -> Plan {
     plan
 }
 
+/// Doubles the liveness phase if a link holds only one message, and so drops the rest of each burst.
+///
+/// A node of either log catches up slowly over such a link. In the Paxos log, each request for a snapshot yields one
+/// chunk, and the next request follows up to two election timeouts later. The smallest chunks then take 15 s.
+pub(crate) fn allow_for_narrow_links(mut plan: Plan) -> Plan {
+    if plan.network.capacity == 1 || plan.links.iter().any(|link| link.network.capacity == 1) {
+        plan.liveness *= 2;
+    }
+    plan
+}
+
 /// An equal mix of the simulator's random plans, the same with [`churn`], [`tides`], [`siege`], [`leaps`],
 /// [`mire`] and [`mayflies`].
 pub fn plan(seed: u64) -> Plan {
-    match seed % 7 {
+    let plan = match seed % 7 {
         0 => generate::mix(seed, &bounds()),
         1 => generate::mix(seed, &churn()),
         2 => tides(seed),
@@ -202,10 +213,12 @@ pub fn plan(seed: u64) -> Plan {
         4 => leaps(seed),
         5 => mire(seed),
         _ => mayflies(seed),
-    }
+    };
+    allow_for_narrow_links(plan)
 }
 
 /// Five nodes that never lose their disks, so that any of them may become the only voter.
 pub fn five_nodes(seed: u64) -> Plan {
-    generate::mix(seed, &Bounds { nodes: 5..=5, disks_lost_max: 0, ..churn() })
+    let plan = generate::mix(seed, &Bounds { nodes: 5..=5, disks_lost_max: 0, ..churn() });
+    allow_for_narrow_links(plan)
 }

@@ -14,7 +14,7 @@ use super::{
     api::{Command, Index, Role, Term, term},
 };
 use crate::{
-    plans::{ELECTION_TIMEOUT, HEARTBEAT, churn, has_short_log},
+    plans::{ELECTION_TIMEOUT, HEARTBEAT, allow_for_narrow_links, churn, has_short_log},
     streams,
 };
 
@@ -50,7 +50,7 @@ impl Cluster {
         let safety = Duration::from_millis(safety);
         let bounds =
             Bounds { nodes: 5..=5, disks_lost_max: 0, faults_max: 2, commands_max, safety, ..churn() };
-        let mut plan = generate::swarm(seed, &bounds);
+        let mut plan = allow_for_narrow_links(generate::swarm(seed, &bounds));
         self.adapt_plan(&mut plan);
         aimed(*self, plan)
     }

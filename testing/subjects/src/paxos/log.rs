@@ -179,14 +179,6 @@ impl Protocol for Cluster {
         reacts.then(|| if rng.below(2) == 0 { change_voters(rng) } else { Command::Read })
     }
 
-    /// Over a link that holds one message, each request for a snapshot yields one chunk, and the next request
-    /// follows up to two election timeouts later. The snapshot with the smallest chunks then takes 15 s.
-    fn adapt_plan(&self, plan: &mut Plan) {
-        if plan.network.capacity == 1 || plan.links.iter().any(|link| link.network.capacity == 1) {
-            plan.liveness *= 2;
-        }
-    }
-
     fn stage(&self, log: &Log) -> Stage {
         let is_changing = next_voters(log).is_some();
         Stage {

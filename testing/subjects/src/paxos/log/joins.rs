@@ -7,7 +7,7 @@ use quorate_paxos::log::{Body, Index, Message, Record};
 use quorate_quorum::Voters;
 use quorate_sim::{Bounds, Fault, Invariant, Loss, NodeSet, Plan, Step, Trigger, View, Who, generate};
 
-use super::{Cluster, cluster::Protocol};
+use super::Cluster;
 use crate::{plans, streams};
 
 /// The contact list of a joining node: all initial members, one of them, or one or two of any other nodes.
@@ -27,9 +27,7 @@ pub(super) fn contacts(id: NodeId, initial: &Voters, plan: &Plan) -> Voters {
 
 /// Five nodes. In a third of the plans, one initial member reaches only the joining nodes.
 pub fn plan(seed: u64) -> Plan {
-    let mut plan = if seed % 3 == 2 { catch_up_from_joined(seed) } else { plans::five_nodes(seed) };
-    Cluster { changes_voters: true }.adapt_plan(&mut plan);
-    plan
+    if seed % 3 == 2 { catch_up_from_joined(seed) } else { plans::five_nodes(seed) }
 }
 
 /// An initial member is cut off from the others, so it catches up from nodes that have joined. It crashes

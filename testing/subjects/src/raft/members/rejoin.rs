@@ -20,7 +20,7 @@ use super::{
         adaptive::{random_delay, random_node, request_change, submit_writes},
     },
 };
-use crate::plans::{ELECTION_TIMEOUT, HEARTBEAT, churn};
+use crate::plans::{ELECTION_TIMEOUT, HEARTBEAT, allow_for_narrow_links, churn};
 
 impl Cluster {
     /// A plan for five nodes that lose their disks one after another, and rejoin.
@@ -29,7 +29,7 @@ impl Cluster {
         let safety = Duration::from_secs(8);
         let bounds =
             Bounds { nodes: 5..=5, disks_lost_max: 0, faults_max: 3, commands_max: 40, safety, ..churn() };
-        let mut plan = generate::swarm(seed, &bounds);
+        let mut plan = allow_for_narrow_links(generate::swarm(seed, &bounds));
         if seed % 2 == 0 {
             // Messages from before a loss arrive after it.
             plan.network.replay = Chance::ppm(200_000);
