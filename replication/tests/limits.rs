@@ -1,14 +1,16 @@
 //! The store rejects what exceeds its limits, and ignores invalid messages.
 
+use core::time::Duration;
+
 use bytes::Bytes;
 use quorate_machine::NodeId;
 use quorate_replication::{
     Clock, Few, Origin, Seen,
-    store::{Change, Changes, Copies, Event, Message, Refusal, Version},
+    store::{Change, Changes, Command, Copies, Event, Message, Refusal, Version},
 };
 use quorate_sim::depth::is_full;
 
-use crate::lab::{Lab, clock, clocks, get, nobody, put, refusal, stored};
+use crate::lab::{KEYS, Lab, clock, clocks, get, nobody, put, refusal, stored};
 
 #[test]
 pub(crate) fn a_write_beyond_a_limit_is_rejected_with_the_reason() {
@@ -34,6 +36,110 @@ pub(crate) fn a_write_beyond_a_limit_is_rejected_with_the_reason() {
     assert_eq!(values, ["one", "two"]);
     stored(lab.run(1, put("key", None, Copies::One, &seen), &[1]));
     assert_eq!(lab.values(1, "key"), [""; 0]);
+}
+
+/// What `Config::bytes_max` counts in addition to a value, if its key has one byte.
+const OVERHEAD: usize = 1 + 128;
+
+fn put_bytes(key: &'static str, bytes: usize, seen: Seen) -> Command {
+    Command::Put { key: key.into(), value: Some(vec![b'x'; bytes].into()), copies: Copies::One, seen }
+}
+
+/// Reads a key on one node, and replaces its values there by one of this size. No peer learns of it.
+fn rewrite(lab: &mut Lab, id: u64, key: &'static str, bytes: usize) -> Option<Refusal> {
+    let (_, seen) = lab.get(id, key);
+    refusal(&lab.run(id, put_bytes(key, bytes, seen), &[id]))
+}
+
+/// Both sides of a partition have written 1,000 bytes to each of ten keys.
+fn filled_by_siblings() -> Lab {
+    let mut lab = Lab::with(2, |config| config.bytes_max = 20_000);
+    for key in KEYS {
+        assert_eq!(rewrite(&mut lab, 1, key, 1_000), None);
+        assert_eq!(rewrite(&mut lab, 2, key, 1_000), None);
+    }
+    lab.meet(&[1, 2]);
+    lab
+}
+
+#[test]
+pub(crate) fn a_full_store_accepts_the_merge_of_its_siblings() {
+    let mut lab = filled_by_siblings();
+    assert_eq!(rewrite(&mut lab, 1, "new", 1_000), Some(Refusal::Full));
+
+    for key in KEYS {
+        assert_eq!(rewrite(&mut lab, 1, key, 1_500), None, "the merge of key {key}");
+    }
+    assert_eq!(rewrite(&mut lab, 1, "new", 1_000), None);
+}
+
+#[test]
+pub(crate) fn a_full_store_does_not_grow_through_local_writes() {
+    let mut lab = filled_by_siblings();
+    let before = lab.status(1).bytes;
+    let largest_merge = 2_000 + OVERHEAD;
+    assert_eq!(rewrite(&mut lab, 1, "0", largest_merge + 1), Some(Refusal::Full));
+
+    // Two writes with one token free the old values only once.
+    let (_, seen) = lab.get(1, "0");
+    lab.delay_disk(1, Duration::from_millis(100));
+    let first = lab.submit(1, put_bytes("0", largest_merge, seen.clone()));
+    let second = lab.submit(1, put_bytes("0", largest_merge, seen));
+    lab.work(Duration::from_secs(1));
+
+    stored(lab.outcome(first).expect("it is durable"));
+    assert_eq!(lab.outcome(second).as_ref().and_then(refusal), Some(Refusal::Full));
+    assert_eq!(lab.status(1).bytes, before);
+}
+
+/// Three nodes that are full with one value of 100 bytes, and the token of its writer.
+fn filled_by_one_value() -> (Lab, Seen) {
+    let mut lab = Lab::with(3, |config| {
+        config.bytes_max = 100 + OVERHEAD;
+        config.siblings_max = 4;
+        config.value_bytes_max = 2_000;
+    });
+    let seen = lab.write(1, put_bytes("0", 100, nobody()));
+    lab.meet(&[1, 2, 3]);
+    (lab, seen)
+}
+
+#[test]
+fn concurrent_merges_leave_one_value_per_node_in_a_full_store() {
+    let (mut lab, _) = filled_by_one_value();
+
+    // A merge may be as large as all three siblings, so only `value_bytes_max` ends the growth.
+    for bytes in [100, 100, 100, 300, 900, 2_000, 2_000] {
+        for id in lab.all() {
+            assert_eq!(rewrite(&mut lab, id, "0", bytes), None);
+            assert_eq!(rewrite(&mut lab, id, "1", 0), Some(Refusal::Full), "a new key");
+        }
+        lab.meet(&[1, 2, 3]);
+        assert_eq!(lab.status(1).bytes, 3 * (bytes + OVERHEAD));
+    }
+}
+
+/// No client reads. Each overwrites only its own value, and does so on all nodes concurrently.
+#[test]
+fn concurrent_overwrites_in_a_full_store_end_at_the_limit_of_siblings() {
+    let (mut lab, seen) = filled_by_one_value();
+    let mut tokens = vec![seen];
+
+    for siblings in [3, 9, 9] {
+        for seen in core::mem::take(&mut tokens) {
+            for id in lab.all() {
+                match lab.run(id, put_bytes("0", 100, seen.clone()), &[id]) {
+                    Event::Stored { seen, .. } => tokens.push(seen),
+                    other => assert_eq!(refusal(&other), Some(Refusal::Siblings { max: 4 })),
+                }
+            }
+        }
+        lab.meet(&[1, 2, 3]);
+        assert_eq!(lab.status(1).bytes, siblings * (100 + OVERHEAD));
+    }
+
+    assert_eq!(rewrite(&mut lab, 1, "0", 100), None, "the merge of all siblings");
+    assert_eq!(lab.status(1).bytes, 100 + OVERHEAD);
 }
 
 /// Limits are changed on one node after the other.

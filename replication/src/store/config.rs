@@ -43,8 +43,10 @@ pub struct Config {
     /// The number of siblings of a key at which further local writes must merge them. Tombstones do not
     /// count. All siblings are sent in one message. Default: 32.
     pub siblings_max: usize,
-    /// The size of the store beyond which this node rejects local writes. Each value counts with its key plus
-    /// 128 bytes. Default: 1 GiB.
+    /// The size of the store beyond which this node rejects local writes that would enlarge it. Each value
+    /// counts with its key plus 128 bytes. Default: 1 GiB.
+    ///
+    /// Concurrent writes on other nodes can take the store [beyond this size](crate::guide#a-full-store).
     pub bytes_max: usize,
     /// The size limit of a message or record. One with a single key may be larger. A transfer has at most 64
     /// times as much in flight. Default: 1 MiB.
