@@ -1,6 +1,8 @@
 //! [Driving a state machine]: quorate_machine::driving
-//! [checklist]: quorate_machine::driving#checklist
-//! [how it works]: crate::guide::design
+//! [lost disk]: quorate_machine::recovery#after-a-lost-disk
+//! [old copy]: quorate_machine::recovery#an-old-copy-of-a-disk
+//! [levels]: crate::guide::levels
+//! [how it works]: crate::guide::design#slow-and-lossy-links
 //! [`follower`]: crate::follower
 #![doc = include_str!("../docs/guide.md")]
 
