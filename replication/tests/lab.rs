@@ -1,10 +1,10 @@
 //! A few stores whose messages arrive only when a test says so.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Machine, NodeId, Tag, Time};
+use quorate_machine::{Durable, Machine, NodeId, Rng, Tag, Time};
 use quorate_replication::{
     Clock, Origin, Seen,
     store::{Command, Config, Copies, Event, Image, Message, Record, RecoverError, Refusal, Status, Store},
@@ -24,6 +24,8 @@ pub(crate) struct Lab {
     configs: BTreeMap<u64, Config>,
     pub(crate) flight: Vec<Envelope>,
     events: Vec<(u64, Event)>,
+    /// For each node, the members that have not responded since its members changed or its disk was wiped.
+    awaited: BTreeMap<u64, BTreeSet<u64>>,
     /// The total size of the delivered messages.
     pub(crate) bytes: usize,
 }
@@ -37,8 +39,14 @@ impl Lab {
     pub(crate) fn with(nodes: u64, change: impl Fn(&mut Config)) -> Self {
         let flight = vec![];
         let events = vec![];
-        let mut lab =
-            Self { net: quorate_machine::Lab::new(), configs: BTreeMap::new(), flight, events, bytes: 0 };
+        let mut lab = Self {
+            net: quorate_machine::Lab::new(),
+            configs: BTreeMap::new(),
+            flight,
+            events,
+            awaited: BTreeMap::new(),
+            bytes: 0,
+        };
         lab.net.lose(|_, _, _| true);
         for id in 1..=nodes {
             let mut config = Config::new(NodeId(id), (1..=nodes).map(NodeId));
@@ -63,6 +71,9 @@ impl Lab {
     }
 
     pub(crate) fn receive(&mut self, from: u64, to: u64, message: Message) {
+        if matches!(message, Message::Answer { .. }) {
+            self.awaited.entry(to).or_default().remove(&from);
+        }
         self.net.send(NodeId(from), NodeId(to), message);
         self.work(Duration::ZERO);
     }
@@ -70,11 +81,24 @@ impl Lab {
     /// Lets the nodes work for this time. Their messages wait in `flight`.
     pub(crate) fn work(&mut self, span: Duration) {
         self.net.run(span);
+        self.assert_no_node_vouches_early();
+
         while let Some((id, event)) = self.net.next_event(Duration::ZERO) {
             self.events.push((id.0, event));
         }
         let sent = self.net.lost().into_iter();
         self.flight.extend(sent.map(|(from, to, message)| Envelope { from: from.0, to: to.0, message }));
+    }
+
+    fn await_all_members(&mut self, id: u64) {
+        let members = self.configs[&id].members.iter().map(|member| member.0);
+        self.awaited.insert(id, members.filter(|member| *member != id).collect());
+    }
+
+    fn assert_no_node_vouches_early(&self) {
+        for (id, awaited) in &self.awaited {
+            assert!(awaited.is_empty() || !self.status(*id).vouches, "node {id} vouches without {awaited:?}");
+        }
     }
 
     /// Sets the latency of the node's disk.
@@ -146,6 +170,11 @@ impl Lab {
 
     /// Restarts the process with this disk.
     pub(crate) fn start_from(&mut self, id: u64, image: Image) {
+        if image == Image::default() {
+            self.await_all_members(id);
+        } else {
+            self.awaited.remove(&id); // a node cannot tell an old backup from its disk
+        }
         self.net.replace_disk(NodeId(id), image);
         self.restart(id);
     }
@@ -153,13 +182,19 @@ impl Lab {
     /// Restarts the process. Unsynced records are lost.
     pub(crate) fn restart(&mut self, id: u64) {
         self.net.start(NodeId(id), self.configs[&id].clone()).expect("a valid node");
+        self.assert_no_node_vouches_early();
         self.delay_disk(id, Duration::ZERO);
     }
 
     /// The same with other members.
     pub(crate) fn restart_with(&mut self, id: u64, members: &[u64]) {
         let config = self.configs.get_mut(&id).expect("a node");
+        let earlier: BTreeSet<_> = config.members.iter().map(|member| member.0).collect();
         config.members = members.iter().copied().map(NodeId).collect();
+
+        if earlier != members.iter().copied().collect() {
+            self.await_all_members(id);
+        }
         self.restart(id);
     }
 
@@ -287,3 +322,12 @@ pub(crate) fn refusal(event: &Event) -> Option<Refusal> {
 }
 
 pub(crate) const KEYS: [&str; 10] = ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"];
+
+/// Some of the members, and this one.
+pub(crate) fn some(members: &[u64], rng: &mut Rng, id: u64) -> Vec<u64> {
+    members.iter().copied().filter(|other| *other == id || rng.below(2) == 0).collect()
+}
+
+pub(crate) fn any<T: Copy>(rng: &mut Rng, items: &[T]) -> T {
+    items[usize::try_from(rng.below(items.len() as u64)).unwrap_or(0)]
+}

@@ -29,6 +29,7 @@ mod members;
 mod overload;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod scenarios;
+mod sessions;
 mod sources;
 mod tokens;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]

@@ -7,7 +7,7 @@ use quorate_machine::{Durable, Rng};
 use quorate_replication::store::{Copies, Event, Image, Refusal, Store};
 use quorate_sim::depth;
 
-use crate::lab::{Lab, get, got, nobody, put, refusal, stored};
+use crate::lab::{Lab, any, get, got, nobody, put, refusal, some, stored};
 
 fn majority_write(lab: &mut Lab, id: u64, among: &[u64]) {
     stored(lab.run(id, put("key", Some("value"), Copies::Majority, &nobody()), among));
@@ -76,11 +76,6 @@ pub(crate) fn a_node_that_starts_from_a_checkpoint_counts_for_reads_as_before() 
     assert_eq!(got(majority_read(&mut lab, 1, &[1, 2])).0, [""; 0]);
 }
 
-/// Some of the members, and this one. Nodes that were removed are stopped.
-fn some(members: &[u64], rng: &mut Rng, id: u64) -> Vec<u64> {
-    members.iter().copied().filter(|other| *other == id || rng.below(2) == 0).collect()
-}
-
 /// Writes or reads on any member, which reaches only some others.
 fn ask(lab: &mut Lab, rng: &mut Rng, members: &[u64], expected: &mut BTreeSet<&'static str>) {
     const VALUES: [&str; 8] = ["0", "1", "2", "3", "4", "5", "6", "7"];
@@ -96,10 +91,6 @@ fn ask(lab: &mut Lab, rng: &mut Rng, members: &[u64], expected: &mut BTreeSet<&'
         let misses = expected.iter().find(|value| !values.iter().any(|held| held == value.as_bytes()));
         assert_eq!(misses, None, "a read on node {id} of {members:?} misses a stored write");
     }
-}
-
-fn any<T: Copy>(rng: &mut Rng, items: &[T]) -> T {
-    items[usize::try_from(rng.below(items.len() as u64)).unwrap_or(0)]
 }
 
 /// Removes a node, or lets one return with its old disk, once all members count for reads. Returns whether it

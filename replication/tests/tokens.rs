@@ -1,10 +1,10 @@
-//! The encoding of session tokens.
+//! The encoding of session tokens, and the clocks in them.
 
-use quorate_machine::Rng;
-use quorate_replication::Seen;
+use quorate_machine::{NodeId, Rng};
+use quorate_replication::{Clock, Origin, Seen};
 use quorate_sim::depth;
 
-use crate::lab::Lab;
+use crate::lab::{Lab, clocks};
 
 /// A token with three nodes.
 fn token() -> Seen {
@@ -52,5 +52,30 @@ fn corrupt_tokens_are_rejected_or_are_other_tokens() {
         if let Ok(seen) = Seen::from_bytes(&bytes) {
             assert_eq!(Seen::from_bytes(&seen.to_bytes()), Ok(seen));
         }
+    }
+}
+
+/// A clock with these counts, in which each node has two incarnations.
+fn clock_of(counts: &[u64]) -> Clock {
+    let origins = (0..).map(|nth| Origin { node: NodeId(nth / 2), life: nth % 2 });
+    let entries: Vec<_> = origins.zip(counts.iter().copied()).filter(|(_, count)| *count > 0).collect();
+    clocks(&entries)
+}
+
+#[test]
+fn clocks_compare_and_merge_origin_by_origin() {
+    for seed in depth::seeds(30_000) {
+        let mut rng = Rng::new(seed);
+        let origins = if rng.below(4) == 0 { 16 } else { 3 };
+        let left: Vec<_> = (0..origins).map(|_| rng.below(3)).collect();
+        let right: Vec<_> = (0..origins).map(|_| rng.below(3)).collect();
+        let greatest: Vec<_> = left.iter().zip(&right).map(|(left, right)| *left.max(right)).collect();
+
+        let mut clock = clock_of(&left);
+        assert_eq!(clock.includes(&clock_of(&right)), left == greatest, "{left:?} and {right:?}");
+
+        clock.merge(&clock_of(&right));
+        assert_eq!(clock, clock_of(&greatest));
+        assert!(clock.includes(&clock_of(&right)), "{greatest:?} and {right:?}");
     }
 }

@@ -22,6 +22,7 @@ mod tests {
     pub(crate) mod lost_states;
     pub(crate) mod members;
     pub(crate) mod scenarios;
+    pub(crate) mod sessions;
     pub(crate) mod sources;
     pub(crate) mod transfers;
 }
@@ -37,11 +38,14 @@ const TESTS: &[(&str, fn())] = quorate_replication::named_tests!();
 
 const CLUSTER: Cluster = Cluster { copies: Copies::Majority };
 
+const CONTRACT: &str = "each step keeps the contract";
+
 const SIMULATIONS: &[hunt::Simulation] = &[
     ("plans", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER)),
     ("durability", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by("what is sent is durable")),
     ("values", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by("the values match the clock")),
-    ("aimed", 200, aimed::plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by("linearizable")),
+    ("aimed", 200, aimed::plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by(CONTRACT)),
+    ("mixed", 1_500, plan, |mutant| Seeded::in_plans(mutant, Cluster { copies: Copies::One }).by(CONTRACT)),
 ];
 
 #[test]

@@ -16,6 +16,8 @@ pub(crate) const ENDURANCE_SETTINGS: u64 = 0x7365_7474;
 pub(crate) const SHARED_OPTIONS: u64 = 0x6f70_7473;
 /// The options of each single member of a gossip group.
 pub(crate) const NODE_OPTIONS: u64 = 0x7475_6e65;
+/// Whether the clients of a leaderless store mix consistency levels.
+pub(crate) const MIXED_LEVELS: u64 = 0x6c65_766c;
 /// The rates of links and disks.
 pub(crate) const BANDWIDTH: u64 = 0x7261_7465;
 

@@ -1,6 +1,7 @@
 //! A cluster of `quorate_replication::store`. The clients on each node add values to keys, read them, and
 //! merge what they have read.
 
+mod contract;
 mod durability;
 mod responses;
 mod values;
@@ -12,7 +13,7 @@ use bytes::Bytes;
 use quorate_consistency::spec::Spec;
 use quorate_machine::{Effect, NodeId, Rng, Tag};
 use quorate_replication::{
-    Origin, Seen,
+    Dot, Origin, Seen,
     store::{Command, Config, Copies, Event, Record, Refusal, Store, Version},
 };
 use quorate_sim::{
@@ -20,13 +21,14 @@ use quorate_sim::{
     View, generate,
 };
 
-use self::{durability::SentIsDurable, responses::Responses, values::ValuesMatchClock};
+use self::{contract::Contract, durability::SentIsDurable, responses::Responses, values::ValuesMatchClock};
 use crate::streams;
 
 /// Nodes of a store, each with clients.
 #[derive(Clone, Copy, Debug)]
 pub struct Cluster {
-    /// How many replicas acknowledge each command.
+    /// How many replicas acknowledge each command. With `One`, the clients of a third of the plans draw a level for
+    /// each command that continues a session.
     pub copies: Copies,
 }
 
@@ -39,6 +41,8 @@ impl Subject for Cluster {
     fn config(&self, id: NodeId, plan: &Plan, _: &Clients) -> Config {
         // The plan's seed selects small limits, so that the tests reach them.
         let mut rng = Rng::new(plan.seed).fork(streams::LIMITS);
+        let few_siblings = 1 + usize::try_from(rng.below(3)).unwrap_or(0);
+        let few_bytes = 300 + usize::try_from(rng.below(500)).unwrap_or(0);
         let mut pick = |choices: [usize; 3]| choices[usize::try_from(rng.below(3)).unwrap_or(0)];
         Config {
             compare_every: Duration::from_millis(70),
@@ -46,9 +50,9 @@ impl Subject for Cluster {
             key_bytes_max: 8,
             value_bytes_max: 16,
             requests_max: pick([2, 100, 100]),
-            siblings_max: pick([2, 100, 100]),
+            siblings_max: pick([few_siblings, 100, 100]),
             message_bytes_max: pick([1, 200, 100_000]),
-            bytes_max: pick([400, 100_000, 100_000]),
+            bytes_max: pick([few_bytes, 100_000, 100_000]),
             ..Config::new(id, (1..=u64::from(plan.nodes)).map(NodeId))
         }
     }
@@ -60,8 +64,12 @@ impl Subject for Cluster {
         Bandwidth::default().link(rate()).disk(rate())
     }
 
-    fn app(&self, _: NodeId, _: &Plan) -> Clients {
-        Clients { copies: self.copies, pending: BTreeMap::new(), wrote: BTreeMap::new(), deferred: None }
+    fn app(&self, _: NodeId, plan: &Plan) -> Clients {
+        let mut rng = Rng::new(plan.seed).fork(streams::MIXED_LEVELS);
+        let is_mixed = self.copies == Copies::One && rng.below(3) == 0;
+        let levels =
+            if is_mixed { vec![Copies::One, Copies::Majority, Copies::All] } else { vec![self.copies] };
+        Clients { levels, pending: BTreeMap::new(), wrote: BTreeMap::new(), deferred: None }
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
@@ -112,6 +120,11 @@ impl Subject for Cluster {
                 Effect::Emit(Event::Refused { refusal: Refusal::Unread, .. }) => marks.hit(UNREAD),
                 Effect::Emit(Event::Got { values, .. }) if values.len() > 1 => marks.hit(SEVERAL),
                 Effect::Emit(Event::DiskLost) => marks.hit(LOST),
+                Effect::Persist { record: Record::Write { value: Some(_), replaces, .. }, .. }
+                    if replaces.len() > 1 && self.is_full(view, step.node) =>
+                {
+                    marks.hit(FULL_MERGE);
+                }
                 Effect::Persist { record: Record::Purged { .. }, .. } => marks.hit(PURGED),
                 Effect::Persist { record: Record::Learned { changes, .. }, .. } => {
                     if changes.part.is_some() {
@@ -135,6 +148,7 @@ impl Subject for Cluster {
             Box::new(NoResurrection::default()),
             Box::new(SentIsDurable::default()),
             Box::new(ValuesMatchClock::default()),
+            Box::new(Contract::new(*self)),
         ];
         if self.copies != Copies::One {
             invariants.push(Box::new(Responses::default()));
@@ -163,6 +177,15 @@ impl Subject for Cluster {
     }
 }
 
+impl Cluster {
+    /// Whether not even an empty value fits into the store, which counts 128 bytes for it.
+    fn is_full(self, view: &View<'_, Self>, id: NodeId) -> bool {
+        let Some(node) = view.node(id) else { return false };
+        let bytes_max = self.config(id, view.plan(), node.app()).bytes_max;
+        node.machine().is_some_and(|store| store.status().bytes + 128 > bytes_max)
+    }
+}
+
 /// Whether all nodes have a tombstone of the key, and only the reader lacks one of its values. Without the
 /// tombstone, an open read could return a state that no quorum ever had.
 fn is_purge_risky(view: &View<'_, Cluster>, reader: &Node<Cluster>, key: &[u8]) -> bool {
@@ -181,8 +204,13 @@ fn is_purge_risky(view: &View<'_, Cluster>, reader: &Node<Cluster>, key: &[u8]) 
     has_tombstone && lacks_value
 }
 
+/// The first two keys are the shortest and the longest that the nodes accept.
 pub(super) fn name(key: u64) -> Bytes {
-    key.to_string().into()
+    match key {
+        0 => Bytes::new(),
+        1 => "long key".into(),
+        _ => key.to_string().into(),
+    }
 }
 
 pub(super) fn value(value: u64) -> Bytes {
@@ -193,6 +221,7 @@ const UNKNOWN: &str = "the outcome of a write is unknown";
 const NO_ANSWER: &str = "too few nodes answered";
 const SIBLINGS: &str = "a key had too many values";
 const FULL: &str = "a store was full";
+const FULL_MERGE: &str = "a full store accepted a merge";
 const UNREAD: &str = "a client deleted what it had not read";
 const LAGGED: &str = "a node learned of unread values while a deletion waited";
 const SEVERAL: &str = "a read returned several values";
@@ -200,8 +229,9 @@ const LOST: &str = "a node noticed that its disk was lost";
 const PURGED: &str = "a deletion was forgotten";
 const CHUNKS: &str = "changes came in several parts";
 const FULL_STATE: &str = "a node got all keys";
-const MARKS: &[&str] =
-    &[UNKNOWN, NO_ANSWER, SIBLINGS, FULL, UNREAD, LAGGED, SEVERAL, LOST, PURGED, CHUNKS, FULL_STATE];
+const MARKS: &[&str] = &[
+    UNKNOWN, NO_ANSWER, SIBLINGS, FULL, FULL_MERGE, UNREAD, LAGGED, SEVERAL, LOST, PURGED, CHUNKS, FULL_STATE,
+];
 
 /// This mark is not in [`MARKS`], because only aimed fault schedules reach it reliably.
 const RISKY_PURGE: &str = "a purge could have completed a read";
@@ -272,7 +302,8 @@ impl Spec for Merged {
 /// The clients of one node.
 #[derive(Clone, Debug)]
 pub struct Clients {
-    copies: Copies,
+    /// Each command that continues a session has one of these consistency levels.
+    levels: Vec<Copies>,
     pending: BTreeMap<Tag, Op>,
     /// For the read of a client that has just written another key: that key and its value.
     wrote: BTreeMap<Tag, (Bytes, Bytes)>,
@@ -291,6 +322,23 @@ impl Clients {
         self.pending.insert(tag, op);
     }
 
+    fn level(&self, rng: &mut Rng) -> Copies {
+        self.levels[usize::try_from(rng.below(self.levels.len() as u64)).unwrap_or(0)]
+    }
+
+    /// Submits a read by a client that has the token `seen`.
+    fn read(
+        &mut self,
+        key: Bytes,
+        seen: Seen,
+        answers: &mut Answers<'_, Command, Call<Op, Option<BTreeSet<Bytes>>>>,
+    ) -> Tag {
+        let copies = self.level(answers.rng());
+        let tag = answers.submit(Command::Get { key: key.clone(), copies, seen });
+        self.invoke(tag, Op::Read { key }, answers);
+        tag
+    }
+
     /// Submits a write, or a deletion, by a client that has read the values in `replaces` and got the token
     /// `seen`.
     fn replace(
@@ -301,15 +349,18 @@ impl Clients {
         seen: Seen,
         answers: &mut Answers<'_, Command, Call<Op, Option<BTreeSet<Bytes>>>>,
     ) {
-        let command = Command::Put { key: key.clone(), value: value.clone(), copies: self.copies, seen };
+        let copies = self.level(answers.rng());
+        let command = Command::Put { key: key.clone(), value: value.clone(), copies, seen };
         let tag = answers.submit(command);
         self.invoke(tag, Op::Write { key, value, replaces }, answers);
     }
 }
 
-/// A value that almost certainly differs from all others, including those of the plan's commands.
+/// A value that almost certainly differs from all others, including those of the plan's commands. The
+/// longest ones exceed the limit by one byte.
 fn fresh_value(rng: &mut Rng) -> Bytes {
-    value(1_000 + rng.below(u64::MAX >> 20))
+    let digits = 11 + usize::try_from(rng.below(7)).unwrap_or(0);
+    format!("{:0digits$}", rng.below(100_000_000_000)).into()
 }
 
 impl App<Store> for Clients {
@@ -338,10 +389,11 @@ impl App<Store> for Clients {
         match event {
             Event::Got { values, seen, .. } if self.wrote.contains_key(&tag) => {
                 answers.ok(tag, Call::answered(op, Some(values.iter().cloned().collect())));
-                // The client replaces what it has written, without another look at that key.
+                // The client replaces or deletes what it has written, without another look at that key.
                 let Some((key, old)) = self.wrote.remove(&tag) else { return };
-                let new = fresh_value(answers.rng());
-                self.replace(key, Some(new), [old].into(), seen.clone(), answers);
+                let deletes = answers.rng().below(4) == 0;
+                let new = if deletes { None } else { Some(fresh_value(answers.rng())) };
+                self.replace(key, new, [old].into(), seen.clone(), answers);
             }
             Event::Got { values, seen, .. } => {
                 let values: BTreeSet<_> = values.iter().cloned().collect();
@@ -363,16 +415,18 @@ impl App<Store> for Clients {
             Event::Refused { .. } => answers.fail(tag, Call::asked(op)),
             Event::Stored { seen, .. } => {
                 answers.ok(tag, Call::answered(op.clone(), None));
-                // Some clients read another key next.
-                let Op::Write { key, value: Some(value), .. } = op else { return };
-                let other = name(answers.rng().below(KEYS));
+                let Op::Write { key, value, .. } = op else { return };
+                let ends_session = answers.rng().below(2) == 0;
+                if ends_session {
+                    return;
+                }
 
-                if other != key && answers.rng().below(2) == 0 {
-                    let copies = self.copies;
-                    let seen = seen.clone();
-                    let tag = answers.submit(Command::Get { key: other.clone(), copies, seen });
+                // The client reads a key next, which may be the one that it has written or deleted.
+                let next = name(answers.rng().below(KEYS));
+                let tag = self.read(next.clone(), seen.clone(), answers);
+                let Some(value) = value else { return };
+                if next != key {
                     self.wrote.insert(tag, (key, value));
-                    self.invoke(tag, Op::Read { key: other }, answers);
                 }
             }
             _ => answers.ok(tag, Call::answered(op, None)),
@@ -392,9 +446,9 @@ struct NoResurrection {
     /// The origin under which each node writes, if it has one. It changes when the node loses its disk.
     origins: BTreeMap<NodeId, Option<Origin>>,
     /// The dots (write ids) of the versions that a node has, by node and key.
-    held: BTreeMap<(NodeId, u64), BTreeSet<String>>,
+    held: BTreeMap<(NodeId, u64), BTreeSet<Dot>>,
     /// The dots of the versions that it had earlier.
-    dropped: BTreeMap<(NodeId, u64), BTreeSet<String>>,
+    dropped: BTreeMap<(NodeId, u64), BTreeSet<Dot>>,
 }
 
 impl Invariant<Cluster> for NoResurrection {
@@ -412,7 +466,7 @@ impl Invariant<Cluster> for NoResurrection {
         }
 
         for key in 0..KEYS {
-            let now = node.versions(&name(key)).iter().map(|version| format!("{:?}", version.dot)).collect();
+            let now = node.versions(&name(key)).iter().map(|version| version.dot).collect();
             let held = self.held.entry((step.node, key)).or_default();
             if *held == now {
                 continue;
@@ -426,9 +480,9 @@ impl Invariant<Cluster> for NoResurrection {
             }
 
             let dropped = self.dropped.entry((step.node, key)).or_default();
-            dropped.extend(held.difference(&now).cloned());
+            dropped.extend(held.difference(&now).copied());
             if let Some(resurrected) = now.intersection(dropped).next() {
-                return Err(format!("{resurrected} of key {key} came back to {}", step.node));
+                return Err(format!("{resurrected:?} of key {key} came back to {}", step.node));
             }
             *held = now;
         }

@@ -1,0 +1,148 @@
+//! Sessions that move between lagging nodes, and read, write and delete at any consistency level.
+//!
+//! The checks use only what the clients submit and receive.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use quorate_machine::Rng;
+use quorate_replication::{
+    Seen,
+    store::{Command, Copies, Event},
+};
+use quorate_sim::depth;
+
+use crate::lab::{Lab, any, get, nobody, put, some};
+
+const NODES: [u64; 3] = [1, 2, 3];
+
+/// A key and one of its values. No two writes have the same value.
+type Value = (&'static str, Bytes);
+
+#[derive(Clone, Default)]
+struct Session {
+    token: Seen,
+    /// The values that it has read or written.
+    seen: BTreeSet<Value>,
+    /// The values that it knows to be replaced or deleted.
+    gone: BTreeSet<Value>,
+}
+
+impl Session {
+    fn values_of(&self, key: &str) -> Vec<Value> {
+        self.seen.iter().filter(|(other, _)| *other == key).cloned().collect()
+    }
+
+    /// Receives the token of another client, and with it all that the client knows.
+    fn merge(&mut self, other: Self) {
+        self.token.merge(&Seen::from_bytes(&other.token.to_bytes()).expect("a token"));
+        self.seen.extend(other.seen);
+        self.gone.extend(other.gone);
+    }
+}
+
+struct Run {
+    seed: u64,
+    rng: Rng,
+    lab: Lab,
+    /// The values that a write may have replaced.
+    replaced: BTreeSet<Value>,
+    /// For each value, those that its writer knew to be gone, or has replaced.
+    gone_before: BTreeMap<Value, BTreeSet<Value>>,
+}
+
+impl Run {
+    fn level(&mut self) -> Copies {
+        any(&mut self.rng, &[Copies::One, Copies::One, Copies::Majority, Copies::All])
+    }
+
+    /// Runs a command on any node, which reaches only some others.
+    fn call(&mut self, command: Command) -> Event {
+        let id = any(&mut self.rng, &NODES);
+        let among = some(&NODES, &mut self.rng, id);
+        self.lab.run(id, command, &among)
+    }
+
+    fn read(&mut self, session: &mut Session, key: &'static str) {
+        let command = get(key, self.level(), &session.token);
+        let Event::Got { values, seen, .. } = self.call(command) else { return };
+        let values: BTreeSet<Value> = values.iter().map(|value| (key, value.clone())).collect();
+
+        for earlier in session.values_of(key) {
+            if !values.contains(&earlier) {
+                assert!(self.replaced.contains(&earlier), "seed {}: a read misses {earlier:?}", self.seed);
+                session.gone.insert(earlier);
+            }
+        }
+        for value in &values {
+            let gone = self.gone_before.get(value).expect("a rejected write has no effect");
+            session.gone.extend(gone.iter().cloned());
+        }
+
+        let stale = values.intersection(&session.gone).next();
+        assert_eq!(stale, None, "seed {}: a read returns a value that is gone", self.seed);
+        session.seen.extend(values);
+        session.token = seen;
+    }
+
+    fn write(&mut self, session: &mut Session, key: &'static str, value: Option<Bytes>) {
+        let copies = self.level();
+        let command =
+            Command::Put { key: key.into(), value: value.clone(), copies, seen: session.token.clone() };
+        let outcome = self.call(command);
+        if matches!(outcome, Event::Refused { .. }) {
+            return;
+        }
+
+        let mut next = session.clone();
+        next.gone.extend(session.values_of(key));
+        self.replaced.extend(session.values_of(key));
+        if let Some(value) = value {
+            next.seen.insert((key, value.clone()));
+            self.gone_before.insert((key, value), next.gone.clone());
+        }
+
+        if let Event::Stored { seen, .. } = outcome {
+            *session = Session { token: seen, ..next };
+        }
+    }
+}
+
+#[test]
+pub(crate) fn sessions_keep_their_guarantees_at_any_level() {
+    for seed in depth::seeds(600) {
+        let lab = Lab::with(3, |config| config.give_up_after = Duration::from_millis(150));
+        let rng = Rng::new(seed);
+        let mut run = Run { seed, rng, lab, replaced: BTreeSet::new(), gone_before: BTreeMap::new() };
+        let mut sessions = vec![Session::default(); 3];
+
+        for nth in 0..60 {
+            let key = any(&mut run.rng, &["a", "b"]);
+            let client = any(&mut run.rng, &[0, 1, 2]);
+            match run.rng.below(9) {
+                0..4 => run.read(&mut sessions[client], key),
+                4..6 => run.write(&mut sessions[client], key, Some(nth.to_string().into())),
+                6..8 => run.write(&mut sessions[client], key, None),
+                _ => {
+                    let other = sessions[(client + 1) % 3].clone();
+                    sessions[client].merge(other);
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn a_token_covers_its_response_and_the_latest_64_earlier_values() {
+    let mut lab = Lab::new(1);
+    let mut seen = nobody();
+    for key in 0..66 {
+        seen = lab.write(1, put(key.to_string(), Some("old"), Copies::One, &seen));
+    }
+
+    lab.put(1, "0", "new", &seen);
+    lab.put(1, "1", "new", &seen);
+    assert_eq!(lab.values(1, "0"), ["old", "new"]);
+    assert_eq!(lab.values(1, "1"), ["new"]);
+}
