@@ -12,7 +12,9 @@ use quorate_raft::{Body, Entry, Image, Index, LogId, Payload, Role, Term};
 use quorate_replica::on_leader::{Config, Event, Group, Message, OnLeader, Outside};
 use quorate_sim::{
     Answers, App, Bounds, Fault, Invariant, Marks, Node, NodeSet, Plan, Portrait, Step, StepKind, Subject,
-    Trigger, View, Who, depth::scaled, generate,
+    Trigger, View, Who,
+    depth::{scaled, seeds},
+    generate,
 };
 
 use crate::cluster::{
@@ -541,6 +543,83 @@ pub(crate) fn a_follower_that_cannot_compact_stops_when_its_log_is_full() {
         let mut lab = partly_upgraded(records_max);
         assert_eq!(add(&mut lab, 2, 150), []);
         assert_eq!(add(&mut lab, 2, 600), OLD);
+    }
+}
+
+const MEMBERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+
+fn start_member(lab: &mut Lab<OnLeader<Sum>>, id: NodeId, records_max: u64, rejoins: bool) {
+    let mut config = Config { records_max, ..config(id, 3) };
+    config.raft.log_keep_entries = 0;
+
+    let started = lab.start_with(id, |mut image, seed, now| {
+        if rejoins {
+            image.rejoin_if_empty(now.as_nanos());
+        }
+        OnLeader::recover(config, image, seed, now)
+    });
+    started.expect("a node");
+}
+
+/// Waits for an instance, and returns the sum with which it acknowledges the addition of 1. `None` if none runs.
+fn increment(lab: &mut Lab<OnLeader<Sum>>) -> Option<u64> {
+    let runs = |lab: &Lab<OnLeader<Sum>>, id| lab.node(id).is_some_and(|node| node.machine().is_some());
+    lab.run(SECOND * 5);
+    lab.take_events();
+
+    let leader = MEMBERS.into_iter().find(|id| runs(lab, *id))?;
+    lab.submit(leader, 1);
+    let Some((_, Event::Machine(added))) = lab.next_event(SECOND) else { panic!("no acknowledgement") };
+    Some(added.sum)
+}
+
+/// Each node in turn loses its disk, while the only other node with the last record is down. Returns the sums that
+/// were acknowledged.
+fn sums_despite_lost_disks(seed: u64, rejoins: bool) -> Vec<u64> {
+    let mut rng = Rng::new(seed);
+    let records_max = if seed % 2 == 0 { 1 } else { 10_000 };
+    let mut lab = Lab::with_seed(seed);
+    for id in MEMBERS {
+        start_member(&mut lab, id, records_max, false);
+    }
+
+    let mut sums = Vec::from_iter(increment(&mut lab));
+    for turn in 0..3 {
+        let [lost, lagging, witness] = [0, 1, 2].map(|offset| MEMBERS[(turn + offset) % 3]);
+        lab.crash(lagging);
+        sums.extend(increment(&mut lab));
+
+        lab.crash(witness);
+        lab.replace_disk(lost, Image::default());
+        lab.run(SECOND); // until their messages are gone
+        start_member(&mut lab, lost, records_max, rejoins);
+        start_member(&mut lab, lagging, records_max, rejoins);
+        if let Some(sum) = increment(&mut lab) {
+            sums.push(sum);
+            break; // two nodes without the last record have elected a leader
+        }
+        start_member(&mut lab, witness, records_max, rejoins);
+
+        // Any node may restart in the middle of the rejoin.
+        lab.run(Duration::from_millis(rng.below(700)));
+        start_member(&mut lab, pick(&mut rng, MEMBERS), records_max, rejoins);
+        sums.extend(increment(&mut lab));
+    }
+    sums
+}
+
+#[test]
+fn acknowledged_writes_survive_the_rejoin_of_each_node() {
+    for seed in seeds(200) {
+        assert_eq!(sums_despite_lost_disks(seed, true), [1, 2, 3, 4, 5, 6, 7], "seed {seed}");
+    }
+}
+
+/// This shows that the schedule of the test above needs the rejoin.
+#[test]
+fn a_plain_start_after_a_lost_disk_loses_an_acknowledged_write() {
+    for seed in seeds(200) {
+        assert_eq!(sums_despite_lost_disks(seed, false), [1, 2, 2], "seed {seed}");
     }
 }
 

@@ -1,10 +1,11 @@
-//! The records and checkpoints of `quorate-txn` can be read back, so `OnLeader` restarts none of its instances.
+//! `quorate-txn` on a leader. Its records and checkpoints can be read back, so `OnLeader` restarts none of its
+//! instances, and its coordinator can give up on a participant.
 
 use core::time::Duration;
 
 use quorate_machine::{Durable, Lab, NodeId};
 use quorate_quorum::Voters;
-use quorate_replica::on_leader::{Config, Event, OnLeader};
+use quorate_replica::on_leader::{Config, Event, Group, OnLeader, Outside};
 use quorate_txn::{
     commit::{self, Commit, Outcome, Vote},
     saga::{self, Act, Executor, Job, NotDone, Script, executor},
@@ -87,4 +88,52 @@ fn sagas_end() {
 
     let ended = events.iter().filter(|event| matches!(event, executor::Event::Ended { .. }));
     assert_eq!(ended.count(), COMMANDS);
+}
+
+const LOST: NodeId = NodeId(21);
+
+/// A transaction with one participant stays open until that participant reports its decision.
+fn begin_with_the_lost_node() -> commit::Command {
+    commit::Command::Begin { shares: vec![(LOST, "x".into())] }
+}
+
+#[test]
+fn a_replicated_coordinator_can_give_up_on_a_lost_participant() {
+    let mut lab = Lab::<OnLeader<Commit>>::new();
+    for id in IDS {
+        let raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
+        let machine = commit::Config::new(OWN);
+        lab.start(id, Config { raft, machine, tag_of: commit::Event::tag, records_max: 3 }).unwrap();
+    }
+    let (leader, _) = lab.next_event(Duration::from_secs(10)).unwrap();
+    lab.run(Duration::from_secs(1));
+    lab.take_events();
+
+    lab.submit(leader, begin_with_the_lost_node());
+    assert_eq!(lab.next_event(Duration::from_secs(30)), None);
+
+    for id in IDS {
+        assert_eq!(lab.node_mut(id).unwrap().machine_mut().is_some(), id == leader);
+    }
+    lab.node_mut(leader).unwrap().machine_mut().unwrap().give_up_on(LOST);
+
+    let (_, event) = lab.next_event(Duration::from_millis(10)).unwrap();
+    assert!(matches!(event, Event::Machine(commit::Event::Decided { outcome: Outcome::Abort, .. })));
+    assert_eq!(lab.node(leader).unwrap().machine().unwrap().open(), 0);
+}
+
+#[test]
+fn a_coordinator_outside_can_give_up_on_a_lost_participant() {
+    let id = NodeId(20);
+    let mut lab = Lab::<Outside<Commit>>::new();
+    lab.start(id, (commit::Config::new(id), Group { id: OWN, members: IDS.into() })).unwrap();
+    lab.run(Duration::from_secs(1));
+    lab.take_events();
+
+    lab.submit(id, begin_with_the_lost_node());
+    assert_eq!(lab.next_event(Duration::from_secs(30)), None);
+
+    lab.node_mut(id).unwrap().machine_mut().give_up_on(LOST);
+    let (_, event) = lab.next_event(Duration::from_millis(10)).unwrap();
+    assert!(matches!(event, commit::Event::Decided { outcome: Outcome::Abort, .. }));
 }
