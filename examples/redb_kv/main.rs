@@ -26,7 +26,7 @@ mod kv;
 use std::{
     fs::{self, File},
     hash::{DefaultHasher, Hash as _, Hasher as _},
-    io,
+    io::{self, BufRead as _},
     path::Path,
     process, thread,
     time::Duration,
@@ -100,8 +100,12 @@ pub(crate) fn run(
 
     println!("Node {id} is running. Commands: {COMMANDS}");
     let mut client = Client { node, kv, session: None, number: 0, retries: 0 };
-    for line in io::stdin().lines() {
-        match client.answer(&line?) {
+    for line in io::stdin().lock().split(b'\n') {
+        let Ok(line) = String::from_utf8(line?) else {
+            println!("error: the line is not UTF-8");
+            continue;
+        };
+        match client.answer(line.strip_suffix('\r').unwrap_or(&line)) {
             Ok(answer) => println!("{answer}"),
             Err(error) => println!("error: {error}"),
         }

@@ -60,6 +60,9 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     }
     let mut nodes = Vec::from([0, 1, 2].map(|place| cluster.start("new", place, SLOW)));
     assert!(nodes[2].ask("increment name").starts_with("error: the value is not a number"));
+    nodes[2].send(b"put name M\xfcller");
+    assert_eq!(nodes[2].line(), "error: the line is not UTF-8");
+    assert_eq!(nodes[2].ask("get name\r"), "Ada");
 
     // The leader is killed while a follower writes and retries.
     let mut count = 0;

@@ -2,7 +2,7 @@
 //! run it.
 #![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a program")]
 
-use std::{env, error::Error, process, thread};
+use std::{env, error::Error, io::BufRead, process, thread};
 
 use quorate_service::{
     CertificateFiles, Config, Ended, Node, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine,
@@ -50,8 +50,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
     });
 
-    for line in std::io::stdin().lines() {
-        match block_on(node.write(line?.parse()?)) {
+    for line in std::io::stdin().lock().split(b'\n') {
+        let Ok(number) = String::from_utf8_lossy(&line?).trim().parse() else {
+            println!("not an integer");
+            continue;
+        };
+        match block_on(node.write(number)) {
             Ok(sum) => println!("{sum}"),
             Err(error) => println!("{error}"),
         }
