@@ -26,7 +26,7 @@ impl StateMachine for Count {
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.put(&self.0.to_le_bytes());
+        to.put_part(self.0.to_le_bytes().to_vec().into());
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
@@ -208,4 +208,17 @@ fn writes_are_rejected_while_the_log_is_full_of_commands_that_the_state_has_not_
         "{:?}",
         node.events
     );
+}
+
+#[test]
+pub(crate) fn the_limit_of_a_driver_does_not_split_a_chunk_of_the_state() {
+    let mut node = LaggingNode::start(config());
+    node.applier.limit_filled_chunks(3);
+    node.now = node.now + config().raft.election_timeout * 2;
+    node.step(Input::Wake);
+
+    node.submit(1, quorate_replica::Command::Snapshot);
+    node.catch_up();
+    let Some(Event::Snapshot { parts, .. }) = node.events.last() else { panic!("{:?}", node.events) };
+    assert_eq!(parts.len(), 1);
 }
