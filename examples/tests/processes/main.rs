@@ -89,6 +89,10 @@ fn main() -> ExitCode {
             trips::a_call_that_times_out_closes_its_connection
         ),
         test("trips::a_line_that_is_not_utf8_is_skipped", trips::a_line_that_is_not_utf8_is_skipped),
+        test(
+            "trips::a_service_that_acts_once_per_key_cancels",
+            trips::a_service_that_acts_once_per_key_cancels
+        ),
         test("trips::every_trip_is_booked_or_undone", || run(trips::every_trip_is_booked_or_undone)),
         test("warehouse::survives_kills_and_rejects_bad_requests", || {
             run(warehouse::survives_kills_and_rejects_bad_requests);

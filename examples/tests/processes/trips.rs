@@ -1,11 +1,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io,
+    io::{self, BufRead, BufReader, Write},
     net::SocketAddr,
     time::Duration,
 };
 
-use hyper::{Method, StatusCode};
+use hyper::{Method, Request, StatusCode};
 use quorate_machine::Rng;
 use quorate_sim::harness::{Process, TIMEOUT, child};
 use tokio::net::TcpListener;
@@ -40,6 +40,38 @@ pub(crate) fn a_call_that_times_out_closes_its_connection() {
         call.set_read_timeout(Some(TIMEOUT)).unwrap();
         io::copy(&mut call, &mut io::sink()).expect("the orchestrator closes the connection");
     }
+}
+
+/// The test acts as all three services, with one set of idempotency keys. It rejects the payment.
+pub(crate) fn a_service_that_acts_once_per_key_cancels() {
+    let folder = tempfile::tempdir().unwrap();
+    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = service.local_addr().unwrap().to_string();
+    let (orchestrator, _) = Process::server(child("trips").args([&address; 3]).current_dir(&folder));
+    orchestrator.send("ann");
+
+    let expected = ["PUT /n1-1-0", "DELETE /n1-1-0", "PUT /n1-1-1", "DELETE /n1-1-1", "PUT /n1-1-2"];
+    let mut handled = BTreeMap::new();
+    while handled.len() < expected.len() {
+        let (mut call, _) = service.accept().unwrap();
+        call.set_read_timeout(Some(TIMEOUT)).unwrap();
+        let lines = BufReader::new(&call).lines().map(Result::unwrap);
+        let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+        let request = head[0].trim_end_matches(" HTTP/1.1");
+        let key =
+            head.iter().find_map(|line| line.strip_prefix("idempotency-key: ")).expect("an idempotency key");
+
+        let first = handled.entry(key.to_owned()).or_insert_with(|| request.to_owned());
+        assert_eq!(first, request, "the second request would be skipped as a retry of the first");
+
+        let status = if request == "PUT /n1-1-2" { StatusCode::CONFLICT } else { StatusCode::OK };
+        write!(call, "HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n").unwrap();
+        io::copy(&mut call, &mut io::sink()).expect("the orchestrator closes the connection");
+    }
+
+    assert_eq!(handled.into_values().collect::<Vec<_>>(), expected);
+    assert_eq!(orchestrator.line(), "Trip n1-1 begins.");
+    assert_eq!(orchestrator.line(), "Trip n1-1 is not possible.");
 }
 
 pub(crate) fn a_line_that_is_not_utf8_is_skipped() {
@@ -150,7 +182,8 @@ fn trips_at(service: SocketAddr) -> BTreeSet<String> {
 /// Sends a request again until there is an answer.
 fn ask(service: SocketAddr, method: &Method, path: &str) -> (StatusCode, String) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let attempt = |_| runtime.block_on(trip::request(service, method.clone(), path, "".into())).ok();
+    let head = || Request::builder().method(method).uri(path);
+    let attempt = |_| runtime.block_on(trip::request(service, head(), "".into())).ok();
     let (status, text) = (0..10).find_map(attempt).expect("an answer");
     (status, String::from_utf8(text.to_vec()).unwrap())
 }
