@@ -2,7 +2,8 @@
 //! snapshot has its own bytes, and a candidate is set aside until the others have committed. No message is forged.
 //!
 //! The simulated clusters spread their faults over realistic runs. Here most steps have one, and each node has
-//! its own clock, so that an election can outlast any number of others.
+//! its own clock, so that an election can outlast any number of others. At the end, a bare majority must serve reads
+//! and writes.
 #![allow(deprecated, reason = "`Command::ChangeVoters` changes the voters at the worst moments")]
 #![expect(clippy::wildcard_enum_match_arm, reason = "most kinds need no special treatment")]
 
