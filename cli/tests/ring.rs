@@ -229,7 +229,10 @@ fn a_plan_fails_if_replicas_are_missing_afterwards() {
     let no_nodes =
         output(&["ring", "plan", &before, &empty, "--by", "maglev", "--size", "101", "--keys", "10"]);
     assert_eq!(no_nodes.status.code(), Some(FAILURE));
-    assert_contains(&stdout(&no_nodes), "100.00 % of 10 keys move; the minimum for a perfect balance is 0.00 %");
+    assert_contains(
+        &stdout(&no_nodes),
+        "100.00 % of 10 keys move; the minimum for a perfect balance is 0.00 %",
+    );
     assert_contains(&stderr(&no_nodes), "replicas are missing afterwards");
 }
 
