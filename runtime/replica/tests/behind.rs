@@ -214,7 +214,7 @@ fn writes_are_rejected_while_the_log_is_full_of_commands_that_the_state_has_not_
 pub(crate) fn the_limit_of_a_driver_does_not_split_a_chunk_of_the_state() {
     let mut node = LaggingNode::start(config());
     node.applier.limit_filled_chunks(3);
-    node.now = node.now + config().raft.election_timeout * 2;
+    node.now += config().raft.election_timeout * 2;
     node.step(Input::Wake);
 
     node.submit(1, quorate_replica::Command::Snapshot);
