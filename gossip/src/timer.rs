@@ -1,8 +1,10 @@
 use quorate_machine::NodeId;
 
-use crate::broadcast::Errand;
+use crate::message::Errand;
 
 /// A timer. It does nothing if it has become obsolete by the time it is due.
+///
+/// Timers that are due at the same time fire in the order of these variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Timer {
     /// Evaluate the last probe, and start the next one.

@@ -7,16 +7,11 @@ use alloc::{
     collections::{BTreeMap, BTreeSet},
     vec::Vec,
 };
-use core::hash::{Hash, Hasher};
 
-use quorate_machine::{NodeId, OutboxOf, Time};
+use quorate_machine::NodeId;
 
-use crate::{
-    claim::{Claim, Status},
-    message::Body,
-    node::Gossip,
-    timer::Timer,
-};
+use super::{Claim, Membership, Status};
+use crate::{context::Context, message::Body, timer::Timer};
 
 /// How often a node sends a suspicion to random members, unless suspects have recently refuted. That suffices
 /// for a crash, because each confirmation is sent as often again.
@@ -24,19 +19,35 @@ const SUSPICION_RETRANSMITS: u32 = 3;
 
 /// The queue of updates to disseminate. It holds only ids, because the latest claim is always the one to
 /// send.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Updates {
+#[derive(Clone, Debug, Default, Hash)]
+pub(super) struct Updates {
     /// How often each update has been sent.
     sent: BTreeMap<NodeId, u32>,
     /// The same entries, least often sent first.
     order: BTreeSet<(u32, NodeId)>,
     /// The updates that the successor has not been sent yet.
     for_successor: BTreeSet<NodeId>,
+    /// Whether a [`Timer::Gossip`] is pending. There is at most one, since each schedules the next.
+    is_gossip_scheduled: bool,
 }
 
 impl Updates {
-    pub(crate) fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.order.is_empty() && self.for_successor.is_empty()
+    }
+
+    /// Spreads the latest claim about a node.
+    pub(super) fn disseminate(&mut self, cx: &mut Context<'_>, id: NodeId) {
+        self.set(id, 0);
+        self.for_successor.insert(id);
+        self.schedule_gossip(cx);
+    }
+
+    fn schedule_gossip(&mut self, cx: &mut Context<'_>) {
+        if !self.is_gossip_scheduled {
+            self.is_gossip_scheduled = true;
+            cx.timers.add(cx.now + cx.config.gossip_every, Timer::Gossip);
+        }
     }
 
     fn set(&mut self, id: NodeId, sent: u32) {
@@ -47,7 +58,7 @@ impl Updates {
         debug_assert_eq!(self.order.len(), self.sent.len(), "the two orders of the updates disagree");
     }
 
-    pub(crate) fn remove(&mut self, id: NodeId) {
+    pub(super) fn remove(&mut self, id: NodeId) {
         self.for_successor.remove(&id);
         self.end_random_gossip(id);
     }
@@ -57,54 +68,37 @@ impl Updates {
             self.order.remove(&(sent, id));
         }
     }
-
-    pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (&self.sent, &self.for_successor).hash(&mut hasher);
-    }
 }
 
-impl Gossip {
-    /// Spreads the latest claim about a node.
-    pub(crate) fn disseminate(&mut self, now: Time, id: NodeId) {
-        self.updates.set(id, 0);
-        self.updates.for_successor.insert(id);
-        self.schedule_gossip(now);
-    }
-
-    fn schedule_gossip(&mut self, now: Time) {
-        if !self.is_gossip_scheduled {
-            self.is_gossip_scheduled = true;
-            self.timers.add(now + self.config.gossip_every, Timer::Gossip);
-        }
-    }
-
-    pub(crate) fn on_gossip_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        self.is_gossip_scheduled = false;
+impl Membership {
+    /// Runs one round of gossip.
+    pub(crate) fn on_gossip_due(&mut self, cx: &mut Context<'_>) {
+        self.updates.is_gossip_scheduled = false;
         if self.updates.is_empty() {
             return;
         }
 
-        let successor = self.gossip_to_successor(out);
-        let others = self.tuning.fanout - usize::from(successor.is_some());
-        for peer in self.pick_peers(others.max(1), successor) {
+        let successor = self.gossip_to_successor(cx);
+        let others = cx.tuning.fanout - usize::from(successor.is_some());
+        for peer in self.outage.pick_peers(&self.table, cx.rng, others.max(1), successor) {
             if !self.updates.order.is_empty() {
-                self.send(peer, Body::News, out);
+                self.send(cx, peer, Body::News);
             }
         }
 
         if !self.updates.is_empty() {
-            self.schedule_gossip(now);
+            self.updates.schedule_gossip(cx);
         }
     }
 
     /// Sends the successor as many of its updates as fit into a message. Returns it if there were any.
-    fn gossip_to_successor(&mut self, out: &mut OutboxOf<Self>) -> Option<NodeId> {
+    fn gossip_to_successor(&mut self, cx: &mut Context<'_>) -> Option<NodeId> {
         let Some(successor) = self.table.successor() else {
             self.updates.for_successor.clear();
             return None;
         };
 
-        let mut left = self.capacity_for_claims(&Body::News);
+        let mut left = self.capacity_beside(cx, &Body::News);
         let mut claims = Vec::new();
         while let Some(&id) = self.updates.for_successor.first() {
             if let Some(claim) = self.update_about(id) {
@@ -120,20 +114,20 @@ impl Gossip {
         if claims.is_empty() {
             return None;
         }
-        self.send_claims(successor, Body::News, claims, out);
+        self.send_claims(cx, successor, Body::News, claims);
         Some(successor)
     }
 
     /// The claim to disseminate about a node, unless it may be outdated.
     fn update_about(&self, id: NodeId) -> Option<Claim> {
         let row = self.table.get(id)?;
-        if self.can_vouch_for(row) { self.claim_about(id) } else { None }
+        if self.stale.can_vouch_for(row) { self.claim_about(id) } else { None }
     }
 
     /// How often an update is sent to random members, chosen so that it reaches nearly all of them. It covers
     /// at least one round of gossip.
-    fn retransmit_limit(&self, status: Status) -> u32 {
-        let round = u32::try_from(self.tuning.fanout).unwrap_or(u32::MAX);
+    fn retransmit_limit(&self, cx: &Context<'_>, status: Status) -> u32 {
+        let round = u32::try_from(cx.tuning.fanout).unwrap_or(u32::MAX);
         let nodes = self.table.live() as u64 + 1;
         let for_size = 5 * nodes.ilog2() / 4;
         let limit = if self.outage.has_recent_refutation() {
@@ -147,7 +141,7 @@ impl Gossip {
     }
 
     /// Adds as many updates as fit into `capacity` bytes to `claims`, least often sent first.
-    pub(crate) fn take_updates(&mut self, capacity: usize, claims: &mut Vec<Claim>) {
+    pub(super) fn take_updates(&mut self, cx: &Context<'_>, capacity: usize, claims: &mut Vec<Claim>) {
         let mut left = capacity.saturating_sub(claims.iter().map(Claim::bytes).sum());
         let mut repeated = Vec::new();
         let mut finished = Vec::new();
@@ -161,7 +155,7 @@ impl Gossip {
             }
 
             left -= claim.bytes();
-            if sent + 1 < self.retransmit_limit(claim.status) {
+            if sent + 1 < self.retransmit_limit(cx, claim.status) {
                 repeated.push((id, sent + 1));
             } else {
                 finished.push(id);

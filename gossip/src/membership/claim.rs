@@ -3,6 +3,8 @@
 use bytes::Bytes;
 use quorate_machine::NodeId;
 
+use crate::message::{sized, varint};
+
 /// A node's incarnation, which orders the claims about it. Only the node itself raises its version: when it
 /// starts, publishes a key, or refutes a suspicion.
 #[doc(alias = "Incarnation")]
@@ -59,7 +61,7 @@ impl Status {
 
 impl Claim {
     /// Whether this claim is newer than another one about the same node.
-    pub(crate) fn replaces(&self, version: Version, status: Status) -> bool {
+    pub(super) fn replaces(&self, version: Version, status: Status) -> bool {
         (self.version, self.status) > (version, status)
     }
 
@@ -68,15 +70,4 @@ impl Claim {
         let numbers = [self.node.0, self.version.number, self.version.life.into(), self.by.0, self.keys];
         1 + numbers.into_iter().map(varint).sum::<usize>() + sized(&self.address)
     }
-}
-
-/// The encoded size of an integer.
-pub(crate) const fn varint(number: u64) -> usize {
-    let bits = u64::BITS - (number | 1).leading_zeros();
-    bits.div_ceil(7) as usize
-}
-
-/// The encoded size of a byte string with its length.
-pub(crate) const fn sized(bytes: &Bytes) -> usize {
-    varint(bytes.len() as u64) + bytes.len()
 }

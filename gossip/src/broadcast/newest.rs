@@ -1,5 +1,5 @@
 //! The members that have joined last. A relay may not know them yet, nor they the others. So a broadcast is
-//! sent directly to the last few, and is [confirmed](crate::confirmation) with other recent ones.
+//! sent directly to the last few, and is [confirmed](super::confirmation) with other recent ones.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -9,7 +9,7 @@ use quorate_machine::{Aside, NodeId, Time};
 use crate::membership::Channel;
 
 /// How many members get a subrange of their own. In a group of up to this many other members, that is all.
-pub(crate) const NEWEST_MAX: usize = 64;
+pub(super) const NEWEST_MAX: usize = 64;
 /// The maximum number of recent members: those of which this node has only just learned.
 const RECENT_MAX: usize = 256;
 /// How many of those may be rows that a joining node has fetched. Such members can be of any age, so they must
@@ -20,7 +20,7 @@ const RECENT_INTERVALS: u32 = 2;
 
 /// Two overlapping lists of live members, each in the order in which this node has learned of them.
 #[derive(Clone, Debug, Default, Hash)]
-pub(crate) struct Newest {
+pub(super) struct Newest {
     /// The last [`NEWEST_MAX`] members, however long ago they joined.
     last: Vec<NodeId>,
     recent: Vec<Recent>,
@@ -35,7 +35,7 @@ struct Recent {
 
 impl Newest {
     /// Records a member that has just come up.
-    pub(crate) fn insert(&mut self, now: Time, id: NodeId, channel: Channel) {
+    pub(super) fn insert(&mut self, now: Time, id: NodeId, channel: Channel) {
         debug_assert!(!self.last.contains(&id), "a member has come up twice without going");
 
         if self.last.len() == NEWEST_MAX {
@@ -63,13 +63,13 @@ impl Newest {
         }
     }
 
-    pub(crate) fn remove(&mut self, id: NodeId) {
+    pub(super) fn remove(&mut self, id: NodeId) {
         self.last.retain(|known| *known != id);
         self.recent.retain(|member| member.id != id);
     }
 
     /// Drops the members that are no longer recent, and frees their memory.
-    pub(crate) fn expire(&mut self, now: Time, probe_every: Duration) {
+    pub(super) fn expire(&mut self, now: Time, probe_every: Duration) {
         let age_max = probe_every.saturating_mul(RECENT_INTERVALS);
         self.recent.retain(|member| now.since(*member.since) < age_max);
         if self.recent.is_empty() {
@@ -77,12 +77,12 @@ impl Newest {
         }
     }
 
-    pub(crate) fn last(&self) -> impl Iterator<Item = &NodeId> {
-        self.last.iter()
+    pub(super) fn last(&self) -> impl Iterator<Item = NodeId> {
+        self.last.iter().copied()
     }
 
     /// The recent members that are not among the [last](Self::last).
-    pub(crate) fn other_recent(&self) -> impl Iterator<Item = NodeId> {
+    pub(super) fn other_recent(&self) -> impl Iterator<Item = NodeId> {
         self.recent.iter().map(|member| member.id).filter(|id| !self.last.contains(id))
     }
 }

@@ -8,13 +8,11 @@ use hashbrown::HashTable;
 use quorate_machine::{NodeId, Rng};
 use siphasher::sip::SipHasher13;
 
-use crate::{
-    claim::{Claim, Status, Version},
-    event::Member,
-};
+use super::{Claim, Status, Version};
+use crate::event::Member;
 
 /// The number of buckets, each with its own checksum, that anti-entropy compares.
-pub(crate) const BUCKETS: usize = 64;
+pub(super) const BUCKETS: usize = 64;
 /// The place of a row that is not in `Table::live`.
 const UNLISTED: u32 = u32::MAX;
 
@@ -24,7 +22,7 @@ pub(crate) struct Row {
     pub(crate) id: NodeId,
     pub(crate) version: Version,
     pub(crate) keys: u64,
-    pub(crate) address: Bytes,
+    pub(super) address: Bytes,
     /// Its index in `Table::live`, or [`UNLISTED`].
     place: u32,
     pub(crate) status: Status,
@@ -75,18 +73,18 @@ impl Row {
     }
 
     /// The claim that this node sends about it.
-    pub(crate) fn claim(&self, by: NodeId) -> Claim {
+    pub(super) fn claim(&self, by: NodeId) -> Claim {
         let Self { id, version, status, keys, ref address, .. } = *self;
         Claim { node: id, version, status, by, keys, address: address.clone() }
     }
 
     /// Whether a claim is about the same process. A process never changes its address, so another address
     /// means another process even if it has reused the seed.
-    pub(crate) fn is_process_of(&self, claim: &Claim) -> bool {
+    pub(super) fn is_process_of(&self, claim: &Claim) -> bool {
         self.version.life == claim.version.life && self.address == claim.address
     }
 
-    pub(crate) const fn bucket(&self) -> usize {
+    pub(super) const fn bucket(&self) -> usize {
         bucket_at(position(self.id))
     }
 
@@ -108,7 +106,7 @@ impl Row {
 }
 
 impl Table {
-    pub(crate) fn new(own: &Claim) -> Self {
+    pub(super) fn new(own: &Claim) -> Self {
         let mut table = Self {
             own: own.node,
             rows: Vec::new(),
@@ -123,7 +121,7 @@ impl Table {
     }
 
     /// The number of known nodes, including this one.
-    pub(crate) fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.rows.len()
     }
 
@@ -132,12 +130,25 @@ impl Table {
         self.live.len()
     }
 
-    pub(crate) const fn successor(&self) -> Option<NodeId> {
+    pub(super) const fn successor(&self) -> Option<NodeId> {
         self.successor
     }
 
-    pub(crate) fn rows(&self) -> &[Row] {
+    pub(super) fn rows(&self) -> &[Row] {
         &self.rows
+    }
+
+    pub(super) fn own_row(&self) -> &Row {
+        &self.rows[0]
+    }
+
+    /// The rows of the other live nodes.
+    pub(crate) fn members(&self) -> impl Iterator<Item = &Row> {
+        self.rows[1..].iter().filter(|row| row.status.is_live())
+    }
+
+    pub(super) fn is_live(&self, id: NodeId) -> bool {
+        self.get(id).is_some_and(|row| row.status.is_live())
     }
 
     fn row_of(&self, id: NodeId) -> Option<usize> {
@@ -149,7 +160,7 @@ impl Table {
         self.row_of(id).map(|row| &self.rows[row])
     }
 
-    pub(crate) const fn sums(&self) -> &[u64; BUCKETS] {
+    pub(super) const fn sums(&self) -> &[u64; BUCKETS] {
         &self.sums
     }
 
@@ -159,7 +170,7 @@ impl Table {
     }
 
     /// The rows of the buckets for which `is_wanted` is true, starting at row `begin` and wrapping around.
-    pub(crate) fn rows_of_buckets(
+    pub(super) fn rows_of_buckets(
         &self,
         begin: usize,
         is_wanted: impl Fn(usize) -> bool,
@@ -169,7 +180,7 @@ impl Table {
     }
 
     /// Adds a node that is not in the table.
-    pub(crate) fn insert(&mut self, claim: &Claim) {
+    pub(super) fn insert(&mut self, claim: &Claim) {
         let row = u32::try_from(self.rows.len()).unwrap_or(u32::MAX);
         grow(&mut self.rows);
         self.rows.push(Row::new(claim));
@@ -180,7 +191,7 @@ impl Table {
     }
 
     /// Replaces the state of a node.
-    pub(crate) fn update(&mut self, claim: &Claim) {
+    pub(super) fn update(&mut self, claim: &Claim) {
         let Some(row) = self.row_of(claim.node) else { return };
         let before = self.rows[row].sum();
         let place = self.rows[row].place;
@@ -188,7 +199,7 @@ impl Table {
         self.reindex(row, before);
     }
 
-    pub(crate) fn remove(&mut self, id: NodeId) {
+    pub(super) fn remove(&mut self, id: NodeId) {
         let Some(row) = self.row_of(id) else { return };
         let before = self.rows[row].sum();
         self.rows[row].status = Status::Left;
@@ -273,7 +284,7 @@ impl Table {
     }
 
     /// The next node to probe. Each is probed once in every round, in random order.
-    pub(crate) fn next_to_probe(&mut self, rng: &mut Rng) -> Option<NodeId> {
+    pub(super) fn next_to_probe(&mut self, rng: &mut Rng) -> Option<NodeId> {
         if self.live.is_empty() {
             return None;
         }
@@ -307,7 +318,7 @@ impl Table {
         chosen
     }
 
-    pub(crate) fn check(&self) {
+    pub(super) fn check(&self) {
         debug_assert_eq!(self.rows[0].id, self.own, "this node's row has moved");
         debug_assert_eq!(self.index.len(), self.rows.len(), "the index and the rows disagree");
         debug_assert!(self.probed <= self.live.len(), "more nodes were probed than are live");
@@ -316,11 +327,14 @@ impl Table {
             "the successor is not up"
         );
     }
+}
 
-    pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        self.sums.hash(&mut hasher);
+/// Omits the order of probing, which is random.
+impl Hash for Table {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.sums.hash(state);
         for row in &self.rows {
-            (row.id, row.version, row.status, row.keys, &row.address).hash(&mut hasher);
+            (row.id, row.version, row.status, row.keys, &row.address).hash(state);
         }
     }
 }

@@ -33,19 +33,19 @@ impl Search {
 impl Published {
     /// The version after which to request changes. A search ends at the `latest` change, or once the entries
     /// are within the publisher's own limit.
-    pub(crate) const fn wanted_after(&self, latest: u64, state_bytes_max: usize) -> u64 {
+    pub(in crate::keys) const fn wanted_after(&self, latest: u64, state_bytes_max: usize) -> u64 {
         let is_searching = self.upto < self.search.upto && self.search.upto < latest;
         if is_searching && self.bytes > state_bytes_max { self.search.upto } else { self.upto }
     }
 
-    /// Takes the changes that free memory from a page that cannot be merged. Returns whether the search has
-    /// advanced.
-    pub(crate) fn search(&mut self, page: Page, notify: Notify<'_>) -> bool {
+    /// Whether a page goes beyond those that were merged or searched, and leaves no gap.
+    pub(super) fn can_search(&self, page: &Page) -> bool {
         let searched = self.search.upto.max(self.upto);
-        if page.after > searched || page.upto <= searched {
-            return false;
-        }
+        page.after <= searched && page.upto > searched
+    }
 
+    /// Takes the changes that free memory from a page that cannot be merged.
+    pub(super) fn search(&mut self, page: Page, notify: Notify<'_>) {
         self.search.upto = page.upto;
         for entry in page.entries {
             if !self.frees_memory(&entry) || !self.is_new(&entry) {
@@ -56,7 +56,6 @@ impl Published {
             }
             self.insert(entry);
         }
-        true
     }
 
     /// Whether a change deletes a known value, or replaces it by a shorter one.

@@ -10,9 +10,9 @@
 
 use alloc::vec::Vec;
 
-use quorate_machine::NodeId;
+use quorate_machine::{NodeId, Rng};
 
-use crate::node::Gossip;
+use super::Table;
 
 /// How many of the latest senders are remembered.
 const SENDERS_MAX: usize = 3;
@@ -24,7 +24,7 @@ const REFUTATION_PROBES: u32 = 8;
 
 /// The evidence that most members are unreachable, and which ones are not.
 #[derive(Clone, Debug, Default, Hash)]
-pub(crate) struct Outage {
+pub(super) struct Outage {
     /// It rises with each failed probe, and falls with each successful one.
     score: u32,
     /// The number of probes until the latest refutation is no longer recent.
@@ -34,45 +34,48 @@ pub(crate) struct Outage {
 }
 
 impl Outage {
-    pub(crate) const fn is_widespread(&self) -> bool {
+    pub(super) const fn is_widespread(&self) -> bool {
         self.score >= SCORE_THRESHOLD
     }
 
-    pub(crate) const fn has_recent_refutation(&self) -> bool {
+    pub(super) const fn has_recent_refutation(&self) -> bool {
         self.refutation_ttl > 0
     }
 
     /// A suspect has turned out to be alive, so the failed probes are no evidence of crashes.
-    pub(crate) const fn note_refutation(&mut self) {
+    pub(super) const fn note_refutation(&mut self) {
         self.score = 0;
         self.refutation_ttl = REFUTATION_PROBES;
     }
 
-    pub(crate) fn note_probe(&mut self, is_acked: bool) {
+    pub(super) fn note_probe(&mut self, is_acked: bool) {
         self.refutation_ttl = self.refutation_ttl.saturating_sub(1);
         self.score = if is_acked { self.score.saturating_sub(1) } else { SCORE_MAX.min(self.score + 1) };
     }
 
-    pub(crate) fn note_sender(&mut self, id: NodeId) {
+    pub(super) fn note_sender(&mut self, id: NodeId) {
         self.senders.retain(|sender| *sender != id);
         self.senders.insert(0, id);
         self.senders.truncate(SENDERS_MAX);
     }
-}
 
-impl Gossip {
     /// Up to `count` live members other than `except`, for gossip or indirect probes. At least one is random,
     /// so that the survivors find each other.
-    pub(crate) fn pick_peers(&mut self, count: usize, except: Option<NodeId>) -> Vec<NodeId> {
-        if !self.outage.is_widespread() {
-            return self.table.sample(&mut self.rng, count, except);
+    pub(super) fn pick_peers(
+        &self,
+        table: &Table,
+        rng: &mut Rng,
+        count: usize,
+        except: Option<NodeId>,
+    ) -> Vec<NodeId> {
+        if !self.is_widespread() {
+            return table.sample(rng, count, except);
         }
 
-        let is_usable =
-            |id: &NodeId| Some(*id) != except && self.table.get(*id).is_some_and(|row| row.status.is_live());
-        let senders = self.outage.senders.iter().copied().filter(is_usable);
+        let is_usable = |id: &NodeId| Some(*id) != except && table.is_live(*id);
+        let senders = self.senders.iter().copied().filter(is_usable);
         let mut peers: Vec<NodeId> = senders.take(count.saturating_sub(1)).collect();
-        for id in self.table.sample(&mut self.rng, count - peers.len(), except) {
+        for id in table.sample(rng, count - peers.len(), except) {
             if !peers.contains(&id) {
                 peers.push(id);
             }

@@ -1,0 +1,119 @@
+//! Sending, for all three protocols. Every message carries this node's own claim and the checksum of its table,
+//! and goes only to an id whose address the driver has been given.
+
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use quorate_machine::{Aside, NodeId};
+
+use super::{Claim, FIRST_PLACEHOLDER, Membership, Status};
+use crate::{
+    context::Context,
+    event::Event,
+    message::{Body, Message},
+};
+
+/// The numbers of requests, and the temporary route for responses.
+#[derive(Clone, Debug, Default, Hash)]
+pub(super) struct Outgoing {
+    /// The last sequence number used for a request.
+    number: u64,
+    /// A node that may be sent to in this step even if it is not up, because the driver was given its
+    /// address.
+    contact: Aside<Option<NodeId>>,
+}
+
+impl Outgoing {
+    pub(super) const fn next_number(&mut self) -> u64 {
+        self.number += 1;
+        self.number
+    }
+
+    fn is_contact(&self, id: NodeId) -> bool {
+        *self.contact == Some(id)
+    }
+
+    fn set_contact(&mut self, cx: &mut Context<'_>, id: NodeId, address: &Bytes) {
+        cx.out.emit(Event::Contact { id, address: address.clone() });
+        *self.contact = Some(id);
+    }
+}
+
+/// Messages to members.
+impl Membership {
+    /// Sends a message with as many piggybacked updates as fit.
+    pub(super) fn send(&mut self, cx: &mut Context<'_>, to: NodeId, body: Body) {
+        let capacity = self.capacity_beside(cx, &body);
+        let mut claims = self.claim_to_refute(to, capacity);
+        self.take_updates(cx, capacity, &mut claims);
+        self.send_claims(cx, to, body, claims);
+    }
+
+    /// Sends a message whose receiver was not chosen at random. Each update is sent only a few times, and
+    /// would miss members if many of its copies went to the same ones.
+    pub(crate) fn send_without_updates(&self, cx: &mut Context<'_>, to: NodeId, body: Body) {
+        let claims = self.claim_to_refute(to, self.capacity_beside(cx, &body));
+        self.send_claims(cx, to, body, claims);
+    }
+
+    /// Sends a message with exactly these claims, if the driver has an address for it.
+    pub(crate) fn send_claims(&self, cx: &mut Context<'_>, to: NodeId, body: Body, claims: Vec<Claim>) {
+        if self.outgoing.is_contact(to) || self.table.is_live(to) {
+            cx.out.send(to, Message { sender: self.own_claim(), sum: self.table.sum(), body, claims });
+        }
+    }
+
+    /// The bytes that a message with this body has left.
+    pub(crate) fn capacity_beside(&self, cx: &Context<'_>, body: &Body) -> usize {
+        let taken = Message::overhead(&self.own_claim()) + body.bytes_bound();
+        cx.config.message_bytes_max.saturating_sub(taken)
+    }
+
+    /// A node that is wrongly considered suspect or gone, or confused with its predecessor, must learn of
+    /// that to refute it.
+    fn claim_to_refute(&self, to: NodeId, capacity: usize) -> Vec<Claim> {
+        let mut claims = Vec::new();
+        if self.outgoing.is_contact(to) || self.table.get(to).is_some_and(|row| row.status != Status::Up) {
+            claims.extend(self.claim_about(to).filter(|claim| claim.bytes() <= capacity));
+        }
+        claims
+    }
+}
+
+/// Messages to other addresses.
+impl Membership {
+    /// Sends to an address that may not belong to a live node. The ping carries no updates, since each is
+    /// sent only a few times.
+    pub(super) fn ping_at(&mut self, cx: &mut Context<'_>, id: NodeId, address: Bytes, sender: Claim) {
+        cx.out.emit(Event::Contact { id, address });
+        let body = Body::Ping(self.outgoing.next_number());
+        let claims = self.claim_about(id).into_iter().collect();
+        cx.out.send(id, Message { sender, sum: self.table.sum(), body, claims });
+    }
+
+    /// Responds to a process that cannot be addressed by its id.
+    pub(super) fn respond_at(&mut self, cx: &mut Context<'_>, address: &Bytes, body: Body) {
+        self.outgoing.set_contact(cx, FIRST_PLACEHOLDER, address);
+        self.send(cx, FIRST_PLACEHOLDER, body);
+        *self.outgoing.contact = None;
+    }
+
+    /// A sender that does not know the latest claim about itself may have restarted. So this step's messages
+    /// for it go to the address that it has stated.
+    pub(crate) fn route_responses(&mut self, cx: &mut Context<'_>, sender: &Claim) {
+        let Some(row) = self.table.get(sender.node) else { return };
+        if row.version != sender.version || !row.status.is_live() {
+            self.outgoing.set_contact(cx, sender.node, &sender.address);
+        }
+    }
+
+    /// Ends the effect of [`route_responses`](Self::route_responses). A driver keeps only the latest address of
+    /// each id, so a live member gets its own back.
+    pub(crate) fn restore_route(&mut self, cx: &mut Context<'_>, sender: &Claim) {
+        let Some(id) = self.outgoing.contact.take() else { return };
+        let Some(row) = self.table.get(id) else { return };
+        if row.status.is_live() && row.address != sender.address {
+            cx.out.emit(Event::Contact { id, address: row.address.clone() });
+        }
+    }
+}
