@@ -16,12 +16,22 @@ const ROUND_TRIP_MAX: Duration = Duration::from_millis(40);
 /// This is shorter than any sync.
 const MOMENT: Duration = Duration::from_micros(100);
 
+/// This exceeds the `give_up_after` of the simulated nodes, with a margin for their clocks.
+const WAIT_AFTER_LOST_DISK: Duration = Duration::from_secs(2);
+
 /// A schedule with few random faults, in which deletions start races.
 pub(crate) fn plan(seed: u64) -> Plan {
     let bounds = Bounds { nodes: 3..=5, commands_max: 80, faults_max: 4, ..Bounds::default() };
     let mut plan = generate::uniform(seed, &bounds);
     // A tombstone is then durable before the responses to a read arrive.
     plan.network.latency = ROUND_TRIP_MAX / 4..ROUND_TRIP_MAX / 2;
+
+    // The races keep reads open for long. Linearizability assumes that no read outlasts the replacement of a disk.
+    for (_, fault) in &mut plan.faults {
+        if let Fault::Wipe { down, .. } = fault {
+            *down += WAIT_AFTER_LOST_DISK;
+        }
+    }
 
     let nodes = NodeSet::first(plan.nodes);
     let mut race_ends_at = Time::ZERO;

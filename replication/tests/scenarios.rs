@@ -150,6 +150,7 @@ pub(crate) fn majority_reads_are_monotonic() {
         got(lab.run(among[0], get("key", Copies::Majority, &nobody()), among)).0
     });
     assert_eq!(seen, [["value"], ["value"]]);
+    assert_eq!(got(lab.outcome(tag).expect("node 2 has acknowledged the value")).0, ["value"]);
 }
 
 #[test]

@@ -205,7 +205,7 @@ impl Contract {
     fn check_read(&self, replica: &Replica, request: &Request) -> Checked {
         self.check_recency(replica, request)?;
 
-        // Agreement assumes that a node stays down for a while after a lost disk, which the schedules do not ensure.
+        // Agreement assumes that a node stays down for a while after a lost disk, which not all schedules ensure.
         if self.replicas.values().any(|other| other.has_lost_disk) {
             return Ok(());
         }
