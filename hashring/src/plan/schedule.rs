@@ -238,6 +238,9 @@ impl<'a, R: Region> Schedule<'a, R> {
     /// The steps that can start now, in addition to those that are running. Moves that have failed less often
     /// come first, so one that always fails does not use up the limits of its nodes.
     ///
+    /// No capacity is reserved for a waiting move, so retries that always overlap can starve it. If several moves
+    /// keep failing, regularly let all running steps end before you call this.
+    ///
     /// # Errors
     ///
     /// The progress belongs to another plan, or is impossible.
