@@ -319,14 +319,17 @@ impl Members {
         }
     }
 
-    /// The process passes on only what its table says.
+    /// The process passes on only what its table says, and a gossiped verdict keeps its author.
     pub(super) fn check_sent(&self, step: &Step<'_>) -> Check {
         for (_, message) in step.sent() {
+            let is_table = matches!(message.body, Body::Compared { .. });
             for claim in message.claims.iter().filter(|claim| claim.node != self.config.id) {
                 let is_source = |row: &Claim| {
+                    let has_author = claim.by == row.by || (is_table && claim.by == self.config.id);
                     (row.node, row.version, row.status, row.keys)
                         == (claim.node, claim.version, claim.status, claim.keys)
                         && row.address == claim.address
+                        && (claim.status != Status::Down || has_author)
                 };
                 let row = self.row(claim.node);
                 let is_known = row.is_some_and(is_source) || self.changes.iter().any(is_source);
