@@ -4,6 +4,7 @@ mod adaptive;
 mod application;
 mod endurance;
 mod explore;
+mod explore_timers;
 mod export;
 mod golden;
 mod history_check;
