@@ -66,6 +66,24 @@ fn html_draws_the_same_page_every_time() {
 }
 
 #[test]
+fn a_minimized_history_keeps_its_model_and_initial_value() {
+    // The read alone is a violation only because the register begins with 0.
+    let history = r#"{"quorate": "history", "version": 1, "model": "cas-register", "init": 0}
+{"p": 0, "t": "invoke", "f": "write", "v": 1}
+{"p": 0, "t": "ok", "f": "write", "v": 1}
+{"p": 0, "t": "invoke", "f": "read"}
+{"p": 0, "t": "ok", "f": "read", "v": null}
+"#;
+    let files = Files::new();
+    let whole = files.write("whole.jsonl", history);
+    let small = files.name("small.jsonl");
+    assert_eq!(output(&["check", "--minimize", &small, &whole]).status.code(), Some(VIOLATION));
+
+    assert_eq!(output(&["check", &small]).status.code(), Some(VIOLATION));
+    assert_eq!(check(&[&small]).status.code(), Some(VIOLATION));
+}
+
+#[test]
 fn a_minimized_history_keeps_its_format_and_its_violation() {
     let files = Files::new();
     let bad = files.write("bad.edn", STALE);
