@@ -231,6 +231,32 @@ fn each_weak_model_forbids_exactly_its_litmus_tests() {
     assert_eq!(line["operations"], 5);
 }
 
+/// These histories satisfy the causal models, so they reach the solver for transactions.
+#[test]
+fn sequential_consistency_keeps_the_order_of_each_process() {
+    let files = Files::new();
+    let verdict = |history: &[String]| {
+        let file = files.write("history.edn", history.concat());
+        check(&["--model", "sequential", "--init", "0", &file]).status.code()
+    };
+
+    // Two readers see two writes in opposite orders, unless the last read belongs to a third reader.
+    for ending in ["ok", "info"] {
+        for (last_reader, exit_code) in [(3, VIOLATION), (4, SUCCESS)] {
+            let history = [
+                write(0, "x", 1),
+                entry(1, "invoke", "write", "[:y 1]"),
+                entry(1, ending, "write", "[:y 1]"),
+                read(2, "x", 1),
+                read(2, "y", 0),
+                read(3, "y", 1),
+                read(last_reader, "x", 0),
+            ];
+            assert_eq!(verdict(&history), Some(exit_code), "{ending}, process {last_reader}");
+        }
+    }
+}
+
 #[test]
 fn causal_models_reject_a_value_that_is_written_twice() {
     let files = Files::new();

@@ -4,59 +4,77 @@ use quorate_machine::Rng;
 
 use crate::common::{Checked, Files};
 
-/// An operation that overlaps with no other.
-fn operation(process: usize, f: &str, argument: &str, result: &str) -> String {
-    format!(
-        "{{:process {process} :type :invoke :f :{f} :value {argument}}}\n\
-         {{:process {process} :type :ok :f :{f} :value {result}}}\n"
-    )
+fn entry(process: usize, kind: &str, f: &str, value: &str) -> String {
+    format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n")
 }
 
-/// Four clients use a primary, and four only read from a replica that is ten writes behind.
+/// Four clients use a primary, and four only read from a replica that is ten writes behind. Operations take effect
+/// when they return, which misleads a search in the order of their invocations.
 #[test]
 fn reads_from_a_lagging_replica_are_sequential() {
+    enum Open {
+        Read { key: usize },
+        Write { key: usize, value: u32 },
+    }
+
     let mut rng = Rng::new(1);
-    let mut states = vec![["nil"; 3].map(String::from)];
+    let mut states = vec![[0; 3]];
+    let mut open = [const { None }; 8];
     let mut history = String::new();
-    for number in 0..2_000 {
+    for step in 1..4_000 {
         let process = usize::try_from(rng.below(8)).unwrap();
         let key = usize::try_from(rng.below(3)).unwrap();
         let uses_primary = process < 4;
         let lag = if uses_primary { 0 } else { 10 };
-        let mut state = states[states.len().saturating_sub(1 + lag)].clone();
+        let mut state = states[states.len().saturating_sub(1 + lag)];
 
-        if uses_primary && number % 3 > 0 {
-            let write = format!("[{key} {number}]");
-            history += &operation(process, "write", &write, &write);
-            state[key] = number.to_string();
-            states.push(state);
-        } else {
-            history +=
-                &operation(process, "read", &format!("[{key} nil]"), &format!("[{key} {}]", state[key]));
+        match open[process].take() {
+            None if uses_primary && step % 3 > 0 => {
+                history += &entry(process, "invoke", "write", &format!("[{key} {step}]"));
+                open[process] = Some(Open::Write { key, value: step });
+            }
+            None => {
+                history += &entry(process, "invoke", "read", &format!("[{key} nil]"));
+                open[process] = Some(Open::Read { key });
+            }
+            Some(Open::Write { key, value }) => {
+                history += &entry(process, "ok", "write", &format!("[{key} {value}]"));
+                state[key] = value;
+                states.push(state);
+            }
+            Some(Open::Read { key }) => {
+                history += &entry(process, "ok", "read", &format!("[{key} {}]", state[key]));
+            }
         }
     }
 
     let files = Files::new();
     let file = files.write("lag.edn", &history);
-    let checked = Checked::run(&["--model", "sequential", "--steps", "200000", &file]);
+    let checked = Checked::run(&["--model", "sequential", "--steps", "200000", "--init", "0", &file]);
     assert_eq!(checked.stdout, format!("{file}\ttrue\n"));
 }
 
 #[cfg(target_os = "linux")]
-mod within_a_gigabyte {
+mod within_limited_memory {
     use quorate_sim::harness;
 
-    use super::operation;
-    use crate::common::{Files, stderr, stdout};
+    use super::entry;
+    use crate::common::{Files, output_of, stderr, stdout};
 
+    /// An operation that overlaps with no other.
+    fn operation(process: usize, f: &str, argument: &str, result: &str) -> String {
+        entry(process, "invoke", f, argument) + &entry(process, "ok", f, result)
+    }
+
+    /// Checks the history with 400 MB of address space.
     fn assert_verdict(arguments: &[&str], history: &str, verdict: &str) {
         let files = Files::new();
         let file = files.write("history.edn", history);
 
         let mut command = harness::command("sh");
-        command.args(["-c", r#"ulimit -c 0 && ulimit -v 1048576 && exec "$0" check "$@""#]);
+        command.args(["-c", r#"ulimit -c 0 && ulimit -v 400000 && exec "$0" check "$@""#]);
         command.arg(env!("CARGO_BIN_EXE_quorate")).args(arguments).arg(&file);
-        let output = command.output().unwrap();
+        let output = output_of(command);
         assert_eq!(stdout(&output), format!("{file}\t{verdict}\n"), "{}", stderr(&output));
     }
 
@@ -74,9 +92,9 @@ mod within_a_gigabyte {
     #[test]
     fn a_linearizable_history_of_many_processes_gets_its_strongest_model() {
         let mut history = String::new();
-        for process in 0..20_000 {
-            let write = format!("[0 {process}]");
-            history += &operation(process, "write", &write, &write);
+        for process in 0..10_000 {
+            let value = process.to_string();
+            history += &operation(process, "write", &value, &value);
         }
 
         assert_verdict(&["--weakest"], &history, "linearizable");
