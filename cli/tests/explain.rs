@@ -1,6 +1,6 @@
 //! Tests the explanations of `quorate check`: reasons, timelines, pages and minimized histories.
 
-use std::process::Output;
+use std::{fmt::Write as _, process::Output};
 
 use crate::{
     common::{Files, NOT_FOUND, assert_contains, output, stderr, stdout},
@@ -45,6 +45,24 @@ fn explain_prints_reasons_and_a_timeline() {
         "operations not shown: 1 later",
     ] {
         assert_contains(&text, part);
+    }
+}
+
+#[test]
+fn states_are_announced_only_if_the_search_has_found_some() {
+    let mut history = String::new();
+    for (f, value) in [("add", "1"), ("add", "2"), ("add", "3"), ("read", "[1 3]")] {
+        for kind in ["invoke", "ok"] {
+            writeln!(history, "{{:process 0 :type :{kind} :f :{f} :value {value}}}").unwrap();
+        }
+    }
+    let files = Files::new();
+    let file = files.write("set.edn", history);
+
+    for (steps, has_states) in [("1000", true), ("1", false)] {
+        let text = stdout(&output(&["check", "--model", "set", "--explain", "--steps", steps, &file]));
+        assert_contains(&text, "no order explains line 8");
+        assert_eq!(text.contains("Possible states"), has_states, "{text}");
     }
 }
 

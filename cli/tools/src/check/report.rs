@@ -140,11 +140,14 @@ impl Report {
         let Call { line, process, operation } = returned;
         let key_suffix = key.as_ref().map(|key| format!(" of key {key}")).unwrap_or_default();
 
+        // The search for the states has limits, so there may be none to show.
+        let heading =
+            if configurations.is_empty() { "" } else { " Possible states after the earlier returns:" };
         let mut lines = vec![
             format!(
                 "no order{key_suffix} explains line {line}: process {process} returns from `{operation}`"
             ),
-            format!("(invoked in line {invoked_line}). Possible states after the earlier returns:"),
+            format!("(invoked in line {invoked_line}).{heading}"),
         ];
         for (index, Configuration { state, waiting }) in configurations.iter().enumerate() {
             let waiting: Vec<_> =
