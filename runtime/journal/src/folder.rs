@@ -192,6 +192,7 @@ pub struct Folder {
 
 impl Folder {
     /// Creates the directory and its parents if they do not exist, locks it, and increments its incarnation, durably.
+    /// The creation of a parent is not synced if the directory above it is unreadable.
     ///
     /// # Errors
     /// [`FolderError`]. Its variants say what has changed on disk.
@@ -334,16 +335,22 @@ fn create(path: &Path) -> Result<(), FolderError> {
         return Ok(());
     }
 
-    let missing: Vec<_> = path
+    let parent = parent_of(path);
+    let missing: Vec<_> = parent
         .ancestors()
         .take_while(|ancestor| !ancestor.as_os_str().is_empty() && !ancestor.exists())
         .collect();
-    fs::create_dir_all(parent_of(path)).map_err(FolderError::unwritable(path))?;
+    fs::create_dir_all(parent).map_err(FolderError::unwritable(path))?;
     platform::create_private_directory(path).map_err(FolderError::unwritable(path))?;
+    platform::sync_directory(parent).map_err(FolderError::unwritable(parent))?;
 
     for created in missing {
-        let parent = parent_of(created);
-        platform::sync_directory(parent).map_err(FolderError::unwritable(parent))?;
+        let above = parent_of(created);
+        match platform::sync_directory(above) {
+            // A user may be allowed to write to a shared directory, but not to read it, which a sync needs.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+            synced => synced.map_err(FolderError::unwritable(above))?,
+        }
     }
     Ok(())
 }
