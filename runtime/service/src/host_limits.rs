@@ -11,11 +11,16 @@ use crate::Config;
 const OVERHEAD_BYTES: usize = 6 * 10 + 2 + 1 + 5;
 /// The messages of a persistent state machine also have a prefix, and another variant.
 const PERSISTENT_OVERHEAD_BYTES: usize = OVERHEAD_BYTES + 11;
+/// The limit for the chunks of a stream also applies to the marker and the membership that stand for a database in the
+/// log. If they did not fit, even a single node could not compact its log.
+const STREAM_CHUNK_BYTES_MIN: usize = 256;
 
 /// How large a command or chunk can be on this node's host.
 pub(crate) struct HostLimits {
     in_record: usize,
     in_message: usize,
+    /// A single node sends no messages.
+    is_single: bool,
 }
 
 impl HostLimits {
@@ -33,12 +38,13 @@ impl HostLimits {
         Self {
             in_record: payload(config.host.record_bytes_max),
             in_message: payload(config.host.message_bytes_max),
+            is_single: config.addresses().len() == 1 && config.replica.raft.voters.ids().len() == 1,
         }
     }
 
-    /// The largest command or chunk that the host can both store and send.
+    /// The largest command or chunk that the host can store and, if there are other nodes, send.
     pub(crate) fn payload_bytes_max(&self) -> usize {
-        self.in_record.min(self.in_message)
+        if self.is_single { self.in_record } else { self.in_record.min(self.in_message) }
     }
 
     /// Logs each of Raft's limits that the host cannot honor.
@@ -66,18 +72,15 @@ impl HostLimits {
 
     /// Makes Raft reject the commands that the host cannot carry.
     pub(crate) fn limit_commands(&self, config: &mut Config) {
-        // A single node sends no messages.
-        let is_single = config.addresses().len() == 1 && config.replica.raft.voters.ids().len() == 1;
-        let max = if is_single { self.in_record } else { self.payload_bytes_max() };
-
         let raft = &mut config.replica.raft;
-        raft.proposal_bytes_max = raft.proposal_bytes_max.min(max);
+        raft.proposal_bytes_max = raft.proposal_bytes_max.min(self.payload_bytes_max());
     }
 
     /// Shortens the chunks in which a database is streamed. Their boundaries have no meaning.
     pub(crate) fn limit_streams(&self, config: &mut Config) {
+        let max = self.in_message.max(STREAM_CHUNK_BYTES_MIN);
         let raft = &mut config.replica.raft;
-        raft.snapshot_part_bytes_max = raft.snapshot_part_bytes_max.min(self.in_message);
+        raft.snapshot_part_bytes_max = raft.snapshot_part_bytes_max.min(max);
     }
 }
 

@@ -134,37 +134,64 @@ fn a_database_is_sent_in_chunks_that_fit_into_messages() {
     a_late_node_gets_a_snapshot::<Persistent<Tally>>();
 }
 
-/// A state that relies on being restored from the chunk that it has written.
-struct OneChunk(Bytes);
+#[test]
+fn a_single_database_compacts_its_log_with_any_limit_for_messages() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut config = with_large_chunks(cluster(directory.path(), 1).remove(0));
+    config.host.message_bytes_max = 1;
+    config.replica.raft.log_bytes_max = 8_000;
+    config.replica.snapshot_log_bytes_min = 1_000;
+
+    let node = start::<Persistent<Tally>>(&config);
+    for length in 1_000..1_020 {
+        assert_eq!(write(&node, length), Ok(()));
+    }
+    stop_all([&node]);
+}
+
+/// A state that relies on being restored from one chunk.
+struct OneChunk {
+    bytes: Bytes,
+    put: fn(&mut SnapshotWriter, Bytes),
+}
 
 impl StateMachine for OneChunk {
     type Command = usize;
     type Reply = ();
 
     fn apply(&mut self, length: usize) {
-        self.0 = vec![7; length].into();
+        self.bytes = vec![7; length].into();
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.put_part(self.0.clone());
+        (self.put)(to, self.bytes.clone());
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
-        self.0 = from.parts()[0].clone();
+        self.bytes = from.parts()[0].clone();
         Ok(())
     }
 }
 
-#[test]
-fn the_limits_of_the_host_do_not_split_a_chunk_of_the_state_machine() {
+fn keeps_one_chunk(limit: fn(&mut Config), put: fn(&mut SnapshotWriter, Bytes)) {
     let directory = tempfile::tempdir().unwrap();
     let mut config = cluster(directory.path(), 1).remove(0);
-    config.host.record_bytes_max = LIMIT;
-    let node = Node::start(config, OneChunk(Bytes::new())).unwrap();
+    limit(&mut config);
+    let node = Node::start(config, OneChunk { bytes: Bytes::new(), put }).unwrap();
     block_on(node.write(2 * LIMIT_BYTES)).unwrap();
 
-    let mut restored = OneChunk(Bytes::new());
+    let mut restored = OneChunk { bytes: Bytes::new(), put };
     block_on(node.backup()).unwrap().read(&mut restored).unwrap();
-    assert_eq!(restored.0.len(), 2 * LIMIT_BYTES);
+    assert_eq!(restored.bytes.len(), 2 * LIMIT_BYTES);
     stop_all([&node]);
+}
+
+#[test]
+fn the_limits_of_the_host_do_not_split_a_chunk_of_the_state_machine() {
+    keeps_one_chunk(|config| config.host.record_bytes_max = LIMIT, SnapshotWriter::put_part);
+}
+
+#[test]
+fn the_limit_for_messages_splits_no_chunk_of_a_single_node() {
+    keeps_one_chunk(|config| config.host.message_bytes_max = LIMIT, |to, bytes| to.put(&bytes));
 }
