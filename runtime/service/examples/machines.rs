@@ -29,7 +29,7 @@ impl StateMachine for Counter {
     }
 }
 
-fn main() -> Result<(), Box<dyn Error>> {
+pub(crate) fn main() -> Result<(), Box<dyn Error>> {
     tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(std::io::stderr).init();
     let arguments: Vec<String> = env::args().skip(1).collect();
     let [id, certificates, addresses @ ..] = &arguments[..] else {

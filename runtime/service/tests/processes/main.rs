@@ -13,10 +13,15 @@
 #[path = "../certificates.rs"]
 mod certificates;
 mod counter;
+#[allow(dead_code, reason = "its `main` has fixed addresses")]
+#[path = "../../examples/counter.rs"]
+mod counter_example;
 mod killed_restores;
 #[allow(dead_code, reason = "the tests of one process use the rest")]
 #[path = "../kinds.rs"]
 mod kinds;
+#[path = "../../examples/machines.rs"]
+mod machines_example;
 mod restore;
 mod seats;
 #[allow(dead_code, clippy::pedantic, reason = "an example, whose `main` is not used")]
@@ -25,6 +30,7 @@ mod seats_example;
 #[allow(dead_code, reason = "the tests of one process use the rest")]
 #[path = "../tally.rs"]
 mod tally;
+mod typed_lines;
 
 use std::process::ExitCode;
 
@@ -41,7 +47,9 @@ type InDatabase = Persistent<tally::Tally>;
 
 fn main() -> ExitCode {
     run_if_child("counter", counter::run_node);
+    run_if_child("counter example", |arguments| counter_example::run(1, &[(1, arguments[0])]));
     run_if_child("crash", restore::crash);
+    run_if_child("machines example", |_| machines_example::main());
     run_if_child("seats", seats::run_node);
     restore_if_child::<InMemory>();
     restore_if_child::<InDatabase>();
@@ -68,5 +76,7 @@ fn main() -> ExitCode {
         ),
         test("seats::bookings_survive_killed_nodes", seats::bookings_survive_killed_nodes),
         test("seats::bookings_survive_a_rolling_restart", seats::bookings_survive_a_rolling_restart),
+        test("typed_lines::counter_skips_bad_lines", typed_lines::counter_skips_bad_lines),
+        test("typed_lines::machines_skips_bad_lines", typed_lines::machines_skips_bad_lines),
     ])
 }
