@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_machine::{Effect, NodeId, Time};
 use quorate_replication::store::{Command, Copies, Record};
 use quorate_sim::{
-    Bounds, Fault, NodeSet, Plan,
+    Bounds, Chance, Fault, NodeSet, Plan, Trigger,
     generate::{self, Aim},
 };
 use quorate_subjects::replication::store::Cluster;
@@ -25,13 +25,7 @@ pub(crate) fn plan(seed: u64) -> Plan {
     let mut plan = generate::uniform(seed, &bounds);
     // A tombstone is then durable before the responses to a read arrive.
     plan.network.latency = ROUND_TRIP_MAX / 4..ROUND_TRIP_MAX / 2;
-
-    // The races keep reads open for long. Linearizability assumes that no read outlasts the replacement of a disk.
-    for (_, fault) in &mut plan.faults {
-        if let Fault::Wipe { down, .. } = fault {
-            *down += WAIT_AFTER_LOST_DISK;
-        }
-    }
+    wait_after_lost_disks(&mut plan);
 
     let nodes = NodeSet::first(plan.nodes);
     let mut race_ends_at = Time::ZERO;
@@ -74,4 +68,18 @@ fn race(aim: &mut Aim<'_, Cluster>, deleter: NodeId, peers: NodeSet, key: &Bytes
     // longer than its anti-entropy interval.
     aim.fault(healed + MOMENT * 2, hold_back(outage));
     healed + outage
+}
+
+/// Linearizability assumes that no read and no message outlasts the replacement of a disk. The races keep reads open
+/// for long, so they depend on that.
+fn wait_after_lost_disks(plan: &mut Plan) {
+    for entry in &mut plan.faults {
+        let (Trigger::At(at), Fault::Wipe { down, .. }) = entry else { continue };
+        *down += WAIT_AFTER_LOST_DISK;
+
+        // The end of the safety phase would restart the node early.
+        plan.safety = plan.safety.max(at.since(Time::ZERO) + *down);
+        // A replayed message can have any age.
+        plan.network.replay = Chance::NEVER;
+    }
 }
