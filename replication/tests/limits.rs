@@ -92,6 +92,22 @@ pub(crate) fn a_full_store_does_not_grow_through_local_writes() {
     assert_eq!(lab.status(1).bytes, before);
 }
 
+#[test]
+fn merging_a_full_store_on_all_nodes_at_once_enlarges_it_until_one_node_merges() {
+    let mut lab = filled_by_siblings();
+    let merged = KEYS.len() * (2_000 + OVERHEAD);
+
+    for nodes in [vec![1, 2], vec![1]] {
+        for key in KEYS {
+            for id in &nodes {
+                assert_eq!(rewrite(&mut lab, *id, key, 2_000), None);
+            }
+        }
+        lab.meet(&[1, 2]);
+        assert_eq!(lab.status(2).bytes, nodes.len() * merged);
+    }
+}
+
 /// Three nodes that are full with one value of 100 bytes, and the token of its writer.
 fn filled_by_one_value() -> (Lab, Seen) {
     let mut lab = Lab::with(3, |config| {
