@@ -105,7 +105,7 @@ impl Search {
     }
 
     fn act(&mut self) {
-        match self.rng.below(16) {
+        match self.rng.below(18) {
             0..3 => self.change_peer(),
             3 => {
                 let claim = pick(&mut self.rng, &self.history);
@@ -116,6 +116,8 @@ impl Search {
             6 | 7 => self.delegate_broadcast(),
             8 | 9 => self.command(),
             10..13 => self.deliver_responses(),
+            13 => self.late_ping(),
+            14 => self.repeat_suspicion(),
             _ => {
                 let millis = pick(&mut self.rng, &[10, 100, 400, 1_000, 4_000]);
                 self.wait(millis);
@@ -142,6 +144,21 @@ impl Search {
         }
         self.history.push(claim.clone());
         self.pass_on(claim);
+    }
+
+    /// The sender may have restarted at another address since.
+    fn late_ping(&mut self) {
+        let Claim { node, version, .. } = pick(&mut self.rng, &self.history);
+        self.receive(self.message(up(node, version), Body::Ping(1)));
+    }
+
+    /// Gossip repeats each suspicion, and also brings the node's own one back to it.
+    fn repeat_suspicion(&mut self) {
+        let suspect = pick(&mut self.rng, &self.peers);
+        let accuser = pick(&mut self.rng, &self.peers).node;
+        for by in [accuser, OWN, accuser, OWN] {
+            self.pass_on(Claim { status: Status::Suspect, by, ..suspect.clone() });
+        }
     }
 
     fn accuse_node(&mut self) {

@@ -16,6 +16,7 @@ macro_rules! ensure {
 }
 
 mod broadcasts;
+mod fetches;
 mod keys;
 mod members;
 mod presence;
@@ -26,7 +27,10 @@ use core::time::Duration;
 use quorate_gossip::{Body, Command, Config, Event, Gossip, Message, Refusal};
 use quorate_machine::{Clock, Effect, Input, InputOf, NodeId, Tag, Time};
 
-use self::{broadcasts::Broadcasts, keys::Keys, members::Members, presence::Presence, probes::Probes};
+use self::{
+    broadcasts::Broadcasts, fetches::Fetches, keys::Keys, members::Members, presence::Presence,
+    probes::Probes,
+};
 use super::options;
 
 /// The result of a check. An error describes the violation.
@@ -74,6 +78,7 @@ pub(super) struct Model {
     members: Members,
     probes: Probes,
     keys: Keys,
+    fetches: Fetches,
     broadcasts: Broadcasts,
 }
 
@@ -91,6 +96,7 @@ impl Model {
             members: Members::new(config.clone(), suspicion_min),
             probes: Probes::new(config.probe_every),
             keys: Keys::new(&config, tombstone_ttl),
+            fetches: Fetches::new(config.probe_timeout),
             broadcasts: Broadcasts::new(config.id, life),
             config,
         }
@@ -124,6 +130,9 @@ impl Model {
             self.keys.on_step(step, &self.members)?;
             self.broadcasts.on_step(step, &self.members)?;
             self.check_later_outcomes(step, answered)?;
+        }
+        if !self.presence.has_stopped() {
+            self.fetches.on_step(step, &self.members)?;
         }
 
         ensure!(summary.id == self.config.id, "its summary has the id {}", summary.id);

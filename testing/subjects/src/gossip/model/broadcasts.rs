@@ -45,6 +45,8 @@ pub(super) struct Broadcasts {
     seen: BTreeMap<Errand, Broadcast>,
     /// The ranges that it was asked to serve, each with [`Members::admissions`] at the first request.
     requested: BTreeMap<Errand, u64>,
+    /// The node that has last asked for each range. An earlier one may have given up.
+    requesters: BTreeMap<Errand, NodeId>,
     /// The numbers that it has delivered, by origin and process id.
     delivered: BTreeMap<NodeId, BTreeMap<u32, BTreeSet<u64>>>,
 }
@@ -56,6 +58,7 @@ impl Broadcasts {
             open: BTreeMap::new(),
             seen: BTreeMap::new(),
             requested: BTreeMap::new(),
+            requesters: BTreeMap::new(),
             delivered: BTreeMap::new(),
         }
     }
@@ -92,7 +95,12 @@ impl Broadcasts {
 
         let body = step.received().map(|message| &message.body);
         match body {
-            Some(Body::Tell { errand, message }) => self.on_request(*errand, message, members),
+            Some(Body::Tell { errand, message }) => {
+                self.on_request(*errand, message, members);
+                if let Some(sender) = step.received().and_then(|received| members.row(received.sender.node)) {
+                    self.requesters.insert(*errand, sender.node);
+                }
+            }
             Some(Body::Told(errand)) => {
                 if let Some(broadcast) = self.seen.get_mut(&whole(*errand)) {
                     broadcast.acked.push(errand.first..=errand.last);
@@ -110,13 +118,19 @@ impl Broadcasts {
             self.on_delivery(*errand, members)?;
         }
 
-        for (_, sent) in step.sent() {
+        for (to, sent) in step.sent() {
             match &sent.body {
                 Body::Tell { errand, message } => {
                     let known = self.seen.get(&whole(*errand)).map(|broadcast| &broadcast.message);
                     ensure!(known == Some(message), "it sends another message than {known:?}");
                 }
-                Body::Told(errand) => self.check_ack(*errand, members)?,
+                Body::Told(errand) => {
+                    self.check_ack(*errand, members)?;
+                    ensure!(
+                        self.requesters.get(errand) == Some(&to),
+                        "{to} was not the last to ask for {errand:?}"
+                    );
+                }
                 _ => {}
             }
         }

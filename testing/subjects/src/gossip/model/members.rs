@@ -1,7 +1,7 @@
 //! The member table: the newest claim about each node, and the events that must report its changes.
 
 use core::time::Duration;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_gossip::{Body, Claim, Config, Event, Gossip, Member, Status, Summary, Why};
 use quorate_machine::{NodeId, Time};
@@ -10,6 +10,8 @@ use super::{Check, Step};
 
 /// A larger table is compared row by row only in the steps that change it.
 const SMALL_TABLE: usize = 8;
+/// With fewer other members, a suspicion has the minimum timeout even without confirmations.
+const CONFIRMING_GROUP_MIN: usize = 5;
 
 /// The membership events of a step that the model has not explained yet.
 type Events<'a> = VecDeque<&'a Event>;
@@ -31,6 +33,8 @@ struct Live {
     since: Time,
     /// The first ping since then.
     pinged_at: Option<Time>,
+    /// The other nodes that are said to suspect this version.
+    suspected_by: BTreeSet<NodeId>,
     /// The nodes that are said to have declared this version dead.
     declared_by: Vec<NodeId>,
 }
@@ -167,6 +171,7 @@ impl Members {
     fn apply(&mut self, now: Time, claim: &Claim, source: Source, events: &mut Events<'_>) -> Check {
         if let Some(row) = self.row(claim.node) {
             if (claim.version, claim.status) <= (row.version, row.status) {
+                self.note_suspicion(claim);
                 return Ok(());
             }
         } else if !claim.status.is_live() && (source == Source::Table || claim.address == self.config.address)
@@ -229,9 +234,34 @@ impl Members {
 
         if !live.declared_by.contains(&by) {
             ensure!(by == self.config.id, "{by} has not declared {node} dead");
-            ensure!(now.since(live.since) >= self.suspicion_min, "{node} had too little time to refute");
+            ensure!(
+                now.since(live.since) >= self.time_to_refute(live),
+                "{node} had too little time to refute"
+            );
         }
         self.replace(now, verdict, events)
+    }
+
+    fn note_suspicion(&mut self, claim: &Claim) {
+        let Some(live) = self.live.get_mut(&claim.node) else { return };
+        let is_current = claim.status == Status::Suspect && claim.version == live.claim.version;
+        if is_current && claim.by != self.config.id {
+            live.suspected_by.insert(claim.by);
+        }
+    }
+
+    /// A lower bound of Lifeguard's timeout. It assumes that a probe of the process itself has failed too.
+    fn time_to_refute(&self, suspect: &Live) -> Duration {
+        if self.live.len() < CONFIRMING_GROUP_MIN {
+            return self.suspicion_min;
+        }
+
+        match suspect.suspected_by.len() {
+            0 => self.suspicion_min * 6,
+            1 => self.suspicion_min * 7 / 2,
+            2 => self.suspicion_min * 2,
+            _ => self.suspicion_min,
+        }
     }
 
     /// Changes a row, and requires the events that report the change.
@@ -256,19 +286,28 @@ impl Members {
         }
 
         let departed = self.departed.remove(&id);
-        let claim = claim.clone();
         if !claim.status.is_live() {
             let since = departed.map_or(now, |departed| departed.since);
-            self.departed.insert(id, Departed { claim, since });
+            self.departed.insert(id, Departed { claim: claim.clone(), since });
             return Ok(());
         }
 
         if admission == self.admissions {
-            expect(events, &Event::Up(member(&claim)))?;
+            expect(events, &Event::Up(member(claim)))?;
             self.admissions += 1;
         }
         self.suspects += usize::from(claim.status == Status::Suspect);
-        self.live.insert(id, Live { claim, admission, since: now, pinged_at: None, declared_by: Vec::new() });
+
+        let live = Live {
+            claim: claim.clone(),
+            admission,
+            since: now,
+            pinged_at: None,
+            suspected_by: BTreeSet::new(),
+            declared_by: Vec::new(),
+        };
+        self.live.insert(id, live);
+        self.note_suspicion(claim);
         Ok(())
     }
 
@@ -309,7 +348,7 @@ impl Members {
 
     /// Applies a suspicion that the process has raised itself.
     pub(super) fn suspect(&mut self, now: Time, id: NodeId) -> Check {
-        let claim = Claim { status: Status::Suspect, ..self.live[&id].claim.clone() };
+        let claim = Claim { status: Status::Suspect, by: self.config.id, ..self.live[&id].claim.clone() };
         self.replace(now, &claim, &mut Events::new())
     }
 

@@ -28,6 +28,8 @@ pub(super) struct Probes {
     probe_every: Duration,
     /// The pings to members that are not acknowledged, by number.
     unanswered: BTreeMap<u64, Ping>,
+    /// The target of each indirect probe that follows a timeout, by number.
+    indirect: BTreeMap<u64, NodeId>,
     requests: BTreeSet<Request>,
     /// The rows of other tables that wait for an indirect probe, by its number.
     candidates: BTreeMap<u64, Claim>,
@@ -38,6 +40,7 @@ impl Probes {
         Self {
             probe_every,
             unanswered: BTreeMap::new(),
+            indirect: BTreeMap::new(),
             requests: BTreeSet::new(),
             candidates: BTreeMap::new(),
         }
@@ -67,6 +70,14 @@ impl Probes {
                         "it acknowledges a probe without a response"
                     );
                 }
+                Body::Silent(number) => {
+                    let is_requested =
+                        self.requests.iter().any(|request| request.from == to && request.number == number);
+                    ensure!(is_requested, "it sends a nack without a request");
+                }
+                Body::Relay { number, target } if step.is_wake() => {
+                    self.indirect.insert(number, target);
+                }
                 Body::Relay { number, target } => {
                     let mut claims = step.received().into_iter().flat_map(|received| &received.claims);
                     if let Some(claim) = claims.find(|claim| claim.node == target) {
@@ -91,6 +102,11 @@ impl Probes {
                 self.candidates.remove(&number);
                 if self.unanswered.get(&number).is_some_and(|ping| ping.target == from) {
                     self.unanswered.remove(&number);
+                }
+
+                // An indirect acknowledgement answers the earlier pings to its target.
+                if let Some(target) = self.indirect.remove(&number) {
+                    self.unanswered.retain(|sent, ping| ping.target != target || *sent > number);
                 }
             }
             Body::Silent(number) => {
@@ -121,19 +137,26 @@ impl Probes {
         }
     }
 
-    /// No event reports a suspicion, but the process sends a new one to the suspect immediately.
+    /// No event reports a suspicion, but the process immediately repeats the failed ping with it.
     fn check_suspicions(&self, now: Time, message: &Message, members: &mut Members) -> Check {
         for claim in message.claims.iter().filter(|claim| claim.status == Status::Suspect) {
             if members.live(claim.node).is_none_or(|row| row.status == Status::Suspect) {
                 continue;
             }
 
+            let Body::Ping(number) = message.body else {
+                return Err(format!("it suspects {} without a ping", claim.node));
+            };
             let has_failed = |ping: &Ping| {
                 ping.target == claim.node
                     && ping.version == claim.version
                     && now.since(ping.at) >= self.probe_every
             };
-            ensure!(self.unanswered.values().rev().any(has_failed), "{} has failed no probe", claim.node);
+            ensure!(
+                self.unanswered.get(&number).is_some_and(has_failed),
+                "{} has failed no probe",
+                claim.node
+            );
             ensure!(claim.by == message.sender.node, "its own suspicion names {}", claim.by);
             members.suspect(now, claim.node)?;
         }
