@@ -57,7 +57,9 @@ pub(crate) fn a_service_that_acts_once_per_key_cancels() {
         call.set_read_timeout(Some(TIMEOUT)).unwrap();
         let lines = BufReader::new(&call).lines().map(Result::unwrap);
         let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
-        let request = head[0].trim_end_matches(" HTTP/1.1");
+        // A call that times out can close its connection without a request, and is then retried.
+        let Some(first_line) = head.first() else { continue };
+        let request = first_line.trim_end_matches(" HTTP/1.1");
         let key =
             head.iter().find_map(|line| line.strip_prefix("idempotency-key: ")).expect("an idempotency key");
 
