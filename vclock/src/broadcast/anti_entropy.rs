@@ -54,7 +54,7 @@ impl Broadcast {
 
         let is_announcing = self.announce_to_contacts(out);
         // Messages that were kept for the contacts may be dropped now.
-        if self.may_be_apart() {
+        if self.may_be_apart() || self.is_retaining {
             self.prune(out);
         }
 

@@ -106,9 +106,22 @@ impl Broadcast {
         is_alone || self.members.are_initial()
     }
 
-    /// Whether this node waits for a contact that may be in the rest of its group. Then it must keep its messages:
-    /// two snapshots that each have messages which the other lacks cannot be merged.
-    pub(super) fn may_have_lost_its_group(&self) -> bool {
+    /// Decides whether this node must keep its stable messages: two snapshots that each have messages which the other
+    /// lacks cannot be merged.
+    ///
+    /// Finding the group does not end that. A message that became stable before then stays stable, although the members
+    /// that this node has found may still lack it.
+    pub(super) fn update_retention(&mut self) {
+        if self.may_have_lost_its_group() {
+            self.is_retaining = true;
+        } else if self.is_retaining {
+            let stable = self.matrix.stable();
+            self.is_retaining = self.matrix.rows().any(|(_, row)| !row.descends(stable));
+        }
+    }
+
+    /// Whether this node waits for a contact that may be in the rest of its group.
+    fn may_have_lost_its_group(&self) -> bool {
         let is_starting = self.announce_ticks > 0;
         let is_awaited =
             |node: &NodeId| self.is_possible_member(*node) && (is_starting || self.is_peer(*node));

@@ -49,7 +49,7 @@ impl Machine for Broadcast {
         }
 
         (&self.buffer, &self.matrix, &self.births, &self.digests_sent).hash(&mut hasher);
-        (&self.contact_clocks, self.announce_ticks, &self.repairs).hash(&mut hasher);
+        (&self.contact_clocks, self.announce_ticks, self.is_retaining, &self.repairs).hash(&mut hasher);
         (&self.windows, self.unacknowledged_bytes, &self.active_links, &self.requests).hash(&mut hasher);
         (&self.announced, &self.overdue, self.turn, &self.caution, &self.replay).hash(&mut hasher);
         (self.flush_at.is_some(), self.tick_at.is_some()).hash(&mut hasher);

@@ -232,6 +232,50 @@ pub(crate) fn the_only_initial_member_keeps_what_it_broadcasts_before_it_has_cau
     group.assert_texts(&[1, 2, 3], &["early", "hasty"]);
 }
 
+/// Node 1 fetches the admission of node 2, but the others compact before it has their last message. Its own message became
+/// stable while it knew no other member, and they have not received it.
+#[test]
+pub(crate) fn the_only_initial_member_keeps_its_messages_until_the_members_that_it_finds_have_them() {
+    let mut group = grown_group();
+    group.say(2, "late");
+
+    let is_delayed = |entry: &Arc<Entry>| {
+        ["late", "hasty"].iter().any(|text| entry.payload == Content::Payload((*text).into()))
+    };
+    group.lab.lose(move |_, _, message| match message {
+        Message::Data { entries } => entries.iter().any(is_delayed),
+        Message::Snapshot { .. } => true,
+        Message::Digest { .. } => false,
+    });
+    group.wipe(1, &[2, 3]);
+    group.lab.submit(NodeId(1), Command::Broadcast("hasty".into()));
+    group.run(5 * SECOND);
+    assert!(group.node(1).members().contains(NodeId(2)));
+    for id in 1..=3 {
+        group.compact(id);
+    }
+
+    group.heal();
+    group.run(10 * SECOND);
+    group.assert_texts(&[1, 2, 3], &["early", "late", "hasty"]);
+}
+
+/// Node 1 admits node 2 during its first digest intervals.
+#[test]
+fn messages_that_were_kept_for_a_new_member_are_dropped_once_it_has_them() {
+    let mut group = Group { founders: vec![NodeId(1)], ..Group::default() };
+    group.launch(1, 1, &[2]);
+    group.lab.submit(NodeId(1), Command::Broadcast("first".into()));
+    group.run(SECOND / 20);
+    group.submit(1, Command::Admit(NodeId(2)));
+    group.compact(1);
+
+    group.start(2, &[1]);
+    group.assert_texts(&[2], &["first"]);
+    assert_eq!(group.node(1).status().store_entries, 0);
+    group.assert_silent(1);
+}
+
 #[test]
 pub(crate) fn a_sole_member_drops_its_messages_once_no_contact_has_responded() {
     let mut group = Group::new(1, &[2]);
