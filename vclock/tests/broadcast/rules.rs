@@ -359,3 +359,23 @@ fn a_duplicate_digest_does_not_change_the_next_request() {
     assert_duplicate_changes_nothing(&mut rig, &delivered);
     assert_eq!(rig.node.counters().wants, 2);
 }
+
+#[test]
+fn a_command_before_the_first_wake_sees_the_stored_membership_changes() {
+    let three = NodeId(3);
+    let config = Config { window_max: 1, ..Config::new(ONE, 1, vec![ONE, TWO]) };
+    let submit_after_restart = |stored: Command, command: Command| {
+        let mut rig = Rig::recovered(config.clone(), Image::default());
+        rig.feed(Input::Submit { tag: Tag(1), command: stored });
+
+        rig.node = Broadcast::recover(config.clone(), rig.image.clone(), 0, rig.now).expect("usable");
+        rig.feed(Input::Submit { tag: Tag(2), command });
+        rig.emitted.into_iter().find(|event| event.tag() == Some(Tag(2)))
+    };
+
+    let outcome = submit_after_restart(Command::Admit(three), Command::Remove(three));
+    assert!(matches!(outcome, Some(Event::Done { .. })), "{outcome:?}");
+
+    let outcome = submit_after_restart(Command::Remove(ONE), Command::Remove(TWO));
+    assert!(matches!(outcome, Some(Event::Refused { refusal: Refusal::NotMember, .. })), "{outcome:?}");
+}
