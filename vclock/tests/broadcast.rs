@@ -10,6 +10,7 @@ mod printing;
 mod removal;
 mod rules;
 mod script;
+mod split;
 mod succession;
 
 use group::Group;

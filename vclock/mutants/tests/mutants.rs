@@ -38,6 +38,8 @@ mod rules;
 mod serial;
 #[path = "../../tests/sets/siblings.rs"]
 mod siblings;
+#[path = "../../tests/broadcast/split.rs"]
+mod split;
 #[path = "../../tests/broadcast/succession.rs"]
 mod succession;
 #[path = "../../tests/time/checks/mod.rs"]
