@@ -260,20 +260,36 @@ pub(crate) fn the_only_initial_member_keeps_its_messages_until_the_members_that_
     group.assert_texts(&[1, 2, 3], &["early", "late", "hasty"]);
 }
 
-/// Node 1 admits node 2 during its first digest intervals.
+/// Node 1 admits node 2 during its first digest intervals. The admission is lost, so no further message becomes stable.
 #[test]
-fn messages_that_were_kept_for_a_new_member_are_dropped_once_it_has_them() {
+pub(crate) fn messages_that_were_kept_for_a_new_member_are_dropped_once_it_has_them() {
     let mut group = Group { founders: vec![NodeId(1)], ..Group::default() };
     group.launch(1, 1, &[2]);
     group.lab.submit(NodeId(1), Command::Broadcast("first".into()));
     group.run(SECOND / 20);
+    let entries = group.lab.disk(NodeId(1)).expect("it has run").entries().cloned().map(Arc::new).collect();
+
     group.submit(1, Command::Admit(NodeId(2)));
     group.compact(1);
+    assert_eq!(group.node(1).status().store_entries, 2);
 
+    let is_admission = |entry: &Arc<Entry>| entry.payload == Content::Admit(NodeId(2));
+    group.lab.lose(
+        move |_, _, message| matches!(message, Message::Data { entries } if entries.iter().any(is_admission)),
+    );
     group.start(2, &[1]);
-    group.assert_texts(&[2], &["first"]);
-    assert_eq!(group.node(1).status().store_entries, 0);
-    group.assert_silent(1);
+    group.lab.send(NodeId(1), NodeId(2), Message::Data { entries });
+    group.run(2 * SECOND);
+    assert_eq!(group.node(1).status().store_entries, 1, "only the admission is left");
+}
+
+#[test]
+pub(crate) fn a_later_admission_keeps_no_stable_message_in_the_store() {
+    let mut group = Group::new(1, &[2]);
+    group.say(1, "first");
+    group.submit(1, Command::Admit(NodeId(2)));
+    group.compact(1);
+    assert_eq!(group.node(1).status().store_entries, 1, "only the admission is left");
 }
 
 #[test]

@@ -1,44 +1,53 @@
-//! Recognizes a documented limit: a removed node that keeps running can split the group. A node that does not know of
-//! the removal installs its snapshot, and then neither that node nor the others can install each other's snapshots.
+//! Recognizes a documented limit: a node that is removed before its messages are stable, or keeps sending, can split the
+//! group. A node that does not know of the removal installs its snapshot, and can then no longer install that of the others.
 
 use quorate_machine::NodeId;
 use quorate_sim::View;
+use quorate_vclock::broadcast::Broadcast;
 
-use super::group::Group;
+use super::{group::Group, removal};
 
-/// Whether two nodes each lack a message that is only in the other's snapshot, and one of them has removed the sender of
-/// the message that it lacks.
-pub(crate) fn is_caused_by_a_removed_node(view: &View<'_, Group>) -> bool {
-    for member in view.core().iter() {
-        for misled in view.core().iter() {
-            let senders = senders_of_dropped_messages(view, misled, member);
-            let is_misled = senders.iter().any(|sender| has_removed(view, member, *sender));
-            if is_misled && !senders_of_dropped_messages(view, member, misled).is_empty() {
-                return true;
-            }
-        }
+/// Whether this node and a member each lack a message that is only in the other's snapshot, and the member has removed the
+/// sender of the message that it lacks.
+pub(crate) fn is_split_off(view: &View<'_, Group>, id: NodeId) -> bool {
+    // These schedules remove only a dead node, whose snapshot no other node can fetch.
+    if removal::is_scheduled(view.plan()) {
+        return false;
     }
-    false
+
+    view.core().iter().any(|member| {
+        let senders = senders_of_dropped_messages(view, id, member);
+        let has_removed_sender = senders.iter().any(|sender| has_removed(machine(view, member), *sender));
+        has_removed_sender && !senders_of_dropped_messages(view, member, id).is_empty()
+    })
+}
+
+fn machine<'a>(view: &View<'a, Group>, id: NodeId) -> &'a Broadcast {
+    view.node(id).and_then(|node| node.machine()).expect("all nodes of the core run")
 }
 
 /// The senders of the messages that `ahead` has only in its snapshot, and that `behind` has not delivered.
 fn senders_of_dropped_messages(view: &View<'_, Group>, ahead: NodeId, behind: NodeId) -> Vec<NodeId> {
-    let node = |id| view.node(id).expect("it is in the core");
-    let delivered = |id| node(id).machine().expect("the core runs").delivered();
+    let disk = view.node(ahead).expect("it is in the core").image();
+    let ahead = machine(view, ahead);
 
     let mut senders = Vec::new();
-    for range in delivered(ahead).diff(delivered(behind)) {
+    for range in ahead.delivered().diff(machine(view, behind).delivered()) {
         let range = range.cloned();
-        let stored = node(ahead).image().entries().filter(|entry| range.contains(&entry.dot)).count();
-        if (stored as u64) < range.len() {
+        // Dropped messages stay on disk until the next sync.
+        let dropped = ahead.status().base;
+        let stored =
+            disk.entries().filter(|entry| range.contains(&entry.dot) && !dropped.contains(&entry.dot));
+        if (stored.count() as u64) < range.len() {
             senders.push(range.actor.node);
         }
     }
     senders
 }
 
-/// A snapshot does not report the removals that it includes, so any node's report counts.
-fn has_removed(view: &View<'_, Group>, member: NodeId, sender: NodeId) -> bool {
-    let was_removed = view.nodes().iter().any(|node| node.app().removed.contains(&sender));
-    was_removed && view.node(member).is_some_and(|node| !node.app().members.contains(&sender))
+/// Only the stored form of a membership distinguishes a removed node from one whose admission has not been delivered.
+fn has_removed(machine: &Broadcast, node: NodeId) -> bool {
+    let stored = serde_json::to_value(machine.members()).expect("a membership can be serialized");
+    let is_known = stored["changes"].get(node.0.to_string()).is_some();
+    is_known && !machine.members().contains(node)
 }

@@ -9,7 +9,10 @@ use quorate_sim::{
 };
 use quorate_vclock::broadcast::{Broadcast, Command, Event};
 
-use super::group::{self, Group};
+use super::{
+    group::{self, Group},
+    split,
+};
 
 /// The numbers of this schedule's commands: the first broadcast, and the changes of a node with the id 0.
 const BROADCAST: u64 = 500;
@@ -111,7 +114,8 @@ pub(crate) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut M
 /// Each remaining node has the messages of every member that counts it as a member, even if it knows nothing of
 /// that member.
 pub(crate) fn at_rest(view: &View<'_, Group>) -> Result<(), String> {
-    let machines: Vec<_> = view.core().iter().filter_map(|id| Some((id, running(view, id)?))).collect();
+    let mut machines: Vec<_> = view.core().iter().filter_map(|id| Some((id, running(view, id)?))).collect();
+    machines.retain(|(id, _)| !split::is_split_off(view, *id));
 
     for (member, ahead) in &machines {
         for (id, behind) in &machines {
