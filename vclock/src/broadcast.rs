@@ -80,12 +80,12 @@
 //!   and shut removed nodes down.
 //! - If a contact reports new messages and then fails permanently, a node keeps asking it. If it is the sole
 //!   member, or knows of no membership change, it also stops dropping messages. A restart ends that.
-//! - If a contact has never been a member, a node that is the sole member or knows of no membership change drops no
-//!   messages in its first ten digest intervals. Nor does it until the members that it finds or admits in that time
-//!   have its stable messages.
+//! - A node drops no messages for ten digest intervals after each start if it may have lost its group: it is the sole
+//!   member or knows of no membership change, and it has a contact that it does not know as a current or former member.
+//!   It then keeps them until every member, including any new one, has its stable messages.
 //! - If the snapshots of two nodes each include dropped messages that the other node lacks, neither catches
-//!   up. Start one of them with an empty disk, which loses the messages that only it has. A node that has lost
-//!   its disk can cause this by changing the membership, so let it catch up first.
+//!   up. This can happen if a node changes the membership after losing its disk, so let it catch up first. To
+//!   recover, start one of the two with an empty disk, which loses the messages that only it has.
 //! - An initial member that has lost its disk sees no sign of that if it is the only one, or if the others were
 //!   removed but still respond. If it reaches no contact in its first ten digest intervals, it catches up only
 //!   after a restart or the group's next broadcast.

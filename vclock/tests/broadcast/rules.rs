@@ -361,7 +361,7 @@ fn a_duplicate_digest_does_not_change_the_next_request() {
 }
 
 #[test]
-fn a_command_before_the_first_wake_sees_the_stored_membership_changes() {
+pub(crate) fn a_command_before_the_first_wake_sees_the_stored_membership_changes() {
     let three = NodeId(3);
     let config = Config { window_max: 1, ..Config::new(ONE, 1, vec![ONE, TWO]) };
     let submit_after_restart = |stored: Command, command: Command| {

@@ -1,5 +1,5 @@
-//! Recognizes a documented limit: a node that is removed before its messages are stable, or keeps sending, can split the
-//! group. A node that does not know of the removal installs its snapshot, and can then no longer install that of the others.
+//! Recognizes a documented limit: a removed node can split the group if it keeps sending, or if its messages were not yet
+//! stable. A node that does not know of the removal installs the removed node's snapshot, and must then reject the members'.
 
 use quorate_machine::NodeId;
 use quorate_sim::View;
@@ -16,6 +16,11 @@ pub(crate) fn is_split_off(view: &View<'_, Group>, id: NodeId) -> bool {
     }
 
     view.core().iter().any(|member| {
+        // A node need not agree with one that it has removed, so that is no reason to exempt it.
+        if has_removed(machine(view, id), member) {
+            return false;
+        }
+
         let senders = senders_of_dropped_messages(view, id, member);
         let has_removed_sender = senders.iter().any(|sender| has_removed(machine(view, member), *sender));
         has_removed_sender && !senders_of_dropped_messages(view, member, id).is_empty()
