@@ -49,3 +49,10 @@ pub(crate) fn broadcasts_reach_all_members_during_a_mass_join() {
 pub(crate) fn one_node_matches_the_model_whatever_its_peers_do() {
     search(1_200, one_node::run, one_node::MARKS);
 }
+
+/// In this run, a departed node verifies a candidate, which takes its row. Then its response arrives again.
+#[test]
+fn the_model_applies_a_duplicate_response_only_once() {
+    let marks = catch_unwind(|| one_node::run(1_798_785_539_000_546));
+    assert!(marks.is_ok(), "the node contradicts the model");
+}

@@ -58,6 +58,8 @@ pub(super) struct Members {
     changes: Vec<Claim>,
     /// The nodes that the current step has forgotten.
     forgotten: Vec<NodeId>,
+    /// Whether the current step has applied a claim that an indirect probe has verified.
+    has_verified: bool,
 }
 
 fn member(claim: &Claim) -> Member {
@@ -86,6 +88,7 @@ impl Members {
             has_reported_full: false,
             changes: Vec::new(),
             forgotten: Vec::new(),
+            has_verified: false,
         }
     }
 
@@ -121,11 +124,18 @@ impl Members {
         &self.forgotten
     }
 
+    /// Whether the sender of this step's message had a row when its body was handled. If it has departed, the node that
+    /// its response has verified can have taken that row since.
+    pub(super) fn knew_sender(&self, sender: NodeId) -> bool {
+        self.row(sender).is_some() || self.has_verified
+    }
+
     /// Explains each membership event. `verified` is a claim whose indirect probe this step's message answers, and
     /// `remembered` is the number of departed nodes that the process reports.
     pub(super) fn on_step(&mut self, step: &Step<'_>, verified: Option<Claim>, remembered: usize) -> Check {
         self.changes.clear();
         self.forgotten.clear();
+        self.has_verified = false;
         let is_relevant = |event: &&Event| {
             matches!(event, Event::Up(_) | Event::Gone { .. } | Event::Full | Event::Replaced { .. })
         };
@@ -162,6 +172,7 @@ impl Members {
 
         match verified {
             Some(claim) if self.row(message.sender.node).is_some() => {
+                self.has_verified = true;
                 self.apply(step.now, &claim, Source::Update, events)
             }
             _ => Ok(()),

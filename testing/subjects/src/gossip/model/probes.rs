@@ -54,7 +54,7 @@ impl Probes {
 
     pub(super) fn on_step(&mut self, step: &Step<'_>, members: &mut Members) -> Check {
         // A process ignores the requests and responses of a node for which its table has no space.
-        if let Some(message) = step.received().filter(|message| members.row(message.sender.node).is_some()) {
+        if let Some(message) = step.received().filter(|message| members.knew_sender(message.sender.node)) {
             self.on_received(step, message)?;
         }
 
