@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_machine::{Effect, Time};
+use quorate_machine::{Clock, Effect, NodeId, Time};
 use quorate_sim::{Invariant, Step, StepKind, View};
 use quorate_txn::saga::{
     End, Key, Record, Report,
@@ -88,6 +88,8 @@ impl Invariant<Vms> for WaitsEndWithACall {
 pub(super) struct WaitsExpire {
     /// The compensable actions since their node started.
     actions: BTreeMap<Key, Phase>,
+    /// A node's time stands still while its clock is behind an earlier reading.
+    clocks: BTreeMap<NodeId, Clock>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -151,16 +153,16 @@ impl WaitsExpire {
     }
 
     /// A timeout has no effect of its own, so this checks the retry that must follow it.
-    fn on_wake(&mut self, view: &View<'_, Vms>, step: &Step<'_, Vms>) -> Result<(), String> {
-        for (key, phase) in self.actions.iter_mut().filter(|(key, _)| key.saga.node == step.node) {
+    fn on_wake(&mut self, view: &View<'_, Vms>, node: NodeId, now: Time) -> Result<(), String> {
+        for (key, phase) in self.actions.iter_mut().filter(|(key, _)| key.saga.node == node) {
             let Phase::AfterWait(attempt) = phase else { continue };
             match *attempt {
-                Attempt::Running { number, times_out_by } if times_out_by <= step.local => {
+                Attempt::Running { number, times_out_by } if times_out_by <= now => {
                     let backoff = RETRY_AFTER_MAX * 2_u32.pow(number - 1);
                     let jitter_max = backoff / 2;
-                    *attempt = Attempt::TimedOut { retried_by: step.local + backoff + jitter_max };
+                    *attempt = Attempt::TimedOut { retried_by: now + backoff + jitter_max };
                 }
-                Attempt::TimedOut { retried_by } if retried_by <= step.local && can_run(view, *key) => {
+                Attempt::TimedOut { retried_by } if retried_by <= now && can_run(view, *key) => {
                     return Err(format!("{key} has outlasted the node's timeout after its wait"));
                 }
                 _ => {}
@@ -185,19 +187,23 @@ impl Invariant<Vms> for WaitsExpire {
     fn after(&mut self, view: &View<'_, Vms>, step: &Step<'_, Vms>) -> Result<(), String> {
         if step.kind == StepKind::Started {
             self.actions.retain(|key, _| key.saga.node != step.node);
+            self.clocks.remove(&step.node);
         }
+
+        let clock = self.clocks.entry(step.node).or_insert(Clock::starting(step.local));
+        let now = clock.advance(step.local);
 
         // A response can free a slot, so it precedes the calls of its step.
         let is_accepted = events(step).any(|event| matches!(event, Event::Noted { .. }));
         if let Some(response) = response(view, step) {
             if is_accepted {
-                self.on_response(response, step.local);
+                self.on_response(response, now);
             }
         }
 
         for event in events(step) {
             match event {
-                Event::Run(run) => self.on_run(run, step.local)?,
+                Event::Run(run) => self.on_run(run, now)?,
                 Event::Ended { saga, outcome, .. } => {
                     let mut actions = self.actions.iter().filter(|(key, _)| key.saga == *saga);
                     let has_waited = actions.any(|(_, phase)| matches!(phase, Phase::AfterWait(_)));
@@ -211,7 +217,7 @@ impl Invariant<Vms> for WaitsExpire {
         }
 
         if step.kind == StepKind::Wake {
-            self.on_wake(view, step)?;
+            self.on_wake(view, step.node, now)?;
         }
         Ok(())
     }
