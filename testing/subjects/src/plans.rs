@@ -191,12 +191,13 @@ pub fn mayflies(seed: u64) -> Plan {
     plan
 }
 
-/// Doubles the liveness phase if a link holds only one message, and so drops the rest of each burst.
+/// Doubles the liveness phase if a link holds only one or two messages, and so drops the rest of each burst.
 ///
 /// A node of either log catches up slowly over such a link. In the Paxos log, each request for a snapshot yields one
 /// chunk, and the next request follows up to two election timeouts later. The smallest chunks then take 15 s.
 pub(crate) fn allow_for_narrow_links(mut plan: Plan) -> Plan {
-    if plan.network.capacity == 1 || plan.links.iter().any(|link| link.network.capacity == 1) {
+    let is_narrow = |capacity| matches!(capacity, 1 | 2);
+    if is_narrow(plan.network.capacity) || plan.links.iter().any(|link| is_narrow(link.network.capacity)) {
         plan.liveness *= 2;
     }
     plan
