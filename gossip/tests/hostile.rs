@@ -53,6 +53,6 @@ pub(crate) fn one_node_matches_the_model_whatever_its_peers_do() {
 /// In this run, a departed node verifies a candidate, which takes its row. Then its response arrives again.
 #[test]
 fn the_model_applies_a_duplicate_response_only_once() {
-    let marks = catch_unwind(|| one_node::run(1_798_785_539_000_546));
-    assert!(marks.is_ok(), "the node contradicts the model");
+    let marks = one_node::run(1_798_785_539_000_546);
+    assert!(marks.contains(one_node::DEPARTED_VERIFIER), "the run no longer reaches that case");
 }

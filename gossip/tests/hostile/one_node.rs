@@ -20,6 +20,7 @@ const RIVAL_WHILE_LEAVING: &str = "a leaving node learns of its successor";
 const REJECTS_WHILE_LEAVING: &str = "a leaving node rejects a command";
 const TOO_LARGE: &str = "a command is too large";
 const RELAYS: &str = "the node acknowledges a range of a large group";
+pub(super) const DEPARTED_VERIFIER: &str = "the response of a departed node admits another one";
 pub(super) const MARKS: &[&str] =
     &[FULL_AGAIN, VERDICT, REPLACED, RIVAL_WHILE_LEAVING, REJECTS_WHILE_LEAVING, TOO_LARGE, RELAYS];
 
@@ -260,7 +261,16 @@ impl Search {
     }
 
     fn receive(&mut self, message: Message) {
-        self.step(Input::Receive { from: message.sender.node, message });
+        let from = message.sender.node;
+        let is_pong = matches!(message.body, Body::Pong(_));
+        let live_before = self.node.gossip().summary().live;
+        self.step(Input::Receive { from, message });
+
+        let gossip = self.node.gossip();
+        let has_admitted = is_pong && gossip.summary().live > live_before;
+        if has_admitted && gossip.members().all(|member| member.id != from) {
+            self.marks.insert(DEPARTED_VERIFIER);
+        }
     }
 
     fn submit(&mut self, command: Command) {

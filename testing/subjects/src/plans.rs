@@ -193,8 +193,9 @@ pub fn mayflies(seed: u64) -> Plan {
 
 /// Doubles the liveness phase if a link holds only one or two messages, and so drops the rest of each burst.
 ///
-/// A node of either log catches up slowly over such a link. In the Paxos log, each request for a snapshot yields one
-/// chunk, and the next request follows up to two election timeouts later. The smallest chunks then take 15 s.
+/// A node of either log catches up slowly over such a link. In the Paxos log, each request for a snapshot yields only
+/// that many chunks, and the next request follows up to two election timeouts later. The node stays with that sender
+/// even if the core has the snapshot too, so the smallest chunks can take 15 s.
 pub(crate) fn allow_for_narrow_links(mut plan: Plan) -> Plan {
     let is_narrow = |capacity| matches!(capacity, 1 | 2);
     if is_narrow(plan.network.capacity) || plan.links.iter().any(|link| is_narrow(link.network.capacity)) {
