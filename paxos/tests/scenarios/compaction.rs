@@ -132,6 +132,25 @@ pub fn a_joining_node_leaves_a_sender_that_keeps_restarting() {
     assert!(lab.log(id(4)).voters().contains(id(4)), "{:?}", lab.status(id(4)));
 }
 
+/// This is the remedy for a slow sender that the README gives.
+#[test]
+fn a_joining_node_leaves_a_sender_that_is_stopped() {
+    let (mut lab, leader, down) = with_a_large_state();
+    let contact = id(down.0 % 3 + 1);
+    lab.start(down);
+    write(&mut lab, leader, 4);
+    lab.join(id(4), &[contact.0]);
+    write(&mut lab, leader, 1);
+    assert_eq!(lab.status(id(4)).counters.installs, 0, "the transfer is over");
+
+    lab.crash(contact);
+    for _ in 0..6 {
+        lab.change_when_ready(leader, &[1, 2, 3, 4]);
+        write(&mut lab, leader, 1);
+    }
+    assert!(lab.log(id(4)).voters().contains(id(4)), "{:?}", lab.status(id(4)));
+}
+
 /// One node's snapshot exceeds the receiver's limit. The leader still has the entries.
 #[test]
 pub fn an_incomplete_snapshot_is_freed_when_the_entries_arrive() {
