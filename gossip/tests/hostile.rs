@@ -54,5 +54,5 @@ pub(crate) fn one_node_matches_the_model_whatever_its_peers_do() {
 #[test]
 fn the_model_applies_a_duplicate_response_only_once() {
     let marks = one_node::run(1_798_785_539_000_546);
-    assert!(marks.contains(one_node::DEPARTED_VERIFIER), "the run no longer reaches that case");
+    assert!(marks.contains(one_node::DEPARTED_VERIFIER), "the run does not reach that case");
 }
