@@ -132,9 +132,9 @@ pub fn a_joining_node_leaves_a_sender_that_keeps_restarting() {
     assert!(lab.log(id(4)).voters().contains(id(4)), "{:?}", lab.status(id(4)));
 }
 
-/// This is the remedy for a slow sender that the README gives.
+/// The sender is the only contact. The leader offers its log while a membership change waits.
 #[test]
-fn a_joining_node_leaves_a_sender_that_is_stopped() {
+pub fn a_joining_node_leaves_a_sender_that_is_stopped() {
     let (mut lab, leader, down) = with_a_large_state();
     let contact = id(down.0 % 3 + 1);
     lab.start(down);
@@ -149,6 +149,24 @@ fn a_joining_node_leaves_a_sender_that_is_stopped() {
         write(&mut lab, leader, 1);
     }
     assert!(lab.log(id(4)).voters().contains(id(4)), "{:?}", lab.status(id(4)));
+}
+
+/// Either contact can be the sender, so this stops each of them in turn.
+#[test]
+pub fn a_joining_node_fetches_from_its_second_contact_when_the_sender_is_stopped() {
+    for stopped in 0..2 {
+        let (mut lab, leader, down) = with_a_large_state();
+        let contacts = [down.0, down.0 % 3 + 1];
+        lab.start(down);
+        write(&mut lab, leader, 4);
+        lab.join(id(4), &contacts);
+        write(&mut lab, leader, 1);
+        assert_eq!(lab.status(id(4)).counters.installs, 0, "the transfer is over");
+
+        lab.crash(id(contacts[stopped]));
+        write(&mut lab, leader, 15);
+        assert!(lab.status(id(4)).counters.installs > 0, "{:?}", lab.status(id(4)));
+    }
 }
 
 /// One node's snapshot exceeds the receiver's limit. The leader still has the entries.
