@@ -9,6 +9,9 @@ use crate::Stamp;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Command {
     /// Start to watch a peer, or change its [`Duty`]. The wait for its first heartbeat starts now.
+    ///
+    /// A peer that is forgotten and watched again may get its heartbeats at another offset. The gap in between is then up
+    /// to two intervals long.
     Watch {
         /// The peer.
         peer: NodeId,

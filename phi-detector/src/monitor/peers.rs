@@ -237,10 +237,10 @@ impl<M: Model> Peers<M> {
 
 /// Hashes ids for a table. Only the local caller adds ids to it, so no attacker can cause collisions.
 #[derive(Clone, Copy, Debug, Default)]
-struct Mix;
+pub(super) struct Mix;
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Mixer(u64);
+pub(super) struct Mixer(u64);
 
 impl BuildHasher for Mix {
     type Hasher = Mixer;

@@ -1,11 +1,12 @@
 //! Sends heartbeats in batches that are spread over the interval. Each peer keeps its offset.
 
-use alloc::vec::Vec;
+use alloc::{collections::BTreeSet, vec::Vec};
 use core::hash::{Hash, Hasher};
 
-use quorate_machine::{OutboxOf, Time};
+use hashbrown::HashSet;
+use quorate_machine::{NodeId, OutboxOf, Time};
 
-use super::{message::Message, state::Monitor};
+use super::{message::Message, peers::Mix, state::Monitor};
 use crate::{Model, Stamp};
 
 /// The highest phase. If it is done, no slot of this round is left.
@@ -26,6 +27,9 @@ pub(super) struct Schedule {
     /// The start of the current round.
     round_start: Time,
     round: u64,
+    /// The peers that have been sent this round's heartbeat. One that is forgotten and watched again can move to
+    /// a later slot, and must not get the same stamp twice.
+    recipients: HashSet<NodeId, Mix>,
     /// The phase of the last slot of this round that has been handled, or [`END_OF_ROUND`].
     done: Option<u32>,
     next: Option<Next>,
@@ -57,6 +61,7 @@ impl Schedule {
             slots: Vec::new(),
             round_start: Time::ZERO,
             round: 0,
+            recipients: HashSet::with_hasher(Mix),
             done: None,
             next: None,
         }
@@ -65,6 +70,7 @@ impl Schedule {
     /// Allocates memory for this number of peers.
     pub(super) fn reserve(&mut self, peers: usize) {
         self.slots.reserve(peers / self.batch as usize + 1);
+        self.recipients.reserve(peers);
     }
 
     pub(super) const fn round(&self) -> u64 {
@@ -74,10 +80,17 @@ impl Schedule {
     /// Hashes the position within the round, without absolute times.
     pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.round, self.done, self.next, &self.slots).hash(&mut hasher);
+
+        let sorted: BTreeSet<&NodeId> = self.recipients.iter().collect();
+        sorted.hash(&mut hasher);
     }
 
     /// Adds a peer that gets heartbeats.
     pub(super) fn add(&mut self, now: Time, number: u32) {
+        // A round has at most one recipient for each number, so sending allocates nothing.
+        let numbers = number as usize + 1;
+        self.recipients.reserve(numbers.saturating_sub(self.recipients.len()));
+
         let slot = number / self.batch;
         let index = slot as usize;
         if self.slots.len() <= index {
@@ -110,7 +123,7 @@ impl Schedule {
         if round_start <= now.as_nanos() {
             self.round_start = Time::from_nanos(round_start);
             self.done = None;
-            self.round = self.round.saturating_add(1);
+            self.advance_round();
             self.next = Some(Next::this_round(phase));
         }
     }
@@ -119,8 +132,13 @@ impl Schedule {
     fn begin(&mut self, now: Time) {
         self.round_start = now;
         self.done = None;
-        self.round = self.round.saturating_add(1);
+        self.advance_round();
         self.next = self.next_slot();
+    }
+
+    fn advance_round(&mut self) {
+        self.round = self.round.saturating_add(1);
+        self.recipients.clear();
     }
 
     /// Removes a peer that gets no more heartbeats.
@@ -164,7 +182,7 @@ impl Schedule {
         self.round_start = Time::from_nanos(round_start);
         if is_of_next_round {
             self.round_start = Time::from_nanos(round_start.saturating_add(self.interval));
-            self.round = self.round.saturating_add(1);
+            self.advance_round();
         }
 
         self.done = Some(phase);
@@ -220,15 +238,16 @@ impl<M: Model> Monitor<M> {
     }
 
     /// Sends the heartbeats that are due, at most one to each peer. That is one batch, unless the wake is
-    /// late.
-    pub(super) fn beat(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    /// late. Returns whether it was the turn of any peer.
+    pub(super) fn beat(&mut self, now: Time, out: &mut OutboxOf<Self>) -> bool {
         if !self.may_send() {
-            return;
+            return false;
         }
-        let Some(beats) = &mut self.beats else { return };
+        let Some(beats) = &mut self.beats else { return false };
 
+        let mut was_any_due = false;
         for _ in 0..beats.slots.len() {
-            let Some(slot) = beats.take(now) else { return };
+            let Some(slot) = beats.take(now) else { break };
             let stamp = Stamp { generation: self.generation, sequence: beats.round() };
             let first = slot.saturating_mul(beats.batch);
             for number in first..first.saturating_add(beats.batch) {
@@ -237,9 +256,15 @@ impl<M: Model> Monitor<M> {
                     continue;
                 }
                 let Some(to) = self.peers.id(number) else { continue };
-                out.send(to, Message::Heartbeat(stamp));
-                self.counts.sent += 1;
+                was_any_due = true;
+
+                let is_first = beats.recipients.insert(to);
+                if is_first {
+                    out.send(to, Message::Heartbeat(stamp));
+                    self.counts.sent += 1;
+                }
             }
         }
+        was_any_due
     }
 }

@@ -122,11 +122,11 @@ impl<M: Model> Monitor<M> {
         self.not_before = now.next();
         let before = out.len();
         let is_born = self.begin(now, out);
-        self.beat(now, out);
+        let was_heartbeat_due = self.beat(now, out);
         let has_checked = self.fire(now, out);
 
         self.counts.wakes += 1;
-        if out.len() == before && !is_born && !has_checked {
+        if out.len() == before && !is_born && !was_heartbeat_due && !has_checked {
             self.counts.idle += 1;
         }
     }
