@@ -217,7 +217,7 @@ pub enum Refusal {
     /// timeout. With lease reads, a node assumes so after each start.
     #[error("a leader may still be alive; transfer its leadership instead")]
     LeaderMayBeAlive,
-    /// Only a voter can lead. One that rejoins cannot campaign until it has caught up.
+    /// Only a voter can be asked to lead. One that rejoins cannot campaign until it has caught up.
     #[error("{node} is not a voter, or is still rejoining")]
     NotAVoter {
         /// The node that was to lead.

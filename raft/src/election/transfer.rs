@@ -120,7 +120,7 @@ impl Raft {
         true
     }
 
-    /// Steps down if a successor is ready. A leader that is no longer a voter also steps down when the
+    /// Steps down if a successor is ready. A leader that has been removed or demoted also steps down when the
     /// transfer times out.
     pub(crate) fn transfer_when_ready(&mut self, now: Time, out: &mut impl Effects) {
         let Some(transfer) = self.leading().and_then(|leading| leading.transfer.as_ref()) else { return };
@@ -136,7 +136,7 @@ impl Raft {
             leading.transfer = None; // followers retransmit what was withheld
         }
         self.flush_soon(now); // for this node's own waiting proposals
-        if !self.is_voter() {
+        if !self.is_voter() && !self.membership.is_joining() {
             self.become_follower(now, self.term(), out);
         }
     }

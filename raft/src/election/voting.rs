@@ -47,7 +47,9 @@ impl Raft {
     }
 
     pub(crate) fn may_campaign(&self) -> bool {
-        self.membership.may_campaign(self.config.id, self.committed) && !self.is_rejoining()
+        let is_eligible = self.membership.may_campaign(self.config.id, self.committed)
+            || self.membership.has_blocked_candidate(self.log.last());
+        is_eligible && !self.is_rejoining()
     }
 
     /// Asks first whether an election could be won, without raising the term (thesis §9.6).
@@ -83,10 +85,22 @@ impl Raft {
             self.ignore(from, IgnoreReason::LeaderMayBeAlive { leader: self.leader() });
         } else if !granted {
             self.ignore(from, self.why_outdated(last));
+            if self.blocks_candidate(last) {
+                self.membership.on_blocked_candidate(self.log.last());
+            }
         }
 
         self.send(from, Body::PreVoted { campaign: self.term().next(), granted }, out);
         self.report_removal(from, last, out);
+    }
+
+    /// Whether this node is joining, and an uncommitted entry of a later leader has replaced the joint configuration
+    /// of a candidate whose log ends with `last`. That candidate may need this node's vote, while it denies its own
+    /// to the other voters. So this node must campaign itself. Like a removed node, it does not count its own vote.
+    fn blocks_candidate(&self, last: LogId) -> bool {
+        let is_replaced = last.index > self.members().at() && last.term < self.log.last().term;
+        let is_majority_ahead = self.term_at(self.committed) > Some(last.term);
+        self.membership.is_joining() && is_replaced && !is_majority_ahead
     }
 
     pub(crate) fn on_prevoted(

@@ -14,7 +14,7 @@ use crate::{
     compat::support::Support,
     config::Config,
     entry::{Entries, Entry},
-    id::Index,
+    id::{Index, LogId},
     membership::members::Members,
     storage::snapshot::Snapshot,
 };
@@ -41,6 +41,8 @@ pub(crate) struct MembershipLog {
     own_slot: usize,
     /// The index of the latest committed membership without this node that another node has reported.
     removed_at: Index,
+    /// The end of this node's log when it last blocked a candidate (`election/voting.rs`).
+    blocked_at: Option<LogId>,
 }
 
 impl MembershipLog {
@@ -64,6 +66,7 @@ impl MembershipLog {
             own_id: config.id,
             own_slot: Self::NO_SLOT,
             removed_at: Index::ZERO,
+            blocked_at: None,
         };
         membership.list_replicas();
 
@@ -161,6 +164,20 @@ impl MembershipLog {
     pub(crate) fn may_campaign(&self, node: NodeId, committed: Index) -> bool {
         let voted = || self.earlier.last().is_some_and(|members| members.voters().contains(node));
         self.voters().contains(node) || (self.current.at() > committed && voted())
+    }
+
+    /// Whether a change adds this node to the voters, and has not reached joint consensus in its log.
+    pub(crate) fn is_joining(&self) -> bool {
+        self.current.joining().any(|id| id == self.own_id)
+    }
+
+    pub(crate) const fn on_blocked_candidate(&mut self, own: LogId) {
+        self.blocked_at = Some(own);
+    }
+
+    /// Whether this joining node has blocked a candidate with its present log, which ends with `own`.
+    pub(crate) fn has_blocked_candidate(&self, own: LogId) -> bool {
+        self.blocked_at == Some(own)
     }
 
     /// Makes this the current membership, regardless of how the node was started: with its configured list,

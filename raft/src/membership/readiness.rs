@@ -52,7 +52,8 @@ impl Raft {
         voters.has_quorum(|id| id == self.config.id || self.is_ready(id))
     }
 
-    /// The leader itself is joining if it is added again right after its removal or demotion.
+    /// The leader itself is joining if it is added again right after its removal or demotion, or was elected
+    /// because it had blocked a candidate.
     pub(crate) fn are_joining_ready(&self) -> bool {
         let supports = |id| self.progress_of(id).is_some_and(|peer| peer.supports >= self.members().needs());
         self.members().joining().all(|id| id == self.config.id || (self.is_ready(id) && supports(id)))
