@@ -10,7 +10,7 @@ use super::{config::Config, peers::Peer};
 use crate::Model;
 
 /// What the deadlines of a peer are computed from.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Basis<S> {
     /// The start of the silence on the monitor's clock.
     pub(super) last: u64,

@@ -151,3 +151,21 @@ pub(crate) fn an_outage_that_one_of_them_ends_is_not_learned() {
     assert_eq!(lab.node(WATCHER).expect("it runs").counts().unlearned, 1);
     assert_that_a_crash_is_detected(lab);
 }
+
+/// The numbered heartbeat comes out of a queue, after the monitor has checked the peer.
+#[test]
+pub(crate) fn an_overdue_heartbeat_keeps_the_deadline_of_an_extra_one() {
+    let mut lab = pair();
+    lab.crash(PEER);
+    lab.run(3 * SECOND);
+    submit_extras(&mut lab, 1, SECOND * 145 / 100);
+
+    let monitor = lab.node(WATCHER).expect("it runs");
+    let due = monitor.due(PEER);
+    let mut stamp = monitor.status(PEER).and_then(|status| status.stamp).expect("a numbered heartbeat");
+    stamp.sequence += 1;
+
+    lab.submit(WATCHER, Command::Heard { peer: PEER, stamp: Some(stamp) });
+    lab.run(SECOND / 100);
+    assert_eq!(lab.node(WATCHER).expect("it runs").due(PEER), due);
+}
