@@ -152,17 +152,13 @@ pub(crate) fn an_outage_that_one_of_them_ends_is_not_learned() {
     assert_that_a_crash_is_detected(lab);
 }
 
-/// The numbered heartbeat comes out of a queue, after a late check has postponed the suspicion a little.
+/// The numbered heartbeat comes out of a queue, after the monitor has checked the peer.
 #[test]
 pub(crate) fn an_overdue_heartbeat_keeps_the_deadline_of_an_extra_one() {
     let mut lab = pair();
     lab.crash(PEER);
     lab.run(3 * SECOND);
-    submit_extras(&mut lab, 1, SECOND * 12 / 10);
-    lab.pause(WATCHER);
-    lab.run(SECOND / 5);
-    lab.resume(WATCHER);
-    lab.run(SECOND / 20);
+    submit_extras(&mut lab, 1, SECOND * 145 / 100);
 
     let monitor = lab.node(WATCHER).expect("it runs");
     let due = monitor.due(PEER);
@@ -175,21 +171,21 @@ pub(crate) fn an_overdue_heartbeat_keeps_the_deadline_of_an_extra_one() {
 }
 
 /// The first heartbeat is ten seconds late. When it leaves the window, the numbered deadline moves before the extra one.
+/// The pause has missed no timer, so the monitor cannot tell it from idle time.
 #[test]
-pub(crate) fn a_deadline_that_falls_back_to_an_extra_one_is_not_postponed() {
+fn a_deadline_that_falls_back_to_an_extra_one_leaves_time_to_read_a_backlog() {
     let mut lab: Pair = Lab::new();
     let model = Chen::new(3, SECOND, SECOND / 2).expect("usable");
     lab.start(WATCHER, Config { model, ..config(WATCHER) }).expect("usable");
     lab.submit(WATCHER, WATCH);
-    for (millis, sequence) in
-        [(1_000, Some(1)), (2_000, Some(12)), (3_000, Some(13)), (4_750, None), (6_200, Some(14))]
-    {
+
+    let before_pause = [(1_000, Some(1)), (2_000, Some(12)), (3_000, Some(13)), (4_750, None)];
+    let backlog = [(6_200, Some(14)), (6_260, None)];
+    for (millis, sequence) in before_pause.into_iter().chain(backlog) {
         let stamp = sequence.map(|sequence| Stamp { generation: 1, sequence });
         lab.submit_after(Duration::from_millis(millis), WATCHER, Command::Heard { peer: PEER, stamp });
     }
 
-    lab.run(Duration::from_millis(6_240));
+    lab.run(7 * SECOND);
     assert!(!has_suspected(&mut lab));
-    lab.run(Duration::from_millis(20));
-    assert!(has_suspected(&mut lab));
 }
