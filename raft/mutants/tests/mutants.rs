@@ -33,6 +33,7 @@ mod paper {
     pub(crate) mod catch_up;
     pub(crate) mod changes;
     pub(crate) mod early;
+    pub(crate) mod joining;
     pub(crate) mod lab;
     pub(crate) mod leases;
     pub(crate) mod long_replay;

@@ -2,19 +2,19 @@
 
 use quorate_machine::Tag;
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Event, Index, LogId, Message, Refusal, Role};
+use quorate_raft::{Body, Event, Index, Message, Refusal, Role};
 
-use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, at, carries_entries, id, is_append};
+use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, id};
 
 /// n1 leads, and knows that all members support membership changes.
-fn led(nodes: usize, initial: u64) -> Lab {
+pub(crate) fn led(nodes: usize, initial: u64) -> Lab {
     let mut lab = Lab::changing(nodes, initial);
     lab.elect(id(1));
     lab.run_heartbeats(id(1), 2);
     lab
 }
 
-fn is_done(lab: &Lab, tag: Tag) -> bool {
+pub(crate) fn is_done(lab: &Lab, tag: Tag) -> bool {
     matches!(lab.outcome(tag), Some(Event::Proposed { .. }))
 }
 
@@ -57,139 +57,6 @@ pub(crate) fn a_replaced_change_is_undone() {
     lab.heal();
     lab.run_heartbeats(id(2), 2);
     assert_eq!(lab.raft(id(1)).members().target().len(), 3);
-}
-
-/// Two leaders fail while n4 joins. Only n1 has the joint configuration, and only n4 has the no-op with which n2
-/// replaces it. n2 stays down. So n1 needs the vote of n4, whose log is more recent, and n3 needs that of n1.
-fn with_a_replaced_joint_configuration() -> Lab {
-    let mut lab = led(4, 3);
-    lab.change(id(1), |members| members.add(id(4), "new"));
-    let begun_at = lab.status(id(1)).last.index;
-    lab.lose(move |packet| {
-        carries_entries(packet)
-            && matches!(packet.message.body, Body::Append { prev, .. } if prev.index >= begun_at)
-    });
-    lab.run_heartbeats(id(1), 3);
-    lab.crash(id(1), usize::MAX);
-
-    lab.lose(|packet| packet.to == id(3) && is_append(packet));
-    lab.elect(id(2));
-    lab.run_heartbeats(id(2), 2);
-    lab.crash(id(2), usize::MAX);
-    lab.heal();
-    lab.restart(id(1));
-    assert_eq!(lab.voters(id(1)), [1, 2, 3, 4]);
-    assert_eq!(lab.voters(id(4)), [1, 2, 3]);
-    lab
-}
-
-#[test]
-pub(crate) fn a_joining_node_that_blocks_the_election_leads_and_finishes_the_change() {
-    let mut lab = with_a_replaced_joint_configuration();
-    for node in [1, 3, 1, 3].map(id) {
-        lab.campaign(node);
-        assert_eq!(lab.status(node).leader, None);
-    }
-
-    lab.elect(id(4));
-    let write = lab.propose(id(3), "a");
-    lab.run_heartbeats(id(4), 6);
-    assert!(is_done(&lab, write));
-    assert_eq!(lab.voters(id(4)), [1, 2, 3, 4]);
-    assert!(lab.raft(id(4)).are_members_settled());
-
-    lab.restart(id(2));
-    lab.run_heartbeats(id(4), 6);
-    lab.assert_agreed();
-}
-
-#[test]
-pub(crate) fn a_joining_node_campaigns_only_after_it_has_denied_a_candidate() {
-    let mut lab = with_a_replaced_joint_configuration();
-    lab.campaign(id(4));
-    assert_eq!(lab.role(id(4)), Role::Follower);
-}
-
-#[test]
-fn a_joining_candidate_does_not_count_its_own_vote() {
-    let mut lab = with_a_replaced_joint_configuration();
-    lab.isolate(id(3));
-    for node in [1, 1, 4, 4].map(id) {
-        lab.campaign(node);
-    }
-    assert_eq!(lab.role(id(4)), Role::PreCandidate);
-}
-
-/// Whether n4 starts an election after n1 has asked for its pre-vote, with a log that ends with `last`.
-fn campaigns_after_prevote(lab: &mut Lab, last: LogId) -> bool {
-    lab.campaign(id(4));
-    let message = Message { term: lab.status(id(4)).term, body: Body::PreVote { last } };
-    lab.deliver(Packet { from: id(1), to: id(4), message });
-    lab.campaign(id(4));
-    lab.status(id(4)).counters.elections > 0
-}
-
-#[test]
-fn a_joining_node_does_not_campaign_for_a_candidate_without_the_joint_configuration() {
-    let mut lab = with_a_replaced_joint_configuration();
-    let joint = lab.status(id(1)).last;
-    assert!(!campaigns_after_prevote(&mut lab, at(1, joint.index.0 - 1)));
-    assert!(campaigns_after_prevote(&mut lab, joint));
-}
-
-/// n5 never responds, so n4 stays a joining node. It has n2's no-op, which n3 has too.
-#[test]
-pub(crate) fn a_joining_node_does_not_campaign_if_a_majority_is_ahead_of_the_candidate() {
-    let mut lab = led(5, 3);
-    lab.crash(id(5), 0);
-    lab.change(id(1), |members| members.add(id(4), "four")?.add(id(5), "five"));
-    lab.run_heartbeats(id(1), 3);
-    lab.crash(id(1), 0);
-    lab.elect(id(2));
-    lab.run_heartbeats(id(2), 3);
-    assert!(!campaigns_after_prevote(&mut lab, at(1, 100)));
-}
-
-#[test]
-pub(crate) fn a_learner_does_not_campaign_after_it_has_denied_a_candidate() {
-    let mut lab = led(4, 3);
-    lab.change(id(1), |members| members.add_learner(id(4), "new"));
-    lab.run_heartbeats(id(1), 3);
-    lab.crash(id(1), 0);
-    lab.lose(|packet| packet.to == id(3) && is_append(packet));
-    lab.elect(id(2));
-    lab.run_heartbeats(id(2), 2);
-    assert!(!campaigns_after_prevote(&mut lab, at(1, 100)));
-}
-
-#[test]
-pub(crate) fn a_joining_node_stops_campaigning_when_its_log_changes() {
-    let mut lab = with_a_replaced_joint_configuration();
-    lab.campaign(id(1));
-    lab.campaign(id(1));
-
-    lab.restart(id(2));
-    lab.lose(|packet| packet.to != id(4) && is_append(packet));
-    lab.elect(id(2));
-    lab.run_heartbeats(id(2), 2);
-    lab.campaign(id(4));
-    assert_eq!(lab.role(id(4)), Role::Follower);
-}
-
-/// The transfer to n2, which is down, begins before n4 can continue the change.
-#[test]
-pub(crate) fn a_joining_leader_stays_after_a_failed_transfer() {
-    let mut lab = with_a_replaced_joint_configuration();
-    lab.campaign(id(1));
-    lab.campaign(id(1));
-    lab.lose(is_append);
-    lab.elect(id(4));
-
-    lab.hand_over_to(id(4), id(2));
-    lab.heal();
-    lab.run_heartbeats(id(4), 12);
-    assert_eq!(lab.role(id(4)), Role::Leader);
-    assert_eq!(lab.voters(id(4)), [1, 2, 3, 4]);
 }
 
 /// n1 alone has the entry that completes its removal, and n2's no-op replaces that. Elected again, n1 is one

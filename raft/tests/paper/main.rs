@@ -8,6 +8,7 @@ mod clients;
 mod commitment;
 mod early;
 mod elections;
+mod joining;
 mod lab;
 mod leases;
 mod long_replay;
