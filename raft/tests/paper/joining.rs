@@ -92,6 +92,21 @@ pub(crate) fn a_joining_node_does_not_campaign_for_a_candidate_without_the_joint
     assert!(campaigns_after_prevote(&mut lab, joint));
 }
 
+/// n2 leads again, and only n4 receives its no-op and a proposal.
+#[test]
+pub(crate) fn a_joining_node_does_not_campaign_for_a_candidate_with_the_same_last_term() {
+    let mut lab = with_a_replaced_joint_configuration();
+    lab.restart(id(2));
+    lab.lose(|packet| packet.to != id(4) && is_append(packet));
+    lab.elect(id(2));
+    let no_op = lab.status(id(2)).last;
+
+    lab.propose(id(2), "a");
+    lab.run_heartbeats(id(2), 2);
+    assert!(lab.status(id(4)).last.index > no_op.index);
+    assert!(!campaigns_after_prevote(&mut lab, no_op));
+}
+
 /// n5 never responds, so n4 stays a joining node. It has n2's no-op, which n3 has too.
 #[test]
 pub(crate) fn a_joining_node_does_not_campaign_if_a_majority_is_ahead_of_the_candidate() {
