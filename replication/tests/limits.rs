@@ -290,6 +290,19 @@ pub(crate) fn deltas_that_wait_for_a_lost_one_take_bounded_memory() {
 }
 
 #[test]
+pub(crate) fn duplicates_of_a_waiting_clock_do_not_fill_the_inbox() {
+    let mut lab = Lab::new(2);
+    let origins = (0..1_000).map(|life| (Origin { node: NodeId(1), life }, 1));
+    let counts: Vec<_> = origins.collect();
+    lab.restart(2);
+
+    for _ in 0..750 {
+        lab.receive(1, 2, Message::Have { seen: clocks(&counts) });
+    }
+    assert_eq!(lab.status(2).counters.dropped, 0);
+}
+
+#[test]
 pub(crate) fn clocks_that_wait_for_lost_writes_take_bounded_memory() {
     let mut lab = Lab::new(2);
     let origins = (0..1_000).map(|life| (Origin { node: NodeId(1), life }, 1));
