@@ -56,3 +56,11 @@ fn the_model_applies_a_duplicate_response_only_once() {
     let marks = one_node::run(1_798_785_539_000_546);
     assert!(marks.contains(one_node::DEPARTED_VERIFIER), "the run does not reach that case");
 }
+
+/// In this run, one step begins a probe and declares its target dead. The full table forgets that node, and admits it
+/// again before the probe fails.
+#[test]
+fn the_model_counts_a_ping_in_the_step_that_declares_its_target_dead() {
+    let marks = one_node::run(1_798_808_189_000_592);
+    assert!(marks.contains(one_node::READMITTED_TARGET), "the run does not reach that case");
+}

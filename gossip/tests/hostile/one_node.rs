@@ -21,6 +21,8 @@ const REJECTS_WHILE_LEAVING: &str = "a leaving node rejects a command";
 const TOO_LARGE: &str = "a command is too large";
 const RELAYS: &str = "the node acknowledges a range of a large group";
 pub(super) const DEPARTED_VERIFIER: &str = "the response of a departed node admits another one";
+pub(super) const READMITTED_TARGET: &str =
+    "a probe fails after its target was declared dead and admitted again";
 pub(super) const MARKS: &[&str] =
     &[FULL_AGAIN, VERDICT, REPLACED, RIVAL_WHILE_LEAVING, REJECTS_WHILE_LEAVING, TOO_LARGE, RELAYS];
 
@@ -42,6 +44,8 @@ struct Search {
     responses: Vec<Message>,
     /// The ranges of the latest broadcast that the node was asked to serve.
     ranges: Vec<Errand>,
+    /// The number of the latest ping whose target was declared dead in the same step.
+    ping_to_dead: Option<u64>,
     commands: u64,
     was_full: bool,
     is_leaving: bool,
@@ -98,6 +102,7 @@ impl Search {
             peers,
             responses: Vec::new(),
             ranges: Vec::new(),
+            ping_to_dead: None,
             commands: 0,
             was_full: false,
             is_leaving: false,
@@ -283,7 +288,11 @@ impl Search {
         self.node.step(self.now, input, &mut out);
         for effect in out.drain() {
             match effect {
-                Effect::Send { to, message } => self.respond(NodeId(to.0 % ADDRESS_STRIDE), &message.body),
+                Effect::Send { to, message } => {
+                    let peer = NodeId(to.0 % ADDRESS_STRIDE);
+                    self.respond(peer, &message.body);
+                    self.mark_ping(peer, &message);
+                }
                 Effect::Emit(event) => self.mark(&event),
                 Effect::Persist { .. } => {}
             }
@@ -303,6 +312,19 @@ impl Search {
         };
         if let Some(sender) = self.peers.iter().find(|other| other.node == peer) {
             self.responses.push(self.message(sender.clone(), body));
+        }
+    }
+
+    fn mark_ping(&mut self, peer: NodeId, message: &Message) {
+        let Body::Ping(number) = message.body else { return };
+        if !message.claims.iter().any(|claim| claim.node == peer && claim.status == Status::Suspect) {
+            return;
+        }
+
+        if self.node.gossip().members().all(|member| member.id != peer) {
+            self.ping_to_dead = Some(number);
+        } else if self.ping_to_dead == Some(number) {
+            self.marks.insert(READMITTED_TARGET);
         }
     }
 

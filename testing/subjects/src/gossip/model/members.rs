@@ -97,6 +97,12 @@ impl Members {
         Some(&self.live.get(&id)?.claim)
     }
 
+    /// The latest claim about a node that was up or suspect at some point of the current step.
+    pub(super) fn live_during_step(&self, id: NodeId) -> Option<&Claim> {
+        self.live(id)
+            .or_else(|| self.changes.iter().rfind(|claim| claim.node == id && claim.status.is_live()))
+    }
+
     /// The claim about a live or departed node.
     pub(super) fn row(&self, id: NodeId) -> Option<&Claim> {
         self.live(id).or_else(|| Some(&self.departed.get(&id)?.claim))
