@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::{NodeId, Rng, Tag};
-use quorate_sim::{Bounds, Effect, Invariant, Node, Plan, Subject, View, depth, generate, invariant, sweep};
+use quorate_sim::{
+    Bounds, Effect, Invariant, Node, Plan, Subject, View, depth, generate, invariant, run, sweep,
+};
 
 #[path = "../examples/figure_2.rs"]
 #[allow(dead_code, unreachable_pub, reason = "it is a program")]
@@ -36,10 +38,22 @@ impl Subject for Cluster {
         matches!(event, Event::Leads { .. })
     }
 
-    /// In the end, all follow one leader, so that no node begins a new term.
+    /// In the end, the core is in one term, except for the followers of an old leader outside it. In figure 2, a leader
+    /// that has lost its majority does not step down.
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
-        let core = view.nodes().iter().filter(|node| view.core().contains(node.id()));
-        let terms: BTreeSet<_> = core.map(|node| node.image().current_term).collect();
+        let is_in_core = |node: &&Node<Self>| view.core().contains(node.id());
+        let core = view.nodes().iter().filter(is_in_core);
+        let mut terms: BTreeSet<_> = core.map(|node| node.image().current_term).collect();
+        let latest = terms.last().copied();
+
+        for node in view.nodes().iter().filter(|node| !is_in_core(node)) {
+            let state = node.image();
+            let may_lead = node.machine().is_some() && state.voted_for == Some(node.id());
+            if may_lead && Some(state.current_term) < latest {
+                terms.remove(&state.current_term);
+            }
+        }
+
         if terms.len() == 1 { Ok(()) } else { Err(format!("the nodes are in the terms {terms:?}")) }
     }
 
@@ -90,4 +104,20 @@ fn figure_2_keeps_the_properties_of_figure_3() {
     let bounds = Bounds { nodes: 2..=5, ..Bounds::default() };
     let tally = sweep(&Cluster, 0..depth::scaled(1_000), |seed| generate::mix(seed, &bounds));
     println!("{}", tally.unwrap_or_else(|failure| panic!("{failure}")));
+}
+
+/// The partition ends only within the core. n4, the leader of the first term, keeps n5 as its follower, while n2 leads
+/// the majority.
+#[test]
+fn a_follower_may_stay_with_an_old_leader_that_is_cut_off() {
+    let plan = "quorate plan 2
+        seed 15
+        nodes 5
+        latency 1ms..1ms
+        sync 1ms..1ms
+        safety 3s
+        liveness 10s
+        fault after n1 send 58: cut n4,n5 <-> n1,n2,n3 for 50ms";
+    let report = run(&Cluster, &plan.parse().expect("a valid plan"));
+    assert!(report.verdict.is_passed(), "{}", report.verdict);
 }
