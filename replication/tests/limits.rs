@@ -290,7 +290,7 @@ pub(crate) fn deltas_that_wait_for_a_lost_one_take_bounded_memory() {
 }
 
 #[test]
-pub(crate) fn duplicates_of_a_waiting_clock_do_not_fill_the_inbox() {
+pub(crate) fn consecutive_duplicates_of_a_waiting_clock_do_not_fill_the_inbox() {
     let mut lab = Lab::new(2);
     let origins = (0..1_000).map(|life| (Origin { node: NodeId(1), life }, 1));
     let counts: Vec<_> = origins.collect();

@@ -96,6 +96,7 @@ pub(crate) fn a_joining_node_does_not_campaign_for_a_candidate_without_the_joint
 #[test]
 pub(crate) fn a_joining_node_does_not_campaign_for_a_candidate_with_the_same_last_term() {
     let mut lab = with_a_replaced_joint_configuration();
+    let joint = lab.status(id(1)).last;
     lab.restart(id(2));
     lab.lose(|packet| packet.to != id(4) && is_append(packet));
     lab.elect(id(2));
@@ -105,6 +106,7 @@ pub(crate) fn a_joining_node_does_not_campaign_for_a_candidate_with_the_same_las
     lab.run_heartbeats(id(2), 2);
     assert!(lab.status(id(4)).last.index > no_op.index);
     assert!(!campaigns_after_prevote(&mut lab, no_op));
+    assert!(campaigns_after_prevote(&mut lab, joint));
 }
 
 /// n5 never responds, so n4 stays a joining node. It has n2's no-op, which n3 has too.
