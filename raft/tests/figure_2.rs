@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::{NodeId, Rng, Tag};
 use quorate_sim::{
-    Bounds, Effect, Invariant, Node, Plan, Subject, View, depth, generate, invariant, run, sweep,
+    Bounds, Effect, Invariant, Node, NodeSet, Plan, Subject, View, depth, generate, invariant, run, sweep,
 };
 
 #[path = "../examples/figure_2.rs"]
@@ -38,22 +38,16 @@ impl Subject for Cluster {
         matches!(event, Event::Leads { .. })
     }
 
-    /// In the end, the core is in one term, except for the followers of an old leader outside it. In figure 2, a leader
-    /// that has lost its majority does not step down.
+    /// All nodes are healed. Figure 2 has neither pre-vote nor check-quorum, so a node with broken links could keep
+    /// deposing leaders, or keep its followers in an old term.
+    fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
+        healthy
+    }
+
+    /// In the end, all follow one leader, so that no node begins a new term.
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
-        let is_in_core = |node: &&Node<Self>| view.core().contains(node.id());
-        let core = view.nodes().iter().filter(is_in_core);
-        let mut terms: BTreeSet<_> = core.map(|node| node.image().current_term).collect();
-        let latest = terms.last().copied();
-
-        for node in view.nodes().iter().filter(|node| !is_in_core(node)) {
-            let state = node.image();
-            let may_lead = node.machine().is_some() && state.voted_for == Some(node.id());
-            if may_lead && Some(state.current_term) < latest {
-                terms.remove(&state.current_term);
-            }
-        }
-
+        let core = view.nodes().iter().filter(|node| view.core().contains(node.id()));
+        let terms: BTreeSet<_> = core.map(|node| node.image().current_term).collect();
         if terms.len() == 1 { Ok(()) } else { Err(format!("the nodes are in the terms {terms:?}")) }
     }
 
@@ -106,10 +100,10 @@ fn figure_2_keeps_the_properties_of_figure_3() {
     println!("{}", tally.unwrap_or_else(|failure| panic!("{failure}")));
 }
 
-/// The partition ends only within the core. n4, the leader of the first term, keeps n5 as its follower, while n2 leads
-/// the majority.
+/// The partition lasts beyond the safety phase. If only n1, n3 and n5 were healed, n5 would follow n4 forever, while
+/// the other two follow n2.
 #[test]
-fn a_follower_may_stay_with_an_old_leader_that_is_cut_off() {
+fn the_nodes_agree_on_a_term_after_a_late_partition() {
     let plan = "quorate plan 2
         seed 15
         nodes 5
@@ -117,7 +111,8 @@ fn a_follower_may_stay_with_an_old_leader_that_is_cut_off() {
         sync 1ms..1ms
         safety 3s
         liveness 10s
-        fault after n1 send 58: cut n4,n5 <-> n1,n2,n3 for 50ms";
+        fault after n1 send 58: cut n4,n5 <-> n1,n2,n3 for 20s";
     let report = run(&Cluster, &plan.parse().expect("a valid plan"));
+    assert!(report.counters.cuts > 0, "the partition has not begun");
     assert!(report.verdict.is_passed(), "{}", report.verdict);
 }
