@@ -317,7 +317,9 @@ impl Search {
 
     fn mark_ping(&mut self, peer: NodeId, message: &Message) {
         let Body::Ping(number) = message.body else { return };
-        if !message.claims.iter().any(|claim| claim.node == peer && claim.status == Status::Suspect) {
+        let is_own_suspicion =
+            |claim: &Claim| claim.node == peer && claim.status == Status::Suspect && claim.by == OWN;
+        if !message.claims.iter().any(is_own_suspicion) {
             return;
         }
 

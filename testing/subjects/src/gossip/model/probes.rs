@@ -121,7 +121,7 @@ impl Probes {
     }
 
     fn on_ping(&mut self, now: Time, target: NodeId, number: u64, members: &mut Members) {
-        // The table is that after the step, which may have declared the target dead after the ping.
+        // `members` already reflects the whole step, which may have declared the target dead after the ping.
         let Some(row) = members.live_during_step(target) else { return };
         self.unanswered.entry(number).or_insert(Ping { target, version: row.version, at: now });
         members.note_ping(now, target);
