@@ -3,33 +3,38 @@
 use core::{fmt, str::FromStr};
 
 use crate::{
-    Cluster,
-    cluster::Proposing,
+    Cluster, Operation,
+    cluster::Submitting,
     noraft::Noraft,
     omnipaxos::Omnipaxos,
     quorate::Quorate,
     quorate_node::QuorateNode,
     quorate_paxos::QuoratePaxos,
+    raft_io::RaftIo,
     tikv::{Tikv, Tuning},
 };
 
 /// The engines, and how they are used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Engine {
-    /// quorate-raft with one command per proposal.
+    /// quorate-raft with one command per proposal or read.
     Quorate,
     /// quorate-raft with one command per batch.
     QuorateList,
-    /// The `RaftNode` of quorate-raft with one command per proposal.
+    /// The `RaftNode` of quorate-raft with one command per proposal or read.
     QuorateNode,
-    /// The log of quorate-paxos with one command per proposal.
+    /// The log of quorate-paxos with one command per proposal or read.
     QuoratePaxos,
     /// The log of quorate-paxos with one command per batch.
     QuoratePaxosList,
-    /// raft-rs in its default configuration, with one call per proposal.
+    /// raft-rs in its default configuration, with one call per proposal or read.
     RaftRs,
     /// raft-rs in its fastest configuration: `batch_append`, and one message per batch.
     RaftRsTuned,
+    /// raft-io with one call per proposal or read.
+    RaftIo,
+    /// raft-io with one call per batch of reads.
+    RaftIoList,
     /// omnipaxos with its own batching.
     Omnipaxos,
     /// noraft, which keeps an index and no payloads.
@@ -38,7 +43,7 @@ pub enum Engine {
 
 impl Engine {
     /// All engines.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 11] = [
         Self::Quorate,
         Self::QuorateList,
         Self::QuorateNode,
@@ -46,6 +51,8 @@ impl Engine {
         Self::QuoratePaxosList,
         Self::RaftRs,
         Self::RaftRsTuned,
+        Self::RaftIo,
+        Self::RaftIoList,
         Self::Omnipaxos,
         Self::Noraft,
     ];
@@ -53,15 +60,26 @@ impl Engine {
     /// A cluster with a leader, for batches of `batch` proposals of `payload_bytes` each.
     pub fn cluster(self, batch: usize, payload_bytes: usize) -> Box<dyn Cluster> {
         match self {
-            Self::Quorate => Box::new(Quorate::new(payload_bytes, Proposing::Singly)),
-            Self::QuorateList => Box::new(Quorate::new(payload_bytes, Proposing::AsList)),
-            Self::QuorateNode => Box::new(QuorateNode::new(payload_bytes, Proposing::Singly)),
-            Self::QuoratePaxos => Box::new(QuoratePaxos::new(payload_bytes, Proposing::Singly)),
-            Self::QuoratePaxosList => Box::new(QuoratePaxos::new(payload_bytes, Proposing::AsList)),
+            Self::Quorate => Box::new(Quorate::new(payload_bytes, Submitting::Singly)),
+            Self::QuorateList => Box::new(Quorate::new(payload_bytes, Submitting::AsList)),
+            Self::QuorateNode => Box::new(QuorateNode::new(payload_bytes, Submitting::Singly)),
+            Self::QuoratePaxos => Box::new(QuoratePaxos::new(payload_bytes, Submitting::Singly)),
+            Self::QuoratePaxosList => Box::new(QuoratePaxos::new(payload_bytes, Submitting::AsList)),
             Self::RaftRs => Box::new(Tikv::new(payload_bytes, Tuning::Default)),
             Self::RaftRsTuned => Box::new(Tikv::new(payload_bytes, Tuning::Batches)),
+            Self::RaftIo => Box::new(RaftIo::new(payload_bytes, Submitting::Singly)),
+            Self::RaftIoList => Box::new(RaftIo::new(payload_bytes, Submitting::AsList)),
             Self::Omnipaxos => Box::new(Omnipaxos::new(payload_bytes, batch)),
             Self::Noraft => Box::new(Noraft::new()),
+        }
+    }
+
+    /// Whether it has this operation. omnipaxos and noraft have no linearizable reads, and raft-io has no lists of
+    /// proposals.
+    pub const fn supports(self, operation: Operation) -> bool {
+        match operation {
+            Operation::Writes => !matches!(self, Self::RaftIoList),
+            Operation::Reads => !matches!(self, Self::Omnipaxos | Self::Noraft),
         }
     }
 
@@ -80,6 +98,8 @@ impl Engine {
             Self::QuoratePaxosList => "quorate-paxos-list",
             Self::RaftRs => "raft-rs",
             Self::RaftRsTuned => "raft-rs-tuned",
+            Self::RaftIo => "raft-io",
+            Self::RaftIoList => "raft-io-list",
             Self::Omnipaxos => "omnipaxos",
             Self::Noraft => "noraft",
         }

@@ -12,10 +12,15 @@ mod quorate;
 mod quorate_node;
 #[allow(clippy::duplicate_mod, reason = "the same driver, around another log")]
 mod quorate_paxos;
+mod raft_io;
+mod served;
 mod tikv;
+mod workload;
 
 pub use crate::{
     applied::Applied,
-    cluster::{Cluster, KEEP, NODES, Workload},
+    cluster::{Cluster, KEEP, NODES},
     engine::Engine,
+    served::Served,
+    workload::{Operation, Workload},
 };

@@ -36,6 +36,11 @@ mod api {
         log.step(now, Input::Submit { tag, command: Command::ProposeAll(payloads) }, out);
     }
 
+    #[inline]
+    pub(super) fn read(log: &mut Log, now: Time, tag: Tag, out: &mut OutboxOf<Log>) {
+        log.step(now, Input::Submit { tag, command: Command::Read }, out);
+    }
+
     pub(super) const fn compact(upto: Index, state: Bytes) -> Command {
         Command::Compact { upto, state }
     }

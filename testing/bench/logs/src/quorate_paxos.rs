@@ -36,6 +36,11 @@ mod api {
         log.propose_all(now, tag, payloads).expect("the limits allow all proposals of a batch");
     }
 
+    #[inline]
+    pub(super) fn read(log: &mut Log, now: Time, tag: Tag, _: &mut OutboxOf<Log>) {
+        log.read(now, tag).expect("the limits allow all reads of a batch");
+    }
+
     pub(super) fn compact(upto: Index, state: Bytes) -> Command {
         Command::Compact { upto, parts: vec![state] }
     }

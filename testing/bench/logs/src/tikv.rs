@@ -1,5 +1,7 @@
 //! Drives three nodes of raft-rs.
 
+use core::{mem, ops::Range};
+
 use bytes::Bytes;
 use raft::{
     Config, RawNode, StateRole,
@@ -7,15 +9,15 @@ use raft::{
     storage::MemStorage,
 };
 
-use crate::{Applied, Cluster, KEEP, NODES, cluster::payload};
+use crate::{Applied, Cluster, KEEP, NODES, Served, cluster::payload};
 
-/// The configuration, and how proposals are made.
+/// The configuration, and how proposals and reads are submitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tuning {
-    /// The default configuration, with one `propose` per proposal.
+    /// The default configuration, with one `propose` per proposal, and one `read_index` per read.
     Default,
     /// `batch_append`, messages of any size, and one message per batch, whose entries share their bytes. The followers
-    /// learn of a commit with the next entries.
+    /// learn of a commit with the next entries. The reads of a batch share one `read_index`.
     Batches,
 }
 
@@ -24,6 +26,9 @@ pub(crate) struct Tikv {
     nodes: Vec<Node>,
     tuning: Tuning,
     payload: Bytes,
+    /// The number of reads that each request stands for.
+    reads_per_request: u64,
+    served: Served,
     messages: u64,
 }
 
@@ -41,6 +46,8 @@ impl Tikv {
             nodes: (1..=NODES as u64).map(|id| Node::new(id, tuning)).collect(),
             tuning,
             payload: payload(payload_bytes),
+            reads_per_request: 1,
+            served: Served::default(),
             messages: 0,
         };
         cluster.nodes[0].raft.campaign().expect("a voter may campaign");
@@ -59,6 +66,10 @@ impl Tikv {
 
         let mut ready = node.raft.ready();
         node.apply(ready.take_committed_entries());
+        for state in ready.read_states() {
+            let id = u64::from_le_bytes(state.request_ctx[..].try_into().expect("the context is an id"));
+            self.served.serve(id..id + self.reads_per_request, state.index, node.last);
+        }
         if !ready.entries().is_empty() {
             node.storage.wl().append(ready.entries()).expect("entries continue the log");
         }
@@ -130,6 +141,21 @@ impl Cluster for Tikv {
         }
     }
 
+    fn read(&mut self, ids: Range<u64>) {
+        let leader = &mut self.nodes[0].raft;
+        match self.tuning {
+            Tuning::Default => {
+                for id in ids {
+                    leader.read_index(id.to_le_bytes().to_vec());
+                }
+            }
+            Tuning::Batches => {
+                self.reads_per_request = ids.end - ids.start;
+                leader.read_index(ids.start.to_le_bytes().to_vec());
+            }
+        }
+    }
+
     fn deliver_all(&mut self) {
         while self.advance(0) | self.advance(1) | self.advance(2) {}
     }
@@ -148,6 +174,10 @@ impl Cluster for Tikv {
 
     fn applied(&self) -> [Applied; NODES] {
         [0, 1, 2].map(|index| self.nodes[index].applied)
+    }
+
+    fn take_served(&mut self) -> Served {
+        mem::take(&mut self.served)
     }
 
     fn messages(&self) -> u64 {

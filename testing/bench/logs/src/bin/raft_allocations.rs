@@ -1,4 +1,4 @@
-//! Prints the exact allocations, bytes and messages per proposal: `raft_allocations ENGINE BATCH`.
+//! Prints the exact allocations, bytes and messages per operation: `raft_allocations ENGINE writes|reads BATCH`.
 
 use std::{alloc::System, env, error::Error};
 
@@ -8,31 +8,32 @@ use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
-/// Enough proposals for all queues to reach their final size.
+/// Enough operations for all queues to reach their final size.
 const WARM_UP: u64 = 16_384;
-const PROPOSALS: u64 = 65_536;
+const COUNT: u64 = 65_536;
 
 #[expect(clippy::print_stdout, clippy::cast_precision_loss, reason = "a figure for a table")]
 fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    let [engine, batch] = arguments.as_slice() else {
-        return Err("usage: raft_allocations ENGINE BATCH".into());
+    let [engine, operation, batch] = arguments.as_slice() else {
+        return Err("usage: raft_allocations ENGINE writes|reads BATCH".into());
     };
+    let operation = operation.parse()?;
     let batch = batch.parse()?;
 
     let mut cluster = engine.parse::<Engine>()?.cluster(batch, 256);
-    Workload { batch, proposals: WARM_UP }.run(&mut *cluster);
+    Workload { operation, batch, count: WARM_UP }.run(&mut *cluster);
 
     let region = Region::new(ALLOCATOR);
     let messages = cluster.messages();
-    let proposals = Workload { batch, proposals: PROPOSALS }.run(&mut *cluster) as f64;
+    let count = Workload { operation, batch, count: COUNT }.run(&mut *cluster) as f64;
     let change = region.change();
 
     println!(
         "{:.3} {:.0} {:.3}",
-        (change.allocations + change.reallocations) as f64 / proposals,
-        change.bytes_allocated as f64 / proposals,
-        (cluster.messages() - messages) as f64 / proposals,
+        (change.allocations + change.reallocations) as f64 / count,
+        change.bytes_allocated as f64 / count,
+        (cluster.messages() - messages) as f64 / count,
     );
     Ok(())
 }

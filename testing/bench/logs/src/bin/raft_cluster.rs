@@ -1,4 +1,4 @@
-//! Runs one cluster, to count its instructions or to profile it: `raft_cluster ENGINE BATCH PROPOSALS`.
+//! Runs one cluster, to count its instructions or to profile it: `raft_cluster ENGINE writes|reads BATCH COUNT`.
 
 use std::{env, error::Error};
 
@@ -6,11 +6,16 @@ use quorate_bench_logs::{Engine, Workload};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    let [engine, batch, proposals] = arguments.as_slice() else {
-        return Err("usage: raft_cluster ENGINE BATCH PROPOSALS".into());
+    let [engine, operation, batch, count] = arguments.as_slice() else {
+        return Err("usage: raft_cluster ENGINE writes|reads BATCH COUNT".into());
     };
-    let workload = Workload { batch: batch.parse()?, proposals: proposals.parse()? };
-    let mut cluster = engine.parse::<Engine>()?.cluster(workload.batch, 256);
+    let engine: Engine = engine.parse()?;
+    let workload = Workload { operation: operation.parse()?, batch: batch.parse()?, count: count.parse()? };
+    if !engine.supports(workload.operation) {
+        return Err(format!("{engine} has no {operation}").into());
+    }
+
+    let mut cluster = engine.cluster(workload.batch, 256);
     workload.run(&mut *cluster);
     Ok(())
 }
