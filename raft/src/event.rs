@@ -27,7 +27,8 @@ pub enum Command {
     Compact {
         /// The last index that the snapshot includes. It must have been delivered.
         upto: Index,
-        /// The snapshot in any number of chunks, each at most `snapshot_part_bytes_max` long.
+        /// The snapshot in one or more chunks, each at most `snapshot_part_bytes_max` long. Pass an empty state as
+        /// one empty chunk: an empty list is rejected as [`Refusal::OutOfRange`], whose message names only indices.
         parts: Vec<Bytes>,
     },
 }

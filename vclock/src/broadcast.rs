@@ -63,6 +63,8 @@
 //!   broadcasts are rejected until that member recovers or is [removed](Command::Remove).
 //! - Full stores drain again once all members are connected and their applications compact. To allow this, a
 //!   full store accepts up to `store_bytes_max / members_max` more from each sender.
+//! - The messages that come with a peer's snapshot bypass [`Config::store_bytes_max`], so a store can grow to more
+//!   than twice that size.
 //! - Members are trusted to follow the protocol. Invalid messages are ignored and counted.
 //! - A snapshot is one message and one record. Clocks keep an entry for every origin that has ever sent,
 //!   including removed ones.
