@@ -125,8 +125,8 @@ impl Builder {
     /// that it deleted at least `ttl` ago. By default tombstones are kept until the process exits.
     ///
     /// Any `ttl` above zero is safe: a member that has missed a dropped tombstone still deletes the key. A
-    /// shorter one allows more deletions per second, and costs more traffic. **Upgrade all members to 0.1.1
-    /// first.** The [guide](crate::guide#short-lived-keys) has the details.
+    /// shorter one allows more deletions per second, and costs more traffic. The
+    /// [guide](crate::guide#short-lived-keys) has the details.
     ///
     /// While a member catches up after it has missed an expiry, a key that still exists can be reported as
     /// deleted and then set again. That happens if the keys take several messages, and the publisher has
