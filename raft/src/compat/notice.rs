@@ -6,6 +6,9 @@
 //! two fields carry its content, but `incarnation` must not be `u64::MAX`. Every release ignores such a message
 //! if it does not know the kind. No other value is free: released nodes decode every message with the incarnation
 //! `u64::MAX` as one of the first notices, and some of these start an election.
+//!
+//! Never add a field or a variant to [`Body`] instead, because older nodes must decode it. Handle the new notice
+//! in `on_notice` in `step.rs`. The Paxos log reserves the same range, in its `log/gap.rs`.
 
 use core::ops::RangeInclusive;
 

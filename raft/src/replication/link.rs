@@ -1,5 +1,23 @@
-//! Windows that follow a link's rate, and so keep its queue short. Heartbeats, acknowledgements, reads and
-//! commit indexes wait in that queue, and a slow link takes seconds for `inflight_bytes_max`.
+//! Windows that follow a link's rate, and so keep its queue short.
+//!
+//! Heartbeats, acknowledgements, reads and commit indexes wait in the same queue as payloads. At 10 Mbit/s, the
+//! default `inflight_bytes_max` of 8 MiB would delay them by almost seven seconds. So each direction between a
+//! leader and a follower has a window, which limits the bytes that have had no response yet:
+//!
+//! ```text
+//!          Link: what the link carries in two election timeouts
+//!          ─── heartbeat ─── append ─── append ─── append ─── append ──▶
+//! leader                                                                  follower
+//!          ◀── proposals ─── proposals ─── acknowledgement ─────────────
+//!          ForwardWindow: what it carries in one election timeout
+//! ```
+//!
+//! The follower's window is the smaller one, because its acknowledgements wait behind its proposals, and a leader
+//! that receives none steps down. The leader's window must last for that wait, in addition to its own queue.
+//!
+//! Each side measures the rate as the bytes that were in flight, divided by the time until a response. Suppose
+//! that a heartbeat is sent behind 1 MB, and echoed after 100 ms. With an election timeout of 300 ms, the
+//! leader's window becomes 6 MB. The same measurement gives a follower 3 MB.
 
 use core::time::Duration;
 
@@ -7,7 +25,8 @@ use quorate_machine::{Time, pacer::bytes_within};
 
 use crate::config::Config;
 
-/// Two batches, so that one is in transit while the other is acknowledged.
+/// Two batches of 256 KiB, so that one is in transit while the other is acknowledged. With fewer bytes in flight,
+/// nothing is measured: the time until a response would show the link's latency rather than its rate.
 const WINDOW_BYTES_MIN: usize = 512 << 10;
 
 /// What a leader has measured of the link to one follower. It times a round, which the follower echoes
@@ -109,7 +128,13 @@ impl ForwardWindow {
             bytes_within(config.election_timeout, carried, self.latency).min(config.inflight_bytes_max);
     }
 
-    /// How long a proposal may wait for the window. After that, it would time out during its two round trips.
+    /// How long a proposal may wait for the window. After that, it would time out during its two round trips:
+    /// one to be forwarded and appended, and one to be acknowledged and committed.
+    ///
+    /// `latency` is a single measurement, which a stall can make as long as the whole timeout. Every proposal that
+    /// finds the window full would then be rejected immediately, even if the link has recovered. So at most a
+    /// quarter of the timeout is reserved. By default that is 750 ms, which covers two round trips behind a full
+    /// window, of one election timeout each.
     pub(crate) fn wait_max(&self, outcome_timeout: Duration) -> Duration {
         let needed = self.latency.saturating_mul(2).min(outcome_timeout / 4);
         outcome_timeout.saturating_sub(needed)
