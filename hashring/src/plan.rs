@@ -39,6 +39,7 @@ mod count;
 mod fingerprint;
 mod fraction;
 mod holders;
+mod numbers;
 mod progress;
 mod regions;
 #[cfg(feature = "serde")]
@@ -47,6 +48,7 @@ mod schedule;
 
 use alloc::vec::Vec;
 
+use self::numbers::MoveNumbers;
 #[cfg(feature = "serde")]
 pub(crate) use self::restore::Parts;
 pub use self::{
@@ -74,8 +76,7 @@ pub struct Plan<R> {
     unavoidable: u128,
     minimum: Fraction,
     changes: Vec<Change<R>>,
-    /// Number of moves in all changes.
-    moves: u32,
+    moves: MoveNumbers,
     /// Identifies the plan, including all of the above.
     fingerprint: Fingerprint,
 }
@@ -116,7 +117,7 @@ impl<R: Region> Plan<R> {
 
     /// The number of moves.
     pub const fn move_count(&self) -> u32 {
-        self.moves
+        self.moves.count()
     }
 
     /// The fraction of all replicas that has to be created.

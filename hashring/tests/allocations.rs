@@ -6,7 +6,8 @@ use std::{alloc::System, hint::black_box, num::NonZeroU32, process::ExitCode};
 
 use quorate_hashring::{
     AddError, Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node,
-    NodeMap, Nodes, Place, PlaceExt as _, Ring, RingDialect, Rule, SlotSpec, Slots, Weight,
+    NodeMap, Nodes, Place, PlaceExt as _, Plan, Ring, RingDialect, Rule, SlotSpec, Slots, Weight,
+    plan::Progress,
 };
 use quorate_sim::depth;
 use quorate_sim::harness::{run_tests, test};
@@ -34,6 +35,7 @@ fn main() -> ExitCode {
         test("adding_nodes_does_not_copy_the_ring", adding_nodes_does_not_copy_the_ring),
         test("a_list_of_nodes_builds_the_table_once", a_list_of_nodes_builds_the_table_once),
         test("replicas_of_a_map_allocate_only_the_result", replicas_of_a_map_allocate_only_the_result),
+        test("live_replicas_cost_the_same_for_each_change", live_replicas_cost_the_same_for_each_change),
         #[cfg(target_os = "linux")]
         test("tokens_beyond_the_memory_are_rejected", run_with_little_memory),
     ];
@@ -203,6 +205,17 @@ fn replicas_of_a_map_allocate_only_the_result() {
     let map = NodeMap::from_fn(ring(160, 100), |_| ());
     let rule = Rule::copies(3).even(0);
     assert_eq!(reserved(|| _ = black_box(map.replicas("user:17", &rule))), 1);
+}
+
+/// Listing the moves of a change allocates, so the allocations count the changes that are visited.
+fn live_replicas_cost_the_same_for_each_change() {
+    let plan = Plan::between(&ring(160, 2), &ring(160, 3), 1).expect("comparable rings");
+    let progress = Progress::new(&plan);
+    let cost = |change| reserved(|| _ = black_box(plan.live(&progress, change)));
+
+    let last = plan.changes().len() - 1;
+    assert!(last > 50, "{last}");
+    assert_eq!(cost(last), cost(0));
 }
 
 /// The number of bytes that the result of `make` uses.

@@ -80,7 +80,8 @@ impl<R: Region> Plan<R> {
     /// The progress belongs to another plan.
     pub fn live(&self, progress: &Progress, change: usize) -> Result<Option<Vec<Arc<str>>>, OtherPlan> {
         progress.check(self)?;
-        let first: usize = self.changes.iter().take(change).map(|change| change.moves().count()).sum();
+
+        let Some(first) = self.moves.first_of(change) else { return Ok(None) };
         let stages = progress.stages.get(first..).unwrap_or_default();
         Ok(self.changes.get(change).map(|change| change.live(stages)))
     }
@@ -106,7 +107,7 @@ impl Progress {
     pub fn new<R: Region>(plan: &Plan<R>) -> Self {
         Self {
             plan: plan.fingerprint(),
-            stages: vec![Stage::Waiting; plan.moves as usize],
+            stages: vec![Stage::Waiting; plan.move_count() as usize],
             failures: BTreeMap::new(),
         }
     }
@@ -220,7 +221,7 @@ impl Progress {
     }
 
     pub(super) fn check<R: Region>(&self, plan: &Plan<R>) -> Result<(), OtherPlan> {
-        if self.plan == plan.fingerprint && self.stages.len() == plan.moves as usize {
+        if self.plan == plan.fingerprint && self.stages.len() == plan.move_count() as usize {
             return Ok(());
         }
         Err(self.mismatch(plan))

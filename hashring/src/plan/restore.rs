@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::{Change, Fingerprint, Fraction, Plan, Progress, Region, Stage};
+use super::{Change, Fingerprint, Fraction, MoveNumbers, Plan, Progress, Region, Stage};
 
 /// The parts of a plan besides its changes.
 #[derive(Clone, Copy)]
@@ -24,8 +24,7 @@ impl<R: Region> Plan<R> {
     /// belongs to.
     pub(crate) fn restored(parts: Parts, changes: Vec<Change<R>>) -> Option<Self> {
         let Parts { old, new, all, unavoidable, minimum } = parts;
-        let count = changes.iter().map(|change| change.moves().count() as u64).sum::<u64>();
-        let moves = u32::try_from(count).ok().filter(|&moves| moves <= Self::MOVES_MAX)?;
+        let moves = MoveNumbers::of(&changes)?;
         let fingerprint = Fingerprint::of_plan(old, new, &changes);
         let plan = Self { old, new, all, unavoidable, minimum, changes, moves, fingerprint };
 
