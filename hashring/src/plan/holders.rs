@@ -10,17 +10,19 @@ use super::{
 };
 
 /// The nodes that have a complete replica of one region, including dead ones.
-pub(super) struct Holders {
+pub(super) struct Holders<'a> {
     names: Vec<Arc<str>>,
+    /// The holders after the last move.
+    after: &'a [Arc<str>],
     /// The source of the new replicas that replace none. If possible, it is a node that keeps its own.
     keeper: Option<Arc<str>>,
 }
 
-impl Holders {
+impl<'a> Holders<'a> {
     /// The holders before the first move.
-    pub(super) fn before<R: Region>(change: &Change<R>) -> Self {
+    pub(super) fn before<R: Region>(change: &'a Change<R>) -> Self {
         let keeper = change.kept().next().or(change.old().first());
-        Self { names: change.old().to_vec(), keeper: keeper.cloned() }
+        Self { names: change.old().to_vec(), after: change.new(), keeper: keeper.cloned() }
     }
 
     /// The node from which the next move copies, unless it is dead.
@@ -32,7 +34,8 @@ impl Holders {
     }
 
     /// Whether the next move may drop its old replica. The replacement must be alive. If there is none, because
-    /// the replication factor falls, some other replica must be.
+    /// the replication factor falls, a live replica stays until a node of the new table is alive, and a dead one
+    /// until any replica is.
     ///
     /// For example, a region leaves node `a`, and the nodes die after any copy is complete:
     ///
@@ -43,6 +46,8 @@ impl Holders {
     /// a b     b c   c      stays, since `b` may lack some of its data
     /// a b c   b c   b      is dropped, since `c` remains
     /// a b c   b c   b c    stays, since it is the last live one
+    /// a b c   c     c      stays, as does that on `b`, since only a dead one would remain
+    /// a b c   c     a c    is dropped, since it is dead too, and `b` remains
     /// ```
     pub(super) fn may_drop<R>(&self, next: &Move<R>, dead: &[&str]) -> bool {
         let is_alive = |name: &Arc<str>| !dead.contains(&name.as_ref());
@@ -50,8 +55,11 @@ impl Holders {
             return is_alive(replacement);
         }
 
-        let mut others = self.names.iter().filter(|name| Some(*name) != next.from.as_ref());
-        others.any(is_alive)
+        // Such drops are the last moves of a region, so all nodes of the new table have their replicas.
+        if next.from.as_ref().is_some_and(is_alive) {
+            return self.after.iter().any(is_alive);
+        }
+        self.names.iter().any(is_alive)
     }
 
     /// Advances past a move.
@@ -80,7 +88,7 @@ impl<'a> Substitutes<'a> {
 
     /// The preferred node if it is alive, or else the live holder that was chosen least often. Without a live
     /// holder, the preferred node remains.
-    pub(super) fn choose(&mut self, preferred: Arc<str>, holders: &Holders) -> Arc<str> {
+    pub(super) fn choose(&mut self, preferred: Arc<str>, holders: &Holders<'_>) -> Arc<str> {
         if !self.dead.contains(&&*preferred) {
             return preferred;
         }

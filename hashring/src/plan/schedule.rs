@@ -157,8 +157,9 @@ impl<'a, R: Region> Schedule<'a, R> {
     /// The other replica may lack what only some replicas have. After quorum writes, repair the region from
     /// all its [live](Plan::live) replicas; with erasure coding, compute the lost fragment.
     ///
-    /// The schedule does not drop a replica whose replacement is on a dead node, nor the last live replica of a
-    /// region. Such a move waits, with the later ones of its region, and [`Schedule::waves`] ends without them.
+    /// The schedule does not drop a replica whose replacement is on a dead node. If the replication factor falls,
+    /// it drops no live replica of a region whose nodes in the new table are all dead. Such a move waits, with the
+    /// later ones of its region, and [`Schedule::waves`] ends without them.
     /// To [finish the plan](crate::guide#if-the-dead-node-is-in-the-new-table), restore the node, and continue
     /// with a schedule that does not name it.
     ///

@@ -6,9 +6,11 @@ use std::{
 };
 
 use quorate_hashring::{
-    Node, Plan, Ring, Rule, SlotSpec, Slots, Spread,
-    plan::{Action, Change, HashSpan, MoveLimits, Progress, Schedule},
+    Node, Plan, RangeMap, Ring, Rule, SlotSpec, Slots, Spread,
+    plan::{Action, Change, HashSpan, MoveLimits, Progress, Region, Schedule},
 };
+use quorate_machine::Rng;
+use quorate_sim::depth;
 
 use super::tables::table;
 
@@ -87,7 +89,7 @@ fn the_other_nodes_share_the_reads_of_a_dead_one() {
 }
 
 /// Executes the steps that are ready. Copies to the `dead` nodes fail.
-fn execute_wave(schedule: &Schedule<'_, u32>, progress: &mut Progress, dead: &[&str]) {
+fn execute_wave<R: Region>(schedule: &Schedule<'_, R>, progress: &mut Progress, dead: &[&str]) {
     for step in schedule.ready(progress).unwrap() {
         progress.start(&step).unwrap();
         if step.action == Action::Add && dead.contains(&&*step.node) {
@@ -98,7 +100,7 @@ fn execute_wave(schedule: &Schedule<'_, u32>, progress: &mut Progress, dead: &[&
     }
 }
 
-fn schedule_without<'a>(plan: &'a Plan<u32>, dead: &[&str]) -> Schedule<'a, u32> {
+fn schedule_without<'a, R: Region>(plan: &'a Plan<R>, dead: &[&str]) -> Schedule<'a, R> {
     Schedule::without_sources(plan, MoveLimits::default(), |_| 1, dead).unwrap()
 }
 
@@ -127,11 +129,9 @@ pub(crate) fn a_dead_target_does_not_stop_the_moves_to_other_nodes() {
 
 /// The nodes that drop their replica of a single region, if the `dead` nodes fail after its copy.
 fn drops(old: &[&str], new: &[&str], dead: &[&str]) -> Vec<String> {
-    let [old, new] = [old, new].map(|names| {
-        let spec = SlotSpec { count: 1, copies: u32::try_from(names.len()).unwrap(), ..SlotSpec::default() };
-        table(spec, names.iter().map(|name| Node::new(*name)))
-    });
-    let plan = Plan::between(&old, &new, 3).unwrap();
+    let [old, new] =
+        [old, new].map(|names| RangeMap::new(names.iter().copied().map(Arc::from).collect::<Vec<_>>()));
+    let plan = Plan::between_keyed_ranges(&old, &new, |key: &u8| vec![*key]).unwrap();
     let mut progress = Progress::new(&plan);
     if plan.moves().any(|planned| planned.to.is_some()) {
         execute_wave(&schedule_without(&plan, &[]), &mut progress, &[]);
@@ -144,51 +144,97 @@ fn drops(old: &[&str], new: &[&str], dead: &[&str]) -> Vec<String> {
 
 /// This is the example in `holders.rs`.
 #[test]
-pub(crate) fn a_drop_waits_while_its_replacement_or_all_other_replicas_are_dead() {
+pub(crate) fn a_drop_waits_while_its_replacement_or_all_kept_replicas_are_dead() {
     assert_eq!(drops(&["a", "b"], &["b", "c"], &["a"]), ["a"]);
     assert_eq!(drops(&["a", "b"], &["b", "c"], &["b"]), ["a"]);
     assert!(drops(&["a", "b"], &["b", "c"], &["c"]).is_empty());
 
     assert_eq!(drops(&["a", "b", "c"], &["b", "c"], &["b"]), ["a"]);
     assert!(drops(&["a", "b", "c"], &["b", "c"], &["b", "c"]).is_empty());
+
+    assert!(drops(&["a", "b", "c"], &["c"], &["c"]).is_empty());
+    assert_eq!(drops(&["a", "b", "c"], &["c"], &["a", "c"]), ["a"]);
+    assert!(drops(&["a", "b", "c"], &["c"], &["a", "b", "c"]).is_empty());
 }
 
-/// Whether each region of the plan has a complete replica on a node that is not `dead`.
-fn availability(plan: &Plan<u32>, progress: &Progress, dead: &[&str]) -> Vec<bool> {
-    let holders = (0..plan.changes().len()).map(|change| plan.live(progress, change).unwrap().unwrap());
-    holders.map(|names| names.iter().any(|name| !dead.contains(&name.as_ref()))).collect()
+/// The nodes that are not `dead`, and have a complete replica of the region of a change.
+fn live_replicas(plan: &Plan<u32>, progress: &Progress, change: usize, dead: &[&str]) -> BTreeSet<Arc<str>> {
+    let holders = plan.live(progress, change).unwrap().unwrap();
+    holders.into_iter().filter(|name| !dead.contains(&name.as_ref())).collect()
+}
+
+/// Executes a plan whose `dead` nodes fail after some waves, and return when nothing else can move. Returns the
+/// number of regions in which several live replicas have waited for that.
+fn execute_with_outage(plan: &Plan<u32>, healthy_waves: usize, dead: &[&str]) -> usize {
+    let healthy = schedule_without(plan, &[]);
+    let degraded = schedule_without(plan, dead);
+    let mut progress = Progress::new(plan);
+    for _ in 0..healthy_waves {
+        execute_wave(&healthy, &mut progress, &[]);
+    }
+
+    let at_failure = progress.clone();
+    for _ in 0..2 * plan.move_count() {
+        execute_wave(&degraded, &mut progress, dead);
+    }
+
+    let is_dead = |name: &Arc<str>| dead.contains(&name.as_ref());
+    let mut waiting = 0;
+    for (position, change) in plan.changes().iter().enumerate() {
+        let before = live_replicas(plan, &at_failure, position, dead);
+        let after = live_replicas(plan, &progress, position, dead);
+        let case = format!("{change:?}, {dead:?} dead after {healthy_waves} waves");
+        assert!(before.is_empty() || !after.is_empty(), "the last live replica is dropped: {case}");
+
+        if change.new().iter().all(is_dead) {
+            assert_eq!(after, before, "a live replica is dropped for dead ones: {case}");
+            waiting += usize::from(after.len() > 1);
+        } else if !change.added().any(is_dead) {
+            let planned = change.new().iter().filter(|name| !is_dead(name)).cloned().collect();
+            assert_eq!(after, planned, "a move waits without a reason: {case}");
+        }
+    }
+
+    // Another process finishes the plan when the nodes return.
+    let stored = postcard::to_allocvec(&progress).unwrap();
+    let mut progress: Progress = postcard::from_bytes(&stored).unwrap();
+    progress.restart();
+    assert!(degraded.ready(&progress).unwrap().iter().all(|step| step.action == Action::Add));
+    for _ in 0..2 * plan.move_count() {
+        execute_wave(&healthy, &mut progress, &[]);
+    }
+    assert!(progress.is_done());
+    waiting
 }
 
 #[test]
 pub(crate) fn no_region_loses_its_last_live_replica() {
-    let dead = ["c", "x"];
     for (copies_before, copies_after) in [(1, 1), (2, 2), (3, 1), (3, 2), (1, 2)] {
         let old = slots(copies_before, &["a", "b", "c", "d"]);
         let plan = Plan::between(&old, &slots(copies_after, &["c", "d", "x", "y"]), 3).unwrap();
-        let healthy = schedule_without(&plan, &[]);
-        let degraded = schedule_without(&plan, &dead);
-
         for healthy_waves in 0..4 {
-            let mut progress = Progress::new(&plan);
-            for _ in 0..healthy_waves {
-                execute_wave(&healthy, &mut progress, &[]);
-            }
-
-            let before = availability(&plan, &progress, &dead);
-            for _ in 0..2 * plan.move_count() {
-                execute_wave(&degraded, &mut progress, &dead);
-            }
-            let after = availability(&plan, &progress, &dead);
-            let lost = before.into_iter().zip(after).filter(|&(before, after)| before && !after).count();
-            assert_eq!(lost, 0, "from {copies_before} to {copies_after} replicas, wave {healthy_waves}");
-
-            // The plan finishes when the nodes return.
-            for _ in 0..2 * plan.move_count() {
-                execute_wave(&healthy, &mut progress, &[]);
-            }
-            assert!(progress.is_done());
+            execute_with_outage(&plan, healthy_waves, &["c", "x"]);
         }
     }
+}
+
+#[test]
+pub(crate) fn a_lower_replication_factor_drops_no_live_replica_for_dead_ones() {
+    let names = ["a", "b", "c", "d", "e"];
+    let mut rng = Rng::new(12);
+    let mut waiting = 0;
+    for _ in 0..depth::scaled(600) {
+        let copies_before = 2 + u32::try_from(rng.below(3)).unwrap();
+        let copies_after = 1 + u32::try_from(rng.below(u64::from(copies_before) - 1)).unwrap();
+        let first = usize::try_from(rng.below(3)).unwrap();
+        let old = slots(copies_before, &names[..4]);
+        let plan = Plan::between(&old, &slots(copies_after, &names[first..]), 4).unwrap();
+
+        let dead: Vec<_> = names.into_iter().filter(|_| rng.below(3) == 0).collect();
+        let healthy_waves = usize::try_from(rng.below(4)).unwrap();
+        waiting += execute_with_outage(&plan, healthy_waves, &dead);
+    }
+    assert!(!depth::is_full() || waiting > 0, "no drop had to wait");
 }
 
 /// What each node has of a region.
