@@ -242,6 +242,8 @@ impl<'a, R: Region> Schedule<'a, R> {
     /// No capacity is reserved for a waiting move, so retries that always overlap can starve it. If several moves
     /// keep failing, regularly let all running steps end before you call this.
     ///
+    /// Each call visits all moves. With a large plan, record all steps that have ended, and then call this once.
+    ///
     /// # Errors
     ///
     /// The progress belongs to another plan, or is impossible.
