@@ -454,7 +454,7 @@ pub(crate) fn a_rescue_names_the_shards_that_have_lost_their_majority() {
     }
 
     let (one, file) = rescue(&cluster, others().chain([nodes[2]]));
-    let expected = "shard 1 may lack acknowledged writes: too few of its replicas were found";
+    let expected = "shard 1 may lack acknowledged writes: too few intact replicas were found";
     assert_eq!(one.losses()[0].to_string(), expected);
     assert_eq!(restored(&file, 3).read(1, account), Ok(FUNDS));
 

@@ -6,6 +6,7 @@ mod bank;
 mod baseline;
 mod calls;
 mod cluster;
+mod damaged;
 mod lab;
 mod misread;
 mod nodes;

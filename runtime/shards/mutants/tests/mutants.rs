@@ -11,6 +11,7 @@ mod tests {
     pub(crate) mod backup;
     pub(crate) mod bank;
     pub(crate) mod cluster;
+    pub(crate) mod damaged;
     pub(crate) mod lab;
     pub(crate) mod nodes;
     pub(crate) mod overload;
