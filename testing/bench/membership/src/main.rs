@@ -1,10 +1,11 @@
 //! Runs quorate-gossip and foca through the same scenarios in simulated time, and prints Markdown.
 //!
-//! Arguments: `quorate|foca|both lan|wan MEMBERS RUNS SCENARIO...`. `testing/bench/docs/gossip.md` explains
-//! the scenarios and the columns.
+//! Arguments: `quorate|quorate-binary|foca|all lan|wan MEMBERS RUNS SCENARIO...`.
+//! `testing/bench/docs/gossip.md` explains the scenarios and the columns.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it prints figures")]
 #![expect(clippy::unchecked_time_subtraction, reason = "simulated time never goes back")]
 
+mod addresses;
 mod foca_member;
 mod network;
 mod quorate_member;
@@ -14,9 +15,12 @@ mod workloads;
 
 use std::{error::Error, process::ExitCode};
 
-use crate::{foca_member::Foca, network::Settings, quorate_member::Quorate, scenarios::Outcome};
+use crate::{
+    addresses::Addresses, foca_member::Foca, network::Settings, quorate_member::Quorate, scenarios::Outcome,
+};
 
-const USAGE: &str = "usage: scoreboard quorate|foca|both lan|wan MEMBERS RUNS SCENARIO[:NUMBER]...";
+const USAGE: &str =
+    "usage: scoreboard quorate|quorate-binary|foca|all lan|wan MEMBERS RUNS SCENARIO[:NUMBER]...";
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -33,8 +37,9 @@ fn print_table(arguments: &[String]) -> Result<(), Box<dyn Error>> {
     };
     let libraries = match libraries.as_str() {
         "quorate" => &["quorate"][..],
+        "quorate-binary" => &["quorate-binary"],
         "foca" => &["foca"],
-        "both" => &["quorate", "foca"],
+        "all" => &["quorate", "quorate-binary", "foca"],
         _ => return Err(format!("there is no library `{libraries}`").into()),
     };
     if preset != "lan" && preset != "wan" {
@@ -52,9 +57,10 @@ fn print_table(arguments: &[String]) -> Result<(), Box<dyn Error>> {
         let (name, number) = scenario.split_once(':').unwrap_or((scenario, "0"));
         let number = number.parse()?;
         for library in libraries {
+            let addresses = if *library == "quorate-binary" { Addresses::Binary } else { Addresses::Text };
             let mut outcomes = Vec::new();
             for seed in 1..=runs {
-                let settings = Settings { members, is_wan: preset == "wan", seed };
+                let settings = Settings { members, is_wan: preset == "wan", addresses, seed };
                 let outcome = run(library, name, number, settings);
                 outcomes.push(outcome.ok_or_else(|| format!("{library} has no scenario `{name}`"))?);
             }
