@@ -9,5 +9,5 @@ scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
 valgrind --quiet --tool=callgrind --callgrind-out-file="$scratch/profile" \
-    --toggle-collect=quorate_bench::cpu::counted --dump-after=quorate_bench::cpu::dump_counts \
+    --toggle-collect=quorate_bench::cpu::callgrind::counted --dump-after=quorate_bench::cpu::callgrind::dump_counts \
     "${CARGO_TARGET_DIR:-target}/release/instructions" "$scratch/profile" "$@"

@@ -1,0 +1,14 @@
+#!/bin/sh
+# Prints the instructions of one more input while 100 and 1,000 commands wait, in Markdown. Fails if a cost doubles.
+# Usage: waiting.sh [PREFIX]...   The default is all cases. Needs valgrind.
+set -eu
+cd "$(dirname "$0")/../.."
+
+# Debug assertions scan whole queues, so this needs the release profile.
+cargo build --quiet --release --locked -p quorate-bench-waiting
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+
+valgrind --quiet --tool=callgrind --callgrind-out-file="$scratch/profile" \
+    --toggle-collect=waiting::callgrind::counted --dump-after=waiting::callgrind::dump_counts \
+    "${CARGO_TARGET_DIR:-target}/release/waiting" "$scratch/profile" "$@"
