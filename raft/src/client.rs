@@ -6,6 +6,7 @@
 //! | `propose.rs` | how a proposal is queued and appended, and ends as proposed, rejected or unknown |
 //! | `forward.rs` | how a follower passes proposals to the leader, which appends them at most once |
 //! | `read_index.rs` | linearizable reads by `ReadIndex` |
+//! | `reads.rs` | the reads that wait, sorted by what they wait for |
 //! | `lease.rs` | reads without a quorum round trip |
 //! | `timeout.rs` | how long commands wait for their outcome |
 
@@ -13,4 +14,5 @@ pub(crate) mod forward;
 mod lease;
 pub(crate) mod propose;
 pub(crate) mod read_index;
+pub(crate) mod reads;
 mod timeout;

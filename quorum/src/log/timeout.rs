@@ -31,9 +31,15 @@ impl Retry {
         if now < self.at {
             return false;
         }
+        self.back_off(now);
+        true
+    }
+
+    /// Schedules the retransmission after the one that is sent now.
+    #[inline]
+    pub fn back_off(&mut self, now: Time) {
         self.after = self.after.saturating_mul(2);
         self.at = now + self.after;
-        true
     }
 }
 

@@ -38,6 +38,7 @@ mod paper {
     pub(crate) mod leases;
     pub(crate) mod long_replay;
     pub(crate) mod ranges;
+    pub(crate) mod reads;
     pub(crate) mod rejoin;
     pub(crate) mod restored;
     pub(crate) mod scenarios;

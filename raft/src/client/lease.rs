@@ -38,10 +38,7 @@ impl Raft {
         let lease = self.config.election_timeout / 4 * 3;
         let confirmed_at = self.leading().and_then(|leading| leading.rounds.confirmed_at());
         if self.uses_leases() && confirmed_at.is_some_and(|at| now < at + lease) {
-            let (requesters, index) = self.take_requesters();
-            for requester in requesters {
-                self.send_read_index(requester, index, out);
-            }
+            self.confirm_pending_reads(out);
         }
     }
 }

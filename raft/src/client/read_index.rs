@@ -2,46 +2,23 @@
 //! The leader responds once a quorum has confirmed, after the request, that it still leads. The node may
 //! serve the read when it has delivered the entries up to that index.
 
-use alloc::{collections::VecDeque, vec::Vec};
-use core::hash::{Hash, Hasher};
+use alloc::collections::VecDeque;
+use core::{
+    hash::{Hash, Hasher},
+    mem,
+};
 
 use quorate_machine::{Aside, NodeId, Tag, Time};
 
 use crate::{
+    client::reads::Batch,
     effects::Effects,
     event::{Command, Event, Refusal},
     id::{Index, LogId},
     message::{Body, Message},
-    shared::timeout::{Retry, oldest, pop_front_if},
+    shared::timeout::{Retry, pop_front_if},
     state::{Raft, State},
 };
-
-/// The reads that wait on this node. Reads that arrive together share one request to the leader.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Reads {
-    /// The reads of the next request.
-    pending: Vec<Tag>,
-    /// When the first of these was submitted.
-    since: Time,
-    /// Oldest first. They survive a leader change: they are resent to the next leader, which is harmless.
-    requests: VecDeque<Request>,
-    /// The number of the latest request.
-    sequence: u64,
-    /// Whether some request was not sent to the current leader yet.
-    has_unsent: bool,
-    /// How many reads wait, over all requests.
-    waiting: usize,
-}
-
-#[derive(Clone, Debug)]
-struct Request {
-    sequence: u64,
-    tags: Vec<Tag>,
-    since: Time,
-    /// When to retransmit the request; `None` if it was not sent to the current leader yet.
-    retry: Option<Retry>,
-    read_index: Option<Index>,
-}
 
 /// A leader's confirmation rounds. Every message to a follower carries the latest round's number, and every
 /// response echoes it. A round is confirmed when a quorum has echoed its number or a higher one, which proves
@@ -51,9 +28,11 @@ pub(crate) struct Rounds {
     /// The latest round's number.
     current: u64,
     /// The requests for the next round.
-    pending: Vec<Requester>,
+    pending: VecDeque<Requester>,
     /// The rounds that are not confirmed yet, oldest first.
     open: VecDeque<Round>,
+    /// The requests of those rounds, in the same order.
+    held: VecDeque<Requester>,
     /// When the latest confirmed round began.
     confirmed_at: Aside<Option<Time>>,
 }
@@ -63,52 +42,17 @@ struct Round {
     number: u64,
     /// Every write acknowledged before the round began is at or below this index.
     index: Index,
-    requesters: Vec<Requester>,
+    /// How many of the held requests belong to this round.
+    requests: usize,
     begun_at: Time,
 }
 
 /// Identifies a read request: the node, its incarnation, and the sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Requester {
+struct Requester {
     node: NodeId,
     incarnation: u64,
     sequence: u64,
-}
-
-impl Reads {
-    pub(crate) fn has_read_index(&self, tag: Tag) -> bool {
-        self.requests.iter().any(|request| request.read_index.is_some() && request.tags.contains(&tag))
-    }
-
-    pub(crate) const fn len(&self) -> usize {
-        self.waiting
-    }
-
-    pub(crate) fn oldest(&self) -> Time {
-        let pending = if self.pending.is_empty() { Time::MAX } else { self.since };
-        oldest(&self.requests, |request| request.since).min(pending)
-    }
-
-    /// Whether no request is open.
-    pub(crate) fn have_no_requests(&self) -> bool {
-        self.requests.is_empty()
-    }
-
-    /// The leader has changed: marks the requests without a response to be sent again.
-    pub(crate) fn on_leader_change(&mut self) {
-        for request in self.requests.iter_mut().filter(|request| request.read_index.is_none()) {
-            request.retry = None;
-            self.has_unsent = true;
-        }
-    }
-
-    pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.pending.len(), self.sequence).hash(&mut hasher);
-        for request in &self.requests {
-            (request.sequence, request.tags.len(), request.retry.is_some(), request.read_index)
-                .hash(&mut hasher);
-        }
-    }
 }
 
 impl Rounds {
@@ -121,9 +65,9 @@ impl Rounds {
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.current, &self.pending).hash(&mut hasher);
+        (self.current, &self.pending, &self.held).hash(&mut hasher);
         for round in &self.open {
-            (round.number, round.index, &round.requesters).hash(&mut hasher);
+            (round.number, round.index, round.requests).hash(&mut hasher);
         }
     }
 }
@@ -139,11 +83,7 @@ impl Raft {
         }
 
         self.start_command_timer(now);
-        if self.reads.pending.is_empty() {
-            self.reads.since = now;
-        }
-        self.reads.pending.push(tag);
-        self.reads.waiting += 1;
+        self.reads.push(now, tag);
         self.flush_soon(now);
         Ok(())
     }
@@ -151,78 +91,53 @@ impl Raft {
     /// Combines the reads submitted since the last flush into one request, and sends the unsent requests to
     /// the leader. A leader queues them for its own next round.
     pub(crate) fn request_read_index(&mut self, now: Time, out: &mut impl Effects) {
-        if !self.reads.pending.is_empty() {
+        if self.reads.has_pending() {
             if let Some(refusal) = self.lasting_refusal() {
-                let tags = core::mem::take(&mut self.reads.pending);
-                self.reject_reads(tags, refusal, out);
+                if let Some(batch) = self.reads.remove_pending() {
+                    reject_reads(&batch, refusal, out);
+                }
                 return;
             }
-
-            self.reads.sequence += 1;
-            let request = Request {
-                sequence: self.reads.sequence,
-                tags: core::mem::take(&mut self.reads.pending),
-                since: self.reads.since,
-                retry: None,
-                read_index: None,
-            };
-            self.reads.requests.push_back(request);
-            self.reads.has_unsent = true;
+            self.reads.create_request();
         }
 
-        if self.reads.has_unsent && self.disk.is_incarnation_durable {
+        if self.reads.has_unsent() && self.disk.is_incarnation_durable {
             self.send_read_requests(now, out);
         }
     }
 
     fn send_read_requests(&mut self, now: Time, out: &mut impl Effects) {
         let Some(leader) = self.leader() else { return };
-        self.reads.has_unsent = false;
-
-        let own = self.config.id;
+        let term = self.term();
         let incarnation = self.incarnation;
-        let mut requests = core::mem::take(&mut self.reads.requests);
-        for request in requests.iter_mut().filter(|request| request.retry.is_none()) {
-            request.retry = Some(Retry::new(now, self.config.heartbeat));
-            let sequence = request.sequence;
-            if leader == own {
-                self.add_requester(Requester { node: own, incarnation, sequence });
-            } else {
-                self.send(leader, Body::AskRead { incarnation, sequence }, out);
-            }
+
+        if let State::Leader(leading) = &mut self.state {
+            self.reads.send_unsent(None, |sequence| {
+                leading.rounds.pending.push_back(Requester { node: leader, incarnation, sequence });
+            });
+        } else {
+            let retry = Retry::new(now, self.config.heartbeat);
+            self.reads.send_unsent(Some(retry), |sequence| {
+                out.send(leader, Message { term, body: Body::AskRead { incarnation, sequence } });
+            });
         }
-        self.reads.requests = requests;
     }
 
     /// Retransmits requests without a response. Called when a message from the leader arrives, which shows
     /// that it is reachable.
     pub(crate) fn retransmit_reads(&mut self, now: Time, leader: NodeId, out: &mut impl Effects) {
-        let term = self.term();
-        let incarnation = self.incarnation;
-        for request in self.reads.requests.iter_mut().filter(|request| request.read_index.is_none()) {
-            let Some(retry) = &mut request.retry else { continue };
-            if retry.is_due(now) {
-                let body = Body::AskRead { incarnation, sequence: request.sequence };
-                out.send(leader, Message { term, body });
-            }
+        for sequence in self.reads.take_overdue(now) {
+            self.send(leader, Body::AskRead { incarnation: self.incarnation, sequence }, out);
         }
     }
 
     pub(crate) fn on_ask_read(&mut self, now: Time, from: NodeId, incarnation: u64, sequence: u64) {
         self.on_follower_command(now);
-        let max = self.config.outstanding_max;
-        let Some(leading) = self.leading() else { return };
+        let State::Leader(leading) = &mut self.state else { return };
 
-        let held = leading.rounds.open.iter().map(|round| round.requesters.len()).sum::<usize>();
-        if held + leading.rounds.pending.len() < max {
-            self.add_requester(Requester { node: from, incarnation, sequence });
+        if leading.rounds.held.len() + leading.rounds.pending.len() < self.config.outstanding_max {
+            leading.rounds.pending.push_back(Requester { node: from, incarnation, sequence });
             self.flush_soon(now);
-        }
-    }
-
-    fn add_requester(&mut self, requester: Requester) {
-        if let Some(leading) = self.leading_mut() {
-            leading.rounds.pending.push(requester);
         }
     }
 
@@ -240,25 +155,43 @@ impl Raft {
     }
 
     pub(crate) fn begin_round(&mut self, now: Time) {
-        let (requesters, index) = self.take_requesters();
+        let index = self.read_index();
         let Some(leading) = self.leading_mut() else { return };
-        leading.rounds.current += 1;
-        leading.rounds.open.push_back(Round {
-            number: leading.rounds.current,
-            index,
-            requesters,
-            begun_at: now,
-        });
+        let rounds = &mut leading.rounds;
+
+        rounds.current += 1;
+        let requests = rounds.pending.len();
+        rounds.open.push_back(Round { number: rounds.current, index, requests, begun_at: now });
+
+        if rounds.held.is_empty() {
+            mem::swap(&mut rounds.held, &mut rounds.pending); // the usual case, which copies nothing
+        } else {
+            rounds.held.append(&mut rounds.pending);
+        }
     }
 
-    /// The requests that have arrived, and their read index.
+    /// The read index of the requests that have arrived.
     ///
     /// That is the commit index, but at least the leader's no-op: before that is committed, the leader does
     /// not know which earlier entries are (§6.4, step 1).
-    pub(crate) fn take_requesters(&mut self) -> (Vec<Requester>, Index) {
+    fn read_index(&self) -> Index {
         let committed = self.committed;
-        let Some(leading) = self.leading_mut() else { return (Vec::new(), committed) };
-        (core::mem::take(&mut leading.rounds.pending), committed.max(leading.noop))
+        self.leading().map_or(committed, |leading| committed.max(leading.noop))
+    }
+
+    /// Responds to the requests that have arrived, without a round. Only a lease allows that.
+    pub(crate) fn confirm_pending_reads(&mut self, out: &mut impl Effects) {
+        let index = self.read_index();
+        while let Some(requester) = self.leading_mut().and_then(|leading| leading.rounds.pending.pop_front())
+        {
+            self.send_read_index(requester, index, out);
+        }
+    }
+
+    /// Whether the latest round is the only open one, and needs the response of another voter.
+    pub(crate) fn awaits_only_latest_round(&self) -> bool {
+        let is_only = self.leading().is_some_and(|leading| leading.rounds.open.len() == 1);
+        is_only && self.membership.voters().len() > 1
     }
 
     /// Responds to the requests of every round that a quorum has confirmed (§6.4, step 3).
@@ -282,18 +215,22 @@ impl Raft {
             if let Some(leading) = self.leading_mut() {
                 *leading.rounds.confirmed_at = Some(round.begun_at);
             }
-            for requester in round.requesters {
+            for _ in 0..round.requests {
+                let Some(requester) = self.pop_held() else { break };
                 self.send_read_index(requester, round.index, out);
             }
         }
-        self.complete_reads(out);
     }
 
     fn pop_confirmed(&mut self, confirmed: u64) -> Option<Round> {
         pop_front_if(&mut self.leading_mut()?.rounds.open, |round| round.number <= confirmed)
     }
 
-    pub(crate) fn send_read_index(&mut self, requester: Requester, index: Index, out: &mut impl Effects) {
+    fn pop_held(&mut self) -> Option<Requester> {
+        self.leading_mut()?.rounds.held.pop_front()
+    }
+
+    fn send_read_index(&mut self, requester: Requester, index: Index, out: &mut impl Effects) {
         let Requester { node, incarnation, sequence } = requester;
         if node == self.config.id {
             self.on_answered_read(incarnation, sequence, index, out);
@@ -324,54 +261,49 @@ impl Raft {
             return;
         }
 
-        let is_meant = |request: &&mut Request| request.sequence == sequence && request.read_index.is_none();
-        if let Some(request) = self.reads.requests.iter_mut().find(is_meant) {
-            request.read_index = Some(index);
-            self.complete_reads(out);
+        if let Some(batch) = self.reads.on_response(sequence, index, self.delivered) {
+            report_readable(&batch, index, out);
         }
     }
 
     /// Reports the reads whose index was delivered.
     #[inline]
     pub(crate) fn complete_reads(&mut self, out: &mut impl Effects) {
-        if !self.reads.have_no_requests() {
+        if self.reads.awaits_delivery() {
             self.complete_waiting_reads(out);
         }
     }
 
     fn complete_waiting_reads(&mut self, out: &mut impl Effects) {
-        let delivered = self.delivered;
-        let reads = &mut self.reads;
-        reads.requests.retain(|request| {
-            let Some(index) = request.read_index.filter(|index| *index <= delivered) else { return true };
-            reads.waiting -= request.tags.len();
-            for tag in &request.tags {
-                out.emit(Event::Readable { tag: *tag, index });
-            }
-            false
-        });
+        while let Some((index, batch)) = self.reads.pop_readable(self.delivered) {
+            report_readable(&batch, index, out);
+        }
     }
 
     pub(crate) fn expire_reads(&mut self, now: Time, out: &mut impl Effects) {
         let timeout = self.config.outcome_timeout;
-        let is_due = |request: &Request| request.since + timeout <= now;
-        while let Some(request) = pop_front_if(&mut self.reads.requests, is_due) {
-            self.reject_reads(request.tags, self.timeout_reason(Refusal::Unconfirmed), out);
+        while let Some(batch) = self.reads.pop_oldest_if(|since| since + timeout <= now) {
+            reject_reads(&batch, self.timeout_reason(Refusal::Unconfirmed), out);
         }
     }
 
     /// Rejects the reads of all requests, even of those that have their read index.
     pub(crate) fn reject_all_reads(&mut self, refusal: Refusal, out: &mut impl Effects) {
-        while let Some(request) = self.reads.requests.pop_front() {
-            self.reject_reads(request.tags, refusal, out);
+        while let Some(batch) = self.reads.pop_oldest_if(|_| true) {
+            reject_reads(&batch, refusal, out);
         }
     }
+}
 
-    #[cold]
-    fn reject_reads(&mut self, tags: Vec<Tag>, refusal: Refusal, out: &mut impl Effects) {
-        self.reads.waiting -= tags.len();
-        for tag in tags {
-            out.emit(Event::Refused { tag, command: Command::Read, refusal });
-        }
+fn report_readable(batch: &Batch, index: Index, out: &mut impl Effects) {
+    for tag in batch.tags() {
+        out.emit_with(move || Event::Readable { tag, index });
+    }
+}
+
+#[cold]
+fn reject_reads(batch: &Batch, refusal: Refusal, out: &mut impl Effects) {
+    for tag in batch.tags() {
+        out.emit(Event::Refused { tag, command: Command::Read, refusal });
     }
 }

@@ -52,7 +52,7 @@ impl Raft {
     /// woken if there are more.
     #[inline]
     pub(crate) fn deliver(&mut self, now: Time, out: &mut impl Effects) {
-        if self.started && (self.delivered != self.committed || !self.reads.have_no_requests()) {
+        if self.started && self.delivered != self.committed {
             self.deliver_next(now, out);
         }
     }

@@ -89,6 +89,14 @@ impl Raft {
         let State::Follower(following) = &mut self.state else { return };
         let has_gap = following.early.on_matched(&entries.0);
 
+        // Each read costs a heartbeat, so that takes the shortest way.
+        if entries.is_empty() {
+            self.verify(end);
+            self.commit_verified(now, out);
+            self.acknowledge(from, out);
+            return;
+        }
+
         let wrote = match self.accept(prev, entries, committed, out) {
             Accepted::Written => true,
             Accepted::Known => false,

@@ -54,7 +54,11 @@ impl Raft {
         self.serve_reads_by_lease(now, out);
         let opened = self.open_round(now);
         self.send_to_followers(opened, out);
-        self.confirm_reads(out);
+
+        // A round that has just begun has no responses to count.
+        if !(opened && self.awaits_only_latest_round()) {
+            self.confirm_reads(out);
+        }
     }
 
     /// Issues records for the entries that have none. The leader writes to disk in parallel with its

@@ -137,6 +137,7 @@ impl Source<'_> {
 
     /// Sends an append without entries. The response shows whether the follower has what it was sent, and
     /// confirms the leader.
+    #[inline]
     fn send_heartbeat(&self, peer: &mut FollowerProgress, to: NodeId, out: &mut impl Effects) {
         let base = self.log.base().index;
         if peer.next <= base && !matches!(peer.flow, Flow::Snapshot(_)) {

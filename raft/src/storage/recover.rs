@@ -4,7 +4,7 @@ use quorate_machine::{Aside, Clock, Durable, NodeId, Rng, Time};
 use thiserror::Error;
 
 use crate::{
-    client::{propose::Proposals, read_index::Reads},
+    client::{propose::Proposals, reads::Reads},
     compat::stored_rejoin::next_incarnation,
     config::{Config, ConfigError},
     effects::Effects,

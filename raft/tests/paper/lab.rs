@@ -449,7 +449,7 @@ impl Lab {
     }
 
     /// Moves the clocks of all nodes but leaders, up to just before their deadlines.
-    fn pass(&mut self, time: Duration) {
+    pub fn pass(&mut self, time: Duration) {
         for node in self.nodes.values_mut() {
             let Some(raft) = node.raft.as_ref().filter(|raft| raft.status().role != Role::Leader) else {
                 continue;
