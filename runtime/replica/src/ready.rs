@@ -139,6 +139,10 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
             match self.readiness(check) {
                 Ok(()) => out.emit(Event::Done { tag }),
                 Err(_) if now < check.until && self.raft.status().leader.is_some() => return,
+                // Only a check that ends makes this distinction, because Raft must search its waiting reads.
+                Err(NotReady::Unconfirmed { .. }) if self.raft.has_read_index(check.request) => {
+                    out.emit(Event::Failed { tag, failure: Failure::NotReady(NotReady::CatchingUp) });
+                }
                 Err(why) => out.emit(Event::Failed { tag, failure: Failure::NotReady(why) }),
             }
             self.admin.ready_checks.pop_front();
@@ -154,9 +158,6 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         }
 
         let Some(read_index) = check.read_index else {
-            if self.raft.has_read_index(check.request) {
-                return Err(NotReady::CatchingUp);
-            }
             return Err(NotReady::Unconfirmed { leader: leader.0 });
         };
         if status.committed < check.uncommitted {
