@@ -107,6 +107,7 @@ async fn a_store_with_several_segments_keeps_its_keys() {
 async fn a_store_that_names_its_last_segment_keeps_its_keys() {
     let more = [("GET writes", "$2\r\n32\r\n"), ("STRLEN filler", ":4000\r\n")];
     assert_keys_are_kept("23ccd58b/store", 1, &more).await;
+    assert_keys_are_kept("cd0c4a20/store", 1, &more).await;
 }
 
 #[tokio::test]
