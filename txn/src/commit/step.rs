@@ -44,7 +44,7 @@ impl Machine for Commit {
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.starts_at.is_some(), &self.image, &self.after_sync).hash(&mut hasher);
         (&self.undecided, self.begun, &self.unacknowledged).hash(&mut hasher);
-        (&self.branches, &self.read_only_votes, &self.outcomes).hash(&mut hasher);
+        (&self.branches, &self.unsynced_ends, &self.read_only_votes, &self.outcomes).hash(&mut hasher);
     }
 }
 
@@ -150,7 +150,7 @@ impl Commit {
                 AfterSync::Begin => self.begin_waiting(now, out),
                 AfterSync::Decide(number) => self.on_commit_durable(now, number, out),
                 AfterSync::Vote(txn) => self.on_vote_durable(now, txn, out),
-                AfterSync::Notify(to, txn, outcome) => self.announce_end(to, txn, outcome, out),
+                AfterSync::Announce(txn) => self.announce_end(txn, out),
             }
         }
     }
