@@ -49,6 +49,8 @@ fn a_setting_of_zero_makes_the_plan_invalid() {
         (act().call_timeout(Duration::ZERO), "call_timeout"),
         (act().retry_after(Duration::ZERO), "retry_after"),
         (act().attempts_max(0).indexed(|()| 1), "attempts_max"),
+        (act().running_max(0), "running_max"),
+        (act().running_max(0).indexed(|()| 1), "running_max"),
     ] {
         let error = Script::new("order").stage([act]).plan().validate().unwrap_err();
         assert_eq!(error.to_string(), format!("plan order: {field} of step pay must not be zero"));

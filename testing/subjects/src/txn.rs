@@ -1,6 +1,7 @@
 //! Nodes that run transactions and sagas.
 
 mod endings;
+mod limits;
 mod orders;
 mod samples;
 pub mod three_phase;

@@ -19,11 +19,13 @@ mod tests {
     pub(crate) mod generated;
     pub(crate) mod idempotency;
     pub(crate) mod late;
+    pub(crate) mod limits;
     pub(crate) mod lost_participant;
     pub(crate) mod outcomes;
     pub(crate) mod overload;
     pub(crate) mod participant_down;
     pub(crate) mod policies;
+    pub(crate) mod saga_overload;
     pub(crate) mod saga_restarts;
     pub(crate) mod scripts;
     pub(crate) mod stuck;

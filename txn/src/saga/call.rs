@@ -37,11 +37,12 @@ pub(super) struct Call {
 pub(super) enum State {
     /// A compensation that may have overtaken stuck ones before a restart. It waits for them again.
     Blocked,
-    /// It waits for a free slot.
+    /// It waits for a free slot, or because its step name is at its limit.
     Queued,
     /// It occupies a slot until this time.
     Running(Time),
     /// It has outlasted the node's timeout, and runs without a slot until its step's timeout at this time.
+    /// It still counts toward the limit of its step name.
     Slow(Time),
     /// The service will report it later. It times out at this time.
     Pending(Time),
@@ -102,10 +103,6 @@ impl Call {
         self.wait != Wait::NotOver
     }
 
-    const fn has_slot(&self) -> bool {
-        matches!(self.state, State::Running(_))
-    }
-
     fn is_running(&self) -> bool {
         matches!(self.state, State::Running(_) | State::Slow(_))
     }
@@ -163,12 +160,13 @@ impl Open {
         self.run_or_enqueue(step, shared, out);
     }
 
-    /// Makes a call, or queues it if no slot is free.
+    /// Makes a call, or queues it if no slot is free or its step name is at its limit.
     pub(super) fn run_or_enqueue(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
-        if shared.slots.taken() < shared.config.running_max {
+        let name = self.name_of(step);
+        if shared.slots.taken() < shared.config.running_max && !shared.slots.is_at_limit(name) {
             self.run(step, shared, out);
         } else {
-            shared.slots.enqueue(self.name_of(step), self.name.number, step);
+            shared.slots.enqueue(name, self.name.number, step);
         }
     }
 
@@ -270,6 +268,7 @@ impl Open {
         }
 
         self.free_slot(step, shared);
+        shared.slots.add_slow(self.name_of(step));
         self.set_state(step, State::Slow(at));
         self.set_timer(at, shared);
     }
@@ -327,10 +326,13 @@ impl Open {
         self.end_step(step, End::Unknown, shared, out);
     }
 
-    /// Frees the slot of a step's call, if it has one.
+    /// Frees the slot of a step's call, if it has one, and stops counting the call toward the limit of its name.
     fn free_slot(&self, step: usize, shared: &mut Shared) {
-        if self.steps[step].call.as_ref().is_some_and(Call::has_slot) {
-            shared.slots.release(self.name_of(step));
+        let Some(call) = &self.steps[step].call else { return };
+        match call.state {
+            State::Running(_) => shared.slots.release(self.name_of(step)),
+            State::Slow(_) => shared.slots.remove_slow(self.name_of(step)),
+            State::Blocked | State::Queued | State::Pending(_) | State::Backoff(_) => {}
         }
     }
 

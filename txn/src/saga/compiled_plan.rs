@@ -11,6 +11,8 @@ use super::plan::Plan;
 pub(super) struct CompiledPlan {
     pub(super) plan: Plan,
     pub(super) fingerprint: u64,
+    /// The lowest `running_max` of each step name that has one.
+    pub(super) limits: BTreeMap<&'static str, usize>,
     /// The steps of each name, by index.
     named: BTreeMap<&'static str, Vec<usize>>,
 }
@@ -24,7 +26,7 @@ impl CompiledPlan {
         for positions in named.values_mut() {
             positions.sort_unstable_by_key(|position| plan.steps()[*position].index);
         }
-        Self { fingerprint: plan.fingerprint(), named, plan }
+        Self { fingerprint: plan.fingerprint(), limits: lowest_limits(&plan), named, plan }
     }
 
     /// The steps whose results this one takes.
@@ -36,6 +38,16 @@ impl CompiledPlan {
     pub(super) fn all(&self) -> impl Iterator<Item = usize> {
         self.named.values().flatten().copied()
     }
+}
+
+fn lowest_limits(plan: &Plan) -> BTreeMap<&'static str, usize> {
+    let mut limits = BTreeMap::new();
+    for step in plan.steps() {
+        let Some(limit) = step.running_max else { continue };
+        let lowest = limits.entry(step.name).or_insert(limit);
+        *lowest = limit.min(*lowest);
+    }
+    limits
 }
 
 impl Hash for CompiledPlan {

@@ -1,11 +1,13 @@
 //! The slots for concurrent calls. Step names share them fairly, so that a service that hangs cannot starve
-//! the others.
+//! the others. A name can also have a limit of its own.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
+use super::compiled_plan::CompiledPlan;
+
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Slots {
-    /// The number of running calls: the sum of `taken` over all queues.
+    /// The number of calls that have a slot: the sum of `taken` over all queues.
     taken: usize,
     /// The number of calls ever queued, which orders them by age.
     waited: u64,
@@ -17,9 +19,21 @@ pub(super) struct Slots {
 /// The calls of all steps with one name.
 #[derive(Clone, Debug, Default, Hash)]
 struct Queue {
+    /// The number of calls that have a slot.
     taken: usize,
+    /// The number of calls that have given up their slot, but still run.
+    slow: usize,
+    /// For each limit of this name, the number of fixed plans and open sagas that have it. The lowest applies.
+    limits: BTreeMap<usize, usize>,
     /// Oldest first.
     waiting: VecDeque<Queued>,
+}
+
+impl Queue {
+    fn is_at_limit(&self) -> bool {
+        let Some((limit, _)) = self.limits.first_key_value() else { return false };
+        self.taken + self.slow >= *limit
+    }
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -35,6 +49,31 @@ impl Slots {
         self.taken
     }
 
+    /// Whether the limit of this name allows no further call.
+    pub(super) fn is_at_limit(&self, name: &str) -> bool {
+        self.queues.get(name).is_some_and(Queue::is_at_limit)
+    }
+
+    /// Applies the limits of a fixed plan, or of a saga that is now open.
+    pub(super) fn add_limits(&mut self, plan: &CompiledPlan) {
+        for (name, limit) in &plan.limits {
+            let limits = &mut self.queues.entry(name).or_default().limits;
+            *limits.entry(*limit).or_default() += 1;
+        }
+    }
+
+    /// Withdraws the limits of a saga that has ended.
+    pub(super) fn remove_limits(&mut self, plan: &CompiledPlan) {
+        for (name, limit) in &plan.limits {
+            let limits = &mut self.queues.entry(name).or_default().limits;
+            let count = limits.entry(*limit).or_default();
+            *count -= 1;
+            if *count == 0 {
+                limits.remove(limit);
+            }
+        }
+    }
+
     pub(super) fn take(&mut self, name: &'static str) {
         self.taken += 1;
         self.queues.entry(name).or_default().taken += 1;
@@ -45,13 +84,23 @@ impl Slots {
         self.queues.entry(name).or_default().taken -= 1;
     }
 
+    /// Counts a call that runs without a slot toward the limit of its name.
+    pub(super) fn add_slow(&mut self, name: &'static str) {
+        self.queues.entry(name).or_default().slow += 1;
+    }
+
+    pub(super) fn remove_slow(&mut self, name: &'static str) {
+        self.queues.entry(name).or_default().slow -= 1;
+    }
+
     pub(super) fn enqueue(&mut self, name: &'static str, saga: u64, step: usize) {
         self.waited += 1;
         self.waiting += 1;
         self.queues.entry(name).or_default().waiting.push_back(Queued { arrival: self.waited, saga, step });
     }
 
-    /// The next saga and step to run: the oldest call among the names with the fewest running calls.
+    /// The next saga and step to run: the oldest call among the names with the fewest slots. Names at their
+    /// limit are skipped.
     pub(super) fn next(&mut self) -> Option<(u64, usize)> {
         // Usually none waits, and there is a queue for every step name.
         if self.waiting == 0 {
@@ -62,12 +111,13 @@ impl Slots {
             self.queues.values().map(|queue| queue.waiting.len()).sum::<usize>(),
             "the count and the queues disagree"
         );
-        self.waiting -= 1;
 
-        let queues = self.queues.values_mut().filter(|queue| !queue.waiting.is_empty());
+        let queues =
+            self.queues.values_mut().filter(|queue| !queue.waiting.is_empty() && !queue.is_at_limit());
         let queue =
             queues.min_by_key(|queue| (queue.taken, queue.waiting.front().map(|call| call.arrival)))?;
         let call = queue.waiting.pop_front()?;
+        self.waiting -= 1;
         Some((call.saga, call.step))
     }
 }

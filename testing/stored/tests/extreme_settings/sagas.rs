@@ -18,7 +18,8 @@ impl Workload for Cluster {
         let first = Step::undoable("first")
             .call_timeout(trial.get("step's call_timeout").unwrap_or(INTERVAL))
             .retry_after(trial.get("step's retry_after").unwrap_or(INTERVAL))
-            .attempts_max(trial.get("step's attempts_max").unwrap_or(3));
+            .attempts_max(trial.get("step's attempts_max").unwrap_or(3))
+            .running_max(trial.get("step's running_max").unwrap_or(2));
         let plan = Plan::new("plan").stage([first]).stage([Step::undoable("second")]);
 
         let mut config = Config { call_timeout: INTERVAL, ..Config::new(id, vec![plan]) };

@@ -18,7 +18,7 @@ use quorate_txn::{
     three_phase::{self, Site, State},
 };
 
-use super::{three_phase::Sites, transfers::Transfers, trips::Trips, vms::Vms};
+use super::{limits::Limits, three_phase::Sites, transfers::Transfers, trips::Trips, vms::Vms};
 use crate::properties::{SettingsGenerator, encode, round_trip, survives_encoding};
 
 /// A node numbers the transactions of its first incarnation from here on.
@@ -179,7 +179,7 @@ impl Scripted for Trips {
     #[expect(clippy::cloned_ref_to_slice_refs, reason = "a list of stages reads better with one form")]
     fn bad_configs(&self, id: NodeId) -> Vec<saga::Config> {
         let with = |change: &dyn Fn(&mut saga::Config)| {
-            let mut bad = saga::Config::new(id, super::trips::plans());
+            let mut bad = saga::Config::new(id, super::trips::plans(&Limits::default()));
             change(&mut bad);
             bad
         };
@@ -203,6 +203,7 @@ impl Scripted for Trips {
             plan(&[&[undoable.clone().call_timeout(Duration::ZERO)]]),
             plan(&[&[undoable.clone().retry_after(Duration::ZERO)]]),
             plan(&[&[undoable.clone().attempts_max(0)]]),
+            plan(&[&[undoable.clone().running_max(0)]]),
             plan(&[&[undoable.takes("a")]]),
             with(&|config| config.plans.push(config.plans[0].clone())),
             with(&|config| config.call_timeout = Duration::ZERO),
@@ -219,7 +220,7 @@ impl Scripted for Trips {
         let retry_after = settings.millis(20);
         let attempts_max = u32::try_from(settings.number(3)).unwrap_or(u32::MAX);
         let [running_max, sagas_max, data_bytes_max] = [3, 20, 10].map(|sensible| settings.size(sensible));
-        let plans = super::trips::plans();
+        let plans = super::trips::plans(&Limits::default());
 
         Some(saga::Config {
             id,
@@ -299,7 +300,7 @@ impl Scripted for Vms {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<saga::Config> {
-        let plans = super::vms::plans(&mut Rng::new(u64::arbitrary(g)));
+        let plans = super::vms::Settings::draw(plan, &mut Rng::new(u64::arbitrary(g))).plans();
         Some(saga::Config { plans, ..Trips.some_config(g, id, plan)? })
     }
 

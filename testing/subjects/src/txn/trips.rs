@@ -12,25 +12,45 @@ use quorate_sim::{
 };
 use quorate_txn::saga::{Command, Config, End, Event, Key, Record, Report, Run, Saga, Sagas, Step as Call};
 
-use super::{endings::SagasEnd, orders};
+use super::{
+    endings::SagasEnd,
+    limits::{self, Limits, RunningCalls, has_limits},
+    orders,
+};
 use crate::observe::{events, image};
 
 /// Nodes that run sagas.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Trips;
 
-pub(super) fn plans() -> Vec<quorate_txn::saga::Plan> {
+pub(super) fn plans(limits: &Limits) -> Vec<quorate_txn::saga::Plan> {
+    let undoable = |name| limits.apply(name, Call::undoable(name));
+    let pivot = |name| limits.apply(name, Call::pivot(name));
+    let surely = |name| limits.apply(name, Call::surely(name));
+
     let trip = quorate_txn::saga::Plan::new("trip")
-        .stage([Call::undoable("flight"), Call::undoable("hotel")])
-        .stage([Call::pivot("pay").takes("flight").takes("hotel")])
-        .stage([Call::surely("mail"), Call::surely("points")]);
+        .stage([undoable("flight"), undoable("hotel")])
+        .stage([pivot("pay").takes("flight").takes("hotel")])
+        .stage([surely("mail"), surely("points")]);
     let tour = quorate_txn::saga::Plan::new("tour")
-        .stage([Call::undoable("guide")])
-        .stage([Call::undoable("bus").takes("guide"), Call::undoable("lunch"), Call::undoable("museum")])
-        .stage([Call::undoable("tickets").takes("bus")]);
+        .stage([undoable("guide")])
+        .stage([undoable("bus").takes("guide"), undoable("lunch"), undoable("museum")])
+        .stage([undoable("tickets").takes("bus")]);
     vec![trip, tour]
 }
 
+/// The limits of a node that starts now.
+fn limits_at_start(id: NodeId, plan: &Plan, services: &Services) -> Limits {
+    if !has_limits(plan) {
+        return Limits::default();
+    }
+
+    let names = ["flight", "hotel", "pay", "mail", "points", "guide", "bus", "lunch", "museum", "tickets"];
+    let mut rng = Rng::new(plan.seed).fork(id.0).fork(services.calls.len() as u64);
+    Limits::draw(&names, 2, &mut rng)
+}
+
+const CALL_TIMEOUT: Duration = Duration::from_millis(150);
 /// Both plans have this many steps.
 const STEPS_PER_SAGA: usize = 5;
 /// Pairs of a compensatable step and the step whose result it uses.
@@ -42,15 +62,16 @@ impl Subject for Trips {
     type Machine = Sagas;
     type App = Services;
 
-    fn config(&self, id: NodeId, _: &Plan, _: &Services) -> Config {
+    fn config(&self, id: NodeId, plan: &Plan, services: &Services) -> Config {
+        let limits = limits_at_start(id, plan, services);
         Config {
-            call_timeout: Duration::from_millis(150),
+            call_timeout: CALL_TIMEOUT,
             retry_after: Duration::from_millis(20),
             attempts_max: 3,
             running_max: 3,
             sagas_max: 50,
             data_bytes_max: 16,
-            ..Config::new(id, plans().into_iter().chain(orders::plans()).collect())
+            ..Config::new(id, plans(&limits).into_iter().chain(orders::plans()).collect())
         }
     }
 
@@ -78,6 +99,7 @@ impl Subject for Trips {
             Box::new(AllOrCompensated),
             Box::new(CompensatesCalls::default()),
             Box::new(SameValues),
+            Box::new(LimitsHold::default()),
             Box::new(SagasEnd::default()),
         ]
     }
@@ -180,6 +202,8 @@ pub struct Services {
     calls: BTreeMap<(Saga, u32), (&'static str, State)>,
     /// The sagas that follow a script, and whether each has charged a wrong price.
     orders: BTreeMap<Saga, bool>,
+    /// The call that each report is about.
+    reports: BTreeMap<Tag, Key>,
 }
 
 impl Services {
@@ -227,7 +251,8 @@ impl App<Sagas> for Services {
                 Command::Report { key: run.key, report: self.handle_call(run, answers.rng()) }
             };
             let soon = Duration::from_millis(answers.rng().below(200));
-            answers.submit_after(soon, answer);
+            let tag = answers.submit_after(soon, answer);
+            self.reports.insert(tag, run.key);
         }
     }
 }
@@ -329,6 +354,46 @@ impl Invariant<Trips> for CompensatesCalls {
             }
         }
 
+        Ok(())
+    }
+}
+
+/// No call exceeds the limit of its name.
+#[derive(Debug, Default)]
+struct LimitsHold(BTreeMap<NodeId, Process>);
+
+/// A node since its latest start.
+#[derive(Debug)]
+struct Process {
+    limits: Limits,
+    running: RunningCalls,
+}
+
+impl Invariant<Trips> for LimitsHold {
+    fn name(&self) -> &'static str {
+        limits::NAME
+    }
+
+    fn after(&mut self, view: &View<'_, Trips>, step: &Step<'_, Trips>) -> Result<(), String> {
+        let Some(services) = view.node(step.node).map(quorate_sim::Node::app) else { return Ok(()) };
+        if step.kind == StepKind::Started {
+            let limits = limits_at_start(step.node, view.plan(), services);
+            self.0.insert(step.node, Process { limits, running: RunningCalls::new(step.local) });
+        }
+
+        let Some(Process { limits, running }) = self.0.get_mut(&step.node) else { return Ok(()) };
+        running.advance(step.local);
+        if let StepKind::Submit(tag) = step.kind {
+            if let Some(key) = services.reports.get(&tag) {
+                running.on_response(*key);
+            }
+        }
+
+        for event in events(step) {
+            if let Event::Run(run) = event {
+                running.on_run(run.key, run.step, CALL_TIMEOUT, limits.of(run.step))?;
+            }
+        }
         Ok(())
     }
 }

@@ -9,14 +9,8 @@ use quorate_txn::saga::{
     executor::{Command, Event, Run},
 };
 
-use super::{CALL_TIMEOUT, CALL_TIMEOUT_MIN, RETRY_AFTER_MAX, RUNNING_MAX, Vms};
-use crate::observe::events;
-
-/// The response of a service that is the input of this step, if any.
-fn response<'a>(view: &View<'a, Vms>, step: &Step<'_, Vms>) -> Option<&'a Command> {
-    let StepKind::Submit(tag) = step.kind else { return None };
-    view.node(step.node)?.app().responses.get(&tag)
-}
+use super::{CALL_TIMEOUT, CALL_TIMEOUT_MIN, RETRY_AFTER_MAX, RUNNING_MAX, Vms, response};
+use crate::{observe::events, txn::limits::has_limits};
 
 /// The call that has been reported as pending in this step, if any.
 fn reported_pending(view: &View<'_, Vms>, step: &Step<'_, Vms>) -> Option<Key> {
@@ -172,11 +166,15 @@ impl WaitsExpire {
     }
 }
 
-/// Whether this call is open, and its node has a slot for every open call.
+/// Whether this call is open, its node has a slot for every open call, and no limit of its name can delay it.
 fn can_run(view: &View<'_, Vms>, key: Key) -> bool {
     let Some(machine) = view.node(key.saga.node).and_then(quorate_sim::Node::machine) else { return false };
     let calls: Vec<_> = machine.list().flat_map(|status| status.calls).collect();
-    calls.len() <= RUNNING_MAX && calls.iter().any(|call| call.key == key)
+    let Some(call) = calls.iter().find(|call| call.key == key) else { return false };
+
+    let shares_name = calls.iter().any(|other| other.step == call.step && other.key != key);
+    let may_be_limited = has_limits(view.plan()) && shares_name;
+    calls.len() <= RUNNING_MAX && !may_be_limited
 }
 
 impl Invariant<Vms> for WaitsExpire {
