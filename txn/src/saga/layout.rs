@@ -4,8 +4,28 @@
 //! a value only to record what each byte means to its type. Two types get the same value from the same bytes
 //! if they agree on that.
 //!
+//! # Example
+//!
+//! A step returns `Price { cents: u32, taxed: bool }`, and postcard writes `Price { cents: 300, taxed: true }` as three
+//! bytes. A [`Layout`] has the [`Kind`] of each byte, and the offset of each name:
+//!
+//! ```text
+//! read as                            0xac       0x02       0x01       first conflict with `Price`
+//! Price { cents: u32, taxed: bool }  Unsigned   Unsigned   Bool
+//! (u64, bool)                        Unsigned   Unsigned   Bool       none: it is the same value
+//! (i32, bool)                        Signed     Signed     Bool       offset 0: it would read 150
+//! u32                                Unsigned   Unsigned              offset 2: it ends early
+//! ```
+//!
+//! Kinds cannot show that two fields of one type have changed places, so the offsets of names are compared too.
+//!
+//! # Samples
+//!
+//! When a script is built, no step has returned anything yet. So `type_check.rs` lets both types read a *sample*: made-up
+//! bytes, all 0 or all 1, which most types accept. Before each call, it compares the layouts of the real bytes.
+//!
 //! A sample is not a value that the program has written, so it must not reach the program's own conversions
-//! (`serde(from)`, `deserialize_with`). Reading a sample stops before the first of them.
+//! (`serde(from)`, `deserialize_with`), which might panic. Reading a sample stops before the first of them.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -58,6 +78,7 @@ struct Enum {
 pub(super) struct Layout<'de> {
     bytes: &'de [u8],
     rest: &'de [u8],
+    /// Whether the bytes are made up, instead of being an encoded value.
     is_sample: bool,
     /// The types that were read, to read them again.
     readers: Vec<Reader>,
