@@ -30,7 +30,7 @@ impl Builder {
     /// Whether the participants of this node's transactions may ask each other for the outcome. Default:
     /// `true`. The setting may change at a restart, and other nodes can have any setting and version.
     ///
-    /// Turn it off if the coordinator is replicated, or if participants can be down for long:
+    /// Turn it off if participants can be down for long:
     ///
     /// - A participant that is down does not make the others remember every later transaction of this node.
     /// - A delayed transaction costs messages in proportion to its participants, not to their square.
