@@ -7,6 +7,7 @@ pub(crate) mod dumps;
 pub(crate) mod limits;
 pub(crate) mod operations;
 pub(crate) mod read_ahead;
+pub(crate) mod stopping;
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
