@@ -36,6 +36,15 @@ impl Backlog {
         self.chunks.is_empty() && !self.has_ended
     }
 
+    pub(super) fn has_bytes(&self) -> bool {
+        !self.chunks.is_empty()
+    }
+
+    /// Records that the stream has ended or failed.
+    pub(super) fn end(&mut self) {
+        self.has_ended = true;
+    }
+
     /// The memory of its chunks.
     pub(super) fn bytes(&self) -> usize {
         self.chunks.len() * CHUNK_BYTES

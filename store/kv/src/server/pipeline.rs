@@ -83,6 +83,15 @@ impl Pipeline {
         self.commands < limits.pipeline_commands_max && self.bytes <= limits.pipeline_bytes_max
     }
 
+    /// Whether further requests are likely to share a commit or a read index with these. Otherwise they would only
+    /// delay the replies.
+    pub(super) fn should_grow(&self, limits: &Limits) -> bool {
+        // A group of writes can have reads before it, and reads after it that the next write will join.
+        let has_few_groups = (1..=3).contains(&self.work.len());
+        let is_group = |work: &Work| matches!(work, Work::Submit(_));
+        self.has_capacity(limits) && has_few_groups && self.work.iter().all(is_group)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.work.is_empty()
     }

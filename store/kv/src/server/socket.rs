@@ -8,12 +8,12 @@
 
 use std::{
     io,
-    pin::Pin,
-    task::{Context, Poll, ready},
+    pin::{Pin, pin},
+    task::{Context, Poll, Waker, ready},
     time::Duration,
 };
 
-use bytes::BytesMut;
+use bytes::{BufMut as _, BytesMut};
 use quorate_tls::Stream;
 use socket2::SockRef;
 use tokio::{
@@ -25,6 +25,8 @@ use tokio_rustls::TlsStream;
 
 use super::backlog::Backlog;
 
+/// The usual size of a read.
+pub(super) const READ_BYTES: usize = 16 << 10;
 /// A client with a full backlog is disconnected after this many checks without progress. Counting checks instead of
 /// time keeps a pause of the node from being blamed on the client. Each check also tries to read ahead again, since
 /// other clients may have released memory.
@@ -33,6 +35,8 @@ const STALLED_CHECKS_MAX: u32 = 32;
 pub(super) struct Socket {
     stream: Stream,
     backlog: Backlog,
+    /// Whether the last read of the stream has filled its buffer.
+    was_read_full: bool,
     /// Only an authenticated client may use the memory of a backlog.
     pub(super) is_authenticated: bool,
     check_interval: Duration,
@@ -45,18 +49,52 @@ impl Socket {
     /// `stall_max` is how long a client with a full backlog may read nothing.
     pub(super) fn new(stream: Stream, backlog: Backlog, stall_max: Duration) -> Self {
         let check_interval = stall_max / STALLED_CHECKS_MAX;
-        Self { stream, backlog, is_authenticated: false, check_interval, next_check: None, stalled_checks: 0 }
+        Self {
+            stream,
+            backlog,
+            was_read_full: false,
+            is_authenticated: false,
+            check_interval,
+            next_check: None,
+            stalled_checks: 0,
+        }
     }
 
     /// Appends the client's next bytes, and returns their number. It can be cancelled without losing any.
     pub(super) async fn read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
         if self.backlog.is_empty() {
-            return self.stream.read_buf(buffer).await;
+            let read = self.stream.read_buf(buffer).await;
+            self.was_read_full = buffer.len() == buffer.capacity();
+            return read;
         }
 
         // Unlike a socket, the backlog would never make this task give way to others.
         yield_now().await;
         Ok(self.backlog.pop_into(buffer))
+    }
+
+    /// Whether more bytes have probably arrived. It is false after a single request, so that one costs no further read.
+    pub(super) fn may_have_more(&self) -> bool {
+        self.was_read_full || self.backlog.has_bytes()
+    }
+
+    /// Appends up to [`READ_BYTES`] that have already arrived. The next [`read`](Self::read) reports the end of the
+    /// stream.
+    pub(super) fn read_arrived(&mut self, buffer: &mut BytesMut) {
+        self.was_read_full = false;
+        if !self.backlog.is_empty() {
+            self.backlog.pop_into(buffer);
+            return;
+        }
+
+        buffer.reserve(READ_BYTES);
+        let mut limited = buffer.limit(READ_BYTES);
+        let mut context = Context::from_waker(Waker::noop());
+        match pin!(self.stream.read_buf(&mut limited)).poll(&mut context) {
+            Poll::Ready(Ok(0) | Err(_)) => self.backlog.end(),
+            Poll::Ready(Ok(read)) => self.was_read_full = read == READ_BYTES,
+            Poll::Pending => {}
+        }
     }
 
     pub(super) fn into_stream(self) -> Stream {

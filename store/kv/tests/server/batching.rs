@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::io::AsyncReadExt as _;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 
 use super::{connect, expect, send_concurrently, start};
 
@@ -122,5 +122,43 @@ async fn values_read_between_writes_take_no_log_entries_of_their_own() {
     expect(&mut client, sent.as_bytes(), format!("$-1\r\n+OK\r\n$-1\r\n{expected}").as_bytes()).await;
     assert_eq!(entries().await - before, 1);
 
+    node.stop().await.unwrap();
+}
+
+fn long_pipeline(writes: usize) -> String {
+    format!("SET k {:0900}\r\n", 0).repeat(writes)
+}
+
+#[tokio::test]
+async fn a_long_pipeline_of_writes_needs_few_log_entries() {
+    // The memory for all clients' commands is then less than what runs together, which must not be an error.
+    let (node, _directory) = start(|config| config.clients.command_bytes_max = 1_000).await;
+    let mut client = connect(&node).await;
+    expect(&mut client, long_pipeline(1_800).as_bytes(), "+OK\r\n".repeat(1_800).as_bytes()).await;
+
+    let entries = node.handle().inspect(|core, _| core.counters().entries).await.unwrap();
+    assert!((6..40).contains(&entries), "1.6 MB took {entries} entries");
+
+    drop(client);
+    node.stop().await.unwrap();
+}
+
+#[tokio::test]
+pub(crate) async fn a_long_pipeline_of_writes_is_not_too_large_for_a_small_log() {
+    let (node, _directory) = start(|config| {
+        config.core.raft.log_bytes_max = 50_000;
+        config.core.snapshot_log_bytes_min = 10_000;
+    })
+    .await;
+    let mut client = connect(&node).await;
+    client.write_all(long_pipeline(100).as_bytes()).await.unwrap();
+
+    let mut replies = BufReader::new(client).lines();
+    for _ in 0..100 {
+        let reply = replies.next_line().await.unwrap().unwrap();
+        assert!(reply == "+OK" || reply.starts_with("-BUSY"), "{reply}");
+    }
+
+    drop(replies);
     node.stop().await.unwrap();
 }
