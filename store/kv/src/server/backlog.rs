@@ -10,10 +10,19 @@ use std::{
 use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
-use super::memory_budget::{MemoryBudget, Reservation};
+use super::memory_budget::{FREE_BYTES, MemoryBudget, Reservation};
 
 /// Memory is reserved and released in chunks of this size.
 const CHUNK_BYTES: usize = 16 << 10;
+
+/// Why a backlog has stopped growing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Limit {
+    /// It has the most that one client may use.
+    Own,
+    /// The budget of all clients is exhausted.
+    Shared,
+}
 
 pub(super) struct Backlog {
     /// No chunk is empty, and all but the last are full.
@@ -50,6 +59,16 @@ impl Backlog {
         self.chunks.len() * CHUNK_BYTES
     }
 
+    /// Whether it uses memory that other clients could need.
+    pub(super) fn uses_budget(&self) -> bool {
+        self.memory.is_counted()
+    }
+
+    /// Whether the budget is too low for another backlog to begin using it.
+    pub(super) fn is_budget_exhausted(&self) -> bool {
+        self.memory.available_bytes() < FREE_BYTES + CHUNK_BYTES
+    }
+
     /// Moves the oldest chunk to the end of `buffer`. Returns its length, or 0 at the end of the stream.
     pub(super) fn pop_into(&mut self, buffer: &mut BytesMut) -> usize {
         let chunk = self.chunks.pop_front().unwrap_or_default();
@@ -62,14 +81,17 @@ impl Backlog {
         chunk.len()
     }
 
-    /// Reads what has arrived. It is ready only if the backlog is full.
+    /// Reads what has arrived. It is ready only at a limit.
     pub(super) fn poll_fill(
         &mut self,
         context: &mut Context<'_>,
         stream: &mut (impl AsyncRead + Unpin),
-    ) -> Poll<()> {
+    ) -> Poll<Limit> {
         while !self.has_ended {
-            let Some(mut chunk) = self.take_open_chunk() else { return Poll::Ready(()) };
+            let mut chunk = match self.take_open_chunk() {
+                Ok(chunk) => chunk,
+                Err(limit) => return Poll::Ready(limit),
+            };
             let read = pin!(stream.read_buf(&mut chunk)).poll(context);
             if !chunk.is_empty() {
                 self.chunks.push_back(chunk);
@@ -81,23 +103,23 @@ impl Backlog {
         Poll::Pending
     }
 
-    /// Takes the last chunk if it has space left, or else a new one. Returns `None` at a limit.
-    fn take_open_chunk(&mut self) -> Option<BytesMut> {
+    /// Takes the last chunk if it has space left, or else a new one.
+    fn take_open_chunk(&mut self) -> Result<BytesMut, Limit> {
         if self.chunks.back().is_some_and(|last| last.len() < CHUNK_BYTES) {
-            return self.chunks.pop_back();
+            return Ok(self.chunks.pop_back().unwrap_or_default());
         }
 
         let bytes = self.bytes() + CHUNK_BYTES;
         if bytes > self.bytes_max.max(CHUNK_BYTES) {
-            return None;
+            return Err(Limit::Own);
         }
 
         let fits = self.memory.resize(bytes);
         if !fits {
             self.memory.resize(self.bytes());
-            return None;
+            return Err(Limit::Shared);
         }
-        Some(BytesMut::with_capacity(CHUNK_BYTES))
+        Ok(BytesMut::with_capacity(CHUNK_BYTES))
     }
 }
 
@@ -105,7 +127,7 @@ impl Backlog {
 mod tests {
     use std::task::Waker;
 
-    use super::{super::memory_budget::FREE_BYTES, *};
+    use super::*;
 
     /// Fills the backlog from an endless stream, and returns its size.
     fn fill(backlog: &mut Backlog) -> usize {

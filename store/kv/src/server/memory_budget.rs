@@ -39,6 +39,16 @@ impl Reservation {
         Self { budget, bytes: 0 }
     }
 
+    /// Whether the client uses any of the shared memory.
+    pub(super) const fn is_counted(&self) -> bool {
+        self.bytes > 0
+    }
+
+    /// The shared memory that no client uses.
+    pub(super) fn available_bytes(&self) -> usize {
+        self.budget.bytes_max.saturating_sub(self.budget.taken.load(Ordering::Relaxed))
+    }
+
     /// Sets the memory that the client uses now. Returns whether there is enough.
     pub(super) fn resize(&mut self, bytes: usize) -> bool {
         let bytes = if bytes <= FREE_BYTES { 0 } else { bytes };

@@ -4,7 +4,8 @@
 //! buffers were full, each side would wait for the other forever. So a blocked write reads ahead into a [`Backlog`].
 //!
 //! A full backlog leaves only backpressure, which is enough for a client that reads slowly. A client that reads
-//! nothing is then in a deadlock, and is disconnected.
+//! nothing is then in a deadlock, and is disconnected. So is one that reads nothing while it holds a part of an exhausted
+//! budget, because it could otherwise keep that from the others forever.
 
 use std::{
     io,
@@ -23,14 +24,16 @@ use tokio::{
 };
 use tokio_rustls::TlsStream;
 
-use super::backlog::Backlog;
+use super::backlog::{Backlog, Limit};
 
 /// The usual size of a read.
 pub(super) const READ_BYTES: usize = 16 << 10;
-/// A client with a full backlog is disconnected after this many checks without progress. Counting checks instead of
+/// A client at a limit is disconnected after this many checks without progress. Counting checks instead of
 /// time keeps a pause of the node from being blamed on the client. Each check also tries to read ahead again, since
 /// other clients may have released memory.
 const STALLED_CHECKS_MAX: u32 = 32;
+/// A client that waits for the budget gets more checks, so that it outlasts those that hold it.
+const WAITING_CHECKS_MAX: u32 = 40;
 
 pub(super) struct Socket {
     stream: Stream,
@@ -41,12 +44,12 @@ pub(super) struct Socket {
     pub(super) is_authenticated: bool,
     check_interval: Duration,
     next_check: Option<Pin<Box<Sleep>>>,
-    /// The number of checks since a write last made progress.
+    /// The number of checks at a limit since a write made progress or the backlog grew.
     stalled_checks: u32,
 }
 
 impl Socket {
-    /// `stall_max` is how long a client with a full backlog may read nothing.
+    /// `stall_max` is how long a client at a limit may read nothing.
     pub(super) fn new(stream: Stream, backlog: Backlog, stall_max: Duration) -> Self {
         let check_interval = stall_max / STALLED_CHECKS_MAX;
         Self {
@@ -107,11 +110,21 @@ impl Socket {
         if !self.is_authenticated {
             return Poll::Pending;
         }
-        ready!(self.backlog.poll_fill(context, &mut self.stream));
 
-        while self.stalled_checks < STALLED_CHECKS_MAX {
+        let limit = self.fill_backlog(context);
+        if limit.is_none() && !self.backlog.uses_budget() {
+            return Poll::Pending;
+        }
+
+        let checks_max = if limit == Some(Limit::Shared) { WAITING_CHECKS_MAX } else { STALLED_CHECKS_MAX };
+        loop {
             let check = self.next_check.get_or_insert_with(|| Box::pin(sleep(self.check_interval)));
             ready!(check.as_mut().poll(context));
+
+            if limit.is_none() && !self.backlog.is_budget_exhausted() {
+                self.next_check = None;
+                continue;
+            }
 
             // After a success, the check stays due until the send buffer is full again.
             let written = write_directly(&mut self.stream, bytes);
@@ -123,15 +136,40 @@ impl Socket {
 
             self.stalled_checks += 1;
             self.next_check = None;
+            if self.stalled_checks >= checks_max {
+                self.warn_of_disconnection(limit);
+                return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+            }
+        }
+    }
+
+    /// Reads ahead, and returns the limit that has stopped it, if any.
+    fn fill_backlog(&mut self, context: &mut Context<'_>) -> Option<Limit> {
+        let bytes_before = self.backlog.bytes();
+        let filled = self.backlog.poll_fill(context, &mut self.stream);
+        if self.backlog.bytes() > bytes_before {
+            self.stalled_checks = 0;
         }
 
+        match filled {
+            Poll::Ready(limit) => Some(limit),
+            Poll::Pending => None,
+        }
+    }
+
+    fn warn_of_disconnection(&self, limit: Option<Limit>) {
+        let reason = match limit {
+            Some(Limit::Own) => {
+                "its waiting commands are at their memory limit, so it must send shorter pipelines"
+            }
+            Some(Limit::Shared) => "the waiting commands of all clients together are at their memory limit",
+            None => "its waiting commands hold memory that other clients need",
+        };
         tracing::warn!(
             client = self.stream.socket().peer_addr().ok().map(tracing::field::display),
             waiting_bytes = self.backlog.bytes(),
-            "disconnecting a client that reads no replies while its waiting commands are at their memory limit; \
-             a part of its pipeline has run. Send shorter pipelines"
+            "disconnecting a client that reads no replies while {reason}; a part of its pipeline has run"
         );
-        Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
 }
 

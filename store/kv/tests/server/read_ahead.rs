@@ -11,7 +11,7 @@ use tokio::{
     time::{MissedTickBehavior, interval, timeout},
 };
 
-use super::{access::certificate, config, connect, expect};
+use super::{access::certificate, any_port, config, connect, expect, page};
 
 /// The size of each request and reply, without its header.
 const VALUE_BYTES: usize = 16_000;
@@ -56,6 +56,7 @@ impl Server {
     async fn with_small_limit(transport: Transport, stall_max: Duration) -> Self {
         let change = |config: &mut NodeConfig| {
             config.clients.command_bytes_max = VALUE_BYTES + 100;
+            config.metrics = Some(any_port());
             config.core.give_up_after = stall_max / 2;
             config.host.drain_max = stall_max / 2;
         };
@@ -157,6 +158,63 @@ pub(crate) async fn a_client_that_reads_nothing_is_disconnected_at_the_limit() {
         assert!(send_long_pipeline(&mut client).await.is_err(), "the node has read beyond its limit");
         server.node.stop().await.unwrap();
     }
+}
+
+/// The number of replies that block the node's socket in [`take_backlog`].
+const BLOCKING_REPLIES: usize = 600;
+/// The number of requests that wait behind them. They take nearly half of the small budget.
+const WAITING_REQUESTS: usize = 118;
+
+/// Connects a client that sends a pipeline within its own limit, and reads none of the replies.
+async fn take_backlog(server: &Server) -> Stream {
+    let mut client = server.client().await;
+    let set_name = format!("*3\r\n$6\r\nCLIENT\r\n$7\r\nSETNAME\r\n{}", value(0));
+    client.write_all(set_name.as_bytes()).await.unwrap();
+    client.read_exact(&mut [0; 5]).await.unwrap();
+
+    let blocking = "CLIENT GETNAME\r\n".repeat(BLOCKING_REPLIES);
+    let waiting = format!("*2\r\n$4\r\nECHO\r\n{}", value(0)).repeat(WAITING_REQUESTS);
+    client.write_all((blocking + &waiting).as_bytes()).await.unwrap();
+
+    // Each round trip lets the node run.
+    let mut other = connect(&server.node).await;
+    for _ in 0..20 {
+        expect(&mut other, b"AUTH secret\r\n", b"+OK\r\n").await;
+    }
+    client
+}
+
+async fn connected_clients(node: &Node) -> usize {
+    let metrics = page(node, "/metrics").await;
+    let count = metrics.lines().find_map(|line| line.strip_prefix("quorate_clients "));
+    count.unwrap().parse().unwrap()
+}
+
+async fn receives_all_replies(mut client: Stream) -> bool {
+    let mut replies = vec![0; (BLOCKING_REPLIES + WAITING_REQUESTS) * value(0).len()];
+    timeout(PATIENCE, client.read_exact(&mut replies)).await.unwrap().is_ok()
+}
+
+#[tokio::test]
+pub(crate) async fn clients_that_read_nothing_cannot_keep_the_budget_from_another() {
+    let server = Server::with_small_limit(Transport::Plain, Duration::from_millis(200)).await;
+    let first = take_backlog(&server).await;
+    let second = take_backlog(&server).await;
+    let waiting = take_backlog(&server).await;
+
+    let mut pace = interval(Duration::from_millis(10));
+    let until_disconnected = async {
+        while connected_clients(&server.node).await >= 3 {
+            pace.tick().await;
+        }
+    };
+    timeout(PATIENCE, until_disconnected).await.unwrap();
+    assert!(receives_all_replies(waiting).await, "the client that had to wait was disconnected");
+
+    let has_first_stayed = receives_all_replies(first).await;
+    let has_second_stayed = receives_all_replies(second).await;
+    assert_ne!(has_first_stayed, has_second_stayed, "disconnecting one of them frees enough");
+    server.node.stop().await.unwrap();
 }
 
 /// The client reads too little for the node's socket to be reported as writable within the timeout.
