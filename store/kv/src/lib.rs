@@ -13,6 +13,7 @@ mod glob;
 #[cfg(doc)]
 pub mod guide;
 mod health;
+mod keepalive;
 pub mod node;
 mod number;
 mod operation;
