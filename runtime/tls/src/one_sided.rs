@@ -7,6 +7,7 @@ use tokio_rustls::{
     TlsAcceptor, TlsConnector,
     rustls::{
         CertificateError, ClientConfig, Error, InvalidMessage, ServerConfig, SupportedProtocolVersion,
+        client::Resumption,
         crypto::{CryptoProvider, ring},
         pki_types::{ServerName, UnixTime},
         version::TLS13,
@@ -151,17 +152,20 @@ pub struct Client {
 }
 
 impl Client {
-    /// Trusts the certificate authorities in this PEM file.
+    /// Trusts the certificate authorities in this PEM file, which is read only once.
     ///
     /// # Errors
     /// [`TlsError`], if the file has no usable certificate.
     pub fn open(authority: &Path) -> Result<Self, TlsError> {
         let authority = Content::read(authority);
-        let config = ClientConfig::builder_with_provider(provider())
+        let mut config = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(VERSIONS)
             .map_err(|source| authority.invalid(source))?
             .with_root_certificates(authority.authorities(UnixTime::now())?)
             .with_no_client_auth();
+
+        // A resumed session would not check the server's certificate again, which may have expired.
+        config.resumption = Resumption::disabled();
         Ok(Self { config: Arc::new(config) })
     }
 

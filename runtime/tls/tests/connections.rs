@@ -7,6 +7,7 @@ use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
 };
+use tokio_rustls::rustls::HandshakeKind;
 
 use crate::authority::{issue, issue_until, new_authority};
 
@@ -99,6 +100,22 @@ async fn a_client_without_a_certificate_reaches_a_server_but_no_node() {
     let node = Mutual::open(&files, ONE).unwrap();
     let (_outgoing, incoming) = tokio::join!(client.connect(ONE, outgoing), node.accept(incoming));
     incoming.unwrap_err();
+}
+
+/// A resumed session would be accepted even after the certificate has expired.
+#[tokio::test]
+async fn a_client_checks_the_certificate_on_each_connection() {
+    let directory = tempfile::tempdir().unwrap();
+    let files = issue(&new_authority(), ONE, directory.path());
+    let client = Client::open(&files.authority).unwrap();
+    let server = Server::open(&files).unwrap();
+
+    for _ in 0..2 {
+        let (outgoing, incoming) = sockets().await;
+        let (outgoing, incoming) = tokio::join!(client.connect(ONE, outgoing), server.accept(incoming));
+        let Stream::Secured(stream) = greet(outgoing, incoming).await.unwrap() else { panic!("no TLS") };
+        assert_eq!(stream.get_ref().1.handshake_kind(), Some(HandshakeKind::Full));
+    }
 }
 
 #[tokio::test]
