@@ -6,6 +6,7 @@
 //! client merges them. The [guide](crate::guide) covers conflicts, membership changes and limits.
 
 mod anti_entropy;
+mod backlog;
 mod config;
 mod deltas;
 mod dot_index;
@@ -21,11 +22,13 @@ mod loss;
 mod message;
 mod pending;
 mod push;
+mod queue;
 mod quorum_read;
 mod receive;
 mod record;
 mod recover;
 mod request;
+mod request_table;
 mod resend;
 mod round;
 mod sender_choice;
@@ -36,7 +39,9 @@ mod state;
 mod status;
 mod step;
 mod upload;
+mod wait;
 mod window;
+mod write;
 
 use alloc::collections::VecDeque;
 

@@ -3,6 +3,7 @@
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
 mod aimed;
+mod backlog;
 mod backups;
 mod bad_node;
 mod baseline;

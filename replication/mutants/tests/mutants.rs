@@ -10,6 +10,7 @@ mod hunt;
 #[path = "../../tests"]
 mod tests {
     pub(crate) mod aimed;
+    pub(crate) mod backlog;
     pub(crate) mod bad_node;
     pub(crate) mod deletions;
     pub(crate) mod disks;

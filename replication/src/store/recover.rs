@@ -4,11 +4,13 @@ use quorate_machine::{Aside, Clock, Durable, Rng, Time};
 use thiserror::Error;
 
 use super::{
+    backlog::Backlog,
     config::{Config, ConfigError},
     deltas::Deltas,
     image::{Image, RecordError},
     pending::Pending,
     record::Record,
+    request_table::RequestTable,
     round::Rounds,
     state::{Peer, Store},
     status::Counters,
@@ -72,7 +74,8 @@ impl Durable for Store {
             majority_writes: writes.clone(),
             all_writes: writes,
             peers,
-            requests: VecDeque::new(),
+            requests: RequestTable::default(),
+            backlog: Backlog::default(),
             to_repair: Vec::new(),
             rounds,
             check_at: Some(now),

@@ -7,6 +7,7 @@ use core::{
 use quorate_machine::{Aside, NodeId, OutboxOf, Rng, Ticket, Time};
 
 use super::{
+    backlog::Backlog,
     config::Config,
     deltas::Deltas,
     download::Download,
@@ -19,7 +20,7 @@ use super::{
     pending::Pending,
     push::Unacked,
     record::Record,
-    request::Request,
+    request_table::RequestTable,
     round::Rounds,
     sender_choice::Sample,
     status::{Counters, Status},
@@ -89,8 +90,9 @@ pub struct Store {
     pub(crate) all_writes: Window,
     /// Sorted by id.
     pub(crate) peers: Vec<Peer>,
-    /// In the order of their deadlines.
-    pub(crate) requests: VecDeque<Request>,
+    pub(crate) requests: RequestTable,
+    /// Finds the `requests` whose wait an input has ended.
+    pub(crate) backlog: Backlog,
     /// The writes that reads in this step found on too few replicas. One read repair covers all of them.
     pub(crate) to_repair: Vec<Dot>,
     pub(crate) rounds: Rounds,
@@ -296,6 +298,10 @@ impl Store {
         debug_assert!(
             !self.requests.is_empty() || self.majority_writes.in_flight() + self.all_writes.in_flight() == 0,
             "a completed write still occupies a window"
+        );
+        debug_assert!(
+            !self.requests.is_empty() || self.backlog.is_empty(),
+            "a command that has ended is still queued"
         );
     }
 }

@@ -41,7 +41,7 @@ impl Machine for Store {
     }
 
     fn deadline(&self) -> Option<Time> {
-        let request = self.requests.front().map_or(Time::MAX, |request| request.due);
+        let request = self.requests.due().unwrap_or(Time::MAX);
         let ask = self.ask_at.unwrap_or(Time::MAX);
         let check = self.check_at.unwrap_or(Time::MAX);
         let gap = self.request_at.unwrap_or(Time::MAX);
@@ -207,6 +207,7 @@ impl Store {
                 Record::Learned { .. } | Record::Purged { .. } => {}
             }
 
+            self.backlog.release_changed(&record);
             let applied = self.disk.apply(&record);
             debug_assert!(applied.is_ok(), "a record is only issued if it follows: {applied:?}");
             if let Record::Learned { is_answer: false, changes, .. } = record {

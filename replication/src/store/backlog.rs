@@ -1,0 +1,220 @@
+//! The commands that wait, queued by what they wait for.
+//!
+//! Each [`Counter`] has a queue in the order of the targets, so an input examines only the fronts, however many
+//! commands wait. A command is only behind those whose wait ends no later than its own. For example, node 1 of
+//! three has 7 writes of node 2 and 4 of node 3, which is down:
+//!
+//! ```text
+//! counter                 value   targets      the commands
+//! Quorum { copies: 2 }    20      21           a read at `Majority`
+//! Quorum { copies: 3 }    11      12, 13, 21   reads at `All`
+//! Durable(node 2)         7       8, 9         their sessions have just written on node 2
+//! Durable(node 3)         4       5, 5         their sessions have a write that only node 3 has
+//! ```
+//!
+//! A response of node 2 releases the first row, and the sync of its next two writes releases the third. The other rows
+//! cost one comparison each.
+
+use alloc::{
+    collections::{BTreeSet, BinaryHeap},
+    vec::Vec,
+};
+use core::cmp::Reverse;
+
+use bytes::Bytes;
+
+use super::{
+    event::Copies,
+    queue::{Place, Queue},
+    record::Record,
+    request_table::RequestId,
+    state::Store,
+    wait::{Counter, Line, Wait, line_of},
+};
+use crate::Few;
+
+/// Up to this number of queues, an empty one is kept, so that ordinary commands allocate none.
+const QUEUES_KEPT: usize = 4;
+
+/// Between steps, it has one entry for each wait of each command.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Backlog {
+    /// No two have the same counter.
+    queues: Vec<CounterQueue>,
+    /// The writes that wait for the window of `Majority`.
+    held_majority: BTreeSet<RequestId>,
+    /// The writes that wait for the window of `All`.
+    held_all: BTreeSet<RequestId>,
+    /// The writes that wait for a change of their key.
+    by_key: BTreeSet<(Bytes, RequestId)>,
+    /// The reads that wait for their turn. The first of each line also has other waits.
+    lines: BTreeSet<(Line, RequestId)>,
+    /// The commands that this step has released, and will examine.
+    released: BinaryHeap<Reverse<RequestId>>,
+}
+
+#[derive(Clone, Debug)]
+struct CounterQueue {
+    counter: Counter,
+    places: Queue,
+}
+
+impl Backlog {
+    /// Queues a command. A read that is not the first in its line needs no other wait, so those are dropped.
+    pub(crate) fn insert(&mut self, id: RequestId, waits: &mut Few<Wait>) {
+        if let Some(line) = line_of(waits) {
+            if self.first_in(line).is_some_and(|first| first < id) {
+                *waits = Few::one(Wait::Turn(line.clone()));
+            }
+        }
+
+        for wait in waits.iter() {
+            match wait {
+                Wait::Counter { counter, target } => {
+                    self.queue(*counter).insert(Place { target: *target, id }, waits.len() == 1);
+                }
+                Wait::Window(level) => {
+                    self.held(*level).insert(id);
+                }
+                Wait::Key(key) => {
+                    self.by_key.insert((key.clone(), id));
+                }
+                Wait::Turn(line) => {
+                    self.lines.insert((line.clone(), id));
+                }
+            }
+        }
+    }
+
+    pub(crate) fn remove(&mut self, id: RequestId, waits: &[Wait]) {
+        for wait in waits {
+            match wait {
+                Wait::Counter { counter, target } => self.dequeue(*counter, Place { target: *target, id }),
+                Wait::Window(level) => {
+                    self.held(*level).remove(&id);
+                }
+                Wait::Key(key) => {
+                    self.by_key.remove(&(key.clone(), id));
+                }
+                Wait::Turn(line) => {
+                    self.lines.remove(&(line.clone(), id));
+                }
+            }
+        }
+    }
+
+    /// Releases the commands that wait for a key which this record may change.
+    pub(crate) fn release_changed(&mut self, record: &Record) {
+        if self.by_key.is_empty() {
+            return;
+        }
+
+        match record {
+            Record::Write { key, .. } => self.release_key(key),
+            // The chunks of a transfer take effect together with the last one.
+            Record::Learned { changes, .. } if changes.upto().is_some() => {}
+            // That chunk does not list the keys of the earlier ones, and a full state removes keys that it does not list.
+            Record::Learned { changes, .. } if changes.part.is_some() || changes.since.is_none() => {
+                self.released.extend(self.by_key.iter().map(|(_, id)| Reverse(*id)));
+            }
+            Record::Learned { changes, .. } => {
+                for change in &changes.keys {
+                    self.release_key(&change.key);
+                }
+            }
+            // These change no value.
+            Record::Born { .. } | Record::Purged { .. } => {}
+        }
+    }
+
+    fn release_key(&mut self, key: &Bytes) {
+        let of_key = self.by_key.range((key.clone(), RequestId::MIN)..=(key.clone(), RequestId::MAX));
+        self.released.extend(of_key.map(|(_, id)| Reverse(*id)));
+    }
+
+    /// Releases the next read in a line, if the read `examined` was the first and has left it.
+    pub(crate) fn release_next(&mut self, line: &Line, examined: RequestId) {
+        let Some(first) = self.first_in(line) else { return };
+        if first > examined {
+            self.released.push(Reverse(first));
+        }
+    }
+
+    /// The oldest released command, beginning with the id `from`. Forgets those before it.
+    pub(crate) fn first_released(&mut self, from: RequestId) -> Option<RequestId> {
+        while let Some(&Reverse(id)) = self.released.peek() {
+            if id >= from {
+                return Some(id);
+            }
+            self.released.pop();
+        }
+        None
+    }
+
+    /// The oldest write that waits for the window of this level, beginning with the id `from`.
+    pub(crate) fn first_held(&self, level: Copies, from: RequestId) -> Option<RequestId> {
+        let held = if level == Copies::All { &self.held_all } else { &self.held_majority };
+        held.range(from..).next().copied()
+    }
+
+    /// Whether any write waits for a window.
+    pub(crate) fn has_held(&self) -> bool {
+        !self.held_majority.is_empty() || !self.held_all.is_empty()
+    }
+
+    fn held(&mut self, level: Copies) -> &mut BTreeSet<RequestId> {
+        if level == Copies::All { &mut self.held_all } else { &mut self.held_majority }
+    }
+
+    /// The oldest read in this line.
+    pub(crate) fn first_in(&self, line: &Line) -> Option<RequestId> {
+        let (found, id) = self.lines.range((line.clone(), RequestId::MIN)..).next()?;
+        if found == line { Some(*id) } else { None }
+    }
+
+    /// The queue of a counter. If there is none, it reuses an empty one or adds one.
+    fn queue(&mut self, counter: Counter) -> &mut Queue {
+        let empty = || self.queues.iter().position(|queue| queue.places.is_empty());
+        let at = self.queue_of(counter).or_else(empty).unwrap_or(self.queues.len());
+        if at == self.queues.len() {
+            self.queues.push(CounterQueue { counter, places: Queue::default() });
+        }
+
+        self.queues[at].counter = counter;
+        &mut self.queues[at].places
+    }
+
+    /// The place is gone already if its counter has released it.
+    fn dequeue(&mut self, counter: Counter, place: Place) {
+        let Some(at) = self.queue_of(counter) else { return };
+        self.queues[at].places.remove(place);
+        if self.queues.len() > QUEUES_KEPT && self.queues[at].places.is_empty() {
+            self.queues.swap_remove(at);
+        }
+    }
+
+    fn queue_of(&self, counter: Counter) -> Option<usize> {
+        self.queues.iter().position(|queue| queue.counter == counter)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        let are_queues_empty = self.queues.iter().all(|queue| queue.places.is_empty());
+        are_queues_empty && !self.has_held() && self.by_key.is_empty() && self.lines.is_empty()
+    }
+}
+
+impl Store {
+    /// Releases the commands whose counter has reached their target.
+    pub(super) fn release_reached(&mut self) {
+        for at in 0..self.backlog.queues.len() {
+            let counter = self.backlog.queues[at].counter;
+            while let Some(place) = self.backlog.queues[at].places.first() {
+                if !self.has_reached(counter, place.target) {
+                    break;
+                }
+                self.backlog.queues[at].places.remove(place);
+                self.backlog.released.push(Reverse(place.id));
+            }
+        }
+    }
+}
