@@ -134,6 +134,47 @@ pub(crate) fn sessions_keep_their_guarantees_at_any_level() {
 }
 
 #[test]
+pub(crate) fn tombstones_do_not_push_a_value_out_of_a_token() {
+    let mut lab = Lab::new(2); // the second node gets nothing, so the tombstones stay
+    let mut seen = lab.put(1, "cart", "old", &nobody());
+    for key in 0..65 {
+        seen = lab.write(1, put(key.to_string(), Some("v"), Copies::One, &seen));
+        seen = lab.write(1, put(key.to_string(), None, Copies::One, &seen));
+    }
+    assert_eq!(lab.status(1).deleted, 65);
+
+    lab.put(1, "cart", "new", &seen);
+    assert_eq!(lab.values(1, "cart"), ["new"]);
+}
+
+#[test]
+pub(crate) fn an_overwritten_value_leaves_space_in_a_token() {
+    let mut lab = Lab::new(1);
+    let mut seen = nobody();
+    for key in (0..65).chain([64]) {
+        seen = lab.write(1, put(key.to_string(), Some("old"), Copies::One, &seen));
+    }
+
+    lab.put(1, "0", "new", &seen);
+    assert_eq!(lab.values(1, "0"), ["new"]);
+}
+
+#[test]
+fn a_write_replaces_the_values_of_a_merged_token_however_old_it_is() {
+    let mut lab = Lab::new(1);
+    lab.put(1, "cart", "old", &nobody());
+    let (_, read) = lab.get(1, "cart");
+    let mut seen = read.clone();
+    for key in 0..70 {
+        seen = lab.write(1, put(key.to_string(), Some("v"), Copies::One, &seen));
+    }
+
+    seen.merge(&read);
+    lab.put(1, "cart", "new", &seen);
+    assert_eq!(lab.values(1, "cart"), ["new"]);
+}
+
+#[test]
 fn a_token_covers_its_response_and_the_latest_64_earlier_values() {
     let mut lab = Lab::new(1);
     let mut seen = nobody();
