@@ -15,7 +15,7 @@ fn is_done(lab: &Lab, tag: Tag) -> bool {
     matches!(lab.outcome(tag), Some(Event::Proposed { .. } | Event::Readable { .. }))
 }
 
-/// Thesis §6.4: n1 is a partitioned leader. It gets a read after n2 was elected and has committed more.
+/// Thesis §6.4: n1 is a partitioned leader. It gets reads after n2 was elected and has committed more.
 #[test]
 pub(crate) fn a_deposed_leader_answers_no_read() {
     let mut lab = three();
@@ -25,10 +25,13 @@ pub(crate) fn a_deposed_leader_answers_no_read() {
     lab.propose(id(2), "new");
     lab.run();
     assert_eq!((lab.role(id(1)), lab.applied(id(2)).len()), (Role::Leader, 1));
-    let tag = lab.read(id(1));
+    let first = lab.read(id(1));
+    lab.run();
+    let second = lab.read(id(1));
     lab.run();
     lab.run_heartbeats(id(1), 2);
-    assert!(!is_done(&lab, tag));
+    assert!(!is_done(&lab, first));
+    assert!(!is_done(&lab, second));
 }
 
 /// Thesis §6.4, step 3: a read arrives while the responses to an earlier read's round are in flight. They do
