@@ -21,6 +21,7 @@ const FAST: &str = "fast";
 pub(super) fn cases() -> Vec<Case> {
     vec![
         Case::new("sagas: waiting for slots", slots).backlog(Backlog::Stays),
+        Case::new("sagas: waiting for their step's limit", step_limit),
         Case::new("sagas: waiting for retries", retries),
         Case::new("sagas: waiting for approvals", approvals).backlog(Backlog::Stays),
     ]
@@ -33,6 +34,20 @@ fn slots(meter: &mut Meter<'_>) {
     for _ in 0..config.running_max {
         net.submit(0, begin(SLOW));
     }
+    fill_and_probe(&mut net, meter);
+}
+
+/// The first call holds the only slot of its step until it times out, which is during the recovery.
+fn step_limit(meter: &mut Meter<'_>) {
+    let mut config = config(Step::undoable(SLOW).running_max(1));
+    config.call_timeout = ms(1_000);
+    let mut net = start(&config, |net, _, event| {
+        if net.kept.is_none() && matches!(event, Event::Run(_)) {
+            net.kept = Some(event);
+            return 0;
+        }
+        respond(net, &event, |key| Some(done(key)))
+    });
     fill_and_probe(&mut net, meter);
 }
 
@@ -71,14 +86,14 @@ const fn begin(plan: &'static str) -> Command {
     Command::Start { plan, input: PAYLOAD }
 }
 
+const fn done(key: Key) -> Command {
+    Command::Report { key, report: Report::Done(Bytes::new()) }
+}
+
 /// Responds to the first attempt of a slow call with `slow`, and completes all other calls.
 fn respond(net: &mut Net<Executor>, event: &Event, slow: fn(Key) -> Option<Command>) -> usize {
     if let Event::Run(run) = event {
-        let response = if run.plan == SLOW && run.attempt == 1 {
-            slow(run.key)
-        } else {
-            Some(Command::Report { key: run.key, report: Report::Done(Bytes::new()) })
-        };
+        let response = if run.plan == SLOW && run.attempt == 1 { slow(run.key) } else { Some(done(run.key)) };
         if let Some(response) = response {
             net.submit(0, response);
         }
