@@ -189,3 +189,26 @@ fn a_saga_that_is_cancelled_while_it_waits_makes_no_call() {
     assert_eq!(driver.finish(succeed), Err(Failure::Cancelled));
     assert_eq!(called(&driver), [1, 3]);
 }
+
+#[test]
+pub(crate) fn cancelled_sagas_do_not_accumulate_behind_a_hung_call() {
+    let video = Plan::new("video").stage([Step::undoable("render").call_timeout(DAY).running_max(1)]);
+    let mut driver = Driver::new(config(video));
+    start(&mut driver, "video", 2);
+
+    let mut sizes = Vec::new();
+    for number in 3..1_003 {
+        start(&mut driver, "video", 1);
+        driver.submit(Command::Cancel { saga: Saga { number, ..FIRST } });
+        driver.sync();
+        if number % 10 == 0 {
+            sizes.push(format!("{:?}", driver.node.machine()).len());
+        }
+    }
+    let early = sizes[..20].iter().max().unwrap();
+    let late = sizes[80..].iter().max().unwrap();
+    assert!(*late < 2 * early, "the state has grown from {early} to {late}");
+
+    driver.complete("render");
+    assert_eq!(called(&driver), [1, 2]);
+}

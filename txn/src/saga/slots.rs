@@ -5,6 +5,9 @@ use alloc::collections::{BTreeMap, VecDeque};
 
 use super::compiled_plan::CompiledPlan;
 
+/// Shorter queues are not worth a sweep.
+const SWEEP_ABOVE: usize = 64;
+
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Slots {
     /// The number of calls that have a slot: the sum of `taken` over all queues.
@@ -13,6 +16,8 @@ pub(super) struct Slots {
     waited: u64,
     /// The number of calls in all queues.
     waiting: usize,
+    /// The number of queued calls that the latest sweep has kept.
+    kept: usize,
     queues: BTreeMap<&'static str, Queue>,
 }
 
@@ -97,6 +102,20 @@ impl Slots {
         self.waited += 1;
         self.waiting += 1;
         self.queues.entry(name).or_default().waiting.push_back(Queued { arrival: self.waited, saga, step });
+    }
+
+    /// Drops the queued calls of sagas that have ended, once the queues have doubled. Otherwise those of cancelled
+    /// sagas would accumulate for as long as hung calls keep their name at its limit.
+    pub(super) fn sweep(&mut self, is_open: impl Fn(u64) -> bool) {
+        if self.waiting <= SWEEP_ABOVE.max(2 * self.kept) {
+            return;
+        }
+
+        for queue in self.queues.values_mut() {
+            queue.waiting.retain(|call| is_open(call.saga));
+        }
+        self.waiting = self.queues.values().map(|queue| queue.waiting.len()).sum();
+        self.kept = self.waiting;
     }
 
     /// The next saga and step to run: the oldest call among the names with the fewest slots. Names at their
