@@ -14,7 +14,10 @@ use super::{
     transaction::Transaction,
 };
 
-/// The extra reads of all clients together may fill this fraction of the log: 8 MiB by default.
+/// The extra reads of all clients together may fill this many pipelines. Further clients share commits anyway, and more
+/// bytes would only wait for the links between the nodes, until commands time out.
+const FULL_PIPELINES: usize = 2;
+/// They may also fill at most this fraction of the log.
 const LOG_DIVISOR: usize = 32;
 
 pub(super) struct Input {
@@ -26,8 +29,10 @@ pub(super) struct Input {
 
 /// The permits for the reads that [extend](Input::extend) pipelines. They limit the memory of those commands, and the
 /// burst of writes that many clients can cause. A client that gets none is not rejected, but runs shorter pipelines.
-pub(super) fn extra_reads(log_bytes_max: usize) -> Semaphore {
-    Semaphore::new(log_bytes_max / LOG_DIVISOR / READ_BYTES)
+pub(super) fn extra_reads(pipeline_bytes_max: usize, log_bytes_max: usize) -> Semaphore {
+    let pipelines_bytes = pipeline_bytes_max.saturating_mul(FULL_PIPELINES);
+    let bytes = pipelines_bytes.min(log_bytes_max / LOG_DIVISOR);
+    Semaphore::new(bytes / READ_BYTES)
 }
 
 impl Input {

@@ -162,3 +162,20 @@ pub(crate) async fn a_long_pipeline_of_writes_is_not_too_large_for_a_small_log()
     drop(replies);
     node.stop().await.unwrap();
 }
+
+/// All their bytes at once would make commands time out on a slow link between the nodes.
+#[tokio::test]
+async fn concurrent_long_pipelines_do_not_all_run_at_once() {
+    const CLIENTS: usize = 16;
+    const WRITES: usize = 50;
+
+    let (node, _directory) = start(|config| config.clients.pipeline_bytes_max = 64 << 10).await;
+    let clients = send_concurrently(&node, &vec![long_pipeline(WRITES); CLIENTS]).await;
+    for mut client in clients {
+        expect(&mut client, b"", "+OK\r\n".repeat(WRITES).as_bytes()).await;
+    }
+
+    let entries = node.handle().inspect(|core, _| core.counters().entries).await.unwrap();
+    assert!(entries > CLIENTS as u64, "{CLIENTS} pipelines took {entries} entries");
+    node.stop().await.unwrap();
+}
