@@ -95,6 +95,10 @@ const REPLICA: Log<Replica<Sum, Query>> = Log {
     read: || replica::Command::Read(|sum| sum.0),
 };
 
+/// Each check is a read of Raft, and the oldest is examined after every input.
+const READINESS: Log<Replica<Sum, Query>> =
+    Log { name: "replica readiness", read: || replica::Command::CheckReady, ..REPLICA };
+
 pub(super) fn cases() -> Vec<Case> {
     let mut cases = vec![RAFT.reads(NO_FAULT).backlog(Backlog::None)];
     cases.extend(RAFT.with_every_fault());
@@ -106,6 +110,7 @@ pub(super) fn cases() -> Vec<Case> {
         cases.push(REPLICA.writes(fault));
         cases.push(REPLICA.reads(fault));
     }
+    cases.push(READINESS.reads(NO_QUORUM));
     cases
 }
 
