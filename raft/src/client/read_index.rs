@@ -27,12 +27,12 @@ use crate::{
 pub(crate) struct Rounds {
     /// The latest round's number.
     current: u64,
-    /// The requests for the next round.
-    pending: VecDeque<Requester>,
     /// The rounds that are not confirmed yet, oldest first.
     open: VecDeque<Round>,
-    /// The requests of those rounds, in the same order.
-    held: VecDeque<Requester>,
+    /// The requests of those rounds in the same order, and then those for the next round.
+    requesters: VecDeque<Requester>,
+    /// How many requests are for the next round.
+    pending: usize,
     /// When the latest confirmed round began.
     confirmed_at: Aside<Option<Time>>,
 }
@@ -42,7 +42,7 @@ struct Round {
     number: u64,
     /// Every write acknowledged before the round began is at or below this index.
     index: Index,
-    /// How many of the held requests belong to this round.
+    /// How many requests belong to this round.
     requests: usize,
     begun_at: Time,
 }
@@ -64,8 +64,13 @@ impl Rounds {
         *self.confirmed_at
     }
 
+    fn push(&mut self, requester: Requester) {
+        self.requesters.push_back(requester);
+        self.pending += 1;
+    }
+
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.current, &self.pending, &self.held).hash(&mut hasher);
+        (self.current, self.pending, &self.requesters).hash(&mut hasher);
         for round in &self.open {
             (round.number, round.index, round.requests).hash(&mut hasher);
         }
@@ -113,7 +118,7 @@ impl Raft {
 
         if let State::Leader(leading) = &mut self.state {
             self.reads.send_unsent(None, |sequence| {
-                leading.rounds.pending.push_back(Requester { node: leader, incarnation, sequence });
+                leading.rounds.push(Requester { node: leader, incarnation, sequence });
             });
         } else {
             let retry = Retry::new(now, self.config.heartbeat);
@@ -135,8 +140,8 @@ impl Raft {
         self.on_follower_command(now);
         let State::Leader(leading) = &mut self.state else { return };
 
-        if leading.rounds.held.len() + leading.rounds.pending.len() < self.config.outstanding_max {
-            leading.rounds.pending.push_back(Requester { node: from, incarnation, sequence });
+        if leading.rounds.requesters.len() < self.config.outstanding_max {
+            leading.rounds.push(Requester { node: from, incarnation, sequence });
             self.flush_soon(now);
         }
     }
@@ -147,7 +152,7 @@ impl Raft {
 
     /// Begins a round for the requests that have arrived. Returns whether there are any.
     pub(crate) fn open_round(&mut self, now: Time) -> bool {
-        let has_requests = self.leading().is_some_and(|leading| !leading.rounds.pending.is_empty());
+        let has_requests = self.leading().is_some_and(|leading| leading.rounds.pending > 0);
         if has_requests {
             self.begin_round(now);
         }
@@ -160,14 +165,8 @@ impl Raft {
         let rounds = &mut leading.rounds;
 
         rounds.current += 1;
-        let requests = rounds.pending.len();
+        let requests = mem::take(&mut rounds.pending);
         rounds.open.push_back(Round { number: rounds.current, index, requests, begun_at: now });
-
-        if rounds.held.is_empty() {
-            mem::swap(&mut rounds.held, &mut rounds.pending); // the usual case, which copies nothing
-        } else {
-            rounds.held.append(&mut rounds.pending);
-        }
     }
 
     /// The read index of the requests that have arrived.
@@ -182,9 +181,16 @@ impl Raft {
     /// Responds to the requests that have arrived, without a round. Only a lease allows that.
     pub(crate) fn confirm_pending_reads(&mut self, out: &mut impl Effects) {
         let index = self.read_index();
-        while let Some(requester) = self.leading_mut().and_then(|leading| leading.rounds.pending.pop_front())
-        {
+        let Some(leading) = self.leading_mut() else { return };
+        let pending = mem::take(&mut leading.rounds.pending);
+
+        // Responding needs all of this node, so the queue is taken out meanwhile.
+        let mut requesters = mem::take(&mut leading.rounds.requesters);
+        for requester in requesters.drain(requesters.len() - pending..) {
             self.send_read_index(requester, index, out);
+        }
+        if let Some(leading) = self.leading_mut() {
+            leading.rounds.requesters = requesters;
         }
     }
 
@@ -216,7 +222,7 @@ impl Raft {
                 *leading.rounds.confirmed_at = Some(round.begun_at);
             }
             for _ in 0..round.requests {
-                let Some(requester) = self.pop_held() else { break };
+                let Some(requester) = self.pop_requester() else { break };
                 self.send_read_index(requester, round.index, out);
             }
         }
@@ -226,8 +232,8 @@ impl Raft {
         pop_front_if(&mut self.leading_mut()?.rounds.open, |round| round.number <= confirmed)
     }
 
-    fn pop_held(&mut self) -> Option<Requester> {
-        self.leading_mut()?.rounds.held.pop_front()
+    fn pop_requester(&mut self) -> Option<Requester> {
+        self.leading_mut()?.rounds.requesters.pop_front()
     }
 
     fn send_read_index(&mut self, requester: Requester, index: Index, out: &mut impl Effects) {
