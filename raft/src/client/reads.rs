@@ -81,10 +81,17 @@ impl Reads {
         requested.or(self.pending.as_ref()).map_or(Time::MAX, |batch| batch.since)
     }
 
-    /// Examines all reads that have their index, so it is not for every step.
-    pub(crate) fn has_read_index(&self, tag: Tag) -> bool {
-        let mut answered = self.answered.iter().filter_map(|(_, sequence)| self.requests.get(sequence));
-        answered.any(|request| request.batch.tags().any(|waiting| waiting == tag))
+    /// The number of the request that a read would join now.
+    pub(crate) const fn next_sequence(&self) -> u64 {
+        self.sequence + 1
+    }
+
+    /// A rejected read leaves its request's number to later ones, so the tag must match too.
+    pub(crate) fn has_read_index(&self, sequence: u64, tag: Tag) -> bool {
+        let Some(Request { batch, stage: Stage::Answered { .. } }) = self.requests.get(&sequence) else {
+            return false;
+        };
+        batch.tags().any(|waiting| waiting == tag)
     }
 
     pub(crate) fn push(&mut self, now: Time, tag: Tag) {
@@ -120,16 +127,9 @@ impl Reads {
     /// Calls `send` with the number of each request that the current leader must still be sent. They are
     /// retransmitted only if there is a `retry`.
     pub(crate) fn send_unsent(&mut self, retry: Option<Retry>, mut send: impl FnMut(u64)) {
-        let Some((&oldest, _)) = self.requests.first_key_value() else {
-            self.sent = self.sequence;
-            return;
-        };
-
-        // Usually only the latest is unsent, and a lookup costs a third of a range.
-        self.sent = self.sent.max(oldest - 1);
         while self.has_unsent() {
-            self.sent += 1;
-            let sequence = self.sent;
+            let sequence = self.next_unsent();
+            self.sent = sequence;
             let Some(request) = self.requests.get_mut(&sequence) else { continue };
 
             match (&mut request.stage, retry) {
@@ -143,6 +143,16 @@ impl Reads {
             }
             send(sequence);
         }
+    }
+
+    /// The first open request after `sent`, or else the latest number.
+    #[inline]
+    fn next_unsent(&self) -> u64 {
+        let next = self.sent + 1;
+        if next == self.sequence {
+            return next; // the usual case, which needs no search
+        }
+        self.requests.range(next..).next().map_or(self.sequence, |(sequence, _)| *sequence)
     }
 
     /// The leader has changed, so the requests without a response must be sent again.

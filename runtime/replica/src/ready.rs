@@ -75,6 +75,8 @@ pub(crate) struct ReadyCheck {
     pub(crate) until: Time,
     /// The tag of its read in Raft.
     request: Tag,
+    /// The number under which Raft asks the leader for that read's index.
+    sequence: u64,
     /// Known once Raft has delivered the entries up to there.
     read_index: Option<Index>,
     /// The entries that were next to be synced and to be committed when the check began, if the log had them.
@@ -98,6 +100,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
             tag,
             until: now + self.config.raft.election_timeout.saturating_mul(ELECTION_TIMEOUTS),
             request,
+            sequence: self.raft.next_read_sequence(),
             read_index: None,
             unsynced: status.durable.next().min(status.last.index),
             uncommitted: status.committed.next().min(status.last.index),
@@ -139,10 +142,6 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
             match self.readiness(check) {
                 Ok(()) => out.emit(Event::Done { tag }),
                 Err(_) if now < check.until && self.raft.status().leader.is_some() => return,
-                // Only a check that ends makes this distinction, because Raft must search its waiting reads.
-                Err(NotReady::Unconfirmed { .. }) if self.raft.has_read_index(check.request) => {
-                    out.emit(Event::Failed { tag, failure: Failure::NotReady(NotReady::CatchingUp) });
-                }
                 Err(why) => out.emit(Event::Failed { tag, failure: Failure::NotReady(why) }),
             }
             self.admin.ready_checks.pop_front();
@@ -158,6 +157,9 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         }
 
         let Some(read_index) = check.read_index else {
+            if self.raft.has_read_index(check.sequence, check.request) {
+                return Err(NotReady::CatchingUp);
+            }
             return Err(NotReady::Unconfirmed { leader: leader.0 });
         };
         if status.committed < check.uncommitted {
