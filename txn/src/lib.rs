@@ -1,13 +1,7 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![no_std]
 #![forbid(unsafe_code)]
-#![cfg_attr(
-    not(feature = "serde"),
-    allow(
-        rustdoc::broken_intra_doc_links,
-        reason = "the README links to `Script`, which needs this feature"
-    )
-)]
+#![cfg_attr(not(feature = "serde"), allow(rustdoc::broken_intra_doc_links, reason = "links to Script"))]
 // The first definition of a link wins: those of `links.md` on docs.rs, those of the README in the repository.
 #![doc = include_str!("links.md")]
 #![doc = include_str!("../README.md")]
