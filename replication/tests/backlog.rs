@@ -26,6 +26,14 @@ fn submit_each_kind(lab: &mut Lab, copies: Copies, seen: &Seen) -> [Tag; 3] {
     commands.map(|command| lab.submit(1, command))
 }
 
+/// Gives each node a write of each other one.
+fn make_origins_known(lab: &mut Lab) {
+    for id in lab.all() {
+        lab.put(id, "earlier", "v", &nobody());
+    }
+    lab.deliver(|_| true);
+}
+
 /// Delivers the probes of node 1 to this peer, and the responses.
 fn probe(lab: &mut Lab, peer: u64) {
     let is_request = |envelope: &Envelope| matches!(envelope.message, Message::Ask { .. });
@@ -36,6 +44,7 @@ fn probe(lab: &mut Lab, peer: u64) {
 #[test]
 pub(crate) fn commands_that_wait_for_a_dead_node_delay_no_others() {
     let mut lab = Lab::new(3);
+    make_origins_known(&mut lab);
     let on_dead_node = lab.put(3, "third", "v", &nobody());
     let on_live_node = lab.put(2, "second", "v", &nobody());
 
@@ -60,6 +69,7 @@ pub(crate) fn commands_that_wait_for_a_dead_node_delay_no_others() {
 #[test]
 pub(crate) fn a_session_does_not_wait_behind_one_that_has_seen_more() {
     let mut lab = Lab::new(2);
+    make_origins_known(&mut lab);
     let less = lab.put(2, "key", "first", &nobody());
     let first_push = lab.flight.pop().expect("the write is pushed");
     let more = lab.put(2, "key", "second", &less);
@@ -74,6 +84,22 @@ pub(crate) fn a_session_does_not_wait_behind_one_that_has_seen_more() {
 
     lab.deliver(has_keys);
     assert_eq!(values_read(&lab, older).expect("its write has arrived"), ["second"]);
+}
+
+#[test]
+pub(crate) fn a_session_waits_for_the_first_writes_of_a_new_origin() {
+    let mut lab = Lab::new(3);
+    let on_second = lab.put(2, "second", "v", &nobody());
+    let on_third = lab.put(3, "third", "v", &nobody());
+    let older = lab.submit(1, get("third", Copies::One, &on_third));
+    let newer = lab.submit(1, get("second", Copies::One, &on_second));
+
+    lab.deliver(|envelope| envelope.from != 3 && envelope.to != 3);
+    assert_eq!(values_read(&lab, newer).expect("its write has arrived"), ["v"]);
+    assert_eq!(lab.outcome(older), None);
+
+    lab.deliver_among(&[1, 3]);
+    assert_eq!(values_read(&lab, older).expect("its write has arrived"), ["v"]);
 }
 
 #[test]

@@ -19,7 +19,7 @@ use alloc::{
     collections::{BTreeSet, BinaryHeap},
     vec::Vec,
 };
-use core::cmp::Reverse;
+use core::{cmp::Reverse, mem};
 
 use bytes::Bytes;
 
@@ -31,7 +31,10 @@ use super::{
     state::Store,
     wait::{Counter, Line, Wait, line_of},
 };
-use crate::Few;
+use crate::{
+    Few,
+    clock::{Clock, Origin},
+};
 
 /// Up to this number of queues, an empty one is kept, so that ordinary commands allocate none.
 const QUEUES_KEPT: usize = 4;
@@ -41,6 +44,8 @@ const QUEUES_KEPT: usize = 4;
 pub(crate) struct Backlog {
     /// No two have the same counter.
     queues: Vec<CounterQueue>,
+    /// The commands that wait for the first write of an origin.
+    by_origin: BTreeSet<(Origin, RequestId)>,
     /// The writes that wait for the window of `Majority`.
     held_majority: BTreeSet<RequestId>,
     /// The writes that wait for the window of `All`.
@@ -73,6 +78,9 @@ impl Backlog {
                 Wait::Counter { counter, target } => {
                     self.queue(*counter).insert(Place { target: *target, id }, waits.len() == 1);
                 }
+                Wait::FirstWrite(origin) => {
+                    self.by_origin.insert((*origin, id));
+                }
                 Wait::Window(level) => {
                     self.held(*level).insert(id);
                 }
@@ -90,6 +98,9 @@ impl Backlog {
         for wait in waits {
             match wait {
                 Wait::Counter { counter, target } => self.dequeue(*counter, Place { target: *target, id }),
+                Wait::FirstWrite(origin) => {
+                    self.by_origin.remove(&(*origin, id));
+                }
                 Wait::Window(level) => {
                     self.held(*level).remove(&id);
                 }
@@ -100,6 +111,14 @@ impl Backlog {
                     self.lines.remove(&(line.clone(), id));
                 }
             }
+        }
+    }
+
+    /// Releases the commands that wait for the first write of an origin in this clock.
+    pub(crate) fn release_origins(&mut self, durable: &Clock) {
+        for dot in durable.iter() {
+            let of_origin = self.by_origin.range((dot.actor, RequestId::MIN)..=(dot.actor, RequestId::MAX));
+            self.released.extend(of_origin.map(|(_, id)| Reverse(*id)));
         }
     }
 
@@ -115,7 +134,8 @@ impl Backlog {
             Record::Learned { changes, .. } if changes.upto().is_some() => {}
             // That chunk does not list the keys of the earlier ones, and a full state removes keys that it does not list.
             Record::Learned { changes, .. } if changes.part.is_some() || changes.since.is_none() => {
-                self.released.extend(self.by_key.iter().map(|(_, id)| Reverse(*id)));
+                let by_key = mem::take(&mut self.by_key);
+                self.released.extend(by_key.into_iter().map(|(_, id)| Reverse(id)));
             }
             Record::Learned { changes, .. } => {
                 for change in &changes.keys {
@@ -127,9 +147,13 @@ impl Backlog {
         }
     }
 
+    /// It removes the entries, because one sync can have many records of the key.
     fn release_key(&mut self, key: &Bytes) {
-        let of_key = self.by_key.range((key.clone(), RequestId::MIN)..=(key.clone(), RequestId::MAX));
-        self.released.extend(of_key.map(|(_, id)| Reverse(*id)));
+        let of_key = (key.clone(), RequestId::MIN)..=(key.clone(), RequestId::MAX);
+        while let Some((key, id)) = self.by_key.range(of_key.clone()).next().cloned() {
+            self.by_key.remove(&(key, id));
+            self.released.push(Reverse(id));
+        }
     }
 
     /// Releases the next read in a line, if the read `examined` was the first and has left it.
@@ -199,7 +223,8 @@ impl Backlog {
 
     pub(crate) fn is_empty(&self) -> bool {
         let are_queues_empty = self.queues.iter().all(|queue| queue.places.is_empty());
-        are_queues_empty && !self.has_held() && self.by_key.is_empty() && self.lines.is_empty()
+        let are_sets_empty = self.by_origin.is_empty() && self.by_key.is_empty() && self.lines.is_empty();
+        are_queues_empty && are_sets_empty && !self.has_held()
     }
 }
 
@@ -216,5 +241,51 @@ impl Store {
                 self.backlog.released.push(Reverse(place.id));
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use core::time::Duration;
+
+    use quorate_machine::{Lab, NodeId};
+
+    use super::{Backlog, Few, Origin, Record, RequestId, Wait};
+    use crate::{
+        Seen,
+        store::{Command, Config, Copies, Store},
+    };
+
+    /// Tokens come from clients, and each input visits all queues.
+    #[test]
+    fn tokens_of_unknown_origins_add_no_queues() {
+        let id = NodeId(1);
+        let mut lab = Lab::<Store>::new();
+        lab.start(id, Config::new(id, [id])).expect("a valid node");
+        lab.run(Duration::from_secs(1));
+
+        for life in 0..100 {
+            let mut seen = Seen::default();
+            seen.clock.set(Origin { node: NodeId(2), life }, 1);
+            lab.submit(id, Command::Get { key: "key".into(), copies: Copies::One, seen });
+        }
+        lab.run(Duration::from_millis(1));
+
+        let store = lab.node(id).expect("it runs");
+        assert_eq!(store.status().requests, 100);
+        assert_eq!(store.backlog.queues.len(), 0);
+    }
+
+    /// After a stall, one sync can have thousands of records of a key for which thousands of writes wait.
+    #[test]
+    fn many_changes_of_a_key_release_a_command_once() {
+        let mut backlog = Backlog::default();
+        backlog.insert(RequestId::MIN, &mut Few::one(Wait::Key("key".into())));
+
+        let record = Record::Write { key: "key".into(), value: None, replaces: Few::default() };
+        for _ in 0..100 {
+            backlog.release_changed(&record);
+        }
+        assert_eq!(backlog.released.len(), 1);
     }
 }

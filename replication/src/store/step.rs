@@ -185,6 +185,7 @@ impl Store {
         }
 
         // Apply the durable records to the image, and push this node's writes to its peers in batches.
+        let origins = self.disk.seen.len();
         let mut batch = Batch::default();
         let mut has_chunk = false;
         while let Some(Unsynced { record, .. }) = pop_front_if(&mut self.unsynced, is_durable) {
@@ -219,6 +220,10 @@ impl Store {
             !self.unsynced.is_empty() || self.issued == self.disk.seen,
             "all records are durable, but the disk's clock is not the issued one"
         );
+
+        if self.disk.seen.len() > origins {
+            self.backlog.release_origins(&self.disk.seen);
+        }
 
         // The peers' states that waited for these records now count as included.
         for peer in &mut self.peers {

@@ -39,6 +39,9 @@ impl Progress {
 pub(crate) enum Wait {
     /// The counter reaches the target.
     Counter { counter: Counter, target: u64 },
+    /// This node's disk gets its first write of an origin. That is no counter, because each input visits all counters,
+    /// and clients can name any number of origins.
+    FirstWrite(Origin),
     /// The window of this level is no longer full.
     Window(Copies),
     /// A record that changes this key becomes durable.
@@ -106,6 +109,10 @@ impl Store {
     /// The wait for the first write of a session token's clock that this node's disk lacks, if there is one.
     pub(super) fn session_wait(&self, clock: &Clock) -> Option<Wait> {
         let missing = clock.iter().find(|dot| !self.disk.seen.contains(*dot))?;
+
+        if self.disk.seen.get(missing.actor) == 0 {
+            return Some(Wait::FirstWrite(missing.actor));
+        }
         Some(Counter::Durable(missing.actor).reaches(missing.counter.get()))
     }
 }
