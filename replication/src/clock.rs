@@ -89,11 +89,13 @@ impl Clock {
 
     /// Sets the number of writes of an origin.
     pub(crate) fn set(&mut self, origin: Origin, count: u64) {
-        if let Ok(at) = self.find(origin) {
-            self.0.remove(at);
-        }
-        if let Some(dot) = Dot::new(origin, count) {
-            self.add(dot);
+        match (self.find(origin), NonZeroU64::new(count)) {
+            (Ok(at), Some(count)) => self.0[at] = (origin, count),
+            (Ok(at), None) => {
+                self.0.remove(at);
+            }
+            (Err(at), Some(count)) => self.0.insert(at, (origin, count)),
+            (Err(_), None) => {}
         }
     }
 

@@ -36,7 +36,7 @@ use crate::{
     clock::{Clock, Origin},
 };
 
-/// Up to this number of queues, an empty one is kept, so that ordinary commands allocate none.
+/// Up to this number of queues, the empty ones are kept, so that ordinary commands allocate none.
 const QUEUES_KEPT: usize = 4;
 
 /// Between steps, it has one entry for each wait of each command.
@@ -67,6 +67,11 @@ struct CounterQueue {
 impl Backlog {
     /// Queues a command. A read that is not the first in its line needs no other wait, so those are dropped.
     pub(crate) fn insert(&mut self, id: RequestId, waits: &mut Few<Wait>) {
+        if let [Wait::Counter { counter, target }] = waits[..] {
+            self.queue(counter).push(Place { target, id }); // the usual case
+            return;
+        }
+
         if let Some(line) = line_of(waits) {
             if self.first_in(line).is_some_and(|first| first < id) {
                 *waits = Few::one(Wait::Turn(line.clone()));
@@ -76,7 +81,7 @@ impl Backlog {
         for wait in waits.iter() {
             match wait {
                 Wait::Counter { counter, target } => {
-                    self.queue(*counter).insert(Place { target: *target, id }, waits.len() == 1);
+                    self.queue(*counter).insert(Place { target: *target, id });
                 }
                 Wait::FirstWrite(origin) => {
                     self.by_origin.insert((*origin, id));
@@ -181,6 +186,10 @@ impl Backlog {
         held.range(from..).next().copied()
     }
 
+    pub(crate) fn has_released(&self) -> bool {
+        !self.released.is_empty()
+    }
+
     /// Whether any write waits for a window.
     pub(crate) fn has_held(&self) -> bool {
         !self.held_majority.is_empty() || !self.held_all.is_empty()
@@ -210,10 +219,8 @@ impl Backlog {
 
     /// The place is gone already if its counter has released it.
     fn dequeue(&mut self, counter: Counter, place: Place) {
-        let Some(at) = self.queue_of(counter) else { return };
-        self.queues[at].places.remove(place);
-        if self.queues.len() > QUEUES_KEPT && self.queues[at].places.is_empty() {
-            self.queues.swap_remove(at);
+        if let Some(at) = self.queue_of(counter) {
+            self.queues[at].places.remove(place);
         }
     }
 
@@ -240,6 +247,10 @@ impl Store {
                 self.backlog.queues[at].places.remove(place);
                 self.backlog.released.push(Reverse(place.id));
             }
+        }
+
+        if self.backlog.queues.len() > QUEUES_KEPT {
+            self.backlog.queues.retain(|queue| !queue.places.is_empty());
         }
     }
 }

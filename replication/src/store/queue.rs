@@ -31,14 +31,20 @@ impl Queue {
         Some(in_order.map_or(other, |in_order| in_order.min(other)))
     }
 
-    pub(crate) fn insert(&mut self, place: Place, is_only_wait: bool) {
+    /// Adds a command that waits for nothing else.
+    pub(crate) fn push(&mut self, place: Place) {
         let is_last =
             self.in_order.back().is_none_or(|last| last.target <= place.target && last.id < place.id);
-        if is_last && is_only_wait {
+        if is_last {
             self.in_order.push_back(place);
         } else {
             self.others.insert(place);
         }
+    }
+
+    /// Adds a command that can also leave because another wait is over.
+    pub(crate) fn insert(&mut self, place: Place) {
+        self.others.insert(place);
     }
 
     pub(crate) fn remove(&mut self, place: Place) {

@@ -275,7 +275,8 @@ impl Store {
 
     /// Whether the configured members are those recorded on disk.
     pub(crate) fn knows_members(&self) -> bool {
-        self.disk.others.iter().eq(self.peers.iter().map(|peer| &peer.id))
+        let mut pairs = self.disk.others.iter().zip(&self.peers);
+        self.disk.others.len() == self.peers.len() && pairs.all(|(id, peer)| *id == peer.id)
     }
 
     /// How many nodes have this write on disk.

@@ -107,7 +107,8 @@ impl Store {
 
     /// Whether enough nodes have this write on disk.
     pub(super) fn is_stored(&self, dot: Dot, copies: usize) -> bool {
-        self.replicas_with(dot) >= copies
+        let is_stored_here = copies == 1 && self.disk.seen.contains(dot);
+        is_stored_here || self.replicas_with(dot) >= copies
     }
 
     /// Records a write, which replaces the values that its client has `read`.
