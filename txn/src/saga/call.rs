@@ -166,7 +166,7 @@ impl Open {
         if shared.slots.taken() < shared.config.running_max && !shared.slots.is_at_limit(name) {
             self.run(step, shared, out);
         } else {
-            shared.slots.enqueue(name, self.name.number, step);
+            self.enqueue(step, shared);
         }
     }
 
@@ -248,6 +248,11 @@ impl Open {
 
     fn enqueue_again(&mut self, step: usize, shared: &mut Shared) {
         self.set_state(step, State::Queued);
+        self.enqueue(step, shared);
+    }
+
+    fn enqueue(&mut self, step: usize, shared: &mut Shared) {
+        self.queued += 1;
         shared.slots.enqueue(self.name_of(step), self.name.number, step);
     }
 

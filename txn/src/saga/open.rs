@@ -34,6 +34,8 @@ pub(super) struct Open {
     pub(super) is_compensating: bool,
     /// The step that a cancellation has recorded as unknown while it was running.
     pub(super) recorded_unknown: Option<usize>,
+    /// The number of its entries in the queues of the slots, even those whose call has ended meanwhile.
+    pub(super) queued: usize,
     /// The time of this saga's entry in the agenda.
     pub(super) due: Aside<Option<Time>>,
 }
@@ -105,6 +107,7 @@ impl Open {
             failure: None,
             is_compensating: false,
             recorded_unknown: None,
+            queued: 0,
             due: Aside::new(None),
         }
     }

@@ -5,7 +5,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 
 use super::compiled_plan::CompiledPlan;
 
-/// Shorter queues are not worth a sweep.
+/// Fewer abandoned calls are not worth a sweep.
 const SWEEP_ABOVE: usize = 64;
 
 #[derive(Clone, Debug, Default, Hash)]
@@ -16,8 +16,8 @@ pub(super) struct Slots {
     waited: u64,
     /// The number of calls in all queues.
     waiting: usize,
-    /// The number of queued calls that the latest sweep has kept.
-    kept: usize,
+    /// How many of them belong to sagas that have ended.
+    abandoned: usize,
     queues: BTreeMap<&'static str, Queue>,
 }
 
@@ -104,18 +104,25 @@ impl Slots {
         self.queues.entry(name).or_default().waiting.push_back(Queued { arrival: self.waited, saga, step });
     }
 
-    /// Drops the queued calls of sagas that have ended, once the queues have doubled. Otherwise those of cancelled
-    /// sagas would accumulate for as long as hung calls keep their name at its limit.
-    pub(super) fn sweep(&mut self, is_open: impl Fn(u64) -> bool) {
-        if self.waiting <= SWEEP_ABOVE.max(2 * self.kept) {
+    /// A saga has ended with this number of calls in the queues. Such calls are swept out once they are the majority, so
+    /// a sweep costs in proportion to what it drops. Otherwise those of cancelled sagas would accumulate for as long as
+    /// hung calls keep their name at its limit.
+    pub(super) fn abandon(&mut self, calls: usize, is_open: impl Fn(u64) -> bool) {
+        self.abandoned += calls;
+        if calls == 0 || self.abandoned <= SWEEP_ABOVE.max(self.waiting / 2) {
             return;
         }
 
         for queue in self.queues.values_mut() {
             queue.waiting.retain(|call| is_open(call.saga));
         }
-        self.waiting = self.queues.values().map(|queue| queue.waiting.len()).sum();
-        self.kept = self.waiting;
+        self.waiting -= self.abandoned;
+        self.abandoned = 0;
+    }
+
+    /// The call that [`Self::next`] has returned belongs to a saga that has ended.
+    pub(super) fn on_abandoned_dequeued(&mut self) {
+        self.abandoned -= 1;
     }
 
     /// The next saga and step to run: the oldest call among the names with the fewest slots. Names at their
