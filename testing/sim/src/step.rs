@@ -44,7 +44,7 @@ impl<S: Subject> World<'_, S> {
         }
 
         self.in_machine = true;
-        machine.step(local, input, &mut node.out);
+        self.subject.step_machine(self.plan, machine, local, input, &mut node.out);
         self.in_machine = false;
         self.settle(index, local, kind)
     }

@@ -1,6 +1,6 @@
 use core::{fmt::Debug, time::Duration};
 
-use quorate_machine::{Durable, Machine, NodeId, Rng, Tag, Time};
+use quorate_machine::{Durable, InputOf, Machine, NodeId, OutboxOf, Rng, Tag, Time};
 
 use crate::{
     bandwidth::Bandwidth,
@@ -48,6 +48,21 @@ pub trait Subject: Sync + Sized {
         now: Time,
     ) -> Result<Self::Machine, <Self::Machine as Durable>::Error> {
         Self::Machine::recover(config, image, seed, now)
+    }
+
+    /// Passes an input to a state machine in a simulation or a property test. An override can call a method of the
+    /// state machine in place of a command. For `quorate-subjects`; not part of the public API.
+    #[doc(hidden)]
+    #[inline]
+    fn step_machine(
+        &self,
+        _plan: &Plan,
+        machine: &mut Self::Machine,
+        now: Time,
+        input: InputOf<Self::Machine>,
+        out: &mut OutboxOf<Self::Machine>,
+    ) {
+        machine.step(now, input, out);
     }
 
     /// Creates the application of node `id`. It survives restarts of the state machine.
