@@ -8,7 +8,7 @@ use std::rc::Rc;
 use bytes::Bytes;
 use quorate_paxos::{
     Durable, Lab, NodeId, Stepper, Time, Voters,
-    log::{Body, Command, Config, ConfigError, Image, Index, Log, Progress, Role},
+    log::{Body, Command, Config, ConfigError, Event, Image, Index, Log, Progress, Role},
     registers,
     synod::Ballot,
 };
@@ -116,6 +116,27 @@ fn a_message_limit_keeps_the_snapshot_capacity_or_is_rejected() {
     assert_eq!([1_493, usize::MAX].map(|bytes| limited(bytes).validate()), [Ok(()), Ok(())]);
     assert_eq!(limited(1_492).validate(), Err(ConfigError::Zero { field: "snapshot_part_bytes_max" }));
     assert_eq!(limited(0).validate(), Err(ConfigError::Zero { field: "proposal_bytes_max" }));
+}
+
+#[test]
+fn an_election_timeout_raises_the_other_timeouts_and_suits_a_long_link() {
+    let short = config(IDS[0]).with_election_timeout(Duration::from_millis(60));
+    assert_eq!(short.heartbeat, Duration::from_millis(10));
+    assert_eq!((short.disk_timeout, short.outcome_timeout), (SECOND, 3 * SECOND));
+    assert_eq!(config(IDS[0]).with_election_timeout(Duration::MAX).validate(), Ok(()));
+    assert!(config(IDS[0]).with_election_timeout(Duration::ZERO).validate().is_err());
+
+    // With the default timeouts for the disk and for commands, this write would fail.
+    let mut lab = Lab::<Log>::new();
+    lab.delay(|_, _, _| SECOND);
+    for id in IDS {
+        lab.delay_disk(id, 2 * SECOND);
+        lab.start(id, config(id).with_election_timeout(20 * SECOND)).unwrap();
+    }
+    let write = lab.submit(IDS[0], Command::Propose("a".into()));
+    lab.run(200 * SECOND);
+    let outcome = lab.take_events().into_iter().find(|(_, event)| event.tag() == Some(write));
+    assert!(matches!(outcome, Some((_, Event::Proposed { .. }))), "{outcome:?}");
 }
 
 #[test]

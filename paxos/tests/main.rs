@@ -1,5 +1,6 @@
 //! All tests of Paxos in one program, so that what they share is compiled and linked once.
 
+mod applied;
 mod baseline;
 mod design;
 mod embedding;
