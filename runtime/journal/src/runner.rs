@@ -6,7 +6,8 @@ use std::{
     hash::{BuildHasher as _, RandomState},
     marker::PhantomData,
     sync::mpsc::{Receiver, sync_channel},
-    time::Instant,
+    task::Poll,
+    time::{Duration, Instant},
 };
 
 use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Tag, Time};
@@ -139,19 +140,76 @@ where
     /// # Errors
     /// If a record cannot be written. The runner then stops, and later calls return `None`.
     pub fn next_output(&mut self) -> Result<Option<OutputOf<M>>, RunError> {
-        while self.outputs.is_empty() && !self.has_ended {
-            if let Err(error) = self.turn() {
+        self.run_until(None)?;
+        Ok(self.outputs.pop_front())
+    }
+
+    /// Like [`next_output`](Self::next_output), but returns `Poll::Pending` if there is no output within `timeout`.
+    /// Use it for periodic work on this thread, such as the keepalives of a transport. With a timeout of zero, it
+    /// still handles the inputs that are ready.
+    ///
+    /// The timeout also ends a wait for a slow disk, except the last one, after [`Inbox::stop`].
+    ///
+    /// ```
+    /// use std::{task::Poll, time::{Duration, Instant}};
+    ///
+    /// use quorate_journal::{OutputOf, RunError, Runner};
+    /// use quorate_raft::node::RaftNode;
+    /// # fn execute(_: OutputOf<RaftNode>) {}
+    /// # fn send_keepalives() {}
+    ///
+    /// fn run(node: &mut Runner<RaftNode>) -> Result<(), RunError> {
+    ///     let mut due = Instant::now();
+    ///     loop {
+    ///         if due <= Instant::now() {
+    ///             send_keepalives();
+    ///             due = Instant::now() + Duration::from_secs(1);
+    ///         }
+    ///         match node.next_output_timeout(due.saturating_duration_since(Instant::now()))? {
+    ///             Poll::Ready(Some(output)) => execute(output),
+    ///             Poll::Ready(None) => return Ok(()), // the runner has stopped
+    ///             Poll::Pending => {}
+    ///         }
+    ///     }
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    /// As for `next_output`.
+    pub fn next_output_timeout(&mut self, timeout: Duration) -> Result<Poll<Option<OutputOf<M>>>, RunError> {
+        self.run_until(Instant::now().checked_add(timeout))?;
+        if self.is_pending() {
+            return Ok(Poll::Pending);
+        }
+        Ok(Poll::Ready(self.outputs.pop_front()))
+    }
+
+    /// Whether the caller has to wait for the next output.
+    fn is_pending(&self) -> bool {
+        self.outputs.is_empty() && !self.has_ended
+    }
+
+    /// Runs the machine until it has an output or has stopped, or until the caller's deadline.
+    fn run_until(&mut self, deadline: Option<Instant>) -> Result<(), RunError> {
+        while self.is_pending() {
+            if let Err(error) = self.turn(deadline) {
                 self.end();
                 self.outputs.clear();
                 return Err(error);
             }
+            if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
+                break;
+            }
         }
-        Ok(self.outputs.pop_front())
+        Ok(())
     }
 
     /// Waits for an input, passes all that have arrived to the machine, and its records to the journal.
-    fn turn(&mut self) -> Result<(), RunError> {
-        self.journal.wait_for_capacity(self.queue_bytes_max);
+    fn turn(&mut self, deadline: Option<Instant>) -> Result<(), RunError> {
+        let has_capacity = self.journal.wait_for_capacity(self.queue_bytes_max, deadline);
+        if !has_capacity {
+            return Ok(());
+        }
 
         // Before waiting, since progress is not signalled while the inbox is full.
         let persisted = self.journal.progress()?;
@@ -161,7 +219,7 @@ where
 
         let mut may_wait = persisted.is_none() && self.commands.is_empty();
         for _ in 0..INPUTS_PER_TURN_MAX {
-            let request = if may_wait { self.wait() } else { self.requests.try_recv().ok() };
+            let request = if may_wait { self.wait(deadline) } else { self.requests.try_recv().ok() };
             may_wait = false;
             let Some(request) = request else { break };
             if let Request::Stop = request {
@@ -183,10 +241,12 @@ where
         Ok(())
     }
 
-    /// Returns the next input, or `None` at the machine's deadline.
-    fn wait(&self) -> Option<Request<M>> {
-        match self.machine.deadline() {
-            Some(deadline) => self.requests.recv_timeout(deadline.since(self.now())).ok(),
+    /// Returns the next input, or `None` at the machine's deadline or at the caller's.
+    fn wait(&self, deadline: Option<Instant>) -> Option<Request<M>> {
+        let of_machine = self.machine.deadline().map(|deadline| deadline.since(self.now()));
+        let of_caller = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
+        match of_machine.into_iter().chain(of_caller).min() {
+            Some(timeout) => self.requests.recv_timeout(timeout).ok(),
             None => self.requests.recv().ok(),
         }
     }
@@ -194,6 +254,10 @@ where
     fn take(&mut self, request: Request<M>) -> Result<(), RunError> {
         match request {
             Request::Message { from, message } => self.step(Input::Receive { from, message })?,
+            Request::Partial { from } => {
+                self.machine.receive_partial(self.now(), from, &mut self.out);
+                self.route_effects()?;
+            }
             Request::Command { tag, command } => self.step(Input::Submit { tag, command })?,
             Request::Visit(visit) => self.visit(visit),
             Request::Progress | Request::Stop => {}
@@ -203,6 +267,11 @@ where
 
     fn step(&mut self, input: InputOf<M>) -> Result<(), RunError> {
         self.machine.step(self.now(), input, &mut self.out);
+        self.route_effects()
+    }
+
+    /// Passes the records to the journal, and queues the other effects for the caller.
+    fn route_effects(&mut self) -> Result<(), RunError> {
         for effect in self.out.drain() {
             match effect {
                 Effect::Persist { ticket, record } => self.journal.persist::<_, C>(ticket, record)?,

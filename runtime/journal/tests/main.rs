@@ -20,6 +20,7 @@ mod recovery;
 mod replaced;
 mod runner;
 mod text;
+mod waiting;
 
 /// In the program of the mutants, this passes the current one on to the journal's thread.
 fn inherit_mutant() -> impl Fn() + Send + Sync {

@@ -249,3 +249,11 @@ fn after_a_failed_sync_the_unsynced_end_is_truncated_and_the_thread_ends() {
     assert_eq!(end.failure.unwrap().source.kind(), io::ErrorKind::StorageFull);
     assert_eq!(done.try_iter().last(), Some(Done::Truncated(4)));
 }
+
+#[test]
+fn a_wait_for_the_thread_ends_at_its_deadline() {
+    let (thread, _, _temporary) = start(|_| FullDisk);
+    let deadline = Instant::now() + Duration::from_millis(5);
+    assert!(!thread.wait_until(Some(deadline), |_| false));
+    assert!(thread.wait_until(Some(deadline), |_| true));
+}
